@@ -161,6 +161,15 @@ impl<'a> Call<'a> {
         self.values(at)
     }
 
+    /// Nanoseconds since midnight.
+    pub fn time(&self, at: usize) -> Result<Values<'_, arrow::datatypes::Time64NanosecondType>> {
+        self.values(at)
+    }
+
+    pub fn times(&self, row: impl FnMut(usize) -> Result<Option<i64>>) -> Result<ArrayRef> {
+        self.make::<arrow::datatypes::Time64NanosecondType>(row)
+    }
+
     pub fn boolean(&self, at: usize) -> Result<Booleans<'_>> {
         let (array, constant) = self.read(at)?;
         Ok(Booleans { array, constant })

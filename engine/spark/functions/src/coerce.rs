@@ -9,15 +9,15 @@ pub(crate) const MAX_PRECISION: u8 = 38;
 /// What text beside a decimal becomes.
 const SYSTEM_DECIMAL: DataType = DataType::Decimal { precision: 38, scale: 18 };
 
-pub(crate) fn is_integral(t: &DataType) -> bool {
+pub fn is_integral(t: &DataType) -> bool {
     matches!(t, DataType::Byte | DataType::Short | DataType::Integer | DataType::Long)
 }
 
-pub(crate) fn is_floating(t: &DataType) -> bool {
+pub fn is_floating(t: &DataType) -> bool {
     matches!(t, DataType::Float | DataType::Double)
 }
 
-pub(crate) fn is_number(t: &DataType) -> bool {
+pub fn is_number(t: &DataType) -> bool {
     is_integral(t) || is_floating(t) || matches!(t, DataType::Decimal { .. })
 }
 

@@ -33,7 +33,7 @@ fn is_plain(data_type: &DataType) -> bool {
 }
 
 /// The same values as this type, whose parts may only be called differently, or be views.
-pub(crate) fn conform(array: ArrayRef, to: &DataType) -> Result<ArrayRef> {
+pub fn conform(array: ArrayRef, to: &DataType) -> Result<ArrayRef> {
     if array.data_type() == to {
         return Ok(array);
     }
@@ -65,6 +65,10 @@ pub(crate) fn conform(array: ArrayRef, to: &DataType) -> Result<ArrayRef> {
             let values = values.as_struct().clone();
             Arc::new(MapArray::try_new(Arc::clone(entries), offsets, values, nulls, *sorted)?)
         }
-        _ => arrow::compute::cast(&array, to)?,
+        _ => arrow::compute::cast_with_options(
+            &array,
+            to,
+            &arrow::compute::CastOptions { safe: false, ..Default::default() },
+        )?,
     })
 }

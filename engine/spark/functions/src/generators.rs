@@ -7,7 +7,8 @@ use datafusion::common::ScalarValue;
 use datafusion::logical_expr::lit;
 use firesteel_spark_tree::{Condition, DataType, Field};
 
-const NAMES: &[&str] = &["explode", "posexplode", "inline", "stack", "json_tuple"];
+pub(crate) const NAMES: &[&str] =
+    &["explode", "posexplode", "inline", "stack", "json_tuple", "variant_explode"];
 
 /// The name without `_outer`, and whether it was there.
 fn base(name: &str) -> (&str, bool) {
@@ -29,6 +30,9 @@ pub(crate) fn generator(
 ) -> Result<Generated, Condition> {
     let (kind, outer) = base(name);
     let generated = match kind {
+        "variant_explode" => {
+            of_container("inline", table::helper("variant_entries", arguments, session)?, session)?
+        }
         "stack" => stack(arguments, session)?,
         "json_tuple" => json_tuple(arguments, session)?,
         "explode" | "posexplode" | "inline" => {
@@ -46,6 +50,7 @@ pub(crate) fn generator(
 fn of_container(kind: &str, container: Typed, session: &Session) -> Result<Generated, Condition> {
     let wanted = if kind == "inline" { "\"ARRAY<STRUCT>\"" } else { "(\"ARRAY\" or \"MAP\")" };
     let wrong = |found: &DataType| unexpected(kind, 0, wanted, found);
+    let from_map = matches!(container.data_type, DataType::Map { .. });
     let rows = match &container.data_type {
         DataType::Map { .. } if kind != "inline" => table::scalar("map_entries", vec![container], session)?,
         DataType::Array { .. } => container,
@@ -54,7 +59,6 @@ fn of_container(kind: &str, container: Typed, session: &Session) -> Result<Gener
     let DataType::Array { element, contains_null } = rows.data_type.clone() else {
         return Err(wrong(&rows.data_type));
     };
-    let from_map = matches!(&*element, DataType::Struct(_)) && is_map_entries(&rows);
     if kind == "posexplode" {
         let column = Field::new("col", (*element).clone(), contains_null);
         let fields = match &*element {
@@ -79,11 +83,6 @@ fn of_container(kind: &str, container: Typed, session: &Session) -> Result<Gener
             Ok(Generated { rows, columns, of_fields: false, outer: false })
         }
     }
-}
-
-/// Whether these are the entries of a map, whose keys and values are columns of their own.
-fn is_map_entries(rows: &Typed) -> bool {
-    matches!(&rows.expr, datafusion::logical_expr::Expr::ScalarFunction(call) if call.func.name() == "spark_map_entries_of")
 }
 
 fn of_fields(rows: Typed, fields: &[Field], contains_null: bool) -> Generated {
@@ -117,7 +116,7 @@ fn stack(mut arguments: Vec<Typed>, session: &Session) -> Result<Generated, Cond
     let rows = table::scalar("array", rows.collect::<Result<Vec<_>, _>>()?, session)?;
     let DataType::Array { element, .. } = &rows.data_type else { return Err(crate::unresolved("stack")) };
     let DataType::Struct(fields) = (**element).clone() else { return Err(crate::unresolved("stack")) };
-    Ok(of_fields(rows, &fields, false))
+    Ok(of_fields(rows, &fields, true))
 }
 
 fn json_tuple(arguments: Vec<Typed>, session: &Session) -> Result<Generated, Condition> {

@@ -247,7 +247,7 @@ fn is_number(word: &str) -> bool {
 
 /// One step of `$.a['b'][0][*]`.
 #[derive(Debug, Clone, PartialEq)]
-enum Step {
+pub(crate) enum Step {
     Field(String),
     Index(usize),
     All,
@@ -255,7 +255,7 @@ enum Step {
 
 /// A path, read once.
 #[derive(Debug, Clone)]
-pub(crate) struct Path(Vec<Step>);
+pub(crate) struct Path(pub Vec<Step>);
 
 impl Path {
     pub fn parse(text: &str) -> Option<Self> {
@@ -276,7 +276,9 @@ impl Path {
             let (inner, after) = rest.strip_prefix('[')?.split_once(']')?;
             steps.push(match inner {
                 "*" => Step::All,
-                inner if inner.starts_with('\'') => Step::Field(inner.trim_matches('\'').to_owned()),
+                inner if inner.starts_with(['\'', '"']) => {
+                    Step::Field(inner.trim_matches(['\'', '"']).to_owned())
+                }
                 inner => Step::Index(inner.parse().ok()?),
             });
             rest = after;

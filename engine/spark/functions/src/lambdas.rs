@@ -53,6 +53,10 @@ fn find(name: &str) -> Option<Kind> {
     TABLE.iter().find(|(known, _)| *known == name).map(|(_, kind)| *kind)
 }
 
+pub(crate) fn names() -> impl Iterator<Item = &'static str> {
+    TABLE.iter().map(|(name, _)| *name)
+}
+
 pub(crate) fn has(name: &str) -> bool {
     find(name).is_some()
 }

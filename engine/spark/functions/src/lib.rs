@@ -22,12 +22,18 @@ mod text;
 mod time;
 mod types;
 mod udf;
+mod variant;
 
-pub use build::{extract, update_field};
+pub use build::{
+    Position, arrays_zip, evaluate, extract, field, is_cast, known_value, seed_position, update_field,
+    with_sessions,
+};
 pub use cast::cast;
-pub use coerce::common_type;
+pub use coerce::{common_type, is_floating, is_integral, is_number};
+pub use conform::conform;
 pub use lambdas::{higher_order, lambda_parameters, lambda_variable};
 pub use literal::literal;
+pub use lookup::{defaults, helper};
 pub use types::{arrow_type, spark_type};
 
 use aggregates::Aggregation;
@@ -102,6 +108,8 @@ pub struct Over {
     pub partition_by: Vec<Expr>,
     pub order_by: Vec<Sort>,
     pub frame: Option<WindowFrame>,
+    /// Of the function before it: `percentile_cont(0.5) WITHIN GROUP (…) OVER (…)`.
+    pub within_group: Vec<Order>,
 }
 
 /// An argument of a function that takes lambdas.
@@ -183,7 +191,7 @@ pub fn window(
     if aggregates::has_window(name) {
         return aggregates::window(name, arguments, ignore_nulls, &over, session);
     }
-    let (order, over) = (Vec::new(), Some(over));
+    let (order, over) = (over.within_group.clone(), Some(over));
     aggregates::aggregate(Aggregation {
         name,
         arguments,
@@ -214,9 +222,8 @@ pub fn registry() -> Vec<Arc<ScalarUDF>> {
     table::functions()
 }
 
-/// None so far: aggregates are DataFusion's, with functions of ours over them.
 pub fn aggregate_registry() -> Vec<Arc<AggregateUDF>> {
-    Vec::new()
+    aggregates::sketched::FUNCTIONS.clone()
 }
 
 pub fn higher_order_registry() -> Vec<Arc<HigherOrderUDF>> {
@@ -237,8 +244,21 @@ pub fn register(to: &mut dyn FunctionRegistry) -> datafusion::error::Result<()> 
     Ok(())
 }
 
-fn unresolved(name: &str) -> Condition {
-    Condition::new("UNRESOLVED_ROUTINE", "42883", format!("there is no function `{name}`"))
+/// The names of all functions, sorted.
+pub fn names() -> std::collections::BTreeSet<&'static str> {
+    let others = aggregates::names().chain(lambdas::names()).chain(generators::NAMES.iter().copied());
+    lookup::names().chain(others).filter(|name| !name.ends_with("_of")).collect()
+}
+
+pub fn is_time_zone(name: &str) -> bool {
+    time::zone::Zone::find(name).is_some()
+}
+
+/// There is no such function; names the nearest.
+pub fn unresolved(name: &str) -> Condition {
+    let nearest = firesteel_common::nearest(name, names().into_iter());
+    let hint = nearest.map_or_else(String::new, |nearest| format!(". Did you mean `{nearest}`?"));
+    Condition::new("UNRESOLVED_ROUTINE", "42883", format!("there is no function `{name}`{hint}"))
         .with("routineName", format!("`{name}`"))
         .with("searchPath", "[`system`.`builtin`, `system`.`session`, `spark_catalog`.`default`]")
 }

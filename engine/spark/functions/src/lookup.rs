@@ -1,7 +1,7 @@
 //! Functions by their names, from the [table](crate::table).
 
 use crate::signature::Signature;
-use crate::table::{CHANCE, Does, Entry, HELPERS, OWN, REFUSED, TABLE};
+use crate::table::{Does, Entry, HELPERS, OWN, REFUSED, TABLE};
 use crate::udf::Udf;
 use crate::{Session, Typed, udf};
 use datafusion::logical_expr::ScalarUDF;
@@ -24,9 +24,6 @@ static KNOWN: LazyLock<Known> = LazyLock::new(|| {
     let function = |name: &str, kernel, volatile| Arc::new(ScalarUDF::from(Udf::new(name, kernel, volatile)));
     for (name, kernel) in OWN {
         known.functions.insert(name, function(name, *kernel, false));
-    }
-    for (name, kernel) in CHANCE {
-        known.functions.insert(name, function(name, *kernel, true));
     }
     for (entry, is_helper) in
         TABLE.iter().map(|entry| (entry, false)).chain(HELPERS.iter().map(|entry| (entry, true)))
@@ -51,6 +48,15 @@ pub(crate) fn has(name: &str) -> bool {
     KNOWN.entries.contains_key(name) || is_refused(name)
 }
 
+pub(crate) fn names() -> impl Iterator<Item = &'static str> {
+    KNOWN.entries.keys().copied()
+}
+
+/// The texts of the arguments that a call with so many leaves to their defaults.
+pub fn defaults(name: &str, given: usize) -> Vec<String> {
+    KNOWN.entries.get(name).map_or_else(Vec::new, |(_, signature)| signature.defaults(given))
+}
+
 fn is_refused(name: &str) -> bool {
     REFUSED.iter().any(|start| name.starts_with(start))
 }
@@ -73,8 +79,8 @@ pub(crate) fn scalar(name: &str, arguments: Vec<Typed>, session: &Session) -> Bu
     run(name, found, arguments, session)
 }
 
-/// A function of [`HELPERS`].
-pub(crate) fn helper(name: &str, arguments: Vec<Typed>, session: &Session) -> Built {
+/// A function that users cannot name.
+pub fn helper(name: &str, arguments: Vec<Typed>, session: &Session) -> Built {
     run(name, KNOWN.helpers.get(name).or(KNOWN.entries.get(name)), arguments, session)
 }
 

@@ -130,6 +130,20 @@ impl Signature {
         Ok(Bound { arguments: converted, data_type, nullable })
     }
 
+    pub fn defaults(&self, given: usize) -> Vec<String> {
+        let text = |default: &Default| match default {
+            Default::Int(value) => value.to_string(),
+            Default::Truth(value) => value.to_string(),
+            Default::Text(value) => value.clone(),
+            Default::Null => "NULL".to_owned(),
+        };
+        self.parameters
+            .iter()
+            .skip(given)
+            .map_while(|parameter| parameter.default.as_ref().map(text))
+            .collect()
+    }
+
     fn pattern_at(&self, at: usize) -> Option<&Pattern> {
         let parameter = self.parameters.get(at).or(self.parameters.last().filter(|_| self.repeated));
         parameter.map(|parameter| &parameter.pattern)
@@ -166,8 +180,8 @@ fn split(text: &str) -> Vec<&str> {
     for (at, c) in text.char_indices() {
         match c {
             '\'' => quoted = !quoted,
-            '<' => depth += 1,
-            '>' => depth -= 1,
+            '<' | '(' => depth += 1,
+            '>' | ')' => depth -= 1,
             ',' if depth == 0 && !quoted => {
                 parts.push(text[start..at].trim());
                 start = at + 1;

@@ -6,7 +6,9 @@ use crate::operators::compare::{between, compare, in_list};
 use crate::operators::{kernels as checked, logic};
 use crate::signature::Bound;
 use crate::udf::Kernel;
+use crate::variant::kernels as variants;
 use crate::{Session, Typed, build};
+use arrow::datatypes::{Float32Type, Float64Type, Int64Type};
 use datafusion::logical_expr::Operator;
 use firesteel_spark_tree::{Condition, DataType};
 
@@ -102,15 +104,28 @@ pub(crate) const OWN: &[(&str, Kernel)] = &[
     ("to_csv", csv::to_csv),
     ("to_char", pictures::to_char),
     ("to_number", pictures::to_number),
-    ("time_window", dates::time_window),
+    ("time_windows", dates::time_windows),
+    ("session_of", structs::make),
     ("from_json", json_types::from_json),
     ("to_json", json_types::to_json),
+    ("from_xml", xml::from_xml),
+    ("to_xml", xml::to_xml),
+    ("schema_of_xml", xml::schema_of_xml),
+    ("schema_of_json", json::schema_of_json),
+    ("schema_of_csv", csv::schema_of_csv),
+    ("variant_get", variants::get::<false>),
+    ("try_variant_get", variants::get::<true>),
+    ("time_bucket", times::bucket),
+    ("kll_quantile_bigint", sketches::kll_quantile::<Int64Type>),
+    ("kll_quantile_float", sketches::kll_quantile::<Float32Type>),
+    ("kll_quantile_double", sketches::kll_quantile::<Float64Type>),
+    ("kll_rank_bigint", sketches::kll_rank::<Int64Type>),
+    ("kll_rank_float", sketches::kll_rank::<Float32Type>),
+    ("kll_rank_double", sketches::kll_rank::<Float64Type>),
     ("json_field", json::json_field),
     ("format_number", numbers::format_number),
     ("parse_url", urls::parse_url),
     ("url_decode", urls::url_decode),
-    ("rand_of_row", misc::rand_of_row),
-    ("randn_of_row", misc::randn_of_row),
     ("with_positions", arrays::with_positions),
     ("total", statistics::total),
     ("average", statistics::average),
@@ -138,11 +153,29 @@ pub(crate) const OWN: &[(&str, Kernel)] = &[
     ("sequence_of_moments", intervals::sequence_of_moments),
 ];
 
-/// What gives something else each time, for [`build::rand`].
-pub(crate) const CHANCE: &[(&str, Kernel)] = &[("rand", misc::rand), ("randn", misc::randn)];
-
 /// The same, whose arguments have to be converted.
 pub(crate) const HELPERS: &[Entry] = &[
+    chance("any_seed", "() -> bigint!", random::any_seed),
+    rows("rand_of", "(bigint, bigint) -> double!", random::rand),
+    rows("randn_of", "(bigint, bigint) -> double!", random::randn),
+    rows("uuid_of", "(bigint, bigint) -> string!", random::uuid),
+    rows("shuffle_of", "(bigint, bigint, array<T>) -> array<T>", random::shuffle),
+    rows("randstr_of", "(bigint, bigint, int) -> string", random::randstr),
+    rows("poisson", "(double, double) -> int", random::poisson),
+    rows("on_day", "(date, time) -> timestamp_ntz", times::on_day),
+    rows(
+        "variant_entries",
+        "(variant) -> array<struct<pos:int,key:string,value:variant>>",
+        variants::entries,
+    ),
+    rows("schema_of_variants", "(array<variant>) -> string", variants::schema_of_all),
+    rows("sum_of_vectors", "(array<array<float>>) -> array<float>?", vectors::total::<false>),
+    rows("mean_of_vectors", "(array<array<float>>) -> array<float>?", vectors::total::<true>),
+    rows(
+        "histogram_of",
+        "(array<double>, int) -> array<struct<x:double,y:double>>?",
+        statistics::histogram_of,
+    ),
     rows("log_of", "(double, double) -> double?", math::log),
     rows("signum_of", "(double) -> double", math::signum),
     rows("trim_start", "(string, string = ' ') -> string", strings::trim_start),
@@ -277,7 +310,7 @@ pub(crate) const TABLE: &[Entry] = &[
     operator("ltrim", |a, s| build::trim("trim_start", a, s)),
     operator("rtrim", |a, s| build::trim("trim_end", a, s)),
     rows("btrim", "(string, string = ' ') -> string", strings::trim_both),
-    rows("instr", "(string, string) -> int", strings::instr),
+    rows("instr", "(string, string, int?, int?) -> int", strings::instr),
     rows("locate position", "(string, string, int = 1) -> int", strings::locate),
     rows("char_length character_length length len", "(S) -> int", strings::char_length),
     rows("octet_length", "(S) -> int", strings::octet_length),
@@ -341,9 +374,9 @@ pub(crate) const TABLE: &[Entry] = &[
     built("dayofweek", "(date) -> int", |b, s| build::part("dow", b, s)),
     built("weekday", "(date) -> int", |b, s| build::part("weekday", b, s)),
     built("weekofyear", "(date) -> int", |b, s| build::part("week", b, s)),
-    built("hour", "(timestamp) -> int", |b, s| build::part("hour", b, s)),
-    built("minute", "(timestamp) -> int", |b, s| build::part("minute", b, s)),
-    built("second", "(timestamp) -> int", |b, s| build::part("second", b, s)),
+    built("hour", "(any) -> int", |b, s| build::clock_part("hour", b, s)),
+    built("minute", "(any) -> int", |b, s| build::clock_part("minute", b, s)),
+    built("second", "(any) -> int", |b, s| build::clock_part("second", b, s)),
     operator("date_part datepart extract", build::date_part),
     built("date_add dateadd", "(date, int) -> date", |b, s| build::add_days(1, b, s)),
     built("date_sub", "(date, int) -> date", |b, s| build::add_days(-1, b, s)),
@@ -421,7 +454,7 @@ pub(crate) const TABLE: &[Entry] = &[
     rows("get", "(array<T>, int) -> T?", arrays::get),
     operator("element_at", |a, s| build::element_at(a, false, s)),
     operator("try_element_at", |a, s| build::element_at(a, true, s)),
-    operator("arrays_zip", build::arrays_zip),
+    operator("arrays_zip", |a, s| build::arrays_zip((0..a.len()).map(|at| at.to_string()).collect(), a, s)),
     operator("sequence", build::sequence),
     // Maps and structs.
     operator("map create_map", build::map),
@@ -436,17 +469,132 @@ pub(crate) const TABLE: &[Entry] = &[
     operator("struct", build::structure),
     operator("named_struct", build::named_struct),
     // JSON, addresses.
-    operator("from_json", build::from_json),
-    operator("to_json", build::to_json),
     rows("get_json_object", "(string, string) -> string?", json::get_json_object),
     rows("json_array_length", "(string) -> int?", json::json_array_length),
     rows("json_object_keys", "(string) -> array<string>?", json::json_object_keys),
-    rows("schema_of_json", "(string) -> string", json::schema_of_json),
     operator("parse_url", |a, s| build::parse_url(a, false, s)),
     operator("try_parse_url", |a, s| build::parse_url(a, true, s)),
     rows("url_encode", "(string) -> string", urls::url_encode),
     operator("url_decode", |a, s| build::url_decode(a, false, s)),
     operator("try_url_decode", |a, s| build::url_decode(a, true, s)),
+    // Documents in texts.
+    operator("from_json", |a, s| build::parse("from_json", a, s)),
+    operator("to_json", |a, s| build::print("to_json", a, s)),
+    built("schema_of_json", "(string, any?) -> string", |b, s| build::schema_of("schema_of_json", b, s)),
+    operator("from_csv", |a, s| build::parse("from_csv", a, s)),
+    operator("to_csv", |a, s| build::print("to_csv", a, s)),
+    built("schema_of_csv", "(string, any?) -> string", |b, s| build::schema_of("schema_of_csv", b, s)),
+    operator("from_xml", |a, s| build::parse("from_xml", a, s)),
+    operator("to_xml", |a, s| build::print("to_xml", a, s)),
+    built("schema_of_xml", "(string, any?) -> string", |b, s| build::schema_of("schema_of_xml", b, s)),
+    rows("xpath", "(string, string) -> array<string>?", xml::xpath),
+    rows("xpath_string", "(string, string) -> string?", xml::xpath_string),
+    rows("xpath_boolean", "(string, string) -> boolean?", xml::xpath_boolean),
+    rows("xpath_double xpath_number", "(string, string) -> double?", xml::xpath_number),
+    rows("xpath_float", "(string, string) -> float?", xml::xpath_number),
+    rows("xpath_long", "(string, string) -> bigint?", xml::xpath_number),
+    rows("xpath_int", "(string, string) -> int?", xml::xpath_number),
+    rows("xpath_short", "(string, string) -> smallint?", xml::xpath_number),
+    // Variants.
+    rows("parse_json", "(string) -> variant", variants::parse_json::<false>),
+    rows("try_parse_json", "(string) -> variant?", variants::parse_json::<true>),
+    rows("to_variant_object", "(any) -> variant", variants::to_variant),
+    built("variant_get", "(variant, string, string = 'variant') -> variant", |b, s| {
+        build::variant_get("variant_get", b, s)
+    }),
+    built("try_variant_get", "(variant, string, string = 'variant') -> variant", |b, s| {
+        build::variant_get("try_variant_get", b, s)
+    }),
+    rows("is_variant_null", "(variant) -> boolean!", variants::is_null),
+    rows("is_valid_variant", "(variant) -> boolean", variants::is_valid),
+    rows("schema_of_variant", "(variant) -> string", variants::schema),
+    rows("variant_delete", "(variant, string...) -> variant", variants::delete),
+    rows("variant_strip_nulls", "(variant, boolean = true) -> variant", variants::strip_nulls),
+    rows("variant_set", "(variant, string, any, boolean = true) -> variant", variants::set::<false>),
+    rows("try_variant_set", "(variant, string, any, boolean = true) -> variant?", variants::set::<true>),
+    rows("variant_insert", "(variant, string, any) -> variant", variants::insert::<false>),
+    rows("try_variant_insert", "(variant, string, any) -> variant?", variants::insert::<true>),
+    rows("variant_array_append", "(variant, string, any) -> variant", variants::array_append::<false>),
+    rows("try_variant_array_append", "(variant, string, any) -> variant?", variants::array_append::<true>),
+    // Times of day.
+    rows("to_time", "(string, string?) -> time?", times::to_time::<false>),
+    rows("try_to_time", "(string, string?) -> time?", times::to_time::<true>),
+    rows("make_time", "(int, int, decimal(16,6)) -> time", times::make_time),
+    built("current_time localtime", "(int = 6) -> time", build::current_time),
+    rows("time_from_micros", "(bigint) -> time", times::from_count::<1>),
+    rows("time_to_micros", "(time) -> bigint", times::to_count::<1>),
+    rows("time_from_millis", "(bigint) -> time", times::from_count::<1000>),
+    rows("time_to_millis", "(time) -> bigint", times::to_count::<1000>),
+    rows("time_from_seconds", "(decimal(26,6)) -> time", times::from_seconds),
+    rows("time_to_seconds", "(time) -> decimal(14,6)", times::to_seconds),
+    rows("time_diff", "(string, time, time) -> bigint", times::diff),
+    rows("time_trunc", "(string, time) -> time", times::trunc),
+    built("time_bucket", "(any, any, any = '1970-01-01') -> timestamp", build::time_bucket),
+    // Ciphers.
+    rows(
+        "aes_encrypt",
+        "(binary, binary, string = 'GCM', string = 'DEFAULT', binary = '', binary = '') -> binary?",
+        ciphers::encrypt,
+    ),
+    rows(
+        "aes_decrypt",
+        "(binary, binary, string = 'GCM', string = 'DEFAULT', binary = '') -> binary?",
+        ciphers::decrypt::<false>,
+    ),
+    rows(
+        "try_aes_decrypt",
+        "(binary, binary, string = 'GCM', string = 'DEFAULT', binary = '') -> binary?",
+        ciphers::decrypt::<true>,
+    ),
+    rows("hmac", "(binary, binary, string = 'SHA-256') -> binary", digest::hmac),
+    rows("to_base32", "(binary) -> string", encoding::to_base32),
+    rows("from_base32", "(string) -> binary", encoding::from_base32),
+    // Sketches.
+    rows("hll_sketch_estimate", "(binary) -> bigint", sketches::hll_estimate),
+    rows("theta_sketch_estimate", "(binary) -> bigint", sketches::theta_estimate),
+    rows("hll_union", "(binary, binary, boolean = false) -> binary", |call| {
+        sketches::of_two(call, sketches::hll_union)
+    }),
+    rows("theta_union", "(binary, binary, int = 12) -> binary", |call| {
+        sketches::of_two(call, sketches::theta_union)
+    }),
+    rows("theta_intersection", "(binary, binary) -> binary", |call| {
+        sketches::of_two(call, sketches::theta_intersection)
+    }),
+    rows("theta_difference", "(binary, binary) -> binary", sketches::theta_difference),
+    rows("kll_sketch_merge_bigint", "(binary, binary) -> binary", |call| {
+        sketches::of_two(call, sketches::kll_merge::<Int64Type>)
+    }),
+    rows("kll_sketch_get_n_bigint", "(binary) -> bigint", sketches::kll_count::<Int64Type>),
+    rows("kll_sketch_to_string_bigint", "(binary) -> string", sketches::kll_text::<Int64Type>),
+    operator("kll_sketch_get_quantile_bigint", |a, s| {
+        build::ask_sketch("kll_quantile_bigint", a, [DataType::Double, DataType::Long], s)
+    }),
+    operator("kll_sketch_get_rank_bigint", |a, s| {
+        build::ask_sketch("kll_rank_bigint", a, [DataType::Long, DataType::Double], s)
+    }),
+    rows("kll_sketch_merge_float", "(binary, binary) -> binary", |call| {
+        sketches::of_two(call, sketches::kll_merge::<Float32Type>)
+    }),
+    rows("kll_sketch_get_n_float", "(binary) -> bigint", sketches::kll_count::<Float32Type>),
+    rows("kll_sketch_to_string_float", "(binary) -> string", sketches::kll_text::<Float32Type>),
+    operator("kll_sketch_get_quantile_float", |a, s| {
+        build::ask_sketch("kll_quantile_float", a, [DataType::Double, DataType::Float], s)
+    }),
+    operator("kll_sketch_get_rank_float", |a, s| {
+        build::ask_sketch("kll_rank_float", a, [DataType::Float, DataType::Double], s)
+    }),
+    rows("kll_sketch_merge_double", "(binary, binary) -> binary", |call| {
+        sketches::of_two(call, sketches::kll_merge::<Float64Type>)
+    }),
+    rows("kll_sketch_get_n_double", "(binary) -> bigint", sketches::kll_count::<Float64Type>),
+    rows("kll_sketch_to_string_double", "(binary) -> string", sketches::kll_text::<Float64Type>),
+    operator("kll_sketch_get_quantile_double", |a, s| {
+        build::ask_sketch("kll_quantile_double", a, [DataType::Double, DataType::Double], s)
+    }),
+    operator("kll_sketch_get_rank_double", |a, s| {
+        build::ask_sketch("kll_rank_double", a, [DataType::Double, DataType::Double], s)
+    }),
     // The rest.
     rows("hash", "(any...) -> int!", hash::hash),
     rows("xxhash64", "(any...) -> bigint!", hash::xxhash64),
@@ -454,9 +602,8 @@ pub(crate) const TABLE: &[Entry] = &[
     operator("to_number", |a, s| build::to_number(a, false, s)),
     operator("try_to_number", |a, s| build::to_number(a, true, s)),
     operator("window", build::time_window),
-    operator("from_csv", |a, s| build::csv("from_csv", a, s)),
-    operator("to_csv", |a, s| build::csv("to_csv", a, s)),
-    rows("schema_of_csv", "(string) -> string", csv::schema_of_csv),
+    operator("session_window", build::session_window),
+    built("window_time", "(any) -> timestamp", build::window_time),
     rows("vector_inner_product", "(array<float>, array<float>) -> float?", vectors::inner_product),
     rows("vector_cosine_similarity", "(array<float>, array<float>) -> float?", vectors::cosine_similarity),
     rows("vector_l2_distance", "(array<float>, array<float>) -> float?", vectors::distance),
@@ -470,14 +617,24 @@ pub(crate) const TABLE: &[Entry] = &[
     rows("try_validate_utf8", "(S) -> string?", strings::try_validate_utf8),
     rows("make_valid_utf8", "(S) -> string", strings::make_valid_utf8),
     rows("jaro_winkler_similarity", "(string, string) -> double", strings::jaro_winkler),
-    chance("shuffle", "(array<T>, bigint?) -> array<T>", misc::shuffle),
-    chance("randstr", "(int, bigint?) -> string", misc::randstr),
     operator("format_number", build::format_number),
     rows("format_string printf", "(string, any...) -> string", numbers::format_string),
-    chance("uuid", "() -> string!", misc::uuid),
-    operator("rand random", |a, s| build::rand("rand", a, s)),
-    operator("randn", |a, s| build::rand("randn", a, s)),
-    built("monotonically_increasing_id", "() -> bigint!", build::monotonically_increasing_id),
+    operator("rand random", |a, s| build::by_chance("rand", a, s)),
+    operator("randn", |a, s| build::by_chance("randn", a, s)),
+    operator("uuid", |a, s| build::by_chance("uuid", a, s)),
+    operator("shuffle", |a, s| build::by_chance("shuffle", a, s)),
+    operator("randstr", |a, s| build::by_chance("randstr", a, s)),
+    built("uniform", "(N, N, bigint?) -> N", build::uniform),
+    built("monotonically_increasing_id", "() -> bigint!", |_, _| Ok(build::Position::Row.typed())),
+    built("spark_partition_id", "() -> int!", |_, _| Ok(build::Position::Partition.typed())),
+    operator("distributed_sequence_id", build::sequence_id),
+    operator("input_file_name", |a, s| build::of_file(a, "file_path", build::constant("")?, s)),
+    operator("input_file_block_start", |a, s| {
+        build::of_file(a, "file_block_start", build::constant(-1i64)?, s)
+    }),
+    operator("input_file_block_length", |a, s| {
+        build::of_file(a, "file_block_length", build::constant(-1i64)?, s)
+    }),
     chance("raise_error", "(string) -> void?", misc::raise_error),
     chance("assert_true", "(boolean, string = 'the condition is not true!') -> void?", misc::assert_true),
     built("typeof", "(any) -> string!", |b, _| build::constant(b.arguments[0].data_type.simple_string())),
@@ -485,51 +642,20 @@ pub(crate) const TABLE: &[Entry] = &[
 
 /// Functions of Spark's that we do not have, so that whoever calls one is told so, and not that Spark knows none.
 pub(crate) const REFUSED: &[&str] = &[
-    "aes_",
-    "try_aes_",
     "approx_top_k",
-    "bitmap_and",
-    "bitmap_or",
-    "bitmap_construct",
     "collat",
-    "collect_union",
     "count_min_sketch",
     "counter_diff",
     "from_avro",
     "from_protobuf",
-    "from_xml",
-    "histogram_numeric",
-    "hll_",
-    "hmac",
-    "input_file_block",
-    "is_valid_variant",
-    "is_variant_null",
     "java_method",
-    "kll_",
-    "parse_json",
     "reflect",
     "schema_of_avro",
-    "schema_of_variant",
-    "schema_of_xml",
-    "session_window",
-    "spark_partition_id",
     "st_",
-    "theta_",
-    "time_",
+    "timestamp_nanos",
     "to_avro",
     "to_protobuf",
-    "to_time",
-    "to_variant",
-    "to_xml",
-    "try_parse_json",
     "try_reflect",
-    "try_to_time",
-    "try_variant_",
     "tuple_",
-    "uniform",
-    "variant_",
-    "vector_avg",
-    "vector_sum",
-    "window_time",
-    "xpath",
+    "unix_nanos",
 ];

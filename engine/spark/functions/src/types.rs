@@ -98,6 +98,7 @@ pub fn spark_type(data_type: &Arrow) -> Result<DataType, Condition> {
             },
             other => return Err(Condition::unsupported(format!("a map of {other}"))),
         },
+        variant if crate::variant::is_variant(variant) => DataType::Variant,
         Arrow::Struct(fields) => {
             let field = |f: &Arc<ArrowField>| {
                 Ok(Field {

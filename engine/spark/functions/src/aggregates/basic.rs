@@ -38,6 +38,8 @@ pub(super) fn count(mut call: Aggregation<'_>) -> Built {
     call.ignore_nulls = None;
     let counted = match call.arguments.as_slice() {
         [] => one(),
+        // The planner answers `count(1)` from the footers of files.
+        [value] if !call.distinct && value.expr.as_literal().is_some_and(|value| !value.is_null()) => one(),
         [value] => value.clone(),
         values => {
             let there = all_there(values, call.session)?;
@@ -249,4 +251,11 @@ pub(super) fn by(mut call: Aggregation<'_>, largest: bool) -> Built {
     let found = typed(call.call(function, vec![pair.expr]), pair.data_type, true);
     let second = typed(lit(1i32), DataType::Integer, false);
     table::call("field", vec![found, second], (data_type, true), call.session)
+}
+
+/// Which keys a row of totals leaves out, a bit for each. Without arguments, whoever plans it puts in all keys.
+pub(super) fn grouping(call: Aggregation<'_>, data_type: DataType) -> Built {
+    let keys = call.arguments.iter().map(|key| key.expr.clone()).collect();
+    let bits = call.call(native::grouping::grouping_udaf(), keys);
+    Ok(typed(datafusion::logical_expr::cast(bits, crate::arrow_type(&data_type)), data_type, false))
 }

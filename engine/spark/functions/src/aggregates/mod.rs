@@ -1,10 +1,11 @@
 //! Aggregates, of groups and of windows.
 //!
-//! Most are DataFusion's, with functions of ours over them where Spark gives something else: so no state of ours has to travel between
-//! executors. What needs all values of a group gathers them first (`array_agg`).
+//! Most are DataFusion's, with functions of ours over them where Spark gives something else.
+//! What needs all values of a group gathers them first (`array_agg`).
 
 mod basic;
 mod gathered;
+pub(crate) mod sketched;
 mod windows;
 
 pub(crate) use windows::window;
@@ -77,7 +78,7 @@ impl Aggregation<'_> {
 }
 
 impl Order {
-    pub(crate) fn sort(&self) -> Sort {
+    pub fn sort(&self) -> Sort {
         Sort::new(self.value.expr.clone(), !self.descending, self.nulls_first)
     }
 }
@@ -110,6 +111,8 @@ type Build = fn(Aggregation<'_>) -> Built;
 /// All aggregates by their names.
 const TABLE: &[(&str, Build)] = &[
     ("count", basic::count),
+    ("grouping", |a| basic::grouping(a, DataType::Byte)),
+    ("grouping_id", |a| basic::grouping(a, DataType::Long)),
     ("count_if", basic::count_if),
     ("sum", |a| basic::sum(a, false)),
     ("try_sum", |a| basic::sum(a, true)),
@@ -145,6 +148,11 @@ const TABLE: &[(&str, Build)] = &[
     ("min_by", |a| basic::by(a, false)),
     ("collect_list array_agg", gathered::list),
     ("collect_set", gathered::set),
+    ("collect_union", gathered::union),
+    ("schema_of_variant_agg", |a| gathered::of_all(a, "schema_of_variants")),
+    ("vector_sum", |a| gathered::of_all(a, "sum_of_vectors")),
+    ("vector_avg", |a| gathered::of_all(a, "mean_of_vectors")),
+    ("histogram_numeric", gathered::histogram),
     ("median", |a| gathered::percentile(a, true)),
     ("percentile percentile_cont", |a| gathered::percentile(a, false)),
     ("percentile_approx approx_percentile percentile_disc", gathered::quantile),
@@ -156,7 +164,18 @@ const TABLE: &[(&str, Build)] = &[
 ];
 
 fn find(name: &str) -> Option<Build> {
+    if sketched::names().any(|known| known == name) {
+        return Some(sketched::build);
+    }
     TABLE.iter().find(|(names, _)| names.split(' ').any(|known| known == name)).map(|(_, build)| *build)
+}
+
+pub(crate) fn names() -> impl Iterator<Item = &'static str> {
+    TABLE
+        .iter()
+        .flat_map(|(names, _)| names.split(' '))
+        .chain(sketched::names())
+        .chain(windows::NAMES.iter().copied())
 }
 
 pub(crate) fn has(name: &str) -> bool {

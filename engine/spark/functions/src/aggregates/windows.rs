@@ -11,7 +11,7 @@ use datafusion::logical_expr::{Expr, WindowFunctionDefinition, WindowUDF, lit};
 use firesteel_spark_tree::{CastMode, Condition, DataType};
 use std::sync::Arc;
 
-const NAMES: &[&str] =
+pub(super) const NAMES: &[&str] =
     &["row_number", "rank", "dense_rank", "percent_rank", "cume_dist", "ntile", "lag", "lead", "nth_value"];
 
 pub(super) fn has(name: &str) -> bool {

@@ -1,32 +1,70 @@
 //! Numbers of rows, and of chance.
 
-use super::{Built, known_int, wrong};
+use super::{Built, constant, to, wrong};
 use crate::signature::Bound;
-use crate::{Over, Session, Typed, aggregates, table};
-use datafusion::logical_expr::{BinaryExpr, Expr, Operator, lit};
+use crate::{Session, Typed, table};
+use datafusion::logical_expr::Expr;
+use datafusion::logical_expr::expr::Placeholder;
 use firesteel_spark_tree::DataType;
 
-/// The number of a row, from 0, over the whole query: functions cannot see where a row stands, a window can.
-fn row_number(session: &Session) -> Built {
-    let number = aggregates::window("row_number", Vec::new(), None, &Over::default(), session)?;
-    let number = super::to(number, &DataType::Long, session)?;
-    let expr = BinaryExpr::new(Box::new(number.expr), Operator::Minus, Box::new(lit(1i64)));
-    Ok(Typed { expr: Expr::BinaryExpr(expr), data_type: DataType::Long, nullable: false })
+/// Where a row stands. Functions cannot see that: they have a placeholder, for which whoever plans them puts in a column.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Position {
+    /// The partition in the upper bits, the place in it in the lower 33.
+    Row,
+    Partition,
 }
 
-pub(crate) fn monotonically_increasing_id(_: Bound, session: &Session) -> Built {
-    row_number(session)
-}
-
-/// `rand()` and `rand(seed)`: the same seed gives the same numbers, though not Spark's.
-pub(crate) fn rand(name: &str, arguments: Vec<Typed>, session: &Session) -> Built {
-    match arguments.as_slice() {
-        [] => table::call(name, Vec::new(), (DataType::Double, false), session),
-        [seed] => {
-            let seed = i64::from(known_int(name, "seed", seed, session)?);
-            let arguments = vec![super::constant(seed)?, row_number(session)?];
-            table::call(&format!("{name}_of_row"), arguments, (DataType::Double, false), session)
-        }
-        _ => Err(wrong(name, "[0, 1]", &arguments)),
+impl Position {
+    pub fn of(expr: &Expr) -> Option<Self> {
+        let Expr::Placeholder(_) = expr else { return None };
+        [Self::Row, Self::Partition].into_iter().find(|position| position.typed().expr == *expr)
     }
+
+    pub(crate) fn typed(self) -> Typed {
+        let data_type = if self == Self::Row { DataType::Long } else { DataType::Integer };
+        Typed {
+            expr: Expr::Placeholder(Placeholder::new_with_field(format!("${self:?}"), None)),
+            data_type,
+            nullable: false,
+        }
+    }
+}
+
+/// Which argument of a function of chance is its seed.
+pub fn seed_position(name: &str) -> Option<usize> {
+    match name {
+        "rand" | "random" | "randn" | "uuid" => Some(0),
+        "shuffle" | "randstr" => Some(1),
+        "uniform" => Some(2),
+        _ => None,
+    }
+}
+
+/// A function of a seed and a row's position. Without a seed each value has one of its own.
+pub(crate) fn by_chance(name: &str, mut arguments: Vec<Typed>, session: &Session) -> Built {
+    let at = seed_position(name).unwrap_or(0);
+    let source = match arguments.len().checked_sub(at) {
+        Some(0) => [table::helper("any_seed", Vec::new(), session)?, constant(0i64)?],
+        Some(1) => [arguments.remove(at), Position::Row.typed()],
+        _ => return Err(wrong(name, &format!("[{at}, {}]", at + 1), &arguments)),
+    };
+    table::helper(&format!("{name}_of"), source.into_iter().chain(arguments).collect(), session)
+}
+
+pub(crate) fn uniform(mut bound: Bound, session: &Session) -> Built {
+    let share = by_chance("rand", bound.arguments.split_off(2), session)?;
+    let [low, high] =
+        crate::operators::two("uniform", super::all_to(bound.arguments, &DataType::Double, session)?)?;
+    let above =
+        table::scalar("*", vec![table::scalar("-", vec![high, low.clone()], session)?, share], session)?;
+    to(table::scalar("+", vec![low, above], session)?, &bound.data_type, session)
+}
+
+/// 0, 1, 2 … over all rows.
+pub(crate) fn sequence_id(_: Vec<Typed>, session: &Session) -> Built {
+    let over =
+        crate::Over { order_by: vec![Position::Row.typed().expr.sort(true, true)], ..Default::default() };
+    let number = crate::window("count", Vec::new(), false, None, None, over, session)?;
+    table::scalar("-", vec![number, constant(1i64)?], session)
 }

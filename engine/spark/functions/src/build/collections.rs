@@ -190,13 +190,11 @@ pub(crate) fn named_struct(arguments: Vec<Typed>, session: &Session) -> Built {
 }
 
 /// Arrays side by side. The plan gives the names of the fields as a constant text each, in front, where it knows them.
-pub(crate) fn arrays_zip(arguments: Vec<Typed>, session: &Session) -> Built {
+pub fn arrays_zip(names: Vec<String>, arguments: Vec<Typed>, session: &Session) -> Built {
     let mut fields = Vec::with_capacity(arguments.len());
-    for (at, argument) in arguments.iter().enumerate() {
+    for (at, (argument, name)) in arguments.iter().zip(names).enumerate() {
         match &argument.data_type {
-            DataType::Array { element, .. } => {
-                fields.push(Field::new(at.to_string(), (**element).clone(), true))
-            }
+            DataType::Array { element, .. } => fields.push(Field::new(name, (**element).clone(), true)),
             other => return Err(unexpected("arrays_zip", at, "\"ARRAY\"", other)),
         }
     }
@@ -276,4 +274,15 @@ pub(crate) fn sequence(arguments: Vec<Typed>, session: &Session) -> Built {
 fn one_day(_: &Session) -> Built {
     let day = ScalarValue::DurationMicrosecond(Some(crate::time::DAY));
     Ok(Typed { expr: Expr::Literal(day, None), data_type: crate::types::DAY_TIME, nullable: false })
+}
+
+/// The field of a struct at this place.
+pub fn field(whole: Typed, at: usize, session: &Session) -> Built {
+    let like = match &whole.data_type {
+        DataType::Struct(fields) if at < fields.len() => {
+            (fields[at].data_type.clone(), whole.nullable || fields[at].nullable)
+        }
+        other => return Err(cannot_extract(other)),
+    };
+    table::call("field", vec![whole, constant(at as i32)?], like, session)
 }

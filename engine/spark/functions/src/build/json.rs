@@ -8,9 +8,14 @@ use datafusion::common::ScalarValue;
 use datafusion::logical_expr::lit;
 use firesteel_spark_tree::{Condition, DataType};
 
-/// Options that change what comes out; those that only tune Spark's reader are taken as they are.
-const KNOWN: &[&str] = &["dateformat", "timestampformat", "mode"];
-const HARMLESS: &[&str] = &["timezone", "locale", "allowsinglequotes", "ignorenullfields"];
+/// Options that change what comes out, by the functions that have them. Any other is refused, unless it only tunes Spark's reader.
+const KNOWN: &[(&str, &str)] = &[
+    ("json xml csv", "dateformat timestampformat timezone mode columnnameofcorruptrecord"),
+    ("json", "ignorenullfields"),
+    ("xml", "rowtag valuetag attributeprefix excludeattribute"),
+    ("csv", "sep delimiter quote escape nullvalue ignoreleadingwhitespace ignoretrailingwhitespace"),
+];
+const HARMLESS: &[&str] = &["locale", "allowsinglequotes", "multiline"];
 
 /// A constant map of texts as lines that travel with the call.
 fn options(function: &str, value: Option<&Typed>) -> Result<Typed, Condition> {
@@ -30,7 +35,10 @@ fn options(function: &str, value: Option<&Typed>) -> Result<Typed, Condition> {
             if HARMLESS.contains(&name.as_str()) {
                 continue;
             }
-            if !KNOWN.contains(&name.as_str()) {
+            let mut own = KNOWN
+                .iter()
+                .filter(|(formats, _)| formats.split(' ').any(|format| function.ends_with(format)));
+            if !own.any(|(_, options)| options.split(' ').any(|known| known == name)) {
                 return Err(Condition::unsupported(format!("the option `{name}` of `{function}`")));
             }
             lines.push_str(&format!("{name} {}\n", values.as_string::<i32>().value(row)));
@@ -39,19 +47,20 @@ fn options(function: &str, value: Option<&Typed>) -> Result<Typed, Condition> {
     Ok(Typed { expr: lit(lines), data_type: DataType::String, nullable: false })
 }
 
-pub(crate) fn from_json(arguments: Vec<Typed>, session: &Session) -> Built {
+/// `from_json`, `from_xml`, `from_csv`
+pub(crate) fn parse(name: &str, arguments: Vec<Typed>, session: &Session) -> Built {
     let (json, schema, given) = match arguments.as_slice() {
         [json, schema] => (json, schema, None),
         [json, schema, options] => (json, schema, Some(options)),
-        _ => return Err(wrong("from_json", "[2, 3]", &arguments)),
+        _ => return Err(wrong(name, "[2, 3]", &arguments)),
     };
-    let schema = known_text("from_json", "schema", schema)?;
+    let schema = known_text(name, "schema", schema)?;
     let data_type = match schema.trim_start().starts_with(['{', '"']) {
         true => DataType::from_json(&schema)?,
         false => DataType::from_ddl(&schema)?,
     };
-    let arguments = vec![to(json.clone(), &DataType::String, session)?, options("from_json", given)?];
-    table::call("from_json", arguments, (nullable_inside(data_type), true), session)
+    let arguments = vec![to(json.clone(), &DataType::String, session)?, options(name, given)?];
+    table::call(name, arguments, (nullable_inside(data_type), true), session)
 }
 
 /// Whatever a text says may be missing.
@@ -74,16 +83,20 @@ fn nullable_inside(data_type: DataType) -> DataType {
     }
 }
 
-pub(crate) fn to_json(arguments: Vec<Typed>, session: &Session) -> Built {
+/// `to_json`, `to_xml`, `to_csv`
+pub(crate) fn print(name: &str, arguments: Vec<Typed>, session: &Session) -> Built {
     let (value, given) = match arguments.as_slice() {
         [value] => (value, None),
         [value, options] => (value, Some(options)),
-        _ => return Err(wrong("to_json", "[1, 2]", &arguments)),
+        _ => return Err(wrong(name, "[1, 2]", &arguments)),
     };
-    if !matches!(value.data_type, DataType::Struct(_) | DataType::Array { .. } | DataType::Map { .. }) {
-        return Err(unexpected("to_json", 0, "(\"STRUCT\" or \"ARRAY\" or \"MAP\")", &value.data_type));
+    if !matches!(
+        value.data_type,
+        DataType::Struct(_) | DataType::Array { .. } | DataType::Map { .. } | DataType::Variant
+    ) {
+        return Err(unexpected(name, 0, "(\"STRUCT\" or \"ARRAY\" or \"MAP\")", &value.data_type));
     }
-    table::call("to_json", vec![value.clone(), options("to_json", given)?], (DataType::String, true), session)
+    table::call(name, vec![value.clone(), options(name, given)?], (DataType::String, true), session)
 }
 
 /// `format_number(x, 2)`, `format_number(x, '#,##0.00')`
@@ -120,42 +133,34 @@ pub(crate) fn url_decode(arguments: Vec<Typed>, try_: bool, session: &Session) -
     Ok(Typed { nullable: found.nullable || try_, ..found })
 }
 
-/// `from_csv(text, schema)`, `to_csv(struct)`; of the options only the separator.
-pub(crate) fn csv(name: &str, mut arguments: Vec<Typed>, session: &Session) -> Built {
-    let most = if name == "from_csv" { 3 } else { 2 };
-    if arguments.is_empty() || !(most - 1..=most).contains(&arguments.len()) {
-        return Err(wrong(name, &format!("[{}, {most}]", most - 1), &arguments));
+/// `schema_of_json`, `schema_of_xml`, `schema_of_csv`
+pub(crate) fn schema_of(name: &str, bound: crate::signature::Bound, session: &Session) -> Built {
+    let options = options(name, bound.arguments.get(1))?;
+    table::call(name, vec![super::first(bound)?, options], (DataType::String, false), session)
+}
+
+/// `variant_get(variant, path, type)`
+pub(crate) fn variant_get(name: &str, mut bound: crate::signature::Bound, session: &Session) -> Built {
+    let data_type = DataType::from_ddl(&known_text(name, "type", &bound.arguments.remove(2))?)?;
+    table::call(name, bound.arguments, (nullable_inside(data_type), true), session)
+}
+
+/// A question to a sketch, or an array of them: the types of one question and of its answer.
+pub(crate) fn ask_sketch(
+    name: &str,
+    arguments: Vec<Typed>,
+    mut types: [DataType; 2],
+    session: &Session,
+) -> Built {
+    let [sketch, question] = crate::operators::two(name, arguments)?;
+    if matches!(question.data_type, DataType::Array { .. }) {
+        types = types.map(|element| DataType::Array { element: Box::new(element), contains_null: false });
     }
-    let given = if arguments.len() == most { arguments.pop() } else { None };
-    let separator = match given.as_ref().and_then(super::known_value) {
-        Some(ScalarValue::Map(map)) => {
-            let entries = map.value(0);
-            let texts =
-                |at: usize| arrow::compute::cast(entries.column(at), &arrow::datatypes::DataType::Utf8);
-            let (Ok(names), Ok(values)) = (texts(0), texts(1)) else {
-                return Err(Condition::unsupported("these options"));
-            };
-            match (names.len(), names.as_string::<i32>()) {
-                (0, _) => ",".to_owned(),
-                (1, names) if ["sep", "delimiter"].contains(&names.value(0)) => {
-                    values.as_string::<i32>().value(0).to_owned()
-                }
-                _ => return Err(Condition::unsupported(format!("options of `{name}` other than `sep`"))),
-            }
-        }
-        None if given.is_some() => {
-            return Err(Condition::unsupported(format!("options of `{name}` that are no constants")));
-        }
-        _ => ",".to_owned(),
-    };
-    let data_type = match arguments.get(1) {
-        Some(schema) => match DataType::from_ddl(&known_text(name, "schema", schema)?)? {
-            data_type @ DataType::Struct(_) => nullable_inside(data_type),
-            other => return Err(unexpected(name, 1, "\"STRUCT\"", &other)),
-        },
-        None => DataType::String,
-    };
-    arguments.truncate(1);
-    arguments.push(super::constant(separator.as_str())?);
-    table::call(name, arguments, (data_type, true), session)
+    let [asked, answer] = types;
+    table::call(
+        name,
+        vec![to(sketch, &DataType::Binary, session)?, to(question, &asked, session)?],
+        (answer, true),
+        session,
+    )
 }

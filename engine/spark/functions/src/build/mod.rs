@@ -7,22 +7,28 @@ mod numbers;
 mod pictures;
 mod text;
 mod time;
+mod windows;
 
 pub(crate) use chance::*;
+pub use chance::{Position, seed_position};
 pub(crate) use collections::*;
-pub use collections::{extract, update_field};
+pub use collections::{arrays_zip, extract, field, update_field};
 pub(crate) use json::*;
 pub(crate) use numbers::*;
 pub(crate) use pictures::*;
 pub(crate) use text::*;
 pub(crate) use time::*;
+pub use windows::with_sessions;
+pub(crate) use windows::*;
 
 use crate::signature::{Bound, wrong_count};
 use crate::{Session, Typed, cast, spark_type, table};
 use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::execution::context::ExecutionProps;
 use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext;
+use datafusion::logical_expr::simplify::SimplifyContext;
 use datafusion::logical_expr::{ColumnarValue, Expr, Literal, lit};
+use datafusion::optimizer::simplify_expressions::ExprSimplifier;
 use datafusion::physical_expr::create_physical_expr;
 use firesteel_spark_tree::{CastMode, Condition, DataType};
 
@@ -55,6 +61,23 @@ pub(crate) fn first(bound: Bound) -> Built {
     arguments.pop().ok_or_else(|| Condition::unsupported("a function without an argument"))
 }
 
+/// Whether this function is the name of a type.
+pub fn is_cast(name: &str) -> bool {
+    "boolean tinyint smallint int bigint float double decimal string binary date timestamp"
+        .split(' ')
+        .any(|known| known == name)
+}
+
+/// `input_file_name()` and its kin: a field of the struct that describes a row's file, which whoever plans it passes if there is one.
+pub(crate) fn of_file(file: Vec<Typed>, name: &str, without: Typed, session: &Session) -> Built {
+    let Some(file) = file.into_iter().next() else { return Ok(without) };
+    let mut value = extract(file, option(name), session)?;
+    if value.data_type == DataType::String {
+        value = table::scalar("regexp_replace", vec![value, option("^file:/"), option("file:///")], session)?;
+    }
+    table::scalar("coalesce", vec![value, without], session)
+}
+
 /// `int('1')`, `date('2020-01-01')`
 pub(crate) fn as_type(arguments: Vec<Typed>, data_type: DataType, session: &Session) -> Built {
     to(crate::operators::one(&data_type.simple_string(), arguments)?, &data_type, session)
@@ -69,16 +92,23 @@ fn all_to(values: Vec<Typed>, data_type: &DataType, session: &Session) -> Result
 }
 
 /// What an expression without columns gives; nothing if it has some, or fails.
-pub(crate) fn known_value(value: &Typed) -> Option<ScalarValue> {
-    if let Expr::Literal(scalar, _) = &value.expr {
-        return Some(scalar.clone());
-    }
+pub fn known_value(value: &Typed) -> Option<ScalarValue> {
     if value.expr.any_column_refs() || value.expr.is_volatile() {
         return None;
     }
+    evaluate(&value.expr).ok()
+}
+
+/// The value of an expression without columns.
+pub fn evaluate(expr: &Expr) -> datafusion::error::Result<ScalarValue> {
+    if let Expr::Literal(scalar, _) = expr {
+        return Ok(scalar.clone());
+    }
     let schema = DFSchema::empty();
+    // Some of DataFusion's functions, such as coalesce, exist only until they are simplified.
+    let simplifier = ExprSimplifier::new(SimplifyContext::default());
     let expr = create_physical_expr(
-        &value.expr,
+        &simplifier.simplify(simplifier.coerce(expr.clone(), &schema)?)?,
         &schema,
         &ExecutionProps::new(),
         &PhysicalPlanningContext::default(),
@@ -89,9 +119,9 @@ pub(crate) fn known_value(value: &Typed) -> Option<ScalarValue> {
         Vec::new(),
         &options,
     );
-    match expr.ok()?.evaluate(&row.ok()?).ok()? {
-        ColumnarValue::Scalar(scalar) => Some(scalar),
-        ColumnarValue::Array(array) => ScalarValue::try_from_array(&array, 0).ok(),
+    match expr?.evaluate(&row?)? {
+        ColumnarValue::Scalar(scalar) => Ok(scalar),
+        ColumnarValue::Array(array) => ScalarValue::try_from_array(&array, 0),
     }
 }
 

@@ -17,6 +17,7 @@ pub(crate) fn part(name: &str, bound: Bound, session: &Session) -> Built {
 /// `date_part('month', d)`, of intervals, too.
 pub(crate) fn date_part(arguments: Vec<Typed>, session: &Session) -> Built {
     let [field, source] = crate::operators::two("date_part", arguments)?;
+    let source = on_a_clock(source, session)?;
     let field = known_text("date_part", "field", &field)?;
     let name = match field.to_uppercase().as_str() {
         "YEAR" | "Y" | "YEARS" | "YR" | "YRS" => "year",
@@ -140,6 +141,24 @@ pub(crate) fn convert_timezone(mut arguments: Vec<Typed>, session: &Session) -> 
 }
 
 pub(crate) fn make_timestamp(mut arguments: Vec<Typed>, ntz: bool, try_: bool, session: &Session) -> Built {
+    if let [date, rest @ ..] = arguments.as_slice()
+        && rest.len() < 3
+    {
+        let time = rest.first().cloned().map_or_else(|| constant("00:00"), Ok)?;
+        let clock = table::helper("on_day", vec![date.clone(), time], session)?;
+        return match rest.get(1) {
+            _ if ntz => Ok(clock),
+            None => to(clock, &DataType::Timestamp, session),
+            Some(zone) => {
+                let in_utc = to(
+                    clock,
+                    &DataType::Timestamp,
+                    &Session { time_zone: "UTC".to_owned(), ..session.clone() },
+                )?;
+                table::scalar("to_utc_timestamp", vec![in_utc, zone.clone()], session)
+            }
+        };
+    }
     if !(6..=7).contains(&arguments.len()) {
         return Err(wrong("make_timestamp", "[6, 7]", &arguments));
     }
@@ -211,4 +230,46 @@ pub(crate) fn current_timestamp(_: Bound, session: &Session) -> Built {
 
 pub(crate) fn localtimestamp(_: Bound, session: &Session) -> Built {
     moment(ScalarValue::TimestampMicrosecond(Some(now(session)?), None), DataType::TimestampNtz)
+}
+
+/// A TIME as a moment of some day, which has hours and minutes; other values as they are.
+fn on_a_clock(value: Typed, session: &Session) -> Built {
+    match value.data_type {
+        DataType::Time { .. } => table::helper("on_day", vec![constant("1970-01-01")?, value], session),
+        _ => Ok(value),
+    }
+}
+
+/// `hour`, `minute`, `second`. A clock without a zone is read as it is: it may show an hour that the session's zone skips.
+pub(crate) fn clock_part(name: &str, bound: Bound, session: &Session) -> Built {
+    let value = on_a_clock(super::first(bound)?, session)?;
+    let value = if value.data_type == DataType::TimestampNtz {
+        value
+    } else {
+        to(value, &DataType::Timestamp, session)?
+    };
+    own("date_part", vec![value, super::option(name)], DataType::Integer, session)
+}
+
+pub(crate) fn current_time(bound: Bound, session: &Session) -> Built {
+    let digits = super::known_int("current_time", "precision", &super::first(bound)?, session)?.clamp(0, 6);
+    let micros =
+        crate::time::zone::Zone::parse(&session.time_zone)?.local(session.now).rem_euclid(crate::time::DAY);
+    let nanos = (micros - micros % 10i64.pow(6 - digits as u32)) * 1000;
+    crate::literal(&firesteel_spark_tree::Literal::Time { nanos, precision: digits as u8 })
+}
+
+/// `time_bucket(size, time, origin)`, by the session's clock.
+pub(crate) fn time_bucket(mut bound: Bound, session: &Session) -> Built {
+    let data_type = if bound.arguments[1].data_type == DataType::TimestampNtz {
+        DataType::TimestampNtz
+    } else {
+        DataType::Timestamp
+    };
+    let clocks = super::all_to(bound.arguments.split_off(1), &DataType::TimestampNtz, session)?;
+    to(
+        own("time_bucket", [bound.arguments, clocks].concat(), DataType::TimestampNtz, session)?,
+        &data_type,
+        session,
+    )
 }

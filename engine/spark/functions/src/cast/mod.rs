@@ -35,7 +35,10 @@ pub fn cast(value: Typed, to: &DataType, mode: CastMode, session: &Session) -> R
         CastMode::Session | CastMode::Legacy => "legacy",
     };
     rules::check(&value.data_type, to, mode != "legacy")?;
-    let nullable = value.nullable || mode == "try" || rules::may_lose(&value.data_type, to);
+    let nullable = value.nullable
+        || mode == "try"
+        || value.data_type == DataType::Variant
+        || rules::may_lose(&value.data_type, to);
     if let Some(moment) = special(&value, to, session) {
         return Ok(Typed { expr: Expr::Literal(moment, None), data_type: to.clone(), nullable });
     }
@@ -94,4 +97,8 @@ fn special(value: &Typed, to: &DataType, session: &Session) -> Option<ScalarValu
         DataType::TimestampNtz => Some(ScalarValue::TimestampMicrosecond(Some(local), None)),
         _ => None,
     }
+}
+
+pub(crate) fn can_cast(from: &DataType, to: &DataType) -> bool {
+    rules::check(from, to, true).is_ok()
 }

@@ -44,7 +44,8 @@ fn allowed(from: &DataType, to: &DataType, ansi: bool) -> bool {
     let interval = |t: &DataType| matches!(t, T::DayTimeInterval { .. } | T::YearMonthInterval { .. });
     match (from, to) {
         (a, b) if a == b => true,
-        (T::Null, _) => true,
+        (T::Null | T::Variant, _) | (T::Time { .. }, T::Time { .. }) => true,
+        (from, T::Variant) => !matches!(from, T::Struct(_) | T::Map { .. }),
         (_, to) if is_text(to) => true,
         (T::Array { element: a, .. }, T::Array { element: b, .. }) => allowed(a, b, ansi),
         (T::Map { key: k, value: v, .. }, T::Map { key, value, .. }) => {

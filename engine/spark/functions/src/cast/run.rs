@@ -9,6 +9,7 @@ use crate::spark_type;
 use crate::text::{Cells, Style, number, read_units};
 use crate::time::interval::{self, Units};
 use crate::time::{SECOND, write, zone::Zone};
+use crate::variant;
 use arrow::array::*;
 use arrow::compute::cast as plain;
 use arrow::datatypes::*;
@@ -64,6 +65,23 @@ fn cast(array: &ArrayRef, to: &DataType, context: &Context) -> Result<ArrayRef> 
         (Duration(_), Duration(_)) => shorten(array, context),
         (from, to) if from == to => Arc::clone(array),
         (Null, to) => new_null_array(to, array.len()),
+        (from, _) if variant::is_variant(from) => {
+            let values = (0..array.len()).map(|row| variant::read(array, row)).collect::<Result<Vec<_>>>()?;
+            variant::to_column(
+                &values.iter().map(Option::as_ref).collect::<Vec<_>>(),
+                to,
+                &context.zone,
+                context.mode != Mode::Try,
+            )?
+        }
+        _ if variant::is_variant(to) => {
+            variant::column((0..array.len()).map(|row| variant::from_column(array, row)))?
+        }
+        (Utf8, Time64(_)) => Arc::new(each_text::<arrow::datatypes::Time64NanosecondType>(array, |text| {
+            let fault =
+                || crate::error::invalid_input(text, &firesteel_spark_tree::DataType::Time { precision: 6 });
+            context.kept(crate::kernels::times::parse_time(text), fault)
+        })?),
         (List(_), List(item)) => {
             let (_, offsets, values, nulls) = array.as_list::<i32>().clone().into_parts();
             let values = cast(&values, item.data_type(), context)?;

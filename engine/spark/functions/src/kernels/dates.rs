@@ -386,21 +386,34 @@ pub(crate) fn timestamp_diff(call: &Call<'_>) -> Result<ArrayRef> {
     })
 }
 
-/// `time_window(time, size, start)`: where the window begins that a moment lies in, and where it ends.
-pub(crate) fn time_window(call: &Call<'_>) -> Result<ArrayRef> {
-    let DataType::Struct(fields) = call.result else { return Err(engine("a window of time is a struct")) };
-    let (times, sizes, starts) = (call.instant(0)?, call.long(1)?, call.long(2)?);
-    let side = |end: bool| -> TimestampMicrosecondArray {
-        let place = |row: usize| {
-            let (time, size, start) = (times.get(row)?, sizes.get(row)?, starts.get(row)?);
-            Some(time - (time - start).rem_euclid(size) + if end { size } else { 0 })
-        };
-        (0..call.rows).map(place).collect()
+/// `time_windows(time, size, slide, start)`: all windows that hold an instant, the latest first.
+pub(crate) fn time_windows(call: &Call<'_>) -> Result<ArrayRef> {
+    use arrow::array::{ListArray, StructArray, TimestampMicrosecondArray};
+    let (times, lengths) = (call.instant(0)?, [call.long(1)?, call.long(2)?, call.long(3)?]);
+    let [size, slide, start] = lengths.map(|length| length.get(0).unwrap_or(0));
+    let (mut starts, mut counts) = (Vec::new(), Vec::new());
+    for row in 0..call.rows {
+        let before = starts.len();
+        if let Some(time) = times.get(row) {
+            let since = time.saturating_sub(start).rem_euclid(slide.max(1));
+            starts
+                .extend((since..size).step_by(slide.max(1) as usize).map(|since| time.saturating_sub(since)));
+        }
+        counts.push(starts.len() - before);
+    }
+    let zone = call.column(0)?.array.data_type();
+    let later = |by: i64| {
+        let instants =
+            TimestampMicrosecondArray::from_iter_values(starts.iter().map(|start| start.saturating_add(by)));
+        std::sync::Arc::new(instants.with_data_type(zone.clone())) as ArrayRef
     };
-    let column = |(end, field): (bool, &FieldRef)| -> ArrayRef {
-        std::sync::Arc::new(side(end).with_data_type(field.data_type().clone()))
-    };
-    let columns = [false, true].into_iter().zip(fields).map(column).collect();
-    let nulls = (0..call.rows).map(|row| times.get(row).is_some()).collect();
-    Ok(std::sync::Arc::new(StructArray::try_new(fields.clone(), columns, Some(nulls))?))
+    let windows: ArrayRef =
+        std::sync::Arc::new(StructArray::try_from(vec![("start", later(0)), ("end", later(size))])?);
+    let item = arrow::datatypes::Field::new_list_field(windows.data_type().clone(), true);
+    Ok(std::sync::Arc::new(ListArray::try_new(
+        item.into(),
+        arrow::buffer::OffsetBuffer::from_lengths(counts),
+        windows,
+        None,
+    )?))
 }

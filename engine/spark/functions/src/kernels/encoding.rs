@@ -193,3 +193,18 @@ pub(crate) fn decode(call: &Call<'_>) -> Result<ArrayRef> {
         }))
     })
 }
+
+pub(crate) fn to_base32(call: &Call<'_>) -> Result<ArrayRef> {
+    rows!(call.texts, |value: bytes| Ok(Some(data_encoding::BASE32.encode(value))))
+}
+
+pub(crate) fn from_base32(call: &Call<'_>) -> Result<ArrayRef> {
+    rows!(call.octets, |value: text| match data_encoding::BASE32_NOPAD_NOCASE
+        .decode(value.trim_end_matches('=').as_bytes())
+    {
+        Ok(bytes) => Ok(Some(bytes)),
+        Err(_) =>
+            Err(crate::error::runtime("CONVERSION_INVALID_INPUT", "22018", format!("'{value}' is no Base32"))
+                .into()),
+    })
+}

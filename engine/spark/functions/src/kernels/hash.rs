@@ -202,3 +202,7 @@ pub(crate) fn hash(call: &Call<'_>) -> Result<ArrayRef> {
 pub(crate) fn xxhash64(call: &Call<'_>) -> Result<ArrayRef> {
     call.longs(|row| Ok(Some(all::<Xx>(call, row)?)))
 }
+
+pub(super) fn murmur3(bytes: &[u8], seed: u32) -> u32 {
+    Murmur::bytes(bytes, seed.into()) as u32
+}

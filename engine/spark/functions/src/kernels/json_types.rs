@@ -7,6 +7,7 @@ use crate::json::{Json, quote};
 use crate::text::{Cells, Style};
 use crate::time::pattern::Pattern;
 use crate::time::{DAY, parse, zone::Zone};
+use crate::variant::{self, is_variant};
 use arrow::array::*;
 use arrow::buffer::{NullBuffer, OffsetBuffer};
 use arrow::datatypes::*;
@@ -19,6 +20,7 @@ struct Formats {
     date: Option<Pattern>,
     timestamp: Option<Pattern>,
     fail_fast: bool,
+    writes_nulls: bool,
 }
 
 /// Options as the plan writes them: a line of a name, a blank and a value each.
@@ -28,6 +30,7 @@ fn formats(options: &str) -> Result<Formats> {
         match name {
             "dateformat" => formats.date = Some(Pattern::parse(value)?),
             "timestampformat" => formats.timestamp = Some(Pattern::parse(value)?),
+            "ignorenullfields" => formats.writes_nulls = value.eq_ignore_ascii_case("false"),
             "mode" => formats.fail_fast = value.eq_ignore_ascii_case("failfast"),
             _ => {}
         }
@@ -37,11 +40,26 @@ fn formats(options: &str) -> Result<Formats> {
 
 /// `from_json(text, options)`: the type is that of the result. A text that is no JSON gives a struct of NULLs.
 pub(crate) fn from_json(call: &Call<'_>) -> Result<ArrayRef> {
-    let (texts, zone) = (call.text(0)?, call.zone()?);
+    parsed(call, |text| Json::parse_first(text).map(|(value, _)| value))
+}
+
+pub(super) fn option<'a>(options: &'a str, name: &str) -> Option<&'a str> {
+    options.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))
+}
+
+/// The option's time zone, else the session's.
+pub(super) fn zone(call: &Call<'_>) -> Result<Zone> {
+    Ok(Zone::parse(option(call.option(1)?.unwrap_or_default(), "timezone").unwrap_or(call.time_zone))?)
+}
+
+pub(super) fn parsed(call: &Call<'_>, parse: impl Fn(&str) -> Option<Json>) -> Result<ArrayRef> {
+    let corrupt =
+        option(call.option(1)?.unwrap_or_default(), "columnnameofcorruptrecord").unwrap_or("_corrupt_record");
+    let (texts, zone) = (call.text(0)?, zone(call)?);
     let formats = formats(call.option(1)?.unwrap_or_default())?;
     let mut values = Vec::with_capacity(call.rows);
     for row in 0..call.rows {
-        let parsed = texts.get(row).filter(|text| !text.trim().is_empty()).map(Json::parse);
+        let parsed = texts.get(row).filter(|text| !text.trim().is_empty()).map(&parse);
         let value = match (parsed, call.result) {
             (Some(None), _) if formats.fail_fast => {
                 let record = texts.get(row).unwrap_or_default();
@@ -50,6 +68,7 @@ pub(crate) fn from_json(call: &Call<'_>) -> Result<ArrayRef> {
                 return Err(condition.with("badRecord", record).with("failFastMode", "FAILFAST").into());
             }
             (None, _) => None,
+            (Some(json), variant) if is_variant(variant) => json,
             // One object may stand for an array of one, and the first of an array for the object.
             (Some(Some(Json::Object(fields))), DataType::List(item))
                 if matches!(item.data_type(), DataType::Struct(_)) =>
@@ -61,7 +80,10 @@ pub(crate) fn from_json(call: &Call<'_>) -> Result<ArrayRef> {
                 Json::List(mut values) if values.len() == 1 => values.remove(0),
                 _ => Json::Object(Vec::new()),
             }),
-            (Some(None), DataType::Struct(_)) => Some(Json::Object(Vec::new())),
+            (Some(None), DataType::Struct(_)) => Some(Json::Object(vec![(
+                corrupt.to_owned(),
+                Json::Text(texts.get(row).unwrap_or_default().to_owned()),
+            )])),
             (Some(json), _) => json,
         };
         values.push(value);
@@ -76,6 +98,9 @@ fn column(
     zone: &Zone,
     formats: &Formats,
 ) -> Result<ArrayRef> {
+    if is_variant(data_type) {
+        return variant::column(values.iter().map(|value| Ok(value.map(variant::Value::of_json))));
+    }
     let values: Vec<Option<&Json>> =
         values.iter().map(|value| value.filter(|json| **json != Json::Null)).collect();
     let text = |json: &Json| if let Json::Text(text) = json { Some(text.clone()) } else { None };
@@ -136,6 +161,9 @@ fn column(
         }),
         DataType::Timestamp(_, at) => {
             let found = values.iter().map(|value| {
+                if let Some(seconds) = whole::<i64>((*value)?) {
+                    return seconds.checked_mul(1_000_000).filter(|_| at.is_some());
+                }
                 let text = text((*value)?)?;
                 let moment = match &formats.timestamp {
                     Some(pattern) => pattern.read(&text)?,
@@ -188,12 +216,7 @@ fn column(
 
 /// `to_json(value, options)`: fields that are NULL are left out.
 pub(crate) fn to_json(call: &Call<'_>) -> Result<ArrayRef> {
-    let (column, zone) = (call.column(0)?, call.zone()?);
-    let mut formats = formats(call.option(1)?.unwrap_or_default())?;
-    if formats.timestamp.is_none() {
-        formats.timestamp = Some(Pattern::parse("yyyy-MM-dd'T'HH:mm:ss.SSSXXX")?);
-    }
-    let writer = Writer { zone, name: call.time_zone, formats };
+    let (column, writer) = (call.column(0)?, Writer::of(call)?);
     call.texts(|row| {
         if column.is_null(row) {
             return Ok(None);
@@ -204,24 +227,37 @@ pub(crate) fn to_json(call: &Call<'_>) -> Result<ArrayRef> {
     })
 }
 
-struct Writer<'a> {
+pub(super) struct Writer<'a> {
     zone: Zone,
     name: &'a str,
     formats: Formats,
 }
 
-impl Writer<'_> {
-    fn write(&self, array: &dyn Array, row: usize, out: &mut String) -> Result<()> {
+impl<'a> Writer<'a> {
+    pub fn of(call: &Call<'a>) -> Result<Self> {
+        let mut formats = formats(call.option(1)?.unwrap_or_default())?;
+        if formats.timestamp.is_none() {
+            formats.timestamp = Some(Pattern::parse("yyyy-MM-dd'T'HH:mm:ss.SSSXXX")?);
+        }
+        Ok(Self { zone: zone(call)?, name: call.time_zone, formats })
+    }
+
+    pub fn write(&self, array: &dyn Array, row: usize, out: &mut String) -> Result<()> {
         if array.is_null(row) || *array.data_type() == DataType::Null {
             out.push_str("null");
             return Ok(());
         }
         match array.data_type() {
+            kind if is_variant(kind) => {
+                out.push_str(&variant::read(array, row)?.unwrap_or(variant::Value::Null).json(&self.zone)?)
+            }
             DataType::Struct(fields) => {
                 out.push('{');
                 let mut first = true;
                 for (field, column) in fields.iter().zip(array.as_struct().columns()) {
-                    if column.is_null(row) || *column.data_type() == DataType::Null {
+                    if !self.formats.writes_nulls
+                        && (column.is_null(row) || *column.data_type() == DataType::Null)
+                    {
                         continue;
                     }
                     out.push_str(if first { "" } else { "," });

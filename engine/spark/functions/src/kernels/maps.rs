@@ -170,9 +170,9 @@ pub(crate) fn str_to_map(call: &Call<'_>) -> Result<ArrayRef> {
             (super::patterns::compile("str_to_map", pair)?, super::patterns::compile("str_to_map", side)?);
         let mut count = 0;
         for part in pair.split(text) {
-            let mut halves = side.splitn(part, 2);
-            keys.append_value(halves.next().unwrap_or_default());
-            values.append_option(halves.next());
+            let mut halves = side.splitn(part?, 2);
+            keys.append_value(halves.next().transpose()?.unwrap_or_default());
+            values.append_option(halves.next().transpose()?);
             count += 1;
         }
         sizes.push(Some(count));

@@ -15,22 +15,22 @@ macro_rules! doubles {
 
 doubles! {
     sqrt: |x| Some(x.sqrt());
-    cbrt: |x| Some(x.cbrt());
-    exp: |x| Some(x.exp());
-    expm1: |x| Some(x.exp_m1());
+    cbrt: |x| Some(libm::cbrt(x));
+    exp: |x| Some(libm::exp(x));
+    expm1: |x| Some(libm::expm1(x));
     ln: |x| (x > 0.0 || x.is_nan()).then(|| x.ln());
     log10: |x| (x > 0.0 || x.is_nan()).then(|| x.log10());
     log2: |x| (x > 0.0 || x.is_nan()).then(|| x.ln() / 2f64.ln());
-    log1p: |x| (x > -1.0 || x.is_nan()).then(|| x.ln_1p());
+    log1p: |x| (x > -1.0 || x.is_nan()).then(|| libm::log1p(x));
     sin: |x| Some(x.sin());
     cos: |x| Some(x.cos());
     tan: |x| Some(x.tan());
     cot: |x| Some(1.0 / x.tan());
     sec: |x| Some(1.0 / x.cos());
     csc: |x| Some(1.0 / x.sin());
-    asin: |x| Some(x.asin());
-    acos: |x| Some(x.acos());
-    atan: |x| Some(x.atan());
+    asin: |x| Some(libm::asin(x));
+    acos: |x| Some(libm::acos(x));
+    atan: |x| Some(libm::atan(x));
     sinh: |x| Some(x.sinh());
     cosh: |x| Some(x.cosh());
     tanh: |x| Some(x.tanh());

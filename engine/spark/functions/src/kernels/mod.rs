@@ -2,6 +2,7 @@
 
 pub(crate) mod arrays;
 pub(crate) mod bits;
+pub(crate) mod ciphers;
 pub(crate) mod csv;
 pub(crate) mod dates;
 pub(crate) mod digest;
@@ -17,10 +18,14 @@ pub(crate) mod misc;
 pub(crate) mod numbers;
 pub(crate) mod patterns;
 pub(crate) mod pictures;
+pub(crate) mod random;
 pub(crate) mod rounding;
 pub(crate) mod sets;
+pub(crate) mod sketches;
 pub(crate) mod statistics;
 pub(crate) mod strings;
 pub(crate) mod structs;
+pub(crate) mod times;
 pub(crate) mod urls;
 pub(crate) mod vectors;
+pub(crate) mod xml;

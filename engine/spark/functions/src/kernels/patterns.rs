@@ -3,8 +3,7 @@
 use crate::call::{Call, rows};
 use crate::error::{Result, invalid_parameter, runtime};
 use arrow::array::ArrayRef;
-use firesteel_spark_tree::Condition;
-use regex::Regex;
+use fancy_regex::Regex;
 
 /// The last expression that was compiled: mostly it is the same for all rows.
 #[derive(Default)]
@@ -22,11 +21,19 @@ impl Compiled {
     }
 }
 
+impl From<fancy_regex::Error> for crate::error::Fault {
+    fn from(error: fancy_regex::Error) -> Self {
+        runtime(
+            "INVALID_PARAMETER_VALUE.PATTERN",
+            "22023",
+            format!("a regular expression cannot be matched: {error}"),
+        )
+        .into()
+    }
+}
+
 pub(crate) fn compile(function: &str, pattern: &str) -> Result<Regex> {
     Regex::new(&translated(pattern)).map_err(|_| {
-        if ["(?=", "(?!", "(?<=", "(?<!", "\\1", "\\2", "\\k<"].iter().any(|part| pattern.contains(part)) {
-            return Condition::unsupported("a regular expression that looks around or back").into();
-        }
         invalid_parameter("PATTERN", function, "regexp", pattern).with("value", format!("'{pattern}'")).into()
     })
 }
@@ -61,6 +68,8 @@ fn translated(pattern: &str) -> String {
                     }
                     out.push_str(&regex::escape(&quoted));
                 }
+                // These would be the ends of a word.
+                Some(c @ ('<' | '>')) => out.push(c),
                 Some(c) if c.is_ascii_alphanumeric() || c.is_ascii_punctuation() => {
                     out.push('\\');
                     out.push(c);
@@ -89,7 +98,7 @@ fn translated(pattern: &str) -> String {
 
 pub(crate) fn rlike(call: &Call<'_>) -> Result<ArrayRef> {
     let mut compiled = Compiled::default();
-    rows!(call.booleans, |s: text, pattern: text| Ok(Some(compiled.get("rlike", pattern)?.is_match(s))))
+    rows!(call.booleans, |s: text, pattern: text| Ok(Some(compiled.get("rlike", pattern)?.is_match(s)?)))
 }
 
 /// Java's `$1` and `\$` as the engine writes them.
@@ -130,7 +139,7 @@ pub(crate) fn regexp_replace(call: &Call<'_>) -> Result<ArrayRef> {
                 .into());
         }
         let by = replacement(by);
-        let changed = compiled.get("regexp_replace", pattern)?.replace_all(&s[start..], by.as_str());
+        let changed = compiled.get("regexp_replace", pattern)?.try_replacen(&s[start..], 0, by.as_str())?;
         Ok(Some(format!("{}{changed}", &s[..start])))
     })
 }
@@ -150,7 +159,7 @@ pub(crate) fn regexp_extract(call: &Call<'_>) -> Result<ArrayRef> {
     rows!(call.texts, |s: text, pattern: text, index: int| {
         let regex = compiled.get("regexp_extract", pattern)?;
         let index = group("regexp_extract", regex, index)?;
-        let found = regex.captures(s).and_then(|captures| captures.get(index));
+        let found = regex.captures(s)?.and_then(|captures| captures.get(index));
         Ok(Some(found.map_or("", |found| found.as_str())))
     })
 }
@@ -160,23 +169,30 @@ pub(crate) fn regexp_extract_all(call: &Call<'_>) -> Result<ArrayRef> {
     rows!(call.text_lists, |s: text, pattern: text, index: int| {
         let regex = compiled.get("regexp_extract_all", pattern)?;
         let index = group("regexp_extract_all", regex, index)?;
-        let found =
-            regex.captures_iter(s).map(|captures| captures.get(index).map_or("", |found| found.as_str()));
-        Ok(Some(found.map(|text| Some(text.to_owned())).collect()))
+        let mut all = Vec::new();
+        for captures in regex.captures_iter(s) {
+            all.push(Some(captures?.get(index).map_or("", |found| found.as_str()).to_owned()));
+        }
+        Ok(Some(all))
     })
 }
 
 pub(crate) fn regexp_count(call: &Call<'_>) -> Result<ArrayRef> {
     let mut compiled = Compiled::default();
     rows!(call.ints, |s: text, pattern: text| {
-        Ok(Some(compiled.get("regexp_count", pattern)?.find_iter(s).count() as i32))
+        Ok(Some(
+            compiled
+                .get("regexp_count", pattern)?
+                .find_iter(s)
+                .try_fold(0, |count, found| found.map(|_| count + 1))?,
+        ))
     })
 }
 
 pub(crate) fn regexp_instr(call: &Call<'_>) -> Result<ArrayRef> {
     let mut compiled = Compiled::default();
     rows!(call.ints, |s: text, pattern: text| {
-        let found = compiled.get("regexp_instr", pattern)?.find(s);
+        let found = compiled.get("regexp_instr", pattern)?.find(s)?;
         Ok(Some(found.map_or(0, |found| s[..found.start()].chars().count() as i32 + 1)))
     })
 }
@@ -184,7 +200,7 @@ pub(crate) fn regexp_instr(call: &Call<'_>) -> Result<ArrayRef> {
 pub(crate) fn regexp_substr(call: &Call<'_>) -> Result<ArrayRef> {
     let mut compiled = Compiled::default();
     rows!(call.texts, |s: text, pattern: text| {
-        Ok(compiled.get("regexp_substr", pattern)?.find(s).map(|found| found.as_str()))
+        Ok(compiled.get("regexp_substr", pattern)?.find(s)?.map(|found| found.as_str()))
     })
 }
 
@@ -205,6 +221,7 @@ pub(crate) fn split(call: &Call<'_>) -> Result<ArrayRef> {
         let regex = compiled.get("split", pattern)?;
         let (mut parts, mut start) = (Vec::new(), 0);
         for found in regex.find_iter(s) {
+            let found = found?;
             // An empty match at the beginning parts nothing.
             if found.end() == 0 {
                 continue;

@@ -230,3 +230,38 @@ pub(crate) fn product_of(call: &Call<'_>) -> Result<ArrayRef> {
         Ok((!values.is_empty()).then(|| values.iter().product()))
     })
 }
+
+/// The streaming histogram of Ben-Haim and Tom-Tov: each value is a bin, and the two nearest merge while there are too many.
+pub(crate) fn histogram_of(call: &Call<'_>) -> Result<ArrayRef> {
+    use arrow::array::{Float64Array, StructArray};
+    let (lists, counts) = (call.list(0)?, call.int(1)?);
+    let values = lists.values().as_primitive::<Float64Type>();
+    let mut all = Vec::new();
+    for row in 0..call.rows {
+        let (most, mut bins) = (counts.get(row).unwrap_or(0).max(1) as usize, Vec::<(f64, f64)>::new());
+        for value in lists.get(row).into_iter().flatten().map(|at| values.value(at)) {
+            match bins.binary_search_by(|(centre, _)| centre.total_cmp(&value)) {
+                Ok(at) => bins[at].1 += 1.0,
+                Err(at) => bins.insert(at, (value, 1.0)),
+            }
+            let gap = |at: &usize| bins[*at].0 - bins[at - 1].0;
+            if bins.len() > most
+                && let Some(at) = (1..bins.len()).min_by(|a, b| gap(a).total_cmp(&gap(b)))
+            {
+                let ((right, more), (left, height)) = (bins.remove(at), bins[at - 1]);
+                bins[at - 1] = ((left * height + right * more) / (height + more), height + more);
+            }
+        }
+        all.push(bins);
+    }
+    let (centres, heights): (Vec<f64>, Vec<f64>) = all.iter().flatten().copied().unzip();
+    let columns = [("x", centres), ("y", heights)]
+        .map(|(name, values)| (name, Arc::new(Float64Array::from(values)) as ArrayRef));
+    let bins: ArrayRef = Arc::new(StructArray::try_from(columns.to_vec())?);
+    let (mut picks, mut places) = (super::lists::Picks::of(&[&bins]), 0..);
+    for bins in &all {
+        picks.pick_all(0, places.by_ref().take(bins.len()));
+        picks.end(!bins.is_empty());
+    }
+    picks.finish()
+}

@@ -133,8 +133,36 @@ fn find(part: &str, text: &str, start: i32) -> i32 {
     }
 }
 
+/// `instr(text, part, start, occurrence)`: a negative start counts from the end, and looks backwards.
 pub(crate) fn instr(call: &Call<'_>) -> Result<ArrayRef> {
-    rows!(call.ints, |s: text, part: text| Ok(Some(find(part, s, 1))))
+    let (texts, parts, starts, counts) = (call.text(0)?, call.text(1)?, call.int(2).ok(), call.int(3).ok());
+    call.ints(|row| {
+        let [start, count] =
+            [&starts, &counts].map(|given| given.as_ref().map_or(Some(1), |given| given.get(row)));
+        let (Some(text), Some(part), Some(start), Some(count)) =
+            (texts.get(row), parts.get(row), start, count)
+        else {
+            return Ok(None);
+        };
+        if count < 1 {
+            return Err(crate::error::invalid_parameter(
+                "OCCURRENCE",
+                "instr",
+                "occurrence",
+                &count.to_string(),
+            )
+            .into());
+        }
+        let places = text.char_indices().map(|(at, _)| at);
+        let is_there = |at: &usize| text[*at..].starts_with(part);
+        let found = match (start, count as usize - 1) {
+            (1, 0) => text.find(part),
+            (0, _) => None,
+            (1.., nth) => places.skip(start as usize - 1).filter(is_there).nth(nth),
+            (_, nth) => places.rev().skip(start.unsigned_abs() as usize - 1).filter(is_there).nth(nth),
+        };
+        Ok(Some(found.map_or(0, |at| text[..at].chars().count() as i32 + 1)))
+    })
 }
 
 pub(crate) fn locate(call: &Call<'_>) -> Result<ArrayRef> {

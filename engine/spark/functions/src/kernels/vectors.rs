@@ -93,3 +93,33 @@ pub(crate) fn bitmap_bucket_number(call: &Call<'_>) -> Result<ArrayRef> {
 pub(crate) fn bitmap_count(call: &Call<'_>) -> Result<ArrayRef> {
     rows!(call.longs, |bits: bytes| Ok(Some(bits.iter().map(|byte| i64::from(byte.count_ones())).sum())))
 }
+
+/// The sum or the mean of an array of vectors. Those with a NULL in them do not count.
+pub(crate) fn total<const MEAN: bool>(call: &Call<'_>) -> Result<ArrayRef> {
+    let groups = call.list(0)?;
+    let vectors = groups.values().as_list::<i32>();
+    let total = |row| {
+        let whole = groups
+            .get(row)
+            .into_iter()
+            .flatten()
+            .map(|at| vectors.value(at))
+            .filter(|vector| vector.null_count() == 0);
+        let (mut sums, mut count) = (None::<Vec<f64>>, 0.0);
+        for vector in whole {
+            let sums = sums.get_or_insert_with(|| vec![0.0; vector.len()]);
+            if sums.len() != vector.len() {
+                let message = format!("one vector has {} elements, and another {}", sums.len(), vector.len());
+                return Err(crate::error::runtime("VECTOR_DIMENSION_MISMATCH", "22000", message).into());
+            }
+            sums.iter_mut()
+                .zip(vector.as_primitive::<Float32Type>().values())
+                .for_each(|(sum, part)| *sum += f64::from(*part));
+            count += 1.0;
+        }
+        Ok(sums
+            .map(|sums| sums.into_iter().map(move |sum| Some(if MEAN { sum / count } else { sum } as f32))))
+    };
+    let totals = (0..call.rows).map(total).collect::<Result<Vec<_>>>()?;
+    Ok(std::sync::Arc::new(arrow::array::ListArray::from_iter_primitive::<Float32Type, _, _>(totals)))
+}

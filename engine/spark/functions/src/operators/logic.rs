@@ -5,7 +5,7 @@ use crate::coerce::common_type;
 use crate::{Session, Typed, cast};
 use arrow::datatypes::DataType as Arrow;
 use datafusion::common::ScalarValue;
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::TreeNode;
 use datafusion::functions::core::expr_fn;
 use datafusion::logical_expr::expr::{Case, Cast, Like};
 use datafusion::logical_expr::{BinaryExpr, Expr, Operator, lit};
@@ -22,75 +22,14 @@ fn boolean(value: Typed, session: &Session) -> Built {
 
 pub(crate) fn connect(operator: Operator, arguments: Vec<Typed>, session: &Session) -> Built {
     let [left, right] = two(&operator.to_string(), arguments)?;
-    let (left, mut right) = (boolean(left, session)?, boolean(right, session)?);
-    right.expr = guarded(operator, &left.expr, right.expr);
+    let (left, right) = (boolean(left, session)?, boolean(right, session)?);
     Ok(binary(left, operator, right, DataType::Boolean))
 }
 
-/// Functions of ours that fail on some values.
-const CAN_FAIL: &[&str] = &[
-    "spark_cast",
-    "spark_add",
-    "spark_subtract",
-    "spark_multiply",
-    "spark_divide",
-    "spark_div",
-    "spark_remainder",
-    "spark_pmod",
-    "spark_negative",
-    "spark_abs",
-    "spark_get_item",
-    "spark_element_at",
-    "spark_to_timestamp",
-    "spark_to_date",
-];
-
+/// Whether it has a function of ours, most of which fail for some value.
 fn can_fail(expr: &Expr) -> bool {
-    let mut found = false;
-    // The visitor itself never fails.
-    let _ = expr.apply(|part| {
-        found |= matches!(part, Expr::ScalarFunction(call) if CAN_FAIL.contains(&call.func.name()));
-        Ok(if found { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
-    });
-    found
-}
-
-/// Whether no other query is in it or around it: those cannot be asked in a `CASE`, nor twice.
-fn stands_alone(expr: &Expr) -> bool {
-    let mut found = false;
-    // The visitor itself never fails.
-    let _ = expr.apply(|part| {
-        found |= matches!(
-            part,
-            Expr::ScalarSubquery(_)
-                | Expr::Exists(_)
-                | Expr::InSubquery(_)
-                | Expr::SetComparison(_)
-                | Expr::OuterReferenceColumn(..)
-        );
-        Ok(if found { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
-    });
-    !found
-}
-
-/// `a <> 0 AND 1 / a > 2`: the right side is asked only where the left leaves it open, which Spark's users rely on and DataFusion does not
-/// promise. What guards it are those parts of the left that have no guard themselves, so that long chains do not grow with each link.
-fn guarded(operator: Operator, left: &Expr, right: Expr) -> Expr {
-    if !can_fail(&right) || !stands_alone(&right) {
-        return right;
-    }
-    let mut parts = Vec::new();
-    split(operator, left, &mut parts);
-    let has_guard =
-        |part: &Expr| matches!(part, Expr::BinaryExpr(part) if matches!(*part.left, Expr::Case(_)));
-    let guards = parts.into_iter().filter(|part| !has_guard(part) && stands_alone(part)).cloned();
-    let joined = guards.reduce(|a, b| Expr::BinaryExpr(BinaryExpr::new(Box::new(a), operator, Box::new(b))));
-    let Some(guard) = joined else { return right };
-    let open = match operator {
-        Operator::And => Expr::IsNotFalse(Box::new(guard)),
-        _ => Expr::IsNotTrue(Box::new(guard)),
-    };
-    lazily(vec![(Box::new(open), Box::new(right))], None)
+    expr.exists(|part| Ok(matches!(part, Expr::ScalarFunction(call) if call.name().starts_with("spark_"))))
+        .unwrap_or(true)
 }
 
 /// A `CASE` of truth values that stays one. DataFusion makes `AND` and `OR` of it, which ask every branch for every row; of numbers it does not.
@@ -99,19 +38,6 @@ fn lazily(branches: Vec<(Box<Expr>, Box<Expr>)>, otherwise: Option<Box<Expr>>) -
     let branches = branches.into_iter().map(|(when, then)| (when, number(then))).collect();
     let case = Expr::Case(Case::new(None, branches, otherwise.map(number)));
     Expr::BinaryExpr(BinaryExpr::new(Box::new(case), Operator::Eq, Box::new(lit(1i8))))
-}
-
-fn split<'a>(operator: Operator, expr: &'a Expr, parts: &mut Vec<&'a Expr>) {
-    let mut open = vec![expr];
-    while let Some(expr) = open.pop() {
-        match expr {
-            Expr::BinaryExpr(BinaryExpr { left, op, right }) if *op == operator => {
-                open.push(right);
-                open.push(left);
-            }
-            expr => parts.push(expr),
-        }
-    }
 }
 
 pub(crate) fn not(arguments: Vec<Typed>, session: &Session) -> Built {
@@ -204,9 +130,15 @@ pub(crate) fn when(arguments: Vec<Typed>, session: &Session) -> Built {
     let mut values = together("casewhen", values, session)?;
     let data_type = values.first().map_or(DataType::Null, |value| value.data_type.clone());
     let nullable = !has_else || values.iter().any(|value| value.nullable);
-    let otherwise = if has_else { values.pop().map(|value| Box::new(value.expr)) } else { None };
+    let mut otherwise = if has_else { values.pop().map(|value| Box::new(value.expr)) } else { None };
     let branches = conditions.into_iter().zip(values);
-    let branches: Vec<_> = branches.map(|(when, then)| (Box::new(when.expr), Box::new(then.expr))).collect();
+    let mut branches: Vec<_> =
+        branches.map(|(when, then)| (Box::new(when.expr), Box::new(then.expr))).collect();
+    // `otherwise(when(…))`, again and again, is one CASE: executors read only some thirty in each other.
+    if let Some(Expr::Case(inner @ Case { expr: None, .. })) = otherwise.as_deref_mut() {
+        branches.append(&mut inner.when_then_expr);
+        otherwise = inner.else_expr.take();
+    }
     let fails = branches.iter().any(|(_, then)| can_fail(then))
         || otherwise.as_ref().is_some_and(|value| can_fail(value));
     let expr = match data_type {

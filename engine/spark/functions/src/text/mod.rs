@@ -48,6 +48,8 @@ enum Kind<'a> {
     List(&'a ListArray, Box<Cells<'a>>),
     Map(&'a MapArray, Box<Cells<'a>>, Box<Cells<'a>>),
     Struct(Vec<Cells<'a>>),
+    /// Variants, as JSON.
+    Written(Vec<String>),
 }
 
 impl<'a> Cells<'a> {
@@ -91,6 +93,12 @@ impl<'a> Cells<'a> {
                 let map = array.as_map();
                 Kind::Map(map, Box::new(inner(map.keys())?), Box::new(inner(map.values())?))
             }
+            kind if crate::variant::is_variant(kind) => {
+                let json = |row| {
+                    crate::variant::read(array, row)?.map_or(Ok(String::new()), |value| value.json(zone))
+                };
+                Kind::Written((0..array.len()).map(json).collect::<Result<_>>()?)
+            }
             DataType::Struct(_) => {
                 Kind::Struct(array.as_struct().columns().iter().map(inner).collect::<Result<_>>()?)
             }
@@ -111,6 +119,7 @@ impl<'a> Cells<'a> {
         }
         match &self.column {
             Kind::Null => {}
+            Kind::Written(texts) => out.push_str(&texts[row]),
             Kind::Boolean(a) => out.push_str(if a.value(row) { "true" } else { "false" }),
             Kind::Byte(a) => whole(a.value(row), out),
             Kind::Short(a) => whole(a.value(row), out),
