@@ -4,7 +4,7 @@ use crate::cached::{BatchMemory, CachedReader, YieldingPool};
 use crate::filters::{FilterHub, FilterService};
 use crate::memory::free_ended;
 use crate::network::{AnswerHere, Network};
-use crate::session::{self, option_header};
+use crate::session::{self, FrontEnds, option_header};
 use crate::settings::{InvalidSetting, Settings};
 use crate::shuffle::OutputReader;
 use crate::tasks::{TaskRunner, TaskService, machine};
@@ -55,7 +55,7 @@ struct TaskSessions {
     filters: FilterHub,
     memory_bytes: u64,
     slots: usize,
-    test_functions: bool,
+    extend: FrontEnds,
     /// Who runs the tasks, once there is one.
     worker: Arc<OnceLock<Worker>>,
 }
@@ -79,13 +79,25 @@ impl WorkerSessionBuilder for TaskSessions {
             config.set_extension(Arc::clone(&self.cached));
             config.set_extension(Arc::new(self.filters.clone()));
         }
-        let builder = session::with_extensions(builder, self.test_functions);
+        let builder = (self.extend)(builder);
         Ok(builder.with_distributed_channel_resolver(self.channels.clone()).build())
     }
 }
 
 /// Serves tasks until the process is told to stop. `ready` gets `HOST:PORT\n` once the port answers.
-pub async fn run(launch: ExecutorLaunch, ready: Option<File>) -> Result<(), ExecutorError> {
+pub fn run(
+    launch: ExecutorLaunch,
+    ready: Option<File>,
+    front_ends: FrontEnds,
+) -> futures::future::LocalBoxFuture<'static, Result<(), ExecutorError>> {
+    Box::pin(serve_tasks(launch, ready, front_ends))
+}
+
+async fn serve_tasks(
+    launch: ExecutorLaunch,
+    ready: Option<File>,
+    front_ends: FrontEnds,
+) -> Result<(), ExecutorError> {
     let settings = Settings::parse(&launch.conf)?;
     let memory = session::operator_bytes(&settings, launch.memory_mib);
     let runtime = session::runtime(&settings, Some(memory), &launch.scratch_dir)?;
@@ -94,13 +106,16 @@ pub async fn run(launch: ExecutorLaunch, ready: Option<File>) -> Result<(), Exec
     let channels = ApplicationChannels::new(&launch.token, security.clone(), network.handle())?;
     let (cached, runtime) = with_cached_tables(&launch, &settings, memory, &runtime, channels.clone());
     let filters = FilterHub::default();
+    let test_functions = settings.test_functions;
+    let extend: FrontEnds =
+        Arc::new(move |builder| front_ends(session::with_extensions(builder, test_functions)));
     let sessions = TaskSessions {
         channels: channels.clone(),
         cached: Arc::clone(&cached),
         filters: filters.clone(),
         memory_bytes: memory,
         slots: launch.cores.max(1) as usize,
-        test_functions: settings.test_functions,
+        extend: Arc::clone(&extend),
         worker: Arc::default(),
     };
     let itself = Arc::clone(&sessions.worker);
@@ -109,7 +124,7 @@ pub async fn run(launch: ExecutorLaunch, ready: Option<File>) -> Result<(), Exec
     let worker = itself.get_or_init(|| worker).clone();
     let runner = TaskRunner::new(
         &launch,
-        &settings,
+        (&settings, extend),
         runtime,
         channels,
         Arc::clone(&cached),

@@ -12,7 +12,6 @@ pub mod find_error;
 pub mod memory;
 pub mod network;
 pub mod notices;
-mod one_input;
 pub mod panics;
 pub mod plans;
 pub mod repeatable;

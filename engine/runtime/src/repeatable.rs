@@ -48,6 +48,7 @@ fn has_the_same_rows(plan: &Arc<dyn ExecutionPlan>, beyond: TreeNodeRecursion) -
         let depends_on_order = node.fetch().is_some()
             || node.is::<GlobalLimitExec>()
             || node.is::<LocalLimitExec>()
+            || node.is::<firesteel_operators::NumberRowsExec>()
             || node.is::<WindowAggExec>()
             || node.is::<BoundedWindowAggExec>()
             || node.downcast_ref::<AggregateExec>().is_some_and(aggregates_by_order);

@@ -19,7 +19,7 @@ use datafusion::execution::{SessionState, SessionStateBuilder};
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::prelude::SessionConfig;
 use datafusion_distributed::DistributedExt;
-use firesteel_spark_functions as spark;
+use firesteel_operators::{OperatorCodec, UnionsInTurn};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -62,7 +62,7 @@ pub fn fit_to_memory(options: &mut ConfigOptions, memory_bytes: u64, slots: usiz
 /// The operators and functions that drivers and executors know beyond DataFusion's own.
 pub fn with_extensions(builder: SessionStateBuilder, test_functions: bool) -> SessionStateBuilder {
     let builder = files::with_formats(builder).with_distributed_user_codec(PlanCodec);
-    let mut builder = with_spark_functions(with_functions(builder));
+    let mut builder = with_functions(builder.with_distributed_user_codec(OperatorCodec));
     builder.aggregate_functions().get_or_insert_default().push(Arc::new(single_value()));
     match test_functions {
         true => test_functions::with_all(builder),
@@ -70,17 +70,14 @@ pub fn with_extensions(builder: SessionStateBuilder, test_functions: bool) -> Se
     }
 }
 
-/// Functions travel by name alone, so whoever runs a plan knows those of Spark, too.
-fn with_spark_functions(mut builder: SessionStateBuilder) -> SessionStateBuilder {
-    builder.scalar_functions().get_or_insert_default().extend(spark::registry());
-    builder.aggregate_functions().get_or_insert_default().extend(spark::aggregate_registry());
-    builder.higher_order_functions().get_or_insert_default().extend(spark::higher_order_registry());
-    builder
-}
+/// Adds to the session of a task what front ends put into plans: their functions and operators. The engine's program passes them in, so
+/// that this crate is not compiled again when they change.
+pub type FrontEnds = Arc<dyn Fn(SessionStateBuilder) -> SessionStateBuilder + Send + Sync>;
 
 /// What planning for several executors does beyond DataFusion's own rules.
 pub fn with_rules(builder: SessionStateBuilder) -> SessionStateBuilder {
-    before_exchanges(rules::with_rules(builder), Arc::new(CutLargeFiles))
+    let builder = before_exchanges(rules::with_rules(builder), Arc::new(CutLargeFiles));
+    before_exchanges(builder, Arc::new(UnionsInTurn))
         .with_analyzer_rule(Arc::new(ValueSubqueries))
         .with_analyzer_rule(Arc::new(FilterOfWindows))
         .with_physical_optimizer_rule(Arc::new(LimitBelowBroadcast))

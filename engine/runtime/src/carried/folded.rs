@@ -3,7 +3,6 @@
 //! Who reads Protobuf stops at a hundred messages within each other, which are fewer than fifty operators. So every now and then the part
 //! of a plan below an operator travels as bytes, which are read by themselves.
 
-use crate::one_input::{one_input, same_rows};
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::common::{internal_err, not_impl_err};
 use datafusion::error::{DataFusionError, Result};
@@ -17,6 +16,7 @@ use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Pla
 use datafusion_distributed::{DistributedCodec, NetworkBoundaryExt};
 use datafusion_proto::physical_plan::{PhysicalPlanDecodeContext, PhysicalProtoConverterExtension};
 use datafusion_proto::protobuf::PhysicalPlanNode;
+use firesteel_operators::{one_input, same_rows};
 use prost::Message;
 use std::fmt;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use std::sync::Arc;
 const DEPTH_MAX: usize = 16;
 
 /// Each takes some of a thread's stack while a plan is read.
-const OPERATORS_MAX: usize = 300;
+const OPERATORS_MAX: usize = 1200;
 
 /// Folds what is deep in a plan whose stages are about to be sent.
 pub fn folded(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {

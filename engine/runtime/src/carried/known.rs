@@ -3,7 +3,6 @@
 //! Who reads another stage arrives on an executor as an operator that knows nothing of its rows: what is the same in all of them, which
 //! columns are equal, how they are sorted. But windows and aggregates were planned with that, and ask for it again there.
 
-use crate::one_input::{one_input, same_rows};
 use datafusion::common::Constraints;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::error::{DataFusionError, Result};
@@ -23,6 +22,7 @@ use datafusion_proto::physical_plan::{
     PhysicalExtensionCodec, PhysicalPlanDecodeContext, PhysicalProtoConverterExtension,
 };
 use datafusion_proto::protobuf::PhysicalSortExprNodeCollection;
+use firesteel_operators::{one_input, same_rows};
 use firesteel_proto::v1;
 use prost::Message;
 use std::fmt;

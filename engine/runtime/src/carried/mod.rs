@@ -18,12 +18,12 @@ pub use limits::{LIMIT_MAX, limits_that_fit};
 pub use sinks::FileOptions;
 pub use windows::{FilterOfWindows, Reading};
 
-use crate::one_input::{one_input, same_rows};
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
+use firesteel_operators::{one_input, same_rows};
 use std::fmt;
 use std::sync::Arc;
 

@@ -1,7 +1,6 @@
 //! Notes the join keys that pass on their way into a hash join's build side.
 
 use crate::filters::{Bloom, FilterHub, Keys, Part};
-use crate::one_input::{one_input, same_statistics};
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
 use datafusion::common::hash_utils::create_hashes;
@@ -14,6 +13,7 @@ use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, PlanProperties,
 };
 use datafusion_distributed::DistributedTaskContext;
+use firesteel_operators::{one_input, same_statistics};
 use futures::{Stream, StreamExt};
 use std::fmt;
 use std::pin::Pin;

@@ -2,7 +2,6 @@
 
 use crate::filters::collect::key_hashes;
 use crate::filters::{FilterHub, Keys};
-use crate::one_input::one_input;
 use arrow::array::{BooleanArray, RecordBatch};
 use arrow::buffer::{BooleanBuffer, NullBuffer};
 use arrow::compute::BatchCoalescer;
@@ -15,6 +14,7 @@ use datafusion::physical_plan::metrics::{
 };
 use datafusion::physical_plan::stream::{EmptyRecordBatchStream, RecordBatchStreamAdapter};
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
+use firesteel_operators::one_input;
 use futures::future::join_all;
 use futures::{StreamExt, stream};
 use std::fmt;

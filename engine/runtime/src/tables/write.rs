@@ -3,7 +3,6 @@
 //! DataFusion names directories in its own way, and has no name for NULL. So an operator stands above the one that writes, takes its
 //! rows, and leaves it the files.
 
-use crate::one_input::one_input;
 use crate::tables::spread;
 use arrow::array::{RecordBatch, UInt64Array};
 use datafusion::common::config::ConfigOptions;
@@ -23,6 +22,7 @@ use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, SendableRecordBatchStream,
     execute_input_stream,
 };
+use firesteel_operators::one_input;
 use futures::stream;
 use std::fmt;
 use std::sync::Arc;

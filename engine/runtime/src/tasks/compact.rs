@@ -3,7 +3,6 @@
 //! Text that comes from Parquet is views into the pages it was read from. A batch that looks at a few rows of a page is charged
 //! with all of it, in whatever pieces it is cut: smaller batches would take more memory, not less. So the text is copied.
 
-use crate::one_input::{one_input, same_statistics};
 use arrow::array::{Array, ArrayRef, AsArray, MutableArrayData, RecordBatch, RecordBatchOptions, make_array};
 use arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TreeNode};
@@ -12,6 +11,7 @@ use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
+use firesteel_operators::{one_input, same_statistics};
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use std::fmt;

@@ -52,7 +52,7 @@ pub struct TaskRunner {
     pipelined: Worker,
     /// Which machine this is ([`machine`]).
     machine: String,
-    test_functions: bool,
+    extend: session::FrontEnds,
     memory_bytes: u64,
     slots: usize,
     /// Tasks read, one that must run alone writes.
@@ -64,7 +64,7 @@ pub struct TaskRunner {
 impl TaskRunner {
     pub fn new(
         launch: &ExecutorLaunch,
-        settings: &Settings,
+        (settings, extend): (&Settings, session::FrontEnds),
         runtime: Arc<RuntimeEnv>,
         channels: ApplicationChannels,
         cached: Arc<CachedReader>,
@@ -80,7 +80,7 @@ impl TaskRunner {
             filters,
             pipelined,
             machine: machine(),
-            test_functions: settings.test_functions,
+            extend,
             memory_bytes: session::operator_bytes(settings, launch.memory_mib),
             slots: launch.cores.max(1) as usize,
             turns: tokio::sync::RwLock::default(),
@@ -204,7 +204,7 @@ impl TaskRunner {
             .with_default_features()
             .with_config(config)
             .with_runtime_env(Arc::clone(&self.runtime));
-        let context = session::with_extensions(builder, self.test_functions).build().task_ctx();
+        let context = (self.extend)(builder).build().task_ctx();
         *last = Some((headers.clone(), Arc::clone(&context)));
         Ok(context)
     }

@@ -78,6 +78,7 @@ fn fails(expr: &Expr, schema: &DFSchema) -> bool {
         Expr::ScalarFunction(call) => {
             let name = call.name();
             name.starts_with("checked_")
+                || name.starts_with("spark_")
                 || name == "cast_value"
                 || name.starts_with("to_timestamp")
                 || matches!(name, "to_date" | "arrow_cast")

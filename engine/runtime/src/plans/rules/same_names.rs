@@ -3,7 +3,6 @@
 //! DataFusion 55 looks for a pushed filter's columns by name in each operator's input. Of two columns with the same name, as in the rows
 //! of a join, it takes the first one, and drops rows by the wrong column. 56 goes by position (apache/datafusion#25259): these rules go then.
 
-use crate::one_input::{one_input, same_rows};
 use crate::plans::rules::Rule;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode};
@@ -14,6 +13,7 @@ use datafusion::physical_plan::filter_pushdown::{
     ChildFilterDescription, FilterDescription, FilterPushdownPhase,
 };
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
+use firesteel_operators::{one_input, same_rows};
 use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::sync::Arc;

@@ -7,7 +7,6 @@
 //!
 //! Then sorts are dropped, windows run together, and groups come twice. So an operator stands there that knows less.
 
-use crate::one_input::{one_input, same_rows};
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
@@ -27,6 +26,7 @@ use datafusion::physical_plan::{
     ChildrenPropertiesMode, DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties,
     PlanProperties, ReplaceChildrenOptions, WindowExpr,
 };
+use firesteel_operators::{one_input, same_rows};
 use std::fmt;
 use std::sync::Arc;
 

@@ -1,8 +1,10 @@
 //! Moves what was written into place.
 
 use super::{AT_ONCE, Directory, list, object_store_error};
+use datafusion::common::exec_datafusion_err;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::runtime_env::RuntimeEnv;
+use firesteel_operators::{PUBLICATION, Publication};
 use futures::TryStreamExt;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt};
@@ -46,13 +48,33 @@ async fn move_into_place(
     for directory in directories {
         let store = runtime.object_store(&directory.store)?;
         let files = list(&store, &directory.staging).await?;
-        let moves = files.into_iter().filter_map(|file| Some(Ok((place(directory, attempts, &file)?, file))));
-        let moves = futures::stream::iter(moves);
-        moves
+        let moves = files.into_iter().filter_map(|file| Some((place(directory, attempts, &file)?, file)));
+        let (publications, moves): (Vec<_>, Vec<_>) =
+            moves.partition(|(_, file)| file.filename() == Some(PUBLICATION));
+        futures::stream::iter(moves.into_iter().map(Ok))
             .try_for_each_concurrent(AT_ONCE, |(target, file)| move_file(directory, &store, file, target))
             .await?;
+        // The publication stays where it is, for whoever repeats this.
+        for (_, file) in publications {
+            let text = store.get(&file).await?.bytes().await?;
+            let publication =
+                Publication::from_json(&text).ok_or_else(|| exec_datafusion_err!("{file} is damaged"))?;
+            let removed = publication.publish(store.as_ref(), &directory.target).await?;
+            if directory.is_local() {
+                remove_emptied(&removed);
+            }
+        }
     }
     Ok(())
+}
+
+/// Directories of partitions whose last files have gone. The target itself has `_SUCCESS`, and stays.
+fn remove_emptied(removed: &[Path]) {
+    for file in removed {
+        let file = std::path::PathBuf::from(format!("/{file}"));
+        // The first that is not empty ends it.
+        let _ = file.ancestors().skip(1).try_for_each(std::fs::remove_dir);
+    }
 }
 
 /// Where a file of the staging directory belongs; `None` if it does not count.

@@ -24,6 +24,7 @@ use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::physical_plan::ExecutionPlan;
+use firesteel_operators::{Place, WriteExec};
 use firesteel_proto::v1;
 use futures::TryStreamExt;
 use object_store::path::Path;
@@ -178,6 +179,15 @@ pub async fn check_prepared(runtime: &RuntimeEnv, plan: &Arc<dyn ExecutionPlan>)
     plan.apply(|node| {
         let sink = node.downcast_ref::<DataSinkExec>().and_then(|sink| files(sink.sink()));
         directories.extend(sink.and_then(|sink| staging_of(sink.config())));
+        if let Some(Place { store, directory }) =
+            node.downcast_ref::<WriteExec>().map(|write| write.place().clone())
+        {
+            directories.extend(target_of(&directory).map(|target| Directory {
+                store,
+                staging: directory,
+                target,
+            }));
+        }
         Ok(TreeNodeRecursion::Continue)
     })?;
     directories.retain(Directory::is_local);

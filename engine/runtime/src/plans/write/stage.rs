@@ -10,7 +10,10 @@ use datafusion::datasource::listing::ListingTableUrl;
 use datafusion::datasource::physical_plan::{FileSink, FileSinkConfig};
 use datafusion::datasource::sink::{DataSink, DataSinkExec};
 use datafusion::error::{DataFusionError, Result};
+use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::physical_plan::ExecutionPlan;
+use firesteel_operators::WriteExec;
+use object_store::path::Path;
 use std::cell::Cell;
 use std::sync::{Arc, Mutex, PoisonError};
 use url::Url;
@@ -26,6 +29,12 @@ pub fn stage(plan: Arc<dyn ExecutionPlan>) -> Result<Staged> {
     let directories = Mutex::new(Vec::new());
     let plan = plan
         .transform_down(|node| {
+            if let Some(write) = node.downcast_ref::<WriteExec>() {
+                let planned = beside(write.place().store.clone(), &write.place().directory)?;
+                let write = write.into_directory(planned.staging.clone());
+                directories.lock().unwrap_or_else(PoisonError::into_inner).push(planned);
+                return Ok(Transformed::yes(Arc::new(write) as _));
+            }
             let Some(sink) = node.downcast_ref::<DataSinkExec>() else { return Ok(Transformed::no(node)) };
             let Some((redirected, planned)) = redirect(sink.sink())? else {
                 return Ok(Transformed::no(node));
@@ -42,6 +51,11 @@ pub fn stage(plan: Arc<dyn ExecutionPlan>) -> Result<Staged> {
 /// failed, or was not the first, can be told from the rest.
 pub fn into_attempt(plan: Arc<dyn ExecutionPlan>, attempt: &str) -> Result<Arc<dyn ExecutionPlan>> {
     let plan = plan.transform_down(|node| {
+        if let Some(write) = node.downcast_ref::<WriteExec>() {
+            return Ok(Transformed::yes(Arc::new(
+                write.into_directory(write.place().directory.clone().join(attempt)),
+            ) as _));
+        }
         let Some(sink) = node.downcast_ref::<DataSinkExec>() else { return Ok(Transformed::no(node)) };
         let config = |config: &FileSinkConfig| attempt_config(config, attempt);
         let Some(redirected) = with_config(sink.sink(), config)? else { return Ok(Transformed::no(node)) };
@@ -119,18 +133,24 @@ fn staged_config(config: &FileSinkConfig) -> Result<Option<(FileSinkConfig, Dire
     if config.file_output_mode.single_file_output(target) {
         return Ok(None);
     }
-    let mut segments: Vec<String> = target.prefix().parts().map(|part| part.as_ref().to_owned()).collect();
-    let name = segments.pop().unwrap_or_default();
+    let planned = beside(config.object_store_url.clone(), target.prefix())?;
+    let staged = into_directory(config, planned.staging.as_ref().split('/'))?;
+    // All of it is removed in the end.
+    if *staged.table_paths[0].prefix() != planned.staging {
+        return internal_err!(
+            "{} is not the directory {} that is meant",
+            staged.original_url,
+            planned.staging
+        );
+    }
+    Ok(Some((staged, planned)))
+}
+
+/// A new staging directory for a target.
+fn beside(store: ObjectStoreUrl, target: &Path) -> Result<Directory> {
+    let (above, name) = target.as_ref().rsplit_once('/').unwrap_or(("", target.as_ref()));
     // Where the name is that of a partition, readers of the table must not take this for another one.
     let name = name.replace('%', "%25").replace('=', "%3D");
-    let own = format!(".{name}{STAGING}{}", uuid::Uuid::new_v4().simple());
-    let staged = into_directory(config, segments.iter().map(String::as_str).chain([own.as_str()]))?;
-    let staging = staged.table_paths[0].prefix().clone();
-    // All of it is removed in the end.
-    if staging.filename() != Some(own.as_str()) {
-        return internal_err!("{staging} is not the directory {own} that is meant");
-    }
-    let planned =
-        Directory { store: config.object_store_url.clone(), staging, target: target.prefix().clone() };
-    Ok(Some((staged, planned)))
+    let staging = Path::parse(format!("{above}/.{name}{STAGING}{}", uuid::Uuid::new_v4().simple()))?;
+    Ok(Directory { store, staging, target: target.clone() })
 }

@@ -11,12 +11,16 @@ use crate::sql::script::CacheStatement;
 use crate::sql::statement::logical_plan;
 use arrow::datatypes::SchemaRef;
 use datafusion::catalog::{Session, TableProvider};
+use datafusion::common::stats::{Precision, Statistics};
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Constraints, ResolvedTableReference, TableReference};
+use datafusion::datasource::ViewTable;
 use datafusion::datasource::{TableType, source_as_provider};
 use datafusion::error::Result as DfResult;
+use datafusion::execution::SessionState;
 use datafusion::logical_expr::dml::InsertOp;
 use datafusion::logical_expr::{CreateView, DdlStatement, Expr, LogicalPlan};
+use datafusion::logical_expr::{LogicalPlanBuilder, cast};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::prelude::SessionContext;
 use datafusion::sql::parser::Statement;
@@ -92,6 +96,8 @@ struct Inner {
     query: LogicalPlan,
     /// The tables that the query reads.
     sources: BTreeSet<ResolvedTableReference>,
+    /// The session that makes the rows, if not that of the query which needs them.
+    maker: Option<SessionState>,
     rows: Mutex<Rows>,
     /// Held while the rows are made: several statements may need them at once.
     making: tokio::sync::Mutex<()>,
@@ -108,6 +114,26 @@ enum Rows {
 }
 
 impl CachedTable {
+    /// The rows of a query, in no catalog: made when a plan that scans them first runs.
+    pub fn of(name: &str, query: LogicalPlan, maker: &SessionContext) -> DfResult<Self> {
+        // Planning may choose views for text; the table has the types that it promises.
+        let promised = query.schema().iter().map(|(table, field)| {
+            cast(Expr::from((table, field)), field.data_type().clone()).alias(format!("{}'", field.name()))
+        });
+        let query = LogicalPlanBuilder::from(query.clone()).project(promised)?.build()?;
+        let name = TableReference::bare(name);
+        Ok(Self(Arc::new(Inner {
+            key: Resolve::new(maker).of(&name),
+            name,
+            original: Arc::new(ViewTable::new(query.clone(), None)),
+            query,
+            sources: BTreeSet::new(),
+            maker: Some(maker.state()),
+            rows: Mutex::default(),
+            making: tokio::sync::Mutex::default(),
+        })))
+    }
+
     fn kept(&self) -> Option<Arc<dyn KeptResult>> {
         match &*lock(&self.0.rows) {
             Rows::Kept(kept) => Some(Arc::clone(kept)),
@@ -127,7 +153,8 @@ impl CachedTable {
         }
     }
 
-    fn retire(&self) {
+    /// Drops the rows for good. Plans that still scan the table compute them.
+    pub fn retire(&self) {
         *lock(&self.0.rows) = Rows::Retired;
     }
 
@@ -156,6 +183,12 @@ impl TableProvider for CachedTable {
 
     fn table_type(&self) -> TableType {
         self.0.original.table_type()
+    }
+
+    /// Rows that one task has made in their order count as few, so that they are read in it.
+    fn statistics(&self) -> Option<Statistics> {
+        self.0.maker.as_ref()?.config().get_extension::<firesteel_operators::InOrder>()?;
+        Some(Statistics::new_unknown(&self.schema()).with_total_byte_size(Precision::Inexact(0)))
     }
 
     fn get_table_definition(&self) -> Option<&str> {
@@ -303,6 +336,7 @@ async fn make<B: Backend>(
     // What is there of an earlier time goes first: there may not be room for both.
     table.invalidate();
     let (name, query, schema) = (table.0.name.to_string(), &table.0.query, table.schema());
+    let ctx = &table.0.maker.clone().map_or_else(|| ctx.clone(), SessionContext::new_with_state);
     // A cached table may read others.
     let mut reading = Reading::of(query)?;
     let kept = loop {
@@ -407,7 +441,8 @@ impl CachedTables {
         let sources = sources(&query, &Resolve::new(ctx))?;
         let (name, key, rows) = (name.clone(), resolved.clone(), Mutex::default());
         let making = tokio::sync::Mutex::default();
-        let table = CachedTable(Arc::new(Inner { name, key, original, query, sources, rows, making }));
+        let table =
+            CachedTable(Arc::new(Inner { name, key, original, query, sources, maker: None, rows, making }));
         replace(ctx, &resolved, Arc::new(table.clone()))?;
         lock(&self.tables).insert(resolved, table.clone());
         Ok(table)

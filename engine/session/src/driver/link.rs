@@ -154,26 +154,56 @@ impl Link {
 
     /// Tells the master how the application ended; answered once that is committed. Tries until `patience` is over.
     pub async fn finish(&self, success: bool, message: &str, patience: Duration) -> Result<(), LinkError> {
+        let request = v1::FinishRequest {
+            application_id: self.application.to_string(),
+            token: self.token.expose().to_owned(),
+            success,
+            message: message.to_owned(),
+            progress: Some(self.progress.picture()),
+        };
+        self.call(request, patience, |mut client, request| async move { client.finish(request).await })
+            .await
+            .map(drop)
+    }
+
+    /// Tells the master what a script has set, and how far it is. Returns the executors that have ended.
+    pub async fn tell(
+        &self,
+        settings: BTreeMap<String, String>,
+        patience: Duration,
+    ) -> Result<Vec<u32>, LinkError> {
+        let request = v1::TellRequest {
+            application_id: self.application.to_string(),
+            token: self.token.expose().to_owned(),
+            settings,
+            progress: Some(self.progress.picture()),
+        };
+        Ok(self
+            .call(request, patience, |mut client, request| async move { client.tell(request).await })
+            .await?
+            .ended)
+    }
+
+    /// Asks whichever master leads, until one answers.
+    async fn call<Q: Clone, A, F: Future<Output = Result<tonic::Response<A>, Status>>>(
+        &self,
+        request: Q,
+        patience: Duration,
+        call: impl Fn(DriversClient<firesteel_proto::channel::Channel>, Q) -> F,
+    ) -> Result<A, LinkError> {
         let attempts = async {
             let mut pause = RECONNECT_MIN;
             loop {
                 let outcome = async {
                     let leader = self.masters.leader().await?;
-                    let mut client = DriversClient::new(leader.channel.clone());
-                    let request = v1::FinishRequest {
-                        application_id: self.application.to_string(),
-                        token: self.token.expose().to_owned(),
-                        success,
-                        message: message.to_owned(),
-                        progress: Some(self.progress.picture()),
-                    };
-                    client.finish(request).await.map(|_| ()).map_err(|status| self.failed(&leader, &status))
-                }
-                .await;
-                match outcome {
-                    Ok(()) => return Ok(()),
-                    Err(LinkError::Refused(reason)) => return Err(LinkError::Refused(reason)),
-                    Err(error) => tracing::warn!("cannot tell the master yet: {error}"),
+                    let answer = call(DriversClient::new(leader.channel.clone()), request.clone()).await;
+                    answer.map(tonic::Response::into_inner).map_err(|status| self.failed(&leader, &status))
+                };
+                match outcome.await {
+                    Err(error @ (LinkError::NoLeader(_) | LinkError::Lost(_))) => {
+                        tracing::warn!("cannot tell the master yet: {error}")
+                    }
+                    outcome => return outcome,
                 }
                 tokio::time::sleep(pause).await;
                 pause = (pause * 2).min(RECONNECT_MAX);

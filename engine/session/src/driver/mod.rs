@@ -1,5 +1,6 @@
 //! The driver: plans a script's statements, runs them on the application's executors, writes the results.
 
+mod attached;
 pub mod cluster;
 pub mod filters;
 pub mod fleet;
@@ -16,6 +17,8 @@ pub mod reach;
 mod runs;
 pub mod writes;
 
+pub use attached::Attached;
+
 use crate::network::Network;
 use crate::output::ResultWriter;
 use crate::session::{self, Session};
@@ -25,10 +28,9 @@ use crate::sql::script::{self, SyntaxError};
 use crate::transport::{ApplicationChannels, InvalidToken};
 use cluster::ClusterBackend;
 use datafusion::error::DataFusionError;
-use firesteel_common::{DriverLaunch, InvalidMasterUrl, MasterUrl};
-use firesteel_security::ApplicationSecurity;
-use link::{Link, LinkError};
-use progress::ProgressBoard;
+use firesteel_common::DriverLaunch;
+use futures::future::LocalBoxFuture;
+use link::LinkError;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,16 +38,17 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use writes::Writes;
 
-/// How long a driver tries to tell a master that its application has ended.
-const FINISH_PATIENCE: Duration = Duration::from_secs(120);
+/// How long a driver tries to tell a master something, such as that its application has ended.
+const MASTER_PATIENCE: Duration = Duration::from_secs(120);
 /// How long a driver that is stopped may take to remove what its statement has written. `submit` waits a little longer.
 const CLEAR_UP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Why an application failed, in the words that reach the user.
 #[derive(Debug, thiserror::Error)]
 pub enum DriverError {
-    #[error(transparent)]
-    MasterUrl(#[from] InvalidMasterUrl),
+    /// Of a script in another dialect, with its place.
+    #[error("{0}")]
+    Dialect(String),
     #[error(transparent)]
     Setting(#[from] InvalidSetting),
     #[error("cannot read the script {path}: {source}")]
@@ -93,26 +96,26 @@ impl DriverEnd {
 }
 
 /// Runs the application to its end and tells the master; a master that cannot be told is reported on standard error.
-pub async fn run(launch: DriverLaunch) -> DriverEnd {
-    let url: MasterUrl = match launch.master.parse() {
-        Ok(url) => url,
+/// `script` gets the script's text: [`run_sql`], or what runs another dialect.
+pub fn run<'a>(launch: &'a DriverLaunch, script: Script<'a>) -> LocalBoxFuture<'a, DriverEnd> {
+    Box::pin(run_to_its_end(launch, script))
+}
+
+pub type Script<'a> = fn(&'a DriverLaunch, String, Attached) -> LocalBoxFuture<'a, Result<(), DriverError>>;
+
+async fn run_to_its_end<'a>(launch: &'a DriverLaunch, script: Script<'a>) -> DriverEnd {
+    let attached = match Attached::to_master(&launch.application(), None) {
+        Ok(attached) => attached,
         Err(error) => {
             eprintln!("error: {error}");
             return DriverEnd::Failed;
         }
     };
-    let board = ProgressBoard::default();
-    let security = match ApplicationSecurity::of(&launch.token, launch.authorities.as_ref()) {
-        Ok(security) => security,
-        Err(error) => {
-            eprintln!("error: what this driver was told of the cluster's security cannot be used: {error}");
-            return DriverEnd::Failed;
-        }
+    let link = attached.link.clone();
+    let outcome = match std::fs::read_to_string(&launch.script) {
+        Ok(text) => script(launch, text, attached).await,
+        Err(source) => Err(DriverError::Script { path: launch.resource.clone(), source }),
     };
-    let link =
-        Link::new(url, security.as_ref(), launch.application.clone(), launch.token.clone(), board.clone());
-    let view = link.clone().start();
-    let outcome = run_application(&launch, security, board, view).await;
     let (success, message) = match &outcome {
         Ok(()) => (true, String::new()),
         Err(DriverError::Stopped(reason)) => {
@@ -128,7 +131,7 @@ pub async fn run(launch: DriverLaunch) -> DriverEnd {
     if !success {
         tracing::error!("{message}");
     }
-    if let Err(error) = link.finish(success, &message, FINISH_PATIENCE).await {
+    if let Err(error) = link.finish(success, &message, MASTER_PATIENCE).await {
         eprintln!("error: the end of the application could not be reported: {error}");
         if !success {
             eprintln!("error: {message}");
@@ -168,22 +171,32 @@ async fn end_when_terminated(writes: Arc<Writes>) {
     std::process::exit(DriverEnd::Terminated.exit_code().into());
 }
 
-async fn run_application(
+/// Waits until the master or a signal ends the application.
+pub async fn interruption(view: watch::Receiver<link::MasterView>) -> DriverError {
+    tokio::select! {
+        reason = wait_for_stop(view) => DriverError::Stopped(reason),
+        () = terminated() => DriverError::Terminated,
+    }
+}
+
+pub fn run_sql(
     launch: &DriverLaunch,
-    security: Option<ApplicationSecurity>,
-    board: ProgressBoard,
-    view: watch::Receiver<link::MasterView>,
-) -> Result<(), DriverError> {
+    sql: String,
+    attached: Attached,
+) -> LocalBoxFuture<'_, Result<(), DriverError>> {
+    Box::pin(run_statements(launch, sql, attached))
+}
+
+async fn run_statements(launch: &DriverLaunch, sql: String, attached: Attached) -> Result<(), DriverError> {
+    let Attached { security, board, view, .. } = attached;
     let settings = Settings::parse(&launch.conf)?;
-    let sql = std::fs::read_to_string(&launch.script)
-        .map_err(|source| DriverError::Script { path: launch.resource.clone(), source })?;
     let statements = script::parse(&launch.resource, &sql)?;
     board.plan_jobs(statements.iter().map(|s| s.text.as_str()));
 
     let network = Network::start().map_err(DriverError::Network)?;
     let channels = ApplicationChannels::new(&launch.token, security, network.handle())?;
     let runtime = session::runtime(&settings, None, &launch.scratch_dir)?;
-    let stopped = wait_for_stop(view.clone());
+    let interrupted = interruption(view.clone());
     let backend = Arc::new(ClusterBackend::new(&launch.application, &settings, channels, board, view));
     let ctx = backend.context(&settings, runtime)?;
     tokio::spawn(end_when_terminated(Arc::clone(backend.writes())));
@@ -192,8 +205,7 @@ async fn run_application(
     let run = run_script(&session, &launch.resource, statements, &mut writer);
     let why = tokio::select! {
         outcome = run => return Ok(outcome?),
-        reason = stopped => DriverError::Stopped(reason),
-        () = terminated() => DriverError::Terminated,
+        why = interrupted => why,
     };
     // The statement under way has been dropped, and its tasks with it.
     backend.clear_up(&session.ctx).await;

@@ -24,9 +24,9 @@ mod rows;
 pub use rows::{QueryRows, Rows};
 
 use crate::driver::cluster::ClusterBackend;
-use crate::driver::link::{Link, MasterView};
+use crate::driver::link::MasterView;
 use crate::driver::progress::ProgressBoard;
-use crate::driver::wait_for_stop;
+use crate::driver::{Attached, wait_for_stop};
 use crate::launch::{self, LaunchError};
 use crate::network::Network;
 use crate::session::{self, backend::Plans};
@@ -40,8 +40,9 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::SessionContext;
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
+use firesteel_common::settings::is_of_application;
 use firesteel_common::{ApplicationId, InvalidMasterUrl, PROGRAM_ENVIRONMENT, ProgramLaunch, redacted};
-use firesteel_security::{ApplicationSecurity, TlsError};
+use firesteel_security::TlsError;
 use futures::future::{BoxFuture, LocalBoxFuture};
 use rows::{Collected, UnderWay};
 use std::collections::BTreeMap;
@@ -143,17 +144,8 @@ impl Application {
         if Handle::current().runtime_flavor() == RuntimeFlavor::CurrentThread {
             return Err(ClientError::Runtime);
         }
-        let launch = self.launch;
-        let security = ApplicationSecurity::of(&launch.token, launch.authorities.as_ref())?;
-        let board = ProgressBoard::default();
-        let link = Link::new(
-            launch.master.parse()?,
-            security.as_ref(),
-            launch.application.clone(),
-            launch.token.clone(),
-            board.clone(),
-        );
-        let mut view = link.asking_for(executors).start();
+        let attached = Attached::to_master(&self.launch, executors)?;
+        let mut view = attached.view.clone();
         let target = match view.wait_for(|view| view.executors.is_some() || view.stop.is_some()).await {
             Ok(told) => match &told.stop {
                 None => told.target,
@@ -165,7 +157,7 @@ impl Application {
         if target == 0 {
             return Err(ClientError::NoExecutors);
         }
-        Session::on_executors(&launch, security, board, view)
+        Session::on_executors(&self.launch, &attached)
     }
 }
 
@@ -201,12 +193,9 @@ impl Shared {
 
 impl Session {
     /// The first session of an application whose line to the master is up.
-    pub(crate) fn on_executors(
-        launch: &ProgramLaunch,
-        security: Option<ApplicationSecurity>,
-        board: ProgressBoard,
-        view: watch::Receiver<MasterView>,
-    ) -> Result<Self, ClientError> {
+    #[doc(hidden)]
+    pub fn on_executors(launch: &ProgramLaunch, attached: &Attached) -> Result<Self, ClientError> {
+        let Attached { security, board, view, .. } = attached.clone();
         let settings = Settings::parse(&launch.conf)?;
         let network = Network::start().map_err(ClientError::Network)?;
         let channels = ApplicationChannels::new(&launch.token, security, network.handle())?;
@@ -268,14 +257,29 @@ impl Session {
     }
 
     /// As [`Self::query`]; the pages call it `title`.
-    pub async fn query_as(&self, plan: LogicalPlan, title: &str) -> Result<QueryRows, ClientError> {
+    pub fn query_as(
+        &self,
+        plan: LogicalPlan,
+        title: &str,
+    ) -> BoxFuture<'static, Result<QueryRows, ClientError>> {
         let number = self.shared.job(title);
-        QueryRows::of(self.session.clone(), plan, number, self.shared.view.clone()).await
+        Box::pin(QueryRows::of(self.session.clone(), plan, number, self.shared.view.clone()))
+    }
+
+    /// The same tables and settings, for queries that one task runs: their rows come in the same order each time.
+    pub fn in_order(&self) -> Self {
+        let (settings, shared) = (self.settings.clone(), Arc::clone(&self.shared));
+        Self { session: self.session.in_order(), changes: Mutex::default(), settings, shared }
+    }
+
+    /// Removes what cancelled queries have written, as far as there is time. For a program that is about to end.
+    pub fn clear_up(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.session.backend.clear_up(&self.session.ctx))
     }
 
     /// The plans of a query as it would run.
-    pub async fn explain(&self, plan: &LogicalPlan) -> Result<Plans, ClientError> {
-        Ok(self.session.explain(plan).await?)
+    pub fn explain<'a>(&'a self, plan: &'a LogicalPlan) -> BoxFuture<'a, Result<Plans, ClientError>> {
+        Box::pin(async { Ok(self.session.explain(plan).await?) })
     }
 
     /// Runs one statement, of any kind that a script may hold, and returns its rows. Several may run at once.
@@ -336,25 +340,6 @@ fn title(plan: &LogicalPlan) -> String {
         LogicalPlan::Copy(copy) => format!("CopyTo: {}", redacted(&copy.output_url)),
         plan => redacted(&plan.display().to_string()).into_owned(),
     }
-}
-
-/// Settings that executors start with, or that all sessions have in common.
-fn is_of_application(key: &str) -> bool {
-    const PREFIXES: [&str; 5] = [
-        "firesteel.store.",
-        "firesteel.executor.",
-        "firesteel.cache.",
-        "firesteel.speculation",
-        "firesteel.test.",
-    ];
-    const KEYS: [&str; 5] = [
-        "firesteel.scheduler.mode",
-        "firesteel.shuffle.compression",
-        "firesteel.shuffle.inlineSize",
-        "firesteel.skew.minSize",
-        "firesteel.task.maxFailures",
-    ];
-    PREFIXES.iter().any(|prefix| key.starts_with(prefix)) || KEYS.contains(&key)
 }
 
 /// Whether it may change tables, views or settings: all but queries and what writes files.

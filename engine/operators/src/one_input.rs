@@ -2,9 +2,10 @@
 //! function `above` that makes the same operator above another one.
 
 /// An operator whose rows come in its input's partitions, and in its order unless it says that nobody may count on that.
+#[macro_export]
 macro_rules! one_input {
     ($name:literal) => {
-        $crate::one_input::one_input!($name, true);
+        $crate::one_input!($name, true);
     };
     ($name:literal, $keeps_order:literal) => {
         fn name(&self) -> &str {
@@ -23,15 +24,7 @@ macro_rules! one_input {
             vec![false]
         }
 
-        fn apply_expressions(
-            &self,
-            _f: &mut dyn FnMut(
-                &std::sync::Arc<dyn datafusion::physical_expr::PhysicalExpr>,
-            )
-                -> datafusion::error::Result<datafusion::common::tree_node::TreeNodeRecursion>,
-        ) -> datafusion::error::Result<datafusion::common::tree_node::TreeNodeRecursion> {
-            Ok(datafusion::common::tree_node::TreeNodeRecursion::Continue)
-        }
+        $crate::no_expressions!();
 
         fn with_new_children(
             self: std::sync::Arc<Self>,
@@ -46,6 +39,7 @@ macro_rules! one_input {
 }
 
 /// An operator that hands on just what its input has.
+#[macro_export]
 macro_rules! same_rows {
     () => {
         fn execute(
@@ -56,18 +50,22 @@ macro_rules! same_rows {
             self.input.execute(partition, context)
         }
 
-        $crate::one_input::same_statistics!();
+        $crate::same_statistics!();
     };
 }
 
-/// An operator whose input has as many rows, with the same values.
+/// An operator whose input has as many rows, with the same values. The argument gives the input's partition for one of its own.
+#[macro_export]
 macro_rules! same_statistics {
     () => {
+        $crate::same_statistics!(Some);
+    };
+    ($of_input:expr) => {
         fn child_stats_requests(
             &self,
             partition: Option<usize>,
         ) -> Vec<datafusion::physical_plan::ChildStats> {
-            vec![datafusion::physical_plan::ChildStats::At(partition)]
+            vec![datafusion::physical_plan::ChildStats::At(partition.and_then($of_input))]
         }
 
         fn statistics_from_inputs(
@@ -87,4 +85,41 @@ macro_rules! same_statistics {
     };
 }
 
-pub(crate) use {one_input, same_rows, same_statistics};
+/// An operator without inputs and expressions.
+#[macro_export]
+macro_rules! no_input {
+    ($name:literal) => {
+        fn name(&self) -> &str {
+            $name
+        }
+
+        fn children(&self) -> Vec<&std::sync::Arc<dyn datafusion::physical_plan::ExecutionPlan>> {
+            Vec::new()
+        }
+
+        $crate::no_expressions!();
+
+        fn with_new_children(
+            self: std::sync::Arc<Self>,
+            _children: Vec<std::sync::Arc<dyn datafusion::physical_plan::ExecutionPlan>>,
+        ) -> datafusion::error::Result<std::sync::Arc<dyn datafusion::physical_plan::ExecutionPlan>> {
+            Ok(self)
+        }
+    };
+}
+
+/// An operator that evaluates no expression.
+#[macro_export]
+macro_rules! no_expressions {
+    () => {
+        fn apply_expressions(
+            &self,
+            _f: &mut dyn FnMut(
+                &std::sync::Arc<dyn datafusion::physical_expr::PhysicalExpr>,
+            )
+                -> datafusion::error::Result<datafusion::common::tree_node::TreeNodeRecursion>,
+        ) -> datafusion::error::Result<datafusion::common::tree_node::TreeNodeRecursion> {
+            Ok(datafusion::common::tree_node::TreeNodeRecursion::Continue)
+        }
+    };
+}

@@ -168,7 +168,8 @@ pub fn stage_tasks(scanned_bytes: u64, task_bytes: u64, slots: usize, most: usiz
 /// How [`crate::shuffle::ShuffleError::Lost`] begins.
 const LOST_OUTPUT: &str = "map output ";
 /// How computations with the data fail, in the words of arrow.
-const COMPUTATIONS: [&str; 4] = ["Divide by zero", "Cast error", "Arithmetic overflow", "Compute error"];
+const COMPUTATIONS: [&str; 5] =
+    ["spark:{", "Divide by zero", "Cast error", "Arithmetic overflow", "Compute error"];
 
 /// Whether a query that has failed with all stages at once may well pass stage by stage: an operator that cannot spill needed more
 /// memory than there is, a part of it has been kept waiting for too long, or what went wrong [may pass](may_pass).

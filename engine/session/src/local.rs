@@ -113,7 +113,11 @@ impl Backend for LocalBackend {
 }
 
 /// Runs the script and returns the statements' durations; the error is ready to print.
-pub async fn run(run: LocalRun) -> Result<Timings, String> {
+pub fn run(run: LocalRun) -> futures::future::LocalBoxFuture<'static, Result<Timings, String>> {
+    Box::pin(run_statements(run))
+}
+
+async fn run_statements(run: LocalRun) -> Result<Timings, String> {
     let name = run.script.display().to_string();
     let sql = std::fs::read_to_string(&run.script).map_err(|e| format!("cannot read {name}: {e}"))?;
     let statements = script::parse(&name, &sql).map_err(|e| e.to_string())?;

@@ -47,12 +47,14 @@ impl<B: Backend> Session<B> {
     pub fn with_option(&self, key: &str, value: &str) -> Result<Self, DataFusionError> {
         let mut state = self.ctx.state();
         state.config_mut().options_mut().set(key, value)?;
-        Ok(Self {
-            backend: Arc::clone(&self.backend),
-            ctx: SessionContext::new_with_state(state),
-            cached: Arc::clone(&self.cached),
-            directory: self.directory.clone(),
-        })
+        Ok(Self { ctx: SessionContext::new_with_state(state), ..self.clone() })
+    }
+
+    /// The same session for a query that one task runs, so that its rows come in the same order each time.
+    pub fn in_order(&self) -> Self {
+        let mut state = self.ctx.state();
+        state.config_mut().set_extension(Arc::new(firesteel_operators::InOrder));
+        Self { ctx: SessionContext::new_with_state(state), ..self.clone() }
     }
 
     /// DataFusion remembers listings of directories for good: files that came since the last statement would be missing.

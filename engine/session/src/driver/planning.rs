@@ -15,9 +15,10 @@ use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::execution::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::ExecutionPlan;
-use datafusion::physical_planner::{DefaultPhysicalPlanner, PhysicalPlanner};
+use datafusion::physical_planner::PhysicalPlanner;
 use datafusion::prelude::SessionContext;
 use datafusion_distributed::{DistributedExt, SessionStateBuilderExt, WorkerResolver};
+use firesteel_operators::{physical_planner, range_tasks};
 use std::sync::{Arc, Mutex};
 use url::Url;
 
@@ -37,9 +38,10 @@ pub struct Planned {
 
 impl Planned {
     pub async fn of(state: &SessionState, query: &LogicalPlan) -> Result<Self> {
-        let tasks_max = if is_recursive(query)? { 1 } else { usize::MAX };
+        let tasks_max =
+            if is_recursive(query)? || state.config().target_partitions() == 1 { 1 } else { usize::MAX };
         let query = state.optimize(query)?;
-        let plan = DefaultPhysicalPlanner::default().create_physical_plan(&query, state).await?;
+        let plan = physical_planner().create_physical_plan(&query, state).await?;
         Ok(Self { query, plan, partitions: state.config().target_partitions(), tasks_max })
     }
 
@@ -104,7 +106,7 @@ impl QueryPlanner for OncePlanner {
         let known = session.config().get_extension::<Known>().and_then(|known| lock(&known.0).take());
         match known {
             Some(plan) => Ok(plan),
-            None => DefaultPhysicalPlanner::default().create_physical_plan(query, session).await,
+            None => physical_planner().create_physical_plan(query, session).await,
         }
     }
 }
@@ -130,6 +132,7 @@ pub fn planning_session(
         .with_distributed_worker_resolver(PlannedTasks::new(tasks)?)
         .with_distributed_desired_task_count_handler(partitions::one_task)
         .with_distributed_desired_task_count_handler(scan::cached_tasks)
+        .with_distributed_desired_task_count_handler(range_tasks)
         .with_distributed_scale_up_leaf_node_handler(scan::spread)
         .with_distributed_metrics_collection(false)?
         .with_distributed_file_scan_config_bytes_per_partition(scan_bytes.max(1))?

@@ -73,7 +73,8 @@ pub fn state_on(session: &SessionState, executors: &[Executor]) -> Result<Sessio
     let config = state.config_mut();
     // Also where a program has gone on after a SET that was refused.
     let partitions = config.target_partitions().max(cores).max(MIN_TARGET_PARTITIONS);
-    config.options_mut().execution.target_partitions = partitions;
+    let is_in_order = config.get_extension::<firesteel_operators::InOrder>().is_some();
+    config.options_mut().execution.target_partitions = if is_in_order { 1 } else { partitions };
     config.set_distributed_compression(compression)?;
     let headers = option_header::encode(config.options())?;
     config.set_distributed_passthrough_headers(headers)?;

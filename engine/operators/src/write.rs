@@ -1,22 +1,26 @@
 //! The operator that writes.
 
+use crate::{among_tasks, one_input};
 use async_trait::async_trait;
 use datafusion::arrow::array::UInt64Array;
+use datafusion::arrow::compute::SortOptions;
 use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use datafusion::arrow::record_batch::RecordBatch;
-use datafusion::common::tree_node::TreeNodeRecursion;
-use datafusion::common::{exec_err, internal_err};
+use datafusion::common::exec_err;
 use datafusion::error::Result;
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::object_store::path::Path;
-use datafusion::physical_expr::{EquivalenceProperties, LexOrdering, OrderingRequirements, PhysicalExpr};
+use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_expr::{
+    EquivalenceProperties, LexOrdering, OrderingRequirements, PhysicalExpr, PhysicalSortExpr,
+};
 use datafusion::physical_plan::execution_plan::{Boundedness, EmissionType};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{
-    DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, Partitioning, PlanProperties,
+    DisplayAs, DisplayFormatType, Distribution, ExecutionPlan, ExecutionPlanProperties,
+    InputDistributionRequirements, Partitioning, PlanProperties,
 };
-use datafusion_distributed::DistributedTaskContext;
 use futures::stream;
 use std::any::Any;
 use std::fmt;
@@ -42,14 +46,32 @@ pub struct Place {
     pub directory: Path,
 }
 
+/// How rows have to reach the writers. Numbers are places of columns.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Arrangement {
+    pub spread: Spread,
+    /// Within each partition.
+    pub order: Vec<(usize, SortOptions)>,
+    /// An INT that says which file a row belongs in. Without it each partition has one.
+    pub file: Option<usize>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq)]
+pub enum Spread {
+    #[default]
+    Any,
+    One,
+    /// Rows with equal values here meet in one partition.
+    By(Vec<usize>),
+}
+
 /// Writes its input, and gives one row for each partition: the number of rows written.
 #[derive(Debug)]
 pub struct WriteExec {
     input: Arc<dyn ExecutionPlan>,
     place: Place,
     writer: Arc<dyn Writer>,
-    /// How rows have to come.
-    order: Option<LexOrdering>,
+    arrangement: Arrangement,
     properties: Arc<PlanProperties>,
 }
 
@@ -58,7 +80,7 @@ impl WriteExec {
         input: Arc<dyn ExecutionPlan>,
         place: Place,
         writer: Arc<dyn Writer>,
-        order: Option<LexOrdering>,
+        arrangement: Arrangement,
     ) -> Self {
         let partitions = Partitioning::UnknownPartitioning(input.output_partitioning().partition_count());
         let properties = PlanProperties::new(
@@ -67,7 +89,7 @@ impl WriteExec {
             EmissionType::Final,
             Boundedness::Bounded,
         );
-        Self { input, place, writer, order, properties: Arc::new(properties) }
+        Self { input, place, writer, arrangement, properties: Arc::new(properties) }
     }
 
     pub fn place(&self) -> &Place {
@@ -82,7 +104,15 @@ impl WriteExec {
     #[must_use]
     pub fn into_directory(&self, directory: Path) -> Self {
         let place = Place { store: self.place.store.clone(), directory };
-        Self::new(Arc::clone(&self.input), place, Arc::clone(&self.writer), self.order.clone())
+        Self::new(Arc::clone(&self.input), place, Arc::clone(&self.writer), self.arrangement.clone())
+    }
+
+    fn above(&self, input: Arc<dyn ExecutionPlan>) -> Result<Self> {
+        Ok(Self::new(input, self.place.clone(), Arc::clone(&self.writer), self.arrangement.clone()))
+    }
+
+    fn column(&self, at: usize) -> Arc<dyn PhysicalExpr> {
+        Arc::new(Column::new(self.input.schema().field(at).name(), at))
     }
 }
 
@@ -92,52 +122,31 @@ fn count_schema() -> SchemaRef {
 
 impl DisplayAs for WriteExec {
     fn fmt_as(&self, _t: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "WriteExec: {:?}", self.writer)
+        write!(f, "WriteExec: /{}", self.place.directory)
     }
 }
 
 impl ExecutionPlan for WriteExec {
-    fn name(&self) -> &str {
-        "WriteExec"
-    }
+    one_input!("WriteExec", false);
 
     fn properties(&self) -> &Arc<PlanProperties> {
         &self.properties
     }
 
-    fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
-        vec![&self.input]
-    }
-
     fn required_input_ordering(&self) -> Vec<Option<OrderingRequirements>> {
-        vec![self.order.clone().map(OrderingRequirements::from)]
+        let keys =
+            self.arrangement.order.iter().map(|(at, how)| PhysicalSortExpr::new(self.column(*at), *how));
+        vec![LexOrdering::new(keys).map(OrderingRequirements::from)]
     }
 
-    /// More partitions would be more files.
-    fn benefits_from_input_partitioning(&self) -> Vec<bool> {
-        vec![false]
-    }
-
-    fn apply_expressions(
-        &self,
-        _f: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
-    ) -> Result<TreeNodeRecursion> {
-        Ok(TreeNodeRecursion::Continue)
-    }
-
-    fn with_new_children(
-        self: Arc<Self>,
-        mut children: Vec<Arc<dyn ExecutionPlan>>,
-    ) -> Result<Arc<dyn ExecutionPlan>> {
-        match (children.pop(), children.is_empty()) {
-            (Some(input), true) => Ok(Arc::new(Self::new(
-                input,
-                self.place.clone(),
-                Arc::clone(&self.writer),
-                self.order.clone(),
-            ))),
-            _ => internal_err!("WriteExec has one input"),
-        }
+    fn input_distribution_requirements(&self) -> InputDistributionRequirements {
+        InputDistributionRequirements::new(vec![match &self.arrangement.spread {
+            Spread::Any => Distribution::UnspecifiedDistribution,
+            Spread::One => Distribution::SinglePartition,
+            Spread::By(keys) => {
+                Distribution::KeyPartitioned(keys.iter().map(|at| self.column(*at)).collect())
+            }
+        }])
     }
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
@@ -145,7 +154,7 @@ impl ExecutionPlan for WriteExec {
         if partition >= partitions {
             return exec_err!("WriteExec has no partition {partition}");
         }
-        let number = DistributedTaskContext::from_ctx(&context).task_index * partitions + partition;
+        let (number, _) = among_tasks(partition, partitions, &context);
         let rows = self.input.execute(partition, Arc::clone(&context))?;
         let (place, writer) = (self.place.clone(), Arc::clone(&self.writer));
         let count = async move {

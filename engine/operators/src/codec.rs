@@ -1,0 +1,64 @@
+//! These operators on their way to executors. A write is encoded by the crate that has its writer.
+
+use crate::fence::FenceExec;
+use crate::in_turn::InTurnExec;
+use crate::numbers::NumberRowsExec;
+use crate::range::{RangeExec, RangeScan};
+use datafusion::common::{internal_err, not_impl_err};
+use datafusion::error::{DataFusionError, Result};
+use datafusion::execution::TaskContext;
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion_proto::physical_plan::{PhysicalExtensionCodec, PhysicalProtoConverterExtension};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+#[derive(Debug)]
+pub struct OperatorCodec;
+
+/// Both ends are of one build, so that JSON of our own types will do.
+#[derive(Serialize, Deserialize)]
+enum Node {
+    Fence,
+    InTurn,
+    NumberRows(String),
+    Range(RangeScan),
+}
+
+impl PhysicalExtensionCodec for OperatorCodec {
+    fn try_decode(
+        &self,
+        buf: &[u8],
+        inputs: &[Arc<dyn ExecutionPlan>],
+        _context: &TaskContext,
+        _converter: &dyn PhysicalProtoConverterExtension,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        let node = serde_json::from_slice(buf).map_err(|error| DataFusionError::External(Box::new(error)))?;
+        Ok(match (node, inputs) {
+            (Node::Fence, [input]) => Arc::new(FenceExec { input: Arc::clone(input) }),
+            (Node::InTurn, [input]) => Arc::new(InTurnExec::new(Arc::clone(input))),
+            (Node::NumberRows(column), [input]) => Arc::new(NumberRowsExec::new(Arc::clone(input), column)),
+            (Node::Range(scan), []) => Arc::new(RangeExec::new(scan)),
+            _ => return internal_err!("{} inputs of one operator", inputs.len()),
+        })
+    }
+
+    fn try_encode(
+        &self,
+        node: Arc<dyn ExecutionPlan>,
+        buf: &mut Vec<u8>,
+        _converter: &dyn PhysicalProtoConverterExtension,
+    ) -> Result<()> {
+        let node = if node.is::<FenceExec>() {
+            Node::Fence
+        } else if node.is::<InTurnExec>() {
+            Node::InTurn
+        } else if let Some(numbers) = node.downcast_ref::<NumberRowsExec>() {
+            Node::NumberRows(numbers.column.clone())
+        } else if let Some(range) = node.downcast_ref::<RangeExec>() {
+            Node::Range(range.scan)
+        } else {
+            return not_impl_err!("{} is not an operator of ours", node.name());
+        };
+        serde_json::to_writer(buf, &node).map_err(|error| DataFusionError::External(Box::new(error)))
+    }
+}

@@ -1,0 +1,33 @@
+//! Operators that DataFusion lacks. Front ends put them into plans, and executors run them; neither needs the other for that.
+//!
+//! A [`WriteExec`] writes each of its partitions into files of its own, wherever it is told to: executors lead it into a staging directory,
+//! whose files move into place at the end. What is to happen there beyond that stands in a file among them, the [`Publication`].
+
+mod codec;
+mod fence;
+mod in_turn;
+mod numbers;
+mod one_input;
+mod planner;
+mod publish;
+mod range;
+mod write;
+
+pub use codec::OperatorCodec;
+pub use fence::fence;
+pub use in_turn::{InOrder, UnionsInTurn};
+pub use numbers::{NumberRowsExec, ROW_BITS, number_rows};
+pub use planner::{PlansItself, physical_planner};
+pub use publish::{IF_EMPTY, PUBLICATION, Publication, Replaced};
+pub use range::{Range, range_tasks};
+pub use write::{Arrangement, Place, Spread, WriteExec, Writer};
+
+use datafusion::execution::TaskContext;
+use datafusion_distributed::DistributedTaskContext;
+use std::sync::Arc;
+
+/// A partition's number among those of all tasks of its stage, and how many there are. Each task has `partitions`.
+pub fn among_tasks(partition: usize, partitions: usize, context: &Arc<TaskContext>) -> (usize, usize) {
+    let task = DistributedTaskContext::from_ctx(context);
+    (task.task_index * partitions + partition, task.task_count * partitions)
+}

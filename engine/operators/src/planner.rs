@@ -1,0 +1,159 @@
+//! Logical nodes with one input that know their own operator, so that the planner needs no list of them.
+
+use async_trait::async_trait;
+use datafusion::arrow::datatypes::FieldRef;
+use datafusion::catalog::Session;
+use datafusion::common::{Column, DFSchema, DFSchemaRef, internal_err};
+use datafusion::error::Result;
+use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext;
+use datafusion::logical_expr::{
+    Expr, Extension, LogicalPlan, UserDefinedLogicalNode, UserDefinedLogicalNodeCore,
+};
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_planner::{DefaultPhysicalPlanner, ExtensionPlanner, PhysicalPlanner};
+use std::cmp::Ordering;
+use std::collections::{HashMap, HashSet};
+use std::fmt;
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+
+/// A step of a plan. Columns are known by their names, which have to be unique.
+pub trait PlansItself: fmt::Debug + Send + Sync + 'static {
+    fn name(&self) -> &str;
+
+    /// The input's columns that it looks at.
+    fn reads(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// The columns that it makes.
+    fn makes(&self) -> Vec<FieldRef> {
+        Vec::new()
+    }
+
+    /// Whether it hands on each row of its input, with the columns that it makes behind.
+    fn keeps_rows(&self) -> bool {
+        true
+    }
+
+    /// Whether a condition on this column of the input may be applied below it.
+    fn lets_filter_pass(&self, _column: &str) -> bool {
+        false
+    }
+
+    fn operator(&self, input: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>>;
+
+    fn above(self, input: LogicalPlan) -> Result<LogicalPlan>
+    where
+        Self: Sized,
+    {
+        Ok(LogicalPlan::Extension(Extension { node: Arc::new(Step::new(Arc::new(self), input)?) }))
+    }
+}
+
+/// DataFusion's planner, which also knows [`PlansItself`].
+pub fn physical_planner() -> DefaultPhysicalPlanner {
+    DefaultPhysicalPlanner::with_extension_planners(vec![Arc::new(Steps)])
+}
+
+#[derive(Debug)]
+struct Step {
+    step: Arc<dyn PlansItself>,
+    input: LogicalPlan,
+    schema: DFSchemaRef,
+}
+
+impl Step {
+    fn new(step: Arc<dyn PlansItself>, input: LogicalPlan) -> Result<Self> {
+        let made = DFSchema::from_unqualified_fields(step.makes().into(), HashMap::new())?;
+        let schema = if step.keeps_rows() { input.schema().join(&made)? } else { made };
+        Ok(Self { step, input, schema: Arc::new(schema) })
+    }
+
+    fn kept(&self) -> usize {
+        if self.step.keeps_rows() { self.input.schema().fields().len() } else { 0 }
+    }
+}
+
+impl PartialEq for Step {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.step, &other.step) && self.input == other.input
+    }
+}
+
+impl Eq for Step {}
+
+impl PartialOrd for Step {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        (self == other).then_some(Ordering::Equal)
+    }
+}
+
+impl Hash for Step {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.input.hash(state);
+    }
+}
+
+impl UserDefinedLogicalNodeCore for Step {
+    fn name(&self) -> &str {
+        self.step.name()
+    }
+
+    fn inputs(&self) -> Vec<&LogicalPlan> {
+        vec![&self.input]
+    }
+
+    fn schema(&self) -> &DFSchemaRef {
+        &self.schema
+    }
+
+    fn expressions(&self) -> Vec<Expr> {
+        self.step.reads().into_iter().map(|name| Expr::Column(Column::new_unqualified(name))).collect()
+    }
+
+    fn prevent_predicate_push_down_columns(&self) -> HashSet<String> {
+        let names = self.schema.fields().iter().map(|field| field.name()).enumerate();
+        let held = names.filter(|(at, name)| *at >= self.kept() || !self.step.lets_filter_pass(name));
+        held.map(|(_, name)| name.clone()).collect()
+    }
+
+    fn fmt_for_explain(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.step.name())
+    }
+
+    fn with_exprs_and_inputs(&self, _exprs: Vec<Expr>, inputs: Vec<LogicalPlan>) -> Result<Self> {
+        match <[_; 1]>::try_from(inputs) {
+            Ok([input]) => Self::new(Arc::clone(&self.step), input),
+            Err(inputs) => internal_err!("{} inputs of {}", inputs.len(), self.step.name()),
+        }
+    }
+
+    fn necessary_children_exprs(&self, wanted: &[usize]) -> Option<Vec<Vec<usize>>> {
+        Some(vec![wanted.iter().copied().filter(|at| *at < self.kept()).collect()])
+    }
+
+    fn supports_limit_pushdown(&self) -> bool {
+        self.step.keeps_rows()
+    }
+}
+
+struct Steps;
+
+#[async_trait]
+impl ExtensionPlanner for Steps {
+    async fn plan_extension(
+        &self,
+        _planner: &dyn PhysicalPlanner,
+        node: &dyn UserDefinedLogicalNode,
+        _logical_inputs: &[&LogicalPlan],
+        inputs: &[Arc<dyn ExecutionPlan>],
+        _session: &dyn Session,
+        _context: &PhysicalPlanningContext,
+    ) -> Result<Option<Arc<dyn ExecutionPlan>>> {
+        match (node.as_any().downcast_ref::<Step>(), inputs) {
+            (Some(node), [input]) => node.step.operator(Arc::clone(input)).map(Some),
+            _ => Ok(None),
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! What every kind of driver begins with: a line to the master.
+
+use super::MASTER_PATIENCE;
+use super::link::{Link, LinkError, MasterView};
+use super::progress::ProgressBoard;
+use crate::client::ClientError;
+use firesteel_common::ProgramLaunch;
+use firesteel_security::ApplicationSecurity;
+use futures::future::BoxFuture;
+use std::collections::BTreeMap;
+use tokio::sync::watch;
+
+#[derive(Clone)]
+pub struct Attached {
+    pub security: Option<ApplicationSecurity>,
+    pub board: ProgressBoard,
+    pub view: watch::Receiver<MasterView>,
+    pub(super) link: Link,
+}
+
+impl Attached {
+    /// Asks for so many executors; with `None` for those that the application was submitted for.
+    pub fn to_master(launch: &ProgramLaunch, executors: Option<u32>) -> Result<Self, ClientError> {
+        let security = ApplicationSecurity::of(&launch.token, launch.authorities.as_ref())?;
+        let board = ProgressBoard::default();
+        let link = Link::new(
+            launch.master.parse()?,
+            security.as_ref(),
+            launch.application.clone(),
+            launch.token.clone(),
+            board.clone(),
+        );
+        Ok(Self { security, board, view: link.clone().asking_for(executors).start(), link })
+    }
+
+    /// Gives the application what its script has set. Returns once no executor is in view that was started without it.
+    pub fn configure(&self, settings: BTreeMap<String, String>) -> BoxFuture<'_, Result<(), LinkError>> {
+        Box::pin(async move {
+            let ended = self.link.tell(settings, MASTER_PATIENCE).await?;
+            let knows = |view: &MasterView, number: &u32| {
+                view.executors
+                    .iter()
+                    .flatten()
+                    .any(|executor| executor.number == *number && executor.state.is_final())
+            };
+            // The link ends only after it has said stop, which the first query hears.
+            let _ = self
+                .view
+                .clone()
+                .wait_for(|view| ended.iter().max().is_none_or(|last| knows(view, last)))
+                .await;
+            Ok(())
+        })
+    }
+
+    /// Returns once a master has the picture of the jobs as they are now.
+    pub fn report(&self) -> BoxFuture<'_, Result<(), LinkError>> {
+        Box::pin(async { self.link.tell(BTreeMap::new(), MASTER_PATIENCE).await.map(drop) })
+    }
+}
