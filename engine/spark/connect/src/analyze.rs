@@ -1,11 +1,12 @@
 //! `AnalyzePlan`: what a plan is like, without running it.
 
-use crate::convert::{Reader, invalid, schema_to_wire, to_wire};
+use crate::convert::{Reader, invalid, plan_id, schema_to_wire, to_wire};
 use crate::planner::Planner;
 use crate::protocol as wire;
 use crate::protocol::analyze_plan_request::Analyze;
 use crate::protocol::analyze_plan_request::explain::ExplainMode;
 use crate::protocol::analyze_plan_response::{self as answers, Result as Answer};
+use crate::remembered::{MEMORY_AND_DISK, Subject};
 use firesteel_spark_tree::{Condition, DataType, Node, Relation};
 use prost::bytes::Bytes;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -15,11 +16,16 @@ const VERSION: &str = "4.3.0";
 
 pub fn analyze(planner: &Planner<'_>, question: Analyze) -> Result<Answer, Condition> {
     let read = |plan: Option<wire::Plan>| Reader::new(planner.session).query(plan);
-    let child = |relation: &Bytes| Reader::new(planner.session).child(relation);
+    let subject = |relation: &Bytes| {
+        plan_id(relation)
+            .map(Subject::DataFrame)
+            .ok_or_else(|| invalid("a relation with a number is missing"))
+    };
+    let remembered = || planner.session.remembered();
     Ok(match question {
         Analyze::Schema(of) => {
             let query = planner.resolve(&read(of.plan)?)?;
-            Answer::Schema(answers::Schema { schema: Some(schema_to_wire(&query.scope.fields())) })
+            Answer::Schema(answers::Schema { schema: Some(schema_to_wire(&query.fields())) })
         }
         Analyze::Explain(of) => {
             let mode = match of.explain_mode() {
@@ -35,7 +41,7 @@ pub fn analyze(planner: &Planner<'_>, question: Analyze) -> Result<Answer, Condi
         Analyze::TreeString(of) => {
             let levels = of.level.and_then(|level| usize::try_from(level).ok());
             let query = planner.resolve(&read(of.plan)?)?;
-            let tree_string = DataType::Struct(query.scope.fields()).tree_string(levels);
+            let tree_string = DataType::Struct(query.fields()).tree_string(levels);
             Answer::TreeString(answers::TreeString { tree_string })
         }
         Analyze::IsLocal(of) => {
@@ -43,7 +49,12 @@ pub fn analyze(planner: &Planner<'_>, question: Analyze) -> Result<Answer, Condi
             Answer::IsLocal(answers::IsLocal { is_local })
         }
         Analyze::IsStreaming(_) => Answer::IsStreaming(answers::IsStreaming { is_streaming: false }),
-        Analyze::InputFiles(_) => return Err(Condition::unsupported("inputFiles (input_file_name() is)")),
+        Analyze::InputFiles(of) => {
+            let files = firesteel_spark_files::files_of(&planner.resolve(&read(of.plan)?)?.plan()?);
+            Answer::InputFiles(answers::InputFiles {
+                files: files.map_err(|error| crate::faults::of_engine(&error))?,
+            })
+        }
         Analyze::SparkVersion(_) => {
             Answer::SparkVersion(answers::SparkVersion { version: VERSION.to_owned() })
         }
@@ -67,25 +78,17 @@ pub fn analyze(planner: &Planner<'_>, question: Analyze) -> Result<Answer, Condi
             Answer::SemanticHash(answers::SemanticHash { result })
         }
         Analyze::Persist(of) => {
-            let level = of.storage_level.unwrap_or(wire::StorageLevel {
-                use_disk: true,
-                use_memory: true,
-                use_off_heap: false,
-                deserialized: true,
-                replication: 1,
-            });
-            planner.session.persist(text(&child(&of.relation)?), Some(level));
+            remembered().persist(subject(&of.relation)?, of.storage_level.unwrap_or(MEMORY_AND_DISK));
             Answer::Persist(answers::Persist {})
         }
         Analyze::Unpersist(of) => {
-            planner.session.persist(text(&child(&of.relation)?), None);
+            remembered().unpersist(&subject(&of.relation)?);
             Answer::Unpersist(answers::Unpersist {})
         }
         Analyze::GetStorageLevel(of) => {
-            if of.relation.is_empty() {
-                return Err(invalid("a relation is missing"));
-            }
-            let storage_level = planner.session.persisted(&text(&child(&of.relation)?)).unwrap_or_default();
+            let storage_level = remembered()
+                .level(&subject(&of.relation)?)
+                .unwrap_or(wire::StorageLevel { replication: 1, ..Default::default() });
             Answer::GetStorageLevel(answers::GetStorageLevel { storage_level: Some(storage_level) })
         }
     })

@@ -2,8 +2,7 @@
 
 use crate::convert::invalid;
 use crate::faults::internal;
-use arrow::array::{Array, ArrayRef, RecordBatch, RecordBatchOptions, StructArray};
-use arrow::compute::cast;
+use arrow::array::{Array, ArrayRef, RecordBatch, RecordBatchOptions};
 use arrow::datatypes::{
     DataType as ArrowType, Field as ArrowField, Fields, IntervalUnit, Schema, SchemaRef, TimeUnit,
 };
@@ -48,7 +47,11 @@ impl Encoder {
         self.encode(&RecordBatch::new_empty(Arc::clone(&self.schema)))
     }
 
-    fn convert(&self, batch: &RecordBatch) -> Result<RecordBatch, Condition> {
+    pub fn schema(&self) -> SchemaRef {
+        Arc::clone(&self.schema)
+    }
+
+    pub fn convert(&self, batch: &RecordBatch) -> Result<RecordBatch, Condition> {
         if batch.num_columns() != self.schema.fields().len() {
             return Err(internal(format!(
                 "the engine gave {} columns, and {} were planned",
@@ -80,21 +83,9 @@ impl Encoder {
     }
 }
 
-/// Casts a column, and names a struct's fields anew: by their place, because names may repeat.
-fn fit(column: &ArrayRef, to: &ArrowType) -> Result<ArrayRef, arrow::error::ArrowError> {
-    if column.data_type() == to {
-        return Ok(Arc::clone(column));
-    }
-    if let (ArrowType::Struct(fields), Some(rows)) = (to, column.as_any().downcast_ref::<StructArray>())
-        && fields.len() == rows.num_columns()
-    {
-        let columns = rows.columns().iter().zip(fields).map(|(column, field)| fit(column, field.data_type()));
-        let columns = columns.collect::<Result<Vec<_>, _>>()?;
-        let array =
-            StructArray::try_new_with_length(fields.clone(), columns, rows.nulls().cloned(), rows.len())?;
-        return Ok(Arc::new(array));
-    }
-    cast(column, to)
+/// Casts a column, and names the fields of structs anew: by their place, because names may repeat.
+pub fn fit(column: &ArrayRef, to: &ArrowType) -> datafusion::error::Result<ArrayRef> {
+    Ok(firesteel_spark_functions::conform(Arc::clone(column), to)?)
 }
 
 fn wire_field(name: &str, field: &Field, zone: &str) -> ArrowField {
@@ -125,11 +116,10 @@ fn wire_type(data_type: &DataType, zone: &str) -> ArrowType {
         DataType::YearMonthInterval { .. } => ArrowType::Interval(IntervalUnit::YearMonth),
         DataType::DayTimeInterval { .. } => ArrowType::Duration(TimeUnit::Microsecond),
         DataType::CalendarInterval => ArrowType::Interval(IntervalUnit::MonthDayNano),
-        DataType::Array { element, contains_null } => {
-            ArrowType::List(item("element", element, *contains_null))
-        }
-        DataType::Map { key, value, value_contains_null } => {
-            let entries = vec![item("key", key, false), item("value", value, *value_contains_null)];
+        // Arrays may hold NULLs where no row looks; the schema beside them says what rows have.
+        DataType::Array { element, .. } => ArrowType::List(item("element", element, true)),
+        DataType::Map { key, value, .. } => {
+            let entries = vec![item("key", key, false), item("value", value, true)];
             ArrowType::Map(
                 Arc::new(ArrowField::new("entries", ArrowType::Struct(entries.into()), false)),
                 false,
@@ -137,17 +127,13 @@ fn wire_type(data_type: &DataType, zone: &str) -> ArrowType {
         }
         DataType::Struct(fields) => {
             let names = distinct(fields);
-            let fields = fields.iter().zip(&names).map(|(field, name)| wire_field(name, field, zone));
+            let fields = fields.iter().zip(&names).map(|(field, name)| item(name, &field.data_type, true));
             ArrowType::Struct(fields.collect())
         }
         DataType::Variant => {
-            let part = |name| Field {
-                name: String::from(name),
-                data_type: DataType::Binary,
-                nullable: false,
-                metadata: None,
-            };
-            wire_type(&DataType::Struct(vec![part("value"), part("metadata")]), zone)
+            let part = |name| ArrowField::new(name, ArrowType::Binary, false);
+            let mark = [("variant".to_owned(), "true".to_owned())];
+            ArrowType::Struct(vec![part("value"), part("metadata").with_metadata(mark.into())].into())
         }
     }
 }

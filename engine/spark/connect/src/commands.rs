@@ -1,6 +1,7 @@
 //! Commands of the protocol: `spark.sql`, views, writes, checkpoints.
 
 use crate::batches::Encoder;
+use crate::catalog::Kept;
 use crate::convert::{Reader, plan_id};
 use crate::operation::Answering;
 use crate::planner::Planner;
@@ -10,10 +11,12 @@ use crate::protocol::relation::RelType;
 use crate::protocol::{
     self as wire, CachedRemoteRelation, CheckpointCommandResult, GetResourcesCommandResult,
 };
+use crate::remembered::{MEMORY_AND_DISK, Subject};
 use crate::statements::Output;
-use firesteel_spark_tree::{Condition, DataType, Node, Statement};
+use firesteel_spark_tree::{Condition, DataType, Node, Relation, Statement};
 use prost::Message;
 use prost::bytes::Bytes;
+use std::sync::Arc;
 
 pub fn execute(
     planner: &Planner<'_>,
@@ -25,13 +28,13 @@ pub fn execute(
         CommandType::SqlCommand(command) => sql(planner, &mut reader, command, answers),
         CommandType::CreateDataframeView(view) => {
             let query = reader.child(&view.input)?;
-            planner.create_view(&[view.name], &query, true, view.is_global, view.replace, false)
+            planner.create_view(&[view.name], planner.bind(query)?, true, view.is_global, view.replace, false)
         }
         CommandType::WriteOperation(write) => planner.save(reader.write(write)?),
         CommandType::WriteOperationV2(write) => planner.save(reader.write_to(write)?),
         CommandType::CheckpointCommand(command) => {
             let relation = reader.child(&command.relation)?;
-            checkpoint(planner, relation, answers)
+            checkpoint(planner, &relation, command.eager, answers)
         }
         CommandType::RemoveCachedRemoteRelationCommand(command) => {
             planner.session.forget(&command.relation.unwrap_or_default().relation_id);
@@ -75,13 +78,16 @@ fn sql(
             encoded(RelType::Sql(query), None)
         }
     };
-    let relation = match reader.statement(&input)? {
+    let statement = reader.statement(&input)?;
+    let located = |fault: Condition| fault.located_in(&reader.last_sql);
+    let relation = match statement {
+        // Wrong names are told now, and views mean what they do now.
         Statement::Query(query) if !matches!(query.node, Node::Catalog { .. }) => {
-            // Wrong names are told now, as in Spark.
-            planner.resolve(&query)?;
-            input
+            let relation_id = uuid::Uuid::new_v4().to_string();
+            planner.session.keep(&relation_id, Kept::Query(Arc::new(planner.bind(query).map_err(located)?)));
+            encoded(RelType::CachedRemoteRelation(CachedRemoteRelation { relation_id }), plan_id(&input))
         }
-        statement => local(planner, planner.execute(statement)?, plan_id(&input))?,
+        statement => local(planner, planner.execute(statement).map_err(located)?, plan_id(&input))?,
     };
     answers.send(ResponseType::SqlCommandResult(SqlCommandResult { relation }))
 }
@@ -105,22 +111,20 @@ fn encoded(rel_type: RelType, plan_id: Option<i64>) -> Bytes {
     wire::Relation { common: Some(common), rel_type: Some(rel_type) }.encode_to_vec().into()
 }
 
-/// The rows are computed once, and stay here.
+/// The rows are computed once, and stay on the workers.
 fn checkpoint(
     planner: &Planner<'_>,
-    relation: firesteel_spark_tree::Relation,
+    relation: &Relation,
+    eager: bool,
     answers: &Answering<'_>,
 ) -> Result<(), Condition> {
-    let output = planner.execute(Statement::Query(relation))?;
-    let encoder = Encoder::new(&output.schema, &planner.functions.time_zone);
-    let mut streams = Vec::new();
-    for batch in &output.batches {
-        streams.extend(encoder.encode(batch)?.into_iter().map(|(_, stream)| stream));
+    let (relation_id, rows) = (uuid::Uuid::new_v4().to_string(), planner.resolve(relation)?.rows);
+    let subject = Subject::Checkpoint(relation_id.clone());
+    planner.session.remembered().persist(subject.clone(), MEMORY_AND_DISK);
+    planner.session.keep(&relation_id, Kept::Rows(Arc::new(planner.cached(&subject, rows)?)));
+    if eager {
+        planner.fill(Node::Kept(relation_id.clone()).into())?;
     }
-    let kept =
-        Node::Local { data: crate::batches::joined(streams)?, schema: Some(DataType::Struct(output.schema)) };
-    let relation_id = uuid::Uuid::new_v4().to_string();
-    planner.session.keep(&relation_id, kept.into());
     let relation = Some(CachedRemoteRelation { relation_id });
     answers.send(ResponseType::CheckpointCommandResult(CheckpointCommandResult { relation }))
 }

@@ -1,5 +1,7 @@
 //! What the server knows of the engine that runs its plans.
 
+use crate::protocol::execute_plan_response::ExecutionProgress;
+use datafusion::catalog::TableProvider;
 use datafusion::error::DataFusionError;
 use datafusion::execution::SendableRecordBatchStream;
 use datafusion::logical_expr::LogicalPlan;
@@ -8,31 +10,59 @@ use futures::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Whatever runs plans: an application's executors, or this process.
+/// Whatever runs plans.
 pub trait Engine: Send + Sync + 'static {
     /// Begins a session, with tables and options of its own. Called when a client's session needs it for the first time, with what the
     /// client has set until then (`spark.executor.memory`): an engine may ask for executors here.
-    fn session(
-        &self,
-        settings: &BTreeMap<String, String>,
-    ) -> BoxFuture<'static, Result<Arc<dyn EngineSession>, DataFusionError>>;
+    fn session<'a>(
+        &'a self,
+        settings: &'a BTreeMap<String, String>,
+    ) -> BoxFuture<'a, Result<Arc<dyn EngineSession>, DataFusionError>>;
+}
+
+/// A plan that is to run.
+#[derive(Debug, Clone)]
+pub struct Query {
+    pub plan: LogicalPlan,
+    /// One task runs it, so that its rows come in the same order each time.
+    pub in_order: bool,
+}
+
+impl From<LogicalPlan> for Query {
+    fn from(plan: LogicalPlan) -> Self {
+        Self { in_order: firesteel_spark_plans::runs_in_order(&plan), plan }
+    }
 }
 
 /// One client's session on the engine. Dropped when the client has gone.
 pub trait EngineSession: Send + Sync {
-    /// Plans are made with it. The server sets `datafusion.execution.time_zone` and the like there while the session goes on.
+    /// Its runtime has the object stores.
     fn context(&self) -> &SessionContext;
+
+    /// The most bytes that a client may collect.
+    fn result_max(&self) -> Option<u64>;
 
     /// Runs a plan: first its schema, then its rows as they are made. Dropped, the query is cancelled. `label` is shown for the job: the
     /// operation and the script's line. Several may run at once.
     fn run(
         &self,
-        plan: LogicalPlan,
+        query: Query,
         label: &str,
     ) -> BoxFuture<'static, Result<SendableRecordBatchStream, DataFusionError>>;
 
+    /// How far the running jobs with this label are.
+    fn progress(&self, label: &str) -> ExecutionProgress;
+
     /// How a plan would run, as text.
-    fn explain(&self, plan: LogicalPlan) -> BoxFuture<'static, Result<Explained, DataFusionError>>;
+    fn explain(&self, query: Query) -> BoxFuture<'_, Result<Explained, DataFusionError>>;
+
+    /// Keeps a query's rows from the first time that they are read.
+    fn cache(&self, name: &str, query: Query) -> Result<Arc<dyn Cache>, DataFusionError>;
+}
+
+/// Rows that the engine keeps until this is dropped.
+pub trait Cache: Send + Sync {
+    fn table(&self) -> Arc<dyn TableProvider>;
 }
 
 /// A query's plans, a node on each line.

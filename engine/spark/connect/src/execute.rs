@@ -5,12 +5,12 @@ use crate::commands;
 use crate::convert::{self, Plan, Reader};
 use crate::operation::Answering;
 use crate::planner::Planner;
+use crate::protocol::command::CommandType;
 use crate::protocol::execute_plan_response::{ArrowBatch, Metrics, ResponseType};
 use crate::protocol::{self as wire, ExecutePlanResponse};
 use arrow::array::RecordBatch;
-use firesteel_spark_plans::{Finish, Resolved};
-use firesteel_spark_tree::{Condition, Field, Relation};
-use futures::StreamExt;
+use firesteel_spark_plans::Finish;
+use firesteel_spark_tree::{Condition, Field, Node, Relation};
 
 pub fn execute(
     planner: &mut Planner<'_>,
@@ -20,46 +20,38 @@ pub fn execute(
     let session = planner.session;
     let mut reader = Reader::new(session);
     let plan = reader.plan(plan)?;
-    planner.called_from(reader.call_site.take());
+    if planner.label.is_empty() {
+        // A plain client says only where it has made its expressions.
+        let site = reader.call_site.take().and_then(|site| Some(format!(" at {}", site.lines().next()?)));
+        planner.label = format!("{}{}", action(&plan), site.unwrap_or_default());
+    }
     match plan {
         Plan::Rows(relation) => rows(planner, &relation, answers),
         Plan::Command(command) => commands::execute(planner, reader, *command, answers),
     }
 }
 
+fn action(plan: &Plan) -> &'static str {
+    match plan {
+        Plan::Rows(Relation { node: Node::ShowString { .. } | Node::HtmlString { .. }, .. }) => "show",
+        Plan::Rows(_) => "collect",
+        Plan::Command(command) => match **command {
+            CommandType::SqlCommand(_) => "sql",
+            CommandType::CheckpointCommand(_) => "checkpoint",
+            _ => "write",
+        },
+    }
+}
+
 fn rows(planner: &Planner<'_>, relation: &Relation, answers: &Answering<'_>) -> Result<(), Condition> {
     let query = planner.resolve(relation)?;
-    let mut sender = Sender::begin(planner, &query.scope.fields(), answers)?;
+    let mut sender = Sender::begin(planner, &query.fields(), answers)?;
     match &query.finish {
-        Finish::Stream => {
-            let mut batches =
-                answers.wait(planner.engine.run(query.plan, &planner.label))?.map_err(of_engine)?;
-            while let Some(batch) = answers.wait(batches.next())? {
-                sender.send(&batch.map_err(of_engine)?)?;
-            }
-        }
-        _ => {
-            for batch in collected(planner, query, answers)? {
-                sender.send(&batch)?;
-            }
-        }
+        Finish::Stream => planner.run(query.plan()?.into())?.try_for_each(|batch| sender.send(&batch?))?,
+        _ => planner.collect(&query)?.iter().try_for_each(|batch| sender.send(batch))?,
     }
-    sender.end()
-}
-
-/// All rows, while the client hears that there is progress.
-fn collected(
-    planner: &Planner<'_>,
-    query: Resolved,
-    answers: &Answering<'_>,
-) -> Result<Vec<RecordBatch>, Condition> {
-    let stream = answers.wait(planner.engine.run(query.plan, &planner.label))?.map_err(of_engine)?;
-    let batches = answers.wait(futures::TryStreamExt::try_collect(stream))?.map_err(of_engine)?;
-    query.finish.apply(batches)
-}
-
-fn of_engine(error: datafusion::error::DataFusionError) -> Condition {
-    crate::faults::of_engine(&error)
+    sender.end()?;
+    planner.report(&query.observed)
 }
 
 /// Rows on their way to a client.
@@ -67,6 +59,8 @@ pub struct Sender<'a> {
     answers: &'a Answering<'a>,
     encoder: Encoder,
     rows: i64,
+    bytes: u64,
+    bytes_max: Option<u64>,
     is_begun: bool,
 }
 
@@ -85,6 +79,9 @@ impl<'a> Sender<'a> {
             answers,
             encoder: Encoder::new(schema, &planner.functions.time_zone),
             rows: 0,
+            bytes: 0,
+            // An iterator holds one batch at a time.
+            bytes_max: planner.engine.result_max().filter(|_| !planner.label.contains("toLocalIterator")),
             is_begun: false,
         })
     }
@@ -98,6 +95,15 @@ impl<'a> Sender<'a> {
 
     fn answer(&mut self, parts: Vec<(usize, Vec<u8>)>) -> Result<(), Condition> {
         for (rows, data) in parts {
+            self.bytes += data.len() as u64;
+            if let Some(most) = self.bytes_max.filter(|most| self.bytes > *most) {
+                let message = format!(
+                    "the result has more than the {} MiB of spark.driver.maxResultSize; write it to files, read it with toLocalIterator(), or raise that",
+                    most >> 20
+                );
+                return Err(Condition::new("RESULT_TOO_LARGE", "54000", message)
+                    .raised_as("org.apache.spark.SparkException"));
+            }
             let rows = i64::try_from(rows).unwrap_or(i64::MAX);
             self.answers.send(ResponseType::ArrowBatch(ArrowBatch {
                 row_count: rows,

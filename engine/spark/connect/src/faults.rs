@@ -166,8 +166,14 @@ pub fn internal(message: impl Into<String>) -> Condition {
     Condition::new("INTERNAL_ERROR", "XX000", message.clone()).with("message", message)
 }
 
-/// A fault of the engine, or of a function that it has run.
+/// A fault of a row as Spark names it; others are the engine's own, with its sentence.
 pub fn of_engine(error: &datafusion::error::DataFusionError) -> Condition {
-    let text = error.to_string();
-    Condition::found_in(&text).unwrap_or_else(|| internal(text))
+    let text = error.message().into_owned();
+    Condition::found_in(&text).unwrap_or_else(|| match error {
+        datafusion::error::DataFusionError::Configuration(_) => {
+            Condition::new("INVALID_CONF_VALUE", "22022", text)
+                .raised_as("java.lang.IllegalArgumentException")
+        }
+        _ => Condition::new("QUERY_FAILED", "58000", text).raised_as("org.apache.spark.SparkException"),
+    })
 }

@@ -11,9 +11,12 @@ mod convert;
 mod engine;
 mod execute;
 mod faults;
+mod observed;
 mod operation;
 mod planner;
 pub mod protocol;
+mod remembered;
+mod script;
 mod service;
 mod session;
 mod sessions;
@@ -22,35 +25,32 @@ mod statements;
 mod tables;
 mod writes;
 
-pub use engine::{Engine, EngineSession, Explained};
+pub use engine::{Cache, Engine, EngineSession, Explained, Query};
+pub use script::{Batches, ScriptFault, run_script};
 
-use futures::Stream;
+use futures::future::BoxFuture;
+use futures::stream::BoxStream;
 use protocol::spark_connect_service_server::SparkConnectServiceServer;
 use std::collections::BTreeMap;
-use std::future::Future;
 use std::sync::Arc;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tonic::transport::server::Connected;
+use tokio::net::UnixStream;
 
 /// Local rows come inside a plan, in one message.
 const MESSAGE_MAX: usize = 128 << 20;
 
 /// Serves clients until told to stop; then what still runs is cancelled.
 ///
-/// `listener` gives the connections: of a Unix socket (`UnixListenerStream`), or of a port. Who may connect is decided there.
+/// `listener` gives the connections. Who may connect is decided there.
 /// `settings` are those that each session begins with, as `spark.sql.session.timeZone`.
 ///
 /// # Errors
 /// When the listener fails.
-pub async fn serve<C>(
-    listener: impl Stream<Item = std::io::Result<C>>,
+pub fn serve(
+    listener: BoxStream<'static, std::io::Result<UnixStream>>,
     engine: Arc<dyn Engine>,
     settings: BTreeMap<String, String>,
-    stop: impl Future<Output = ()>,
-) -> Result<(), tonic::transport::Error>
-where
-    C: AsyncRead + AsyncWrite + Connected + Unpin + Send + 'static,
-{
+    stop: BoxFuture<'static, ()>,
+) -> BoxFuture<'static, Result<(), tonic::transport::Error>> {
     let sessions = Arc::new(sessions::Sessions::new(settings));
     let service = service::Service { engine, sessions: Arc::clone(&sessions) };
     let service = SparkConnectServiceServer::new(service)
@@ -65,8 +65,10 @@ where
         .http2_keepalive_interval(Some(std::time::Duration::from_secs(30)))
         .add_service(service)
         .serve_with_incoming_shutdown(listener, stop);
-    tokio::select! {
-        served = server => served,
-        () = sessions.look_after() => Ok(()),
-    }
+    Box::pin(async move {
+        tokio::select! {
+            served = server => served,
+            () = sessions.look_after() => Ok(()),
+        }
+    })
 }

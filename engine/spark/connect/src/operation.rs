@@ -248,15 +248,19 @@ impl Answering<'_> {
         }
     }
 
-    /// Waits, and says twice a second that it does.
-    pub fn wait<T>(&self, future: impl Future<Output = T>) -> Result<T, Condition> {
+    /// Waits, and says twice a second how far it is.
+    pub fn wait<T>(
+        &self,
+        future: impl Future<Output = T>,
+        progress: impl Fn() -> ExecutionProgress,
+    ) -> Result<T, Condition> {
         let mut future = std::pin::pin!(future);
         loop {
             let part = async { tokio::time::timeout(PROGRESS, future.as_mut()).await.ok() };
             if let Some(value) = self.steps.wait(part)? {
                 return Ok(value);
             }
-            self.send(ResponseType::ExecutionProgress(ExecutionProgress::default()))?;
+            self.send(ResponseType::ExecutionProgress(progress()))?;
         }
     }
 }

@@ -1,18 +1,17 @@
 //! One plan's way: names looked up, run, collected. It blocks, on the thread of its operation.
 
 use crate::catalog::Names;
-use crate::engine::EngineSession;
+use crate::engine::{EngineSession, Query};
 use crate::faults::of_engine;
-use crate::operation::Work;
+use crate::operation::{Answering, Work};
 use crate::session::Session;
 use arrow::array::RecordBatch;
 use datafusion::error::DataFusionError;
-use datafusion::execution::{SendableRecordBatchStream, SessionState};
 use datafusion::logical_expr::LogicalPlan;
-use firesteel_spark_files::{Files, Run, Scan, Writing};
+use firesteel_spark_files::{Files, Scan};
 use firesteel_spark_functions as functions;
 use firesteel_spark_plans::Resolved;
-use firesteel_spark_tree::{Condition, DataType, Field, Options, Relation, Write};
+use firesteel_spark_tree::{Condition, DataType, Options, Relation};
 use futures::TryStreamExt;
 use futures::future::BoxFuture;
 use std::collections::BTreeMap;
@@ -22,7 +21,9 @@ use std::time::{SystemTime, UNIX_EPOCH};
 pub struct Planner<'a> {
     pub session: &'a Session,
     pub engine: Arc<dyn EngineSession>,
-    pub work: &'a Work,
+    work: &'a Work,
+    /// The client that waits for this plan, if one does.
+    pub answers: Option<&'a Answering<'a>>,
     pub functions: functions::Session,
     settings: BTreeMap<String, String>,
     /// What the engine shows for the jobs of this plan.
@@ -30,7 +31,12 @@ pub struct Planner<'a> {
 }
 
 impl<'a> Planner<'a> {
-    pub fn new(session: &'a Session, engine: Arc<dyn EngineSession>, work: &'a Work, label: String) -> Self {
+    pub fn new(
+        session: &'a Session,
+        engine: Arc<dyn EngineSession>,
+        work: &'a Work,
+        label: String,
+    ) -> Result<Self, Condition> {
         let settings = session.settings(|settings| settings.all().clone());
         let database = session.database();
         let functions = session.settings(|settings| functions::Session {
@@ -42,29 +48,61 @@ impl<'a> Planner<'a> {
             catalog: crate::catalog::CATALOG.to_owned(),
             database,
         });
-        Self { session, engine, work, functions, settings, label }
+        let mut planner = Self { session, engine, work, answers: None, functions, settings, label };
+        planner
+            .settings
+            .insert("spark.sql.warehouse.dir".to_owned(), planner.location(crate::catalog::DEFAULT));
+        planner.open_warehouse()?;
+        Ok(planner)
     }
 
-    /// Shows the script's line beside what runs.
-    pub fn called_from(&mut self, place: Option<String>) {
-        if let Some(place) = place.as_deref().and_then(|place| place.lines().next()) {
-            self.label = format!("{} at {place}", self.label);
+    /// Waits, unless the plan is cancelled.
+    pub fn wait<T>(&self, future: impl Future<Output = T>) -> Result<T, Condition> {
+        match self.answers {
+            Some(answers) => answers.wait(future, || self.engine.progress(&self.label)),
+            None => self.work.wait(future),
         }
     }
 
     pub fn resolve(&self, relation: &Relation) -> Result<Resolved, Condition> {
-        firesteel_spark_plans::resolve(relation, &Names(self), &self.functions)
+        Names::of(self).resolve(relation)
     }
 
     /// Starts a plan: its rows come as they are made.
-    pub fn run(&self, plan: LogicalPlan) -> Result<SendableRecordBatchStream, Condition> {
-        self.work.wait(self.engine.run(plan, &self.label))?.map_err(|error| of_engine(&error))
+    pub fn run(
+        &self,
+        query: Query,
+    ) -> Result<impl Iterator<Item = Result<RecordBatch, Condition>>, Condition> {
+        let mut batches =
+            self.wait(self.engine.run(query, &self.label))?.map_err(|error| of_engine(&error))?;
+        Ok(std::iter::from_fn(move || {
+            self.wait(batches.try_next())
+                .and_then(|batch| batch.map_err(|error| of_engine(&error)))
+                .transpose()
+        }))
     }
 
-    pub fn collect(&self, query: Resolved) -> Result<Vec<RecordBatch>, Condition> {
-        let stream = self.run(query.plan)?;
-        let batches = self.work.wait(stream.try_collect())?.map_err(|error| of_engine(&error))?;
-        query.finish.apply(batches)
+    pub fn collect(&self, query: &Resolved) -> Result<Vec<RecordBatch>, Condition> {
+        let mut kept = Vec::new();
+        for batch in self.run(query.plan()?.into())? {
+            query.finish.gather(&mut kept, batch?);
+        }
+        query.finish.apply(kept)
+    }
+
+    pub fn setting(&self, key: &str) -> Option<&str> {
+        self.settings.get(key).map(String::as_str)
+    }
+
+    /// A relative path starts where the application was submitted, wherever its driver runs.
+    pub fn absolute(&self, path: &str) -> String {
+        let local = path.strip_prefix("file:").unwrap_or(path);
+        match self.setting("firesteel.submit.workingDirectory") {
+            Some(directory) if !(local.is_empty() || local.starts_with('/') || path.contains("://")) => {
+                format!("{}/{local}", directory.trim_end_matches('/'))
+            }
+            _ => path.to_owned(),
+        }
     }
 
     pub fn read(
@@ -74,28 +112,44 @@ impl<'a> Planner<'a> {
         options: &Options,
         paths: &[String],
     ) -> Result<Scan, Condition> {
-        let (state, run) = (self.engine.context().state(), self.runner());
-        let files = self.files(&state, &run);
-        self.work.wait(files.read(format, schema, options, paths))?
+        // A file that was sent along is found by its name.
+        let sent = |path: &String| {
+            let path = format!(
+                "{}/{path}",
+                self.setting("spark.files.directory")
+                    .filter(|_| path.starts_with(|c: char| c.is_alphanumeric()))?
+            );
+            std::path::Path::new(&path).exists().then_some(path)
+        };
+        let paths: Vec<String> =
+            paths.iter().map(|path| sent(path).unwrap_or_else(|| self.absolute(path))).collect();
+        let mut options = options.clone();
+        for key in ["path", "basepath"] {
+            options.entry(key.to_owned()).and_modify(|path| *path = self.absolute(path));
+        }
+        self.with_files(async |files| files.read(format, schema, &options, &paths).await)
     }
 
-    pub fn write(&self, input: LogicalPlan, columns: &[Field], write: &Write) -> Result<Writing, Condition> {
+    pub fn with_files<T>(
+        &self,
+        work: impl AsyncFnOnce(Files<'_>) -> Result<T, Condition>,
+    ) -> Result<T, Condition> {
         let (state, run) = (self.engine.context().state(), self.runner());
-        let files = self.files(&state, &run);
-        self.work.wait(files.write(input, columns, write))?
-    }
-
-    fn files<'f>(&'f self, state: &'f SessionState, run: &'f Run<'f>) -> Files<'f> {
-        Files { session: &self.functions, state, settings: &self.settings, run }
+        self.wait(work(Files {
+            session: &self.functions,
+            state: &state,
+            settings: &self.settings,
+            run: &run,
+        }))?
     }
 
     /// Runs what files ask before a plan is there.
     fn runner(
         &self,
     ) -> impl Fn(LogicalPlan) -> BoxFuture<'static, Result<Vec<RecordBatch>, DataFusionError>> + use<> {
-        let (engine, label) = (Arc::clone(&self.engine), self.label.clone());
+        let (engine, label) = (Arc::clone(&self.engine), format!("{}: types of columns", self.label));
         move |plan| {
-            let stream = engine.run(plan, &label);
+            let stream = engine.run(Query { plan, in_order: false }, &label);
             Box::pin(async move { stream.await?.try_collect().await })
         }
     }

@@ -27,6 +27,9 @@ pub struct Service {
     pub sessions: Arc<Sessions>,
 }
 
+/// Begins the tag by which our Python package names an action and its line: `show at job.py:12`.
+const CALLER: &str = "firesteel.caller:";
+
 type Answers = Pin<Box<dyn Stream<Item = Result<ExecutePlanResponse, Status>> + Send>>;
 
 impl Service {
@@ -87,13 +90,16 @@ impl SparkConnectService for Service {
             Some(id) => id,
             None => uuid::Uuid::new_v4().to_string(),
         };
+        let label =
+            request.tags.iter().find_map(|tag| tag.strip_prefix(CALLER)).unwrap_or_default().to_owned();
         let operation =
             session.begin(&id, request.tags, reattachable).map_err(|condition| session.fault(condition))?;
         let (engine, own, plan) = (Arc::clone(&self.engine), Arc::clone(&session), request.plan);
         let started = operation.start(move |work, answers| {
             let engine =
                 work.wait(own.engine(engine.as_ref()))?.map_err(|error| faults::of_engine(&error))?;
-            let mut planner = Planner::new(&own, Arc::clone(engine), work, "PySpark".to_owned());
+            let mut planner = Planner::new(&own, Arc::clone(engine), work, label)?;
+            planner.answers = Some(answers);
             execute(&mut planner, plan, answers)
         });
         started.map_err(|condition| session.fault(condition))?;
@@ -153,7 +159,7 @@ impl SparkConnectService for Service {
                 request.analyze.ok_or_else(|| crate::convert::invalid("the question is missing"))?;
             let engine =
                 work.wait(own.engine(engine.as_ref()))?.map_err(|error| faults::of_engine(&error))?;
-            analyze(&Planner::new(&own, Arc::clone(engine), work, "PySpark: a schema".to_owned()), question)
+            analyze(&Planner::new(&own, Arc::clone(engine), work, "PySpark: a schema".to_owned())?, question)
         });
         let result = answer.await.map_err(|condition| session.fault(condition))?;
         Ok(Response::new(wire::AnalyzePlanResponse {

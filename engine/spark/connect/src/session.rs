@@ -1,13 +1,14 @@
 //! A client's session: settings, views, operations, what went wrong.
 
 use crate::artifacts::Artifacts;
-use crate::catalog::{Shared, Table};
+use crate::catalog::{Kept, Shared, Table};
 use crate::engine::{Engine, EngineSession};
 use crate::faults;
 use crate::operation::{Identity, Operation};
+use crate::remembered::{Remembered, Subject};
 use crate::settings::Settings;
 use datafusion::error::DataFusionError;
-use firesteel_spark_tree::{Condition, Relation};
+use firesteel_spark_tree::Condition;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -28,6 +29,7 @@ pub struct Session {
     pub artifacts: Artifacts,
     engine: OnceCell<Arc<dyn EngineSession>>,
     state: Mutex<State>,
+    remembered: Mutex<Remembered>,
 }
 
 #[derive(Default)]
@@ -38,10 +40,8 @@ struct State {
     /// `spark_catalog`, and the database that `USE` chose.
     database: Option<String>,
     operations: BTreeMap<String, Arc<Operation>>,
-    /// Checkpoints, by their ids.
-    kept: BTreeMap<String, Relation>,
-    /// Relations that `persist` has marked, with their storage levels, by their text.
-    persisted: BTreeMap<String, crate::protocol::StorageLevel>,
+    /// Checkpoints and the queries of `spark.sql`, by their ids.
+    kept: BTreeMap<String, Kept>,
     faults: VecDeque<(String, Condition)>,
     used: Option<Instant>,
 }
@@ -55,6 +55,7 @@ impl Session {
             shared,
             artifacts: Artifacts::default(),
             engine: OnceCell::new(),
+            remembered: Mutex::default(),
             state: Mutex::new(State { settings: Settings::new(initial), ..State::default() }),
         }
     }
@@ -108,12 +109,15 @@ impl Session {
         if !replace && state.views.contains_key(&key) {
             return false;
         }
-        state.views.insert(key, Arc::new(view));
+        let replaced = state.views.insert(key, Arc::new(view));
+        drop(state);
+        replaced.inspect(|view| self.remembered().unpersist(&view.subject()));
         true
     }
 
     pub fn drop_view(&self, name: &str) -> bool {
-        self.state().views.remove(&name.to_lowercase()).is_some()
+        let dropped = self.state().views.remove(&name.to_lowercase());
+        dropped.inspect(|view| self.remembered().unpersist(&view.subject())).is_some()
     }
 
     pub fn database(&self) -> String {
@@ -124,28 +128,21 @@ impl Session {
         self.state().database = Some(name.to_lowercase());
     }
 
-    pub fn keep(&self, id: &str, relation: Relation) {
+    pub fn keep(&self, id: &str, relation: Kept) {
         self.state().kept.insert(id.to_owned(), relation);
     }
 
-    pub fn kept(&self, id: &str) -> Option<Relation> {
+    pub fn kept(&self, id: &str) -> Option<Kept> {
         self.state().kept.get(id).cloned()
     }
 
     pub fn forget(&self, id: &str) {
         self.state().kept.remove(id);
+        self.remembered().unpersist(&Subject::Checkpoint(id.to_owned()));
     }
 
-    pub fn persist(&self, relation: String, level: Option<crate::protocol::StorageLevel>) {
-        let mut state = self.state();
-        match level {
-            Some(level) => drop(state.persisted.insert(relation, level)),
-            None => drop(state.persisted.remove(&relation)),
-        }
-    }
-
-    pub fn persisted(&self, relation: &str) -> Option<crate::protocol::StorageLevel> {
-        self.state().persisted.get(relation).copied()
+    pub fn remembered(&self) -> MutexGuard<'_, Remembered> {
+        self.remembered.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// An operation never runs twice: its id is taken as long as it is known.
@@ -235,10 +232,6 @@ impl Session {
 impl crate::convert::Kept for Session {
     fn artifact(&self, hash: &str) -> Option<Vec<u8>> {
         self.artifacts.get(&format!("cache/{hash}")).map(|data| data.to_vec())
-    }
-
-    fn relation(&self, id: &str) -> Option<Relation> {
-        self.kept(id)
     }
 }
 

@@ -9,7 +9,9 @@ static DEFAULTS: LazyLock<BTreeMap<&'static str, &'static str>> =
     LazyLock::new(|| include_str!("settings.txt").lines().filter_map(|line| line.split_once(' ')).collect());
 
 /// They describe what the application runs on, and are fixed once it does.
-const OF_APPLICATION: [&str; 6] = [
+const OF_APPLICATION: [&str; 8] = [
+    "firesteel.",
+    "spark.hadoop.fs.",
     "spark.executor.",
     "spark.driver.",
     "spark.cores.",
@@ -59,7 +61,9 @@ impl Settings {
     }
 
     pub fn set(&mut self, key: &str, value: &str) -> Result<(), Condition> {
-        self.check_modifiable(key)?;
+        if self.find(key) != Some(value) {
+            self.check_modifiable(key)?;
+        }
         check(key, value)?;
         self.set.insert(key.to_owned(), value.to_owned());
         Ok(())
@@ -106,7 +110,7 @@ fn check(key: &str, value: &str) -> Result<(), Condition> {
             .with("confName", key)
     };
     let default = DEFAULTS.get(key).copied().unwrap_or_default();
-    if key == "spark.sql.session.timeZone" && value.parse::<arrow::array::timezone::Tz>().is_err() {
+    if key == "spark.sql.session.timeZone" && !firesteel_spark_functions::is_time_zone(value) {
         return Err(wrong("TIME_ZONE", format!("{key}: there is no time zone {value}")));
     }
     if matches!(default, "true" | "false")
@@ -115,7 +119,9 @@ fn check(key: &str, value: &str) -> Result<(), Condition> {
         return Err(wrong("TYPE_MISMATCH", format!("{key} is true or false, not {value}"))
             .with("confType", "boolean"));
     }
-    if !default.is_empty() && default.parse::<i64>().is_ok() && value.trim().parse::<i64>().is_err() {
+    // Sizes and times have a unit behind them.
+    let number = value.trim().trim_end_matches(char::is_alphabetic);
+    if !default.is_empty() && default.parse::<i64>().is_ok() && number.parse::<i64>().is_err() {
         return Err(wrong("TYPE_MISMATCH", format!("{key} is a number, not {value}")).with("confType", "int"));
     }
     Ok(())

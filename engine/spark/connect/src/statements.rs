@@ -1,6 +1,6 @@
 //! Statements that do something, from commands and from SQL.
 
-use crate::catalog::{Answer, Rows, Table, answer, drop_table, exists, no_schema};
+use crate::catalog::{Answer, Rows, Table, View, answer, drop_table, exists, no_schema};
 use crate::planner::Planner;
 use crate::tables::stored;
 use arrow::array::RecordBatch;
@@ -30,14 +30,21 @@ impl Planner<'_> {
         let answer = match statement {
             Statement::Query(query) => {
                 let query = self.resolve(&query)?;
-                return Ok(Output { schema: query.scope.fields(), batches: self.collect(query)? });
+                return Ok(Output { schema: query.fields(), batches: self.collect(&query)? });
             }
             Statement::CreateView { name, columns, query, temporary, global, replace, if_not_exists } => {
                 let query = match columns.is_empty() {
                     true => query,
                     false => Node::ToDf { input: Box::new(query), columns }.into(),
                 };
-                self.create_view(&name, &query, temporary, global, replace, if_not_exists)?;
+                self.create_view(
+                    &name,
+                    self.bind(query)?.by_names(&last(&name))?,
+                    temporary,
+                    global,
+                    replace,
+                    if_not_exists,
+                )?;
                 done
             }
             Statement::CreateTable(table) => {
@@ -54,11 +61,7 @@ impl Planner<'_> {
                 done
             }
             Statement::DropDatabase { name, if_exists, cascade } => {
-                for table in self.session.shared.drop_database(&last(&name), if_exists, cascade)? {
-                    if let Rows::Files { path, is_managed: true, .. } = &table.rows {
-                        self.remove(path)?;
-                    }
-                }
+                self.drop_database(&last(&name), if_exists, cascade)?;
                 done
             }
             Statement::Use { name } => {
@@ -84,17 +87,21 @@ impl Planner<'_> {
                 })?;
                 done
             }
-            Statement::Cache { name, query, .. } => {
+            Statement::Cache { name, query, lazy } => {
                 if let Some(query) = query {
-                    self.create_view(&name, &query, true, false, false, false)?;
+                    self.create_view(&name, self.bind(query)?, true, false, false, false)?;
                 }
-                self.about("cache_table", &name)?
+                self.about("cache_table", &name)?;
+                if !lazy {
+                    self.fill(Node::Table { name, options: BTreeMap::new() }.into())?;
+                }
+                done
             }
             Statement::Uncache { name, if_exists } => match self.about("uncache_table", &name) {
                 Err(_) if if_exists => done,
                 answer => answer?,
             },
-            Statement::ClearCache => done,
+            Statement::ClearCache => answer(self, "clear_cache", &BTreeMap::new())?,
             Statement::Refresh { name } => self.about("refresh_table", &name)?,
             Statement::Explain { statement, mode } => match *statement {
                 Statement::Query(query) => done.text("plan", [self.explain(&query, &mode)?]),
@@ -113,7 +120,7 @@ impl Planner<'_> {
     pub fn create_view(
         &self,
         name: &[String],
-        query: &Relation,
+        query: View,
         temporary: bool,
         global: bool,
         replace: bool,
@@ -125,16 +132,12 @@ impl Planner<'_> {
             [.., database, name] => (name.clone(), Some(database.clone())),
             [] => return Err(crate::convert::invalid("a view needs a name")),
         };
-        let query = self.resolve(query)?;
-        if query.finish != firesteel_spark_plans::Finish::Stream {
-            return Err(Condition::unsupported("a view of rows that are drawn or counted from the end"));
-        }
         let view = Table {
             name: name.clone(),
             database: database.clone(),
-            schema: query.scope.fields(),
+            schema: query.schema.clone(),
             comment: None,
-            rows: Rows::View(query.plan),
+            rows: Rows::View(std::sync::Arc::new(query)),
         };
         let is_own = temporary && !global && database.is_none();
         let is_new = match is_own {
@@ -157,7 +160,14 @@ impl Planner<'_> {
                 options: new.options,
                 paths: path.into_iter().collect(),
             };
-            return self.create_view(&new.name, &files.into(), true, false, new.replace, new.if_not_exists);
+            return self.create_view(
+                &new.name,
+                self.bind(files.into())?,
+                true,
+                false,
+                new.replace,
+                new.if_not_exists,
+            );
         }
         let is_there =
             crate::catalog::find(self.session, &new.name).is_some_and(|table| table.database.is_some());
@@ -185,13 +195,18 @@ impl Planner<'_> {
         };
         let mut table =
             self.new_table(&new.name, schema, new.format, new.options, new.location, new.comment)?;
-        if let Rows::Files { partition_by, .. } = &mut table.rows {
+        if let Rows::Files { partition_by, .. } = &mut table.rows
+            && !new.partition_by.is_empty()
+        {
             *partition_by = new.partition_by;
         }
-        self.session.shared.add(table, true).map(drop)
+        if let Some(old) = self.session.shared.table(table.database.as_deref().unwrap_or_default(), &name) {
+            self.drop_table(&old)?;
+        }
+        self.add_table(table)
     }
 
-    fn truncate(&self, name: &[String]) -> Result<(), Condition> {
+    pub fn truncate(&self, name: &[String]) -> Result<(), Condition> {
         let table = crate::catalog::find(self.session, name).ok_or_else(|| crate::catalog::no_table(name))?;
         match &table.rows {
             Rows::Files { path, is_managed: true, .. } => self.remove(path),
@@ -218,7 +233,7 @@ impl Planner<'_> {
     /// The engine's plans, under Spark's headings.
     pub fn explain(&self, query: &Relation, mode: &str) -> Result<String, Condition> {
         let query = self.resolve(query)?;
-        let plans = self.work.wait(self.engine.explain(query.plan))?;
+        let plans = self.wait(self.engine.explain(query.plan()?.into()))?;
         let plans = plans.map_err(|error| crate::faults::of_engine(&error))?;
         let physical = format!("== Physical Plan ==\n{}\n", plans.physical.trim_end());
         Ok(match mode {

@@ -1,19 +1,26 @@
 //! `df.write`, `INSERT`, `CREATE TABLE … AS`: rows that become files.
 
-use crate::catalog::{Rows, Table, exists, find, no_table};
-use crate::faults::of_engine;
+use crate::catalog::{Names, Rows, Table, exists, find, no_table};
+use crate::engine::Query;
 use crate::planner::Planner;
 use crate::tables::stored;
+use arrow::array::AsArray;
 use firesteel_spark_tree::{
-    CastMode, Condition, Expression, InsertTarget, Node, Relation, SaveMode, Write, WriteTarget,
+    CastMode, Condition, DataType, Expression, InsertTarget, Node, Relation, SaveMode, Write, WriteTarget,
 };
-use futures::TryStreamExt;
 
 impl Planner<'_> {
     /// Runs a write to its end.
     pub fn save(&self, write: Write) -> Result<(), Condition> {
         match write.target.clone() {
-            WriteTarget::Path(_) | WriteTarget::None => self.save_files(&write),
+            WriteTarget::None if write.format.as_deref() == Some("noop") => self.save_files(&write),
+            WriteTarget::None => match write.options.get("path") {
+                Some(path) => self.save(Write { target: WriteTarget::Path(path.clone()), ..write }),
+                None => Err(no_path(write.format.as_deref())),
+            },
+            WriteTarget::Path(path) => {
+                self.save_files(&Write { target: WriteTarget::Path(self.absolute(&path)), ..write })
+            }
             WriteTarget::Table(name) => self.save_table(write, &name),
             WriteTarget::Insert(target) => self.insert(write, target),
         }
@@ -21,27 +28,28 @@ impl Planner<'_> {
 
     fn save_files(&self, write: &Write) -> Result<(), Condition> {
         let input = self.resolve(&write.input)?;
-        if write.target == WriteTarget::None {
-            return self.finish(input.plan);
+        // The write may replace the files that the metrics are of.
+        self.report(&input.observed)?;
+        let (plan, arrangement) = input.arranged(&Names::of(self), &self.functions)?;
+        let in_order = firesteel_spark_plans::is_small(&plan);
+        let writing =
+            self.with_files(async |files| files.write(plan, &input.fields(), arrangement, write).await)?;
+        if let Some(plan) = writing.plan {
+            self.run(Query { plan, in_order })?.try_for_each(|batch| batch.map(drop))?;
         }
-        let writing = self.write(input.plan, &input.scope.fields(), write)?;
-        if let Some(plan) = writing.plan.clone() {
-            self.finish(plan)?;
+        match &write.target {
+            WriteTarget::Path(path) => self.changed(path),
+            _ => Ok(()),
         }
-        self.work.wait(writing.finish())?
-    }
-
-    /// Runs a plan whose rows nobody wants.
-    fn finish(&self, plan: datafusion::logical_expr::LogicalPlan) -> Result<(), Condition> {
-        let stream = self.run(plan)?;
-        self.work
-            .wait(stream.try_for_each(|_| std::future::ready(Ok(()))))?
-            .map_err(|error| of_engine(&error))
     }
 
     /// `saveAsTable`.
     fn save_table(&self, mut write: Write, name: &[String]) -> Result<(), Condition> {
         let table_name = name.last().cloned().unwrap_or_default();
+        let stored_as =
+            if name.len() == 1 { vec![self.session.database(), table_name.clone()] } else { name.to_vec() };
+        // A view of the same name is in nobody's way.
+        let name = stored_as.as_slice();
         match (find(self.session, name), write.mode) {
             (Some(_), SaveMode::Ignore) => return Ok(()),
             (Some(_), SaveMode::ErrorIfExists) => return Err(exists(&table_name, false)),
@@ -57,7 +65,7 @@ impl Planner<'_> {
             }
             (Some(_), SaveMode::Overwrite) | (None, _) => {}
         }
-        let schema = self.resolve(&write.input)?.scope.fields();
+        let schema = self.resolve(&write.input)?.fields();
         let path = write.options.remove("path");
         let mut table = self.new_table(
             name,
@@ -73,7 +81,7 @@ impl Planner<'_> {
             write.format = Some(format.clone());
         }
         self.save_files(&write)?;
-        self.session.shared.add(table, true).map(drop)
+        self.add_table(table)
     }
 
     /// Rows for a table that is there: by position, or by name.
@@ -87,15 +95,38 @@ impl Planner<'_> {
         write.format = Some(format.clone());
         write.partition_by.clone_from(partition_by);
         write.options.extend(options.clone());
-        if !target.partition.is_empty() {
-            write.options.insert("partitionoverwritemode".to_owned(), "dynamic".to_owned());
+        for (name, value) in target.partition {
+            let is_it = |column: &String| column.eq_ignore_ascii_case(&name);
+            let Some(column) =
+                table.schema.iter().find(|field| is_it(&field.name) && partition_by.iter().any(is_it))
+            else {
+                return Err(Condition::new(
+                    "NON_PARTITION_COLUMN",
+                    "42000",
+                    format!("`{name}` is no partition of {}", table.name),
+                ));
+            };
+            if let Some(value) = value {
+                let cast = |child, to| Expression::Cast { child: Box::new(child), to, mode: CastMode::Ansi };
+                let expressions = vec![cast(cast(value, column.data_type.clone()), DataType::String)];
+                let text = self.collect(&self.resolve(
+                    &Node::Project { input: Box::new(Node::OneRow.into()), expressions }.into(),
+                )?)?;
+                let text =
+                    text.iter().find_map(|batch| batch.column(0).as_string_opt::<i32>()?.iter().next()?);
+                let key = format!("{}{}", firesteel_spark_files::STATIC_PARTITION, name.to_lowercase());
+                write.options.insert(key, text.unwrap_or_default().to_owned());
+            }
+        }
+        if write.mode != SaveMode::Overwrite {
+            write.mode = SaveMode::Append;
         }
         self.save_files(&write)
     }
 
     /// The table's columns in its order and types, from the query's.
     fn fitted(&self, input: Relation, table: &Table, target: &InsertTarget) -> Result<Relation, Condition> {
-        let given = self.resolve(&input)?.scope.fields();
+        let given = self.resolve(&input)?.fields();
         let fixed = |name: &str| {
             let found = target.partition.iter().find(|(column, _)| column.eq_ignore_ascii_case(name));
             found.and_then(|(_, value)| value.clone())
@@ -136,6 +167,15 @@ impl Planner<'_> {
         let expressions = table.schema.iter().map(column).collect::<Result<_, _>>()?;
         let renamed: Relation = Node::ToDf { input: Box::new(input), columns: places.clone() }.into();
         Ok(Node::Project { input: Box::new(renamed), expressions }.into())
+    }
+}
+
+fn no_path(format: Option<&str>) -> Condition {
+    match format {
+        Some(format) if !firesteel_spark_files::is_format(format) => {
+            Condition::unsupported(format!("the format {format}")).instead("parquet")
+        }
+        _ => Condition::new("PATH_NOT_SPECIFIED", "42K03", "a write needs a path: save(\"…\")"),
     }
 }
 

@@ -9,7 +9,7 @@ use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::object_store::path::Path;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion_proto::physical_plan::{PhysicalExtensionCodec, PhysicalProtoConverterExtension};
-use firesteel_writes::{Place, WriteExec};
+use firesteel_operators::{Place, WriteExec};
 use serde::{Deserialize, Serialize};
 use std::any::Any;
 use std::sync::Arc;
@@ -40,7 +40,7 @@ impl PhysicalExtensionCodec for FilesCodec {
                     Path::parse(directory).map_err(|error| DataFusionError::External(Box::new(error)))?;
                 let place = Place { store: ObjectStoreUrl::parse(store)?, directory };
                 // Rows come in their order already.
-                Ok(Arc::new(WriteExec::new(Arc::clone(input), place, Arc::new(*writer), None)))
+                Ok(Arc::new(WriteExec::new(Arc::clone(input), place, Arc::new(*writer), Default::default())))
             }
         }
     }

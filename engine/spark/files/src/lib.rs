@@ -19,9 +19,9 @@ mod warehouse;
 mod write;
 
 pub use codec::FilesCodec;
-pub use scan::Scan;
+pub use scan::{Scan, files_of};
 pub use warehouse::TableDescription;
-pub use write::Writing;
+pub use write::{STATIC_PARTITION, Writing};
 
 use arrow::record_batch::RecordBatch;
 use datafusion::error::DataFusionError;
@@ -35,6 +35,17 @@ use std::collections::BTreeMap;
 /// Runs a plan on executors for what has to be known before the query has one: the types of a text file's columns.
 pub type Run<'a> =
     dyn Fn(LogicalPlan) -> BoxFuture<'static, Result<Vec<RecordBatch>, DataFusionError>> + Send + Sync + 'a;
+
+/// Whether files can be of this format.
+pub fn is_format(name: &str) -> bool {
+    scan::Kind::of(name).is_ok()
+}
+
+/// A path as [`files_of`] spells it.
+pub fn address_of(path: &str) -> Result<String, Condition> {
+    let address = place::Address::parse(path)?;
+    Ok(format!("{}{}", address.store.as_str(), address.path()?))
+}
 
 /// A session's way to files.
 #[derive(Clone, Copy)]
@@ -64,8 +75,9 @@ impl Files<'_> {
         &self,
         input: LogicalPlan,
         columns: &[Field],
+        arrangement: firesteel_operators::Arrangement,
         write: &Write,
     ) -> Result<Writing, Condition> {
-        write::write(self, input, columns, write).await
+        write::write(self, input, columns, arrangement, write).await
     }
 }

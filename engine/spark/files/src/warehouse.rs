@@ -14,6 +14,8 @@ const DEFAULT_DIRECTORY: &str = "spark-warehouse";
 /// Beside the directories of tables; names that begin so are nobody's data.
 const DESCRIPTIONS: &str = "_tables";
 /// Of databases other than the default one.
+/// Of the format of descriptions.
+const VERSION: u32 = 1;
 const DATABASE_END: &str = ".db";
 
 /// What a table is, apart from its rows.
@@ -33,6 +35,7 @@ pub struct TableDescription {
 
 #[derive(Serialize, Deserialize)]
 struct Stored {
+    version: u32,
     name: String,
     schema: String,
     format: String,
@@ -75,6 +78,7 @@ impl Files<'_> {
         let (store, file) = self.description(&table.database, &table.name)?;
         let table = table.clone();
         let stored = Stored {
+            version: VERSION,
             name: table.name,
             schema: DataType::Struct(table.columns).json(),
             format: table.format,
@@ -138,6 +142,9 @@ impl Files<'_> {
 
 fn read(database: &str, text: &[u8]) -> Result<TableDescription, String> {
     let stored: Stored = serde_json::from_slice(text).map_err(|error| error.to_string())?;
+    if stored.version > VERSION {
+        return Err(format!("a later release has written it, in format {}", stored.version));
+    }
     let DataType::Struct(columns) = DataType::from_json(&stored.schema).map_err(|error| error.message)?
     else {
         return Err("its schema is no struct".to_owned());

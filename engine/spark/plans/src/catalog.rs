@@ -1,39 +1,35 @@
 //! What lies outside a query: tables, views, files, rows that came with it.
 
-use std::sync::Arc;
-
+use crate::Rows;
 use arrow::record_batch::RecordBatch;
-use datafusion::logical_expr::LogicalPlan;
-use firesteel_spark_tree::{Condition, Field, Node, Relation};
-
-use crate::Resolved;
+use datafusion::datasource::{MemTable, provider_as_source};
+use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
+use firesteel_spark_tree::{Condition, Field, Relation};
+use std::sync::Arc;
 
 /// The session's side of a resolver. Its calls may block: a query is resolved on a thread of its own.
 pub trait Catalog {
-    /// What `Table`, `Files`, `Local` or `Catalog` stands for. A table that is not there is `None`.
-    fn source(&self, node: &Node) -> Result<Option<Source>, Condition>;
+    /// What `Table`, `Files`, `Local`, `Kept` or `Catalog` stands for.
+    fn source(&self, relation: &Relation) -> Result<Source, Condition>;
 
-    /// Answers a query that has to run before the one around it has columns: the values of a `PIVOT` without any.
-    fn rows(&self, query: Resolved) -> Result<Vec<RecordBatch>, Condition>;
+    /// Runs a plan whose rows decide what columns the query around it has: the values of a `PIVOT` without any.
+    fn rows(&self, plan: LogicalPlan) -> Result<Vec<RecordBatch>, Condition>;
 
-    /// The catalog and the database in which a bare name is looked up: `spark_catalog`, `default`.
-    fn database(&self) -> Vec<String>;
+    /// The rows of the client's DataFrame with this number: as they are, or [read from a cache](Rows::cached).
+    fn cached(&self, plan_id: i64, rows: Rows) -> Result<Rows, Condition>;
 }
 
 #[derive(Debug, Clone)]
-pub enum Source {
-    /// Rows to read. The plan's fields are the schema's, in the same order, and no two are called alike.
-    Rows {
-        plan: LogicalPlan,
-        schema: Vec<Field>,
-        /// By which its columns can be called: `spark_catalog.default.t`; nothing for a file.
-        name: Vec<String>,
-    },
-    /// A view: resolved anew wherever it stands, so that it can be joined with itself.
-    View {
-        query: Arc<Relation>,
-        /// Other names for its columns; none keeps those of the query.
-        columns: Vec<String>,
-        name: Vec<String>,
-    },
+pub struct Source {
+    pub rows: Rows,
+    /// By which its columns can be called: `spark_catalog.default.t`; nothing for a file.
+    pub name: Vec<String>,
+}
+
+/// Rows that travel inside the plan. No two columns of `batch` are called alike.
+pub fn in_memory(batch: RecordBatch, schema: &[Field]) -> Result<Rows, Condition> {
+    let plan = MemTable::try_new(batch.schema(), vec![vec![batch]]).and_then(|table| {
+        LogicalPlanBuilder::scan("local", provider_as_source(Arc::new(table)), None)?.build()
+    });
+    Rows::of(plan.map_err(crate::faults::Fault::from)?, schema)
 }

@@ -1,5 +1,6 @@
 //! What the driver does with a query's rows before the client gets them.
 
+use crate::show::Drawing;
 use arrow::record_batch::RecordBatch;
 use firesteel_spark_tree::Condition;
 
@@ -10,26 +11,30 @@ pub enum Finish {
     Stream,
     /// `tail`: the last rows.
     Last(usize),
+    /// `show`: one text of them all.
+    Draw(Drawing),
 }
 
 impl Finish {
-    /// Takes all rows of the plan, and gives those that the scope describes.
-    pub fn apply(&self, batches: Vec<RecordBatch>) -> Result<Vec<RecordBatch>, Condition> {
-        match self {
-            Self::Stream => Ok(batches),
-            Self::Last(count) => Ok(last(batches, *count)),
+    /// Adds the plan's next rows to those that are still needed.
+    pub fn gather(&self, kept: &mut Vec<RecordBatch>, batch: RecordBatch) {
+        kept.push(batch);
+        if let Self::Last(count) = self {
+            let mut excess = kept.iter().map(RecordBatch::num_rows).sum::<usize>().saturating_sub(*count);
+            kept.retain_mut(|batch| {
+                let skipped = excess.min(batch.num_rows());
+                excess -= skipped;
+                *batch = batch.slice(skipped, batch.num_rows() - skipped);
+                batch.num_rows() > 0
+            });
         }
     }
-}
 
-fn last(batches: Vec<RecordBatch>, count: usize) -> Vec<RecordBatch> {
-    let mut wanted = count;
-    let mut kept = Vec::new();
-    for batch in batches.iter().rev() {
-        let rows = batch.num_rows().min(wanted);
-        kept.push(batch.slice(batch.num_rows() - rows, rows));
-        wanted -= rows;
+    /// Takes what was [gathered](Self::gather), and gives the rows that the client was told of.
+    pub fn apply(&self, kept: Vec<RecordBatch>) -> Result<Vec<RecordBatch>, Condition> {
+        match self {
+            Self::Stream | Self::Last(_) => Ok(kept),
+            Self::Draw(drawing) => Ok(vec![drawing.draw(&kept)?]),
+        }
     }
-    kept.reverse();
-    kept
 }

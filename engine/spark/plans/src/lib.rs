@@ -1,11 +1,20 @@
 //! The tree becomes a plan: names are looked up, types settled, columns called as Spark calls them.
 
 mod catalog;
+mod depth;
+mod expression;
+mod faults;
 mod finish;
+mod lower;
+mod relation;
 mod resolve;
+mod rows;
 mod scope;
+mod show;
+mod size;
 
-pub use catalog::{Catalog, Source};
+pub use catalog::{Catalog, Source, in_memory};
 pub use finish::Finish;
-pub use resolve::{Resolved, resolve};
-pub use scope::{Column, Scope};
+pub use resolve::{Observed, Resolved, resolve};
+pub use rows::Rows;
+pub use size::{is_small, runs_in_order};

@@ -1,27 +1,116 @@
 //! One query, from the tree to a plan.
 
+use crate::faults::Result;
+use crate::scope::{Frame, Scope};
+use crate::show::Drawing;
+use crate::{Catalog, Finish, Rows};
 use datafusion::logical_expr::LogicalPlan;
+use firesteel_operators::Arrangement;
 use firesteel_spark_functions::Session;
-use firesteel_spark_tree::{Condition, Relation};
-
-use crate::{Catalog, Finish, Scope};
+use firesteel_spark_tree::{Condition, DataType, Field, Node, Relation};
 
 /// A query that can run.
 #[derive(Debug, Clone)]
 pub struct Resolved {
-    /// Its columns are the scope's, in their order, unless a last step makes others of them.
-    pub plan: LogicalPlan,
-    /// What the client is told: names (they may repeat), types, nullability.
-    pub scope: Scope,
+    /// What a view of the query holds.
+    pub rows: Rows,
     pub finish: Finish,
+    pub observed: Vec<Observed>,
+}
+
+/// `df.observe`: one row of metrics.
+#[derive(Debug, Clone)]
+pub struct Observed {
+    pub name: String,
+    pub plan_id: i64,
+    pub metrics: Resolved,
+}
+
+impl From<Rows> for Resolved {
+    fn from(rows: Rows) -> Self {
+        Self { rows, finish: Finish::Stream, observed: Vec::new() }
+    }
+}
+
+impl Resolved {
+    /// What the client is told: names (they may repeat), types, nullability.
+    pub fn fields(&self) -> Vec<Field> {
+        match &self.finish {
+            Finish::Stream | Finish::Last(_) => self.rows.fields(),
+            Finish::Draw(drawing) => vec![Field::new(drawing.column(), DataType::String, false)],
+        }
+    }
+
+    /// Its columns are the [fields](Self::fields), in their order, unless the last step makes others of them.
+    pub fn plan(&self) -> std::result::Result<LogicalPlan, Condition> {
+        Ok(self.rows.clone().result()?)
+    }
+
+    /// The plan for a writer of files: behind the fields stand the columns that the arrangement names.
+    pub fn arranged(
+        &self,
+        catalog: &dyn Catalog,
+        session: &Session,
+    ) -> std::result::Result<(LogicalPlan, Arrangement), Condition> {
+        Ok(Resolver::new(catalog, session).arranged(self.rows.clone())?)
+    }
 }
 
 /// Looks up every name in a query. Needs stack in proportion to the query's depth.
 pub fn resolve(
     relation: &Relation,
-    _catalog: &dyn Catalog,
-    _session: &Session,
-) -> Result<Resolved, Condition> {
-    let _ = relation;
-    Err(Condition::unsupported("this relation"))
+    catalog: &dyn Catalog,
+    session: &Session,
+) -> std::result::Result<Resolved, Condition> {
+    let mut resolver = Resolver::new(catalog, session);
+    let (rows, finish) = match &relation.node {
+        Node::Tail { input, limit } => (resolver.relation(input)?, Finish::Last(*limit as usize)),
+        Node::ShowString { input, rows, truncate, vertical } => {
+            resolver.drawn(input, Drawing::text(*rows, *truncate, *vertical))?
+        }
+        Node::HtmlString { input, rows, truncate } => {
+            resolver.drawn(input, Drawing::html(*rows, *truncate))?
+        }
+        _ => (resolver.relation(relation)?, Finish::Stream),
+    };
+    Ok(Resolved { rows, finish, observed: resolver.observed })
+}
+
+pub(crate) struct Resolver<'a> {
+    pub catalog: &'a dyn Catalog,
+    pub session: &'a Session,
+    /// The names of `WITH`, the innermost last.
+    pub common: Vec<(String, Rows)>,
+    /// The queries around a subquery, the innermost last.
+    pub outer: Vec<Scope>,
+    pub observed: Vec<Observed>,
+}
+
+impl<'a> Resolver<'a> {
+    fn new(catalog: &'a dyn Catalog, session: &'a Session) -> Self {
+        Self { catalog, session, common: Vec::new(), outer: Vec::new(), observed: Vec::new() }
+    }
+
+    pub fn relation(&mut self, relation: &Relation) -> Result<Rows> {
+        let mut rows = self.node(relation)?;
+        rows.scope.frames.iter_mut().for_each(|frame| frame.is_input = false);
+        let Some(plan_id) = relation.plan_id else { return Ok(rows) };
+        rows.scope.frames.push(Frame {
+            plan_id,
+            columns: rows.scope.columns.as_slice().into(),
+            is_input: true,
+        });
+        Ok(self.catalog.cached(plan_id, rows)?)
+    }
+
+    /// One row more than is shown tells whether there are more.
+    fn drawn(&mut self, input: &Relation, mut drawing: Drawing) -> Result<(Rows, Finish)> {
+        let mut rows = self.relation(input)?;
+        drawing.header = rows.scope.columns.iter().map(|column| column.name.clone()).collect();
+        Self::limit(&mut rows, 0, Some(drawing.rows + 1))?;
+        let texts = self.map_columns(rows, |column| {
+            Ok(Some(firesteel_spark_functions::shown(column.typed(), self.session)?))
+        })?;
+        Ok((texts, Finish::Draw(drawing)))
+    }
 }

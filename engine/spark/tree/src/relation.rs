@@ -41,6 +41,8 @@ pub enum Node {
         data: Option<Vec<u8>>,
         schema: Option<DataType>,
     },
+    /// A checkpoint, by its id.
+    Kept(String),
     /// `VALUES (…), (…)`.
     Values(Vec<Vec<Expression>>),
     /// `SELECT 1`: one row without columns.
@@ -279,6 +281,55 @@ pub enum Node {
         question: String,
         arguments: BTreeMap<String, String>,
     },
+}
+
+impl Node {
+    /// The input of a node that has just one.
+    pub fn input(&self) -> Option<&Relation> {
+        match self {
+            Self::Distinct(input)
+            | Self::Project { input, .. }
+            | Self::Filter { input, .. }
+            | Self::Having { input, .. }
+            | Self::Deduplicate { input, .. }
+            | Self::Sort { input, .. }
+            | Self::Limit { input, .. }
+            | Self::Offset { input, .. }
+            | Self::Tail { input, .. }
+            | Self::Aggregate { input, .. }
+            | Self::Alias { input, .. }
+            | Self::ToDf { input, .. }
+            | Self::WithColumns { input, .. }
+            | Self::WithColumnsRenamed { input, .. }
+            | Self::Drop { input, .. }
+            | Self::ToSchema { input, .. }
+            | Self::Hint { input, .. }
+            | Self::Sample { input, .. }
+            | Self::Repartition { input, .. }
+            | Self::RepartitionBy { input, .. }
+            | Self::Unpivot { input, .. }
+            | Self::PivotRows { input, .. }
+            | Self::Generate { input, .. }
+            | Self::Transpose { input, .. }
+            | Self::Observe { input, .. }
+            | Self::Parse { input, .. }
+            | Self::With { input, .. }
+            | Self::ShowString { input, .. }
+            | Self::HtmlString { input, .. }
+            | Self::FillNa { input, .. }
+            | Self::DropNa { input, .. }
+            | Self::Replace { input, .. }
+            | Self::Summary { input, .. }
+            | Self::Describe { input, .. }
+            | Self::Crosstab { input, .. }
+            | Self::Covariance { input, .. }
+            | Self::Correlation { input, .. }
+            | Self::ApproxQuantile { input, .. }
+            | Self::FrequentItems { input, .. }
+            | Self::SampleBy { input, .. } => Some(input),
+            _ => None,
+        }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq)]

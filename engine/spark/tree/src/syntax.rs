@@ -229,6 +229,31 @@ pub(crate) fn fault(text: &str, start: usize, end: usize, hint: &str) -> Conditi
         .at(&place(text, start, end))
 }
 
+impl Condition {
+    /// Points at the first place of a text of SQL that has the name which this fault is about.
+    #[must_use]
+    pub fn located_in(self, text: &str) -> Self {
+        const NAMES: [&str; 6] =
+            ["objectName", "relationName", "routineName", "functionName", "name", "expression"];
+        let plain = |name: &str| name.replace(['`', '"'], "").to_lowercase();
+        let Some(name) = NAMES.iter().find_map(|key| self.parameters.get(*key)).map(|name| plain(name))
+        else {
+            return self;
+        };
+        let all = tokens(text).unwrap_or_default();
+        let mut spans = all
+            .windows(2 * name.matches('.').count() + 1)
+            .map(|span| (span[0].start, span[span.len() - 1].end));
+        let is_it = |(start, end): &(usize, usize)| {
+            text.get(*start..*end).is_some_and(|found| plain(found) == name) && !text[..*start].ends_with('.')
+        };
+        match spans.find(is_it) {
+            Some((start, end)) => self.at(&place(text, start, end)),
+            None => self,
+        }
+    }
+}
+
 /// ` (line 1, pos 7)`, then the text with carets below the line.
 fn place(text: &str, start: usize, end: usize) -> String {
     let before = text.get(..start).unwrap_or(text);

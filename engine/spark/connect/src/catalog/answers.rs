@@ -71,7 +71,7 @@ pub fn answer(planner: &Planner<'_>, question: &str, arguments: &Arguments) -> R
             one()
         }
         "drop_database" => {
-            shared.drop_database(&last(wanted("database")?), flag("if_exists"), flag("cascade"))?;
+            planner.drop_database(&last(wanted("database")?), flag("if_exists"), flag("cascade"))?;
             one()
         }
         "list_tables" | "list_views" | "show_tables" | "show_views" => {
@@ -135,26 +135,36 @@ pub fn answer(planner: &Planner<'_>, question: &str, arguments: &Arguments) -> R
         "drop_table" => drop_table(planner, &name(arguments)?, flag("if_exists"), false)?,
         "drop_view" => drop_table(planner, &parse_name(wanted("view")?)?, flag("if_exists"), true)?,
         "create_table" => create_table(planner, arguments)?,
-        "is_cached" => yes_or_no(session.persisted(&cached(planner, arguments)?).is_some()),
-        "cache_table" => {
-            let level = crate::protocol::StorageLevel {
-                use_disk: true,
-                use_memory: true,
-                use_off_heap: false,
-                deserialized: true,
-                replication: 1,
+        "is_cached" => {
+            let subject = table(planner, &name(arguments)?)?.subject();
+            yes_or_no(session.remembered().level(&subject).is_some())
+        }
+        "cache_table" | "uncache_table" | "refresh_table" | "recover_partitions" | "analyze_table" => {
+            let subject = table(planner, &name(arguments)?)?.subject();
+            match question {
+                "cache_table" => session.remembered().persist(subject, crate::remembered::MEMORY_AND_DISK),
+                "uncache_table" => session.remembered().unpersist(&subject),
+                _ => session.remembered().refresh(&subject),
+            }
+            one()
+        }
+        "clear_cache" => {
+            session.remembered().clear_cache();
+            one()
+        }
+        "refresh_by_path" => planner.changed(wanted("path")?).map(|()| one())?,
+        "truncate_table" => planner.truncate(&name(arguments)?).map(|()| one())?,
+        "show_partitions" | "list_partitions" => {
+            one().text("partition", planner.partitions(&name(arguments)?)?)
+        }
+        "show_functions" => {
+            let is_wanted = |name: &&str| {
+                matches(name) && !argument("scope").is_some_and(|scope| scope.eq_ignore_ascii_case("user"))
             };
-            session.persist(cached(planner, arguments)?, Some(level));
-            one()
-        }
-        "uncache_table" => {
-            session.persist(cached(planner, arguments)?, None);
-            one()
-        }
-        // Nothing is remembered of files between two queries.
-        "clear_cache" | "refresh_by_path" => one(),
-        "refresh_table" | "recover_partitions" | "analyze_table" => {
-            table(planner, &name(arguments)?).map(|_| one())?
+            one().text(
+                "function",
+                firesteel_spark_functions::names().into_iter().filter(is_wanted).map(str::to_owned),
+            )
         }
         "function_exists" => {
             let name = last(wanted("function")?);
@@ -185,11 +195,6 @@ fn name(arguments: &Arguments) -> Result<Vec<String>, Condition> {
 
 fn table(planner: &Planner<'_>, name: &[String]) -> Result<Arc<Table>, Condition> {
     find(planner.session, name).ok_or_else(|| no_table(name))
-}
-
-fn cached(planner: &Planner<'_>, arguments: &Arguments) -> Result<String, Condition> {
-    let table = table(planner, &name(arguments)?)?;
-    Ok(format!("{}.{}", table.database.as_deref().unwrap_or_default(), table.name.to_lowercase()))
 }
 
 fn is_view(table: &Table) -> bool {
@@ -255,11 +260,7 @@ pub fn drop_table(
         .with("tableName", name)
         .with("operation", "DROP VIEW"));
     }
-    let database = table.database.clone().unwrap_or_default();
-    session.shared.remove(&database, &table.name);
-    if let Rows::Files { path, is_managed: true, .. } = &table.rows {
-        planner.remove(path)?;
-    }
+    planner.drop_table(&table)?;
     Ok(Answer::default())
 }
 
@@ -275,12 +276,18 @@ fn create_table(planner: &Planner<'_>, arguments: &Arguments) -> Result<Answer, 
         _ => None,
     };
     let path = argument("path").or_else(|| options.get("path").cloned());
-    let table = planner.new_table(&name, schema, argument("format"), options, path, argument("comment"))?;
-    let table_name = table.name.clone();
-    match planner.session.shared.add(table, false)? {
-        true => Ok(Answer::default()),
-        false => Err(exists(&table_name, false)),
+    if let Some(table) = find(planner.session, &name).filter(|table| table.database.is_some()) {
+        return Err(exists(&table.name, false));
     }
+    planner.add_table(planner.new_table(
+        &name,
+        schema,
+        argument("format"),
+        options,
+        path,
+        argument("comment"),
+    )?)?;
+    Ok(Answer::default())
 }
 
 fn no_catalog(name: &str) -> Condition {

@@ -51,7 +51,7 @@ fn columns(rows: &[Row]) -> Answer {
 pub fn query(planner: &Planner<'_>, text: &str) -> Result<Answer, Condition> {
     match firesteel_spark_sql::parse_statement(text)? {
         Statement::Query(query) => {
-            let rows: Vec<Row> = planner.resolve(&query)?.scope.fields().iter().map(column).collect();
+            let rows: Vec<Row> = planner.resolve(&query)?.fields().iter().map(column).collect();
             Ok(columns(&rows))
         }
         _ => Err(Condition::unsupported("DESCRIBE of a statement without rows")),

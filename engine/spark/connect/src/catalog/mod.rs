@@ -6,17 +6,17 @@ mod names;
 mod rows;
 
 pub use answers::{answer, drop_table};
-pub use names::{Names, find};
+pub use names::{Kept, Names, View, find};
 pub use rows::Answer;
 
-use datafusion::logical_expr::LogicalPlan;
+use crate::remembered::Subject;
 use firesteel_spark_tree::{Condition, Field, Options};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 pub const CATALOG: &str = "spark_catalog";
 pub const DEFAULT: &str = "default";
-const GLOBAL: &str = "global_temp";
+pub const GLOBAL: &str = "global_temp";
 
 /// Something that can be read by name.
 #[derive(Debug, Clone)]
@@ -29,22 +29,27 @@ pub struct Table {
     pub rows: Rows,
 }
 
+impl Table {
+    /// What its cached rows are known by.
+    pub fn subject(&self) -> Subject {
+        let name = self.database.iter().chain([&self.name]).map(|part| part.to_lowercase());
+        Subject::Table(name.collect::<Vec<_>>().join("."))
+    }
+}
+
 #[derive(Debug, Clone)]
 pub enum Rows {
-    /// A view means what its query meant when it was made, as in Spark.
-    View(LogicalPlan),
-    Files {
-        format: String,
-        options: Options,
-        path: String,
-        partition_by: Vec<String>,
-        is_managed: bool,
-    },
+    View(Arc<View>),
+    Files { format: String, options: Options, path: String, partition_by: Vec<String>, is_managed: bool },
 }
 
 /// What the sessions of an application have in common.
 #[derive(Debug, Default)]
-pub struct Shared(Mutex<Named>);
+pub struct Shared {
+    named: Mutex<Named>,
+    /// Whether the tables of earlier applications have been looked for.
+    pub has_warehouse: Mutex<bool>,
+}
 
 #[derive(Debug)]
 struct Named {
@@ -67,7 +72,7 @@ impl Default for Named {
 
 impl Shared {
     fn named(&self) -> MutexGuard<'_, Named> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.named.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub fn databases(&self) -> Vec<(String, Database)> {

@@ -2,81 +2,178 @@
 
 use super::{CATALOG, GLOBAL, Rows, Table};
 use crate::batches;
+use crate::faults::of_engine;
 use crate::planner::Planner;
+use crate::remembered::Subject;
 use arrow::array::RecordBatch;
-use arrow::compute::cast;
 use arrow::datatypes::{Field as ArrowField, Schema};
-use datafusion::datasource::{MemTable, provider_as_source};
-use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
+use datafusion::logical_expr::LogicalPlan;
 use firesteel_spark_functions::{arrow_type, spark_type};
-use firesteel_spark_plans::{Catalog, Resolved, Source};
-use firesteel_spark_tree::{Condition, DataType, Field, Node, Options};
+use firesteel_spark_plans::{self as plans, Catalog, Resolved, Source, in_memory};
+use firesteel_spark_tree::{Condition, DataType, Field, Node, Options, Relation};
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The resolver's view of a session.
-pub struct Names<'a>(pub &'a Planner<'a>);
+/// Views in each other, as in Spark. Only a view that reads itself gets there.
+const NESTING_MAX: usize = 100;
 
-impl Catalog for Names<'_> {
-    fn source(&self, node: &Node) -> Result<Option<Source>, Condition> {
-        match node {
-            Node::Table { name, options } => self.table(name, options),
-            Node::Files { format, schema, options, paths } => {
-                let scan = self.0.read(format.as_deref(), schema.as_ref(), options, paths)?;
-                Ok(Some(Source::Rows { plan: scan.plan, schema: scan.schema, name: Vec::new() }))
-            }
-            Node::Local { data, schema } => local(data.as_deref(), schema.as_ref()).map(Some),
-            Node::Catalog { question, arguments } => {
-                let answer = super::answer(self.0, question, arguments)?;
-                Ok(Some(Source::Rows {
-                    plan: memory(answer.batch()?)?,
-                    schema: answer.schema(),
-                    name: Vec::new(),
-                }))
-            }
-            _ => Ok(None),
+type Views = BTreeMap<String, Arc<Table>>;
+
+/// A query that is resolved anew wherever it is read, so that it sees what has been written to its tables since.
+#[derive(Debug)]
+pub struct View {
+    query: Relation,
+    /// The session's views that it names, as they were when it was made. So a DataFrame may replace a view that it reads.
+    views: Views,
+    database: String,
+    pub schema: Vec<Field>,
+}
+
+impl View {
+    /// For `CREATE VIEW`: names mean what they do when the view is read. Fails if one is its own.
+    pub fn by_names(self, name: &str) -> Result<Self, Condition> {
+        match self.views.contains_key(&name.to_lowercase()) {
+            true => Err(recursive(name)),
+            false => Ok(Self { views: Views::new(), ..self }),
         }
-    }
-
-    fn rows(&self, query: Resolved) -> Result<Vec<RecordBatch>, Condition> {
-        self.0.collect(query)
-    }
-
-    fn database(&self) -> Vec<String> {
-        vec![CATALOG.to_owned(), self.0.session.database()]
     }
 }
 
-impl Names<'_> {
-    fn table(&self, name: &[String], options: &Options) -> Result<Option<Source>, Condition> {
-        let session = self.0.session;
-        let found = find(session, name);
-        match (found, name) {
-            (Some(table), _) => self.open(&table, options).map(Some),
-            // `` parquet.`/data/x` ``
-            (None, [format, path]) if path.contains('/') || path.contains(':') => {
-                let scan = self.0.read(Some(format), None, options, std::slice::from_ref(path))?;
-                Ok(Some(Source::Rows { plan: scan.plan, schema: scan.schema, name: Vec::new() }))
+/// What a client holds by an id.
+#[derive(Clone)]
+pub enum Kept {
+    Query(Arc<View>),
+    Rows(Arc<plans::Rows>),
+}
+
+impl Planner<'_> {
+    pub fn bind(&self, query: Relation) -> Result<View, Condition> {
+        let names = Names::of(self);
+        let schema = names.resolve(&query)?.rows.fields();
+        Ok(View { query, views: names.views.into_inner(), database: names.database, schema })
+    }
+}
+
+/// The resolver's view of a session.
+pub struct Names<'a> {
+    planner: &'a Planner<'a>,
+    /// The session's views that are settled for this query.
+    views: RefCell<Views>,
+    database: String,
+    nesting: usize,
+}
+
+impl Catalog for Names<'_> {
+    fn source(&self, relation: &Relation) -> Result<Source, Condition> {
+        let planner = self.planner;
+        let rows = match &relation.node {
+            Node::Table { name, options } => return self.table(name, options),
+            Node::Files { format, schema, options, paths } => {
+                if let Some(rows) = planner.session.remembered().read(relation) {
+                    return Ok(Source { rows, name: Vec::new() });
+                }
+                let scan = planner.read(format.as_deref(), schema.as_ref(), options, paths)?;
+                let files = firesteel_spark_files::files_of(&scan.plan).map_err(|error| of_engine(&error))?;
+                let rows = plans::Rows::of(scan.with_files, &scan.schema)?;
+                planner.session.remembered().has_read(relation.clone(), rows.clone(), files);
+                rows
             }
-            (None, _) => Ok(None),
-        }
+            Node::Local { data, schema } => local(data.as_deref(), schema.as_ref())?,
+            Node::Kept(id) => match planner.session.kept(id).ok_or_else(|| gone(id))? {
+                Kept::Query(view) => self.view(&view, self.nesting)?,
+                Kept::Rows(rows) => plans::Rows::clone(&rows),
+            },
+            Node::Catalog { question, arguments } => {
+                let answer = super::answer(planner, question, arguments)?;
+                in_memory(answer.batch()?, &answer.schema())?
+            }
+            _ => return Err(crate::convert::invalid("a relation has no input")),
+        };
+        Ok(Source { rows, name: Vec::new() })
     }
 
-    fn open(&self, table: &Table, options: &Options) -> Result<Source, Condition> {
-        let name = match &table.database {
-            None => vec![table.name.clone()],
-            Some(database) => vec![CATALOG.to_owned(), database.clone(), table.name.clone()],
-        };
-        Ok(match &table.rows {
-            Rows::View(plan) => Source::Rows { plan: plan.clone(), schema: table.schema.clone(), name },
-            Rows::Files { format, options: own, path, .. } => {
-                let mut all = own.clone();
-                all.extend(options.clone());
-                let schema = DataType::Struct(table.schema.clone());
-                let scan = self.0.read(Some(format), Some(&schema), &all, std::slice::from_ref(path))?;
-                Source::Rows { plan: scan.plan, schema: scan.schema, name }
-            }
-        })
+    fn rows(&self, plan: LogicalPlan) -> Result<Vec<RecordBatch>, Condition> {
+        self.planner.run(plan.into())?.collect()
     }
+
+    fn cached(&self, plan_id: i64, rows: plans::Rows) -> Result<plans::Rows, Condition> {
+        self.planner.cached(&Subject::DataFrame(plan_id), rows)
+    }
+}
+
+impl<'a> Names<'a> {
+    pub fn of(planner: &'a Planner<'a>) -> Self {
+        Self { planner, views: RefCell::default(), database: planner.session.database(), nesting: 0 }
+    }
+
+    pub fn resolve(&self, relation: &Relation) -> Result<Resolved, Condition> {
+        plans::resolve(relation, self, &self.planner.functions)
+    }
+
+    fn view(&self, view: &View, nesting: usize) -> Result<plans::Rows, Condition> {
+        let (views, database) = (RefCell::new(view.views.clone()), view.database.clone());
+        Ok(Self { planner: self.planner, views, database, nesting }.resolve(&view.query)?.rows)
+    }
+
+    fn table(&self, name: &[String], options: &Options) -> Result<Source, Condition> {
+        let session = self.planner.session;
+        let (settled, current) = match name {
+            [name] => (
+                self.views.borrow().get(&name.to_lowercase()).cloned(),
+                session.view(name).or_else(|| session.shared.table(&self.database, name)),
+            ),
+            name => (None, find(session, name)),
+        };
+        let nesting = self.nesting + usize::from(settled.is_none());
+        let table = match (settled.or_else(|| current.clone()), name) {
+            (Some(table), _) => table,
+            // `` parquet.`/data/x` ``
+            (None, [format, path]) if firesteel_spark_files::is_format(format) => {
+                let scan = self.planner.read(Some(format), None, options, std::slice::from_ref(path))?;
+                return Ok(Source {
+                    rows: plans::Rows::of(scan.with_files, &scan.schema)?,
+                    name: Vec::new(),
+                });
+            }
+            (None, _) => return Err(super::no_table(name)),
+        };
+        let mut rows = match &table.rows {
+            Rows::View(_) if nesting > NESTING_MAX => return Err(recursive(&table.name)),
+            Rows::View(view) => self.view(view, nesting)?,
+            Rows::Files { format, options: own, path, .. } => {
+                let options = own.clone().into_iter().chain(options.clone()).collect();
+                let schema = DataType::Struct(table.schema.clone()).without_lengths();
+                match self.planner.read(Some(format), Some(&schema), &options, std::slice::from_ref(path)) {
+                    Ok(scan) if scan.has_files => plans::Rows::of(scan.with_files, &scan.schema)?,
+                    Err(fault) if fault.name != "PATH_NOT_FOUND" => return Err(fault),
+                    // A table has no directory until something is written.
+                    _ => local(None, Some(&schema))?,
+                }
+            }
+        };
+        // The cache of a name is not that of a view which had the name before.
+        if current.is_some_and(|current| Arc::ptr_eq(&current, &table)) {
+            rows = self.planner.cached(&table.subject(), rows)?;
+        }
+        let name = match &table.database {
+            Some(database) => vec![CATALOG.to_owned(), database.clone(), table.name.clone()],
+            None => {
+                self.views.borrow_mut().insert(table.name.to_lowercase(), Arc::clone(&table));
+                vec![table.name.clone()]
+            }
+        };
+        Ok(Source { rows, name })
+    }
+}
+
+fn recursive(name: &str) -> Condition {
+    Condition::new("RECURSIVE_VIEW", "42K0H", format!("the view `{name}` reads itself; give it another name"))
+}
+
+fn gone(id: &str) -> Condition {
+    let message = format!("there is no DataFrame {id} here any more");
+    Condition::new("CONNECT_INVALID_PLAN.DATAFRAME_NOT_FOUND", "56K00", message).with("dfId", id)
 }
 
 /// A session's own views come before tables.
@@ -92,16 +189,17 @@ pub fn find(session: &crate::session::Session, name: &[String]) -> Option<Arc<Ta
 }
 
 /// Rows that came with the query. A schema beside them names their columns and says their types.
-fn local(data: Option<&[u8]>, schema: Option<&DataType>) -> Result<Source, Condition> {
+fn local(data: Option<&[u8]>, schema: Option<&DataType>) -> Result<plans::Rows, Condition> {
     let wanted = match schema {
         Some(DataType::Struct(fields)) => Some(fields.clone()),
-        _ => None,
+        Some(one) => Some(vec![Field::new("value", one.clone(), true)]),
+        None => None,
     };
     let Some(data) = data else {
         let schema = wanted
             .ok_or_else(|| crate::convert::invalid("local rows need a schema, or data that has one"))?;
         let empty = RecordBatch::new_empty(Arc::new(plan_schema(&schema)));
-        return Ok(Source::Rows { plan: memory(empty)?, schema, name: Vec::new() });
+        return in_memory(empty, &schema);
     };
     let (arrow, batches) = batches::read(data)?;
     let schema = match wanted {
@@ -118,15 +216,16 @@ fn local(data: Option<&[u8]>, schema: Option<&DataType>) -> Result<Source, Condi
     let target = Arc::new(plan_schema(&schema));
     let fit = |batch: RecordBatch| {
         let columns = batch.columns().iter().zip(target.fields());
-        let columns =
-            columns.map(|(column, field)| cast(column, field.data_type())).collect::<Result<Vec<_>, _>>()?;
+        let columns = columns
+            .map(|(column, field)| batches::fit(column, field.data_type()))
+            .collect::<Result<Vec<_>, _>>()?;
         let options = arrow::array::RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
         RecordBatch::try_new_with_options(Arc::clone(&target), columns, &options)
     };
     let wrong = |error: arrow::error::ArrowError| crate::convert::invalid(format!("the local rows: {error}"));
     let batches = batches.into_iter().map(fit).collect::<Result<Vec<_>, _>>().map_err(wrong)?;
     let batch = arrow::compute::concat_batches(&target, &batches).map_err(wrong)?;
-    Ok(Source::Rows { plan: memory(batch)?, schema, name: Vec::new() })
+    in_memory(batch, &schema)
 }
 
 fn spark_field(field: &ArrowField) -> Result<Field, Condition> {
@@ -148,13 +247,4 @@ fn plan_schema(fields: &[Field]) -> Schema {
             })
             .collect::<Vec<_>>(),
     )
-}
-
-fn memory(batch: RecordBatch) -> Result<LogicalPlan, Condition> {
-    let table = MemTable::try_new(batch.schema(), vec![vec![batch]]);
-    table
-        .and_then(|table| {
-            LogicalPlanBuilder::scan("local", provider_as_source(Arc::new(table)), None)?.build()
-        })
-        .map_err(|error| crate::faults::of_engine(&error))
 }

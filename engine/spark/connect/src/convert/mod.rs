@@ -25,9 +25,6 @@ const DEPTH_MAX: usize = 4_000;
 pub trait Kept {
     /// The bytes of an artifact, by their hash.
     fn artifact(&self, hash: &str) -> Option<Vec<u8>>;
-
-    /// A relation that stayed on the server: a checkpoint.
-    fn relation(&self, id: &str) -> Option<Relation>;
 }
 
 /// Reads one plan.
@@ -38,6 +35,8 @@ pub struct Reader<'a> {
     references: Vec<(i64, Bytes)>,
     /// The script's line that the query was made in, as far as it is known.
     pub call_site: Option<String>,
+    /// The last text of SQL that was read, for the place of a fault in it.
+    pub last_sql: String,
 }
 
 /// What a plan is: rows that are wanted, or something to do.
@@ -49,7 +48,7 @@ pub enum Plan {
 
 impl<'a> Reader<'a> {
     pub fn new(kept: &'a dyn Kept) -> Self {
-        Self { kept, depth: 0, references: Vec::new(), call_site: None }
+        Self { kept, depth: 0, references: Vec::new(), call_site: None, last_sql: String::new() }
     }
 
     pub fn plan(&mut self, plan: Option<wire::Plan>) -> Result<Plan, Condition> {
@@ -155,5 +154,6 @@ fn sql(reader: &mut Reader<'_>, text: &wire::Sql) -> Result<Statement, Condition
     }
     arguments.positional = text.pos_args.iter().map(constant).collect::<Result<_, _>>()?;
     arguments.positional.extend(reader.expressions(&text.pos_arguments)?);
+    reader.last_sql.clone_from(&text.query);
     firesteel_spark_sql::parse_statement_with(&text.query, &arguments)
 }

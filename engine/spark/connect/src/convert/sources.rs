@@ -126,17 +126,6 @@ impl Reader<'_> {
         }
     }
 
-    pub(super) fn kept_relation(&mut self, id: &str) -> Result<Relation, Condition> {
-        self.kept.relation(id).ok_or_else(|| {
-            Condition::new(
-                "CONNECT_INVALID_PLAN.DATAFRAME_NOT_FOUND",
-                "56K00",
-                format!("there is no DataFrame {id} here any more"),
-            )
-            .with("dfId", id)
-        })
-    }
-
     fn cached_rows(&self, hash: &str) -> Result<Node, Condition> {
         let data = self.artifact(hash)?;
         let rows = <wire::LocalRelation as prost::Message>::decode(data.as_slice())

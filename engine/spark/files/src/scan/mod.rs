@@ -15,6 +15,7 @@ use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, col};
 use firesteel_spark_tree::{Condition, DataType, Field, Options};
 use std::sync::Arc;
+pub use table::files_of;
 use table::{Content, FilesTable};
 
 /// Rows of files.
@@ -22,7 +23,12 @@ use table::{Content, FilesTable};
 pub struct Scan {
     /// Its fields are `schema`'s, in the same order, under the same names.
     pub plan: LogicalPlan,
+    /// The same, and behind them a struct that describes the file of each row.
+    pub with_files: LogicalPlan,
     pub schema: Vec<Field>,
+    /// The columns that come from the names of directories.
+    pub partition_by: Vec<String>,
+    pub has_files: bool,
 }
 
 /// What a format's files are.
@@ -197,7 +203,7 @@ impl Reader<'_> {
     async fn look<T: serde::de::DeserializeOwned>(&self, format: Format) -> Result<Vec<T>, Condition> {
         let table =
             FilesTable::new(Arc::clone(self.found), Content::Text(format), infer::schema(), Vec::new());
-        let plan = LogicalPlanBuilder::scan("files", provider_as_source(Arc::new(table)), None);
+        let plan = LogicalPlanBuilder::scan("files", provider_as_source(Arc::new(table)), Some(vec![0]));
         let plan = plan.and_then(LogicalPlanBuilder::build).map_err(failed)?;
         let seen = (self.files.run)(plan).await.map_err(failed)?;
         infer::all(&seen).map_err(failed)
@@ -242,21 +248,18 @@ impl Reader<'_> {
         );
         let plan =
             LogicalPlanBuilder::scan("files", provider_as_source(Arc::new(table)), None).map_err(failed)?;
-        let is_as_it_is = plan
-            .schema()
-            .fields()
-            .iter()
-            .map(|field| field.name())
-            .eq(schema.iter().map(|field| &field.name));
-        let plan = match is_as_it_is {
-            true => plan,
-            false => {
-                let column =
-                    |field: &Field| col(datafusion::common::Column::new(Some("files"), field.name.as_str()));
-                plan.project(schema.iter().map(column)).map_err(failed)?
-            }
+        let column = |name: &str| col(datafusion::common::Column::new(Some("files"), name));
+        let with = |last: Option<&str>| {
+            let columns = schema.iter().map(|field| field.name.as_str()).chain(last).map(column);
+            plan.clone().project(columns).and_then(LogicalPlanBuilder::build).map_err(failed)
         };
-        Ok(Scan { plan: plan.build().map_err(failed)?, schema })
+        Ok(Scan {
+            plan: with(None)?,
+            with_files: with(Some(table::FILE))?,
+            schema,
+            partition_by: partitions.iter().map(|column| column.name.clone()).collect(),
+            has_files: !self.found.files.is_empty(),
+        })
     }
 }
 

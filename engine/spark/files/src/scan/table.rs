@@ -3,26 +3,66 @@
 use super::parquet;
 use crate::place::Found;
 use crate::text::{Format, TextSource};
+use arrow::array::StructArray;
 use arrow::array::{Array, AsArray};
+use arrow::datatypes::{DataType, Fields, TimeUnit};
 use arrow::datatypes::{Field as ArrowField, FieldRef, Schema, SchemaRef};
 use arrow::record_batch::{RecordBatch, RecordBatchOptions};
 use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
+use datafusion::common::stats::{Precision, Statistics};
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{Column, DFSchema, project_schema};
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::{FileGroup, FileScanConfigBuilder};
 use datafusion::datasource::source::DataSourceExec;
+use datafusion::datasource::source_as_provider;
 use datafusion::datasource::table_schema::TableSchema;
 use datafusion::error::Result;
+use datafusion::logical_expr::LogicalPlan;
 use datafusion::logical_expr::utils::conjunction;
 use datafusion::logical_expr::{Expr, TableProviderFilterPushDown, TableType};
+use datafusion::object_store::ObjectMeta;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::scalar::ScalarValue;
 use firesteel_spark_functions::arrow_type;
 use firesteel_spark_tree::Field;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
+
+/// The last column of a table: what Spark calls `_metadata`.
+pub const FILE: &str = "_metadata of the file";
+
+/// Opening a file counts as reading so much.
+const OPENING_BYTES: usize = 16 << 10;
+
+static FILE_FIELDS: LazyLock<Fields> = LazyLock::new(|| {
+    let fields = [
+        ("file_path", DataType::Utf8),
+        ("file_name", DataType::Utf8),
+        ("file_size", DataType::Int64),
+        ("file_block_start", DataType::Int64),
+        ("file_block_length", DataType::Int64),
+        ("file_modification_time", DataType::Timestamp(TimeUnit::Microsecond, Some("UTC".into()))),
+    ];
+    fields.into_iter().map(|(name, data_type)| ArrowField::new(name, data_type, true)).collect()
+});
+
+/// The addresses of the files that a plan reads, each once.
+pub fn files_of(plan: &LogicalPlan) -> Result<Vec<String>> {
+    let mut files = std::collections::BTreeSet::new();
+    plan.apply_with_subqueries(|node| {
+        if let LogicalPlan::TableScan(scan) = node
+            && let Some(table) = (source_as_provider(&scan.source)?.as_ref() as &dyn std::any::Any)
+                .downcast_ref::<FilesTable>()
+        {
+            files.extend(table.found.files.iter().map(|(file, _)| table.address(file)));
+        }
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    Ok(files.into_iter().collect())
+}
 
 #[derive(Debug, Clone)]
 pub enum Content {
@@ -43,14 +83,41 @@ impl FilesTable {
         let field = |column: &Field| {
             Arc::new(ArrowField::new(&column.name, arrow_type(&column.data_type), true)) as FieldRef
         };
-        let partitions: Vec<FieldRef> = partitions.iter().map(field).collect();
+        let file = Arc::new(ArrowField::new(FILE, DataType::Struct(FILE_FIELDS.clone()), true));
+        let partitions: Vec<FieldRef> = partitions.iter().map(field).chain([file]).collect();
         let table = TableSchema::builder(columns).with_table_partition_cols(partitions).build();
         Self { found, content, table }
     }
 
+    fn directories(&self) -> &[FieldRef] {
+        self.table.table_partition_cols().split_last().map_or(&[], |(_, directories)| directories)
+    }
+
+    fn address(&self, file: &ObjectMeta) -> String {
+        format!("{}{}", self.found.store.as_str(), file.location)
+    }
+
+    /// The value of [`FILE`].
+    fn described(&self, file: &ObjectMeta) -> Result<ScalarValue> {
+        let size = ScalarValue::from(file.size as i64);
+        let values = [
+            self.address(file).replacen("file:///", "file:/", 1).into(),
+            file.location.filename().unwrap_or_default().into(),
+            size.clone(),
+            0i64.into(),
+            size,
+            ScalarValue::TimestampMicrosecond(
+                Some(file.last_modified.timestamp_millis() * 1000),
+                Some("UTC".into()),
+            ),
+        ];
+        let values = values.iter().map(ScalarValue::to_array).collect::<Result<_>>()?;
+        Ok(ScalarValue::Struct(Arc::new(StructArray::try_new(FILE_FIELDS.clone(), values, None)?)))
+    }
+
     /// Whether the directories alone decide a filter.
     fn is_decided(&self, filter: &Expr) -> bool {
-        let partitions = self.table.table_partition_cols();
+        let partitions = self.directories();
         let columns = filter.column_refs();
         let is_of_elsewhere = |expr: &Expr| {
             let other = matches!(
@@ -78,7 +145,7 @@ impl FilesTable {
             PartitionedFile::new_from_meta(Clone::clone(file)).with_partition_values(values.as_ref().clone())
         };
         let Some(filter) = conjunction(filters) else { return Ok(files.map(file).collect()) };
-        let schema = Schema::new(self.table.table_partition_cols().clone());
+        let schema = Schema::new(self.directories().to_vec());
         let known = DFSchema::try_from(schema.clone())?;
         // Names are qualified by whoever asks.
         let filter = filter.transform_up(|expr| {
@@ -122,6 +189,11 @@ impl TableProvider for FilesTable {
         TableType::Base
     }
 
+    fn statistics(&self) -> Option<Statistics> {
+        let bytes = self.found.files.iter().map(|(file, _)| file.size as usize + OPENING_BYTES).sum();
+        Some(Statistics::new_unknown(&self.schema()).with_total_byte_size(Precision::Inexact(bytes)))
+    }
+
     fn supports_filters_pushdown(&self, filters: &[&Expr]) -> Result<Vec<TableProviderFilterPushDown>> {
         let support = |filter: &&Expr| match (self.is_decided(filter), &self.content) {
             (true, _) => TableProviderFilterPushDown::Exact,
@@ -144,15 +216,27 @@ impl TableProvider for FilesTable {
         if files.is_empty() {
             return Ok(Arc::new(EmptyExec::new(project_schema(self.table.table_schema(), projection)?)));
         }
+        // The description of each file travels only where it is read.
+        let last = self.schema().fields().len() - 1;
+        let table = if projection.is_none_or(|columns| columns.contains(&last)) {
+            for file in &mut files {
+                file.partition_values.push(self.described(&file.object_meta)?);
+            }
+            self.table.clone()
+        } else {
+            TableSchema::builder(Arc::clone(self.table.file_schema()))
+                .with_table_partition_cols(self.directories().to_vec())
+                .build()
+        };
         let store = self.found.store.clone();
         match &self.content {
             Content::Parquet { case_sensitive } => {
-                let scan = parquet::Scan { table: &self.table, store, case_sensitive: *case_sensitive };
+                let scan = parquet::Scan { table: &table, store, case_sensitive: *case_sensitive };
                 scan.plan(session, files, projection, limit).await
             }
             Content::Text(format) => {
                 let partitions = session.config_options().execution.target_partitions;
-                let source = Arc::new(TextSource::new(format.clone(), self.table.clone()));
+                let source = Arc::new(TextSource::new(format.clone(), table));
                 let files = FileScanConfigBuilder::new(store, source)
                     .with_file_groups(FileGroup::new(files).split_files(partitions))
                     .with_projection_indices(projection.cloned())?

@@ -12,16 +12,20 @@ pub use writer::FileWriter;
 use crate::place::{self, Address};
 use crate::scan::{Kind, check_names, check_types, failed};
 use crate::{Files, options};
+use arrow::compute::SortOptions;
 use datafusion::common::{Column, TableReference};
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::dml::InsertOp;
 use datafusion::logical_expr::{DmlStatement, Expr, LogicalPlan, LogicalPlanBuilder, WriteOp};
 use datafusion::object_store::path::Path;
 use datafusion::object_store::{self, ObjectStore, ObjectStoreExt};
+use firesteel_operators::{Arrangement, PUBLICATION, Place, Publication, Replaced};
 use firesteel_spark_tree::{Condition, DataType, Field, InsertTarget, Options, SaveMode, Write, WriteTarget};
-use firesteel_writes::{PUBLICATION, Place, Publication, Replaced};
 use std::sync::Arc;
 use target::TargetTable;
+
+/// Before a column's name in lower case, an option with its value: `INSERT OVERWRITE … PARTITION (a = 1)` replaces only these directories.
+pub const STATIC_PARTITION: &str = "static partition ";
 
 /// A write that is ready to run.
 #[derive(Debug)]
@@ -45,7 +49,7 @@ impl Writing {
         };
         let publication = Publication::from_json(&text)
             .ok_or_else(|| options::invalid(format!("/{file} does not say what is to be done there")))?;
-        publication.publish(store.as_ref(), &target).await.map_err(|error| failed(error.into()))
+        publication.publish(store.as_ref(), &target).await.map(drop).map_err(|error| failed(error.into()))
     }
 }
 
@@ -53,6 +57,7 @@ pub async fn write(
     files: &Files<'_>,
     input: LogicalPlan,
     columns: &[Field],
+    arrangement: Arrangement,
     write: &Write,
 ) -> Result<Writing, Condition> {
     match &write.target {
@@ -62,6 +67,7 @@ pub async fn write(
                 mode: write.mode,
                 partition_by: &write.partition_by,
                 options: &write.options,
+                arrangement,
             };
             if !write.sort_by.is_empty() {
                 return Err(Condition::unsupported("sortBy without a table (sortWithinPartitions is)"));
@@ -83,6 +89,7 @@ struct Output<'a> {
     mode: SaveMode,
     partition_by: &'a [String],
     options: &'a Options,
+    arrangement: Arrangement,
 }
 
 impl Output<'_> {
@@ -126,14 +133,22 @@ impl Output<'_> {
             let directory = partition_by.iter().position(|place| *place == at);
             directory.map_or(&columns[at].name, |place| &self.partition_by[place])
         };
-        let named = |(at, column): (usize, Column)| Expr::Column(column).alias(name(at));
+        let named = |(at, column): (usize, Column)| match at < columns.len() {
+            true => Expr::Column(column).alias(name(at)),
+            false => Expr::Column(column),
+        };
         let named: Vec<Expr> = input.schema().columns().into_iter().enumerate().map(named).collect();
         let input = LogicalPlanBuilder::from(input)
             .project(named)
             .and_then(LogicalPlanBuilder::build)
             .map_err(failed)?;
-        let writer = FileWriter::new(kind, self.options, files, data, partition_by, publication)?;
-        let table = TargetTable::new(Arc::clone(input.schema().inner()), target, writer);
+        // The rows of one file follow each other, so that one is open at a time.
+        let mut arrangement = self.arrangement.clone();
+        let by_file = arrangement.file.iter().chain(&partition_by).map(|at| (*at, SortOptions::default()));
+        arrangement.order.splice(..0, by_file.collect::<Vec<_>>());
+        let writer =
+            FileWriter::new(kind, self.options, files, data, partition_by, arrangement.file, publication)?;
+        let table = TargetTable::new(Arc::clone(input.schema().inner()), target, writer, arrangement);
         Ok(Some(LogicalPlan::Dml(DmlStatement::new(
             TableReference::bare("files"),
             provider_as_source(Arc::new(table)),
@@ -181,9 +196,14 @@ impl Output<'_> {
         let mode = self.options.get("partitionoverwritemode");
         let mode = mode.or_else(|| files.settings.get("spark.sql.sources.partitionOverwriteMode"));
         let is_dynamic = mode.is_some_and(|mode| mode.eq_ignore_ascii_case("dynamic"));
+        let fixed = |name: &String| {
+            let value = self.options.get(&format!("{STATIC_PARTITION}{}", name.to_lowercase()))?;
+            Some(place::directory(name, Some(value)))
+        };
+        let fixed: Vec<String> = self.partition_by.iter().filter_map(fixed).collect();
         match self.mode {
-            SaveMode::Overwrite if is_dynamic && !partition_by.is_empty() => Replaced::Partitions,
-            SaveMode::Overwrite => Replaced::Everything,
+            SaveMode::Overwrite if is_dynamic && fixed.len() < partition_by.len() => Replaced::Partitions,
+            SaveMode::Overwrite => Replaced::Within(fixed),
             _ => Replaced::Nothing,
         }
     }

@@ -1,7 +1,6 @@
 //! The target as a table of DataFusion's, into which one inserts.
 
 use super::FileWriter;
-use arrow::compute::SortOptions;
 use arrow::datatypes::SchemaRef;
 use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
@@ -9,11 +8,9 @@ use datafusion::common::not_impl_err;
 use datafusion::error::Result;
 use datafusion::logical_expr::dml::InsertOp;
 use datafusion::logical_expr::{Expr, TableType};
-use datafusion::physical_expr::expressions::Column;
-use datafusion::physical_expr::{LexOrdering, PhysicalSortExpr};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
-use firesteel_writes::{Place, WriteExec};
+use firesteel_operators::{Arrangement, Place, WriteExec};
 use std::sync::Arc;
 
 #[derive(Debug)]
@@ -21,11 +18,12 @@ pub struct TargetTable {
     schema: SchemaRef,
     place: Place,
     writer: Arc<FileWriter>,
+    arrangement: Arrangement,
 }
 
 impl TargetTable {
-    pub fn new(schema: SchemaRef, place: Place, writer: FileWriter) -> Self {
-        Self { schema, place, writer: Arc::new(writer) }
+    pub fn new(schema: SchemaRef, place: Place, writer: FileWriter, arrangement: Arrangement) -> Self {
+        Self { schema, place, writer: Arc::new(writer), arrangement }
     }
 }
 
@@ -55,13 +53,12 @@ impl TableProvider for TargetTable {
         input: Arc<dyn ExecutionPlan>,
         _insert_op: InsertOp,
     ) -> Result<Arc<dyn ExecutionPlan>> {
-        // Rows of one directory follow each other, so that one file is open at a time.
-        let by = self.writer.partition_by().iter().map(|at| {
-            let column = Arc::new(Column::new(self.schema.field(*at).name(), *at));
-            PhysicalSortExpr::new(column, SortOptions::default())
-        });
-        let write =
-            WriteExec::new(input, self.place.clone(), Arc::clone(&self.writer) as _, LexOrdering::new(by));
+        let write = WriteExec::new(
+            input,
+            self.place.clone(),
+            Arc::clone(&self.writer) as _,
+            self.arrangement.clone(),
+        );
         Ok(Arc::new(CoalescePartitionsExec::new(Arc::new(write))))
     }
 }

@@ -6,15 +6,17 @@ use crate::Files;
 use crate::place::directory;
 use crate::scan::Kind;
 use arrow::array::ArrayRef;
+use arrow::array::AsArray;
 use arrow::compute::partition;
+use arrow::datatypes::Int32Type;
 use arrow::record_batch::RecordBatch;
 use async_trait::async_trait;
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::object_store::path::Path;
 use datafusion::object_store::{ObjectStore, ObjectStoreExt, PutPayload};
+use firesteel_operators::{IF_EMPTY, PUBLICATION, Place, Publication, Writer};
 use firesteel_spark_tree::{Condition, Field, Options};
-use firesteel_writes::{PUBLICATION, Place, Publication, Writer};
 use futures::TryStreamExt;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -23,7 +25,11 @@ use std::sync::Arc;
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct FileWriter {
     encoding: Encoding,
+    /// How many columns go into files and the names of directories. Those behind them only arrange the rows.
+    width: usize,
     partition_by: Vec<usize>,
+    /// The column with the number of a row's file.
+    file: Option<usize>,
     publication: Publication,
     /// More rows begin another file; 0 is no limit.
     rows_max: u64,
@@ -36,6 +42,7 @@ impl FileWriter {
         files: &Files<'_>,
         columns: Vec<Field>,
         partition_by: Vec<usize>,
+        file: Option<usize>,
         publication: Publication,
     ) -> Result<Self, Condition> {
         let rows_max = options
@@ -44,15 +51,13 @@ impl FileWriter {
         let rows_max = rows_max.map_or(Ok(0), |rows| rows.trim().parse::<i64>());
         let rows_max = rows_max.map_err(|_| crate::options::invalid("maxRecordsPerFile is no number"))?;
         Ok(Self {
+            width: columns.len() + partition_by.len(),
+            file,
             encoding: Encoding::of(kind, options, files, columns)?,
             partition_by,
             publication,
             rows_max: u64::try_from(rows_max).unwrap_or(0),
         })
-    }
-
-    pub fn partition_by(&self) -> &[usize] {
-        &self.partition_by
     }
 }
 
@@ -67,34 +72,42 @@ impl Writer for FileWriter {
     ) -> Result<u64> {
         let store = context.runtime_env().object_store(&place.store)?;
         let schema = rows.schema();
-        let kept: Vec<usize> =
-            (0..schema.fields().len()).filter(|at| !self.partition_by.contains(at)).collect();
+        let kept: Vec<usize> = (0..self.width).filter(|at| !self.partition_by.contains(at)).collect();
         let mut output = Output { writer: self, store, place, number, files: 0, open: None };
         if number == 0 {
             let file = place.directory.clone().join(PUBLICATION);
             output.store.put(&file, PutPayload::from(self.publication.to_json())).await?;
-            // A result without rows has a file, too: it says which columns there are.
-            if self.partition_by.is_empty() {
-                output.file(&[], &RecordBatch::new_empty(Arc::clone(&schema))).await?;
-            }
         }
         let mut count = 0;
         while let Some(batch) = rows.try_next().await? {
             count += batch.num_rows() as u64;
             let keys: Vec<ArrayRef> =
-                self.partition_by.iter().map(|at| Arc::clone(batch.column(*at))).collect();
+                self.partition_by.iter().chain(&self.file).map(|at| Arc::clone(batch.column(*at))).collect();
             let data = batch.project(&kept)?;
             if keys.is_empty() {
                 output.write(&[], &data).await?;
                 continue;
             }
             for range in partition(&keys)?.ranges() {
+                if let Some(numbers) =
+                    self.file.and_then(|at| batch.column(at).as_primitive_opt::<Int32Type>())
+                {
+                    output.turn_to(numbers.value(range.start) as usize).await?;
+                }
                 let mut directories = Vec::with_capacity(keys.len());
                 for (at, key) in self.partition_by.iter().zip(&keys) {
                     directories.push(directory(schema.field(*at).name(), text(key, range.start)?.as_deref()));
                 }
                 output.write(&directories, &data.slice(range.start, range.len())).await?;
             }
+        }
+        // A result without rows has a file, too: it says which columns there are.
+        if number == 0 && count == 0 && self.partition_by.is_empty() {
+            let place =
+                Place { store: place.store.clone(), directory: place.directory.clone().join(IF_EMPTY) };
+            let mut output = Output { place: &place, ..output };
+            output.file(&[], &RecordBatch::new_empty(schema).project(&kept)?).await?;
+            return output.close().await.map(|()| 0);
         }
         output.close().await?;
         Ok(count)
@@ -118,6 +131,14 @@ struct Open {
 }
 
 impl Output<'_> {
+    async fn turn_to(&mut self, number: usize) -> Result<()> {
+        if number != self.number {
+            self.close().await?;
+            (self.number, self.files) = (number, 0);
+        }
+        Ok(())
+    }
+
     async fn write(&mut self, directories: &[String], rows: &RecordBatch) -> Result<()> {
         let mut rows = rows.clone();
         while rows.num_rows() > 0 {

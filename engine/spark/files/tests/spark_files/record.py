@@ -8,6 +8,7 @@ import decimal
 import json
 import math
 import os
+import pathlib
 import random
 import re
 import shutil
@@ -23,7 +24,15 @@ CASES = []
 def case(name, format, files, schema=None, select=None, paths=None, **options):
     files = files if isinstance(files, dict) else {"a." + format: files}
     CASES.append(
-        dict(name=name, format=format, files=files, schema=schema, select=select, paths=paths, options=options)
+        {
+            "name": name,
+            "format": format,
+            "files": files,
+            "schema": schema,
+            "select": select,
+            "paths": paths,
+            "options": options,
+        }
     )
 
 
@@ -73,7 +82,7 @@ def answer(spark, one, root):
             frame = frame.selectExpr(*one["select"]) if one["select"] else frame.select()
         rows = [[text(value) for value in row] for row in frame.collect()]
         return {"schema": schema, "rows": rows}
-    except Exception as error:
+    except Exception as error:  # noqa: BLE001
         condition = getattr(error, "getCondition", lambda: None)()
         return {"error": condition or type(error).__name__}
 
@@ -85,15 +94,15 @@ UUID = re.compile("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 def write(name, lines, schema, format, partition_by=(), modes=("error",), **options):
     """What becomes of these objects, written as often as there are modes."""
     WRITES.append(
-        dict(
-            name=name,
-            lines=lines,
-            schema=schema,
-            format=format,
-            partition_by=list(partition_by),
-            modes=list(modes),
-            options=options,
-        )
+        {
+            "name": name,
+            "lines": lines,
+            "schema": schema,
+            "format": format,
+            "partition_by": list(partition_by),
+            "modes": list(modes),
+            "options": options,
+        }
     )
 
 
@@ -107,7 +116,7 @@ def written(spark, one, root):
             frame = spark.read.schema(one["schema"]).json(source).coalesce(1)
             writer = frame.write.format(one["format"]).mode(mode).options(**one["options"])
             writer.partitionBy(*one["partition_by"]).save(target)
-    except Exception as error:
+    except Exception as error:  # noqa: BLE001
         return {"error": getattr(error, "getCondition", lambda: None)() or type(error).__name__}
     files = []
     for directory, _, names in os.walk(target):
@@ -117,7 +126,7 @@ def written(spark, one, root):
                 content = (
                     ""
                     if one["format"] == "parquet" or name.endswith((".gz", ".bz2"))
-                    else open(path, newline="").read()
+                    else pathlib.Path(path).read_bytes().decode()
                 )
                 files.append([UUID.sub("UUID", os.path.relpath(path, target)), content])
     return {"files": sorted(files)}
@@ -345,7 +354,7 @@ for column in [
     "BINARY",
 ]:
     values = VALUES if column[0] in "ILSFB" and column != "BINARY" or column.startswith(("DEC", "DOU")) else DATES
-    js("as " + column, "".join('{"a":%s}\n' % value for value in values), schema=f"a {column}, _corrupt_record STRING")
+    js("as " + column, "".join(f'{{"a":{value}}}\n' for value in values), schema=f"a {column}, _corrupt_record STRING")
 for column, values in {
     "ARRAY<INT>": ["[1,2]", "[]", '[1,"x",3]', "null", "1", '{"x":1}', "[null]", '"[1]"'],
     "ARRAY<ARRAY<INT>>": ["[[1],[2,3]]", '[[1],["x"]]', "[1]"],
@@ -366,7 +375,7 @@ for column, values in {
 }.items():
     js(
         "inside " + column,
-        "".join('{"a":%s}\n' % value for value in values),
+        "".join(f'{{"a":{value}}}\n' for value in values),
         schema=f"a {column}, _corrupt_record STRING",
     )
 js("names in another case", '{"A":1,"a":2}\n{"a":3}\n{"A":4}\n', schema="a INT")

@@ -1,0 +1,74 @@
+//! `df.observe`: metrics that a client gets beside the rows. Each is a query of its own.
+
+use crate::convert::to_wire;
+use crate::faults::of_engine;
+use crate::planner::Planner;
+use crate::protocol::ExecutePlanResponse;
+use crate::protocol::execute_plan_response::ObservedMetrics;
+use crate::protocol::expression::Literal;
+use crate::protocol::expression::literal::{Array, Decimal, LiteralType};
+use arrow::array::{ArrayRef, AsArray};
+use datafusion::common::ScalarValue;
+use firesteel_spark_plans::Observed;
+use firesteel_spark_tree::{Condition, DataType};
+
+impl Planner<'_> {
+    pub fn report(&self, observed: &[Observed]) -> Result<(), Condition> {
+        let Some(answers) = self.answers.filter(|_| !observed.is_empty()) else { return Ok(()) };
+        let mut observed_metrics = Vec::new();
+        for Observed { name, plan_id, metrics } in observed {
+            let fields = metrics.fields();
+            for batch in self.collect(metrics)?.iter().filter(|batch| batch.num_rows() > 0) {
+                let values = batch
+                    .columns()
+                    .iter()
+                    .zip(&fields)
+                    .map(|(column, field)| literal(column, 0, &field.data_type));
+                observed_metrics.push(ObservedMetrics {
+                    name: name.clone(),
+                    plan_id: *plan_id,
+                    keys: fields.iter().map(|field| field.name.clone()).collect(),
+                    values: values.collect::<Result<_, _>>()?,
+                    ..ObservedMetrics::default()
+                });
+            }
+        }
+        answers.send(ExecutePlanResponse { observed_metrics, ..ExecutePlanResponse::default() })
+    }
+}
+
+fn literal(column: &ArrayRef, row: usize, data_type: &DataType) -> Result<Literal, Condition> {
+    let value = ScalarValue::try_from_array(column, row).map_err(|error| of_engine(&error))?;
+    let kind = match (value, data_type) {
+        (value, _) if value.is_null() => LiteralType::Null(to_wire(data_type)),
+        (ScalarValue::Boolean(Some(value)), _) => LiteralType::Boolean(value),
+        (ScalarValue::Int8(Some(value)), _) => LiteralType::Byte(value.into()),
+        (ScalarValue::Int16(Some(value)), _) => LiteralType::Short(value.into()),
+        (ScalarValue::Int32(Some(value)), _) => LiteralType::Integer(value),
+        (ScalarValue::Int64(Some(value)), _) => LiteralType::Long(value),
+        (ScalarValue::Float32(Some(value)), _) => LiteralType::Float(value),
+        (ScalarValue::Float64(Some(value)), _) => LiteralType::Double(value),
+        (ScalarValue::Utf8(Some(value)) | ScalarValue::Utf8View(Some(value)), _) => {
+            LiteralType::String(value)
+        }
+        (ScalarValue::Date32(Some(value)), _) => LiteralType::Date(value),
+        (ScalarValue::TimestampMicrosecond(Some(value), Some(_)), _) => LiteralType::Timestamp(value),
+        (ScalarValue::TimestampMicrosecond(Some(value), None), _) => LiteralType::TimestampNtz(value),
+        (ScalarValue::Decimal128(_, precision, scale), _) => LiteralType::Decimal(Decimal {
+            value: column.as_primitive::<arrow::datatypes::Decimal128Type>().value_as_string(row),
+            precision: Some(precision.into()),
+            scale: Some(scale.into()),
+        }),
+        (ScalarValue::List(list), DataType::Array { element, .. }) => {
+            let values = list.value(0);
+            let elements =
+                (0..values.len()).map(|at| literal(&values, at, element)).collect::<Result<_, _>>()?;
+            LiteralType::Array(Array { element_type: Some(to_wire(element)), elements })
+        }
+        _ => {
+            return Err(Condition::unsupported(format!("a metric of the type {}", data_type.sql()))
+                .instead("to_json"));
+        }
+    };
+    Ok(Literal { literal_type: Some(kind), data_type: None })
+}

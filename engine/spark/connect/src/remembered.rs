@@ -1,0 +1,165 @@
+//! What a session remembers between its queries: files that it has looked at, and cached rows.
+
+use crate::engine::{Cache, Query};
+use crate::faults::of_engine;
+use crate::planner::Planner;
+use crate::protocol::StorageLevel;
+use datafusion::datasource::provider_as_source;
+use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
+use firesteel_spark_plans::{Rows, is_small};
+use firesteel_spark_tree::{Condition, Relation};
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+/// Of so many `spark.read`s the files and columns are remembered.
+const READS_MAX: usize = 256;
+
+/// Whatever level is asked for, rows are on the workers' disks, and in memory while there is room.
+pub const MEMORY_AND_DISK: StorageLevel = StorageLevel {
+    use_disk: true,
+    use_memory: true,
+    use_off_heap: false,
+    deserialized: true,
+    replication: 1,
+};
+
+/// What can be cached.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Subject {
+    /// By the client's number.
+    DataFrame(i64),
+    /// By [`crate::catalog::Table::subject`].
+    Table(String),
+    Checkpoint(String),
+}
+
+struct Cached {
+    level: StorageLevel,
+    /// There once a query has named it, with the files that it comes from.
+    rows: Option<(Arc<dyn Cache>, Vec<String>)>,
+}
+
+#[derive(Default)]
+pub struct Remembered {
+    /// A client sends its `spark.read` again with each action, and `inferSchema` reads all rows.
+    reads: VecDeque<(Relation, Rows, Vec<String>)>,
+    cached: BTreeMap<Subject, Cached>,
+}
+
+impl Remembered {
+    pub fn read(&self, relation: &Relation) -> Option<Rows> {
+        self.reads.iter().find(|(known, ..)| known == relation).map(|(_, rows, _)| rows.clone())
+    }
+
+    pub fn has_read(&mut self, relation: Relation, rows: Rows, files: Vec<String>) {
+        self.reads.truncate(READS_MAX - 1);
+        self.reads.push_front((relation, rows, files));
+    }
+
+    /// Files below `directory` have changed: what comes from them is read again. A checkpoint stays what it was.
+    pub fn changed(&mut self, directory: &str) {
+        let directory = directory.trim_end_matches('/');
+        let is_below = |file: &String| {
+            file.strip_prefix(directory).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+        };
+        // Without files, it may be of a directory that was empty.
+        let is_touched = |files: &[String]| files.is_empty() || files.iter().any(is_below);
+        self.reads.retain(|(.., files)| !is_touched(files));
+        for (subject, cached) in &mut self.cached {
+            cached.rows.take_if(|(_, files)| match subject {
+                Subject::DataFrame(_) => files.iter().any(is_below),
+                Subject::Table(_) => is_touched(files),
+                Subject::Checkpoint(_) => false,
+            });
+        }
+    }
+
+    /// `REFRESH TABLE`: others may have changed files.
+    pub fn refresh(&mut self, subject: &Subject) {
+        self.reads.clear();
+        self.cached.entry(subject.clone()).and_modify(|cached| cached.rows = None);
+    }
+
+    pub fn persist(&mut self, subject: Subject, level: StorageLevel) {
+        self.cached.entry(subject).or_insert(Cached { level, rows: None });
+    }
+
+    pub fn unpersist(&mut self, subject: &Subject) {
+        self.cached.remove(subject);
+    }
+
+    pub fn clear_cache(&mut self) {
+        self.cached.retain(|subject, _| matches!(subject, Subject::Checkpoint(_)));
+    }
+
+    pub fn level(&self, subject: &Subject) -> Option<StorageLevel> {
+        self.cached.get(subject).map(|cached| cached.level)
+    }
+
+    /// The files that a plan reads, also by way of cached rows.
+    fn files_of(&self, plan: &LogicalPlan) -> datafusion::error::Result<Vec<String>> {
+        let mut files = firesteel_spark_files::files_of(plan)?;
+        plan.apply_with_subqueries(|node| {
+            if let LogicalPlan::TableScan(scan) = node {
+                let read = self.cached.iter().find(|(subject, _)| subject.name() == scan.table_name.table());
+                files.extend(
+                    read.and_then(|(_, cached)| cached.rows.as_ref())
+                        .into_iter()
+                        .flat_map(|(_, files)| files.clone()),
+                );
+            }
+            Ok(datafusion::common::tree_node::TreeNodeRecursion::Continue)
+        })?;
+        Ok(files)
+    }
+}
+
+impl Subject {
+    fn name(&self) -> String {
+        match self {
+            Self::DataFrame(number) => format!("DataFrame {number}"),
+            Self::Table(name) => format!("table {name}"),
+            Self::Checkpoint(id) => format!("checkpoint {id}"),
+        }
+    }
+}
+
+impl Planner<'_> {
+    /// The same rows, from the cache if the subject has one.
+    pub fn cached(&self, subject: &Subject, rows: Rows) -> Result<Rows, Condition> {
+        let mut remembered = self.session.remembered();
+        let Some(cached) = remembered.cached.get(subject) else { return Ok(rows) };
+        let known = cached.rows.as_ref().map(|(cache, _)| cache.table());
+        let mut keep = |plan: LogicalPlan| {
+            let types = |schema: &arrow::datatypes::Schema| {
+                schema.fields().iter().map(|field| field.data_type().clone()).collect::<Vec<_>>()
+            };
+            let table =
+                match known.clone().filter(|table| types(&table.schema()) == types(plan.schema().as_arrow()))
+                {
+                    Some(table) => table,
+                    None => {
+                        let files = remembered.files_of(&plan)?;
+                        let cache =
+                            self.engine.cache(&subject.name(), Query { in_order: is_small(&plan), plan })?;
+                        let table = cache.table();
+                        remembered
+                            .cached
+                            .entry(subject.clone())
+                            .and_modify(|cached| cached.rows = Some((cache, files)));
+                        table
+                    }
+                };
+            let name = datafusion::common::TableReference::bare(subject.name());
+            LogicalPlanBuilder::scan(name, provider_as_source(table), None)?.build()
+        };
+        rows.cached(|plan| keep(plan).map_err(|error| of_engine(&error)))
+    }
+
+    /// Has cached rows made now: any query that reads them does.
+    pub fn fill(&self, relation: Relation) -> Result<(), Condition> {
+        let limit = firesteel_spark_tree::Expression::Literal(firesteel_spark_tree::Literal::Integer(1));
+        let first = firesteel_spark_tree::Node::Limit { input: Box::new(relation), limit };
+        self.collect(&self.resolve(&first.into())?).map(drop)
+    }
+}

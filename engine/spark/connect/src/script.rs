@@ -1,0 +1,76 @@
+//! Scripts in Spark's SQL: the same session and statements as a client's, without a client.
+
+use crate::batches::Encoder;
+use crate::engine::Engine;
+use crate::faults::of_engine;
+use crate::operation::{Work, ask};
+use crate::planner::Planner;
+use crate::session::Session;
+use arrow::array::RecordBatch;
+use arrow::datatypes::SchemaRef;
+use firesteel_spark_sql::{ScriptStatement, parse_script};
+use firesteel_spark_tree::{Condition, Statement};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The rows of one result, as they are made.
+pub type Batches<'a> = &'a mut dyn Iterator<Item = Result<RecordBatch, Condition>>;
+
+#[derive(Debug)]
+pub struct ScriptFault {
+    /// Where the statement begins. A fault of syntax names its place itself.
+    pub line: Option<usize>,
+    pub condition: Condition,
+}
+
+/// Runs the statements until one fails; `show` gets each result. Dropped, the script is cancelled.
+pub async fn run_script(
+    text: String,
+    engine: Arc<dyn Engine>,
+    settings: BTreeMap<String, String>,
+    mut show: impl FnMut(SchemaRef, Batches<'_>) -> Result<(), Condition> + Send + 'static,
+) -> Result<(), Box<ScriptFault>> {
+    let ran = ask(move |work| {
+        let user = std::env::var("USER").unwrap_or_default();
+        let session = Session::new("script", &user, Arc::default(), &settings);
+        for statement in parse_script(&text)? {
+            let (line, text) = (Some(statement.line), statement.text.clone());
+            if let Err(condition) = run(statement, &session, engine.as_ref(), work, &mut show) {
+                return Ok(Some(ScriptFault { line, condition: condition.located_in(&text) }));
+            }
+        }
+        Ok(None)
+    });
+    let fault = ran.await.unwrap_or_else(|condition| Some(ScriptFault { line: None, condition }));
+    fault.map_or(Ok(()), |fault| Err(Box::new(fault)))
+}
+
+fn run(
+    ScriptStatement { statement, text, .. }: ScriptStatement,
+    session: &Session,
+    engine: &dyn Engine,
+    work: &Work,
+    show: &mut impl FnMut(SchemaRef, Batches<'_>) -> Result<(), Condition>,
+) -> Result<(), Condition> {
+    // Settings at the top of a script count for the engine's session, which begins after them.
+    if let Statement::Set { key: Some(key), value: Some(value) } = &statement {
+        return session.settings(|settings| settings.set(key, value));
+    }
+    let engine = work.wait(session.engine(engine))?.map_err(|error| of_engine(&error))?;
+    let planner = Planner::new(session, Arc::clone(engine), work, text)?;
+    let (fields, batches): (_, Box<dyn Iterator<Item = _>>) = match statement {
+        Statement::Query(query) => {
+            let query = planner.resolve(&query)?;
+            (query.fields(), Box::new(planner.run(query.plan()?.into())?))
+        }
+        statement => {
+            let output = planner.execute(statement)?;
+            (output.schema, Box::new(output.batches.into_iter().map(Ok)))
+        }
+    };
+    if fields.is_empty() {
+        return Ok(());
+    }
+    let encoder = Encoder::new(&fields, &planner.functions.time_zone);
+    show(encoder.schema(), &mut batches.map(|batch| encoder.convert(&batch?)))
+}

@@ -1,0 +1,271 @@
+//! Calls of functions: of rows, of groups, with lambdas, and those that give several rows.
+
+use super::names::call_text;
+use super::{Names, Value, int, long, text};
+use crate::faults::{Fault, Result};
+use crate::lower::{has, is_aggregate, is_window};
+use crate::resolve::Resolver;
+use crate::scope::new_id;
+use datafusion::logical_expr::Expr;
+use datafusion::logical_expr::expr::Unnest;
+use firesteel_spark_functions::{self as functions, Argument, Kind, Over, Typed};
+use firesteel_spark_tree::{DataType, Expression};
+use std::hash::{BuildHasher, RandomState};
+
+impl Resolver<'_> {
+    pub(super) fn function(
+        &mut self,
+        call: &Expression,
+        over: Option<Over>,
+        names: Names<'_>,
+    ) -> Result<Value> {
+        let Expression::Function { name, arguments, distinct, filter, ignore_nulls, within_group } = call
+        else {
+            return Err(not_for_windows("this expression"));
+        };
+        let lower = name.to_lowercase();
+        let kind = functions::kind(&lower).ok_or_else(|| functions::unresolved(name))?;
+        match (kind, &over) {
+            (Kind::Scalar | Kind::Generator, Some(_)) => return Err(not_for_windows(name)),
+            (Kind::Scalar, None)
+                if *distinct || filter.is_some() || ignore_nulls.is_some() || !within_group.is_empty() =>
+            {
+                let message = format!(
+                    "`{name}` is no aggregate: it takes no DISTINCT, FILTER, IGNORE NULLS or WITHIN GROUP"
+                );
+                return Err(Fault::new(
+                    "INVALID_SQL_SYNTAX.FUNCTION_WITH_UNSUPPORTED_SYNTAX",
+                    "42000",
+                    message,
+                ));
+            }
+            (Kind::Scalar, None) => return self.scalar(&lower, arguments, names),
+            (Kind::Generator, None) => {
+                let message = format!(
+                    "`{name}` gives several rows, and cannot stand inside an expression; make a column of it first"
+                );
+                return Err(Fault::new("UNSUPPORTED_GENERATOR.NESTED_IN_EXPRESSIONS", "42K0E", message));
+            }
+            (Kind::Window, None) => {
+                return Err(Fault::new(
+                    "WINDOW_FUNCTION_WITHOUT_OVER_CLAUSE",
+                    "42601",
+                    format!("`{name}` needs OVER (…)"),
+                ));
+            }
+            (Kind::Aggregate | Kind::Window, _) => {}
+        }
+        // In `SELECT sum(a) AS a … ORDER BY sum(a)` the argument is the column.
+        let names = Names { aliases_first: false, ..names };
+        let values = match arguments.as_slice() {
+            [Expression::Star { target, .. }] if lower == "count" && target.is_empty() && !distinct => {
+                vec![Value::new(int(1), "1".to_owned())]
+            }
+            arguments => self.arguments(arguments, names)?,
+        };
+        let mut shown = call_text(&lower, &values, *distinct);
+        let orders = within_group.iter().map(|order| self.order(order, names));
+        let (order, keys): (Vec<_>, Vec<_>) = orders.collect::<Result<Vec<_>>>()?.into_iter().unzip();
+        if !keys.is_empty() {
+            shown += &super::names::within_group(&lower, &keys);
+        }
+        let filter = filter.as_ref().map(|filter| self.value(filter, names)).transpose()?;
+        if let Some(filter) = &filter {
+            self.truth(filter.clone())?;
+            shown += &format!(" FILTER (WHERE {})", filter.text);
+        }
+        let (values, filter) = (typed(values), filter.map(|filter| filter.typed));
+        let value = match over {
+            Some(over) => functions::window(
+                &lower,
+                values,
+                *distinct,
+                filter,
+                *ignore_nulls,
+                Over { within_group: order, ..over },
+                self.session,
+            )?,
+            None if values
+                .iter()
+                .any(|value| has(&value.expr, |part| is_aggregate(part) || is_window(part))) =>
+            {
+                let message = format!(
+                    "\"{shown}\" has an aggregate or a window inside an aggregate; make a column of the inner one first"
+                );
+                return Err(Fault::new("NESTED_AGGREGATE_FUNCTION", "42607", message));
+            }
+            None => {
+                functions::aggregate(&lower, values, *distinct, filter, order, *ignore_nulls, self.session)?
+            }
+        };
+        Ok(Value::new(value, shown))
+    }
+
+    fn arguments(&mut self, arguments: &[Expression], names: Names<'_>) -> Result<Vec<Value>> {
+        let mut values = Vec::with_capacity(arguments.len());
+        for argument in arguments {
+            match argument {
+                Expression::Star { .. } | Expression::Regex { .. } => {
+                    values.extend(self.values(std::slice::from_ref(argument), names)?)
+                }
+                // A cast has a name only where it is a whole column.
+                Expression::Cast { .. } => values.push(Value { name: None, ..self.value(argument, names)? }),
+                argument => values.push(self.value(argument, names)?),
+            }
+        }
+        Ok(values)
+    }
+
+    fn scalar(&mut self, name: &str, arguments: &[Expression], names: Names<'_>) -> Result<Value> {
+        if arguments.iter().any(|argument| matches!(argument, Expression::Lambda { .. })) {
+            return self.with_lambdas(name, arguments, names);
+        }
+        let mut values = self.arguments(arguments, names)?;
+        if let ("assert_true", [condition]) = (name, values.as_slice()) {
+            let message = format!("'{}' is not true!", condition.text);
+            values.push(Value::new(text(&message), message));
+        }
+        let shown = call_text(name, &values, false);
+        let called = match (name, values.as_slice()) {
+            ("window" | "session_window", _) => Some(name.to_owned()),
+            (_, [value]) if functions::is_cast(name) => value.name.clone(),
+            _ => None,
+        };
+        let value = match name {
+            "struct" => {
+                let fields = field_names(&values, |at| format!("col{}", at + 1));
+                self.structure(fields.iter().map(String::as_str).zip(typed(values)))?
+            }
+            "arrays_zip" => {
+                functions::arrays_zip(field_names(&values, |at| at.to_string()), typed(values), self.session)?
+            }
+            "input_file_name" | "input_file_block_start" | "input_file_block_length" => {
+                self.call(name, names.scope.file.iter().map(|file| file.typed()))?
+            }
+            _ => self.call(name, seeded(name, typed(values), names))?,
+        };
+        Ok(Value { name: called, ..Value::new(value, shown) })
+    }
+
+    fn with_lambdas(&mut self, name: &str, written: &[Expression], names: Names<'_>) -> Result<Value> {
+        let (mut arguments, mut texts) = (Vec::new(), Vec::new());
+        for (at, argument) in written.iter().enumerate() {
+            let Expression::Lambda { parameters, body } = argument else {
+                let value = self.value(argument, names)?;
+                texts.push(value.text);
+                arguments.push(Argument::Value(value.typed));
+                continue;
+            };
+            let types = functions::lambda_parameters(name, &arguments, at, parameters.len())?;
+            // The depth tells the variables of nested lambdas apart, and equal lambdas stay equal for GROUP BY.
+            let ids: Vec<String> =
+                (0..parameters.len()).map(|at| format!("x{}", names.variables.len() + at)).collect();
+            let mut variables = names.variables.to_vec();
+            for ((parameter, id), (data_type, nullable)) in parameters.iter().zip(&ids).zip(types) {
+                variables.push((parameter.clone(), functions::lambda_variable(id, &data_type, nullable)));
+            }
+            let body = self.value(body, Names { variables: &variables, ..names })?;
+            texts.push(format!(
+                "lambdafunction({}{})",
+                body.text,
+                ", namedlambdavariable()".repeat(ids.len())
+            ));
+            arguments.push(Argument::Lambda { parameters: ids, body: body.typed });
+        }
+        if matches!(name, "aggregate" | "reduce") && texts.len() == 3 {
+            texts.push("lambdafunction(namedlambdavariable(), namedlambdavariable())".to_owned());
+        }
+        Ok(Value::new(
+            functions::higher_order(name, arguments, self.session)?,
+            format!("{name}({})", texts.join(", ")),
+        ))
+    }
+
+    /// The columns of a generator, which may have an alias; `None` if it is none.
+    pub fn generated(
+        &mut self,
+        expression: &Expression,
+        outer: bool,
+        names: Names<'_>,
+    ) -> Result<Option<Vec<Value>>> {
+        match expression {
+            Expression::Alias { child, names: aliases, .. } => {
+                self.generated(child, outer, names)?.map(|values| Self::aliased(values, aliases)).transpose()
+            }
+            Expression::Function { name, arguments, .. }
+                if functions::kind(name) == Some(Kind::Generator) =>
+            {
+                let arguments = match arguments.as_slice() {
+                    [Expression::NamedArgument { value, .. }] => vec![self.value(value, names)?],
+                    arguments => self.arguments(arguments, names)?,
+                };
+                self.generator(name, typed(arguments), outer).map(Some)
+            }
+            _ => Ok(None),
+        }
+    }
+
+    pub fn aliased(values: Vec<Value>, aliases: &[String]) -> Result<Vec<Value>> {
+        if values.len() != aliases.len() {
+            let message = format!(
+                "the generator gives {} columns, and has the names {}",
+                values.len(),
+                aliases.join(", ")
+            );
+            return Err(Fault::new("UDTF_ALIAS_NUMBER_MISMATCH", "42802", message));
+        }
+        Ok(values.into_iter().zip(aliases).map(|(value, name)| value.renamed(name)).collect())
+    }
+
+    pub fn generator(&self, name: &str, arguments: Vec<Typed>, outer: bool) -> Result<Vec<Value>> {
+        let generated = functions::generator(name, arguments, self.session)?;
+        let DataType::Array { element, .. } = generated.rows.data_type else { return Ok(Vec::new()) };
+        // The alias tells two generators over one array apart: they give their product.
+        let list = Unnest {
+            expr: Box::new(generated.rows.expr.alias(new_id(name))),
+            outer: outer || generated.outer,
+        };
+        let element = Typed { expr: Expr::Unnest(list), data_type: *element, nullable: true };
+        let columns = generated.columns.into_iter().enumerate().map(|(at, (name, data_type, nullable))| {
+            let value = if generated.of_fields {
+                functions::field(element.clone(), at, self.session)?
+            } else {
+                element.clone()
+            };
+            Ok(Value::named(Typed { expr: value.expr, data_type, nullable: nullable || outer }, &name))
+        });
+        columns.collect()
+    }
+}
+
+/// A seed makes chance a function of the row, so that `rand() AS r` is one value wherever `r` is named. In a lambda each element needs
+/// its own value, and so no seed.
+fn seeded(name: &str, mut arguments: Vec<Typed>, names: Names<'_>) -> Vec<Typed> {
+    match functions::seed_position(name) {
+        Some(at) if !names.variables.is_empty() => arguments.truncate(at),
+        Some(at) if arguments.len() == at => arguments.push(long(RandomState::new().hash_one(at) as i64)),
+        _ => {}
+    }
+    arguments
+}
+
+fn typed(values: Vec<Value>) -> Vec<Typed> {
+    values.into_iter().map(|value| value.typed).collect()
+}
+
+fn field_names(values: &[Value], unnamed: impl Fn(usize) -> String) -> Vec<String> {
+    let field = |value: &Value| {
+        let is_field =
+            matches!(&value.typed.expr, Expr::ScalarFunction(call) if call.name().starts_with("spark_field"));
+        value.text.rsplit_once('.').filter(|_| is_field).map(|(_, field)| field.to_owned())
+    };
+    let name = |(at, value): (usize, &Value)| {
+        value.name.clone().or_else(|| field(value)).unwrap_or_else(|| unnamed(at))
+    };
+    values.iter().enumerate().map(name).collect()
+}
+
+fn not_for_windows(what: &str) -> Fault {
+    let message = format!("{what} is neither an aggregate nor a window function, so it takes no OVER");
+    Fault::new("UNSUPPORTED_EXPR_FOR_WINDOW", "42P20", message)
+}

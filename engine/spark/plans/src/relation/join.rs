@@ -1,0 +1,211 @@
+//! Joins.
+
+use crate::expression::{Names, Value};
+use crate::faults::{Fault, Result, quoted};
+use crate::resolve::Resolver;
+use crate::rows::{Key, Rows, renamed};
+use crate::scope::{Column, Scope, same_name};
+use crate::size::is_small;
+use datafusion::common::NullEquality;
+use datafusion::logical_expr::utils::conjunction;
+use datafusion::logical_expr::{Expr, Join, JoinConstraint, JoinType, LogicalPlan, lit};
+use firesteel_spark_functions::{self as functions, Kind, Position};
+use firesteel_spark_tree::{Expression, Generator, JoinCondition, JoinKind, Node, Relation};
+use std::sync::Arc;
+
+impl Resolver<'_> {
+    pub(super) fn join(
+        &mut self,
+        left: &Relation,
+        right: &Relation,
+        kind: JoinKind,
+        condition: &JoinCondition,
+        lateral: bool,
+    ) -> Result<Rows> {
+        let is_data_frame = left.plan_id.is_some();
+        let mut left = self.relation(left)?;
+        if let Some(generator) = as_generator(right, kind, condition).filter(|_| lateral) {
+            let mut rows = self.lateral_view(left, &generator)?;
+            if let JoinCondition::On(condition) = condition {
+                let condition = self.condition(condition, Names::of(&rows.scope))?;
+                self.filter(&mut rows, condition)?;
+            }
+            return Ok(rows);
+        }
+        let mut right = if lateral { self.lateral(right, &left.scope)? } else { self.relation(right)? };
+        // Spark sends a small table to the other side's rows, which so keep their order.
+        let keeps_order = is_data_frame && !lateral && kind != JoinKind::Full && self.outer.is_empty();
+        let streamed = keeps_order && is_small(&left.plan) && is_small(&right.plan);
+        let side = if kind == JoinKind::Right { &mut right } else { &mut left };
+        let order = match std::mem::take(&mut side.order) {
+            order if streamed && order.is_empty() => vec![Key::ascending(side.number()?)],
+            order if streamed => order,
+            _ => Vec::new(),
+        };
+        let mut rows = self.joined(left, right, kind, condition)?;
+        self.order_by(&mut rows, order)?;
+        Ok(rows)
+    }
+
+    fn lateral(&mut self, relation: &Relation, left: &Scope) -> Result<Rows> {
+        let mut rows = self.inside(relation, left)?;
+        if rows.plan.all_out_ref_exprs().is_empty() {
+            return Ok(rows);
+        }
+        rows.scope.close();
+        let plan = rows.clone().output(&[])?;
+        rows.scope.change(|column| column.id = crate::scope::new_id(&column.name));
+        let plan = renamed(plan, rows.scope.columns.iter().map(|column| column.id.clone()))?;
+        Ok(Rows { plan: LogicalPlan::Subquery(Self::as_subquery(plan)), ..rows })
+    }
+
+    #[inline(never)]
+    pub(super) fn joined(
+        &mut self,
+        mut left: Rows,
+        mut right: Rows,
+        kind: JoinKind,
+        condition: &JoinCondition,
+    ) -> Result<Rows> {
+        if matches!(kind, JoinKind::Right | JoinKind::Full) {
+            left.scope.change(|column| column.nullable = true);
+        }
+        if matches!(kind, JoinKind::Left | JoinKind::Full) {
+            right.scope.change(|column| column.nullable = true);
+        }
+        let (one, other) = (&left.scope, &right.scope);
+        let both = Scope {
+            columns: [&one.columns[..], &other.columns].concat(),
+            keys: [&one.keys[..], &other.keys].concat(),
+            frames: [&one.frames[..], &other.frames].concat(),
+            file: one.file.clone().xor(other.file.clone()),
+            ..Scope::default()
+        };
+        let pairs = self.common_columns(one, other, condition)?;
+        let filter = match condition {
+            JoinCondition::On(condition) => Some(self.condition(condition, Names::of(&both))?),
+            _ => {
+                let equal =
+                    pairs.iter().map(|[one, other]| Ok(self.call("==", [one.typed(), other.typed()])?.expr));
+                conjunction(equal.collect::<Result<Vec<Expr>>>()?)
+            }
+        };
+        if filter
+            .as_ref()
+            .is_some_and(|filter| crate::lower::has(filter, |part| Position::of(part).is_some()))
+        {
+            let message = "the condition of a join cannot depend on chance; make a column of that first";
+            return Err(Fault::new("INVALID_NON_DETERMINISTIC_EXPRESSIONS", "42K0E", message));
+        }
+        let join_type = match kind {
+            JoinKind::Inner | JoinKind::Cross => JoinType::Inner,
+            JoinKind::Left => JoinType::Left,
+            JoinKind::Right => JoinType::Right,
+            JoinKind::Full => JoinType::Full,
+            JoinKind::LeftSemi => JoinType::LeftSemi,
+            JoinKind::LeftAnti => JoinType::LeftAnti,
+        };
+        let filter = filter.or_else(|| (join_type != JoinType::Inner).then(|| lit(true)));
+        let sides = (Arc::new(left.plan), Arc::new(right.plan));
+        let join = Join::try_new(
+            sides.0,
+            sides.1,
+            Vec::new(),
+            filter,
+            join_type,
+            JoinConstraint::On,
+            NullEquality::NullEqualsNothing,
+            false,
+        )?;
+        let scope = if matches!(kind, JoinKind::LeftSemi | JoinKind::LeftAnti) { left.scope } else { both };
+        let depths = left.depths.into_iter().chain(right.depths).collect();
+        let rows = Rows { scope, depths, ..Rows::new(LogicalPlan::Join(join), Vec::new()) };
+        if pairs.is_empty() { Ok(rows) } else { self.merge_keys(rows, &pairs, kind) }
+    }
+
+    /// Both sides' columns of `USING` and `NATURAL`.
+    fn common_columns(
+        &self,
+        left: &Scope,
+        right: &Scope,
+        condition: &JoinCondition,
+    ) -> Result<Vec<[Arc<Column>; 2]>> {
+        let find = |name: &str, scope: &Scope, side: &str| {
+            scope
+                .columns
+                .iter()
+                .find(|column| same_name(&column.name, name, self.session))
+                .cloned()
+                .ok_or_else(|| {
+                    let names = scope
+                        .columns
+                        .iter()
+                        .map(|column| quoted([&column.name]))
+                        .collect::<Vec<_>>()
+                        .join(", ");
+                    let message =
+                        format!("the {side} side of the join has no column `{name}`; it has [{names}]");
+                    Fault::new("UNRESOLVED_USING_COLUMN_FOR_JOIN", "42703", message)
+                        .with("colName", quoted([name]))
+                        .with("side", side)
+                        .with("suggestion", names)
+                })
+        };
+        let pair =
+            |name: &String| -> Result<_> { Ok([find(name, left, "left")?, find(name, right, "right")?]) };
+        match condition {
+            JoinCondition::Using(names) => names.iter().map(pair).collect(),
+            JoinCondition::Natural => {
+                Ok(left.columns.iter().filter_map(|column| pair(&column.name).ok()).collect())
+            }
+            JoinCondition::None | JoinCondition::On(_) => Ok(Vec::new()),
+        }
+    }
+
+    /// Shows each pair of keys as one column, in front.
+    fn merge_keys(&self, rows: Rows, pairs: &[[Arc<Column>; 2]], kind: JoinKind) -> Result<Rows> {
+        let merged = pairs.iter().map(|[left, right]| match kind {
+            JoinKind::Full => {
+                Ok(Value::named(self.call("coalesce", [left.typed(), right.typed()])?, &left.name))
+            }
+            JoinKind::Right => Ok(Value::of(right)),
+            _ => Ok(Value::of(left)),
+        });
+        let mut items = merged.collect::<Result<Vec<_>>>()?;
+        let is_key = |column: &Arc<Column>| pairs.iter().flatten().any(|key| key.id == column.id);
+        items.extend(rows.scope.columns.iter().filter(|column| !is_key(column)).map(Value::of));
+        let mut rows = self.project(rows, items)?;
+        let scope = &mut rows.scope;
+        scope.keys.extend(scope.dropped.extract_if(.., |column| is_key(column)));
+        Ok(rows)
+    }
+}
+
+/// `LATERAL explode(a) t(x)` is a lateral view.
+fn as_generator(right: &Relation, kind: JoinKind, condition: &JoinCondition) -> Option<Generator> {
+    let always = JoinCondition::On(Expression::Literal(firesteel_spark_tree::Literal::Boolean(true)));
+    let outer = match (kind, condition) {
+        (JoinKind::Inner | JoinKind::Cross, JoinCondition::None | JoinCondition::On(_)) => false,
+        (JoinKind::Left, _) if *condition == JoinCondition::None || *condition == always => true,
+        _ => return None,
+    };
+    match &right.node {
+        Node::Alias { input, name, columns } => {
+            let inner = as_generator(input, kind, condition)?;
+            let columns = if columns.is_empty() { inner.columns } else { columns.clone() };
+            Some(Generator { table: name.last().cloned(), columns, ..inner })
+        }
+        Node::ToDf { input, columns } => {
+            Some(Generator { columns: columns.clone(), ..as_generator(input, kind, condition)? })
+        }
+        Node::TableFunction { name, arguments } if functions::kind(name) == Some(Kind::Generator) => {
+            Some(Generator {
+                function: Expression::call(name, arguments.clone()),
+                outer,
+                table: None,
+                columns: Vec::new(),
+            })
+        }
+        _ => None,
+    }
+}

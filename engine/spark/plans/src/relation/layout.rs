@@ -1,0 +1,211 @@
+//! Partitions as a script asks for them. They decide files and `spark_partition_id()`; how many tasks run is the engine's choice.
+
+use crate::expression::{Names, int, sure};
+use crate::faults::{Result, illegal};
+use crate::lower::place_among;
+use crate::resolve::Resolver;
+use crate::rows::{Dealing, Key, Layout, Rows};
+use crate::scope::by_id;
+use arrow::compute::SortOptions;
+use arrow::datatypes::DataType as Arrow;
+use datafusion::logical_expr::{Expr, LogicalPlan, cast, lit};
+use firesteel_operators::{Arrangement, ROW_BITS, Spread};
+use firesteel_spark_functions::{self as functions, Order, Over};
+use firesteel_spark_tree::{DataType, Expression, Literal, SortOrder};
+
+/// The default of `spark.sql.shuffle.partitions`.
+const PARTITIONS: u32 = 200;
+
+impl Resolver<'_> {
+    /// Hints about joins are advice that the planner does not need.
+    pub(super) fn hint(&mut self, rows: Rows, name: &str, parameters: &[Expression]) -> Result<Rows> {
+        let (count, keys) = match parameters {
+            [Expression::Literal(Literal::Integer(count)), keys @ ..] => (Some(*count), keys),
+            keys => (None, keys),
+        };
+        let positive = |count: i32| {
+            u32::try_from(count)
+                .ok()
+                .filter(|count| *count > 0)
+                .ok_or_else(|| illegal("the number of partitions has to be positive"))
+        };
+        let name = name.to_lowercase();
+        let key = |key: &Expression| {
+            let child = if let Expression::Literal(Literal::String(name)) = key {
+                Expression::column(name)
+            } else {
+                key.clone()
+            };
+            match name.ends_with("range") {
+                true => {
+                    Expression::Order(Box::new(SortOrder { child, descending: false, nulls_first: None }))
+                }
+                false => child,
+            }
+        };
+        match (name.as_str(), count) {
+            ("coalesce", Some(count)) => Ok(Self::coalesce(rows, positive(count)?)),
+            ("repartition" | "repartition_by_range" | "rebalance", _) if !parameters.is_empty() => self
+                .repartition(
+                    rows,
+                    &keys.iter().map(key).collect::<Vec<_>>(),
+                    count.map(positive).transpose()?,
+                ),
+            _ => Ok(rows),
+        }
+    }
+
+    pub(super) fn coalesce(mut rows: Rows, most: u32) -> Rows {
+        rows.layout = Some(match rows.layout.take() {
+            Some(Layout { count, by }) => {
+                Layout { count: Some(count.map_or(most, |count| count.min(most))), by }
+            }
+            None => Layout { count: Some(most), by: Dealing::Merged },
+        });
+        rows
+    }
+
+    pub(super) fn repartition(
+        &mut self,
+        mut rows: Rows,
+        keys: &[Expression],
+        count: Option<u32>,
+    ) -> Result<Rows> {
+        let names = Names::with_dropped(&rows.scope);
+        let number = match keys {
+            [] => None,
+            [Expression::Order(_), ..] => {
+                let sort =
+                    |key: &Expression| SortOrder { child: key.clone(), descending: false, nulls_first: None };
+                let order_by = keys
+                    .iter()
+                    .map(|key| Ok(self.order(&sort(key), names)?.0.sort()))
+                    .collect::<Result<_>>()?;
+                Some(self.range_number(order_by, count.unwrap_or(PARTITIONS))?)
+            }
+            [Expression::Function { name, arguments, .. }]
+                if name == "direct_shuffle_partition_id" && arguments.len() == 1 =>
+            {
+                let id = self.value(&arguments[0], names)?.typed;
+                Some(self.call("coalesce", [self.cast(id, &DataType::Integer)?, int(0)])?)
+            }
+            keys => {
+                let keys = self.values(keys, names)?;
+                Some(self.call("hash", keys.into_iter().map(|key| key.typed))?)
+            }
+        };
+        let by = match number {
+            Some(number) => Dealing::Column(self.id(&mut rows, number.expr)?),
+            None => Dealing::RoundRobin,
+        };
+        // `orderBy(…).repartition(1)` is written for one sorted file.
+        if count != Some(1) {
+            rows.shuffled();
+        }
+        rows.layout = Some(Layout { count, by });
+        Ok(rows)
+    }
+
+    /// Which of `count` equal ranges a row is in. Equal keys share a rank, and so a range.
+    fn range_number(
+        &self,
+        order_by: Vec<datafusion::logical_expr::SortExpr>,
+        count: u32,
+    ) -> Result<functions::Typed> {
+        let share = functions::window(
+            "percent_rank",
+            Vec::new(),
+            false,
+            None,
+            None,
+            Over { order_by, ..Over::default() },
+            self.session,
+        )?;
+        let range = self.call("ceil", [self.call("*", [share, int(count as i32)])?])?;
+        self.call("greatest", [self.call("-", [self.cast(range, &DataType::Integer)?, int(1)])?, int(0)])
+    }
+
+    pub(super) fn sort_within(&self, mut rows: Rows, order: Vec<Order>) -> Result<Rows> {
+        let ids = self.ids(&mut rows, order.iter().map(|key| key.value.expr.clone()).collect())?;
+        let key =
+            |(id, key): (String, Order)| Key { id, descending: key.descending, nulls_first: key.nulls_first };
+        rows.order = ids.into_iter().zip(order).map(key).collect();
+        if matches!(rows.layout, Some(Layout { count: Some(2..), .. })) {
+            let partition = self.partition_id(&mut rows)?;
+            let partition = self.id(&mut rows, partition)?;
+            rows.order.insert(0, Key::ascending(partition));
+        }
+        rows.is_sorted_within = true;
+        Ok(rows)
+    }
+
+    /// `spark_partition_id()`
+    pub(crate) fn partition_id(&self, rows: &mut Rows) -> Result<Expr> {
+        let of_plan = |id: &str| by_id(id) >> lit(i64::from(ROW_BITS));
+        let Some(Layout { count, by }) = rows.layout.clone() else {
+            return Ok(cast(of_plan(&rows.number()?), Arrow::Int32));
+        };
+        let count = match count {
+            Some(count) => count,
+            None if crate::size::is_small(&rows.plan) => 1,
+            None => PARTITIONS,
+        };
+        let number = match by {
+            _ if count == 1 => return Ok(lit(0i32)),
+            Dealing::Column(id) => sure(by_id(&id), DataType::Integer),
+            Dealing::RoundRobin => rows.number().map(|id| sure(by_id(&id) + of_plan(&id), DataType::Long))?,
+            Dealing::Merged => sure(of_plan(&rows.number()?), DataType::Long),
+        };
+        let partition = self.cast(self.call("pmod", [number, int(count as i32)])?, &DataType::Integer)?;
+        let id = self.id(rows, partition.expr)?;
+        // Later steps find each row in the same partition.
+        rows.layout = Some(Layout { count: Some(count), by: Dealing::Column(id.clone()) });
+        Ok(by_id(&id))
+    }
+
+    /// `monotonically_increasing_id()`: it grows with the order where there is one.
+    pub(crate) fn row_id(&self, rows: &mut Rows) -> Result<Expr> {
+        let count = rows.layout.as_ref().and_then(|layout| layout.count);
+        let id = match count {
+            Some(2..) if crate::size::is_small(&rows.plan) => {
+                let partition = self.partition_id(rows)?;
+                if rows.order.is_empty() {
+                    (rows.order, rows.is_sorted_within) = (vec![Key::ascending(rows.number()?)], true);
+                }
+                (cast(partition.clone(), Arrow::Int64) << lit(i64::from(ROW_BITS)))
+                    + place_among(vec![partition], rows.sorts())
+            }
+            _ if count == Some(1) || !rows.order.is_empty() => place_among(Vec::new(), rows.sorts()),
+            _ => return Ok(by_id(&rows.number()?)),
+        };
+        let before = (rows.order.clone(), rows.is_sorted_within, rows.layout.clone());
+        let id = self.id(rows, id)?;
+        (rows.order, rows.is_sorted_within, rows.layout) = before;
+        Ok(by_id(&id))
+    }
+
+    pub(crate) fn arranged(&self, mut rows: Rows) -> Result<(LogicalPlan, Arrangement)> {
+        let (width, mut more) = (rows.scope.columns.len(), Vec::new());
+        let is_sorted = !rows.order.is_empty() && !rows.is_sorted_within;
+        let (spread, file) = match rows.layout.clone() {
+            Some(Layout { count: Some(1), .. }) => (Spread::One, None),
+            _ if is_sorted => (Spread::One, None),
+            Some(Layout { count: Some(_), .. }) => {
+                let partition = self.partition_id(&mut rows)?;
+                more.push(self.id(&mut rows, partition)?);
+                (Spread::By(vec![width]), Some(width))
+            }
+            Some(Layout { by: Dealing::Column(id), .. }) => {
+                more.push(id);
+                (Spread::By(vec![width]), None)
+            }
+            _ => (Spread::Any, None),
+        };
+        let mut order = Vec::new();
+        for Key { id, descending, nulls_first } in rows.order.clone() {
+            order.push((width + more.len(), SortOptions { descending, nulls_first }));
+            more.push(id);
+        }
+        Ok((rows.output(&more)?, Arrangement { spread, order, file }))
+    }
+}

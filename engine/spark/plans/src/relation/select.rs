@@ -1,0 +1,234 @@
+//! `SELECT … GROUP BY … HAVING … ORDER BY …`, and the same of DataFrames.
+
+use super::group::Groups;
+use crate::expression::{GENERATED_NAME, Names, Value, ordered};
+use crate::faults::{Fault, Result};
+use crate::lower::{has, is_aggregate};
+use crate::resolve::Resolver;
+use crate::rows::{Key, Rows};
+use crate::scope::{Column, same_name};
+use datafusion::logical_expr::{Expr, LogicalPlanBuilder};
+use firesteel_spark_functions::Order;
+use firesteel_spark_tree::{Expression, Field, GroupKind, Literal, Node, Relation, SortOrder};
+use std::sync::Arc;
+
+/// Clauses that are resolved together, because `HAVING` and `ORDER BY` may have aggregates of their own.
+pub struct Select<'t> {
+    pub input: &'t Relation,
+    items: &'t [Expression],
+    group: Option<(&'t GroupKind, &'t [Expression])>,
+    /// A DataFrame's keys stand before its aggregates.
+    shows_keys: bool,
+    having: Option<&'t Expression>,
+    order: Option<&'t [SortOrder]>,
+}
+
+impl<'t> Select<'t> {
+    pub fn of(relation: &'t Relation) -> Option<Self> {
+        let plain =
+            |input, items| Self { input, items, group: None, shows_keys: false, having: None, order: None };
+        // A node with a number is a DataFrame of its own, which later steps may name.
+        let below = |input: &'t Relation| {
+            input.plan_id.is_none().then(|| Self::of(input))?.filter(|select| select.order.is_none())
+        };
+        match &relation.node {
+            Node::Project { input, expressions } => Some(plain(input, expressions)),
+            Node::Aggregate { input, kind, grouping, aggregates, select_list, pivot: None } => Some(Self {
+                group: Some((kind, grouping)),
+                shows_keys: !select_list,
+                ..plain(input, aggregates)
+            }),
+            Node::Having { input, condition } => Some(Self {
+                having: Some(condition),
+                ..below(input).filter(|select| select.having.is_none())?
+            }),
+            Node::Sort { input, order, global: true } => {
+                let mut input = &**input;
+                // A sort leaves nothing of what hints say of partitions.
+                while let (Node::Hint { input: inner, .. }, None) = (&input.node, input.plan_id) {
+                    input = inner;
+                }
+                Some(Self { order: Some(order), ..below(input)? })
+            }
+            _ => None,
+        }
+    }
+}
+
+impl Resolver<'_> {
+    #[inline(never)]
+    pub(super) fn select(&mut self, mut rows: Rows, select: &Select<'_>) -> Result<Rows> {
+        let names = Names::of(&rows.scope);
+        let keys = select.group.filter(|_| select.shows_keys).map_or(&[][..], |(_, keys)| keys);
+        let (mut items, mut written) = (Vec::<Value>::new(), Vec::new());
+        let mut key_count = 0;
+        for (at, item) in keys.iter().chain(select.items).enumerate() {
+            let values = self.values(std::slice::from_ref(item), Names { aliases: &items, ..names })?;
+            written.extend((values.len() == 1).then_some((item, items.len())));
+            items.extend(values);
+            key_count = if at < keys.len() { items.len() } else { key_count };
+        }
+        let groups = match select.group {
+            Some((kind, _)) if select.shows_keys => {
+                Some(self.groups(kind, items[..key_count].to_vec(), &items, names)?)
+            }
+            Some((kind, keys)) => {
+                let keys = keys.iter().map(|key| self.key(key, &items, names)).collect::<Result<_>>()?;
+                Some(self.groups(kind, keys, &items, names)?)
+            }
+            None => items.iter().any(|item| has(&item.typed.expr, is_aggregate)).then(Groups::default),
+        };
+        let having = select.having.map(|condition| self.having(condition, &items, groups.as_ref(), names));
+        let mut having = having.transpose()?;
+        let sorting = Names { aliases: &items, aliases_first: true, ..names };
+        let mut order =
+            select.order.map_or(Ok(Vec::new()), |order| self.sort_keys(order, &items, sorting))?;
+
+        if let Some(groups) = groups {
+            let keys = order.iter_mut().map(|key| &mut key.value.expr);
+            rows = self.group(rows, &groups, &mut items, having.iter_mut().chain(keys).collect())?;
+        }
+        if let Some(condition) = having {
+            self.filter(&mut rows, condition)?;
+        }
+        let mut rows = self.project_sorted(rows, items, order)?;
+        let computed = written.into_iter().map(|(item, at)| match item {
+            Expression::Alias { child, .. } => (child.as_ref().clone(), Arc::clone(&rows.scope.columns[at])),
+            item => (item.clone(), Arc::clone(&rows.scope.columns[at])),
+        });
+        rows.scope.computed = computed.collect();
+        Ok(rows)
+    }
+
+    /// Names mean keys first, then what is selected, then the input's columns.
+    fn having(
+        &mut self,
+        condition: &Expression,
+        items: &[Value],
+        groups: Option<&Groups>,
+        names: Names<'_>,
+    ) -> Result<Expr> {
+        let keys = groups.map_or(&[][..], |groups| &groups.keys);
+        let is_key = |item: &&Value| {
+            keys.iter().any(|key| {
+                key.column.is_some()
+                    && key.typed != item.typed
+                    && same_name(key.name(), item.name(), self.session)
+            })
+        };
+        let aliases: Vec<Value> = items.iter().filter(|item| !is_key(item)).cloned().collect();
+        let value = self.value(condition, Names { aliases: &aliases, aliases_first: true, ..names })?;
+        self.truth(value)
+    }
+
+    /// Makes these the output.
+    pub(crate) fn project(&self, rows: Rows, items: Vec<Value>) -> Result<Rows> {
+        self.project_sorted(rows, items, Vec::new())
+    }
+
+    fn project_sorted(&self, mut rows: Rows, items: Vec<Value>, order: Vec<Order>) -> Result<Rows> {
+        let (mut columns, mut exprs, mut ids) = (Vec::with_capacity(items.len()), Vec::new(), Vec::new());
+        for item in items {
+            let Value { typed, text, name, metadata, column } = item;
+            columns.push(column.unwrap_or_else(|| {
+                let metadata = if name.is_some() { metadata } else { Some(GENERATED_NAME.to_owned()) };
+                let column = Column::new(Field {
+                    metadata,
+                    ..Field::new(name.unwrap_or(text), typed.data_type, typed.nullable)
+                });
+                exprs.push(typed.expr);
+                ids.push(column.id.clone());
+                Arc::new(column)
+            }));
+        }
+        let mut keys = Vec::new();
+        for Order { value, descending, nulls_first } in order {
+            let id = match (exprs.iter().position(|expr| *expr == value.expr), value.expr) {
+                (Some(at), _) => ids[at].clone(),
+                (None, Expr::Column(column)) => column.name,
+                (None, Expr::Literal(..)) => continue,
+                (None, expr) => {
+                    exprs.push(expr);
+                    ids.push(crate::scope::new_id("key"));
+                    ids[ids.len() - 1].clone()
+                }
+            };
+            keys.push(Key { id, descending, nulls_first });
+        }
+        if exprs.iter().any(|expr| has(expr, is_aggregate)) {
+            let message = "an aggregate stands where there are no groups; group the rows, or give it a window with OVER";
+            return Err(Fault::new("MISSING_GROUP_BY", "42803", message));
+        }
+        let exprs = self.lower(&mut rows, exprs)?;
+        rows.extend(exprs.into_iter().zip(ids).collect())?;
+        rows.scope.show(columns);
+        self.order_by(&mut rows, keys)?;
+        rows.prune()?;
+        Ok(rows)
+    }
+
+    /// Without any, `ORDER BY ALL`. A number is a place among `items`.
+    fn sort_keys(&mut self, order: &[SortOrder], items: &[Value], names: Names<'_>) -> Result<Vec<Order>> {
+        if order.is_empty() {
+            return Ok(items
+                .iter()
+                .map(|item| Order { value: item.typed.clone(), descending: false, nulls_first: true })
+                .collect());
+        }
+        let key = |key: &SortOrder| match &key.child {
+            Expression::Literal(Literal::Integer(place)) => {
+                ordered(at_place(*place, items, "ORDER")?.typed, key)
+            }
+            _ => Ok(self.order(key, names)?.0),
+        };
+        order.iter().map(key).collect()
+    }
+
+    pub(super) fn sort(&mut self, rows: Rows, order: &[SortOrder], global: bool) -> Result<Rows> {
+        let items: Vec<Value> = rows.scope.columns.iter().map(Value::of).collect();
+        let order = self.sort_keys(order, &items, Names::with_dropped(&rows.scope))?;
+        match global {
+            true => self.project_sorted(rows, items, order),
+            false => self.sort_within(rows, order),
+        }
+    }
+
+    /// Notes the order. Ties stay as they came where one task runs the query, as they do on Spark.
+    pub(crate) fn order_by(&self, rows: &mut Rows, mut keys: Vec<Key>) -> Result<()> {
+        if keys.is_empty() {
+            return Ok(());
+        }
+        // The engine makes joins only of subqueries whose steps it knows.
+        if self.outer.is_empty() && crate::size::is_small(&rows.plan) {
+            keys.push(Key::ascending(rows.number()?));
+        }
+        rows.shuffled();
+        rows.order = keys;
+        Ok(())
+    }
+
+    pub(crate) fn limit(rows: &mut Rows, skip: usize, fetch: Option<usize>) -> Result<()> {
+        rows.sort()?;
+        rows.layout = None;
+        rows.step(|plan| LogicalPlanBuilder::from(plan).limit(skip, fetch)?.build())
+    }
+
+    pub(super) fn count(&mut self, what: &str, count: &Expression) -> Result<usize> {
+        let wrong = |kind: &str| {
+            let message = format!("the {what} has to be a constant whole number, 0 or more");
+            Fault::new(&format!("INVALID_LIMIT_LIKE_EXPRESSION.{kind}"), "42K0E", message).with("name", what)
+        };
+        usize::try_from(self.whole(count)?.ok_or_else(|| wrong("DATA_TYPE"))?)
+            .map_err(|_| wrong("IS_NEGATIVE"))
+    }
+}
+
+/// `ORDER BY 2`, `GROUP BY 1`
+pub fn at_place(place: i32, items: &[Value], clause: &str) -> Result<Value> {
+    usize::try_from(place).ok().and_then(|place| items.get(place.checked_sub(1)?)).cloned().ok_or_else(|| {
+        let message = format!("{clause} BY {place}: the columns have the numbers 1 to {}", items.len());
+        Fault::new(&format!("{clause}_BY_POS_OUT_OF_RANGE"), "42805", message)
+            .with("index", place.to_string())
+            .with("size", items.len().to_string())
+    })
+}

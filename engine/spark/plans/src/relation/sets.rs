@@ -1,0 +1,244 @@
+//! `UNION`, `INTERSECT`, `EXCEPT`, and rows that are there twice.
+
+use super::columns::all_of;
+use crate::expression::{Value, null};
+use crate::faults::{Fault, Result};
+use crate::lower::place_among;
+use crate::resolve::Resolver;
+use crate::rows::{Key, Rows, project};
+use crate::scope::{Column, Scope, by_id, new_id, same_name};
+use crate::size::is_small;
+use datafusion::logical_expr::{Distinct, LogicalPlan, LogicalPlanBuilder, Union, lit};
+use firesteel_spark_functions::common_type;
+use firesteel_spark_tree::{DataType, Field, SetOperator};
+use std::sync::Arc;
+
+impl Resolver<'_> {
+    #[inline(never)]
+    pub(super) fn set_operation(
+        &self,
+        left: Rows,
+        right: Rows,
+        operator: SetOperator,
+        all: bool,
+    ) -> Result<Rows> {
+        let columns = self.set_columns(&left.scope, &right.scope, operator)?;
+        let mut scope = Scope { columns, frames: left.scope.frames.clone(), ..Scope::default() };
+        // `df.x` finds the union's column where it has found the left side's.
+        for frame in &mut scope.frames {
+            let new = |old: &Arc<Column>| {
+                let at = left.scope.columns.iter().position(|column| column.id == old.id)?;
+                Some(Arc::clone(&scope.columns[at]))
+            };
+            frame.columns = frame.columns.iter().filter_map(new).collect();
+        }
+        let is_union = operator == SetOperator::Union;
+        // A sorted table with a row of totals below it stays so.
+        let is_sorted = !(left.order.is_empty() && right.order.is_empty());
+        let keeps_order = is_union && all && is_sorted && self.outer.is_empty();
+        let is_few = |rows: &Rows| rows.order.is_empty() || is_small(&rows.plan) || is_summed_up(&rows.plan);
+        let order =
+            (keeps_order && is_few(&left) && is_few(&right)).then(|| [new_id("side"), new_id("place")]);
+        let side = |mut rows: Rows, number: i32| -> Result<LogicalPlan> {
+            let mut exprs = Vec::new();
+            for (own, column) in rows.scope.columns.iter().zip(&scope.columns) {
+                let id = if is_union || number == 0 { column.id.clone() } else { new_id(&column.id) };
+                exprs.push(self.cast(own.typed(), &column.data_type)?.expr.alias(id));
+            }
+            if let Some([side, place]) = &order {
+                let row = self.row_id(&mut rows)?;
+                exprs.extend([lit(number).alias(side), row.alias(place)]);
+            }
+            project(rows.plan, exprs)
+        };
+        let (left, right) = (side(left, 0)?, side(right, 1)?);
+        let plan = match operator {
+            SetOperator::Union => {
+                LogicalPlan::Union(Union::try_new_with_loose_types(flattened(left, right)?)?)
+            }
+            SetOperator::Intersect => LogicalPlanBuilder::intersect(left, right, all)?,
+            SetOperator::Except => LogicalPlanBuilder::except(left, right, all)?,
+        };
+        let order = order.into_iter().flatten().map(Key::ascending).collect();
+        let rows = Rows { scope, order, ..Rows::new(plan, Vec::new()) };
+        if is_union && !all { Self::distinct(rows) } else { Ok(rows) }
+    }
+
+    /// The left side's names, with types that hold the values of both.
+    fn set_columns(&self, left: &Scope, right: &Scope, operator: SetOperator) -> Result<Vec<Arc<Column>>> {
+        let word = format!("{operator:?}").to_uppercase();
+        if left.columns.len() != right.columns.len() {
+            let (first, second) = (left.columns.len(), right.columns.len());
+            let message = format!(
+                "{word} needs as many columns on both sides; the first has {first}, the second {second}"
+            );
+            return Err(Fault::new("NUM_COLUMNS_MISMATCH", "42826", message).with("operator", word));
+        }
+        let mut ids = std::collections::HashSet::new();
+        let column = |(one, other): (&Arc<Column>, &Arc<Column>)| {
+            let types = [one.data_type.clone(), other.data_type.clone()];
+            let data_type = common_type(&types, self.session).ok_or_else(|| {
+                let message = format!(
+                    "{word} has \"{}\" and \"{}\" in the column `{}`",
+                    types[0].sql(),
+                    types[1].sql(),
+                    one.name
+                );
+                Fault::new("INCOMPATIBLE_COLUMN_TYPE", "42825", message).with("operator", &word)
+            })?;
+            let nullable = match operator {
+                SetOperator::Union => one.nullable || other.nullable,
+                SetOperator::Intersect => one.nullable && other.nullable,
+                SetOperator::Except => one.nullable,
+            };
+            let is_the_same = data_type == one.data_type && ids.insert(one.id.clone());
+            let id = if is_the_same { one.id.clone() } else { new_id(&one.name) };
+            Ok(Arc::new(Column { id, data_type, nullable, ..one.as_ref().clone() }))
+        };
+        left.columns.iter().zip(&right.columns).map(column).collect()
+    }
+
+    /// `unionByName`: both sides with the same names at the same places, also within structs.
+    #[inline(never)]
+    pub(super) fn by_names(&self, left: Rows, right: Rows, allow_missing: bool) -> Result<(Rows, Rows)> {
+        let fields = self.merged_fields(&left.fields(), &right.fields(), allow_missing)?;
+        let side = |rows: Rows| {
+            let given = all_of(&rows);
+            let item = |field: &Field| {
+                let mut found =
+                    given.iter().filter(|value| same_name(value.name(), &field.name, self.session));
+                Ok(match (found.next(), found.next()) {
+                    (None, _) => Value::named(null(&field.data_type)?, &field.name),
+                    (Some(value), None) if value.typed.data_type == field.data_type => value.clone(),
+                    (Some(value), None) => {
+                        Value::named(self.by_field_names(value.typed.clone(), &field.data_type)?, &field.name)
+                    }
+                    _ => {
+                        return Err(Fault::new(
+                            "COLUMN_ALREADY_EXISTS",
+                            "42711",
+                            format!("two columns are called `{}`", field.name),
+                        ));
+                    }
+                })
+            };
+            self.project(rows, fields.iter().map(item).collect::<Result<_>>()?)
+        };
+        Ok((side(left)?, side(right)?))
+    }
+
+    fn merged_fields(&self, left: &[Field], right: &[Field], allow_missing: bool) -> Result<Vec<Field>> {
+        let find = |among: &[Field], field: &Field| {
+            among.iter().position(|other| same_name(&other.name, &field.name, self.session))
+        };
+        let mut fields = Vec::new();
+        for field in left {
+            fields.push(match find(right, field) {
+                Some(at) => Field {
+                    data_type: self.merged_type(&field.data_type, &right[at].data_type, allow_missing)?,
+                    ..field.clone()
+                },
+                None if allow_missing => field.clone(),
+                None => return Err(not_among(&field.name, right.iter().map(|other| &other.name))),
+            });
+        }
+        fields.extend(right.iter().filter(|field| find(left, field).is_none()).cloned());
+        if let Some(extra) = fields.get(left.len()).filter(|_| !allow_missing) {
+            let message = format!(
+                "only the second side has `{}`; allowMissingColumns=True fills it with NULL",
+                extra.name
+            );
+            return Err(Fault::new("NUM_COLUMNS_MISMATCH", "42826", message));
+        }
+        Ok(fields)
+    }
+
+    fn merged_type(&self, left: &DataType, right: &DataType, allow_missing: bool) -> Result<DataType> {
+        Ok(match (left, right) {
+            (DataType::Struct(left), DataType::Struct(right)) => {
+                DataType::Struct(self.merged_fields(left, right, allow_missing)?)
+            }
+            (DataType::Array { element: left, contains_null }, DataType::Array { element: right, .. }) => {
+                DataType::Array {
+                    element: Box::new(self.merged_type(left, right, allow_missing)?),
+                    contains_null: *contains_null,
+                }
+            }
+            _ => common_type(&[left.clone(), right.clone()], self.session).ok_or_else(|| {
+                let message = format!("UNION has \"{}\" and \"{}\" in one column", left.sql(), right.sql());
+                Fault::new("INCOMPATIBLE_COLUMN_TYPE", "42825", message)
+            })?,
+        })
+    }
+
+    pub(super) fn distinct(mut rows: Rows) -> Result<Rows> {
+        rows.scope.close();
+        rows.shuffled();
+        if rows.scope.columns.is_empty() {
+            return Self::limit(&mut rows, 0, Some(1)).map(|()| rows);
+        }
+        let scope = rows.scope.clone();
+        Ok(Rows {
+            scope,
+            ..Rows::new(LogicalPlan::Distinct(Distinct::All(Arc::new(rows.output(&[])?))), Vec::new())
+        })
+    }
+
+    /// Keeps the first row of each key: scripts sort, and then drop duplicates.
+    pub(super) fn deduplicate(&self, mut rows: Rows, names: &[String]) -> Result<Rows> {
+        let columns = &rows.scope.columns;
+        let is_called = |column: &Column, name: &String| same_name(&column.name, name, self.session);
+        if let Some(name) = names.iter().find(|name| !columns.iter().any(|column| is_called(column, name))) {
+            return Err(not_among(name, columns.iter().map(|column| &column.name)));
+        }
+        let keys = columns.iter().filter(|column| names.iter().any(|name| is_called(column, name)));
+        let keys: Vec<_> = keys.map(|column| by_id(&column.id)).collect();
+        if keys.is_empty() || keys.len() == columns.len() {
+            return Self::distinct(rows);
+        }
+        if rows.order.is_empty() && is_small(&rows.plan) {
+            rows.order = vec![Key::ascending(rows.number()?)];
+        }
+        let is_first = place_among(keys, rows.sorts()).eq(lit(0i64));
+        self.filter(&mut rows, is_first)?;
+        Ok(rows)
+    }
+}
+
+/// The inputs of one union: a loop of 500 would be as deep.
+fn flattened(left: LogicalPlan, right: LogicalPlan) -> Result<Vec<Arc<LogicalPlan>>> {
+    let LogicalPlan::Projection(projection) = left else { return Ok(vec![Arc::new(left), Arc::new(right)]) };
+    let without_own_name = |(expr, field): (&datafusion::logical_expr::Expr, &arrow::datatypes::FieldRef)| {
+        Some(by_id(field.name()))
+            .filter(|column| *column == expr.clone().unalias())
+            .unwrap_or_else(|| expr.clone())
+    };
+    let exprs: Vec<_> =
+        projection.expr.iter().zip(projection.schema.fields()).map(without_own_name).collect();
+    let is_all =
+        exprs.iter().cloned().eq(projection.input.schema().fields().iter().map(|field| by_id(field.name())));
+    let mut inputs = match Arc::unwrap_or_clone(projection.input) {
+        LogicalPlan::Union(union) if is_all => union.inputs,
+        input => vec![Arc::new(project(input, exprs)?)],
+    };
+    inputs.push(Arc::new(right));
+    Ok(inputs)
+}
+
+/// Whether the rows are groups, or the first of something.
+fn is_summed_up(plan: &LogicalPlan) -> bool {
+    let inputs = plan.inputs();
+    matches!(plan, LogicalPlan::Aggregate(_) | LogicalPlan::Limit(_))
+        || (!inputs.is_empty() && inputs.into_iter().all(is_summed_up))
+}
+
+fn not_among<'n>(name: &str, names: impl Iterator<Item = &'n String>) -> Fault {
+    let names = names.cloned().collect::<Vec<_>>().join(", ");
+    Fault::new(
+        "UNRESOLVED_COLUMN_AMONG_FIELD_NAMES",
+        "42703",
+        format!("there is no column \"{name}\" among ({names})"),
+    )
+    .with("colName", name)
+    .with("fieldNames", names)
+}

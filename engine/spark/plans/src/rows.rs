@@ -1,0 +1,248 @@
+//! A relation that has been resolved: a plan, the names in it, and how its rows are meant to lie.
+//!
+//! DataFusion keeps no order and no partitions that nothing asks for, and a DataFrame keeps both through its later steps. So they are
+//! noted here, and planned where they show: in a result, a limit, a list, a file.
+
+use crate::faults::Result;
+use crate::scope::{Column, Scope, by_id, new_id};
+use datafusion::common::{DFSchema, TableReference};
+use datafusion::logical_expr::expr::Sort;
+use datafusion::logical_expr::{Expr, ExprSchemable, Filter, LogicalPlan, Projection, logical_plan};
+use firesteel_spark_functions::spark_type;
+use firesteel_spark_tree::{Condition, Field};
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+#[derive(Debug, Clone)]
+pub struct Rows {
+    /// Has all columns that the other fields name, and perhaps more.
+    pub(crate) plan: LogicalPlan,
+    pub(crate) scope: Scope,
+    pub(crate) order: Vec<Key>,
+    /// Whether the order holds within partitions only.
+    pub(crate) is_sorted_within: bool,
+    pub(crate) layout: Option<Layout>,
+    /// How deep the expression of a computed column is once the optimizer has merged projections.
+    pub(crate) depths: HashMap<String, usize>,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Key {
+    pub id: String,
+    pub descending: bool,
+    pub nulls_first: bool,
+}
+
+impl Key {
+    pub fn ascending(id: String) -> Self {
+        Self { id, descending: false, nulls_first: true }
+    }
+
+    pub fn sort(&self) -> Sort {
+        Sort::new(by_id(&self.id), !self.descending, self.nulls_first)
+    }
+}
+
+/// The partitions that the user has asked for. They need not be those of the plan.
+#[derive(Debug, Clone)]
+pub(crate) struct Layout {
+    /// Without one, the engine chooses.
+    pub count: Option<u32>,
+    pub by: Dealing,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) enum Dealing {
+    /// An INT column, modulo the count.
+    Column(String),
+    RoundRobin,
+    /// The plan's partitions, merged.
+    Merged,
+}
+
+impl Rows {
+    pub(crate) fn new(plan: LogicalPlan, columns: Vec<Arc<Column>>) -> Self {
+        let scope = Scope { columns, ..Scope::default() };
+        Self { plan, scope, order: Vec::new(), is_sorted_within: false, layout: None, depths: HashMap::new() }
+    }
+
+    /// A plan whose fields are those of `schema`, in its order. One more behind them describes the file that a row is from.
+    pub fn of(plan: LogicalPlan, schema: &[Field]) -> std::result::Result<Self, Condition> {
+        let column = |field: &Field| {
+            Arc::new(Column::new(Field {
+                data_type: field.data_type.clone().without_lengths(),
+                ..field.clone()
+            }))
+        };
+        let file =
+            plan.schema().fields().get(schema.len()).map(|file| spark_type(file.data_type())).transpose()?;
+        let file = file.map(|data_type| column(&Field::new("_metadata", data_type, false)));
+        let columns: Vec<_> = schema.iter().map(column).collect();
+        let plan = renamed(plan, columns.iter().chain(&file).map(|column| column.id.clone()))?;
+        let mut rows = Self::new(plan, columns);
+        rows.scope.file = file;
+        Ok(rows)
+    }
+
+    pub fn fields(&self) -> Vec<Field> {
+        self.scope.fields()
+    }
+
+    /// The same rows under new ids, so that a view can be joined with itself.
+    pub(crate) fn anew(mut self) -> Result<Self> {
+        (self.scope.frames, self.scope.computed) = Default::default();
+        let (mut exprs, mut depths) = (Vec::new(), HashMap::new());
+        let mut renew = |id: &mut String| {
+            let new = new_id(id);
+            exprs.push(by_id(id).alias(&new));
+            depths.extend(self.depths.get(id).map(|depth| (new.clone(), *depth)));
+            *id = new;
+        };
+        self.scope.change(|column| renew(&mut column.id));
+        self.order.iter_mut().for_each(|key| renew(&mut key.id));
+        if let Some(Layout { by: Dealing::Column(id), .. }) = &mut self.layout {
+            renew(id);
+        }
+        Ok(Self { plan: project(self.plan, exprs)?, depths, ..self })
+    }
+
+    /// The same rows, read from where `keep` has put them. It gets their plan, and gives one with the same types in the same order.
+    pub fn cached(
+        mut self,
+        keep: impl FnOnce(LogicalPlan) -> std::result::Result<LogicalPlan, Condition>,
+    ) -> std::result::Result<Self, Condition> {
+        (self.scope.dropped, self.scope.file) = (Vec::new(), None);
+        self.depths.clear();
+        let ids = self.needed();
+        let kept = keep(project(self.plan, ids.iter().map(|id| by_id(id)).collect())?)?;
+        Ok(Self { plan: renamed(kept, ids)?, ..self })
+    }
+
+    /// The ids that later steps may ask for, each once.
+    fn needed(&self) -> Vec<String> {
+        let dealt = self.layout.iter().filter_map(|layout| match &layout.by {
+            Dealing::Column(id) => Some(id),
+            Dealing::RoundRobin | Dealing::Merged => None,
+        });
+        let ids = self.scope.all().map(|column| &column.id).chain(self.order.iter().map(|key| &key.id));
+        let mut seen = HashSet::new();
+        ids.chain(dealt).filter(|id| seen.insert(*id)).cloned().collect()
+    }
+
+    pub(crate) fn step(
+        &mut self,
+        step: impl FnOnce(LogicalPlan) -> datafusion::error::Result<LogicalPlan>,
+    ) -> Result<()> {
+        self.plan = step(std::mem::take(&mut self.plan))?;
+        Ok(())
+    }
+
+    /// Adds columns to the plan. Their expressions need no operator of their own.
+    pub(crate) fn extend(&mut self, added: Vec<(Expr, String)>) -> Result<()> {
+        if added.is_empty() {
+            return Ok(());
+        }
+        let schema = Arc::clone(self.plan.schema());
+        let reads_only = |input: &LogicalPlan| {
+            let is_there =
+                |expr: &Expr| expr.column_refs().iter().all(|column| input.schema().has_column(column));
+            added.iter().all(|(expr, _)| is_there(expr) && !crate::lower::has_subquery(expr))
+        };
+        // One projection serves any number of `withColumn`s that do not read each other.
+        let (mut exprs, input) = match std::mem::take(&mut self.plan) {
+            LogicalPlan::Projection(last) if reads_only(&last.input) => (last.expr, last.input),
+            plan => (schema.columns().into_iter().map(Expr::Column).collect(), Arc::new(plan)),
+        };
+        let mut fields: Vec<_> =
+            schema.iter().map(|(table, field)| (table.cloned(), Arc::clone(field))).collect();
+        for (expr, id) in added {
+            let depth = self.depth_of(&expr);
+            let expr = expr.alias(&id);
+            fields.push(expr.to_field(input.schema().as_ref())?);
+            exprs.push(expr);
+            self.depths.extend((depth > 0).then_some((id, depth)));
+        }
+        self.plan = projection(exprs, input, fields)?;
+        Ok(())
+    }
+
+    /// Leaves out of the last projection what nothing can ask for any more.
+    pub(crate) fn prune(&mut self) -> Result<()> {
+        let needed: HashSet<String> = self.needed().into_iter().collect();
+        let LogicalPlan::Projection(last) = &self.plan else { return Ok(()) };
+        if last.expr.len() > needed.len() {
+            let fields = last.schema.iter().map(|(table, field)| (table.cloned(), Arc::clone(field)));
+            let kept =
+                last.expr.iter().cloned().zip(fields).filter(|(_, (_, field))| needed.contains(field.name()));
+            let (exprs, fields) = kept.unzip();
+            self.plan = projection(exprs, Arc::clone(&last.input), fields)?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn keep_where(&mut self, condition: Expr) -> Result<()> {
+        self.step(|plan| Filter::try_new(condition, Arc::new(plan)).map(LogicalPlan::Filter))
+    }
+
+    /// Numbers the rows as the plan gives them; returns the column's id.
+    pub(crate) fn number(&mut self) -> Result<String> {
+        let id = new_id("row");
+        self.step(|plan| firesteel_operators::number_rows(plan, &id))?;
+        Ok(id)
+    }
+
+    pub(crate) fn sorts(&self) -> Vec<Sort> {
+        self.order.iter().map(Key::sort).collect()
+    }
+
+    /// Plans the order, for the step that comes next.
+    pub(crate) fn sort(&mut self) -> Result<()> {
+        let expr = self.sorts();
+        if expr.is_empty() {
+            return Ok(());
+        }
+        self.step(|plan| {
+            Ok(LogicalPlan::Sort(logical_plan::Sort { expr, input: Arc::new(plan), fetch: None }))
+        })
+    }
+
+    /// After a step that has moved rows between partitions.
+    pub(crate) fn shuffled(&mut self) {
+        (self.order, self.is_sorted_within, self.layout) = (Vec::new(), false, None);
+    }
+
+    /// The output and then `more`, in any order of rows.
+    pub(crate) fn output(self, more: &[String]) -> Result<LogicalPlan> {
+        let mut seen = HashSet::new();
+        let ids = self.scope.columns.iter().map(|column| &column.id).chain(more);
+        let exprs = ids.map(|id| if seen.insert(id) { by_id(id) } else { by_id(id).alias(new_id(id)) });
+        project(self.plan, exprs.collect())
+    }
+
+    /// The output in its order.
+    pub(crate) fn result(mut self) -> Result<LogicalPlan> {
+        self.sort()?;
+        self.output(&[])
+    }
+}
+
+pub(crate) fn project(plan: LogicalPlan, exprs: Vec<Expr>) -> Result<LogicalPlan> {
+    Ok(LogicalPlan::Projection(Projection::try_new(exprs, Arc::new(plan))?))
+}
+
+/// Gives a plan's columns these ids, by their places.
+pub(crate) fn renamed(plan: LogicalPlan, ids: impl IntoIterator<Item = String>) -> Result<LogicalPlan> {
+    let exprs =
+        plan.schema().columns().into_iter().zip(ids).map(|(column, id)| Expr::Column(column).alias(id));
+    project(plan, exprs.collect())
+}
+
+/// DataFusion would look each column up among all others for the schema.
+fn projection(
+    exprs: Vec<Expr>,
+    input: Arc<LogicalPlan>,
+    fields: Vec<(Option<TableReference>, arrow::datatypes::FieldRef)>,
+) -> Result<LogicalPlan> {
+    let schema = DFSchema::new_with_metadata(fields, input.schema().metadata().clone())?;
+    Ok(LogicalPlan::Projection(Projection::try_new_with_schema(exprs, input, Arc::new(schema))?))
+}
