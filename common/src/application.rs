@@ -39,14 +39,20 @@ impl ApplicationKind {
     pub const fn as_str(&self) -> &'static str {
         match self {
             Self::Sql => "sql",
+            Self::Program(_) if self.is_pyspark() => "pyspark",
             Self::Program(_) => "program",
         }
+    }
+
+    pub const fn is_pyspark(&self) -> bool {
+        matches!(self, Self::Program(Program { pyspark: Some(_), .. }))
     }
 
     /// What runs, in sentences: "the driver was killed by …".
     pub const fn subject(&self) -> &'static str {
         match self {
             Self::Sql => "driver",
+            Self::Program(_) if self.is_pyspark() => "script",
             Self::Program(_) => "program",
         }
     }
@@ -68,20 +74,17 @@ impl ApplicationKind {
 
     /// Whether it reads settings that only it knows.
     pub const fn may_have_own_settings(&self) -> bool {
-        matches!(self, Self::Program(_))
+        !self.needs_executors()
     }
 
     /// Whether it is nothing without executors. A program may do all of its work itself, or ask for some when it needs them.
     pub const fn needs_executors(&self) -> bool {
-        matches!(self, Self::Sql)
+        matches!(self, Self::Sql) || self.is_pyspark()
     }
 
     /// The cores of a driver for which nobody has said a number. A script's coordinates, it does no data work.
     pub const fn driver_cores(&self) -> u32 {
-        match self {
-            Self::Sql => 0,
-            Self::Program(_) => 1,
-        }
+        if self.needs_executors() { 0 } else { 1 }
     }
 
     /// The executors of an application for which nobody has said a number: deliberately not the whole cluster.

@@ -57,6 +57,59 @@ pub struct ProgramLaunch {
     pub authorities: Option<Authorities>,
 }
 
+impl DriverLaunch {
+    /// What it has in common with every other driver.
+    pub fn application(&self) -> ProgramLaunch {
+        let Self { application, master, token, conf, memory_mib, scratch_dir, authorities, .. } =
+            self.clone();
+        ProgramLaunch { application, master, token, conf, memory_mib, scratch_dir, authorities }
+    }
+}
+
+/// For `firesteel-engine python`, the driver of a PySpark script. The script's files are in the scratch directory.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct PythonLaunch {
+    pub application: ProgramLaunch,
+    pub program: crate::Program,
+    /// The script's file on this machine.
+    pub script: PathBuf,
+    /// What the submission has decided, under Spark's names: scripts ask for it.
+    pub submitted: BTreeMap<String, String>,
+    /// In cluster mode.
+    pub worker: Option<OnWorker>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct OnWorker {
+    /// For a script that names no Python.
+    pub python: Option<PathBuf>,
+    /// Who has submitted it.
+    pub user: String,
+    pub cores: u32,
+}
+
+impl PythonLaunch {
+    pub fn new(
+        application: ProgramLaunch,
+        spec: &crate::ApplicationSpec,
+        program: &crate::Program,
+        script: PathBuf,
+    ) -> Self {
+        let size =
+            |mib: u64| if mib.is_multiple_of(1024) { format!("{}g", mib / 1024) } else { format!("{mib}m") };
+        let submitted = [
+            ("spark.app.name", spec.name.clone()),
+            ("spark.driver.memory", size(spec.driver.memory_mib)),
+            ("spark.executor.memory", size(spec.executor.memory_mib)),
+            ("spark.executor.cores", spec.executor.cores.to_string()),
+            ("spark.executor.instances", spec.executor_target().to_string()),
+            ("spark.submit.deployMode", format!("{:?}", spec.deploy_mode).to_lowercase()),
+        ];
+        let submitted = submitted.into_iter().map(|(key, value)| (key.to_owned(), value)).collect();
+        Self { application, program: program.clone(), script, submitted, worker: None }
+    }
+}
+
 /// The variables that tell a program who it is.
 #[derive(Debug, Clone, Copy)]
 pub struct ProgramEnvironment {

@@ -14,6 +14,7 @@ mod nearest;
 mod ports;
 mod program;
 mod properties;
+pub mod pyspark;
 mod redaction;
 mod resources;
 mod secret;
@@ -34,12 +35,14 @@ pub use launch::{
     Authorities, DriverLaunch, ExecutorLaunch, PROGRAM_ENVIRONMENT, ProgramEnvironment, ProgramLaunch,
     ShuffleLaunch,
 };
+pub use launch::{OnWorker, PythonLaunch};
 pub use master_url::{DEFAULT_MASTER_PORT, InvalidMasterUrl, MasterUrl};
 pub use memory::{InvalidMemorySize, MemorySize};
-pub use nearest::nearest;
+pub use nearest::{edit_distance, nearest};
 pub use ports::{InvalidPortRange, PortRange};
 pub use program::{HEAD_BYTES, InvalidProgram, NotExecutable, Program, ShippedFile, check_executable};
 pub use properties::{InvalidProperty, properties, property_line};
+pub use pyspark::{PySpark, WorkerPython};
 pub use redaction::{gives_access, redacted, redacted_value};
 pub use resources::Resources;
 pub use secret::{Secret, names_a_secret};

@@ -12,7 +12,7 @@ pub fn nearest<T: AsRef<str> + Ord>(wanted: &str, candidates: impl Iterator<Item
 }
 
 /// Levenshtein's distance, one row at a time.
-fn edit_distance(a: &str, b: &str) -> usize {
+pub fn edit_distance(a: &str, b: &str) -> usize {
     let b: Vec<char> = b.chars().collect();
     let mut row: Vec<usize> = (0..=b.len()).collect();
     for (i, x) in a.chars().enumerate() {

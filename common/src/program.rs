@@ -18,6 +18,8 @@ pub struct Program {
     /// Files that lie in its working directory.
     #[serde(default)]
     pub files: Vec<ShippedFile>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pyspark: Option<crate::PySpark>,
 }
 
 /// A file that travels with a program.
@@ -45,13 +47,20 @@ pub enum InvalidProgram {
 }
 
 impl Program {
+    /// The name of the directory that one of its files becomes, if that is an archive.
+    pub fn unpacked_as(&self, file: &ShippedFile) -> Option<&String> {
+        self.pyspark.as_ref()?.archives.get(&file.name)
+    }
+
     /// Names are checked because they become paths on workers, whoever sent them.
     pub fn validate(&self) -> Result<(), InvalidProgram> {
         if self.files.len() > MAX_FILES {
             return Err(InvalidProgram::TooManyFiles(self.files.len()));
         }
         let mut names = std::collections::BTreeSet::new();
-        for name in std::iter::once(&self.name).chain(self.files.iter().map(|file| &file.name)) {
+        for name in std::iter::once(&self.name)
+            .chain(self.files.iter().map(|file| self.unpacked_as(file).unwrap_or(&file.name)))
+        {
             if !is_file_name(name) {
                 return Err(InvalidProgram::FileName(name.chars().take(MAX_NAME_BYTES).collect()));
             }

@@ -49,8 +49,14 @@ pub enum InvalidSubmission {
 
 impl Submission {
     pub fn resolve(self) -> Result<Resolved, InvalidSubmission> {
-        let (mut layers, travelling, mut ignored) = sorted(&self.layers);
-        for property in travelling.values() {
+        let dialect = self
+            .layers
+            .iter()
+            .find_map(|layer| layer.iter().rfind(|said| said.key == settings::DIALECT.about.name));
+        let speaks_spark = self.kind.is_pyspark()
+            || dialect.is_some_and(|said| settings::DIALECT.value(said) == Ok(settings::Dialect::Spark));
+        let (mut layers, travelling, mut ignored) = sorted(&self.layers, speaks_spark);
+        for property in travelling.values().filter(|property| !property.key.starts_with("spark.")) {
             check(property, self.kind.may_have_own_settings())?;
         }
         let kind = &self.kind;
@@ -59,7 +65,10 @@ impl Submission {
         let security_dir = layers.given(&settings::SECURITY_DIR)?;
         let deploy_mode = layers.decide(&settings::DEPLOY_MODE)?;
         let name = layers.or(&settings::NAME, file_name)?;
-        let driver_memory = layers.decide(&settings::DRIVER_MEMORY)?;
+        let driver_memory = layers.or(
+            &settings::DRIVER_MEMORY,
+            if kind.is_pyspark() { "1g" } else { settings::DRIVER_MEMORY.about.default },
+        )?;
         let driver_cores = layers.or(&settings::DRIVER_CORES, &kind.driver_cores().to_string())?;
         let executor_memory = layers.decide(&settings::EXECUTOR_MEMORY)?;
         let executor_cores = layers.decide(&settings::EXECUTOR_CORES)?;
@@ -92,8 +101,9 @@ impl Submission {
     }
 }
 
-/// What says what is submitted, by layer; what goes along; and the names of what means nothing here.
-fn sorted(layers: &[Vec<Property>]) -> (Layers, BTreeMap<String, Property>, Vec<String>) {
+/// What says what is submitted, by layer; what goes along; and the names of what means nothing here. An application that `speaks_spark`
+/// takes all of Spark's settings along: its session reads some, and the script may ask for any.
+fn sorted(layers: &[Vec<Property>], speaks_spark: bool) -> (Layers, BTreeMap<String, Property>, Vec<String>) {
     let mut sorted = Layers::default();
     let (mut travelling, mut ignored) = (BTreeMap::new(), Vec::new());
     // The weakest first: what comes later replaces it.
@@ -107,7 +117,13 @@ fn sorted(layers: &[Vec<Property>]) -> (Layers, BTreeMap<String, Property>, Vec<
                 }
                 // Files may hold the settings of several programs.
                 _ if settings::daemon(key).is_some() => {}
-                _ if key.starts_with("spark.") => ignored.push(key.to_owned()),
+                _ if speaks_spark && crate::pyspark::our_name(key).is_some() => {
+                    for (key, value) in crate::pyspark::translated(key, &property.value) {
+                        travelling
+                            .insert(key.clone(), Property { key, value, origin: property.origin.clone() });
+                    }
+                }
+                _ if key.starts_with("spark.") && !speaks_spark => ignored.push(key.to_owned()),
                 _ => {
                     travelling.insert(key.to_owned(), property.clone());
                 }

@@ -1,7 +1,7 @@
 //! The command line: what `firesteel-engine` was started as, and the runtime that it runs on.
 
 use crate::settings::Settings;
-use crate::{driver, executor, launch, local, sample_data};
+use crate::{driver, executor, launch, local, sample_data, spark};
 use clap::{Parser, Subcommand};
 use firesteel_common::{DriverLaunch, ExecutorLaunch, OutputFormat};
 use std::collections::BTreeMap;
@@ -10,7 +10,7 @@ use std::process::ExitCode;
 
 /// Of each thread. Statements, plans and expressions are walked by functions that call themselves, as deep as somebody has nested them;
 /// memory is taken only where they get.
-const STACK_BYTES: usize = 16 << 20;
+const STACK_BYTES: usize = 64 << 20;
 /// What a program ends with that panics.
 const PANICKED: u8 = 101;
 
@@ -26,6 +26,14 @@ struct Cli {
 enum Command {
     /// Runs an application's driver (started by a worker or by submit).
     Driver {
+        /// Inherited descriptor that the launch document is read from.
+        #[arg(long)]
+        launch_fd: i32,
+        /// The process's name, for people who run ps.
+        label: Option<String>,
+    },
+    /// Runs a PySpark script and its driver (started by a worker or by submit).
+    Python {
         /// Inherited descriptor that the launch document is read from.
         #[arg(long)]
         launch_fd: i32,
@@ -108,14 +116,30 @@ fn run(command: Command) -> Result<u8, Box<dyn std::error::Error>> {
             let launch: DriverLaunch = launch::document(launch_fd)?;
             log_to_stderr("warn");
             die_with_parent()?;
-            Ok(runtime(2)?.block_on(driver::run(launch)).exit_code())
+            let run = driver::run(&launch, |launch, script, attached| {
+                match spark::sql::is_spark(launch, &script) {
+                    true => Box::pin(spark::sql::run(launch, script, attached)),
+                    false => driver::run_sql(launch, script, attached),
+                }
+            });
+            Ok(until_the_end(run)?.exit_code())
+        }
+        Command::Python { launch_fd, .. } => {
+            let launch = launch::document(launch_fd)?;
+            log_to_stderr("warn");
+            die_with_parent()?;
+            until_the_end(spark::python::run(launch))?
         }
         Command::Executor { launch_fd, ready_fd, .. } => {
             let ready = ready_fd.map(launch::inherited).transpose()?;
             let launch: ExecutorLaunch = launch::document(launch_fd)?;
             log_to_stderr("info");
             let threads = launch.cores.max(1) as usize;
-            runtime(threads)?.block_on(executor::run(launch, ready))?;
+            runtime(threads)?.block_on(executor::run(
+                launch,
+                ready,
+                std::sync::Arc::new(spark::for_tasks),
+            ))?;
             Ok(0)
         }
         Command::Local { script, cores, output, conf, timings } => {
@@ -142,6 +166,11 @@ fn run(command: Command) -> Result<u8, Box<dyn std::error::Error>> {
             Ok(0)
         }
     }
+}
+
+/// Runs a driver. The runtime stays until the process ends: threads of cancelled operations may still use it.
+fn until_the_end<T>(driver: impl Future<Output = T>) -> std::io::Result<T> {
+    Ok(std::mem::ManuallyDrop::new(runtime(2)?).block_on(driver))
 }
 
 fn runtime(threads: usize) -> std::io::Result<tokio::runtime::Runtime> {

@@ -188,7 +188,15 @@ pub fn application_kind(wire: Option<v1::Program>) -> ApplicationKind {
 
 fn program(wire: v1::Program) -> Program {
     let file = |file: v1::ShippedFile| ShippedFile { name: file.name, sha256: file.sha256 };
-    Program { name: wire.name, arguments: wire.arguments, files: wire.files.into_iter().map(file).collect() }
+    let pyspark = wire
+        .pyspark
+        .map(|v1::PySpark { py_files, archives }| firesteel_common::PySpark { py_files, archives });
+    Program {
+        pyspark,
+        name: wire.name,
+        arguments: wire.arguments,
+        files: wire.files.into_iter().map(file).collect(),
+    }
 }
 
 impl From<&Program> for v1::Program {
@@ -198,6 +206,10 @@ impl From<&Program> for v1::Program {
         Self {
             name: program.name.clone(),
             arguments: program.arguments.clone(),
+            pyspark: program
+                .pyspark
+                .clone()
+                .map(|script| v1::PySpark { py_files: script.py_files, archives: script.archives }),
             files: program.files.iter().map(file).collect(),
         }
     }

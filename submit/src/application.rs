@@ -2,6 +2,7 @@
 
 use crate::cli::commands;
 use crate::exit::Failure;
+use crate::pyspark;
 use firesteel_common::{
     ApplicationKind, DeployMode, HEAD_BYTES, NotExecutable, Program, ShippedFile, check_executable, nearest,
 };
@@ -61,8 +62,13 @@ impl Application {
 
     /// Whether it is a script with something in S3. What a program does nobody can tell.
     pub fn names_s3(&self) -> bool {
-        let Work::Script { text } = &self.work else { return false };
-        let text = text.to_ascii_lowercase();
+        let text = match &self.work {
+            Work::Script { text } => text.to_ascii_lowercase(),
+            Work::Program { program, .. } if program.pyspark.is_some() => {
+                beginning(&self.path).unwrap_or_default() + &program.arguments.concat()
+            }
+            Work::Program { .. } => return false,
+        };
         ["s3://", "s3a://", ".amazonaws.com/"].iter().any(|part| text.contains(part))
     }
 
@@ -104,8 +110,42 @@ impl Application {
     }
 }
 
+/// What the command line names.
+pub fn of(flags: &crate::cli::Submission) -> Result<Application, Failure> {
+    if let Some((first, arguments)) = flags.words.split_first()
+        && Path::new(first).extension().is_some_and(|extension| extension.eq_ignore_ascii_case("py"))
+    {
+        let (path, resource) = (PathBuf::from(first), first.to_string_lossy().into_owned());
+        look(&path, &resource, "not a script")?;
+        if pyspark::is_pyspark(&beginning(&path)?, rustix::fs::access(&path, Access::EXEC_OK).is_ok(), flags)
+        {
+            let (files, script) = pyspark::shipped(flags)?;
+            let program = described(&path, arguments, &files, Some(script))?;
+            return Ok(Application {
+                path,
+                resource,
+                work: Work::Program { program, files, not_here: None },
+            });
+        }
+    }
+    match pyspark::flag_for_scripts(flags) {
+        Some(flag) => Err(Failure::usage(format!("{flag} is for PySpark scripts (.py)"))
+            .hint("--files sends files of any kind along with a program")),
+        None => load(&flags.words, &flags.files),
+    }
+}
+
+/// As much of a file as a script may have, whatever its encoding.
+fn beginning(path: &Path) -> Result<String, Failure> {
+    let mut bytes = Vec::new();
+    File::open(path)
+        .and_then(|file| file.take(MAX_SCRIPT_BYTES).read_to_end(&mut bytes))
+        .map_err(|error| cannot_read(path, &error))?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
 /// Takes the positional arguments apart and reads what they name. `files`: those of `--files`.
-pub fn load(words: &[OsString], files: &[PathBuf]) -> Result<Application, Failure> {
+fn load(words: &[OsString], files: &[PathBuf]) -> Result<Application, Failure> {
     let Some((first, arguments)) = words.split_first() else {
         return Err(Failure::usage("no script or program given")
             .hint("submit --master URL SCRIPT.sql, or submit --master URL ./PROGRAM ARGS…; submit --help shows all options"));
@@ -123,13 +163,10 @@ pub fn load(words: &[OsString], files: &[PathBuf]) -> Result<Application, Failur
     } else if rustix::fs::access(&path, Access::EXEC_OK).is_ok() {
         program(&path, &resource, arguments, files)?
     } else {
-        let what = match extension.as_deref() {
-            Some("py") => "is a Python script that is not executable",
-            _ => "is neither a SQL script (.sql) nor executable",
-        };
-        return Err(Failure::usage(format!("{resource} {what}")).hint(format!(
-            "chmod +x {resource} makes a program of it, if its first line names its interpreter (#!)"
-        )));
+        return Err(Failure::usage(format!("{resource} is neither a script (.sql, .py) nor executable"))
+            .hint(format!(
+                "chmod +x {resource} makes a program of it, if its first line names its interpreter (#!)"
+            )));
     };
     Ok(Application { path, resource, work })
 }
@@ -203,6 +240,15 @@ fn program(path: &Path, resource: &str, arguments: &[OsString], files: &[PathBuf
         Err(why) if why.is_about_this_machine() => Some(why),
         Err(why) => return Err(not_executable(resource, &why)),
     };
+    Ok(Work::Program { program: described(path, arguments, files, None)?, files: files.to_vec(), not_here })
+}
+
+fn described(
+    path: &Path,
+    arguments: &[OsString],
+    files: &[PathBuf],
+    pyspark: Option<firesteel_common::PySpark>,
+) -> Result<Program, Failure> {
     let mut shipped = Vec::new();
     for file in files {
         let shown = file.to_string_lossy();
@@ -214,11 +260,12 @@ fn program(path: &Path, resource: &str, arguments: &[OsString], files: &[PathBuf
         name: name_of(path)?,
         arguments: arguments.iter().map(|argument| utf8(argument)).collect::<Result<_, _>>()?,
         files: shipped,
+        pyspark,
     };
     program.validate().map_err(|error| {
         Failure::usage(error).hint("the program and its --files lie in one directory, under their own names")
     })?;
-    Ok(Work::Program { program, files: files.to_vec(), not_here })
+    Ok(program)
 }
 
 fn not_executable(resource: &str, why: &NotExecutable) -> Failure {
@@ -226,7 +273,7 @@ fn not_executable(resource: &str, why: &NotExecutable) -> Failure {
 }
 
 /// Messages and JSON carry text.
-fn name_of(path: &Path) -> Result<String, Failure> {
+pub fn name_of(path: &Path) -> Result<String, Failure> {
     match path.file_name().map(OsStr::to_str) {
         Some(Some(name)) => Ok(name.to_owned()),
         Some(None) => Err(Failure::usage(format!("the name of {} is not UTF-8", path.display()))

@@ -12,6 +12,7 @@ mod log;
 mod master;
 mod output;
 mod progress;
+mod pyspark;
 mod refusal;
 mod run;
 mod security;
@@ -62,18 +63,13 @@ fn code(exit: Exit) -> ExitCode {
 /// Checks everything that can be checked here, before the first packet is sent.
 fn execute(cli: Cli, started: Instant) -> Result<Exit, Failure> {
     let Cli { common, submission, command } = cli;
-    const NO_JVM: &str = "means nothing here: there is no JVM to load classes into";
-    const ONLY_FILES: &str =
-        "is not known here: --files sends files of any kind along with a program, as they are";
-    for (flag, given, why) in [
-        ("class", &submission.class, NO_JVM),
-        ("jars", &submission.jars, NO_JVM),
-        ("packages", &submission.packages, NO_JVM),
-        ("py-files", &submission.py_files, ONLY_FILES),
-        ("archives", &submission.archives, ONLY_FILES),
-    ] {
+    for (flag, given) in
+        [("class", &submission.class), ("jars", &submission.jars), ("packages", &submission.packages)]
+    {
         if given.is_some() {
-            return Err(Failure::usage(format!("--{flag} {why}")));
+            return Err(Failure::usage(format!(
+                "--{flag} means nothing here: there is no JVM to load classes into"
+            )));
         }
     }
     match command {
@@ -100,8 +96,12 @@ fn execute(cli: Cli, started: Instant) -> Result<Exit, Failure> {
     }
 }
 
-fn submit(common: Common, submission: Submission, started: Instant) -> Result<Exit, Failure> {
-    let application = application::load(&submission.words, &submission.files)?;
+fn submit(common: Common, mut submission: Submission, started: Instant) -> Result<Exit, Failure> {
+    let application = application::of(&submission)?;
+    if matches!(&application.work, application::Work::Script { text } if firesteel_common::pyspark::names_spark_dialect(text))
+    {
+        submission.dialect = Some("spark".to_owned());
+    }
     let mut sources = sources(&common)?;
     if !application.names_s3() {
         // Masters and workers are given no keys that nobody needs there.

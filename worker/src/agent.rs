@@ -187,6 +187,7 @@ pub struct Agent {
     pub node: Handle,
     pub usage: Arc<Usage>,
     pub meter: Arc<Meter>,
+    pub python: crate::python::Found,
     pub link: watch::Sender<Link>,
     /// Cancelled when everything has been stopped and the masters are to be told goodbye.
     pub leave: CancellationToken,
@@ -396,6 +397,7 @@ impl Agent {
             snapshots: self.node.snapshots(),
             usage: self.usage.clone(),
             meter: self.meter.clone(),
+            python: self.python.clone(),
             beat,
             ticks,
             leave: self.leave.clone(),
@@ -455,6 +457,7 @@ struct Outbound {
     snapshots: watch::Receiver<Arc<Snapshot>>,
     usage: Arc<Usage>,
     meter: Arc<Meter>,
+    python: crate::python::Found,
     beat: watch::Receiver<Duration>,
     ticks: tokio::time::Interval,
     leave: CancellationToken,
@@ -485,7 +488,14 @@ impl Outbound {
         self.node.report_sent(self.attachment, self.reports);
         let live = snapshot.processes.iter().filter(|process| process.is_live()).map(|process| &process.id);
         let taken = self.meter.measure(&live.collect());
-        Some(Kind::Report(wire::report(snapshot.processes.iter(), &taken, usage, self.reports)))
+        let python = self.python.borrow().clone().map(|found| v1::WorkerPython {
+            version: found.versions.version,
+            pyspark: found.versions.pyspark,
+        });
+        Some(Kind::Report(v1::WorkerReport {
+            python,
+            ..wire::report(snapshot.processes.iter(), &taken, usage, self.reports)
+        }))
     }
 
     /// Waits until there is something to say: `true` for a report, `false` for a goodbye. `None` when the session has

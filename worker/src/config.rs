@@ -85,6 +85,10 @@ pub struct Args {
     #[arg(long, env = "FIRESTEEL_WORKER_EXECUTOR_PORTS", value_name = "FIRST-LAST")]
     pub executor_ports: Option<PortRange>,
 
+    /// The Python that runs PySpark scripts [default: python3 beside this program, else on the path]
+    #[arg(long, env = "FIRESTEEL_WORKER_PYTHON", value_name = "PATH")]
+    pub python: Option<PathBuf>,
+
     /// Port of the worker's web page; 0 takes any free one [default: 8081, or any free one if that is taken]
     #[arg(long, env = "FIRESTEEL_WORKER_WEBUI_PORT", value_name = "PORT")]
     pub webui_port: Option<u16>,
@@ -270,6 +274,7 @@ pub struct Config {
     pub port: u16,
     /// `None`: any free ones.
     pub executor_ports: Option<PortRange>,
+    pub python: Option<PathBuf>,
     pub webui_port: WebuiPort,
     pub capacity: Resources,
     pub work_dir: PathBuf,
@@ -401,6 +406,7 @@ impl Config {
             host,
             port: args.port,
             executor_ports: args.executor_ports,
+            python: args.python.clone(),
             webui_port: args.webui_port.map_or(WebuiPort::Default, WebuiPort::Given),
             capacity: Resources::new(cores, args.memory.map_or(default.memory_mib, MemorySize::mib)),
             work_dir,

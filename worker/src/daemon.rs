@@ -164,7 +164,9 @@ pub async fn run(config: Config) -> Result<(), DaemonError> {
 
     let credentials = security.as_ref().map(|own| Credentials::tls(own.to_masters.clone()));
     let masters = Masters::with(&config.masters, credentials.unwrap_or_default());
+    let python = crate::python::watch(config.python.clone());
     let context = Arc::new(Context {
+        python: python.clone(),
         worker: id.clone(),
         workdir: workdir.clone(),
         programs,
@@ -245,6 +247,7 @@ pub async fn run(config: Config) -> Result<(), DaemonError> {
 
     let (leave, dismissed) = (CancellationToken::new(), CancellationToken::new());
     let agent = Agent {
+        python,
         url: config.masters.clone(),
         masters,
         registration: v1::RegisterWorker {

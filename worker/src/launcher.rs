@@ -73,6 +73,20 @@ pub struct Context {
     pub adopt_within: Duration,
     pub shuffle: Limits,
     pub isolation: Isolation,
+    pub python: crate::python::Found,
+}
+
+impl Context {
+    /// Waits for the first look at it.
+    pub async fn python(&self) -> crate::python::Python {
+        self.python
+            .clone()
+            .wait_for(Option::is_some)
+            .await
+            .ok()
+            .and_then(|found| found.clone())
+            .unwrap_or_default()
+    }
 }
 
 /// The part of the worker's environment that payloads may see. Never credentials: those come with the application.
@@ -517,11 +531,19 @@ async fn prepare(context: &Context, launch: Launch, record: &LaunchRecord) -> Re
         map_outputs: map_outputs.as_deref(),
         ports,
         is_program: matches!(launch.id, ProcessId::Driver { .. })
-            && launch.spec.as_ref().is_some_and(|spec| spec.program().is_some()),
+            && launch.spec.as_ref().is_some_and(|spec| !spec.kind.needs_executors()),
         scratch_bytes_max: disk(context.workdir.root()).map_or(u64::MAX, |disk| disk.total_bytes / 10 * 8),
         shuffle: context.shuffle,
     };
-    let sandbox = context.isolation.sandbox(&limits, &context.workdir)?;
+    let mut sandbox = context.isolation.sandbox(&limits, &context.workdir)?;
+    if sandbox != Sandbox::default() {
+        // The worker runs its Python at each start, and other users' scripts run in it: no payload may change it.
+        let mut python = context.python().await.prefixes;
+        python.retain(|prefix| prefix.parent().is_some());
+        sandbox.files.programs.extend(python.iter().cloned());
+        sandbox.files.readable.extend(python);
+        sandbox.files.lent.clone_from(&payload.archives);
+    }
     let keep = Keep {
         dir: context.workdir.run(&launch.id),
         key: record.key.clone(),

@@ -24,6 +24,7 @@
 
 pub mod adoption;
 pub mod agent;
+mod archives;
 pub mod artifact;
 pub mod backoff;
 pub mod boottime;
@@ -41,6 +42,7 @@ pub mod orphans;
 pub mod payload;
 pub mod processes;
 pub mod programs;
+pub mod python;
 pub mod records;
 pub mod restart;
 pub mod retention;

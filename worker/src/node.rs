@@ -502,6 +502,7 @@ impl Node {
             )),
             host: "127.0.0.1".into(),
             executor_ports: None,
+            python: tokio::sync::watch::channel(None).1,
             master_url: url.clone(),
             masters: firesteel_proto::masters::Masters::new(&url),
             authorities: None,

@@ -6,14 +6,14 @@ use crate::processes::Launch;
 use crate::supervisor::spec::{LAUNCH_FD, READY_FD};
 use firesteel_common::{
     ApplicationId, ApplicationSpec, DriverLaunch, ExecutorId, ExecutorLaunch, HEAD_BYTES, NotExecutable,
-    ProcessId, Program, ProgramLaunch, ShuffleLaunch, check_executable,
+    OnWorker, ProcessId, Program, ProgramLaunch, PythonLaunch, ShuffleLaunch, check_executable,
 };
 use rustix::fs::{Access, OFlags};
 use serde::Serialize;
 use std::fs::{File, Permissions};
 use std::io::{self, Read};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 pub struct Payload {
     pub argv: Vec<String>,
@@ -22,6 +22,8 @@ pub struct Payload {
     /// What it finds in its environment beside what every process does.
     pub env: Vec<(&'static str, String)>,
     pub document: String,
+    /// Unpacked archives that it reads.
+    pub archives: Vec<PathBuf>,
 }
 
 /// Fetches what has to be in the scratch directory. The error is in words for the user.
@@ -103,15 +105,18 @@ async fn program(
 ) -> Result<Payload, String> {
     let path = scratch.join(&program.name);
     fetch(context, &spec.artifact, &path).await?;
+    let mut archives = Vec::new();
     for file in &program.files {
-        fetch(context, &file.sha256, &scratch.join(&file.name)).await?;
-    }
-    make_executable(&path).map_err(|error| match error {
-        Unusable::NotExecutable(why) => {
-            format!("{} cannot be executed on this worker: {why}\nhint: {}", program.name, why.hint())
+        match program.unpacked_as(file) {
+            None => fetch(context, &file.sha256, &scratch.join(&file.name)).await?,
+            Some(directory) => {
+                let provided =
+                    crate::archives::provide(context, &file.sha256, &scratch.join(directory)).await;
+                archives.push(provided.map_err(|why| format!("cannot unpack {:?}: {why}", file.name))?);
+            }
         }
-        Unusable::Io(error) => format!("cannot prepare {}: {error}", program.name),
-    })?;
+    }
+    let id = &launch.id;
     let launch = ProgramLaunch {
         application: application.clone(),
         master: context.master_url.to_string(),
@@ -121,15 +126,27 @@ async fn program(
         scratch_dir: scratch.to_path_buf(),
         authorities: context.authorities.clone(),
     };
+    if spec.kind.is_pyspark() {
+        let python = context.python().await.executable;
+        let worker = Some(OnWorker { python, user: spec.user.clone(), cores: spec.driver.cores });
+        let document = document(&PythonLaunch { worker, ..PythonLaunch::new(launch, spec, program, path) })?;
+        return Ok(Payload { archives, ..engine(context, engine_arguments("python", &[], id), document) });
+    }
+    make_executable(&path).map_err(|error| match error {
+        Unusable::NotExecutable(why) => {
+            format!("{} cannot be executed on this worker: {why}\nhint: {}", program.name, why.hint())
+        }
+        Unusable::Io(error) => format!("cannot prepare {}: {error}", program.name),
+    })?;
     let argv = [path.display().to_string()].into_iter().chain(program.arguments.iter().cloned()).collect();
     let env = launch.environment(LAUNCH_FD).into();
-    Ok(Payload { argv, program: None, env, document: document(&launch)? })
+    Ok(Payload { argv, program: None, env, document: document(&launch)?, archives })
 }
 
 fn engine(context: &Context, arguments: Vec<String>, document: String) -> Payload {
     let engine = &context.programs.engine;
     let argv = [engine.path().display().to_string()].into_iter().chain(arguments).collect();
-    Payload { argv, program: engine.descriptor(), env: Vec::new(), document }
+    Payload { argv, program: engine.descriptor(), env: Vec::new(), document, archives: Vec::new() }
 }
 
 /// They end with a label for people who run `ps`.

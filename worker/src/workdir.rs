@@ -95,7 +95,9 @@ impl WorkDir {
         }
         let lock = lock(&root)?;
         let dir = Self { root, _lock: lock };
-        for sub in [dir.scratch_root(), dir.logs_root(), dir.shuffle_root(), dir.run_root()] {
+        for sub in
+            [dir.scratch_root(), dir.logs_root(), dir.shuffle_root(), dir.run_root(), dir.archives_root()]
+        {
             make_private_dir(&sub).map_err(|source| WorkDirError::Io {
                 action: "create",
                 path: sub,
@@ -111,6 +113,10 @@ impl WorkDir {
 
     pub fn scratch_root(&self) -> PathBuf {
         self.root.join("work")
+    }
+
+    pub fn archives_root(&self) -> PathBuf {
+        self.root.join("archives")
     }
 
     pub fn logs_root(&self) -> PathBuf {

@@ -58,6 +58,7 @@ impl Fixture {
             )),
             host: "127.0.0.1".into(),
             executor_ports: None,
+            python: tokio::sync::watch::channel(None).1,
             masters: Masters::new(&master_url),
             authorities: None,
             master_url,

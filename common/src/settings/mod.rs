@@ -123,3 +123,22 @@ impl<T> AnySetting for Setting<T> {
 pub fn find(key: &str) -> Option<&'static dyn AnySetting> {
     ALL.iter().copied().find(|setting| setting.about().is_called(key))
 }
+
+/// Settings that executors start with, or that all sessions have in common.
+pub fn is_of_application(key: &str) -> bool {
+    const PREFIXES: [&str; 5] = [
+        "firesteel.store.",
+        "firesteel.executor.",
+        "firesteel.cache.",
+        "firesteel.speculation",
+        "firesteel.test.",
+    ];
+    const KEYS: [&str; 5] = [
+        "firesteel.scheduler.mode",
+        "firesteel.shuffle.compression",
+        "firesteel.shuffle.inlineSize",
+        "firesteel.skew.minSize",
+        "firesteel.task.maxFailures",
+    ];
+    PREFIXES.iter().any(|prefix| key.starts_with(prefix)) || KEYS.contains(&key)
+}

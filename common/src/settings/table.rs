@@ -4,6 +4,13 @@ use super::values::*;
 use super::{About, AnySetting, Reader, Setting};
 use crate::{AXES, DeployMode, MemorySize, REQUIRE_AXES};
 
+/// The SQL of a script.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Dialect {
+    Firesteel,
+    Spark,
+}
+
 macro_rules! table {
     (
         submission { $($sid:ident: $stype:ty = $sof:expr, $sname:literal, $flag:literal, $variable:literal, $sdefault:literal, $smeaning:literal;)* }
@@ -40,7 +47,7 @@ table! {
             "A name for people";
         DRIVER_MEMORY: MemorySize = MEMORY,
             "firesteel.driver.memory", "--driver-memory", "FIRESTEEL_DRIVER_MEMORY", "512m",
-            "Memory of the driver, like 512m or 2g";
+            "Memory of the driver, like 512m or 2g; a PySpark script and its driver share it, and have 1g by default";
         DRIVER_CORES: u32 = COUNT,
             "firesteel.driver.cores", "--driver-cores", "FIRESTEEL_DRIVER_CORES",
             "0, of a program 1",
@@ -144,6 +151,23 @@ table! {
             },
             Engine, "firesteel.submit.workingDirectory", "where submit is called",
             "directory that relative paths in the script start from";
+        DIALECT: Dialect = Type {
+                words: "firesteel or spark",
+                example: "spark",
+                read: |text| match text.trim_matches('\'').to_ascii_lowercase().as_str() {
+                    "firesteel" => Some(Dialect::Firesteel),
+                    "spark" => Some(Dialect::Spark),
+                    _ => None,
+                },
+            },
+            Engine, "firesteel.sql.dialect", "firesteel",
+            "the SQL that a script is written in; its first statement may SET it, too";
+        PYTHON: String = Type { words: "a path", example: "./env/bin/python", ..TEXT }, Engine, "firesteel.pyspark.python",
+            "python3, in cluster mode the worker's",
+            "the Python that runs a PySpark script; also spark.pyspark.python and PYSPARK_PYTHON";
+        TIME_ZONE: String = Type { words: "a time zone", example: "Europe/Berlin", ..TEXT }, Engine, "firesteel.submit.timeZone",
+            "that of submit's machine",
+            "the time zone of a PySpark script, and the default of spark.sql.session.timeZone";
         SCRIPT: String = TEXT, SubmissionApi, "firesteel.script", "",
             "the text of an SQL script to run";
         APPLICATION_KIND: String = Type { words: "sql or program", example: "program", ..TEXT }, SubmissionApi, "firesteel.application.kind", "sql",

@@ -119,6 +119,21 @@ pub enum Command {
         number: u32,
         at_ms: u64,
     },
+    /// A script has said what its application is like. Executors that were started otherwise are replaced. Of level [`crate::PYSPARK_LEVEL`].
+    ConfigureApplication {
+        application: ApplicationId,
+        name: String,
+        executor: Resources,
+        executors: firesteel_common::ExecutorCount,
+        conf: std::collections::BTreeMap<String, String>,
+        at_ms: u64,
+    },
+    /// Of level [`crate::PYSPARK_LEVEL`].
+    SetWorkerPython {
+        id: WorkerId,
+        incarnation: u64,
+        python: firesteel_common::WorkerPython,
+    },
     /// Somebody wants nothing to be granted to a waiting application, or takes that back.
     SetApplicationHeld {
         application: ApplicationId,

@@ -15,12 +15,14 @@ use std::sync::Arc;
 /// During a rolling upgrade masters of two builds run side by side, and each must be able to apply whatever is committed.
 /// So a command of a newer level may only be proposed once [`ClusterState::feature_level`] says so, and the state says so
 /// once every member's build knows that level ([`crate::feature_level_to_set`]).
-pub const FEATURE_LEVEL: u32 = 5;
+pub const FEATURE_LEVEL: u32 = 6;
 /// What 0.1.0 knows, the oldest build whose data are read and which may run beside this one. A cluster is below it only until its first
 /// masters have said what they know; what a log has from that moment must come out the same again.
 pub const BASE_LEVEL: u32 = 4;
 /// From this level on every application can ask for executors while it runs, and give them back.
 pub const ELASTIC_LEVEL: u32 = 5;
+/// From this level on there are PySpark scripts, which configure their applications, and workers have Pythons.
+pub const PYSPARK_LEVEL: u32 = 6;
 
 /// The replicated state. Cloning copies pointers; it serialises the same on every master.
 ///
@@ -119,6 +121,9 @@ pub struct Worker {
     /// What could not be started on it last, unless something has come up there since.
     #[serde(default)]
     pub launch_failure: Option<LaunchFailure>,
+    /// `None` until it has told, which builds without PySpark never do.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub python: Option<firesteel_common::WorkerPython>,
 }
 
 /// A worker could not start a process, so that nothing of it ever ran.
@@ -204,6 +209,9 @@ pub struct Application {
     /// With how few executors it goes on, if its driver has said so.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub executors_min: Option<u32>,
+    /// What was submitted, once its script has changed `spec`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub submitted_spec: Option<Arc<ApplicationSpec>>,
     /// Programs: how the process ended that was its result.
     #[serde(default)]
     pub program_end: Option<ProcessEnd>,
@@ -453,5 +461,17 @@ impl ClusterState {
                 matches: several.iter().take(5).map(|(id, _)| (*id).to_owned()).collect(),
             }),
         }
+    }
+}
+
+/// To be asked before anything of [`PYSPARK_LEVEL`] is proposed: a master of an older build would apply it otherwise than this one.
+pub fn check_pyspark_level(state: &ClusterState) -> Result<(), crate::Rejection> {
+    match state.feature_level {
+        PYSPARK_LEVEL.. => Ok(()),
+        current => Err(crate::Rejection::LevelTooLow {
+            what: "PySpark scripts".to_owned(),
+            needed: PYSPARK_LEVEL,
+            current,
+        }),
     }
 }

@@ -92,6 +92,9 @@ async fn submit_unseen(
 ) -> Result<Submitted, Status> {
     cluster.must_lead()?;
     check_share(&cluster.state(), &spec.user, &key)?;
+    if spec.kind.is_pyspark() {
+        firesteel_master_core::check_pyspark_level(&cluster.state()).map_err(|why| rejected(&why))?;
+    }
     if spec.deploy_mode == DeployMode::Cluster {
         for artifact in spec.artifacts() {
             if !obtain(cluster, artifact).await.unwrap_or(false) {

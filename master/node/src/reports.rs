@@ -74,3 +74,19 @@ pub fn reconcile(
 pub fn address(text: String) -> Result<String, InvalidMessage> {
     if is_address(&text) { Ok(text) } else { Err(InvalidMessage::Address(text.chars().take(255).collect())) }
 }
+
+/// The command for a worker's Python, unless the state has it so.
+pub fn python(
+    state: &ClusterState,
+    id: &WorkerId,
+    incarnation: u64,
+    told: &v1::WorkerPython,
+) -> Option<Command> {
+    let version = |text: &str| text.chars().filter(char::is_ascii_graphic).take(32).collect();
+    let python =
+        firesteel_common::WorkerPython { version: version(&told.version), pyspark: version(&told.pyspark) };
+    let worker = state.worker(id).filter(|worker| worker.incarnation == incarnation)?;
+    let is_news = state.feature_level() >= firesteel_master_core::PYSPARK_LEVEL
+        && worker.python.as_ref() != Some(&python);
+    is_news.then(|| Command::SetWorkerPython { id: id.clone(), incarnation, python })
+}

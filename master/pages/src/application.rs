@@ -56,7 +56,7 @@ fn heading(view: &View, app: &Application) -> Markup {
             @if app.is_cluster_mode() && let Some((attempt, _)) = app.driver() {
                 @let log = format!("{at}/log/driver-{attempt}");
                 a.button href=(format!("{log}?stream=stdout")) { "Result" }
-                a.button href=(format!("{log}?stream=stderr")) { @if app.spec.kind.reports_result() { "Driver log" } @else { "Program log" } }
+                a.button href=(format!("{log}?stream=stderr")) { @if app.spec.kind.needs_executors() { "Driver log" } @else { "Program log" } }
             }
             @if app.state == ApplicationState::Waiting && view.may(Access::Operate) && view.published.leader {
                 @let act = if app.is_held() { "resume" } else { "hold" };
@@ -101,6 +101,7 @@ fn obstacle_text(obstacle: &Obstacle) -> String {
         Obstacle::LacksMemory { free_mib } => format!("lacks memory: {} free", memory(*free_mib)),
         Obstacle::Draining => "is being drained".to_owned(),
         Obstacle::CannotLaunch { why } => format!("avoided: the last process there {why}"),
+        Obstacle::LacksPython => "has no Python with PySpark 4".to_owned(),
         Obstacle::LacksIsolation => "does not isolate as the application demands".to_owned(),
         Obstacle::TooFewAtOnce => "no room for all executors that start at the same time".to_owned(),
         Obstacle::NoRoomForDriver => "no room for the driver at the same time".to_owned(),
@@ -118,7 +119,7 @@ fn facts(view: &View, app: &Application) -> Markup {
         dl.facts {
             (fact("User", html! { span.name { (spec.user) } }))
             @match spec.program() {
-                Some(program) => (fact("Program", html! { code { (program.name) } })),
+                Some(program) => (fact(if spec.kind.is_pyspark() { "PySpark script" } else { "Program" }, html! { code { (program.name) } })),
                 None => (fact("Script", html! { code { (spec.resource) } })),
             }
             @if let Some(code) = app.exit_code() { (fact("Exit code", code)) }

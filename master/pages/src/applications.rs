@@ -119,7 +119,7 @@ fn row(view: &View, app: &Application) -> Markup {
         tr id=(app.id) {
             (cell("Application", html! {
                 a href=(application_path(&app.id)) { code { (app.id) } }
-                div.name { (app.spec.name) @if app.spec.program().is_some() { span.quiet { " · program" } } }
+                div.name { (app.spec.name) @if app.spec.program().is_some() { span.quiet { " · " (app.spec.kind.as_str()) } } }
             }))
             (cell("User", html! { span.name { (app.spec.user) } }))
             (cell("State", state(view, app)))

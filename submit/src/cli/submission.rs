@@ -29,12 +29,28 @@ pub enum ResultFormat {
 /// What only a submission takes.
 #[derive(Debug, Args)]
 pub struct Submission {
-    /// The SQL script to run, or a program and its arguments
-    #[arg(value_name = "SCRIPT.sql | PROGRAM", trailing_var_arg = true, num_args = 0..)]
+    /// The SQL script to run, or a PySpark script or a program and its arguments
+    #[arg(value_name = "SCRIPT.sql | SCRIPT.py | PROGRAM", trailing_var_arg = true, num_args = 0..)]
     pub words: Vec<OsString>,
-    /// Files that are sent along with a program and lie in its working directory; may be repeated
+    /// Files that are sent along with a program or a PySpark script and lie in its working directory; may be repeated
     #[arg(long, value_name = "FILE,…", value_delimiter = ',')]
     pub files: Vec<PathBuf>,
+
+    /// Modules (.py) and packages (.zip, .egg, .whl) that a PySpark script imports; may be repeated
+    #[arg(long, value_name = "FILE,…", value_delimiter = ',')]
+    pub py_files: Vec<PathBuf>,
+
+    /// Archives (.tar.gz, .tar, .zip) that are unpacked for a PySpark script: env.tar.gz#env becomes ./env; may be repeated
+    #[arg(long, value_name = "FILE[#NAME],…", value_delimiter = ',')]
+    pub archives: Vec<String>,
+
+    /// The Python that runs a PySpark script [default: python3, in cluster mode the worker's] [env: PYSPARK_PYTHON]
+    #[arg(long, value_name = "PATH")]
+    pub python: Option<String>,
+
+    /// The SQL that the script is written in: firesteel or spark [default: firesteel]
+    #[arg(long, value_name = "NAME")]
+    pub dialect: Option<String>,
     #[arg(long, value_name = "MODE", hide_possible_values = true, help = DEPLOY_MODE.about.help())]
     pub deploy_mode: Option<DeployModeArg>,
     #[arg(long, help = NAME.about.help())]
@@ -84,8 +100,4 @@ pub struct Submission {
     pub jars: Option<OsString>,
     #[arg(long, hide = true)]
     pub packages: Option<OsString>,
-    #[arg(long, hide = true)]
-    pub py_files: Option<OsString>,
-    #[arg(long, hide = true)]
-    pub archives: Option<OsString>,
 }

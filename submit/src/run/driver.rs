@@ -47,6 +47,7 @@ impl Driver {
             .args(["driver", "--launch-fd", &read.as_raw_fd().to_string()])
             // For people who run `ps`.
             .arg(crate::display::one_line(run.application.file_name()))
+            .stdin(Stdio::null())
             .stdout(if capture_stdout { Stdio::piped() } else { Stdio::inherit() })
             .stderr(if run.verbose { Stdio::inherit() } else { Stdio::piped() });
         let child = start(command, &read)
@@ -61,8 +62,15 @@ impl Driver {
             return Err(Failure::usage(format!("{} is no program", run.application.resource)));
         };
         for (file, path) in program.files.iter().zip(files) {
-            std::fs::copy(path, scratch.path().join(&file.name))
-                .map_err(|error| local(&format!("cannot copy {} for the program", path.display()), &error))?;
+            match program.unpacked_as(file) {
+                Some(directory) => {
+                    firesteel_archives::unpack(path, &scratch.path().join(directory), u64::MAX)
+                        .map_err(|error| local(&format!("cannot unpack {}", path.display()), &error))?
+                }
+                None => std::fs::copy(path, scratch.path().join(&file.name)).map(drop).map_err(|error| {
+                    local(&format!("cannot copy {} for the program", path.display()), &error)
+                })?,
+            }
         }
         let launch = ProgramLaunch {
             application: application_id(id)?,
@@ -73,6 +81,15 @@ impl Driver {
             scratch_dir: scratch.path().to_owned(),
             authorities: run.authorities.clone(),
         };
+        if program.pyspark.is_some() {
+            let launch = firesteel_common::PythonLaunch::new(
+                launch,
+                &run.settings.spec,
+                program,
+                run.application.path.clone(),
+            );
+            return Self::spawn_python(run, &launch, scratch);
+        }
         // Unlike a pipe it takes a document of any size, also if the program never reads it.
         let document = memory_file(&serde_json::to_vec(&launch).map_err(indescribable)?)
             .map_err(|error| local("cannot hold the launch document", &error))?;
@@ -83,10 +100,27 @@ impl Driver {
             .args(&program.arguments)
             .envs(launch.environment(document.as_raw_fd()))
             .current_dir(scratch.path())
+            .stdin(Stdio::null())
             .stdout(Stdio::inherit())
             .stderr(Stdio::inherit());
         let child = start(command, &document)
             .map_err(|error| local(&format!("cannot execute {}", path.display()), &error))?;
+        Ok(Self::of(child, None, scratch))
+    }
+
+    /// A script has this terminal and this directory, as if Python had been called.
+    fn spawn_python(
+        run: &Run,
+        launch: &firesteel_common::PythonLaunch,
+        scratch: Scratch,
+    ) -> Result<Self, Failure> {
+        let document = memory_file(&serde_json::to_vec(launch).map_err(indescribable)?)
+            .map_err(|error| local("cannot hold the launch document", &error))?;
+        let mut command = Command::new(engine()?);
+        command
+            .args(["python", "--launch-fd", &document.as_raw_fd().to_string(), "--"])
+            .arg(crate::display::one_line(run.application.file_name()));
+        let child = start(command, &document).map_err(|error| local("cannot start the driver", &error))?;
         Ok(Self::of(child, None, scratch))
     }
 
@@ -194,7 +228,7 @@ impl Driver {
 /// Starts `command` with `inherited` left open in it. Must be called on the main thread, as the death signal follows the
 /// thread.
 fn start(mut command: Command, inherited: &OwnedFd) -> io::Result<Child> {
-    command.stdin(Stdio::null()).kill_on_drop(true);
+    command.kill_on_drop(true);
     let parent = rustix::process::getpid();
     let inherited = inherited.as_raw_fd();
     // SAFETY: between fork and exec only async-signal-safe system calls are made, nothing is allocated, and

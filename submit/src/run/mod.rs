@@ -51,6 +51,11 @@ impl Run {
         {
             spec.conf.insert(WORKING_DIRECTORY.about.name.into(), directory.into());
         }
+        if spec.kind.is_pyspark() || spec.conf.contains_key(firesteel_common::settings::DIALECT.about.name) {
+            for Property { key, value, .. } in crate::pyspark::surroundings(spec.deploy_mode) {
+                spec.conf.entry(key).or_insert(value);
+            }
+        }
         // Once more, with the setting that has come in since.
         spec.validate().map_err(Failure::usage)
     }

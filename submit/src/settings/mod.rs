@@ -131,5 +131,12 @@ fn said_by(common: &Common, flags: &Submission) -> Vec<Property> {
     let property = |(about, value): (&settings::About, Option<String>)| {
         Some(Property { key: about.name.to_owned(), value: value?, origin: about.flag.to_owned() })
     };
-    said.into_iter().filter_map(property).collect()
+    let travelling = [
+        (&settings::PYTHON.about, "--python", &flags.python),
+        (&settings::DIALECT.about, "--dialect", &flags.dialect),
+    ];
+    let travelling = travelling.into_iter().filter_map(|(about, flag, value)| {
+        Some(Property { origin: flag.to_owned(), ..property((about, value.clone()))? })
+    });
+    said.into_iter().filter_map(property).chain(travelling).collect()
 }

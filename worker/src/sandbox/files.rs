@@ -22,6 +22,8 @@ pub struct FileRules {
     pub work_dir: Option<PathBuf>,
     /// Readable and writable wherever it is: scratch and map outputs.
     pub own: Vec<PathBuf>,
+    /// Readable although it is in the worker's directory: unpacked archives.
+    pub lent: Vec<PathBuf>,
     /// The program, and whatever else has to be readable.
     pub readable: Vec<PathBuf>,
     /// Never writable, unless a data directory is inside: where the worker's own programs are, and what else is started by others.
@@ -285,7 +287,7 @@ impl FileRules {
         let tmp = Some(PathBuf::from("/tmp")).filter(|_| mounted && self.private_tmp());
         let own = self.own.iter().cloned();
         grants.write.extend(devices.chain(tmp).chain(own).filter_map(|path| (look.real)(&path)));
-        grants.read.extend(self.readable.iter().filter_map(|path| (look.real)(path)));
+        grants.read.extend(self.readable.iter().chain(&self.lent).filter_map(|path| (look.real)(path)));
         grants.read.extend(grants.write.iter().cloned());
         grants
     }

@@ -45,7 +45,7 @@ pub(super) fn submit(
     }
     if let Some(known) = state.application_of_key(&key) {
         let id = known.id.clone();
-        return match *known.spec == spec {
+        return match **known.submitted_spec.as_ref().unwrap_or(&known.spec) == spec {
             true => Ok(Outcome::Submitted { id }),
             false => Err(Rejection::KeyReused { key, application: id }),
         };
@@ -90,6 +90,7 @@ pub(super) fn submit(
         driver_retry_at_ms: 0,
         executors_asked: None,
         executors_min: None,
+        submitted_spec: None,
         program_end: None,
         hold: None,
         record: None,
@@ -281,4 +282,31 @@ pub(super) fn end_application(
         let Some(oldest) = state.finished.keys().next().copied() else { break };
         history::forget_end(state, oldest);
     }
+}
+
+pub(super) fn configure(
+    state: &mut ClusterState,
+    id: &ApplicationId,
+    change: impl FnOnce(ApplicationSpec) -> ApplicationSpec,
+    at_ms: u64,
+) -> Result<(), Rejection> {
+    let app = active(state, id)?;
+    let spec = change(ApplicationSpec::clone(&app.spec));
+    spec.validate().map_err(|e| Rejection::InvalidSpec(e.to_string()))?;
+    let fits = spec.executor == app.spec.executor && spec.conf == app.spec.conf;
+    let replaced = app.live_executors().skip(if fits { spec.executor_target() as usize } else { 0 });
+    let process = |(number, _)| {
+        firesteel_common::ProcessId::Executor(firesteel_common::ExecutorId {
+            application: id.clone(),
+            number,
+        })
+    };
+    let replaced: Vec<_> = replaced.map(process).collect();
+    end_processes(state, &replaced, ExecutorState::Exited, "its script has asked for other executors", at_ms);
+    if let Some(app) = state.applications.get_mut(id).map(Arc::make_mut) {
+        let before = std::mem::replace(&mut app.spec, Arc::new(spec));
+        app.submitted_spec.get_or_insert(before);
+        (app.executors_asked, app.executors_min) = (None, None);
+    }
+    Ok(())
 }

@@ -54,6 +54,7 @@ fn try_apply(state: &mut ClusterState, index: u64, command: Command) -> Result<O
                 draining: false,
                 axes,
                 launch_failure: None,
+                python: None,
             };
             workers::register(state, worker)?;
         }
@@ -75,6 +76,17 @@ fn try_apply(state: &mut ClusterState, index: u64, command: Command) -> Result<O
         }
         Command::ReleaseExecutor { application, number, at_ms } => {
             processes::release_executor(state, application, number, at_ms)?;
+        }
+        Command::ConfigureApplication { application, name, executor, executors, conf, at_ms } => {
+            let change = |spec| firesteel_common::ApplicationSpec { name, executor, executors, conf, ..spec };
+            applications::configure(state, &application, change, at_ms)?;
+        }
+        Command::SetWorkerPython { id, incarnation, python } => {
+            if let Some(worker) =
+                state.workers.get_mut(&id).filter(|worker| worker.incarnation == incarnation)
+            {
+                std::sync::Arc::make_mut(worker).python = Some(python);
+            }
         }
         Command::ProcessStarted { process, address, at_ms } => {
             processes::started(state, &process, address, at_ms)?;

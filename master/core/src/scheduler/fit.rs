@@ -30,6 +30,8 @@ pub(super) struct Offer<'a> {
 #[derive(Debug)]
 pub(super) struct Terms<'a> {
     axes: Vec<&'a str>,
+    /// The specification of a PySpark script whose driver is to be placed.
+    needs_python: Option<&'a firesteel_common::ApplicationSpec>,
     /// What it has on each worker and keeps.
     own: BTreeMap<&'a WorkerId, Resources>,
     suspects: BTreeMap<&'a WorkerId, Setback<'a>>,
@@ -49,6 +51,7 @@ impl<'a> Terms<'a> {
         }
         let mut terms = Self {
             axes: app.spec.required_axes().collect(),
+            needs_python: (step.driver.is_some() && app.spec.kind.is_pyspark()).then_some(&*app.spec),
             own,
             avoids_suspects: !suspects.is_empty(),
             suspects,
@@ -72,8 +75,15 @@ impl<'a> Terms<'a> {
         worker.isolates(&self.axes)
     }
 
+    pub fn has_python(&self, worker: &Worker) -> bool {
+        self.needs_python.is_none_or(|spec| worker.python.as_ref().is_some_and(|python| python.serves(spec)))
+    }
+
     fn admit(&self, worker: &Worker) -> bool {
-        worker.takes_work() && self.isolates(worker) && self.avoided(worker).is_none()
+        worker.takes_work()
+            && self.isolates(worker)
+            && self.has_python(worker)
+            && self.avoided(worker).is_none()
     }
 
     fn offer(&self, (worker, free): &(&'a Worker, Resources)) -> Offer<'a> {

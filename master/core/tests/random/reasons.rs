@@ -78,6 +78,7 @@ fn check_workers(
                 *free_mib == worker.free().memory_mib && *free_mib < need.memory_mib
             }
             Obstacle::Draining => worker.draining,
+            Obstacle::LacksPython => !worker.python.as_ref().is_some_and(|python| python.serves(&app.spec)),
             Obstacle::LacksIsolation => app.spec.required_axes().any(|axis| !worker.axes.contains(axis)),
             Obstacle::CannotLaunch { why } => !why.is_empty(),
             Obstacle::TooFewAtOnce => has_room && range.min > 1,

@@ -52,6 +52,40 @@ impl v1::drivers_server::Drivers for DriversService {
         Ok(Response::new(stream(&self.cluster, |sender| serve(cluster, id, inbound, sender))))
     }
 
+    async fn tell(&self, request: Request<v1::TellRequest>) -> Result<Response<v1::TellResponse>, Status> {
+        let by = By::stranger(&request);
+        let request = request.into_inner();
+        let id = convert::application_id(&request.application_id)?;
+        self.cluster.read_barrier().await?;
+        let state = self.cluster.state();
+        let app = self.cluster.authorised(&by, "Drivers/Tell", &state, (&id, request.token.as_str()))?;
+        if let Some(progress) = request.progress {
+            keep(&self.cluster, &id, progress);
+        }
+        let spec = app
+            .spec
+            .configured(&request.settings)
+            .map_err(|error| Status::invalid_argument(error.to_string()))?;
+        if spec != *app.spec {
+            firesteel_master_core::check_pyspark_level(&state).map_err(|why| rejected(&why))?;
+            let firesteel_common::ApplicationSpec { name, executor, executors, conf, .. } = spec;
+            let command = Command::ConfigureApplication {
+                application: id.clone(),
+                name,
+                executor,
+                executors,
+                conf,
+                at_ms: now_ms(),
+            };
+            propose(&self.cluster, vec![command]).await?;
+        }
+        let state = self.cluster.state();
+        let executors = state.application(&id).into_iter().flat_map(|app| &app.executors);
+        let ended =
+            executors.filter(|(_, executor)| !executor.is_live()).map(|(number, _)| *number).collect();
+        Ok(Response::new(v1::TellResponse { ended }))
+    }
+
     async fn finish(
         &self,
         request: Request<v1::FinishRequest>,

@@ -277,7 +277,13 @@ async fn hear(
                     worker.heard.send_replace(report.sequence);
                 }
                 let state = cluster.state();
-                let commands = reconcile(&state, &worker.id, worker.incarnation, report.processes, now_ms())?;
+                let mut commands =
+                    reconcile(&state, &worker.id, worker.incarnation, report.processes, now_ms())?;
+                commands.extend(
+                    report.python.and_then(|told| {
+                        crate::reports::python(&state, &worker.id, worker.incarnation, &told)
+                    }),
+                );
                 let outcomes = cluster.propose(commands).await.map_err(|e| cluster.propose_status(e))?;
                 for (index, outcome) in outcomes {
                     tracing::debug!(worker = %worker.id, index, ?outcome, "a report");

@@ -60,10 +60,9 @@ pub fn attention(
         let href = format!("/app/{}", app.id);
         if let Some(why) = why.get(&app.id) {
             let never = !why.workers.is_empty()
-                && why
-                    .workers
-                    .values()
-                    .all(|o| matches!(o, Obstacle::TooSmall { .. } | Obstacle::LacksIsolation));
+                && why.workers.values().all(|o| {
+                    matches!(o, Obstacle::TooSmall { .. } | Obstacle::LacksIsolation | Obstacle::LacksPython)
+                });
             if never {
                 note(true, format!("{} can run on none of the workers", app.id), href.clone());
             }

@@ -59,7 +59,7 @@ pub fn isolate(plan: &Plan<'_>) -> Result<(), String> {
     err("separate the mounts of", root, mount(None, root, None, libc::MS_SLAVE | libc::MS_REC, None))?;
     // Copies of what stays writable, made while it is.
     let mut kept = Vec::new();
-    for path in &plan.rules.own {
+    for path in plan.rules.own.iter().chain(&plan.rules.lent) {
         kept.push((path.clone(), copy(path)?));
     }
     if plan.rules.private_tmp() {
@@ -107,6 +107,7 @@ pub fn isolate(plan: &Plan<'_>) -> Result<(), String> {
     for (path, tree) in kept {
         err("mount", &path, move_mount(&tree, &path))?;
     }
+    plan.rules.lent.iter().try_for_each(|path| set_read_only(path))?;
     if let Some(covered) = &covered {
         // Paths below it are out of sight already.
         let elsewhere =

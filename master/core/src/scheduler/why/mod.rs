@@ -44,6 +44,8 @@ pub enum Obstacle {
     Draining,
     /// It does not isolate as the application demands.
     LacksIsolation,
+    /// It has no Python that runs the script.
+    LacksPython,
     /// Something could not be started there, and there are others. Why, in words that follow a process's name.
     CannotLaunch {
         why: String,
@@ -172,6 +174,8 @@ impl<'r, 'a> Case<'r, 'a> {
             Obstacle::CannotLaunch { why: first_line(why) }
         } else if !self.terms.isolates(offer.worker) {
             Obstacle::LacksIsolation
+        } else if !self.terms.has_python(offer.worker) {
+            Obstacle::LacksPython
         } else if !offer.capacity.fits(need) {
             Obstacle::TooSmall { capacity: offer.capacity }
         } else if offer.free.cores < need.cores {
@@ -224,6 +228,10 @@ impl<'r, 'a> Case<'r, 'a> {
                 "No worker isolates as {REQUIRE_AXES} demands ({}); demand less, or see the table of a worker for what it lacks.",
                 axes.join(", ")
             );
+        }
+        if !self.offers().any(|offer| open(offer.worker) && self.terms.has_python(offer.worker)) {
+            return "No worker has a Python with PySpark 4; pip install pyspark-client there, start workers with --python, or send an \
+                    environment along with --archives.".to_owned();
         }
         let (need, flags) = (self.step.first(), self.flags());
         let largest_cores = self.offers().map(|offer| offer.capacity.cores).max().unwrap_or(0);

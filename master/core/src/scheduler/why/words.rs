@@ -41,6 +41,10 @@ pub(super) fn counts(workers: &BTreeMap<WorkerId, Obstacle>) -> String {
         let free = MemorySize::from_mib(most);
         parts.push(format!("{} (most free: {free})", many(n, "lacks memory", "lack memory")));
     }
+    let bare = count(|o| *o == Obstacle::LacksPython);
+    if bare > 0 {
+        parts.push(many(bare, "lacks PySpark", "lack PySpark"));
+    }
     let lax = count(|o| *o == Obstacle::LacksIsolation);
     if lax > 0 {
         parts.push(many(lax, "does not isolate as demanded", "do not isolate as demanded"));

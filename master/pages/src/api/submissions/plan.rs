@@ -66,6 +66,7 @@ pub fn plan(request: Create, user: &str) -> Result<Plan, String> {
             name: file.unwrap_or_else(|| "program".to_owned()),
             arguments: request.app_args.clone(),
             files: Vec::new(),
+            pyspark: None,
         }),
         (Some("program"), Source::Script(_)) => {
             return Err(format!("{} is an SQL script, not a program", SCRIPT.about.name));

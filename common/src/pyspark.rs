@@ -1,0 +1,106 @@
+//! Applications in Spark's languages: what a PySpark script brings along, and which of Spark's settings mean something here.
+
+use crate::settings::{self, InvalidSetting, Property, STORE};
+use crate::{ApplicationSpec, ExecutorCount};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// What makes a [`Program`](crate::Program) a script that the engine starts with Python. Names are those of its files.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PySpark {
+    /// On the script's path.
+    pub py_files: Vec<String>,
+    /// Each with the name of the directory that it becomes.
+    pub archives: BTreeMap<String, String>,
+}
+
+/// The Python of a worker. Versions are empty for what it lacks.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WorkerPython {
+    pub version: String,
+    pub pyspark: String,
+}
+
+impl WorkerPython {
+    /// Whether it can be the driver's of this application: the script brings a Python, or the worker's has a PySpark that is new enough.
+    pub fn serves(&self, spec: &ApplicationSpec) -> bool {
+        let major = self.pyspark.split('.').next().and_then(|major| major.parse::<u32>().ok());
+        major >= Some(4) || spec.conf.contains_key(settings::PYTHON.about.name)
+    }
+}
+
+/// Our name for a setting of Spark's or Hadoop's that has another one here.
+pub fn our_name(key: &str) -> Option<String> {
+    let store = |option: &str| Some(format!("{STORE}{option}"));
+    match key.strip_prefix("spark.")? {
+        "pyspark.python" | "pyspark.driver.python" => Some(settings::PYTHON.about.name.to_owned()),
+        "driver.maxResultSize" => Some(settings::RESULT_MAX.about.name.to_owned()),
+        "hadoop.fs.s3a.access.key" => store("aws_access_key_id"),
+        "hadoop.fs.s3a.secret.key" => store("aws_secret_access_key"),
+        "hadoop.fs.s3a.session.token" => store("aws_session_token"),
+        "hadoop.fs.s3a.endpoint" => store("aws_endpoint"),
+        "hadoop.fs.s3a.endpoint.region" => store("aws_region"),
+        _ => None,
+    }
+}
+
+/// The settings of ours that one of Spark's stands for. Hadoop takes an endpoint without a scheme, and plain HTTP without being told.
+pub fn translated(key: &str, value: &str) -> Vec<(String, String)> {
+    let Some(name) = our_name(key) else { return Vec::new() };
+    match name.ends_with("endpoint") {
+        true if value.starts_with("http://") => {
+            vec![(name, value.to_owned()), (format!("{STORE}allow_http"), "true".to_owned())]
+        }
+        true if !value.contains("://") => vec![(name, format!("https://{value}"))],
+        _ => vec![(name, value.to_owned())],
+    }
+}
+
+/// Whether an SQL script begins with `SET firesteel.sql.dialect = spark`.
+pub fn names_spark_dialect(script: &str) -> bool {
+    let mut rest = script.trim_start_matches('\u{feff}').trim_start();
+    while let Some(end) =
+        [("--", "\n"), ("/*", "*/")].iter().find_map(|(start, end)| rest.starts_with(start).then_some(end))
+    {
+        rest = rest.split_once(end).map_or("", |(_, rest)| rest.trim_start());
+    }
+    let first = rest.chars().take_while(|c| *c != ';').filter(|c| !c.is_whitespace() && *c != '\'').take(64);
+    first.collect::<String>().eq_ignore_ascii_case(&format!("set{}=spark", settings::DIALECT.about.name))
+}
+
+/// Whether executors have to be started with this setting, or the master has to know it.
+pub fn shapes_application(key: &str) -> bool {
+    let shape = [
+        &settings::NAME.about,
+        &settings::EXECUTOR_MEMORY.about,
+        &settings::EXECUTOR_CORES.about,
+        &settings::EXECUTORS.about,
+        &settings::TOTAL_CORES.about,
+    ];
+    shape.iter().any(|about| about.is_called(key)) || settings::is_of_application(key)
+}
+
+impl ApplicationSpec {
+    /// The same application with what its script has said in `SparkSession.builder`, which counts before flags, as in Spark.
+    pub fn configured(&self, said: &BTreeMap<String, String>) -> Result<Self, InvalidSetting> {
+        let mut spec = self.clone();
+        for (key, value) in said.iter().filter(|(key, _)| shapes_application(key)) {
+            let property = Property::of(key, value);
+            if settings::NAME.about.is_called(key) {
+                spec.name = settings::NAME.value(&property)?;
+            } else if settings::EXECUTOR_MEMORY.about.is_called(key) {
+                spec.executor.memory_mib = settings::EXECUTOR_MEMORY.value(&property)?.mib();
+            } else if settings::EXECUTOR_CORES.about.is_called(key) {
+                spec.executor.cores = settings::EXECUTOR_CORES.value(&property)?;
+            } else if settings::EXECUTORS.about.is_called(key) {
+                spec.executors = ExecutorCount::Exactly(settings::EXECUTORS.value(&property)?);
+            } else if settings::TOTAL_CORES.about.is_called(key) {
+                spec.executors = ExecutorCount::TotalCores(settings::TOTAL_CORES.value(&property)?);
+            } else {
+                settings::check(&property, false)?;
+                spec.conf.insert(key.clone(), value.clone());
+            }
+        }
+        Ok(spec)
+    }
+}

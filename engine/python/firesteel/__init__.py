@@ -1,0 +1,35 @@
+"""What a PySpark script needs to run here as it stands. The driver puts this package on the script's path."""
+
+import importlib
+import os
+import re
+import sys
+from importlib.machinery import PathFinder
+
+OLDEST_PYSPARK = 4
+
+
+def become_pyspark() -> None:
+    """Turns the module `pyspark` that is being imported into the installed one, and completes it."""
+    site = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+    spec = PathFinder.find_spec("pyspark", [path for path in sys.path if os.path.abspath(path) != site])
+    other = "or name another Python with submit --python"
+    if spec is None or spec.loader is None:
+        hint = f"{sys.executable} -m pip install pyspark-client, {other}"
+        raise ModuleNotFoundError(f"{sys.executable} has no PySpark\nhint: {hint}", name="pyspark")
+    module = sys.modules["pyspark"]
+    module.__spec__, module.__loader__, module.__file__ = spec, spec.loader, spec.origin
+    module.__path__ = list(spec.submodule_search_locations or [])
+    version = importlib.import_module("pyspark.version").__version__
+    if int(re.split(r"\D", version)[0]) < OLDEST_PYSPARK:
+        hint = f"{sys.executable} -m pip install --upgrade pyspark[connect], {other}"
+        raise ImportError(f"{sys.executable} has PySpark {version}, and 4.0 or later is needed\nhint: {hint}")
+    # The full PySpark would start a JVM. With this it behaves as the thin client does.
+    vars(importlib.import_module("pyspark.util"))["_is_remote_only"] = True
+    os.environ["SPARK_CONNECT_MODE_ENABLED"] = "1"
+    spec.loader.exec_module(module)
+
+    from firesteel import client, context
+
+    context.install(module)
+    client.install()

@@ -1,0 +1,102 @@
+"""Leads PySpark's client to the driver, and tells the driver where in the script it is."""
+
+from __future__ import annotations
+
+import functools
+import os
+import signal
+import sys
+import traceback
+from types import FrameType, TracebackType
+from typing import Any
+from urllib.parse import urlparse
+
+import pyspark
+from pyspark.sql.connect.client.core import DefaultChannelBuilder, SparkConnectClient
+from pyspark.sql.session import SparkSession
+
+DRIVER = os.environ["FIRESTEEL_DRIVER"]
+HERE = os.environ["SPARK_REMOTE"]
+LIBRARIES = (os.path.dirname(pyspark.__file__) + os.sep, DRIVER + os.sep)
+
+
+def install() -> None:
+    builder = SparkSession.Builder
+    # The submission says where it runs. A script's .master("local[4]") is for its author's machine.
+    builder._validate_startup_urls = lambda self: None
+    for name in ("getOrCreate", "create"):
+        setattr(builder, name, _in_this_application(getattr(builder, name)))
+
+    by_address = DefaultChannelBuilder.toChannel
+    DefaultChannelBuilder.toChannel = lambda self: _to_driver(self) if _is_here(self.url.netloc) else by_address(self)
+
+    plain_request = SparkConnectClient._execute_plan_request_with_metadata
+
+    def request(self: Any, *args: Any, **kwargs: Any) -> Any:
+        message = plain_request(self, *args, **kwargs)
+        message.tags.append("firesteel.caller:" + _caller(getattr(self, "job_description", None)))
+        return message
+
+    SparkConnectClient._execute_plan_request_with_metadata = request
+    sys.excepthook = functools.partial(_failed, sys.excepthook)
+    # A shell starts its background jobs with SIGINT ignored, and the driver ends a script by it.
+    if signal.getsignal(signal.SIGINT) == signal.SIG_IGN:
+        try:
+            signal.signal(signal.SIGINT, signal.default_int_handler)
+        except ValueError:
+            pass  # Only the main thread may.
+
+
+def _is_here(address: str) -> bool:
+    """Whether HOST[:PORT] is this machine or one of the cluster's masters, at Spark Connect's usual port."""
+    masters = os.environ["FIRESTEEL_MASTER"].partition("://")[2].split(",")
+    hosts = {"localhost", "127.0.0.1"} | {urlparse("//" + master).hostname for master in masters}
+    url = urlparse("//" + address)
+    return url.hostname in hosts and url.port in (None, 15002)
+
+
+def _in_this_application(begin: Any) -> Any:
+    @functools.wraps(begin)
+    def wrapper(self: Any) -> Any:
+        self._options.pop("spark.master", None)
+        if not str(self._options.get("spark.remote")).startswith("sc://"):
+            self._options["spark.remote"] = HERE
+        return begin(self)
+
+    return wrapper
+
+
+@functools.cache
+def _socket() -> str:
+    # The path of a socket has 107 bytes at most, so it leads through a descriptor.
+    return f"unix:/proc/self/fd/{os.open(DRIVER, os.O_PATH)}/connect"
+
+
+def _to_driver(builder: Any) -> Any:
+    # gRPC would send the socket's path as :authority, which is none.
+    builder.setChannelOption("grpc.default_authority", "localhost")
+    return builder._insecure_channel(_socket())
+
+
+def _caller(description: str | None) -> str:
+    """`show at job.py:12`: the method that the script has called, and where."""
+    frame: FrameType | None = sys._getframe()
+    action = "query"
+    while frame is not None and frame.f_code.co_filename.startswith(LIBRARIES):
+        action, frame = frame.f_code.co_name, frame.f_back
+    place = "" if frame is None else f" at {os.path.basename(frame.f_code.co_filename)}:{frame.f_lineno}"
+    # A tag has no commas.
+    return (f"{description}: " if description else "").replace(",", ";") + action + place
+
+
+def _failed(show: Any, kind: type[BaseException], error: BaseException, trace: TracebackType | None) -> None:
+    """Leaves one line for `submit status` and the pages."""
+    show(kind, error, trace)
+    own = [frame for frame in traceback.extract_tb(trace) if not frame.filename.startswith(LIBRARIES)]
+    place = f" ({os.path.basename(own[-1].filename)}, line {own[-1].lineno})" if own else ""
+    message = str(error).strip().partition("\n")[0][:500]
+    try:
+        with open(os.path.join(DRIVER, "failure"), "w", encoding="utf-8", errors="replace") as file:
+            file.write(f"{kind.__name__}: {message}{place}")
+    except OSError:
+        pass  # The traceback has said it all.

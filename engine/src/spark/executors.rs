@@ -1,0 +1,191 @@
+//! What Spark's clients ask runs on an application's executors.
+
+use super::private_files;
+use crate::client;
+use crate::driver::Attached;
+use crate::driver::progress::ProgressBoard;
+use crate::sql::cache::CachedTable;
+use datafusion::catalog::TableProvider;
+use datafusion::error::{DataFusionError, Result};
+use datafusion::execution::SendableRecordBatchStream;
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use datafusion::prelude::SessionContext;
+use datafusion_distributed::DistributedExt;
+use firesteel_common::settings::{self, Reader};
+use firesteel_common::{ProgramLaunch, pyspark};
+use firesteel_spark_connect::protocol::execute_plan_response::ExecutionProgress;
+use firesteel_spark_connect::protocol::execute_plan_response::execution_progress::StageInfo;
+use firesteel_spark_connect::{Cache, Engine, EngineSession, Explained, Query};
+use futures::TryStreamExt;
+use futures::future::BoxFuture;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use tokio::sync::OnceCell;
+
+type Settings = BTreeMap<String, String>;
+
+/// The executors of one application, for any number of clients' sessions.
+pub struct Executors {
+    launch: ProgramLaunch,
+    attached: Attached,
+    /// What the first session began with.
+    initial: Settings,
+    /// Begins with the first client's session, whose settings shape the application.
+    first: OnceCell<client::Session>,
+}
+
+impl Executors {
+    pub fn new(launch: ProgramLaunch, attached: Attached, initial: Settings) -> Self {
+        Self { launch, attached, initial, first: OnceCell::new() }
+    }
+
+    /// Removes what cancelled writes have left.
+    pub async fn clear_up(&self) {
+        if let Some(session) = self.first.get() {
+            session.clear_up().await;
+        }
+    }
+
+    /// What the script has set itself, under our names, too.
+    fn said(&self, settings: &Settings) -> Settings {
+        let own = settings.iter().filter(|(key, value)| self.initial.get(*key) != Some(value));
+        own.flat_map(|(key, value)| {
+            pyspark::translated(key, value).into_iter().chain([(key.clone(), value.clone())])
+        })
+        .collect()
+    }
+
+    async fn begin(&self, said: &Settings) -> Result<client::Session> {
+        if said.keys().any(|key| settings::DRIVER_MEMORY.about.is_called(key)) {
+            self.attached.board.notice("spark.driver.memory comes too late in a script, whose driver runs already; --driver-memory sets it".to_owned());
+        }
+        let mut shape = said.clone();
+        shape.retain(|key, _| pyspark::shapes_application(key));
+        let mut launch = self.launch.clone();
+        if !shape.is_empty() {
+            self.attached.configure(shape.clone()).await.map_err(configuration)?;
+            launch.conf.extend(shape.into_iter().filter(|(key, _)| is_of_engine(key)));
+        }
+        client::Session::on_executors(&launch, &self.attached).map_err(configuration)
+    }
+}
+
+/// Also what is misspelt, for the engine to refuse.
+fn is_of_engine(key: &str) -> bool {
+    let is_ours = key.starts_with("firesteel.") || key.starts_with(settings::DATAFUSION);
+    is_ours && settings::find(key).is_none_or(|setting| setting.about().reader != Reader::Submission)
+}
+
+impl Engine for Executors {
+    fn session<'a>(&'a self, settings: &'a Settings) -> BoxFuture<'a, Result<Arc<dyn EngineSession>>> {
+        Box::pin(async move {
+            let mut said = self.said(settings);
+            let first = self.first.get_or_try_init(|| self.begin(&said)).await?;
+            said.retain(|key, _| is_of_engine(key) && !settings::is_of_application(key));
+            let spread = first.new_session(&said).map_err(configuration)?;
+            spread
+                .context()
+                .state_ref()
+                .write()
+                .config_mut()
+                .set_distributed_user_codec(firesteel_spark_files::FilesCodec);
+            Ok(Arc::new(OnExecutors {
+                in_order: Arc::new(spread.in_order()),
+                spread: Arc::new(spread),
+                board: self.attached.board.clone(),
+                private: self.launch.scratch_dir.clone(),
+            }) as _)
+        })
+    }
+}
+
+struct OnExecutors {
+    spread: Arc<client::Session>,
+    in_order: Arc<client::Session>,
+    board: ProgressBoard,
+    /// The driver's own directory, which executors do not see.
+    private: PathBuf,
+}
+
+impl OnExecutors {
+    fn session(&self, query: &Query) -> &Arc<client::Session> {
+        if query.in_order { &self.in_order } else { &self.spread }
+    }
+}
+
+impl EngineSession for OnExecutors {
+    fn context(&self) -> &SessionContext {
+        self.spread.context()
+    }
+
+    fn result_max(&self) -> Option<u64> {
+        crate::session::settings_of(&self.context().state()).result_max.map(|size| size.bytes())
+    }
+
+    fn run(&self, query: Query, label: &str) -> BoxFuture<'static, Result<SendableRecordBatchStream>> {
+        let session = Arc::clone(self.session(&query));
+        let (label, private) = (firesteel_common::redacted(label).into_owned(), self.private.clone());
+        Box::pin(async move {
+            let plan = private_files::carried(query.plan, &private)?;
+            let rows = session.query_as(plan, &label).await.map_err(external)?;
+            Ok(Box::pin(RecordBatchStreamAdapter::new(Arc::clone(rows.schema()), rows.map_err(external)))
+                as _)
+        })
+    }
+
+    fn progress(&self, label: &str) -> ExecutionProgress {
+        let jobs =
+            self.board.picture().jobs.into_iter().filter(|job| job.ended_ms == 0 && job.statement == label);
+        let mut progress = ExecutionProgress::default();
+        for stage in jobs.flat_map(|job| job.stages) {
+            progress.num_inflight_tasks += i64::from(stage.running);
+            progress.stages.push(StageInfo {
+                stage_id: stage.id.into(),
+                num_tasks: stage.task_count.into(),
+                num_completed_tasks: stage.succeeded.into(),
+                input_bytes_read: 0,
+                done: stage.succeeded == stage.task_count,
+            });
+        }
+        progress
+    }
+
+    fn explain(&self, query: Query) -> BoxFuture<'_, Result<Explained>> {
+        Box::pin(async move {
+            let plans = self.session(&query).explain(&query.plan).await.map_err(external)?;
+            Ok(Explained { logical: plans.logical, physical: plans.physical })
+        })
+    }
+
+    fn cache(&self, name: &str, query: Query) -> Result<Arc<dyn Cache>> {
+        let maker = self.session(&query).context();
+        Ok(Arc::new(Cached(CachedTable::of(
+            name,
+            private_files::carried(query.plan, &self.private)?,
+            maker,
+        )?)))
+    }
+}
+
+struct Cached(CachedTable);
+
+impl Cache for Cached {
+    fn table(&self) -> Arc<dyn TableProvider> {
+        Arc::new(self.0.clone())
+    }
+}
+
+impl Drop for Cached {
+    fn drop(&mut self) {
+        self.0.retire();
+    }
+}
+
+fn external(error: client::ClientError) -> DataFusionError {
+    DataFusionError::External(Box::new(error))
+}
+
+fn configuration(error: impl ToString) -> DataFusionError {
+    DataFusionError::Configuration(error.to_string())
+}

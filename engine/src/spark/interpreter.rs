@@ -1,0 +1,103 @@
+//! Which Python runs a script, and what it finds around it.
+
+use firesteel_common::PythonLaunch;
+use firesteel_common::settings::{PYTHON, TIME_ZONE, WORKING_DIRECTORY};
+use std::ffi::OsString;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+use std::{env, fs, io};
+use tokio::process::Command;
+
+macro_rules! package {
+    ($($file:literal),*) => { &[$(($file, include_str!(concat!("../../python/", $file)))),*] };
+}
+
+/// Our Python comes out of this program, so nothing has to be installed for it, and versions cannot differ.
+const PACKAGE: &[(&str, &str)] = package![
+    "findspark.py",
+    "pyspark/__init__.py",
+    "firesteel/__init__.py",
+    "firesteel/client.py",
+    "firesteel/context.py"
+];
+
+/// `own` is a directory that the script knows nothing of.
+pub fn command(launch: &PythonLaunch, own: &Path) -> io::Result<Command> {
+    let (conf, scratch) = (&launch.application.conf, &launch.application.scratch_dir);
+    let site = own.join("site");
+    for (name, text) in PACKAGE {
+        let path = site.join(name);
+        path.parent().map_or(Ok(()), fs::create_dir_all)?;
+        fs::write(path, text)?;
+    }
+    let py_files = launch.program.pyspark.iter().flat_map(|script| &script.py_files);
+    let py_files =
+        py_files.map(|name| if name.ends_with(".py") { scratch.clone() } else { scratch.join(name) });
+    let before = env::var_os("PYTHONPATH").filter(|path| !path.is_empty());
+    let path = [site].into_iter().chain(py_files).chain(before.iter().flat_map(env::split_paths));
+
+    let mut command = Command::new(interpreter(launch, own)?);
+    command.arg(&launch.script).args(&launch.program.arguments);
+    command.env("PYTHONPATH", env::join_paths(path).map_err(io::Error::other)?).env_remove("MASTER");
+    command.env("FIRESTEEL_DRIVER", own).env("FIRESTEEL_FILES", scratch);
+    command.env("FIRESTEEL_APPLICATION_ID", launch.application.application.to_string());
+    command.env("FIRESTEEL_MASTER", &launch.application.master);
+    command.envs([("SPARK_REMOTE", "sc://localhost"), ("PYTHONHASHSEED", "0"), ("PYTHONUNBUFFERED", "1")]);
+    if let Some(worker) = &launch.worker {
+        let threads = worker.cores.max(1).to_string();
+        command.envs([("PYTHONUTF8", "1"), ("PYTHONNOUSERSITE", "1"), ("USER", &worker.user)]);
+        command.envs([("OMP_NUM_THREADS", &threads), ("OPENBLAS_NUM_THREADS", &threads)]);
+        command.envs(conf.get(TIME_ZONE.about.name).map(|zone| ("TZ", zone)));
+        // Executors would not see a temporary directory inside the driver's own.
+        command.env_remove("TMPDIR");
+        // `open("x")` and `spark.read.csv("x")` mean one file. A script with --files finds those where it starts.
+        let sent = launch.program.pyspark.as_ref().map_or(0, |script| script.py_files.len());
+        let home = conf
+            .get(WORKING_DIRECTORY.about.name)
+            .filter(|home| launch.program.files.len() == sent && fs::read_dir(home).is_ok());
+        command.current_dir(home.map_or(scratch.as_path(), Path::new));
+    }
+    Ok(command)
+}
+
+fn interpreter(launch: &PythonLaunch, own: &Path) -> io::Result<OsString> {
+    let usual = launch.worker.as_ref().and_then(|worker| worker.python.clone());
+    let Some(named) = launch.application.conf.get(PYTHON.about.name) else {
+        return Ok(usual.map_or_else(|| "python3".into(), PathBuf::into_os_string));
+    };
+    let in_archive = launch.application.scratch_dir.join(named);
+    Ok(match (in_archive.exists(), in_archive.is_symlink()) {
+        (true, _) if named.contains('/') => in_archive.into(),
+        (false, true) => refitted(&in_archive, usual, &own.join("environment"))?.into(),
+        _ => named.into(),
+    })
+}
+
+/// A virtual environment links to the Python of the machine that has made it. This makes one with its packages and a Python from here.
+fn refitted(python: &Path, usual: Option<PathBuf>, new: &Path) -> io::Result<PathBuf> {
+    let lib = python.ancestors().nth(2).unwrap_or(python).join("lib");
+    let mut versions =
+        fs::read_dir(&lib)?.flatten().map(|entry| entry.file_name().to_string_lossy().into_owned());
+    let wanted = versions.find(|name| name.starts_with("python3")).unwrap_or_else(|| "python3".to_owned());
+    let beside = usual.and_then(|usual| Some(usual.canonicalize().ok()?.parent()?.to_owned()));
+    let path = env::var_os("PATH").unwrap_or_default();
+    let found = beside
+        .into_iter()
+        .chain(env::split_paths(&path))
+        .find_map(|directory| directory.join(&wanted).canonicalize().ok());
+    let found = found.ok_or_else(|| {
+        io::Error::other(format!("the environment was made with {wanted}, which this machine lacks"))
+    })?;
+    fs::create_dir_all(new.join("bin"))?;
+    fs::write(
+        new.join("pyvenv.cfg"),
+        format!(
+            "home = {}\ninclude-system-site-packages = false\n",
+            found.parent().unwrap_or(&found).display()
+        ),
+    )?;
+    for name in ["lib", "lib64"] {
+        symlink(&lib, new.join(name))?;
+    }
+    symlink(found, new.join("bin/python")).map(|()| new.join("bin/python"))
+}

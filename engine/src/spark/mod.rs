@@ -1,0 +1,41 @@
+//! Applications in Spark's languages: PySpark scripts, and scripts in Spark's SQL.
+
+mod executors;
+mod interpreter;
+mod private_files;
+pub mod python;
+pub mod sql;
+
+use datafusion::execution::SessionStateBuilder;
+use datafusion_distributed::DistributedExt;
+use firesteel_common::ProgramLaunch;
+use firesteel_common::settings::TIME_ZONE;
+use firesteel_spark_functions as functions;
+use std::collections::BTreeMap;
+
+/// What an executor needs for the plans of such applications. Functions travel by name alone.
+pub fn for_tasks(mut builder: SessionStateBuilder) -> SessionStateBuilder {
+    builder.scalar_functions().get_or_insert_default().extend(functions::registry());
+    builder.aggregate_functions().get_or_insert_default().extend(functions::aggregate_registry());
+    builder.higher_order_functions().get_or_insert_default().extend(functions::higher_order_registry());
+    builder.with_distributed_user_codec(firesteel_spark_files::FilesCodec)
+}
+
+/// The settings that each session begins with.
+fn initial_settings(launch: &ProgramLaunch) -> BTreeMap<String, String> {
+    // The keys of stores are the engine's: `SET` would print them.
+    let shown = launch.conf.iter().filter(|(key, _)| !key.starts_with(firesteel_common::settings::STORE));
+    let mut settings: BTreeMap<String, String> =
+        shown.map(|(key, value)| (key.clone(), value.clone())).collect();
+    let zone = launch.conf.get(TIME_ZONE.about.name).filter(|zone| functions::is_time_zone(zone));
+    let known = [
+        ("spark.sql.session.timeZone", zone.map_or("UTC", String::as_str).to_owned()),
+        ("spark.app.id", launch.application.to_string()),
+        ("spark.master", launch.master.clone()),
+        ("spark.files.directory", launch.scratch_dir.display().to_string()),
+    ];
+    for (key, value) in known {
+        settings.entry(key.to_owned()).or_insert(value);
+    }
+    settings
+}

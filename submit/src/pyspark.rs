@@ -1,0 +1,54 @@
+//! What a PySpark script takes along from where it is submitted.
+
+use crate::cli::Submission;
+use crate::exit::Failure;
+use firesteel_common::settings::{self, Property};
+use firesteel_common::{DeployMode, PySpark};
+use std::path::{Path, PathBuf};
+
+/// Whether a `.py` file is one. In 0.1.0 an executable one was a program, and one that has nothing to do with Spark still is.
+pub fn is_pyspark(text: &str, is_executable: bool, flags: &Submission) -> bool {
+    !is_executable
+        || ["import pyspark", "from pyspark"].iter().any(|words| text.contains(words))
+        || flag_for_scripts(flags).is_some()
+}
+
+/// A flag that was given and that only such scripts take.
+pub fn flag_for_scripts(flags: &Submission) -> Option<&'static str> {
+    let given = [
+        ("--py-files", !flags.py_files.is_empty()),
+        ("--archives", !flags.archives.is_empty()),
+        ("--python", flags.python.is_some()),
+    ];
+    given.into_iter().find(|(_, is_given)| *is_given).map(|(flag, _)| flag)
+}
+
+/// All files that go along, and what the script makes of them.
+pub fn shipped(flags: &Submission) -> Result<(Vec<PathBuf>, PySpark), Failure> {
+    let name_of = crate::application::name_of;
+    let mut files = [&flags.files[..], &flags.py_files].concat();
+    let py_files = flags.py_files.iter().map(|file| name_of(file)).collect::<Result<_, _>>()?;
+    let mut script = PySpark { py_files, ..PySpark::default() };
+    for archive in &flags.archives {
+        let (path, directory) =
+            archive.rsplit_once('#').map_or((archive.as_str(), None), |(path, name)| (path, Some(name)));
+        let name = name_of(Path::new(path))?;
+        script.archives.insert(name.clone(), directory.map_or(name, str::to_owned));
+        files.push(path.into());
+    }
+    Ok((files, script))
+}
+
+/// What this machine says where nobody else has: its time zone, and the Python of Spark's variables.
+pub fn surroundings(mode: DeployMode) -> Vec<Property> {
+    let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
+    let python = variable("PYSPARK_DRIVER_PYTHON")
+        .filter(|_| mode == DeployMode::Client)
+        .or_else(|| variable("PYSPARK_PYTHON"));
+    let zone =
+        variable("TZ").or_else(|| Some(std::fs::read_link("/etc/localtime").ok()?.to_str()?.to_owned()));
+    let zone =
+        zone.and_then(|zone| Some(zone.rsplit("zoneinfo/").next()?.trim_start_matches(':').to_owned()));
+    let said = [(settings::PYTHON.about.name, python), (settings::TIME_ZONE.about.name, zone)];
+    said.into_iter().filter_map(|(key, value)| Some(Property::of(key, &value?))).collect()
+}
