@@ -99,6 +99,8 @@ const RUNTIME: &str = "org.apache.spark.SparkRuntimeException";
 const SPARK: &str = "org.apache.spark.SparkException";
 const ARITHMETIC: &str = "java.lang.ArithmeticException";
 const DATE_TIME: &str = "java.time.DateTimeException";
+const NUMBER_FORMAT: &str = "java.lang.NumberFormatException";
+const INDEX: &str = "java.lang.ArrayIndexOutOfBoundsException";
 const ILLEGAL: &str = "java.lang.IllegalArgumentException";
 const UNSUPPORTED: &str = "java.lang.UnsupportedOperationException";
 
@@ -106,7 +108,14 @@ const UNSUPPORTED: &str = "java.lang.UnsupportedOperationException";
 fn classes(condition: &Condition) -> Vec<&'static str> {
     match condition.class.unwrap_or_else(|| class(condition)) {
         PARSE => vec![PARSE, ANALYSIS, "java.lang.Exception"],
-        class => vec![class, "java.lang.Exception"],
+        class => {
+            // Spark's own kinds of Java's exceptions have Java's names behind `Spark`.
+            let own = class.strip_prefix("org.apache.spark.Spark");
+            let of_java = [ARITHMETIC, DATE_TIME, ILLEGAL, UNSUPPORTED, NUMBER_FORMAT, INDEX]
+                .into_iter()
+                .find(|java| java.rsplit('.').next() == own);
+            [class].into_iter().chain(of_java).chain(["java.lang.Exception"]).collect()
+        }
     }
 }
 
@@ -127,9 +136,7 @@ fn class(condition: &Condition) -> &'static str {
         | "INTERVAL_ARITHMETIC_OVERFLOW"
         | "INTERVAL_DIVIDED_BY_ZERO"
         | "NUMERIC_VALUE_OUT_OF_RANGE" => ARITHMETIC,
-        "INVALID_ARRAY_INDEX" | "INVALID_ARRAY_INDEX_IN_ELEMENT_AT" => {
-            "java.lang.ArrayIndexOutOfBoundsException"
-        }
+        "INVALID_ARRAY_INDEX" | "INVALID_ARRAY_INDEX_IN_ELEMENT_AT" => INDEX,
         "CANNOT_PARSE_TIMESTAMP" | "CANNOT_PARSE_TIME" | "DATETIME_FIELD_OUT_OF_BOUNDS" => DATE_TIME,
         "INCONSISTENT_BEHAVIOR_CROSS_VERSION" => "org.apache.spark.SparkUpgradeException",
         "SQL_CONF_NOT_FOUND" => "org.apache.spark.SparkNoSuchElementException",
@@ -153,8 +160,8 @@ fn class(condition: &Condition) -> &'static str {
 fn cast_class(target: &str) -> &'static str {
     let target = target.trim_matches('"');
     match target {
-        "TINYINT" | "SMALLINT" | "INT" | "BIGINT" | "FLOAT" | "DOUBLE" => "java.lang.NumberFormatException",
-        _ if target.starts_with("DECIMAL") => "java.lang.NumberFormatException",
+        "TINYINT" | "SMALLINT" | "INT" | "BIGINT" | "FLOAT" | "DOUBLE" => NUMBER_FORMAT,
+        _ if target.starts_with("DECIMAL") => NUMBER_FORMAT,
         _ if ["DATE", "TIME"].iter().any(|time| target.starts_with(time)) => DATE_TIME,
         _ => RUNTIME,
     }
@@ -174,6 +181,7 @@ pub fn of_engine(error: &datafusion::error::DataFusionError) -> Condition {
             Condition::new("INVALID_CONF_VALUE", "22022", text)
                 .raised_as("java.lang.IllegalArgumentException")
         }
+        _ if text.contains("Arithmetic overflow") => Condition::new("ARITHMETIC_OVERFLOW", "22003", text),
         _ => Condition::new("QUERY_FAILED", "58000", text).raised_as("org.apache.spark.SparkException"),
     })
 }

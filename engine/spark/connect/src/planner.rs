@@ -43,6 +43,9 @@ impl<'a> Planner<'a> {
             ansi: settings.flag("spark.sql.ansi.enabled"),
             time_zone: settings.find("spark.sql.session.timeZone").unwrap_or("UTC").to_owned(),
             case_sensitive: settings.flag("spark.sql.caseSensitive"),
+            last_key_wins: settings
+                .find("spark.sql.mapKeyDedupPolicy")
+                .is_some_and(|policy| policy.eq_ignore_ascii_case("LAST_WIN")),
             now: now(),
             user: session.user.clone(),
             catalog: crate::catalog::CATALOG.to_owned(),

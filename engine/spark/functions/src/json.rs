@@ -18,6 +18,7 @@ const DEPTH_MAX: usize = 500;
 struct Reader<'a> {
     text: &'a str,
     depth: usize,
+    bare_names: bool,
 }
 
 impl Json {
@@ -29,7 +30,12 @@ impl Json {
 
     /// The first value in a text, and what follows.
     pub fn parse_first(text: &str) -> Option<(Self, &str)> {
-        let mut reader = Reader { text, depth: 0 };
+        Self::parse_with(text, false)
+    }
+
+    /// With `bare_names`, those of fields need no quotes.
+    pub fn parse_with(text: &str, bare_names: bool) -> Option<(Self, &str)> {
+        let mut reader = Reader { text, depth: 0, bare_names };
         let value = reader.value()?;
         Some((value, reader.text))
     }
@@ -133,6 +139,15 @@ impl Reader<'_> {
             let name = match () {
                 () if self.take('"') => self.text('"')?,
                 () if self.take('\'') => self.text('\'')?,
+                () if self.bare_names => {
+                    let end = self
+                        .text
+                        .find(|c: char| !c.is_alphanumeric() && !"_$@#*+-".contains(c))
+                        .filter(|end| *end > 0)?;
+                    let (name, rest) = self.text.split_at(end);
+                    self.text = rest;
+                    name.to_owned()
+                }
                 () => return None,
             };
             if !self.take(':') {

@@ -60,6 +60,8 @@ pub struct Session {
     pub time_zone: String,
     /// `spark.sql.caseSensitive`
     pub case_sensitive: bool,
+    /// `spark.sql.mapKeyDedupPolicy` is `LAST_WIN`.
+    pub last_key_wins: bool,
     /// The start of the query in microseconds since 1970: `current_timestamp()` is the same everywhere in it.
     pub now: i64,
     pub user: String,
@@ -73,6 +75,7 @@ impl Default for Session {
             ansi: true,
             time_zone: "UTC".to_owned(),
             case_sensitive: false,
+            last_key_wins: false,
             now: 0,
             user: String::new(),
             catalog: "spark_catalog".to_owned(),
@@ -223,7 +226,7 @@ pub fn registry() -> Vec<Arc<ScalarUDF>> {
 }
 
 pub fn aggregate_registry() -> Vec<Arc<AggregateUDF>> {
-    aggregates::sketched::FUNCTIONS.clone()
+    [aggregates::sketched::FUNCTIONS.as_slice(), &aggregates::moments::FUNCTIONS].concat()
 }
 
 pub fn higher_order_registry() -> Vec<Arc<HigherOrderUDF>> {

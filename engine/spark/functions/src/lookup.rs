@@ -1,7 +1,7 @@
 //! Functions by their names, from the [table](crate::table).
 
 use crate::signature::Signature;
-use crate::table::{Does, Entry, HELPERS, OWN, REFUSED, TABLE};
+use crate::table::{Does, Entry, HELPERS, OWN, REFUSED, SKETCHES, TABLE};
 use crate::udf::Udf;
 use crate::{Session, Typed, udf};
 use datafusion::logical_expr::ScalarUDF;
@@ -25,8 +25,11 @@ static KNOWN: LazyLock<Known> = LazyLock::new(|| {
     for (name, kernel) in OWN {
         known.functions.insert(name, function(name, *kernel, false));
     }
-    for (entry, is_helper) in
-        TABLE.iter().map(|entry| (entry, false)).chain(HELPERS.iter().map(|entry| (entry, true)))
+    for (entry, is_helper) in TABLE
+        .iter()
+        .chain(SKETCHES)
+        .map(|entry| (entry, false))
+        .chain(HELPERS.iter().map(|entry| (entry, true)))
     {
         let signature = Signature::parse(entry.signature);
         let first = entry.names.split(' ').next().unwrap_or_default();

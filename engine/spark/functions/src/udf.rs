@@ -83,7 +83,8 @@ impl ScalarUDFImpl for Udf {
             columns: values.map(column).collect::<Result<_>>()?,
             rows: if constant { 1 } else { args.number_rows },
             result,
-            ansi: mode == "ansi",
+            ansi: mode.starts_with("ansi"),
+            last_key_wins: mode.ends_with(",last"),
             time_zone,
         };
         let array = conform((self.kernel)(&call)?, result)?;
@@ -114,7 +115,8 @@ pub(crate) fn header(data_type: &DataType, session: &Session) -> std::result::Re
     let null = ScalarValue::try_new_null(&arrow_type(data_type))
         .map_err(|_| Condition::unsupported(format!("a function that gives {}", data_type.sql())))?;
     let mode = if session.ansi { "ansi" } else { "legacy" };
-    let settings = ScalarValue::Utf8(Some(format!("{mode} {}", session.time_zone)));
+    let keys = if session.last_key_wins { ",last" } else { "" };
+    let settings = ScalarValue::Utf8(Some(format!("{mode}{keys} {}", session.time_zone)));
     Ok([Expr::Literal(null, None), Expr::Literal(settings, None)])
 }
 

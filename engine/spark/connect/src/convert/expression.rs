@@ -27,7 +27,7 @@ impl Reader<'_> {
         Ok(match kind {
             ExprType::Literal(value) => Expression::Literal(literal::tree_literal(&value)?),
             ExprType::UnresolvedAttribute(column) => Expression::Column {
-                parts: parse_name(&column.unparsed_identifier)?,
+                parts: column_name(&column.unparsed_identifier)?,
                 plan_id: column.plan_id,
             },
             ExprType::UnresolvedFunction(function) => {
@@ -46,7 +46,7 @@ impl Reader<'_> {
             ExprType::UnresolvedStar(star) => Expression::Star {
                 target: match star.unparsed_target.as_deref() {
                     None => Vec::new(),
-                    Some(target) => parse_name(
+                    Some(target) => column_name(
                         target
                             .strip_suffix(".*")
                             .ok_or_else(|| invalid(format!("{target} has to end in .*")))?,
@@ -62,7 +62,7 @@ impl Reader<'_> {
                         Expression::Regex { pattern: pattern.to_owned(), plan_id: regex.plan_id }
                     }
                     None => {
-                        Expression::Column { parts: parse_name(&regex.col_name)?, plan_id: regex.plan_id }
+                        Expression::Column { parts: column_name(&regex.col_name)?, plan_id: regex.plan_id }
                     }
                 }
             }
@@ -107,8 +107,8 @@ impl Reader<'_> {
             ExprType::TypedAggregateExpression(_) => {
                 return Err(Condition::unsupported("an aggregate in Scala"));
             }
-            ExprType::DirectShufflePartitionId(_) => {
-                return Err(Condition::unsupported("repartitionById (repartition is)"));
+            ExprType::DirectShufflePartitionId(id) => {
+                Expression::call("direct_shuffle_partition_id", vec![self.expression(&id.child)?])
             }
         })
     }
@@ -217,4 +217,28 @@ fn variable(name: wire::expression::UnresolvedNamedLambdaVariable) -> Result<Str
         true => Err(missing("Expression.UnresolvedNamedLambdaVariable.name_parts")),
         false => Ok(name.name_parts.join(".")),
     }
+}
+
+/// The parts of what `col(…)` is given. Unlike in SQL, any letters may stand between the dots: `sum(amount)`, `first name`.
+pub(super) fn column_name(text: &str) -> Result<Vec<String>, Condition> {
+    let wrong = || {
+        let message = format!(
+            "{text} is no name of a column: a part with a dot stands in backticks, and a backtick in it is doubled"
+        );
+        Condition::new("INVALID_ATTRIBUTE_NAME_SYNTAX", "42601", message).with("name", text)
+    };
+    let (mut parts, mut part, mut is_quoted) = (Vec::new(), String::new(), false);
+    let mut letters = text.chars().peekable();
+    while let Some(letter) = letters.next() {
+        match letter {
+            '`' if is_quoted && letters.next_if_eq(&'`').is_some() => part.push('`'),
+            '`' if is_quoted && letters.peek().is_none_or(|next| *next == '.') => is_quoted = false,
+            '`' if !is_quoted && part.is_empty() => is_quoted = true,
+            '`' => return Err(wrong()),
+            '.' if !is_quoted => parts.push(std::mem::take(&mut part)),
+            letter => part.push(letter),
+        }
+    }
+    parts.push(part);
+    if is_quoted { Err(wrong()) } else { Ok(parts) }
 }

@@ -62,7 +62,7 @@ impl Reader<'_> {
             },
         };
         let order = |name: &String| {
-            let child = Expression::Column { parts: parse_name(name)?, plan_id: None };
+            let child = Expression::Column { parts: super::expression::column_name(name)?, plan_id: None };
             Ok(SortOrder { child, descending: false, nulls_first: None })
         };
         Ok(Write {

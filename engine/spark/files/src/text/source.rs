@@ -9,7 +9,7 @@ use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::{
     FileGroup, FileGroupPartitioner, FileOpenFuture, FileOpener, FileScanConfig, FileSource,
 };
-use datafusion::datasource::projection::{ProjectionOpener, SplitProjection};
+use datafusion::datasource::projection::SplitProjection;
 use datafusion::datasource::table_schema::TableSchema;
 use datafusion::error::Result;
 use datafusion::object_store::ObjectStore;
@@ -54,7 +54,7 @@ impl FileSource for TextSource {
     ) -> Result<Arc<dyn FileOpener>> {
         let Some(batch_size) = self.batch_size else { return internal_err!("a scan without a batch size") };
         let opener = Opener { source: self.clone(), store, batch_size };
-        ProjectionOpener::try_new(self.projection.clone(), Arc::new(opener), self.table.file_schema())
+        firesteel_operators::projected(Arc::new(opener), &self.projection, &self.table)
     }
 
     fn table_schema(&self) -> &TableSchema {

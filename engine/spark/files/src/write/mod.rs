@@ -112,7 +112,7 @@ impl Output<'_> {
             let path = address.shown();
             let message =
                 format!("{path} exists; mode(\"overwrite\") replaces it, mode(\"append\") adds to it");
-            return Err(Condition::new("PATH_ALREADY_EXISTS", "42K03", message).with("outputPath", path));
+            return Err(Condition::new("PATH_ALREADY_EXISTS", "42K04", message).with("outputPath", path));
         }
         let partition_by = self.partitions(columns, files.session.case_sensitive)?;
         let is_data = |at: &usize| !partition_by.contains(at);

@@ -28,8 +28,10 @@ async fn write(context: &SessionContext, case: &Value, mode: SaveMode, root: &Pa
     let declared = DataType::from_json(case["declared"].as_str().expect("a schema"))?;
     let source = [root.join("in.json").display().to_string()];
     let scan = read(context, "json", Some(&declared), &Options::new(), &source).await?;
-    let writing =
-        with_files(context, async |files| files.write(scan.plan, &scan.schema, &write).await).await?;
+    let writing = with_files(context, async |files| {
+        files.write(scan.plan, &scan.schema, Default::default(), &write).await
+    })
+    .await?;
     if let Some(plan) = writing.plan.clone() {
         run(context, plan).await.map_err(|error| Condition::new("OTHER", "XX000", error.to_string()))?;
     }

@@ -1,6 +1,7 @@
 //! Aggregates with a state of their own.
 
 use super::{Aggregation, Built, typed};
+use crate::build::constant;
 use crate::coerce::{is_floating, is_integral, is_text};
 use crate::operators::arithmetic::widened;
 use crate::operators::logic::{self, is_not_null};
@@ -233,9 +234,9 @@ pub(super) fn approx_count_distinct(mut call: Aggregation<'_>) -> Built {
     Ok(typed(found, DataType::Long, false))
 }
 
-/// `max_by(x, y)`: the largest pair of both, and its `x`.
+/// `max_by(x, y)`: the largest pair of both, and its `x`. With a count, an array of so many.
 pub(super) fn by(mut call: Aggregation<'_>, largest: bool) -> Built {
-    call.count(2, 2)?;
+    call.count(2, 3)?;
     call.ignore_nulls = None;
     let (wanted, key) = (call.arguments[0].clone(), call.arguments[1].clone());
     if key.nullable {
@@ -247,6 +248,16 @@ pub(super) fn by(mut call: Aggregation<'_>, largest: bool) -> Built {
     ];
     let data_type = wanted.data_type.clone();
     let pair = table::call("struct", vec![key, wanted], (DataType::Struct(fields), false), call.session)?;
+    if let Some(count) = call.arguments.get(2).cloned() {
+        let session = call.session;
+        let all = super::gathered::list(Aggregation { arguments: vec![pair], ..call })?;
+        let sorted = table::scalar("sort_array", vec![all, constant(!largest)?], session)?;
+        return crate::extract(
+            table::scalar("slice", vec![sorted, constant(1)?, count], session)?,
+            constant("value")?,
+            session,
+        );
+    }
     let function = if largest { native::min_max::max_udaf() } else { native::min_max::min_udaf() };
     let found = typed(call.call(function, vec![pair.expr]), pair.data_type, true);
     let second = typed(lit(1i32), DataType::Integer, false);

@@ -126,7 +126,9 @@ pub(super) fn quantile(mut call: Aggregation<'_>) -> Built {
     if call.arguments.is_empty() {
         return Err(crate::signature::wrong_count(call.name, "[2, 3]", 1));
     }
-    let value = if is_text(&value.data_type) {
+    let value = if is_text(&value.data_type)
+        || (call.name == "percentile_disc" && crate::is_number(&value.data_type))
+    {
         cast(value, &DataType::Double, CastMode::Session, session)?
     } else {
         value

@@ -5,6 +5,7 @@
 
 mod basic;
 mod gathered;
+pub(crate) mod moments;
 pub(crate) mod sketched;
 mod windows;
 
@@ -189,7 +190,7 @@ pub(crate) fn has_window(name: &str) -> bool {
 /// An aggregate by the name that a user wrote, in lower case.
 pub(crate) fn aggregate(call: Aggregation<'_>) -> Built {
     let build = find(call.name).ok_or_else(|| crate::unresolved(call.name))?;
-    build(call)
+    moments::build(&call).unwrap_or_else(|| build(call))
 }
 
 fn typed(expr: Expr, data_type: DataType, nullable: bool) -> Typed {

@@ -2,6 +2,7 @@
 
 use super::{Aggregation, Built, typed};
 use crate::kernels::sketches::{self as of, Fold};
+use crate::kernels::tuples;
 use crate::signature::unexpected;
 use crate::{cast, is_floating, is_integral, known_value};
 use arrow::array::{Array, ArrayRef, AsArray};
@@ -30,6 +31,24 @@ const TABLE: &[(&str, DataType, i32, Fold, Fold)] = &[
     ("kll_merge_agg_bigint", DataType::Binary, 0, of::kll_merge::<Int64Type>, of::kll_merge::<Int64Type>),
     ("kll_merge_agg_float", DataType::Binary, 0, of::kll_merge::<Float32Type>, of::kll_merge::<Float32Type>),
     ("kll_merge_agg_double", DataType::Binary, 0, of::kll_merge::<Float64Type>, of::kll_merge::<Float64Type>),
+    ("tuple_sketch_agg_double", DataType::Null, 12, tuples::of::<false>, tuples::union::<false>),
+    ("tuple_union_agg_double", DataType::Binary, 12, tuples::union::<false>, tuples::union::<false>),
+    (
+        "tuple_intersection_agg_double",
+        DataType::Binary,
+        0,
+        tuples::intersection::<false>,
+        tuples::intersection::<false>,
+    ),
+    ("tuple_sketch_agg_integer", DataType::Null, 12, tuples::of::<true>, tuples::union::<true>),
+    ("tuple_union_agg_integer", DataType::Binary, 12, tuples::union::<true>, tuples::union::<true>),
+    (
+        "tuple_intersection_agg_integer",
+        DataType::Binary,
+        0,
+        tuples::intersection::<true>,
+        tuples::intersection::<true>,
+    ),
     ("bitmap_construct_agg", DataType::Long, 0, of::bitmap_of, of::bitmap_or),
     ("bitmap_or_agg", DataType::Binary, 0, of::bitmap_or, of::bitmap_or),
     ("bitmap_and_agg", DataType::Binary, 0, of::bitmap_and, of::bitmap_and),
@@ -49,7 +68,13 @@ pub(super) fn names() -> impl Iterator<Item = &'static str> {
     TABLE.iter().map(|(name, ..)| *name)
 }
 
-pub(super) fn build(call: Aggregation<'_>) -> Built {
+pub(super) fn build(mut call: Aggregation<'_>) -> Built {
+    // Tuple sketches have a number behind the key, and a mode at the end.
+    let has_number = call.name.starts_with("tuple_sketch");
+    call.count(1 + usize::from(has_number), 4)?;
+    let number = has_number.then(|| call.arguments.remove(1));
+    let may_have_mode = call.name.starts_with("tuple_") && call.arguments.len() > 1;
+    let mode = call.arguments.pop_if(|last| may_have_mode && last.data_type == DataType::String);
     call.count(1, 2)?;
     let at = names().position(|name| name == call.name).ok_or_else(|| crate::unresolved(call.name))?;
     let to = |at: usize, data_type: &DataType| {
@@ -67,11 +92,17 @@ pub(super) fn build(call: Aggregation<'_>) -> Built {
             .ok_or_else(|| unexpected(call.name, 1, "a constant", &given.data_type))?,
         None => TABLE[at].2.into(),
     };
-    Ok(typed(
-        call.call(Arc::clone(&FUNCTIONS[at]), vec![to(0, input)?.expr, lit(option)]),
-        DataType::Binary,
-        false,
-    ))
+    let option = match (option, mode) {
+        (ScalarValue::Int32(Some(lg_k)), Some(mode)) => {
+            tuples::option(lg_k, &crate::build::known_text(call.name, "mode", &mode)?)?.into()
+        }
+        (option, _) => option,
+    };
+    let value = match number {
+        Some(number) => crate::helper("tuple_item", vec![to(0, input)?, number], call.session)?,
+        None => to(0, input)?,
+    };
+    Ok(typed(call.call(Arc::clone(&FUNCTIONS[at]), vec![value.expr, lit(option)]), DataType::Binary, false))
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]

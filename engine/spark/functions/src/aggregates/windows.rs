@@ -11,8 +11,18 @@ use datafusion::logical_expr::{Expr, WindowFunctionDefinition, WindowUDF, lit};
 use firesteel_spark_tree::{CastMode, Condition, DataType};
 use std::sync::Arc;
 
-pub(super) const NAMES: &[&str] =
-    &["row_number", "rank", "dense_rank", "percent_rank", "cume_dist", "ntile", "lag", "lead", "nth_value"];
+pub(super) const NAMES: &[&str] = &[
+    "row_number",
+    "rank",
+    "dense_rank",
+    "percent_rank",
+    "cume_dist",
+    "ntile",
+    "lag",
+    "lead",
+    "nth_value",
+    "counter_diff",
+];
 
 pub(super) fn has(name: &str) -> bool {
     NAMES.contains(&name)
@@ -49,6 +59,7 @@ pub(crate) fn window(
 ) -> Built {
     let (least, most) = match name {
         "ntile" => (0, 1),
+        "counter_diff" => (1, 2),
         "lag" | "lead" => (1, 4),
         "nth_value" => (2, 3),
         // `rank(b) OVER (ORDER BY b)` is written, too; the order alone counts.
@@ -85,6 +96,23 @@ pub(crate) fn window(
             }
             place(native::ntile::ntile_udwf(), vec![lit(count)], over)
         }
+        // A counter that has fallen, or has a later start, has been reset.
+        "counter_diff" => {
+            let to_last = |operator: &str, value: &Typed| {
+                crate::scalar(
+                    operator,
+                    vec![value.clone(), window("lag", vec![value.clone()], None, over, session)?],
+                    session,
+                )
+            };
+            let mut branches = Vec::new();
+            for (operator, value) in ["<", ">"].into_iter().zip(&arguments) {
+                branches
+                    .extend([to_last(operator, value)?, typed(lit(ScalarValue::Null), DataType::Null, true)]);
+            }
+            branches.push(to_last("-", &arguments[0])?);
+            crate::scalar("when", branches, session)?
+        }
         "nth_value" => {
             let at = whole(&arguments[1])?;
             let ignore = ignore_nulls == Some(true) || arguments.len() == 3 && is_true(&arguments[2]);
@@ -97,16 +125,30 @@ pub(crate) fn window(
             let offset = arguments.get(1).map_or(Ok(1), whole)?;
             let default = if arguments.len() > 2 { Some(arguments.remove(2)) } else { None };
             let value = arguments.remove(0);
-            let mut args = vec![value.expr, lit(offset)];
+            let mut args = vec![value.expr.clone(), lit(offset)];
             let mut nullable = true;
             if let Some(default) = default.filter(|default| default.data_type != DataType::Null) {
                 let default = cast(default, &value.data_type, CastMode::Session, session)?;
                 nullable = value.nullable || default.nullable;
-                let known = known_value(&default).ok_or_else(|| {
-                    Condition::unsupported(format!(
-                        "a default of `{name}` that is no constant; `coalesce` does the same"
-                    ))
-                })?;
+                let Some(known) = known_value(&default) else {
+                    // DataFusion takes only a constant, so the row's own default stands where there is no other row.
+                    let of_other = |value| {
+                        window(
+                            name,
+                            vec![value, crate::build::constant(offset)?],
+                            Some(ignore),
+                            over,
+                            session,
+                        )
+                    };
+                    let witness = if ignore {
+                        value.clone()
+                    } else {
+                        crate::scalar("isnull", vec![value.clone()], session)?
+                    };
+                    let is_missing = crate::scalar("isnull", vec![of_other(witness)?], session)?;
+                    return crate::scalar("when", vec![is_missing, default, of_other(value)?], session);
+                };
                 args.push(Expr::Literal(known, None));
             }
             let function =

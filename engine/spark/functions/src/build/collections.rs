@@ -34,7 +34,7 @@ pub(crate) fn insert(position: i32, bound: Bound, session: &Session) -> Built {
 pub(crate) fn reverse(arguments: Vec<Typed>, session: &Session) -> Built {
     let value = crate::operators::one("reverse", arguments)?;
     let value = match value.data_type {
-        DataType::Array { .. } => value,
+        DataType::Array { .. } | DataType::Binary => value,
         _ => to(value, &DataType::String, session)?,
     };
     let data_type = value.data_type.clone();

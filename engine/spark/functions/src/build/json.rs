@@ -11,7 +11,7 @@ use firesteel_spark_tree::{Condition, DataType};
 /// Options that change what comes out, by the functions that have them. Any other is refused, unless it only tunes Spark's reader.
 const KNOWN: &[(&str, &str)] = &[
     ("json xml csv", "dateformat timestampformat timezone mode columnnameofcorruptrecord"),
-    ("json", "ignorenullfields"),
+    ("json", "ignorenullfields allowunquotedfieldnames"),
     ("xml", "rowtag valuetag attributeprefix excludeattribute"),
     ("csv", "sep delimiter quote escape nullvalue ignoreleadingwhitespace ignoretrailingwhitespace"),
 ];

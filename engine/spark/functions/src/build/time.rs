@@ -194,7 +194,8 @@ fn interval_of(arguments: Vec<Typed>, at: &[usize], data_type: DataType, session
 }
 
 pub(crate) fn make_interval(arguments: Vec<Typed>, session: &Session) -> Built {
-    interval_of(arguments, &[0, 1, 2, 3, 4, 5, 6], DataType::CalendarInterval, session)
+    let interval = interval_of(arguments, &[0, 1, 2, 3, 4, 5, 6], DataType::CalendarInterval, session)?;
+    Ok(Typed { nullable: interval.nullable || !session.ansi, ..interval })
 }
 
 pub(crate) fn make_dt_interval(arguments: Vec<Typed>, session: &Session) -> Built {

@@ -154,6 +154,9 @@ pub(crate) fn reverse(call: &Call<'_>) -> Result<ArrayRef> {
     if call.is_text(0) {
         return rows!(call.texts, |s: text| Ok(Some(s.chars().rev().collect::<String>())));
     }
+    if call.bytes(0).is_ok() {
+        return rows!(call.octets, |b: bytes| Ok(Some(b.iter().rev().copied().collect::<Vec<_>>())));
+    }
     rearranged(call, |_, places| Ok(Some(places.into_iter().rev().collect())))
 }
 

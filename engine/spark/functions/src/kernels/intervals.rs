@@ -185,6 +185,10 @@ pub(crate) fn make_interval(call: &Call<'_>) -> Result<ArrayRef> {
         let Some(seconds) = seconds.get(row) else { return Ok(None) };
         let [years, months, weeks, days, hours, minutes] = parts;
         let micros = i128::from(hours * 60 + minutes) * 60 * pow10(6) + seconds;
+        let fits = [years * 12 + months, weeks * 7 + days].iter().all(|part| i32::try_from(*part).is_ok());
+        if !fits && !call.ansi {
+            return Ok(None);
+        }
         Ok(Some((years * 12 + months, weeks * 7 + days, i64::try_from(micros).unwrap_or(i64::MAX))))
     })
 }

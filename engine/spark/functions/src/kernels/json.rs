@@ -45,5 +45,6 @@ pub(crate) fn json_object_keys(call: &Call<'_>) -> Result<ArrayRef> {
 
 /// The type of a text's value, in DDL.
 pub(crate) fn schema_of_json(call: &Call<'_>) -> Result<ArrayRef> {
-    rows!(call.texts, |json: text| Ok(Json::parse(json).map(|json| super::json_types::type_of(&json).sql())))
+    let parse = super::json_types::parser(call)?;
+    rows!(call.texts, |json: text| Ok(parse(json).map(|json| super::json_types::type_of(&json).sql())))
 }

@@ -40,7 +40,13 @@ fn formats(options: &str) -> Result<Formats> {
 
 /// `from_json(text, options)`: the type is that of the result. A text that is no JSON gives a struct of NULLs.
 pub(crate) fn from_json(call: &Call<'_>) -> Result<ArrayRef> {
-    parsed(call, |text| Json::parse_first(text).map(|(value, _)| value))
+    parsed(call, parser(call)?)
+}
+
+pub(super) fn parser(call: &Call<'_>) -> Result<impl Fn(&str) -> Option<Json> + use<>> {
+    let bare_names = option(call.option(1)?.unwrap_or_default(), "allowunquotedfieldnames")
+        .is_some_and(|value| value.eq_ignore_ascii_case("true"));
+    Ok(move |text: &str| Json::parse_with(text, bare_names).map(|(value, _)| value))
 }
 
 pub(super) fn option<'a>(options: &'a str, name: &str) -> Option<&'a str> {
@@ -197,7 +203,7 @@ fn column(
                 maps.iter().flatten().flat_map(|map| map.iter().map(|(_, value)| Some(value))).collect();
             let found = column(&found, fields[1].data_type(), zone, formats)?;
             let sizes: Vec<Option<usize>> = maps.iter().map(|map| map.map(Vec::len)).collect();
-            crate::conform::conform(super::maps::build(keys, found, &sizes)?, data_type)?
+            crate::conform::conform(super::maps::last_wins(keys, found, &sizes)?, data_type)?
         }
         DataType::Struct(fields) => {
             let columns = fields.iter().map(|field| {

@@ -9,7 +9,7 @@ use arrow::array::*;
 use arrow::buffer::{NullBuffer, OffsetBuffer};
 use arrow::compute::take;
 use arrow::datatypes::*;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 /// A map of each row from columns of keys and values, whose parts each row has as many as it says.
@@ -43,6 +43,27 @@ pub(crate) fn build(keys: ArrayRef, values: ArrayRef, sizes: &[Option<usize>]) -
     Ok(Arc::new(MapArray::try_new(field, offsets, entries, Some(nulls), false)?))
 }
 
+fn of_call(call: &Call<'_>, keys: ArrayRef, values: ArrayRef, sizes: &[Option<usize>]) -> Result<ArrayRef> {
+    if call.last_key_wins { last_wins(keys, values, sizes) } else { build(keys, values, sizes) }
+}
+
+/// A key that stands twice keeps its first place and its last value.
+pub(crate) fn last_wins(keys: ArrayRef, values: ArrayRef, sizes: &[Option<usize>]) -> Result<ArrayRef> {
+    let (rows, mut places, mut kept) = (comparable(&[&keys])?, 0.., Vec::new());
+    let mut thin = |size: usize| {
+        let mut seen = HashMap::new();
+        for at in places.by_ref().take(size) {
+            let first = *seen.entry(rows[0].row(at)).or_insert(kept.len());
+            kept.resize(kept.len().max(first + 1), 0);
+            kept[first] = at as u64;
+        }
+        seen.len()
+    };
+    let sizes: Vec<_> = sizes.iter().map(|size| size.map(&mut thin)).collect();
+    let kept = UInt64Array::from(kept);
+    build(take(&keys, &kept, None)?, take(&values, &kept, None)?, &sizes)
+}
+
 /// `map(k1, v1, k2, v2, …)`
 pub(crate) fn map(call: &Call<'_>) -> Result<ArrayRef> {
     let of = |from: usize| call.columns.iter().skip(from).step_by(2).collect::<Vec<_>>();
@@ -55,7 +76,7 @@ pub(crate) fn map(call: &Call<'_>) -> Result<ArrayRef> {
         }
         picks.into_values()
     };
-    build(side(&keys)?, side(&values)?, &vec![Some(keys.len()); call.rows])
+    of_call(call, side(&keys)?, side(&values)?, &vec![Some(keys.len()); call.rows])
 }
 
 pub(crate) fn map_from_arrays(call: &Call<'_>) -> Result<ArrayRef> {
@@ -74,7 +95,7 @@ pub(crate) fn map_from_arrays(call: &Call<'_>) -> Result<ArrayRef> {
         }
         sizes.push(pair.map(|(keys, _)| keys.len()));
     }
-    build(all_keys.into_values()?, all_values.into_values()?, &sizes)
+    of_call(call, all_keys.into_values()?, all_values.into_values()?, &sizes)
 }
 
 /// A map of an array of structs with two fields.
@@ -89,7 +110,7 @@ pub(crate) fn map_from_entries(call: &Call<'_>) -> Result<ArrayRef> {
         values.pick_all(0, range.clone().into_iter().flatten());
         sizes.push(range.map(|range| range.len()));
     }
-    build(keys.into_values()?, values.into_values()?, &sizes)
+    of_call(call, keys.into_values()?, values.into_values()?, &sizes)
 }
 
 /// One side of a map, or both, as an array.
@@ -153,7 +174,7 @@ pub(crate) fn map_concat(call: &Call<'_>) -> Result<ArrayRef> {
         }
         sizes.push(found.map(|found| found.iter().map(|range| range.len()).sum()));
     }
-    build(keys.into_values()?, values.into_values()?, &sizes)
+    of_call(call, keys.into_values()?, values.into_values()?, &sizes)
 }
 
 /// `str_to_map('a:1,b:2', ',', ':')`
@@ -177,5 +198,5 @@ pub(crate) fn str_to_map(call: &Call<'_>) -> Result<ArrayRef> {
         }
         sizes.push(Some(count));
     }
-    build(Arc::new(keys.finish()), Arc::new(values.finish()), &sizes)
+    of_call(call, Arc::new(keys.finish()), Arc::new(values.finish()), &sizes)
 }

@@ -20,7 +20,7 @@ doubles! {
     expm1: |x| Some(libm::expm1(x));
     ln: |x| (x > 0.0 || x.is_nan()).then(|| x.ln());
     log10: |x| (x > 0.0 || x.is_nan()).then(|| x.log10());
-    log2: |x| (x > 0.0 || x.is_nan()).then(|| x.ln() / 2f64.ln());
+    log2: |x| (x > 0.0 || x.is_nan()).then(|| libm::log(x) / std::f64::consts::LN_2);
     log1p: |x| (x > -1.0 || x.is_nan()).then(|| libm::log1p(x));
     sin: |x| Some(x.sin());
     cos: |x| Some(x.cos());
@@ -32,7 +32,7 @@ doubles! {
     acos: |x| Some(libm::acos(x));
     atan: |x| Some(libm::atan(x));
     sinh: |x| Some(x.sinh());
-    cosh: |x| Some(x.cosh());
+    cosh: |x| Some(libm::cosh(x));
     tanh: |x| Some(x.tanh());
     asinh: |x| Some(x.asinh());
     acosh: |x| Some(x.acosh());

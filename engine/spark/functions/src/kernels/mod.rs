@@ -26,6 +26,7 @@ pub(crate) mod statistics;
 pub(crate) mod strings;
 pub(crate) mod structs;
 pub(crate) mod times;
+pub(crate) mod tuples;
 pub(crate) mod urls;
 pub(crate) mod vectors;
 pub(crate) mod xml;

@@ -48,7 +48,8 @@ pub(crate) fn format_number(call: &Call<'_>) -> Result<ArrayRef> {
                 let Some(digits) = digits.get(row).and_then(|digits| usize::try_from(digits).ok()) else {
                     return Ok(None);
                 };
-                Some(shaped(&plain, 1, digits, digits, true))
+                // Java writes no more digits than a double can have.
+                Some(shaped(&plain, 1, digits.min(340), digits.min(340), true))
             }
             (_, Some(patterns)) => patterns.get(row).map(|pattern| {
                 let (whole, fraction) = pattern.split_once('.').unwrap_or((pattern, ""));
@@ -66,7 +67,7 @@ fn shaped(plain: &str, whole_least: usize, least: usize, most: usize, groups: bo
     let (negative, rounded) =
         rounded.strip_prefix('-').map_or((false, rounded.as_str()), |rest| (true, rest));
     let (whole, fraction) = rounded.split_once('.').unwrap_or((rounded, ""));
-    let mut fraction = fraction.to_owned();
+    let mut fraction = format!("{fraction:0<least$}");
     while fraction.len() > least && fraction.ends_with('0') {
         fraction.pop();
     }

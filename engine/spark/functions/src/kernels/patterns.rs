@@ -236,3 +236,27 @@ pub(crate) fn split(call: &Call<'_>) -> Result<ArrayRef> {
         Ok(Some(parts))
     })
 }
+
+/// A pattern of LIKE with another escape, written with the backslash.
+pub(crate) fn like_pattern(call: &Call<'_>) -> Result<ArrayRef> {
+    rows!(call.texts, |pattern: text, escape: text| Ok(escape
+        .chars()
+        .next()
+        .map(|c| with_backslash(pattern, c))))
+}
+
+fn with_backslash(pattern: &str, escape: char) -> String {
+    let mut out = String::new();
+    let mut letters = pattern.chars();
+    while let Some(c) = letters.next() {
+        match c {
+            c if c == escape => {
+                out.push('\\');
+                out.extend(letters.next());
+            }
+            '\\' => out.push_str("\\\\"),
+            c => out.push(c),
+        }
+    }
+    out
+}

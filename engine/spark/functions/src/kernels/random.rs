@@ -73,14 +73,27 @@ pub(crate) fn rand(call: &Call<'_>) -> Result<ArrayRef> {
     call.doubles(|row| Ok(Some(generator.at(seeds.get(row), positions.get(row), 2).unit())))
 }
 
-/// By Box and Muller. Java's method throws numbers away, so that a row's place among them is not known.
+/// By the polar method, as in Java. It throws numbers away, so a row's place among them is found only by counting; each block of rows
+/// therefore begins at a place of its own.
 pub(crate) fn randn(call: &Call<'_>) -> Result<ArrayRef> {
+    const BLOCK: i64 = 1024;
     let (seeds, positions, mut generator) = (call.long(0)?, call.long(1)?, Generator::default());
+    let (mut block, mut numbers) = (None, Vec::new());
     call.doubles(|row| {
-        let generator = generator.at(seeds.get(row), positions.get(row), 4);
-        Ok(Some(
-            (-2.0 * (1.0 - generator.unit()).ln()).sqrt() * (std::f64::consts::TAU * generator.unit()).cos(),
-        ))
+        let (seed, position) = (seeds.get(row), positions.get(row).unwrap_or(0));
+        let (first, place) = (position & -BLOCK, (position & (BLOCK - 1)) as usize);
+        if block.replace((seed, first)) != Some((seed, first)) {
+            generator.at(seed, Some(first), 16);
+            numbers.clear();
+        }
+        while numbers.len() <= place {
+            let point = [(); 2].map(|()| 2.0 * generator.unit() - 1.0);
+            let square = point[0] * point[0] + point[1] * point[1];
+            if square < 1.0 && square != 0.0 {
+                numbers.extend(point.map(|part| part * (-2.0 * libm::log(square) / square).sqrt()));
+            }
+        }
+        Ok(Some(numbers[place]))
     })
 }
 

@@ -57,7 +57,11 @@ pub(crate) fn average(call: &Call<'_>) -> Result<ArrayRef> {
         let Some((sum, count)) = pair else { return Ok(None) };
         let exact = i256::from_i128(sum).checked_mul(up);
         let found = exact.and_then(|exact| divide_wide(exact, i256::from_i128(count.into())));
-        Ok(Some(found.ok_or_else(|| overflow("overflow", "try_avg"))?))
+        if found.is_none() && call.ansi && !lenient {
+            Err(overflow("overflow", "try_avg"))
+        } else {
+            Ok(found)
+        }
     })
 }
 

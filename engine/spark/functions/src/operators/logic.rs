@@ -55,7 +55,7 @@ pub(crate) fn is_not_null(arguments: Vec<Typed>, _: &Session) -> Built {
     Ok(Typed { expr: Expr::IsNotNull(Box::new(value.expr)), data_type: DataType::Boolean, nullable: false })
 }
 
-/// `value LIKE pattern ESCAPE c`; DataFusion knows only the backslash, so a constant pattern is written with that.
+/// `value LIKE pattern ESCAPE c`; DataFusion knows only the backslash, so the pattern is written with that.
 pub(crate) fn like(mut arguments: Vec<Typed>, any_case: bool, session: &Session) -> Built {
     let escape = match arguments.get(2).map(|escape| &escape.expr) {
         None => '\\',
@@ -71,32 +71,15 @@ pub(crate) fn like(mut arguments: Vec<Typed>, any_case: bool, session: &Session)
     let value = cast(value, &DataType::String, CastMode::Session, session)?;
     let mut pattern = cast(pattern, &DataType::String, CastMode::Session, session)?;
     if escape != '\\' {
-        pattern.expr = match &pattern.expr {
-            Expr::Literal(ScalarValue::Utf8(Some(text)), _) => {
-                Expr::Literal(ScalarValue::Utf8(Some(with_backslash(text, escape))), None)
-            }
-            _ => return Err(Condition::unsupported("ESCAPE with a pattern that is no constant")),
-        };
+        pattern = crate::helper(
+            "like_pattern",
+            vec![pattern, crate::build::constant(escape.to_string())?],
+            session,
+        )?;
     }
     let nullable = value.nullable || pattern.nullable;
     let expr = Expr::Like(Like::new(false, Box::new(value.expr), Box::new(pattern.expr), None, any_case));
     Ok(Typed { expr, data_type: DataType::Boolean, nullable })
-}
-
-fn with_backslash(pattern: &str, escape: char) -> String {
-    let mut out = String::new();
-    let mut letters = pattern.chars();
-    while let Some(c) = letters.next() {
-        match c {
-            c if c == escape => {
-                out.push('\\');
-                out.extend(letters.next());
-            }
-            '\\' => out.push_str("\\\\"),
-            c => out.push(c),
-        }
-    }
-    out
 }
 
 /// All values in the type that they have in common.

@@ -22,7 +22,7 @@ const SHOWN_AS: &[(&str, &str)] = &[
 ];
 
 const IN_CAPITALS: &str = "acos acosh asin asinh atan atan2 atanh cbrt cos cosh cot csc degrees dense_rank e exp expm1 hypot log10 \
-                           log1p log2 percent_rank pi power radians rank regexp regexp_like rlike sec signum sin sinh sqrt tan tanh";
+                           log1p log2 percent_rank pi power radians rank regexp regexp_like rlike sec signum sin sinh spark_partition_id sqrt tan tanh";
 
 /// Of the arguments of these only so many are shown.
 const SHOWN_ARGUMENTS: &[(&str, usize)] = &[
@@ -31,6 +31,7 @@ const SHOWN_ARGUMENTS: &[(&str, usize)] = &[
     ("from_csv from_json from_xml to_csv to_json to_xml schema_of_csv schema_of_json schema_of_xml", 1),
     ("nth_value variant_get try_variant_get", 2),
     ("lag lead", 3),
+    ("try_make_timestamp", 6),
 ];
 
 /// Defaults that are shown and that no signature has: from which argument on, and their texts.
@@ -47,6 +48,9 @@ const DEFAULTS: &[(&str, usize, &[&str])] = &[
     ("make_interval try_make_interval", 0, &["0", "0", "0", "0", "0", "0", "0.000000"]),
     ("make_ym_interval", 0, &["0", "0"]),
     ("hll_sketch_agg theta_sketch_agg theta_union_agg", 1, &["12"]),
+    ("tuple_sketch_agg_double tuple_sketch_agg_integer", 2, &["12", "sum"]),
+    ("tuple_union_agg_double tuple_union_agg_integer", 1, &["12", "sum"]),
+    ("tuple_intersection_agg_double tuple_intersection_agg_integer", 1, &["sum"]),
     ("hll_union_agg", 1, &["false"]),
     ("time_bucket", 2, &["TIMESTAMP '1970-01-01 00:00:00'"]),
     ("btrim levenshtein", 0, &[]),

@@ -60,20 +60,30 @@ impl Resolver<'_> {
     pub(super) fn select(&mut self, mut rows: Rows, select: &Select<'_>) -> Result<Rows> {
         let names = Names::of(&rows.scope);
         let keys = select.group.filter(|_| select.shows_keys).map_or(&[][..], |(_, keys)| keys);
-        let (mut items, mut written) = (Vec::<Value>::new(), Vec::new());
+        // `GROUP BY window(…)` makes a column of that name. It stands before the items while they are resolved.
+        let is_window = |key: &&Expression| matches!(key, Expression::Function { name, .. } if ["window", "session_window"].contains(&name.to_lowercase().as_str()));
+        let window =
+            select.group.filter(|_| !select.shows_keys).and_then(|(_, keys)| keys.iter().find(is_window));
+        let mut items = Vec::from_iter(window.map(|key| self.value(key, names)).transpose()?);
+        let (hidden, mut written) = (items.len(), Vec::new());
         let mut key_count = 0;
         for (at, item) in keys.iter().chain(select.items).enumerate() {
             let values = self.values(std::slice::from_ref(item), Names { aliases: &items, ..names })?;
-            written.extend((values.len() == 1).then_some((item, items.len())));
+            written.extend((values.len() == 1).then_some((item, items.len() - hidden)));
             items.extend(values);
             key_count = if at < keys.len() { items.len() } else { key_count };
         }
+        let window = window.map(|key| (key, items.remove(0)));
         let groups = match select.group {
             Some((kind, _)) if select.shows_keys => {
                 Some(self.groups(kind, items[..key_count].to_vec(), &items, names)?)
             }
             Some((kind, keys)) => {
-                let keys = keys.iter().map(|key| self.key(key, &items, names)).collect::<Result<_>>()?;
+                let keys = keys.iter().map(|key| match &window {
+                    Some((written, value)) if *written == key => Ok(value.clone()),
+                    _ => self.key(key, &items, names),
+                });
+                let keys = keys.collect::<Result<_>>()?;
                 Some(self.groups(kind, keys, &items, names)?)
             }
             None => items.iter().any(|item| has(&item.typed.expr, is_aggregate)).then(Groups::default),

@@ -1,14 +1,19 @@
 //! Spark's scalar functions: one line for each, with its names, what it takes and gives (see [`crate::signature`]), and what does it.
 
+mod helpers;
+mod sketched;
+
+pub(crate) use helpers::{HELPERS, OWN};
+pub(crate) use sketched::SKETCHES;
+
 use crate::kernels::*;
 use crate::operators::arithmetic::{Arithmetic, abs, arithmetic, negative};
 use crate::operators::compare::{between, compare, in_list};
-use crate::operators::{kernels as checked, logic};
+use crate::operators::logic;
 use crate::signature::Bound;
 use crate::udf::Kernel;
 use crate::variant::kernels as variants;
 use crate::{Session, Typed, build};
-use arrow::datatypes::{Float32Type, Float64Type, Int64Type};
 use datafusion::logical_expr::Operator;
 use firesteel_spark_tree::{Condition, DataType};
 
@@ -50,140 +55,6 @@ const fn built(names: &'static str, signature: &'static str, build: fn(Bound, &S
 const fn operator(names: &'static str, build: fn(Vec<Typed>, &Session) -> Built) -> Entry {
     Entry { names, signature: "", does: Does::Operator(build) }
 }
-
-/// What only other functions call: casts, checked arithmetic, and what `build` puts together.
-pub(crate) const OWN: &[(&str, Kernel)] = &[
-    ("cast", crate::cast::run),
-    ("add", checked::add),
-    ("subtract", checked::subtract),
-    ("multiply", checked::multiply),
-    ("divide", checked::divide),
-    ("div", checked::div),
-    ("remainder", checked::remainder),
-    ("pmod", checked::pmod),
-    ("negative", checked::negative),
-    ("abs", checked::abs),
-    ("date_add", dates::date_add),
-    ("date_part", dates::part),
-    ("seconds", dates::seconds),
-    ("since_epoch", dates::since_epoch),
-    ("after_epoch", dates::after_epoch),
-    ("to_date", dates::to_date),
-    ("to_timestamp", dates::to_timestamp),
-    ("unix_timestamp", dates::unix_timestamp),
-    ("make_timestamp", dates::make_timestamp),
-    ("shift", intervals::shift),
-    ("subtract_moments", intervals::subtract_moments),
-    ("add_intervals", intervals::add_intervals),
-    ("scale_interval", intervals::scale_interval),
-    ("split_interval", intervals::split_interval),
-    ("div_intervals", intervals::div_intervals),
-    ("make_interval", intervals::make_interval),
-    ("round", rounding::round),
-    ("bround", rounding::bround),
-    ("ceil", rounding::ceil),
-    ("floor", rounding::floor),
-    ("concat", strings::concat),
-    ("concat_arrays", arrays::concat),
-    ("get_item", arrays::get_item),
-    ("element_at", arrays::element_at),
-    ("map_value", maps::map_value),
-    ("arrays_zip", arrays::arrays_zip),
-    ("shown", arrays::shown),
-    ("struct", structs::make),
-    ("field", structs::field),
-    ("field_of_each", structs::field_of_each),
-    ("keep_nulls", structs::keep_nulls),
-    ("sequence", arrays::sequence),
-    ("bit_get", bits::get_bit),
-    ("to_binary", encoding::to_binary),
-    ("plain", arrays::plain),
-    ("lpad", strings::lpad),
-    ("rpad", strings::rpad),
-    ("from_csv", csv::from_csv),
-    ("to_csv", csv::to_csv),
-    ("to_char", pictures::to_char),
-    ("to_number", pictures::to_number),
-    ("time_windows", dates::time_windows),
-    ("session_of", structs::make),
-    ("from_json", json_types::from_json),
-    ("to_json", json_types::to_json),
-    ("from_xml", xml::from_xml),
-    ("to_xml", xml::to_xml),
-    ("schema_of_xml", xml::schema_of_xml),
-    ("schema_of_json", json::schema_of_json),
-    ("schema_of_csv", csv::schema_of_csv),
-    ("variant_get", variants::get::<false>),
-    ("try_variant_get", variants::get::<true>),
-    ("time_bucket", times::bucket),
-    ("kll_quantile_bigint", sketches::kll_quantile::<Int64Type>),
-    ("kll_quantile_float", sketches::kll_quantile::<Float32Type>),
-    ("kll_quantile_double", sketches::kll_quantile::<Float64Type>),
-    ("kll_rank_bigint", sketches::kll_rank::<Int64Type>),
-    ("kll_rank_float", sketches::kll_rank::<Float32Type>),
-    ("kll_rank_double", sketches::kll_rank::<Float64Type>),
-    ("json_field", json::json_field),
-    ("format_number", numbers::format_number),
-    ("parse_url", urls::parse_url),
-    ("url_decode", urls::url_decode),
-    ("with_positions", arrays::with_positions),
-    ("total", statistics::total),
-    ("average", statistics::average),
-    ("interval_count", statistics::interval_count),
-    ("place_of_double", statistics::place_of_double),
-    ("double_of_place", statistics::double_of_place),
-    ("list_or_empty", statistics::list_or_empty),
-    ("percentile_of", statistics::percentile_of),
-    ("quantile_of", statistics::quantile_of),
-    ("mode_of", statistics::mode_of),
-    ("skewness_of", statistics::skewness_of),
-    ("kurtosis_of", statistics::kurtosis_of),
-    ("product_of", statistics::product_of),
-    ("concat_ws_of", strings::concat_ws),
-    ("hex_of", encoding::hex),
-    ("size_of", arrays::size),
-    ("reverse_of", arrays::reverse),
-    ("map_of", maps::map),
-    ("map_from_entries_of", maps::map_from_entries),
-    ("map_entries_of", maps::map_entries),
-    ("shift_left", bits::shift_left),
-    ("shift_right", bits::shift_right),
-    ("shift_right_unsigned", bits::shift_right_unsigned),
-    ("interval_part", intervals::interval_part),
-    ("sequence_of_moments", intervals::sequence_of_moments),
-];
-
-/// The same, whose arguments have to be converted.
-pub(crate) const HELPERS: &[Entry] = &[
-    chance("any_seed", "() -> bigint!", random::any_seed),
-    rows("rand_of", "(bigint, bigint) -> double!", random::rand),
-    rows("randn_of", "(bigint, bigint) -> double!", random::randn),
-    rows("uuid_of", "(bigint, bigint) -> string!", random::uuid),
-    rows("shuffle_of", "(bigint, bigint, array<T>) -> array<T>", random::shuffle),
-    rows("randstr_of", "(bigint, bigint, int) -> string", random::randstr),
-    rows("poisson", "(double, double) -> int", random::poisson),
-    rows("on_day", "(date, time) -> timestamp_ntz", times::on_day),
-    rows(
-        "variant_entries",
-        "(variant) -> array<struct<pos:int,key:string,value:variant>>",
-        variants::entries,
-    ),
-    rows("schema_of_variants", "(array<variant>) -> string", variants::schema_of_all),
-    rows("sum_of_vectors", "(array<array<float>>) -> array<float>?", vectors::total::<false>),
-    rows("mean_of_vectors", "(array<array<float>>) -> array<float>?", vectors::total::<true>),
-    rows(
-        "histogram_of",
-        "(array<double>, int) -> array<struct<x:double,y:double>>?",
-        statistics::histogram_of,
-    ),
-    rows("log_of", "(double, double) -> double?", math::log),
-    rows("signum_of", "(double) -> double", math::signum),
-    rows("trim_start", "(string, string = ' ') -> string", strings::trim_start),
-    rows("trim_end", "(string, string = ' ') -> string", strings::trim_end),
-    rows("decode_of", "(binary, string) -> string", encoding::decode),
-    rows("months_between_of", "(timestamp, timestamp, boolean) -> double", dates::months_between),
-    rows("convert_timezone_of", "(string, string, timestamp_ntz) -> timestamp_ntz", dates::convert_timezone),
-];
 
 pub(crate) const TABLE: &[Entry] = &[
     // Operators.
@@ -415,7 +286,8 @@ pub(crate) const TABLE: &[Entry] = &[
     operator("try_make_timestamp_ntz", |a, s| build::make_timestamp(a, true, true, s)),
     rows("timestampadd timestamp_add", "(string, bigint, timestamp) -> timestamp", dates::timestamp_add),
     rows("timestampdiff timestamp_diff", "(string, timestamp, timestamp) -> bigint", dates::timestamp_diff),
-    operator("make_interval try_make_interval", build::make_interval),
+    operator("make_interval", build::make_interval),
+    operator("try_make_interval", |a, s| build::make_interval(a, &Session { ansi: false, ..s.clone() })),
     operator("make_dt_interval", build::make_dt_interval),
     operator("make_ym_interval", build::make_ym_interval),
     built("current_date curdate", "() -> date!", build::current_date),
@@ -549,52 +421,6 @@ pub(crate) const TABLE: &[Entry] = &[
     rows("hmac", "(binary, binary, string = 'SHA-256') -> binary", digest::hmac),
     rows("to_base32", "(binary) -> string", encoding::to_base32),
     rows("from_base32", "(string) -> binary", encoding::from_base32),
-    // Sketches.
-    rows("hll_sketch_estimate", "(binary) -> bigint", sketches::hll_estimate),
-    rows("theta_sketch_estimate", "(binary) -> bigint", sketches::theta_estimate),
-    rows("hll_union", "(binary, binary, boolean = false) -> binary", |call| {
-        sketches::of_two(call, sketches::hll_union)
-    }),
-    rows("theta_union", "(binary, binary, int = 12) -> binary", |call| {
-        sketches::of_two(call, sketches::theta_union)
-    }),
-    rows("theta_intersection", "(binary, binary) -> binary", |call| {
-        sketches::of_two(call, sketches::theta_intersection)
-    }),
-    rows("theta_difference", "(binary, binary) -> binary", sketches::theta_difference),
-    rows("kll_sketch_merge_bigint", "(binary, binary) -> binary", |call| {
-        sketches::of_two(call, sketches::kll_merge::<Int64Type>)
-    }),
-    rows("kll_sketch_get_n_bigint", "(binary) -> bigint", sketches::kll_count::<Int64Type>),
-    rows("kll_sketch_to_string_bigint", "(binary) -> string", sketches::kll_text::<Int64Type>),
-    operator("kll_sketch_get_quantile_bigint", |a, s| {
-        build::ask_sketch("kll_quantile_bigint", a, [DataType::Double, DataType::Long], s)
-    }),
-    operator("kll_sketch_get_rank_bigint", |a, s| {
-        build::ask_sketch("kll_rank_bigint", a, [DataType::Long, DataType::Double], s)
-    }),
-    rows("kll_sketch_merge_float", "(binary, binary) -> binary", |call| {
-        sketches::of_two(call, sketches::kll_merge::<Float32Type>)
-    }),
-    rows("kll_sketch_get_n_float", "(binary) -> bigint", sketches::kll_count::<Float32Type>),
-    rows("kll_sketch_to_string_float", "(binary) -> string", sketches::kll_text::<Float32Type>),
-    operator("kll_sketch_get_quantile_float", |a, s| {
-        build::ask_sketch("kll_quantile_float", a, [DataType::Double, DataType::Float], s)
-    }),
-    operator("kll_sketch_get_rank_float", |a, s| {
-        build::ask_sketch("kll_rank_float", a, [DataType::Float, DataType::Double], s)
-    }),
-    rows("kll_sketch_merge_double", "(binary, binary) -> binary", |call| {
-        sketches::of_two(call, sketches::kll_merge::<Float64Type>)
-    }),
-    rows("kll_sketch_get_n_double", "(binary) -> bigint", sketches::kll_count::<Float64Type>),
-    rows("kll_sketch_to_string_double", "(binary) -> string", sketches::kll_text::<Float64Type>),
-    operator("kll_sketch_get_quantile_double", |a, s| {
-        build::ask_sketch("kll_quantile_double", a, [DataType::Double, DataType::Double], s)
-    }),
-    operator("kll_sketch_get_rank_double", |a, s| {
-        build::ask_sketch("kll_rank_double", a, [DataType::Double, DataType::Double], s)
-    }),
     // The rest.
     rows("hash", "(any...) -> int!", hash::hash),
     rows("xxhash64", "(any...) -> bigint!", hash::xxhash64),
@@ -645,7 +471,6 @@ pub(crate) const REFUSED: &[&str] = &[
     "approx_top_k",
     "collat",
     "count_min_sketch",
-    "counter_diff",
     "from_avro",
     "from_protobuf",
     "java_method",
@@ -656,6 +481,6 @@ pub(crate) const REFUSED: &[&str] = &[
     "to_avro",
     "to_protobuf",
     "try_reflect",
-    "tuple_",
     "unix_nanos",
+    "unwrap_udt",
 ];
