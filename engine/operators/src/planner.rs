@@ -56,6 +56,13 @@ pub fn physical_planner() -> DefaultPhysicalPlanner {
     DefaultPhysicalPlanner::with_extension_planners(vec![Arc::new(Steps)])
 }
 
+/// The columns that a step adds to the rows of its input; `None` for any other node.
+pub fn added_columns(plan: &LogicalPlan) -> Option<Vec<FieldRef>> {
+    let LogicalPlan::Extension(Extension { node }) = plan else { return None };
+    let Step { step, .. } = node.as_any().downcast_ref()?;
+    step.keeps_rows().then(|| step.makes())
+}
+
 #[derive(Debug)]
 struct Step {
     step: Arc<dyn PlansItself>,

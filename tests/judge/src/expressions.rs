@@ -35,9 +35,10 @@ const INT: &[Form] = &[
     both("CAST(extract(dow FROM {}) AS BIGINT)", &[Timestamp]),
     both("CAST(extract(minute FROM {}) AS BIGINT)", &[Timestamp]),
     both("CAST(extract(hour FROM {}) AS BIGINT)", &[Instant]),
-    both("array_length({})", &[List]),
+    // Lengths and places have no sign here, and so divide as decimals do.
+    both("CAST(array_length({}) AS BIGINT)", &[List]),
     both("({})[1]", &[List]),
-    both("array_position({}, 2)", &[List]),
+    both("CAST(array_position({}, 2) AS BIGINT)", &[List]),
 ];
 
 const TEXT: &[Form] = &[
@@ -97,7 +98,8 @@ const TIMESTAMP: &[Form] = &[
 const INSTANT: &[Form] = &[
     both("({} + INTERVAL '90 minutes')", &[Instant]),
     both("CAST({} AS TIMESTAMP WITH TIME ZONE)", &[Timestamp]),
-    both("({} AT TIME ZONE 'America/New_York')", &[Timestamp]),
+    // The value would keep its zone here, and DuckDB's has the session's.
+    both("CAST(({} AT TIME ZONE 'America/New_York') AS TIMESTAMP WITH TIME ZONE)", &[Timestamp]),
     both("least({}, {})", &[Instant, Instant]),
 ];
 

@@ -51,10 +51,10 @@ impl Generator<'_> {
                 sql_in(&call, &call, &[value, Sql::differing("", ignore), Sql::differing(ignore, ""), over])
             }
             2 if kind == Type::Int => match (self.choices.below(4), total) {
-                (0, Some(total)) => sql("row_number(){}", &[self.over(Some(total), false)]),
+                (0, Some(total)) => sql("CAST(row_number(){} AS BIGINT)", &[self.over(Some(total), false)]),
                 (1, Some(total)) => sql("CAST(ntile(3){} AS BIGINT)", &[self.over(Some(total), false)]),
-                (2, _) => sql("dense_rank(){}", &[self.over(None, false)]),
-                _ => sql("rank(){}", &[self.over(None, false)]),
+                (2, _) => sql("CAST(dense_rank(){} AS BIGINT)", &[self.over(None, false)]),
+                _ => sql("CAST(rank(){} AS BIGINT)", &[self.over(None, false)]),
             },
             _ => {
                 let fit = |Aggregate(form, _): &&Aggregate| {

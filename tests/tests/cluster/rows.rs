@@ -10,7 +10,25 @@ const TABLES: [(&str, &str); 3] = [
 ];
 
 /// Statements with their rows as CSV, without the header.
-const CASES: [(&str, &str); 25] = [
+const CASES: &[(&str, &str)] = &[
+    ("SELECT 'a' AS k, a FROM p UNION ALL SELECT 'b', max(a) FROM n ORDER BY 1 DESC, 2 LIMIT 2", "b,9 a,1"),
+    ("SELECT sum(b) AS m FROM (SELECT b FROM (SELECT a, b FROM n ORDER BY a DESC OFFSET 1) GROUP BY b)", "6"),
+    (
+        "SELECT m, a FROM (SELECT count(*) AS m, a FROM n GROUP BY a ORDER BY m, a LIMIT 5) ORDER BY m, a DESC",
+        "1,9 1,3 1,1",
+    ),
+    (
+        "SELECT count('x') OVER (PARTITION BY a ORDER BY b ROWS 3 PRECEDING) AS m FROM p ORDER BY m",
+        "1 1 1 1 1 2 2",
+    ),
+    ("SELECT count(*) AS m FROM p JOIN q ON p.a = q.a JOIN n ON [n.s] IS NOT DISTINCT FROM [p.s]", "5"),
+    ("SELECT a FROM n WHERE s IN (SELECT 'x' AS c FROM q ORDER BY 1 LIMIT 3) OR a = 9 ORDER BY a", "1 9"),
+    (
+        "SELECT k FROM (SELECT p.a, 7 AS k FROM p JOIN q ON p.a = q.a) r JOIN n ON r.a = n.a WHERE n.b = 2 ORDER BY k",
+        "7",
+    ),
+    ("SELECT sum(a) AS m, max(b) AS k FROM n HAVING min(a) > 0 EXCEPT ALL SELECT a, b FROM q", "13,9"),
+    ("SELECT string_agg(s, '' ORDER BY s) AS m, string_agg(s, '' ORDER BY s DESC) AS k FROM n", "xyz,zyx"),
     ("SELECT a FROM p EXCEPT ALL SELECT a FROM q ORDER BY a", "2 2 5"),
     ("SELECT a, b FROM p INTERSECT ALL SELECT a, b FROM q", "3,4"),
     ("SELECT a FROM p WHERE a > ANY (SELECT a FROM p) ORDER BY a", "2 2 3 3 5"),

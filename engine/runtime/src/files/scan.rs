@@ -8,7 +8,7 @@ use super::options::{Format, Reading};
 use datafusion::common::internal_err;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::datasource::physical_plan::{FileOpenFuture, FileOpener, FileScanConfig, FileSource};
-use datafusion::datasource::projection::{ProjectionOpener, SplitProjection};
+use datafusion::datasource::projection::SplitProjection;
 use datafusion::datasource::table_schema::TableSchema;
 use datafusion::error::Result;
 use datafusion::physical_expr::projection::ProjectionExprs;
@@ -79,7 +79,11 @@ impl FileSource for TextSource {
                 batch_size,
             }),
         };
-        ProjectionOpener::try_new(self.projection.clone(), Arc::new(Opener { scan, store }), schema)
+        firesteel_operators::projected(
+            Arc::new(Opener { scan, store }),
+            &self.projection,
+            self.table_schema(),
+        )
     }
 
     fn table_schema(&self) -> &TableSchema {

@@ -8,6 +8,8 @@ pub mod frames;
 pub mod guards;
 pub mod null_safe;
 pub mod offsets;
+pub mod orders;
+pub mod own_aggregates;
 pub mod same_names;
 pub mod set_operations;
 pub mod subqueries;
@@ -25,9 +27,7 @@ type Rule = Arc<dyn PhysicalOptimizerRule + Send + Sync>;
 
 /// The functions that plans of [`with_rules`] call: for every process that runs them, too.
 pub fn with_functions(mut builder: SessionStateBuilder) -> SessionStateBuilder {
-    let aggregates = builder.aggregate_functions().get_or_insert_default();
-    frames::let_move(aggregates);
-    aggregates.push(Arc::new(sum::checked_sum()));
+    own_aggregates::replace(builder.aggregate_functions().get_or_insert_default());
     builder
         .scalar_functions()
         .get_or_insert_default()
@@ -39,10 +39,13 @@ pub fn with_functions(mut builder: SessionStateBuilder) -> SessionStateBuilder {
 pub fn with_rules(mut builder: SessionStateBuilder) -> SessionStateBuilder {
     let physical = &mut builder.physical_optimizers().get_or_insert_default().rules;
     *physical = offsets::apart(same_names::guarded(std::mem::take(physical)));
+    let check = physical.iter().position(|rule| rule.name() == "SanityCheckPlan").unwrap_or(physical.len());
+    physical.insert(check, Arc::new(orders::RestoreSorts));
     // Before all others, which would take long.
     builder.analyzer().get_or_insert_default().rules.insert(0, Arc::new(balanced::BalancedConditions));
     let builder = withheld::with_rules_withheld(columns_first::with_columns_first(builder));
     before_exchanges(builder, Arc::new(unsure::KnowLess))
+        .with_analyzer_rule(Arc::new(own_aggregates::OwnAggregates))
         .with_analyzer_rule(Arc::new(set_operations::CountedSets))
         .with_analyzer_rule(Arc::new(subqueries::lateral::LateralJoins))
         .with_analyzer_rule(Arc::new(subqueries::conditions::Conditions))

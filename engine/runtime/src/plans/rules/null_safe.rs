@@ -75,12 +75,23 @@ fn as_equality(part: &Expr, schema: &DFSchema) -> Result<Option<Expr>> {
     if !is_key(left) || !is_key(right) || left_type != right_type {
         return Ok(None);
     }
-    // Nested types have none.
-    let Ok(default) = ScalarValue::new_default(&left_type) else { return Ok(None) };
-    if left_type.is_nested() || default.is_null() {
-        return Ok(None);
-    }
+    let Some(default) = ScalarValue::new_default(&left_type)
+        .ok()
+        .filter(|default| !left_type.is_nested() && !default.is_null())
+    else {
+        // Inside of a struct NULLs are equal.
+        let wrapped = |side: &Expr| datafusion::functions::core::r#struct().call(vec![side.clone()]);
+        return Ok(Some(wrapped(left).eq(wrapped(right))));
+    };
     let value = |side: &Expr| when(side.clone().is_null(), lit(default.clone())).otherwise(side.clone());
     let same_values = value(left)?.eq(value(right)?);
-    Ok(Some(same_values.and(Expr::clone(left).is_null().eq(Expr::clone(right).is_null()))))
+    Ok(Some(same_values.and(is_null(left).eq(is_null(right)))))
+}
+
+/// Keys that differ only in a cast would be two columns of one name.
+fn is_null(value: &Expr) -> Expr {
+    match value {
+        Expr::Cast(cast) => is_null(&cast.expr),
+        value => value.clone().is_null(),
+    }
 }

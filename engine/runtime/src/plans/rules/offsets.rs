@@ -11,9 +11,11 @@ use datafusion::common::internal_err;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
-use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
+use datafusion::physical_optimizer::output_requirements::{OutputRequirementExec, OutputRequirements};
 use datafusion::physical_plan::limit::GlobalLimitExec;
+use datafusion::physical_plan::projection::ProjectionExec;
+use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, StatisticsArgs, StatisticsContext,
 };
@@ -35,6 +37,32 @@ pub fn apart(rules: Vec<Rule>) -> Vec<Rule> {
 #[derive(Debug)]
 struct Apart(Rule);
 
+impl Apart {
+    /// A projection between an `OFFSET` and its sort may leave out the keys. DataFusion would then see no need for the sort, so only what
+    /// lies below is planned, as a query of its own.
+    fn offset(
+        &self,
+        limit: Arc<dyn ExecutionPlan>,
+        config: &ConfigOptions,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        let mut below = limit.children()[0];
+        while let Some(projection) = below.downcast_ref::<ProjectionExec>() {
+            below = projection.input();
+        }
+        if !below.is::<SortExec>() && !below.is::<OutputRequirementExec>() {
+            return self.0.optimize(limit, config);
+        }
+        let sorted = self
+            .0
+            .optimize(OutputRequirements::new_add_mode().optimize(Arc::clone(below), config)?, config)?;
+        let whole = Arc::clone(&limit).transform_down(|node| match Arc::ptr_eq(&node, below) {
+            true => Ok(Transformed::new(Arc::clone(&sorted), true, TreeNodeRecursion::Stop)),
+            false => Ok(Transformed::no(node)),
+        })?;
+        Ok(whole.data)
+    }
+}
+
 impl PhysicalOptimizerRule for Apart {
     fn optimize(
         &self,
@@ -46,7 +74,7 @@ impl PhysicalOptimizerRule for Apart {
             if node.downcast_ref::<GlobalLimitExec>().is_none_or(|limit| limit.skip() == 0) {
                 return Ok(Transformed::no(node));
             }
-            Ok(Transformed::yes(Arc::new(PlannedExec(self.0.optimize(node, config)?)) as _))
+            Ok(Transformed::yes(Arc::new(PlannedExec(self.offset(node, config)?)) as _))
         })?;
         let optimized = self.0.optimize(plan.data, config)?;
         if !plan.transformed {
@@ -79,30 +107,10 @@ impl DisplayAs for PlannedExec {
 }
 
 impl ExecutionPlan for PlannedExec {
-    fn name(&self) -> &str {
-        "PlannedExec"
-    }
+    firesteel_operators::no_input!("PlannedExec");
 
     fn properties(&self) -> &Arc<PlanProperties> {
         self.0.properties()
-    }
-
-    fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
-        Vec::new()
-    }
-
-    fn apply_expressions(
-        &self,
-        _f: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
-    ) -> Result<TreeNodeRecursion> {
-        Ok(TreeNodeRecursion::Continue)
-    }
-
-    fn with_new_children(
-        self: Arc<Self>,
-        _children: Vec<Arc<dyn ExecutionPlan>>,
-    ) -> Result<Arc<dyn ExecutionPlan>> {
-        Ok(self)
     }
 
     fn execute(&self, _partition: usize, _context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {

@@ -3,7 +3,10 @@
 //! - Where a side of an outer join has one value in all rows (`LEFT JOIN (SELECT … WHERE kind = 5)`), it takes the column for constant above
 //!   the join, too, though rows without a partner have NULL there.
 //! - So it does above ROLLUP, CUBE and GROUPING SETS, and takes their keys for sorted if they were below: totals have NULL there.
-//! - It takes a running minimum or maximum for sorted with NULLs at the end. They come first.
+//! - It takes running and moving aggregates for sorted that are not: NULLs come first, and a count begins anew in each partition.
+//! - Where each side of a UNION has its own constant, a sort with a limit leaves that key out, and yet shares its threshold between sides.
+//! - It misplaces what it knows of unique columns, and then takes rows for sorted by any further key.
+//! - A window relies on constant and equal columns that later rules and executors no longer know of.
 //!
 //! Then sorts are dropped, windows run together, and groups come twice. So an operator stands there that knows less.
 
@@ -13,7 +16,6 @@ use datafusion::error::Result;
 use datafusion::logical_expr::JoinType;
 use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_expr::utils::collect_columns;
-use datafusion::physical_expr::window::{PlainAggregateWindowExpr, SlidingAggregateWindowExpr};
 use datafusion::physical_expr::{EquivalenceProperties, LexOrdering, PhysicalExpr};
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::aggregates::AggregateExec;
@@ -21,10 +23,12 @@ use datafusion::physical_plan::filter_pushdown::{
     ChildPushdownResult, FilterDescription, FilterPushdownPhase, FilterPushdownPropagation,
 };
 use datafusion::physical_plan::joins::{HashJoinExec, NestedLoopJoinExec, SortMergeJoinExec};
+use datafusion::physical_plan::sorts::sort::SortExec;
+use datafusion::physical_plan::union::UnionExec;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 use datafusion::physical_plan::{
     ChildrenPropertiesMode, DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties,
-    PlanProperties, ReplaceChildrenOptions, WindowExpr,
+    PlanProperties, ReplaceChildrenOptions,
 };
 use firesteel_operators::{one_input, same_rows};
 use std::fmt;
@@ -109,8 +113,19 @@ impl PhysicalOptimizerRule for KnowLess {
         _config: &ConfigOptions,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let plan = plan.transform_up(|node| {
-            if let Some(unsorted) = running_extremes(&node) {
-                return Ok(Transformed::yes(Arc::new(UnsureExec::new(node, unsorted)) as _));
+            if node.is::<WindowAggExec>() || node.is::<BoundedWindowAggExec>() {
+                let functions =
+                    (node.children()[0].schema().fields().len()..node.schema().fields().len()).collect();
+                let window = node.map_children(|input| {
+                    unsure_if(has_equal_columns(&input) || has_unique_order(&input), input)
+                })?;
+                return Ok(Transformed::yes(Arc::new(UnsureExec::new(window.data, functions)) as _));
+            }
+            if node.is::<UnionExec>() {
+                return unsure_if(!node.equivalence_properties().constants().is_empty(), node);
+            }
+            if node.is::<SortExec>() {
+                return node.map_children(|input| unsure_if(has_unique_order(&input), input));
             }
             let inputs = node.children();
             let unsure: Vec<Option<Vec<usize>>> = match (join_type(&node), has_grouping_sets(&node)) {
@@ -168,26 +183,20 @@ fn has_grouping_sets(node: &Arc<dyn ExecutionPlan>) -> bool {
     node.downcast_ref::<AggregateExec>().is_some_and(|aggregate| aggregate.group_expr().has_grouping_set())
 }
 
-/// The columns of a window operator that are aggregates which may be NULL, if it takes its rows for sorted by one of them.
-fn running_extremes(node: &Arc<dyn ExecutionPlan>) -> Option<Vec<usize>> {
-    let bounded = node.downcast_ref::<BoundedWindowAggExec>().map(BoundedWindowAggExec::window_expr);
-    let functions =
-        bounded.or_else(|| node.downcast_ref::<WindowAggExec>().map(WindowAggExec::window_expr))?;
-    let first = node.schema().fields().len() - functions.len();
-    // One that sees all rows is the same in all of them.
-    let is_running = |function: &Arc<dyn WindowExpr>| {
-        let (frame, function) = (function.get_window_frame(), function.as_any());
-        let is_aggregate =
-            function.is::<PlainAggregateWindowExpr>() || function.is::<SlidingAggregateWindowExpr>();
-        is_aggregate && !(frame.is_ever_expanding() && frame.end_bound.is_unbounded())
-    };
-    let schema = node.schema();
-    let places = functions.iter().enumerate().filter(|(_, function)| is_running(function));
-    let places: Vec<usize> =
-        places.map(|(place, _)| first + place).filter(|place| schema.field(*place).is_nullable()).collect();
-    let orders = node.equivalence_properties().oeq_class();
-    let mut keys = orders.iter().flat_map(|order| order.iter());
-    let is_known =
-        keys.any(|key| collect_columns(&key.expr).iter().any(|column| places.contains(&column.index())));
-    is_known.then_some(places)
+fn unsure_if(is_needed: bool, plan: Arc<dyn ExecutionPlan>) -> Result<Transformed<Arc<dyn ExecutionPlan>>> {
+    Ok(if is_needed {
+        Transformed::yes(Arc::new(UnsureExec::new(plan, Vec::new())))
+    } else {
+        Transformed::no(plan)
+    })
+}
+
+/// Constants count, too.
+fn has_equal_columns(plan: &Arc<dyn ExecutionPlan>) -> bool {
+    !plan.equivalence_properties().eq_group().is_empty()
+}
+
+fn has_unique_order(plan: &Arc<dyn ExecutionPlan>) -> bool {
+    let known = plan.equivalence_properties();
+    !known.constraints().is_empty() && !known.oeq_class().is_empty()
 }

@@ -95,7 +95,12 @@ impl VisitorMut for Parts {
             return ControlFlow::Continue(());
         }
         let subquery = match expr {
-            Expr::Cast { .. } | Expr::AtTimeZone { .. } | Expr::Nested(_) => None,
+            Expr::AtTimeZone { timestamp, .. } => {
+                // The planner takes an operator there only in brackets, and a name is one.
+                **timestamp = Expr::Nested(Box::new(take(timestamp)));
+                None
+            }
+            Expr::Cast { .. } | Expr::Nested(_) => None,
             Expr::Subquery(subquery) | Expr::Exists { subquery, .. } | Expr::InSubquery { subquery, .. } => {
                 Some(subquery.to_string())
             }

@@ -31,16 +31,20 @@ pub fn as_in(condition: Expr) -> Result<InSubquery, Expr> {
 /// DataFusion looks for the subquery's column by its table, and refuses `VALUES` or a UNION, which have none.
 pub fn with_named_column(condition: InSubquery) -> Result<InSubquery> {
     let plan = &condition.subquery.subquery;
-    let is_found = match plan.head_output_expr()? {
-        Some(Expr::Column(column)) => column.relation.is_some(),
-        Some(_) => true,
-        None => false,
-    };
+    // Below an OR it would find a column without a table twice.
+    let is_alone = outer_columns(plan)?.is_empty();
+    let is_found = !is_alone
+        && match plan.head_output_expr()? {
+            Some(Expr::Column(column)) => column.relation.is_some(),
+            Some(_) => true,
+            None => false,
+        };
     let (false, Some(column)) = (is_found, plan.schema().columns().into_iter().next()) else {
         return Ok(condition);
     };
     let column = Expr::Column(column).alias(fresh("in"));
-    let plan = LogicalPlanBuilder::from(LogicalPlan::clone(plan)).project([column])?.build()?;
+    let plan = LogicalPlanBuilder::from(LogicalPlan::clone(plan)).project([column])?;
+    let plan = if is_alone { plan.alias(fresh("list"))? } else { plan }.build()?;
     Ok(InSubquery { subquery: condition.subquery.with_plan(Arc::new(plan)), ..condition })
 }
 

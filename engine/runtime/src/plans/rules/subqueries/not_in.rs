@@ -64,7 +64,7 @@ pub fn is_plain(value: &Expr) -> Result<bool> {
 
 /// Whether two runs of a subquery surely have the same rows. Groups and windows may depend on an order, limits do.
 pub fn is_the_same_each_time(plan: &LogicalPlan) -> Result<bool> {
-    let mut same = true;
+    let (mut same, mut computed_from) = (true, std::collections::HashSet::new());
     plan.apply_with_subqueries(|node| {
         let by_row = matches!(
             node,
@@ -82,8 +82,14 @@ pub fn is_the_same_each_time(plan: &LogicalPlan) -> Result<bool> {
         let by_row = match node {
             LogicalPlan::Sort(sort) => sort.fetch.is_none(),
             LogicalPlan::Aggregate(aggregate) => has_one_result(aggregate),
+            // The numbers of rows may differ, which matters only if something above computes with them.
+            LogicalPlan::Extension(_) => firesteel_operators::added_columns(node)
+                .is_some_and(|added| added.iter().all(|field| !computed_from.contains(field.name()))),
             _ => by_row,
         };
+        for expr in node.expressions().into_iter().filter(|expr| !matches!(expr, Expr::Column(_))) {
+            computed_from.extend(expr.column_refs().into_iter().map(|column| column.name.clone()));
+        }
         same = by_row && !node.expressions().iter().any(Expr::is_volatile);
         Ok(if same { TreeNodeRecursion::Continue } else { TreeNodeRecursion::Stop })
     })?;

@@ -1,0 +1,62 @@
+//! Aggregates in plans that were not made from SQL. A program may call DataFusion's own `sum`; executors find ours by that name, and its
+//! state has another type.
+
+use datafusion::common::config::ConfigOptions;
+use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::error::Result;
+use datafusion::functions_aggregate::all_default_aggregate_functions;
+use datafusion::logical_expr::{AggregateUDF, Expr, LogicalPlan, WindowFunctionDefinition};
+use datafusion::optimizer::AnalyzerRule;
+use std::sync::{Arc, LazyLock};
+
+/// Each of DataFusion's that executors know otherwise, and what they know.
+static REPLACED: LazyLock<Vec<[Arc<AggregateUDF>; 2]>> = LazyLock::new(|| {
+    let mut ours = all_default_aggregate_functions();
+    replace(&mut ours);
+    let pair = |theirs: Arc<AggregateUDF>| {
+        let own = ours.iter().rfind(|own| own.name() == theirs.name())?;
+        (*own != theirs).then(|| [theirs, Arc::clone(own)])
+    };
+    all_default_aggregate_functions().into_iter().filter_map(pair).collect()
+});
+
+/// Of two functions with one name a session takes the last.
+pub fn replace(aggregates: &mut Vec<Arc<AggregateUDF>>) {
+    super::frames::let_move(aggregates);
+    aggregates.push(Arc::new(super::sum::checked_sum()));
+}
+
+#[derive(Debug)]
+pub struct OwnAggregates;
+
+impl AnalyzerRule for OwnAggregates {
+    fn analyze(&self, plan: LogicalPlan, _config: &ConfigOptions) -> Result<LogicalPlan> {
+        let plan = plan.transform_up_with_subqueries(|node| match node {
+            LogicalPlan::Aggregate(_) | LogicalPlan::Window(_) => {
+                node.map_expressions(|expr| expr.transform_up(own))
+            }
+            node => Ok(Transformed::no(node)),
+        })?;
+        Ok(plan.data)
+    }
+
+    fn name(&self) -> &str {
+        "own_aggregates"
+    }
+}
+
+fn own(mut expr: Expr) -> Result<Transformed<Expr>> {
+    let function = match &mut expr {
+        Expr::AggregateFunction(call) => &mut call.func,
+        Expr::WindowFunction(call) => match &mut call.fun {
+            WindowFunctionDefinition::AggregateUDF(function) => function,
+            WindowFunctionDefinition::WindowUDF(_) => return Ok(Transformed::no(expr)),
+        },
+        _ => return Ok(Transformed::no(expr)),
+    };
+    let Some([_, own]) = REPLACED.iter().find(|[theirs, _]| theirs == function) else {
+        return Ok(Transformed::no(expr));
+    };
+    *function = Arc::clone(own);
+    Ok(Transformed::yes(expr))
+}
