@@ -309,7 +309,7 @@ mod tests {
     fn a_program_needs_no_executor_and_names_all_that_it_ships() {
         let file = |name: &str, sha256: &str| crate::ShippedFile { name: name.into(), sha256: sha256.into() };
         let files = vec![file("a", "1"), file("b", "2")];
-        let program = Program { name: "job".into(), arguments: vec![], files };
+        let program = Program { pyspark: None, name: "job".into(), arguments: vec![], files };
         let mut s = spec();
         s.kind = ApplicationKind::Program(program);
         s.executors = ExecutorCount::Exactly(0);

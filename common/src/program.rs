@@ -167,7 +167,12 @@ mod tests {
 
     fn program(name: &str, files: &[&str]) -> Program {
         let files = files.iter().map(|name| ShippedFile { name: (*name).into(), sha256: String::new() });
-        Program { name: name.into(), arguments: vec!["--".into(), "-x".into()], files: files.collect() }
+        Program {
+            pyspark: None,
+            name: name.into(),
+            arguments: vec!["--".into(), "-x".into()],
+            files: files.collect(),
+        }
     }
 
     #[test]

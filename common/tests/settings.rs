@@ -15,7 +15,7 @@ fn submitted(kind: ApplicationKind, layers: &[&[(&str, &str)]]) -> Submission {
 }
 
 fn program() -> ApplicationKind {
-    ApplicationKind::Program(Program { name: "job".into(), arguments: vec![], files: vec![] })
+    ApplicationKind::Program(Program { pyspark: None, name: "job".into(), arguments: vec![], files: vec![] })
 }
 
 #[test]

@@ -261,7 +261,12 @@ mod tests {
 
     fn program_wire() -> v1::ApplicationSpec {
         let file = v1::ShippedFile { name: "lookup.csv".into(), sha256: "b".repeat(64) };
-        let program = v1::Program { name: "job".into(), arguments: vec!["-x".into()], files: vec![file] };
+        let program = v1::Program {
+            pyspark: None,
+            name: "job".into(),
+            arguments: vec!["-x".into()],
+            files: vec![file],
+        };
         let executors = Some(v1::application_spec::Executors::ExecutorCount(0));
         v1::ApplicationSpec { program: Some(program), executors, ..wire() }
     }

@@ -568,6 +568,7 @@ mod tests {
         drop(node);
         let url = "firesteel://a:1,b:2".parse().unwrap();
         let agent = Agent {
+            python: Default::default(),
             masters: Masters::new(&url),
             url,
             registration: v1::RegisterWorker::default(),

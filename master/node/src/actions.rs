@@ -93,7 +93,8 @@ async fn submit_unseen(
     cluster.must_lead()?;
     check_share(&cluster.state(), &spec.user, &key)?;
     if spec.kind.is_pyspark() {
-        firesteel_master_core::check_pyspark_level(&cluster.state()).map_err(|why| rejected(&why))?;
+        let checked = firesteel_master_core::check_pyspark_level(&cluster.state());
+        checked.map_err(|why| not_submitted(cluster, &why))?;
     }
     if spec.deploy_mode == DeployMode::Cluster {
         for artifact in spec.artifacts() {
@@ -118,11 +119,15 @@ async fn submit_unseen(
             Ok(Submitted { application_id: id.to_string(), token: first, existed })
         }
         Ok(_) => Err(Status::internal("the submission has no id")),
+        Err(why) => Err(not_submitted(cluster, &why)),
+    }
+}
+
+fn not_submitted(cluster: &Cluster, why: &Rejection) -> Status {
+    match why {
         // Every master knows more already: the leader is about to say so.
-        Err(why @ Rejection::LevelTooLow { .. }) if level_will_rise(cluster) => {
-            Err(Status::unavailable(why.to_string()))
-        }
-        Err(why) => Err(rejected(&why)),
+        Rejection::LevelTooLow { .. } if level_will_rise(cluster) => Status::unavailable(why.to_string()),
+        why => rejected(why),
     }
 }
 

@@ -150,7 +150,7 @@ async fn neither_an_end_in_an_old_log_nor_the_largest_machines_make_a_page_fall_
     let mut cluster = Cluster::new();
     cluster.three_masters(100, 100);
     cluster.apply(Command::SetFeatureLevel { level: FEATURE_LEVEL });
-    let program = Program { name: "job".into(), arguments: vec![], files: vec![] };
+    let program = Program { pyspark: None, name: "job".into(), arguments: vec![], files: vec![] };
     let spec = ApplicationSpec { kind: ApplicationKind::Program(program), ..Cluster::spec("job", 0) };
     let ended = cluster.submit_as(spec);
     let end = ProcessEnd::Signaled { signal: i32::MAX };

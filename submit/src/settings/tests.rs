@@ -8,7 +8,7 @@ use std::ffi::OsString;
 fn resolved(line: &str, file: &str, environment: Option<&str>) -> Result<Settings, Failure> {
     let cli = crate::cli::parse(format!("submit {line}").split_whitespace().map(OsString::from)).unwrap();
     let properties = parse_properties("p.conf", file)?;
-    let program = Program { name: "job".into(), arguments: vec![], files: vec![] };
+    let program = Program { pyspark: None, name: "job".into(), arguments: vec![], files: vec![] };
     let resource = cli.submission.words[0].to_string_lossy().into_owned();
     let kind = match resource.as_str() {
         "job" => ApplicationKind::Program(program),

@@ -109,6 +109,7 @@ fn everything() -> ApplicationStatus {
             executors: Some(Executors::ExecutorCount(1)),
             supervise: true,
             program: Some(firesteel_proto::v1::Program {
+                pyspark: None,
                 name: "job".into(),
                 arguments: vec!["a".into()],
                 files: vec![ShippedFile { name: "f".into(), sha256: String::new() }],

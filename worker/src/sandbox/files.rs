@@ -395,6 +395,7 @@ mod tests {
 
     fn rules(data_dirs: Option<&[&str]>) -> FileRules {
         FileRules {
+            lent: Vec::new(),
             work_dir: Some("/home/worker/w".into()),
             own: vec!["/home/worker/w/work/app-1/executor-1".into()],
             readable: vec!["/home/worker/bin/engine".into(), "/home/gone/ca.pem".into()],

@@ -353,6 +353,7 @@ impl Fixture {
             landlock: level.landlock,
             seccomp: true,
             files: FileRules {
+                lent: Vec::new(),
                 work_dir: Some(path("w")),
                 own: vec![scratch_dir.clone(), path("w/shuffle/app-1")],
                 readable: vec![payload.clone()],

@@ -37,9 +37,12 @@ pub fn spec(random: &mut Random) -> ApplicationSpec {
     let is_program = random.below(3) == 0;
     ApplicationSpec {
         kind: match is_program {
-            true => {
-                ApplicationKind::Program(Program { name: "job".into(), arguments: vec![], files: vec![] })
-            }
+            true => ApplicationKind::Program(Program {
+                pyspark: None,
+                name: "job".into(),
+                arguments: vec![],
+                files: vec![],
+            }),
             false => ApplicationKind::Sql,
         },
         name: "q".into(),

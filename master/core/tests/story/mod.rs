@@ -379,6 +379,10 @@ fn short(command: &Command) -> String {
         Command::SetApplicationHeld { application, held, .. } => {
             format!("{} {application}", if *held { "hold" } else { "resume" })
         }
+        Command::ConfigureApplication { application, executor, .. } => {
+            format!("{application} wants executors of {executor}")
+        }
+        Command::SetWorkerPython { id, python, .. } => format!("{id} has PySpark {}", python.pyspark),
         Command::RecordApplication { application, .. } => format!("record of {application}"),
         Command::ForgetApplications { applications, .. } => {
             let ids: Vec<_> = applications.iter().map(ToString::to_string).collect();
@@ -436,9 +440,12 @@ fn spec(name: &str, mode: &str, rest: &[&str]) -> ApplicationSpec {
             .into_iter()
             .collect(),
         kind: match rest.contains(&"program") {
-            true => {
-                ApplicationKind::Program(Program { name: "job".into(), arguments: vec![], files: vec![] })
-            }
+            true => ApplicationKind::Program(Program {
+                pyspark: rest.contains(&"pyspark").then(Default::default),
+                name: "job".into(),
+                arguments: vec![],
+                files: vec![],
+            }),
             false => ApplicationKind::Sql,
         },
         output: OutputFormat::Table,

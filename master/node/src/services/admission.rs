@@ -30,7 +30,7 @@ pub enum Need {
 }
 
 /// What each method takes; one that is not here takes no call.
-pub const NEEDS: [(&str, Need); 24] = [
+pub const NEEDS: [(&str, Need); 25] = [
     ("Client/UploadArtifact", Need::User(Access::Operate)),
     ("Client/SubmitApplication", Need::User(Access::Operate)),
     ("Client/WatchApplication", Need::User(Access::View)),
@@ -54,6 +54,7 @@ pub const NEEDS: [(&str, Need); 24] = [
     ("Workers/Attach", Need::Worker),
     ("Workers/GetArtifact", Need::Worker),
     ("Drivers/Attach", Need::Application),
+    ("Drivers/Tell", Need::Application),
     ("Drivers/Finish", Need::Application),
 ];
 

@@ -434,7 +434,13 @@ impl Reports {
     }
 
     async fn send(&self, processes: Vec<v1::ProcessReport>) -> bool {
-        let report = v1::WorkerReport { processes, cpu_percent: 12.5, memory_used_mib: 100, sequence: 0 };
+        let report = v1::WorkerReport {
+            python: Default::default(),
+            processes,
+            cpu_percent: 12.5,
+            memory_used_mib: 100,
+            sequence: 0,
+        };
         let kind = Some(v1::worker_message::Kind::Report(report));
         self.0.send(v1::WorkerMessage { kind }).await.is_ok()
     }
