@@ -2,6 +2,7 @@
 //!
 //! Everything here looks at files before it makes a plan, so it is async and belongs before the resolver, or on a thread that may block.
 
+mod avro;
 mod codec;
 mod columns;
 mod csv;
@@ -10,16 +11,19 @@ mod instants;
 mod json;
 mod numbers;
 mod options;
+mod orc;
 mod patterns;
 mod place;
 mod rows;
 mod scan;
 mod text;
+mod typed;
 mod warehouse;
 mod write;
 
 pub use codec::FilesCodec;
-pub use scan::{Scan, files_of};
+pub use place::directory;
+pub use scan::{Scan, check_names, files_of};
 pub use warehouse::TableDescription;
 pub use write::{STATIC_PARTITION, Writing};
 

@@ -13,9 +13,9 @@ use std::sync::Arc;
 const DEFAULT_DIRECTORY: &str = "spark-warehouse";
 /// Beside the directories of tables; names that begin so are nobody's data.
 const DESCRIPTIONS: &str = "_tables";
-/// Of databases other than the default one.
 /// Of the format of descriptions.
 const VERSION: u32 = 1;
+/// Of databases other than the default one.
 const DATABASE_END: &str = ".db";
 
 /// What a table is, apart from its rows.

@@ -5,11 +5,12 @@ mod schemas;
 mod table;
 
 pub use parquet::ROW_METADATA;
-pub use schemas::{check_names, check_types, repeated};
+pub use schemas::{arrow, check_names, check_types, repeated};
 
 use crate::Files;
 use crate::place::{self, Found, Listing};
 use crate::text::{Format, Lines};
+use crate::typed::Typed;
 use crate::{csv, infer, instants, json, options};
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, col};
@@ -38,6 +39,7 @@ pub enum Kind {
     Csv,
     Json,
     Text,
+    Typed(Typed),
 }
 
 impl Kind {
@@ -49,13 +51,16 @@ impl Kind {
             "csv" | "csvfileformat" => Ok(Self::Csv),
             "json" | "jsonfileformat" => Ok(Self::Json),
             "text" | "textfileformat" => Ok(Self::Text),
-            "orc" | "avro" | "binaryfile" | "xml" | "delta" | "iceberg" | "jdbc" => {
-                Err(Condition::unsupported(format!("the format {name} (parquet, csv, json and text are)")))
-            }
+            "orc" | "orcfileformat" => Ok(Self::Typed(Typed::Orc)),
+            "avro" | "avrofileformat" => Ok(Self::Typed(Typed::Avro)),
+            "binaryfile" => Ok(Self::Typed(Typed::BinaryFile)),
+            "xml" | "delta" | "iceberg" | "jdbc" => Err(Condition::unsupported(format!(
+                "the format {name} (parquet, orc, avro, csv, json and text are)"
+            ))),
             _ => Err(Condition::new(
                 "DATA_SOURCE_NOT_FOUND",
                 "42K02",
-                format!("there is no data source {name}; files are parquet, csv, json or text"),
+                format!("there is no data source {name}; files are parquet, orc, avro, csv, json or text"),
             )
             .with("provider", name)
             .raised_as("org.apache.spark.SparkClassNotFoundException")),
@@ -68,6 +73,7 @@ impl Kind {
             Self::Csv => "CSV",
             Self::Json => "JSON",
             Self::Text => "Text",
+            Self::Typed(format) => format.name(),
         }
     }
 }
@@ -114,6 +120,7 @@ pub async fn read(
     let reader = Reader { files, options, found: &found };
     let (content, columns) = match kind {
         Kind::Parquet => reader.parquet(schema).await?,
+        Kind::Typed(format) => (Content::Text(Format::Typed(format)), reader.typed(format, schema).await?),
         Kind::Csv => reader.csv(schema).await?,
         Kind::Json => reader.json(schema).await?,
         Kind::Text => {
@@ -150,6 +157,19 @@ impl Reader<'_> {
             None => parquet::columns(self.files, self.found, 0).await?,
         };
         Ok((Content::Parquet { case_sensitive: self.files.session.case_sensitive }, columns))
+    }
+
+    /// The columns of the first file, or with `mergeSchema` of all.
+    async fn typed(&self, format: Typed, schema: Option<&[Field]>) -> Result<Vec<Field>, Condition> {
+        if let Some(schema) = schema {
+            return Ok(schema.to_vec());
+        }
+        let (store, mut all) = (place::store(self.files.state, &self.found.store)?, Vec::new());
+        let count = if options::flag(self.options, "mergeschema", false)? { usize::MAX } else { 1 };
+        for (file, _) in self.found.files.iter().filter(|(file, _)| file.size > 0).take(count) {
+            parquet::merge(self.files, &mut all, format.columns(Arc::clone(&store), file).await?)?;
+        }
+        Ok(all)
     }
 
     async fn csv(&self, schema: Option<&[Field]>) -> Result<(Content, Vec<Field>), Condition> {

@@ -75,34 +75,40 @@ pub async fn columns(files: &Files<'_>, found: &Found, at: usize) -> Result<Vec<
 pub async fn merged(files: &Files<'_>, found: &Found) -> Result<Vec<Field>, Condition> {
     let mut all: Vec<Field> = Vec::new();
     for at in 0..found.files.len() {
-        for column in columns(files, found, at).await? {
-            let same = |other: &&mut Field| match files.session.case_sensitive {
-                true => other.name == column.name,
-                false => other.name.to_lowercase() == column.name.to_lowercase(),
-            };
-            match all.iter_mut().find(same) {
-                None => all.push(column),
-                Some(known) if known.data_type == column.data_type => {}
-                Some(known) => {
-                    let (one, other) = (arrow_type(&known.data_type), arrow_type(&column.data_type));
-                    match (fits(&one, &other), fits(&other, &one)) {
-                        (_, true) => {}
-                        (true, false) => known.data_type = column.data_type,
-                        (false, false) => {
-                            let message = format!(
-                                "the column {} is {} in some files and {} in others",
-                                known.name,
-                                known.data_type.sql(),
-                                column.data_type.sql()
-                            );
-                            return Err(Condition::new("CANNOT_MERGE_SCHEMAS", "42KD9", message));
-                        }
+        merge(files, &mut all, columns(files, found, at).await?)?;
+    }
+    Ok(all)
+}
+
+/// Adds the columns of one more file.
+pub fn merge(files: &Files<'_>, all: &mut Vec<Field>, columns: Vec<Field>) -> Result<(), Condition> {
+    for column in columns {
+        let same = |other: &&mut Field| match files.session.case_sensitive {
+            true => other.name == column.name,
+            false => other.name.to_lowercase() == column.name.to_lowercase(),
+        };
+        match all.iter_mut().find(same) {
+            None => all.push(column),
+            Some(known) if known.data_type == column.data_type => {}
+            Some(known) => {
+                let (one, other) = (arrow_type(&known.data_type), arrow_type(&column.data_type));
+                match (fits(&one, &other), fits(&other, &one)) {
+                    (_, true) => {}
+                    (true, false) => known.data_type = column.data_type,
+                    (false, false) => {
+                        let message = format!(
+                            "the column {} is {} in some files and {} in others",
+                            known.name,
+                            known.data_type.sql(),
+                            column.data_type.sql()
+                        );
+                        return Err(Condition::new("CANNOT_MERGE_SCHEMAS", "42KD9", message));
                     }
                 }
             }
         }
     }
-    Ok(all)
+    Ok(())
 }
 
 fn unreadable(file: &ObjectMeta, error: &DataFusionError) -> Condition {
@@ -138,7 +144,7 @@ fn fits(from: &DataType, to: &DataType) -> bool {
                     <= i16::from(*to_precision) - i16::from(*to_scale)
         }
         (Timestamp(_, Some(_)), Timestamp(_, Some(_))) | (Timestamp(_, None), Timestamp(..)) => true,
-        (Date32, Timestamp(_, None)) => true,
+        (Date32, Timestamp(_, None)) | (Int64, DataType::Duration(_)) => true,
         (List(from) | DataType::LargeList(from), List(to)) => fits(from.data_type(), to.data_type()),
         (Map(from, _), Map(to, _)) => match (from.data_type(), to.data_type()) {
             (Struct(from), Struct(to)) => {

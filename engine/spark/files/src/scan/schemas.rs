@@ -44,13 +44,17 @@ pub fn check_types(columns: &[Field], kind: Kind) -> Result<(), Condition> {
 fn is_possible(data_type: &DataType, kind: Kind) -> bool {
     let is_nested = |data_type: &DataType| is_possible(data_type, kind);
     match data_type {
-        DataType::Null | DataType::Variant | DataType::CalendarInterval | DataType::Time { .. } => false,
-        DataType::YearMonthInterval { .. } | DataType::DayTimeInterval { .. } => false,
+        DataType::Null => kind == Kind::Json,
+        DataType::Variant | DataType::CalendarInterval | DataType::Time { .. } => false,
+        DataType::YearMonthInterval { .. } => false,
+        DataType::DayTimeInterval { .. } => kind == Kind::Parquet,
         DataType::String | DataType::Char(_) | DataType::VarChar(_) => true,
         _ if kind == Kind::Text => false,
         DataType::Array { element, .. } => kind != Kind::Csv && is_nested(element),
         DataType::Map { key, value, .. } => {
-            kind != Kind::Csv && is_nested(value) && (kind != Kind::Json || is_text(key))
+            kind != Kind::Csv
+                && is_nested(value)
+                && (!matches!(kind, Kind::Json | Kind::Typed(crate::typed::Typed::Avro)) || is_text(key))
         }
         DataType::Struct(fields) => {
             kind != Kind::Csv && fields.iter().all(|field| is_nested(&field.data_type))

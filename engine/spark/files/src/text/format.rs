@@ -3,6 +3,7 @@
 use super::blocks;
 use super::lines;
 use crate::rows::Parser;
+use crate::typed::Typed;
 use crate::{csv, json};
 use arrow::datatypes::SchemaRef;
 use datafusion::error::Result;
@@ -22,6 +23,8 @@ pub enum Format {
     Json(Arc<json::Reading>),
     JsonTypes(Arc<json::Reading>),
     Text(lines::Reading),
+    /// No text, but it travels and is spread over tasks in the same way.
+    Typed(Typed),
 }
 
 impl Format {
@@ -30,6 +33,7 @@ impl Format {
             Self::Csv(_) | Self::CsvTypes { .. } => "csv",
             Self::Json(_) | Self::JsonTypes(_) => "json",
             Self::Text(_) => "text",
+            Self::Typed(format) => format.name(),
         }
     }
 
@@ -37,13 +41,14 @@ impl Format {
         match self {
             Self::Csv(reading) | Self::CsvTypes { reading, .. } => &reading.encoding,
             Self::Json(reading) | Self::JsonTypes(reading) => &reading.encoding,
-            Self::Text(_) => "UTF-8",
+            Self::Text(_) | Self::Typed(_) => "UTF-8",
         }
     }
 
-    /// Whether each line of a file can be read without the others.
-    pub fn has_lines(&self) -> bool {
+    /// Whether a part of a file can be read without the others: lines, or stripes.
+    pub fn can_be_cut(&self) -> bool {
         let are_lines = match self {
+            Self::Typed(format) => *format == Typed::Orc,
             Self::Csv(reading) | Self::CsvTypes { reading, .. } => {
                 !reading.multi_line && reading.line_separator.is_none()
             }
@@ -64,6 +69,7 @@ impl Format {
         at_start: bool,
     ) -> Result<Box<dyn Parser>> {
         Ok(match self {
+            Self::Typed(format) => return datafusion::common::internal_err!("{} is no text", format.name()),
             Self::Csv(reading) => {
                 Box::new(csv::Reader::new(Arc::clone(reading), file, wanted, batch_size, at_start)?)
             }

@@ -49,11 +49,12 @@ impl FileSource for TextSource {
     fn create_file_opener(
         &self,
         store: Arc<dyn ObjectStore>,
-        _files: &FileScanConfig,
+        files: &FileScanConfig,
         _partition: usize,
     ) -> Result<Arc<dyn FileOpener>> {
         let Some(batch_size) = self.batch_size else { return internal_err!("a scan without a batch size") };
-        let opener = Opener { source: self.clone(), store, batch_size };
+        let opener =
+            Opener { source: self.clone(), store, batch_size, address: files.object_store_url.to_string() };
         firesteel_operators::projected(Arc::new(opener), &self.projection, &self.table)
     }
 
@@ -84,7 +85,7 @@ impl FileSource for TextSource {
     }
 
     fn supports_repartitioning(&self) -> bool {
-        self.format.has_lines()
+        self.format.can_be_cut()
     }
 
     /// Compressed files stay whole, the others are cut.
@@ -95,7 +96,7 @@ impl FileSource for TextSource {
         ordering: Option<LexOrdering>,
         files: &FileScanConfig,
     ) -> Result<Option<FileScanConfig>> {
-        if !self.format.has_lines() || ordering.is_some() {
+        if !self.format.can_be_cut() || ordering.is_some() {
             return Ok(None);
         }
         let all = files.file_groups.iter().flat_map(|group| group.iter().cloned());
@@ -142,12 +143,25 @@ struct Opener {
     source: TextSource,
     store: Arc<dyn ObjectStore>,
     batch_size: usize,
+    /// Of the store.
+    address: String,
 }
 
 impl FileOpener for Opener {
     fn open(&self, file: PartitionedFile) -> Result<FileOpenFuture> {
         let range = file.range.map(|range| range.start.max(0) as u64..range.end.max(0) as u64);
         let TextSource { format, table, projection, .. } = &self.source;
+        if let Format::Typed(format) = **format {
+            return Ok(Box::pin(format.batches(crate::typed::Part {
+                store: Arc::clone(&self.store),
+                address: format!("{}{}", self.address, file.object_meta.location),
+                file: file.object_meta,
+                range: range.unwrap_or(0..u64::MAX),
+                table: Arc::clone(table.file_schema()),
+                wanted: projection.file_indices.clone(),
+                batch_size: self.batch_size,
+            })));
+        }
         let at_start = range.as_ref().is_none_or(|range| range.start == 0);
         let parser =
             format.parser(table.file_schema(), &projection.file_indices, self.batch_size, at_start)?;
