@@ -30,7 +30,7 @@ pub fn answer(settings: &mut Settings, operation: OpType) -> Result<Answer, Cond
         }
         OpType::GetWithDefault(get) => {
             let value = |KeyValue { key, value }| {
-                let value = settings.find(&key).map(str::to_owned).or(value);
+                let value = settings.all().get(&key).cloned().or(value);
                 pair(key, value)
             };
             get.pairs.into_iter().map(value).collect()

@@ -46,6 +46,9 @@ impl<'a> Planner<'a> {
             last_key_wins: settings
                 .find("spark.sql.mapKeyDedupPolicy")
                 .is_some_and(|policy| policy.eq_ignore_ascii_case("LAST_WIN")),
+            loose_dates: settings
+                .find("spark.sql.legacy.timeParserPolicy")
+                .is_some_and(|policy| policy.eq_ignore_ascii_case("LEGACY")),
             now: now(),
             user: session.user.clone(),
             catalog: crate::catalog::CATALOG.to_owned(),

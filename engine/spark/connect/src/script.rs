@@ -8,7 +8,7 @@ use crate::planner::Planner;
 use crate::session::Session;
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
-use firesteel_spark_sql::{ScriptStatement, parse_script};
+use firesteel_spark_sql::{ScriptStatement, parse_script_with};
 use firesteel_spark_tree::{Condition, Statement};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,7 +33,7 @@ pub async fn run_script(
     let ran = ask(move |work| {
         let user = std::env::var("USER").unwrap_or_default();
         let session = Session::new("script", &user, Arc::default(), &settings);
-        for statement in parse_script(&text)? {
+        for statement in parse_script_with(&text, settings)? {
             let (line, text) = (Some(statement.line), statement.text.clone());
             if let Err(condition) = run(statement, &session, engine.as_ref(), work, &mut show) {
                 return Ok(Some(ScriptFault { line, condition: condition.located_in(&text) }));

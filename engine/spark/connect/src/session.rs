@@ -230,6 +230,10 @@ impl Session {
 }
 
 impl crate::convert::Kept for Session {
+    fn substituted(&self, text: &str) -> String {
+        self.settings(|settings| firesteel_spark_sql::substituted(text, settings.all()))
+    }
+
     fn artifact(&self, hash: &str) -> Option<Vec<u8>> {
         self.artifacts.get(&format!("cache/{hash}")).map(|data| data.to_vec())
     }

@@ -15,6 +15,7 @@ pub struct Call<'a> {
     /// The type that the plan expects.
     pub result: &'a DataType,
     pub ansi: bool,
+    pub loose_dates: bool,
     pub last_key_wins: bool,
     pub time_zone: &'a str,
 }

@@ -62,6 +62,8 @@ pub struct Session {
     pub case_sensitive: bool,
     /// `spark.sql.mapKeyDedupPolicy` is `LAST_WIN`.
     pub last_key_wins: bool,
+    /// `spark.sql.legacy.timeParserPolicy` is `LEGACY`.
+    pub loose_dates: bool,
     /// The start of the query in microseconds since 1970: `current_timestamp()` is the same everywhere in it.
     pub now: i64,
     pub user: String,
@@ -76,6 +78,7 @@ impl Default for Session {
             time_zone: "UTC".to_owned(),
             case_sensitive: false,
             last_key_wins: false,
+            loose_dates: false,
             now: 0,
             user: String::new(),
             catalog: "spark_catalog".to_owned(),

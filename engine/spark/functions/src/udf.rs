@@ -84,6 +84,7 @@ impl ScalarUDFImpl for Udf {
             rows: if constant { 1 } else { args.number_rows },
             result,
             ansi: mode.starts_with("ansi"),
+            loose_dates: mode.contains(",loose"),
             last_key_wins: mode.ends_with(",last"),
             time_zone,
         };
@@ -115,8 +116,9 @@ pub(crate) fn header(data_type: &DataType, session: &Session) -> std::result::Re
     let null = ScalarValue::try_new_null(&arrow_type(data_type))
         .map_err(|_| Condition::unsupported(format!("a function that gives {}", data_type.sql())))?;
     let mode = if session.ansi { "ansi" } else { "legacy" };
+    let dates = if session.loose_dates { ",loose" } else { "" };
     let keys = if session.last_key_wins { ",last" } else { "" };
-    let settings = ScalarValue::Utf8(Some(format!("{mode}{keys} {}", session.time_zone)));
+    let settings = ScalarValue::Utf8(Some(format!("{mode}{dates}{keys} {}", session.time_zone)));
     Ok([Expr::Literal(null, None), Expr::Literal(settings, None)])
 }
 

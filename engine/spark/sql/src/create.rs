@@ -120,10 +120,8 @@ impl Parser<'_> {
     fn create_table(&mut self, replace: bool) -> Result<Statement> {
         let if_not_exists = self.take_all(&["IF", "NOT", "EXISTS"]);
         let name = self.identifier()?;
-        if self.sees("LIKE") {
-            return Err(self
-                .unsupported("CREATE TABLE … LIKE")
-                .instead("CREATE TABLE … AS SELECT * FROM … LIMIT 0"));
+        if self.take("LIKE") {
+            return self.table_like(&name, if_not_exists);
         }
         let mut columns = if self.sees("(") && !self.sees_query_at(1) { self.columns()? } else { Vec::new() };
         let written = !columns.is_empty();
@@ -191,12 +189,12 @@ impl Parser<'_> {
         Ok((field.name.clone(), Some(field)))
     }
 
-    fn columns(&mut self) -> Result<Vec<Field>> {
+    pub fn columns(&mut self) -> Result<Vec<Field>> {
         self.in_brackets(|p| p.items(Self::column))
     }
 
     /// `a INT NOT NULL COMMENT 'x'`
-    fn column(&mut self) -> Result<Field> {
+    pub fn column(&mut self) -> Result<Field> {
         let name = self.name()?;
         let data_type = self.data_type()?;
         let mut field = Field::new(name, data_type, true);

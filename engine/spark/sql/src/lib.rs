@@ -1,5 +1,6 @@
 //! Text in Spark's SQL becomes the tree of the crate `tree`.
 
+mod alter;
 mod brackets;
 mod call;
 mod create;
@@ -29,7 +30,7 @@ use firesteel_spark_tree::syntax::Reader;
 use firesteel_spark_tree::{Condition, DataType, Expression, Statement};
 
 use parser::Parser;
-pub use script::{ScriptStatement, parse_script};
+pub use script::{ScriptStatement, parse_script, parse_script_with, substituted};
 
 /// Values for `:name` and `?`. They go into the tree, so that no text of theirs is ever read as SQL.
 #[derive(Debug, Clone, Default, PartialEq)]

@@ -32,9 +32,22 @@ impl Parser<'_> {
                 let collation = self.qualified_name()?.join(".");
                 read = Expression::call("collate", vec![read, text(collation)]);
             } else if self.sees(":") && self.ahead(1).kind == Kind::Word {
-                return Err(self
-                    .unsupported("column:path into a VARIANT")
-                    .instead("variant_get(column, '$.path', 'type')"));
+                self.advance();
+                let mut path = format!("$.{}", self.name()?);
+                while self.sees_any(&[".", "["]) {
+                    if self.take(".") {
+                        path += &format!("['{}']", self.name()?);
+                        continue;
+                    }
+                    self.advance();
+                    path += &if self.sees_string() {
+                        format!("['{}']", self.string()?)
+                    } else {
+                        format!("[{}]", self.integer::<u32>()?)
+                    };
+                    self.expect("]")?;
+                }
+                read = Expression::call("variant_get", vec![read, text(path)]);
             } else {
                 break;
             }

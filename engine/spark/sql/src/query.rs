@@ -32,10 +32,9 @@ impl Parser<'_> {
             return self.query_body();
         }
         self.advance();
-        if self.sees("RECURSIVE") && !self.sees_at(1, "AS") && !self.sees_at(1, "(") {
-            return Err(self.unsupported("WITH RECURSIVE").instead("a loop over DataFrames"));
-        }
-        let tables = self.items(Self::common_table)?;
+        let is_recursive = self.sees("RECURSIVE") && !self.sees_at(1, "AS") && !self.sees_at(1, "(");
+        self.skip(usize::from(is_recursive));
+        let tables = self.items(|p| Ok(CommonTable { is_recursive, ..p.common_table()? }))?;
         let input = Box::new(self.query_body()?);
         Ok(Node::With { tables, input }.into())
     }
@@ -44,7 +43,7 @@ impl Parser<'_> {
         let name = self.name()?;
         let columns = if self.sees("(") && !self.sees_query_at(1) { self.name_list()? } else { Vec::new() };
         self.take("AS");
-        Ok(CommonTable { name, columns, relation: self.in_brackets(Self::query)? })
+        Ok(CommonTable { name, columns, is_recursive: false, relation: self.in_brackets(Self::query)? })
     }
 
     /// `(a, b)`

@@ -4,6 +4,8 @@ use firesteel_spark_tree::syntax::moved;
 use firesteel_spark_tree::tokens::{skip, tokens};
 use firesteel_spark_tree::{Condition, Statement};
 
+use std::collections::BTreeMap;
+
 use crate::set::without_comments;
 
 /// A statement of a script, and where it stands.
@@ -17,14 +19,26 @@ pub struct ScriptStatement {
 
 /// All statements, or the first fault with its line in the script.
 pub fn parse_script(text: &str) -> Result<Vec<ScriptStatement>, Condition> {
-    let mut statements = Vec::new();
+    parse_script_with(text, BTreeMap::new())
+}
+
+/// The same, with `${name}` standing for one of these settings or of the script's own.
+pub fn parse_script_with(
+    text: &str,
+    mut settings: BTreeMap<String, String>,
+) -> Result<Vec<ScriptStatement>, Condition> {
+    let (mut statements, mut line, mut counted) = (Vec::new(), 0, 0);
     for part in split(text)? {
         let written = without_comments(part)?.trim_end();
         let start = written.as_ptr() as usize - text.as_ptr() as usize;
         let before = text.get(..start).unwrap_or_default();
-        let line = before.matches('\n').count();
-        let column = before.rsplit('\n').next().unwrap_or_default().chars().count();
-        let statement = crate::parse_statement(written).map_err(|fault| moved(fault, line, column))?;
+        line += before[std::mem::replace(&mut counted, start)..].matches('\n').count();
+        let column = || before.rsplit('\n').next().unwrap_or_default().chars().count();
+        let statement = crate::parse_statement(&substituted(written, &settings))
+            .map_err(|fault| moved(fault, line, column()))?;
+        if let Statement::Set { key: Some(key), value: Some(value) } = &statement {
+            settings.insert(key.clone(), value.clone());
+        }
         statements.push(ScriptStatement { statement, text: written.to_owned(), line: line + 1 });
     }
     Ok(statements)
@@ -48,4 +62,30 @@ fn split(text: &str) -> Result<Vec<&str>, Condition> {
         }
     }
     Ok(parts)
+}
+
+/// Puts the values of settings where `${name}` or `${hivevar:name}` stands. A name without a value stays, and so do those of secrets.
+pub fn substituted(text: &str, settings: &BTreeMap<String, String>) -> String {
+    if settings.get("spark.sql.variable.substitute").is_some_and(|value| value.eq_ignore_ascii_case("false"))
+    {
+        return text.to_owned();
+    }
+    let value = |name: &str| {
+        let bare = ["hivevar:", "hiveconf:", "sparkconf:", "spark:"]
+            .iter()
+            .find_map(|space| name.strip_prefix(space))
+            .unwrap_or(name);
+        let is_secret = bare.starts_with("firesteel.store.") || bare.starts_with("spark.hadoop.");
+        [name, bare, &format!("hivevar:{bare}")]
+            .into_iter()
+            .find_map(|name| settings.get(name))
+            .filter(|_| !is_secret)
+    };
+    let mut parts = text.split("${");
+    let mut whole = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let found = part.split_once('}').and_then(|(name, rest)| Some([value(name)?.as_str(), rest]));
+        whole.extend(found.unwrap_or(["${", part]));
+    }
+    whole
 }

@@ -13,10 +13,18 @@ const REFUSED: [(&[&str], &str, &str); 20] = [
     (&["DECLARE"], "a variable of SQL", ":name with args=…"),
     (&["EXECUTE", "IMMEDIATE"], "EXECUTE IMMEDIATE", "spark.sql(text)"),
     (&["BEGIN"], "a program in SQL", "Python"),
-    (&["CREATE", "FUNCTION"], "CREATE FUNCTION", "spark.udf.register"),
-    (&["CREATE", "TEMPORARY", "FUNCTION"], "CREATE FUNCTION", "spark.udf.register"),
-    (&["CREATE", "OR", "REPLACE", "FUNCTION"], "CREATE FUNCTION", "spark.udf.register"),
-    (&["CREATE", "OR", "REPLACE", "TEMPORARY", "FUNCTION"], "CREATE FUNCTION", "spark.udf.register"),
+    (&["CREATE", "FUNCTION"], "CREATE FUNCTION", "a view, or a Python function over Columns"),
+    (&["CREATE", "TEMPORARY", "FUNCTION"], "CREATE FUNCTION", "a view, or a Python function over Columns"),
+    (
+        &["CREATE", "OR", "REPLACE", "FUNCTION"],
+        "CREATE FUNCTION",
+        "a view, or a Python function over Columns",
+    ),
+    (
+        &["CREATE", "OR", "REPLACE", "TEMPORARY", "FUNCTION"],
+        "CREATE FUNCTION",
+        "a view, or a Python function over Columns",
+    ),
     (&["DROP", "FUNCTION"], "DROP FUNCTION", ""),
     (&["DROP", "TEMPORARY"], "DROP TEMPORARY FUNCTION", ""),
     (&["REFRESH", "FUNCTION"], "REFRESH FUNCTION", ""),
@@ -72,6 +80,9 @@ impl Parser<'_> {
             if self.take_all(words) {
                 return Err(self.only_in_lakes(operation));
             }
+        }
+        if self.take_all(&["ALTER", "TABLE"]) {
+            return self.alter_table();
         }
         if let Some((_, what, nearest)) = REFUSED.into_iter().find(|(words, ..)| self.sees_all(words)) {
             let fault = self.unsupported(what);

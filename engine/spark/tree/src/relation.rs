@@ -335,6 +335,8 @@ impl Node {
 #[derive(Debug, Clone, PartialEq)]
 pub struct CommonTable {
     pub name: String,
+    /// Whether it may read itself.
+    pub is_recursive: bool,
     pub columns: Vec<String>,
     pub relation: Relation,
 }

@@ -1,16 +1,16 @@
 //! Questions about names, and small changes: `spark.catalog`, `SHOW`, `DESCRIBE`.
 
-use super::describe;
 use super::names::find;
 use super::rows::Answer;
 use super::{CATALOG, DEFAULT, GLOBAL, Rows, Table, exists, no_schema, no_table};
+use super::{alter, describe};
 use crate::planner::Planner;
 use firesteel_spark_sql::parse_name;
 use firesteel_spark_tree::{Condition, DataType, Options, quoted_if_needed};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-type Arguments = BTreeMap<String, String>;
+pub(super) type Arguments = BTreeMap<String, String>;
 
 /// Answers one question. Its name is the protocol's, or the statement's: `list_tables`, `show_tables`.
 pub fn answer(planner: &Planner<'_>, question: &str, arguments: &Arguments) -> Result<Answer, Condition> {
@@ -135,6 +135,31 @@ pub fn answer(planner: &Planner<'_>, question: &str, arguments: &Arguments) -> R
         "drop_table" => drop_table(planner, &name(arguments)?, flag("if_exists"), false)?,
         "drop_view" => drop_table(planner, &parse_name(wanted("view")?)?, flag("if_exists"), true)?,
         "create_table" => create_table(planner, arguments)?,
+        "create_table_like" => match find(session, &name(arguments)?) {
+            Some(_) if flag("if_not_exists") => one(),
+            Some(table) => return Err(exists(&table.name, false)),
+            None => {
+                let like = table(planner, &parse_name(wanted("like")?)?)?;
+                alter::create_like(planner, &name(arguments)?, &like, arguments).map(|()| one())?
+            }
+        },
+        "add_columns" => alter::add_columns(planner, &*table(planner, &name(arguments)?)?, wanted("schema")?)
+            .map(|()| one())?,
+        "drop_partition" => {
+            let name = name(arguments)?;
+            alter::drop_partition(planner, &name, &*table(planner, &name)?, arguments).map(|()| one())?
+        }
+        "list_functions" => functions(
+            firesteel_spark_functions::names()
+                .into_iter()
+                .filter(|name| matches(name))
+                .map(str::to_owned)
+                .collect(),
+        ),
+        "get_function" => match last(wanted("function")?) {
+            name if firesteel_spark_functions::kind(&name).is_some() => functions(vec![name]),
+            name => return Err(firesteel_spark_functions::unresolved(&name)),
+        },
         "is_cached" => {
             let subject = table(planner, &name(arguments)?)?.subject();
             yes_or_no(session.remembered().level(&subject).is_some())
@@ -224,14 +249,32 @@ fn listed(tables: &[Arc<Table>]) -> Answer {
         .flags("isTemporary", tables.iter().map(|table| is_temporary(table)))
 }
 
+/// All are built in, which Spark calls temporary.
+fn functions(names: Vec<String>) -> Answer {
+    let nothing = vec![None; names.len()];
+    Answer::default()
+        .text("name", names.clone())
+        .perhaps("catalog", nothing.clone())
+        .names("namespace", vec![None; names.len()])
+        .perhaps("description", nothing.clone())
+        .perhaps("className", nothing)
+        .flags("isTemporary", vec![true; names.len()])
+}
+
 fn databases(planner: &Planner<'_>, names: impl IntoIterator<Item = String>) -> Answer {
     let names: Vec<String> = names.into_iter().collect();
-    let described = |name: &String| (name == DEFAULT).then(|| "default database".to_owned());
+    let described = |name: &String| Some(if name == DEFAULT { "default database" } else { "" }.to_owned());
     Answer::default()
         .text("name", names.clone())
         .perhaps("catalog", names.iter().map(|_| Some(CATALOG.to_owned())))
         .perhaps("description", names.iter().map(described))
-        .text("locationUri", names.iter().map(|name| planner.location(name)))
+        .text(
+            "locationUri",
+            names
+                .iter()
+                .map(|name| planner.location(name))
+                .map(|path| if path.starts_with('/') { format!("file:{path}") } else { path }),
+        )
 }
 
 /// Also for statements of SQL. A managed table's files go with it.

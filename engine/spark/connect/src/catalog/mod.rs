@@ -1,5 +1,6 @@
 //! What has a name: tables and databases of the application, temporary views of a session.
 
+mod alter;
 mod answers;
 mod describe;
 mod names;

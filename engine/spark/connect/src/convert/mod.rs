@@ -25,6 +25,9 @@ const DEPTH_MAX: usize = 4_000;
 pub trait Kept {
     /// The bytes of an artifact, by their hash.
     fn artifact(&self, hash: &str) -> Option<Vec<u8>>;
+
+    /// A text of SQL with the values of its `${name}`s.
+    fn substituted(&self, text: &str) -> String;
 }
 
 /// Reads one plan.
@@ -154,6 +157,6 @@ fn sql(reader: &mut Reader<'_>, text: &wire::Sql) -> Result<Statement, Condition
     }
     arguments.positional = text.pos_args.iter().map(constant).collect::<Result<_, _>>()?;
     arguments.positional.extend(reader.expressions(&text.pos_arguments)?);
-    reader.last_sql.clone_from(&text.query);
-    firesteel_spark_sql::parse_statement_with(&text.query, &arguments)
+    reader.last_sql = reader.kept.substituted(&text.query);
+    firesteel_spark_sql::parse_statement_with(&reader.last_sql, &arguments)
 }

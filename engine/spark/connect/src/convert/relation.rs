@@ -259,6 +259,7 @@ impl Reader<'_> {
             let relation = self.relation(reference)?;
             if let Node::Alias { input, name, .. } = relation.node {
                 tables.push(firesteel_spark_tree::CommonTable {
+                    is_recursive: false,
                     name: name.join("."),
                     columns: Vec::new(),
                     relation: *input,

@@ -27,11 +27,10 @@ impl Reader<'_> {
         use wire::write_operation::SaveMode as Mode;
         use wire::write_operation::SaveType;
         use wire::write_operation::save_table::TableSaveMethod;
-        if write.bucket_by.is_some() {
-            return Err(Condition::unsupported("bucketBy (partitionBy is)"));
-        }
-        if !write.clustering_columns.is_empty() {
-            return Err(Condition::unsupported("clusterBy of a write (partitionBy is)"));
+        // Buckets and clusters save Spark's own joins an exchange; a table's rows are the same without them.
+        let is_table = matches!(write.save_type, Some(SaveType::Table(_)));
+        if write.bucket_by.is_some() && !is_table {
+            return Err(Condition::unsupported("bucketBy without a table (partitionBy is)"));
         }
         let mode = match write.mode() {
             Mode::Append => SaveMode::Append,
@@ -71,7 +70,12 @@ impl Reader<'_> {
             format,
             mode,
             partition_by: write.partitioning_columns,
-            sort_by: write.sort_column_names.iter().map(order).collect::<Result<_, Condition>>()?,
+            sort_by: write
+                .sort_column_names
+                .iter()
+                .filter(|_| !is_table)
+                .map(order)
+                .collect::<Result<_, Condition>>()?,
             options,
         })
     }

@@ -11,7 +11,10 @@ use firesteel_spark_tree::{CastMode, Condition, DataType, Field};
 /// All values of a group but NULL.
 fn gather(call: &mut Aggregation<'_>, value: Typed) -> Result<Typed, Condition> {
     let keeps_nulls = call.ignore_nulls.take() == Some(false);
-    if value.nullable && !keeps_nulls {
+    // A window has no FILTER on executors.
+    if call.over.is_some() {
+        call.ignore_nulls = Some(!keeps_nulls);
+    } else if value.nullable && !keeps_nulls {
         call.only_where(is_not_null(vec![value.clone()], call.session)?)?;
     }
     let element = Box::new(value.data_type);

@@ -205,7 +205,7 @@ pub(crate) fn to_timestamp(call: &Call<'_>) -> Result<ArrayRef> {
     let (texts, patterns) = (call.text(0)?, call.text(1)?);
     call.instants(|row| {
         let (Some(text), Some(pattern)) = (texts.get(row), patterns.get(row)) else { return Ok(None) };
-        match known.get(pattern)?.read(text) {
+        match known.get(pattern)?.read_as(text, call.loose_dates) {
             Some(moment) if ntz => Ok(Some(moment.local)),
             Some(moment) => Ok(Some(moment.instant(&zone))),
             None => unreadable(call, 2, text, pattern, "try_to_timestamp"),
@@ -217,7 +217,7 @@ pub(crate) fn to_date(call: &Call<'_>) -> Result<ArrayRef> {
     let (texts, patterns, mut known) = (call.text(0)?, call.text(1)?, Known::default());
     call.dates(|row| {
         let (Some(text), Some(pattern)) = (texts.get(row), patterns.get(row)) else { return Ok(None) };
-        match known.get(pattern)?.read(text) {
+        match known.get(pattern)?.read_as(text, call.loose_dates) {
             Some(moment) => Ok(i32::try_from(moment.local.div_euclid(DAY)).ok()),
             None => unreadable(call, 2, text, pattern, "try_to_date"),
         }
@@ -230,7 +230,7 @@ pub(crate) fn unix_timestamp(call: &Call<'_>) -> Result<ArrayRef> {
     let (texts, patterns) = (call.text(0)?, call.text(1)?);
     call.longs(|row| {
         let (Some(text), Some(pattern)) = (texts.get(row), patterns.get(row)) else { return Ok(None) };
-        match known.get(pattern)?.read(text) {
+        match known.get(pattern)?.read_as(text, call.loose_dates) {
             Some(moment) => Ok(Some(moment.instant(&zone).div_euclid(SECOND))),
             None => unreadable(call, 2, text, pattern, "try_to_timestamp"),
         }

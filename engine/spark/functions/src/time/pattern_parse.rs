@@ -18,15 +18,21 @@ struct Fields {
     second: Option<i64>,
     micros: Option<i64>,
     before_christ: bool,
+    is_loose: bool,
     zone: Option<Zone>,
 }
 
 impl Pattern {
     /// The moment that a text names; nothing if it does not follow the pattern to its end, or names no day that there is.
     pub(crate) fn read(&self, text: &str) -> Option<Moment> {
-        let mut fields = Fields::default();
+        self.read_as(text, false)
+    }
+
+    /// Loosely, as Spark 2 did: numbers have any length, names either form, and anything may follow.
+    pub(crate) fn read_as(&self, text: &str, is_loose: bool) -> Option<Moment> {
+        let mut fields = Fields { is_loose, ..Fields::default() };
         let rest = read_items(&self.items, text, &mut fields)?;
-        if !rest.is_empty() {
+        if !rest.is_empty() && !is_loose {
             return None;
         }
         fields.moment()
@@ -110,6 +116,10 @@ fn read_field<'a>(
     if is_number(letter, count) {
         return read_number(letter, count, adjacent, text, fields);
     }
+    let read_name = |text, count, name: fn(usize) -> Option<&'static str>| match fields.is_loose {
+        true => read_name(text, 4, name).or_else(|| read_name(text, 3, name)),
+        false => read_name(text, count, name),
+    };
     match letter {
         'M' | 'L' => {
             let (month, rest) =
@@ -158,6 +168,7 @@ fn read_number<'a>(
     };
     let found = text.bytes().take_while(u8::is_ascii_digit).count();
     let (least, most) = match letter {
+        _ if fields.is_loose && !adjacent => (1, 9),
         'S' => (1, count),
         'y' if count == 2 || count >= 4 => (count, count),
         _ if count >= 2 || adjacent => (count, count),
@@ -172,7 +183,14 @@ fn read_number<'a>(
     let (digits, rest) = text.split_at(used);
     let value = sign * digits.parse::<i64>().ok()?;
     match letter {
-        'y' if count == 2 => fields.year = Some(2000 + value),
+        // Two digits name a year from eighty years ago to twenty ahead.
+        'y' if fields.is_loose && count <= 2 && used == 2 => {
+            let now = std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+            let first = civil::date((now / 86_400) as i64).0 - 80;
+            fields.year = Some(first + (value - first).rem_euclid(100));
+        }
+        'S' if fields.is_loose => fields.micros = Some((value < 1000).then_some(value * 1000)?),
+        'y' if count == 2 && !fields.is_loose => fields.year = Some(2000 + value),
         'y' => fields.year = Some(value),
         'M' | 'L' => fields.month = Some(value),
         'd' => fields.day = Some(value),

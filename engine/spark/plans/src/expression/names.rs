@@ -72,6 +72,16 @@ fn is_among(name: &str, names: &str) -> bool {
 /// `name` is in lower case.
 pub fn call_text(name: &str, arguments: &[Value], distinct: bool) -> String {
     let mut texts: Vec<&str> = arguments.iter().map(|argument| argument.text.as_str()).collect();
+    match (name, arguments.iter().map(|argument| &argument.typed.data_type).collect::<Vec<_>>().as_slice()) {
+        ("+", [DataType::Date, DataType::Integer]) => return call_text("date_add", arguments, false),
+        ("-", [DataType::Date, DataType::Integer]) => return call_text("date_sub", arguments, false),
+        (
+            "+" | "-",
+            [DataType::Date | DataType::Timestamp, DataType::YearMonthInterval { .. }]
+            | [DataType::Timestamp, DataType::DayTimeInterval { .. }],
+        ) => return texts.join(&format!(" {name} ")),
+        _ => {}
+    }
     if let Some(text) = with_words(name, &texts) {
         return text;
     }

@@ -166,6 +166,35 @@ impl Resolver<'_> {
         Ok(rows)
     }
 
+    /// The type that all lines of JSON have in common. One line of each type stands for the others.
+    fn schema_of_lines(&self, rows: &Rows) -> Result<DataType> {
+        let line = rows.scope.columns[0].typed();
+        let (own, mut rows) =
+            (Typed { nullable: true, ..self.call("schema_of_json", [line.clone()])? }, rows.clone());
+        self.filter(&mut rows, self.call("startswith", [own.clone(), text("STRUCT")])?.expr)?;
+        let kinds = self.aggregate(
+            rows,
+            vec![Value::named(own, "type")],
+            vec![Value::named(self.total("min", [line])?, "line")],
+        )?;
+        let all = self
+            .call("concat_ws", [text(","), self.total("collect_list", [kinds.scope.columns[1].typed()])?])?;
+        let common = self.call("schema_of_json", [self.call("concat", [text("["), all, text("]")])?])?;
+        let found = self.fetch(self.aggregate(kinds, Vec::new(), vec![Value::named(common, "type")])?, 1)?;
+        let found = found
+            .into_iter()
+            .flatten()
+            .flatten()
+            .next()
+            .map(|value| self.text_of(value))
+            .transpose()?
+            .flatten();
+        match DataType::from_ddl(&found.unwrap_or_default())? {
+            DataType::Array { element, .. } if matches!(*element, DataType::Struct(_)) => Ok(*element),
+            _ => Err(Fault::new("UNABLE_TO_INFER_SCHEMA", "42KD9", "no line is an object of JSON")),
+        }
+    }
+
     /// `spark.read.json(lines)`
     pub(super) fn parse(
         &self,
@@ -182,7 +211,8 @@ impl Resolver<'_> {
                 format!("lines are one column, not {names}"),
             ));
         };
-        let Some(schema) = schema else {
+        let seen = (schema.is_none() && format == "json").then(|| self.schema_of_lines(&rows)).transpose()?;
+        let Some(schema) = schema.or(seen.as_ref()) else {
             let what = format!("reading {format} from a DataFrame without a schema");
             return Err(Condition::unsupported(what).instead("spark.read.schema(…)").into());
         };

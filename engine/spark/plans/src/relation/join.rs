@@ -32,6 +32,25 @@ impl Resolver<'_> {
             }
             return Ok(rows);
         }
+        // A selection from a generator is one from the lateral view.
+        if let Node::Project { input, expressions } = &right.node
+            && let Some(generator) = as_generator(input, kind, condition)
+                .filter(|generator| lateral && !generator.outer && *condition == JoinCondition::None)
+        {
+            let (outer, mut items) = (left.scope.columns.len(), super::columns::all_of(&left));
+            let rows = self.lateral_view(left.clone(), &generator)?;
+            let own = Scope { columns: rows.scope.columns[outer..].to_vec(), ..Scope::default() };
+            if let Ok(values) = self.values(expressions, Names::of(&own))
+                && !values.iter().any(|value| {
+                    crate::lower::has(&value.typed.expr, |part| {
+                        crate::lower::is_aggregate(part) || crate::lower::is_window(part)
+                    })
+                })
+            {
+                items.extend(values);
+                return self.project(rows, items);
+            }
+        }
         let mut right = if lateral { self.lateral(right, &left.scope)? } else { self.relation(right)? };
         // Spark sends a small table to the other side's rows, which so keep their order.
         let keeps_order = is_data_frame && !lateral && kind != JoinKind::Full && self.outer.is_empty();

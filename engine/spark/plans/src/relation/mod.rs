@@ -5,6 +5,7 @@ mod group;
 mod join;
 mod layout;
 mod missing;
+mod recursive;
 mod reshape;
 mod sample;
 mod select;

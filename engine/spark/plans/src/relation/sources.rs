@@ -49,7 +49,7 @@ impl Resolver<'_> {
         let before = self.common.len();
         let mut resolve = || {
             for table in tables {
-                let rows = self.relation(&table.relation)?;
+                let rows = self.common_table(table)?;
                 self.common.push((table.name.clone(), self.table_alias(rows, &[], &table.columns)?));
             }
             self.relation(input)
