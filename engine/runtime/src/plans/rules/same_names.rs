@@ -4,6 +4,7 @@
 //! of a join, it takes the first one, and drops rows by the wrong column. 56 goes by position (apache/datafusion#25259): these rules go then.
 
 use crate::plans::rules::Rule;
+use datafusion::arrow::datatypes::DataType;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
@@ -65,7 +66,8 @@ impl PhysicalOptimizerRule for ByUniqueNames {
     }
 }
 
-/// The positions of columns whose names no other column has.
+/// The positions of columns whose names no other column has. Lists are left out, too: the bounds that sorts and joins push down
+/// compare them otherwise than the operators do.
 fn unique_names(node: &Arc<dyn ExecutionPlan>) -> HashSet<usize> {
     let schema = node.schema();
     let mut times: HashMap<&str, usize> = HashMap::new();
@@ -73,7 +75,16 @@ fn unique_names(node: &Arc<dyn ExecutionPlan>) -> HashSet<usize> {
         *times.entry(field.name()).or_default() += 1;
     }
     let is_unique = |column: &usize| times.get(schema.field(*column).name().as_str()) == Some(&1);
-    (0..schema.fields().len()).filter(is_unique).collect()
+    (0..schema.fields().len())
+        .filter(|column| is_unique(column) && !has_list(schema.field(*column).data_type()))
+        .collect()
+}
+
+fn has_list(data_type: &DataType) -> bool {
+    match data_type {
+        DataType::Struct(fields) => fields.iter().any(|field| has_list(field.data_type())),
+        other => other.is_nested(),
+    }
 }
 
 /// Stands above an operator while filters are pushed down, and lets none pass that names one of several.

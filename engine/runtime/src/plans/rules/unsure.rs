@@ -116,8 +116,17 @@ impl PhysicalOptimizerRule for KnowLess {
             if node.is::<WindowAggExec>() || node.is::<BoundedWindowAggExec>() {
                 let functions =
                     (node.children()[0].schema().fields().len()..node.schema().fields().len()).collect();
+                // The planner takes an order by `a` for one by `CAST(a …)`, and the operator does not.
+                let needed = node
+                    .required_input_ordering()
+                    .into_iter()
+                    .flatten()
+                    .flat_map(|order| order.into_single());
+                let computed =
+                    needed.filter(|key| !key.expr.is::<Column>()).flat_map(|key| collect_columns(&key.expr));
+                let unsorted: Vec<usize> = computed.map(|column| column.index()).collect();
                 let window = node.map_children(|input| {
-                    unsure_if(has_equal_columns(&input) || has_unique_order(&input), input)
+                    Ok(Transformed::yes(Arc::new(UnsureExec::new(input, unsorted.clone())) as _))
                 })?;
                 return Ok(Transformed::yes(Arc::new(UnsureExec::new(window.data, functions)) as _));
             }
@@ -189,11 +198,6 @@ fn unsure_if(is_needed: bool, plan: Arc<dyn ExecutionPlan>) -> Result<Transforme
     } else {
         Transformed::no(plan)
     })
-}
-
-/// Constants count, too.
-fn has_equal_columns(plan: &Arc<dyn ExecutionPlan>) -> bool {
-    !plan.equivalence_properties().eq_group().is_empty()
 }
 
 fn has_unique_order(plan: &Arc<dyn ExecutionPlan>) -> bool {

@@ -71,7 +71,9 @@ impl Rows {
         let outer = outer_columns(&condition.subquery.subquery)?;
         let negated = condition.negated == wanted;
         let condition = with_named_column(InSubquery { negated, ..condition })?;
-        if !negated && (outer.is_empty() || is_simple(&condition.subquery.subquery)?) {
+        // Below an OR, DataFusion finds a column without a table twice.
+        let is_found_once = stands_alone || outer.iter().all(|column| column.relation.is_some());
+        if !negated && (outer.is_empty() || (is_found_once && is_simple(&condition.subquery.subquery)?)) {
             return Ok(Expr::InSubquery(condition));
         }
         let may_be_null = may_be_null(&condition, &self.plan)?;

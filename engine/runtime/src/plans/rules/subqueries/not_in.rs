@@ -77,9 +77,11 @@ pub fn is_the_same_each_time(plan: &LogicalPlan) -> Result<bool> {
                 | LogicalPlan::Subquery(_)
                 | LogicalPlan::TableScan(_)
                 | LogicalPlan::Values(_)
+                | LogicalPlan::Unnest(_)
                 | LogicalPlan::EmptyRelation(_)
         );
         let by_row = match node {
+            LogicalPlan::Window(window) => window.window_expr.iter().all(is_rank),
             LogicalPlan::Sort(sort) => sort.fetch.is_none(),
             LogicalPlan::Aggregate(aggregate) => has_one_result(aggregate),
             // The numbers of rows may differ, which matters only if something above computes with them.
@@ -109,4 +111,10 @@ fn has_one_result(aggregate: &Aggregate) -> bool {
         }
     };
     aggregate.aggr_expr.iter().all(is_exact)
+}
+
+/// Equal rows share it, in whatever order they come.
+fn is_rank(function: &Expr) -> bool {
+    let Expr::WindowFunction(call) = function.clone().unalias_nested().data else { return false };
+    matches!(call.fun.name(), "rank" | "dense_rank" | "percent_rank" | "cume_dist")
 }
