@@ -2,9 +2,9 @@
 
 use crate::lease::OnLeaseEnd;
 use crate::log_files;
+use crate::probe::Wishes;
 use crate::sandbox::axis::Mode;
 use crate::sandbox::files::place_of;
-use crate::sandbox::probe::Wishes;
 use crate::sandbox::users::UserRange;
 use crate::usage;
 use clap::builder::styling::{AnsiColor, Styles};

@@ -14,7 +14,7 @@
 //! | [`records`], [`adoption`] | what a restarted worker finds of what it ran, and how it takes that over |
 //! | [`restart`] | how a worker restarts itself, to be upgraded |
 //! | [`kept`] | what is written down for a later run, without waiting for the disk |
-//! | [`supervisor`] | the `firesteel-supervisor` binary: isolation, waiting, killing, cleaning up |
+//! | [`probe`], [`python`] | what this machine offers: isolation by [`firesteel_jail`], a Python |
 //! | [`agent`] | the connection to the masters |
 //! | [`log_files`], [`logs`], [`retention`] | the files of a log, reading them, and how long they stay |
 //! | [`shuffle`] | map outputs: their directories, who may read them, how |
@@ -34,23 +34,21 @@ pub mod daemon;
 pub mod kept;
 pub mod launcher;
 pub mod lease;
-pub mod log_files;
 pub mod logs;
 pub mod meter;
 pub mod node;
 pub mod orphans;
 pub mod payload;
+pub mod probe;
 pub mod processes;
 pub mod programs;
 pub mod python;
-pub mod records;
 pub mod restart;
 pub mod retention;
-pub mod sandbox;
-pub mod scratch;
 pub mod shuffle;
-pub mod supervisor;
 pub mod usage;
 pub mod web;
 pub mod wire;
 pub mod workdir;
+
+pub use firesteel_jail::{log_files, records, sandbox, scratch, supervisor};

@@ -514,7 +514,7 @@ impl Node {
             logs: Default::default(),
             adopt_within: Duration::ZERO,
             shuffle: crate::shuffle::Limits::new(None, None, 0),
-            isolation: crate::sandbox::probe::Isolation::none(),
+            isolation: crate::probe::Isolation::none(),
         });
         let limits = retention::Limits::default();
         let alarm = Alarm::new().unwrap();

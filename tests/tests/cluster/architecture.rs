@@ -29,7 +29,7 @@ fn master_and_worker_never_link_datafusion() {
 }
 
 /// An edit of a page compiles neither Raft nor the scheduler, and the consensus serves any state machine. Spark's words are read, and its
-/// functions tried, without the engine; executors know the functions and nothing of those who use them.
+/// functions tried, without the engine; neither executors nor the session know a front end. The jail has no runtime.
 #[test]
 fn arrows_between_crates_point_down() {
     for (package, below, above) in [
@@ -40,7 +40,10 @@ fn arrows_between_crates_point_down() {
         ),
         ("firesteel-master-node", "firesteel-common", &["firesteel-master-pages", "maud"]),
         ("firesteel-master", "firesteel-common", &["firesteel-master-simulator"]),
-        ("firesteel-runtime", "firesteel-spark-functions", &["firesteel-spark-plans", "clap", "tpchgen"]),
+        ("firesteel-jail", "landlock", &["tokio", "tonic", "axum", "firesteel-proto"]),
+        ("firesteel-operators", "datafusion", &["firesteel-proto", "firesteel-spark-tree"]),
+        ("firesteel-runtime", "firesteel-operators", &["firesteel-spark-tree", "clap", "tpchgen"]),
+        ("firesteel-session", "firesteel-runtime", &["firesteel-spark-tree", "tpchgen"]),
         ("firesteel-spark-sql", "firesteel-spark-tree", &["datafusion"]),
         ("firesteel-spark-connect", "firesteel-spark-plans", &["firesteel-runtime", "firesteel-proto"]),
     ] {

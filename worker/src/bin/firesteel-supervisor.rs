@@ -1,6 +1,6 @@
-//! See [`firesteel_worker::supervisor`].
+//! See [`firesteel_jail::supervisor`].
 
-use firesteel_worker::sandbox::probe;
+use firesteel_jail::sandbox::inside;
 use std::io::IsTerminal;
 use std::path::Path;
 use std::process::ExitCode;
@@ -8,7 +8,7 @@ use std::process::ExitCode;
 fn main() -> ExitCode {
     let arguments: Vec<_> = std::env::args_os().skip(1).collect();
     if let [flag, hidden, program] = arguments.as_slice()
-        && flag == probe::PROBE_FLAG
+        && flag == inside::PROBE_FLAG
     {
         return look_around(hidden.as_ref(), program.as_ref());
     }
@@ -19,12 +19,12 @@ fn main() -> ExitCode {
         );
         return ExitCode::from(2);
     }
-    firesteel_worker::supervisor::run()
+    firesteel_jail::supervisor::run()
 }
 
 /// As a payload: says what of the isolation does not hold.
 fn look_around(hidden: &Path, program: &Path) -> ExitCode {
-    match probe::look_around(hidden, program).map(|complaints| serde_json::to_string(&complaints)) {
+    match inside::look_around(hidden, program).map(|complaints| serde_json::to_string(&complaints)) {
         Ok(Ok(text)) => {
             println!("{text}");
             ExitCode::SUCCESS

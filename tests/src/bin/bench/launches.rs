@@ -3,8 +3,8 @@
 
 use crate::{median, percentile};
 use firesteel_common::{ProcessId, Resources, Secret};
+use firesteel_worker::probe::{Isolation, LaunchLimits, Places, Wishes, probe};
 use firesteel_worker::programs::Programs;
-use firesteel_worker::sandbox::probe::{Isolation, LaunchLimits, Places, Wishes, probe};
 use firesteel_worker::shuffle::Limits;
 use firesteel_worker::supervisor::spec::{Report, Spec};
 use firesteel_worker::workdir::WorkDir;

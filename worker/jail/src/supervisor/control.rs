@@ -2,7 +2,7 @@
 
 use super::in_words;
 use super::spec::{Keep, Report, Spec, command};
-use crate::boottime;
+use crate::boot;
 use crate::records::{RecordDir, SupervisorRecord};
 use crate::sandbox::spec::Groups;
 use firesteel_common::Secret;
@@ -201,7 +201,7 @@ impl Control {
     /// Why no worker is waited for any more, once that is so.
     pub fn given_up(&self) -> Option<Report> {
         let alone = self.alone.as_ref()?;
-        let lease_is_over = alone.lease_end.is_some_and(|end| end <= boottime::now());
+        let lease_is_over = alone.lease_end.is_some_and(|end| end <= boot::now());
         if !lease_is_over && alone.until.is_none_or(|until| until > Instant::now()) {
             return None;
         }

@@ -12,7 +12,7 @@
 //! They are for the restart of a daemon on a running machine: after a reboot nothing of them is true, so they are not synced. The next
 //! run may be of another version: a field that one of them does not know needs a default, or what runs would end with the upgrade.
 
-use crate::boottime::boot_id;
+use crate::boot::boot_id;
 use crate::sandbox::spec::Groups;
 use crate::supervisor::spec::Report;
 use firesteel_common::{ProcessId, Resources, Secret};

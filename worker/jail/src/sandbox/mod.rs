@@ -1,7 +1,7 @@
 //! What isolates a payload, how much of it this machine can give, and how that is told.
 //!
 //! The truth is per [`axis::Axis`]. A worker finds out at its start what it can promise, by running a real child through the whole
-//! path ([`probe`]); every launch then has to achieve at least that, or it fails: nothing ever falls back silently.
+//! path (its `probe`); every launch then has to achieve at least that, or it fails: nothing ever falls back silently.
 //!
 //! | module | holds |
 //! |---|---|
@@ -12,7 +12,7 @@
 //! | [`ports`] | pure: where a payload may connect to |
 //! | [`cgroup`] | control groups, versions 1 and 2: finding, making, limiting, reading, removing |
 //! | [`excess`] | pure: the cause of death in words |
-//! | [`probe`] | finding out at the start of the worker |
+//! | [`inside`] | what that child looks at |
 //! | [`users`] | which user an application runs as |
 
 pub mod axis;
@@ -20,7 +20,7 @@ pub mod cgroup;
 pub mod excess;
 pub mod facts;
 pub mod files;
+pub mod inside;
 pub mod ports;
-pub mod probe;
 pub mod spec;
 pub mod users;
