@@ -4,6 +4,7 @@
 //! The outputs on the workers' disks are the table; memory only spares reading and decoding them. So an executor may forget
 //! anything at any time, and its death loses nothing.
 
+mod codec;
 mod memory;
 mod pool;
 mod reader;

@@ -6,6 +6,7 @@
 //!
 //! `engine/tests/engine/encoding.rs` looks for the next such loss.
 
+mod codec;
 mod folded;
 mod known;
 mod limits;

@@ -5,6 +5,7 @@
 
 mod bytes;
 mod carry;
+mod codec;
 mod csv;
 mod cut;
 mod error;

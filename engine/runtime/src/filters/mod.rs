@@ -7,6 +7,7 @@
 //! keys and the scan's stage follows it. A filter only ever drops rows that cannot match; without one, all rows pass.
 
 mod bloom;
+mod codec;
 mod collect;
 mod hub;
 mod merge;

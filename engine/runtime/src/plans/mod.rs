@@ -1,5 +1,6 @@
 //! What plans do beyond DataFusion's own: rules, limits, partitions, scans and writes.
 
+mod codec;
 pub mod limits;
 pub mod partitions;
 pub mod rules;

@@ -3,6 +3,7 @@
 //! DataFusion's `ListingTable` compares texts where values are meant, and passes by what is not named as it expects. Reading and
 //! writing the files themselves is the formats' part, as there.
 
+mod codec;
 mod columns;
 mod demux;
 pub mod error;

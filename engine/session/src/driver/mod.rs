@@ -2,6 +2,7 @@
 
 mod attached;
 pub mod cluster;
+mod commit;
 pub mod filters;
 pub mod fleet;
 pub mod jobs;

@@ -1,6 +1,7 @@
 //! Runs of a query: again when executors die before a row has left, or when what went wrong may pass.
 
 use crate::driver::cluster::ClusterBackend;
+use crate::driver::commit::Commit;
 use crate::driver::filters::FilterExchange;
 use crate::driver::fleet::Executor;
 use crate::driver::jobs::{Command, KeptOutput, Purpose, StagedQuery, VirtualUrls};
@@ -54,22 +55,22 @@ impl Query<'_> {
             let room = Room::on(&executors);
             let mut run = prepare(state, &planned, choice.clone(), room, Purpose::Deliver).await?;
             let _filters = cluster.exchange_filters(&run, &executors).await;
-            let runtime = Arc::clone(run.state.runtime_env());
-            let Some(write) = cluster.writes.begin(&runtime, &run.directories, &executors).await? else {
+            let write = cluster.writes.open(run.state.runtime_env(), &run.directories);
+            if !write.prepare(&executors).await? {
                 restarts = self.restart(restarts, NO_ANSWER.to_owned())?;
                 continue;
-            };
+            }
             cluster.board.stages_planned(self.job, &run.shown(), &run.stages, restarts);
             cluster.use_executors(&mut run, self.job, &executors)?;
             let error = match self.attempt(run.plan, run.state.task_ctx(), ready(Ok(()))).await {
-                Ok(()) => return cluster.writes.commit(&runtime, write, None).await,
+                Ok(()) => return write.commit(None).await,
                 Err(error) => error,
             };
             let dead = match &error {
                 RunError::DataFusion(_) => cluster.reach.bury_the_dead(&executors).await,
                 _ => 0,
             };
-            cluster.writes.remove_unmoved(&runtime, write).await;
+            write.abort().await;
             let RunError::DataFusion(cause) = &error else { return Err(error) };
             // A connection can break though both ends live. What an executor says itself has no source here.
             let call_broke =
@@ -101,11 +102,11 @@ impl Query<'_> {
             let state = state_on(self.session, &executors)?;
             let planned = Planned::known_or_new(known.take(), &state, self.query).await?;
             let mut run = prepare(state, &planned, choice.clone(), Room::on(&executors), purpose).await?;
-            let runtime = Arc::clone(run.state.runtime_env());
-            let Some(write) = cluster.writes.begin(&runtime, &run.directories, &executors).await? else {
+            let write = cluster.writes.open(run.state.runtime_env(), &run.directories);
+            if !write.prepare(&executors).await? {
                 restarts = self.restart(restarts, NO_ANSWER.to_owned())?;
                 continue;
-            };
+            }
             cluster.board.stages_planned(self.job, &run.shown(), &run.stages, restarts);
             let stages = cluster.use_stages(&mut run, self.job, purpose);
             let _ends_with_us = stages.guard();
@@ -126,13 +127,13 @@ impl Query<'_> {
                 Ok(()) => {
                     let attempts = stages.result_attempts();
                     stages.conclude().await;
-                    cluster.writes.commit(&runtime, write, Some(&attempts)).await?;
+                    write.commit(Some(&attempts)).await?;
                     return Ok(Vec::new());
                 }
                 Err(error) => error,
             };
             stages.conclude().await;
-            cluster.writes.remove_unmoved(&runtime, write).await;
+            write.abort().await;
             let RunError::DataFusion(cause) = &error else { return Err(error) };
             let failed = find_error::<JobError>(cause).cloned();
             // Rows that are still held back can be had again.

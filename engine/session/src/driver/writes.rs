@@ -1,6 +1,7 @@
 //! Local directories that executors write for a statement. They also begin and end them: what they write belongs to their user, and
 //! lies where they see it. What goes to an object store the driver moves by itself.
 
+use crate::driver::commit::Commit;
 use crate::driver::fleet::{Executor, LOOK_AGAIN};
 use crate::driver::reach::Reach;
 use crate::sql::run::RunError;
@@ -56,17 +57,60 @@ impl Unremoved {
 }
 
 /// A write that has begun. Dropped before its end, as with its statement, it is [cleared up](Writes::clear_up) later.
-pub struct OpenWrite {
+pub struct OpenWrite<'a> {
+    writes: &'a Writes,
+    runtime: Arc<RuntimeEnv>,
     local: Vec<Directory>,
     in_stores: Vec<Directory>,
-    unremoved: Unremoved,
     _renewing: Option<SpawnedTask<()>>,
 }
 
-impl Drop for OpenWrite {
+impl Drop for OpenWrite<'_> {
     fn drop(&mut self) {
-        for (directory, is_open) in self.unremoved.lock().iter_mut() {
+        for (directory, is_open) in self.writes.unremoved.lock().iter_mut() {
             *is_open &= !self.local.contains(directory) && !self.in_stores.contains(directory);
+        }
+    }
+}
+
+impl Commit for OpenWrite<'_> {
+    async fn prepare(&self, executors: &[Executor]) -> Result<bool, RunError> {
+        self.writes.clear_up(&self.runtime).await;
+        let prepared = match write::prepare(&self.runtime, &self.in_stores, true).await {
+            Ok(_) => {
+                self.writes.writers(executors).prepare(&self.local).await.transpose().map_err(RunError::from)
+            }
+            Err(error) => Err(error.into()),
+        };
+        if matches!(prepared, Ok(None)) {
+            self.writes.reach.bury_the_dead(executors).await;
+        }
+        if !matches!(prepared, Ok(Some(()))) {
+            self.remove_unmoved().await;
+        }
+        Ok(prepared?.is_some())
+    }
+
+    async fn commit(self, attempts: Option<&[String]>) -> Result<(), RunError> {
+        let moved = match write::commit(&self.runtime, &self.in_stores, attempts).await {
+            Ok(()) => self.writes.move_local(&self.local, attempts).await,
+            Err(error) => Err(error.into()),
+        };
+        self.remove_unmoved().await;
+        moved
+    }
+
+    async fn abort(self) {
+        self.remove_unmoved().await;
+    }
+}
+
+impl OpenWrite<'_> {
+    async fn remove_unmoved(&self) {
+        for directory in self.in_stores.iter().chain(&self.local) {
+            if self.writes.remove(&self.runtime, directory).await {
+                self.writes.unremoved.lock().retain(|(other, _)| other != directory);
+            }
         }
     }
 }
@@ -87,37 +131,13 @@ impl Writes {
         Writers { channels: &self.channels, executors }
     }
 
-    /// For a plan that is about to run on these executors. `None`: one of them does not answer, so the query has to start again.
-    pub async fn begin(
-        &self,
-        runtime: &Arc<RuntimeEnv>,
-        directories: &[Directory],
-        executors: &[Executor],
-    ) -> Result<Option<OpenWrite>, RunError> {
-        self.clear_up(runtime).await;
-        let write = self.open(runtime, directories);
-        if let Err(error) = write::prepare(runtime, &write.in_stores, true).await {
-            self.remove_unmoved(runtime, write).await;
-            return Err(error.into());
-        }
-        let prepared = self.writers(executors).prepare(&write.local).await;
-        if prepared.is_none() {
-            self.reach.bury_the_dead(executors).await;
-        }
-        if !matches!(prepared, Some(Ok(()))) {
-            self.remove_unmoved(runtime, write).await;
-            prepared.transpose()?;
-            return Ok(None);
-        }
-        Ok(Some(write))
-    }
-
-    fn open(&self, runtime: &Arc<RuntimeEnv>, directories: &[Directory]) -> OpenWrite {
+    /// For a plan that is about to run.
+    pub fn open(&self, runtime: &Arc<RuntimeEnv>, directories: &[Directory]) -> OpenWrite<'_> {
         self.unremoved.lock().extend(directories.iter().map(|directory| (directory.clone(), true)));
         let (local, in_stores): (Vec<_>, Vec<_>) = directories.iter().cloned().partition(Directory::is_local);
         let _renewing = (!directories.is_empty())
             .then(|| self.renew(Arc::clone(runtime), local.clone(), in_stores.clone()));
-        OpenWrite { local, in_stores, unremoved: self.unremoved.clone(), _renewing }
+        OpenWrite { local, in_stores, writes: self, runtime: Arc::clone(runtime), _renewing }
     }
 
     /// Has the marks renewed, without which others would take the directories for left-overs in the end.
@@ -140,22 +160,6 @@ impl Writes {
                 }
             }
         })
-    }
-
-    /// Moves what was written into place. With `attempts`, only theirs counts.
-    pub async fn commit(
-        &self,
-        runtime: &RuntimeEnv,
-        write: OpenWrite,
-        attempts: Option<&[String]>,
-    ) -> Result<(), RunError> {
-        let (local, in_stores) = (&write.local, &write.in_stores);
-        let moved = match write::commit(runtime, in_stores, attempts).await {
-            Ok(()) => self.move_local(local, attempts).await,
-            Err(error) => Err(error.into()),
-        };
-        self.remove_unmoved(runtime, write).await;
-        moved
     }
 
     async fn move_local(
@@ -186,15 +190,6 @@ impl Writes {
             }
         }
         Err(WriteError::Unreached(shown(directories)).into())
-    }
-
-    /// At the end of every write, good or bad.
-    pub async fn remove_unmoved(&self, runtime: &RuntimeEnv, write: OpenWrite) {
-        for directory in write.in_stores.iter().chain(&write.local) {
-            if self.remove(runtime, directory).await {
-                self.unremoved.lock().retain(|(other, _)| other != directory);
-            }
-        }
     }
 
     /// Removes what writes have left that were dropped, or whose executors died before they could do it.

@@ -1,0 +1,47 @@
+//! The operators of filters on the way to executors.
+
+use super::{CollectKeysExec, Collected, FilterRowsExec, RowFilter};
+use crate::codec::{Arrival, Converter, Travels, columns, indexes};
+use datafusion::error::Result;
+use datafusion::physical_plan::ExecutionPlan;
+use firesteel_proto::v1;
+use std::sync::Arc;
+
+impl Travels for CollectKeysExec {
+    type Message = v1::CollectKeys;
+
+    fn message(&self, _: &Converter<'_>) -> Result<Self::Message> {
+        let what = self.what();
+        Ok(v1::CollectKeys {
+            scope: what.scope.clone(),
+            filter: what.filter,
+            keys: indexes(&what.columns),
+            has_all_keys: what.has_all_keys,
+        })
+    }
+
+    fn arrive(sent: Self::Message, at: &Arrival<'_>) -> Result<Arc<dyn ExecutionPlan>> {
+        let v1::CollectKeys { scope, filter, keys, has_all_keys } = sent;
+        Ok(Arc::new(Self::try_new(
+            at.input()?,
+            Collected { scope, filter, columns: columns(keys), has_all_keys },
+        )?))
+    }
+}
+
+impl Travels for FilterRowsExec {
+    type Message = v1::FilterRows;
+
+    fn message(&self, _: &Converter<'_>) -> Result<Self::Message> {
+        let filter = |f: &RowFilter| v1::RowFilter { filter: f.filter, keys: indexes(&f.columns) };
+        Ok(v1::FilterRows {
+            scope: self.scope().to_owned(),
+            filters: self.filters().iter().map(filter).collect(),
+        })
+    }
+
+    fn arrive(sent: Self::Message, at: &Arrival<'_>) -> Result<Arc<dyn ExecutionPlan>> {
+        let filter = |f: v1::RowFilter| RowFilter { filter: f.filter, columns: columns(f.keys) };
+        Ok(Arc::new(Self::try_new(at.input()?, sent.scope, sent.filters.into_iter().map(filter).collect())?))
+    }
+}
