@@ -17,6 +17,7 @@ mod mishaps;
 mod network;
 mod notes;
 mod outcome;
+mod planned;
 mod random;
 mod record;
 
@@ -32,6 +33,7 @@ use firesteel_master_core::{ClusterState, desired, schedule};
 use member::{Member, Pending, Purpose, TIMING};
 use network::Network;
 use notes::{Note, Notes};
+use planned::Planned;
 use raft::eraftpb::{Message, MessageType};
 use random::Random;
 use record::{Observed, Record};
@@ -111,30 +113,6 @@ enum Event {
     },
     Read,
     LookForRest,
-}
-
-/// Ordered by time, then by when it was planned.
-struct Planned {
-    at_ms: u64,
-    number: u64,
-    event: Event,
-}
-
-impl PartialEq for Planned {
-    fn eq(&self, other: &Self) -> bool {
-        self.number == other.number
-    }
-}
-impl Eq for Planned {}
-impl PartialOrd for Planned {
-    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
-        Some(self.cmp(other))
-    }
-}
-impl Ord for Planned {
-    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        (self.at_ms, self.number).cmp(&(other.at_ms, other.number))
-    }
 }
 
 struct World {
