@@ -38,6 +38,7 @@ def install() -> None:
         return message
 
     SparkConnectClient._execute_plan_request_with_metadata = request
+    _allow_deep_plans()
     sys.excepthook = functools.partial(_failed, sys.excepthook)
     # A shell starts its background jobs with SIGINT ignored, and the driver ends a script by it.
     if signal.getsignal(signal.SIGINT) == signal.SIG_IGN:
@@ -45,6 +46,14 @@ def install() -> None:
             signal.signal(signal.SIGINT, signal.default_int_handler)
         except ValueError:
             pass  # Only the main thread may.
+
+
+def _allow_deep_plans() -> None:
+    """A loop of `withColumn`s or a sum over many columns is as deep in the client. With a JVM, scripts never met these limits."""
+    sys.setrecursionlimit(max(sys.getrecursionlimit(), 6000))
+    allow = getattr(sys.modules.get("google._upb._message"), "SetAllowOversizeProtos", None)
+    if allow is not None:
+        allow(True)
 
 
 def _is_here(address: str) -> bool:

@@ -93,6 +93,10 @@ async fn submit_unseen(
     cluster.must_lead()?;
     check_share(&cluster.state(), &spec.user, &key)?;
     if spec.kind.is_pyspark() {
+        // A new cluster gets its level within its first second.
+        let mut published = cluster.published();
+        let risen = async { while level_will_rise(cluster) && published.changed().await.is_ok() {} };
+        let _ = tokio::time::timeout(std::time::Duration::from_secs(2), risen).await;
         let checked = firesteel_master_core::check_pyspark_level(&cluster.state());
         checked.map_err(|why| not_submitted(cluster, &why))?;
     }

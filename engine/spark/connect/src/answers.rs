@@ -17,6 +17,8 @@ pub struct Answers {
     kept: VecDeque<Answer>,
     /// The position of the first that is kept.
     first: usize,
+    /// The id of the answer before it. A client gives back what it has seen, and comes back with just that id.
+    before_first: String,
     /// The position of the first that no stream has read.
     unread: usize,
     read_bytes: usize,
@@ -45,6 +47,7 @@ impl Answers {
     pub fn behind(&self, id: Option<&str>) -> Result<usize, Condition> {
         let position = match id {
             None => Some(0),
+            Some(id) if id == self.before_first => Some(self.first),
             Some(id) => self.position(id).map(|position| position + 1),
         };
         match position {
@@ -91,6 +94,7 @@ impl Answers {
     fn drop_first(&mut self) {
         if let Some(answer) = self.kept.pop_front() {
             self.first += 1;
+            self.before_first = answer.response.response_id;
             self.read_bytes -= answer.bytes;
         }
     }

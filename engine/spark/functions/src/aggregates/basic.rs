@@ -251,7 +251,16 @@ pub(super) fn by(mut call: Aggregation<'_>, largest: bool) -> Built {
     if let Some(count) = call.arguments.get(2).cloned() {
         let session = call.session;
         let all = super::gathered::list(Aggregation { arguments: vec![pair], ..call })?;
-        let sorted = table::scalar("sort_array", vec![all, constant(!largest)?], session)?;
+        let some = table::scalar(
+            ">",
+            vec![table::scalar("array_size", vec![all.clone()], session)?, constant(0)?],
+            session,
+        )?;
+        let sorted = table::scalar(
+            "sort_array",
+            vec![logic::when(vec![some, all], session)?, constant(!largest)?],
+            session,
+        )?;
         return crate::extract(
             table::scalar("slice", vec![sorted, constant(1)?, count], session)?,
             constant("value")?,

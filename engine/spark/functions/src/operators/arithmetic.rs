@@ -108,7 +108,7 @@ pub(crate) fn arithmetic(
     } else {
         let common = common_type(&[left.data_type.clone(), right.data_type.clone()], session);
         let common = match common.ok_or_else(|| mismatch(operator.symbol(), &left, &right))? {
-            common if operator == Arithmetic::Divide && is_integral(&common) => DataType::Double,
+            _ if operator == Arithmetic::Divide => DataType::Double,
             common if operator == Arithmetic::Div && is_integral(&common) => DataType::Long,
             DataType::Null => DataType::Double,
             common => common,
@@ -233,9 +233,10 @@ fn sign(function: &str, value: Typed, session: &Session) -> Built {
     udf::call(table::own(function)?, vec![value], data_type, nullable, session)
 }
 
-/// The types of `avg`, `sum` and the like of a decimal.
+/// The types of `avg`, `sum` and the like of a decimal. Unlike operators, they keep all digits behind the point.
 pub(crate) fn widened(data_type: &DataType, digits: i32, scale: i32) -> Option<DataType> {
     let (precision, from) = as_decimal(data_type)?;
-    let (precision, scale) = bounded(i32::from(precision) + digits, i32::from(from) + scale);
+    let (precision, scale) =
+        ((i32::from(precision) + digits).min(38) as u8, (i32::from(from) + scale).min(38) as i8);
     Some(DataType::Decimal { precision, scale })
 }

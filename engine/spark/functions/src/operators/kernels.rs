@@ -187,6 +187,16 @@ fn decimal(call: &Call<'_>, operator: Arithmetic, mode: Mode) -> Result<ArrayRef
         DataType::Decimal128(precision, scale) => (*precision, *scale),
         _ => (38, 0),
     };
+    // Most results need no rounding, and fit into 128 bits on the way.
+    let exact_scale = if operator == Arithmetic::Multiply { s1 + s2 } else { s1.max(s2) };
+    if exact_scale == i32::from(scale)
+        && let Some(found) = fast(call, operator, Mode::Ansi)?
+    {
+        let (found, limit) = (found.as_primitive::<Decimal128Type>(), pow10(precision.into()).unsigned_abs());
+        if found.values().iter().all(|value| value.unsigned_abs() < limit) {
+            return Ok(std::sync::Arc::new(found.clone().with_data_type(call.result.clone())));
+        }
+    }
     let lost = |value: i256| -> Result<Option<i128>> {
         match mode {
             Mode::Ansi => Err(too_large(value, precision, scale)),
