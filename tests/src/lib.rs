@@ -11,6 +11,7 @@ pub mod matrix;
 pub mod netns;
 pub mod port;
 pub mod procs;
+pub mod pyspark;
 pub mod s3;
 pub mod stand_in;
 pub mod statements;

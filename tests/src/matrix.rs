@@ -67,6 +67,12 @@ impl Matrix {
         Self { suite, tables, queries, expected }
     }
 
+    /// The queries in Spark's spelling, where names stand in backticks.
+    pub fn for_spark(&self) -> serde_json::Value {
+        let query = |query: &Query| serde_json::json!({ "number": query.number, "ordered": query.ordered, "sql": query.sql.replace('"', "`") });
+        self.queries.iter().map(query).collect()
+    }
+
     /// The same queries over tables that are cached first.
     pub fn over_cached_tables(mut self) -> Self {
         let names = self.tables.lines().filter_map(|line| line.strip_prefix("CREATE EXTERNAL TABLE "));

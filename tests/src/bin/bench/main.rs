@@ -1,6 +1,7 @@
 //! The benchmark: the cluster beside one DataFusion process on the same cores, in one run, as ratios.
 
 mod csv;
+mod frames;
 mod growth;
 mod latency;
 mod launches;
@@ -83,6 +84,8 @@ enum Part {
     Tpch,
     /// The 99 queries of TPC-DS.
     Tpcds,
+    /// TPC-H as PySpark's DataFrames beside the same as an SQL script, and the shortest script.
+    Frames,
     /// What a task costs besides its work.
     Tasks,
     /// A large CSV file beside DataFusion's own reader.
@@ -105,6 +108,7 @@ impl std::fmt::Display for Part {
             Self::Daemons => "daemons",
             Self::Latency => "latency",
             Self::Tpch => "tpch",
+            Self::Frames => "frames",
             Self::Tpcds => "tpcds",
             Self::Tasks => "tasks",
             Self::Csv => "csv",
@@ -124,6 +128,7 @@ fn main() {
             Part::Daemons => daemons(),
             Part::Latency => latency::run(args.workers, args.cores, args.latency_rounds),
             Part::Tpch => queries::run(TPCH, &args),
+            Part::Frames => frames::run(&args),
             Part::Tpcds => queries::run(TPCDS, &args),
             Part::Tasks => tasks::run(args.workers, args.cores),
             Part::Csv => csv::run(args.scale, args.rounds),

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// One statement before the queries, so that no query pays for the start of the executors.
-const WARM_UP: &str = "SELECT 1 AS warm_up;\n";
+pub const WARM_UP: &str = "SELECT 1 AS warm_up;\n";
 
 /// One who runs the queries.
 #[derive(Default)]
@@ -63,7 +63,7 @@ pub fn run(suite: Suite, args: &Args) {
             }
         };
         for (mode, side) in args.mode.iter().zip(&mut modes) {
-            note(side, on_cluster(&cluster, args, mode, &script));
+            note(side, on_cluster(&cluster, args, mode, &script, &[]));
         }
         note(&mut single, in_one_process(cores, &script));
     }
@@ -105,15 +105,24 @@ fn verdict(args: &Args, modes: &[Side], single: &Side, query: usize) -> Option<S
     (!all.is_empty()).then(|| all.join("; "))
 }
 
-fn on_cluster(cluster: &Cluster, args: &Args, mode: &str, script: &Path) -> (Vec<f64>, String) {
-    let mut command = cluster.submit(["--deploy-mode", &args.deploy_mode, "-q", "-o", "csv"]);
+pub fn on_cluster(
+    cluster: &Cluster,
+    args: &Args,
+    mode: &str,
+    script: &Path,
+    arguments: &[String],
+) -> (Vec<f64>, String) {
+    let mut command = cluster.submit(["--deploy-mode", &args.deploy_mode, "-q"]);
+    if arguments.is_empty() {
+        command.args(["-o", "csv"]);
+    }
     command.args(["--num-executors", &args.workers.to_string()]);
     command.args(["--executor-cores", &args.cores.to_string(), "--executor-memory", &args.executor_memory]);
     command.args(["--conf", &format!("firesteel.execution.mode={mode}")]);
     for conf in &args.conf {
         command.args(["--conf", conf]);
     }
-    let output = command.arg(script).output().expect("submit runs");
+    let output = command.arg(script).args(arguments).output().expect("submit runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let status = status::newest(&cluster.url);
     let jobs = status.progress.unwrap_or_default().jobs;
@@ -133,7 +142,7 @@ fn in_one_process(cores: usize, script: &Path) -> (Vec<f64>, String) {
     (serde_json::from_str(line).expect("timings"), String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-fn per_query(mut millis: &[f64], statements: &[usize]) -> Vec<f64> {
+pub fn per_query(mut millis: &[f64], statements: &[usize]) -> Vec<f64> {
     statements
         .iter()
         .map(|count| {

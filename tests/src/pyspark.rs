@@ -1,0 +1,54 @@
+//! Clusters whose workers and submitter have PySpark's client.
+
+use crate::cluster::{Cluster, Run, binary};
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// Where this is set, a missing client fails the tests.
+const REQUIRED: &str = "FIRESTEEL_REQUIRE_PYTHON";
+
+/// Where `scripts/get-pyspark.sh` puts it: beside `release`.
+pub fn environment() -> PathBuf {
+    binary("submit").parent().expect("a directory").with_file_name("pyspark")
+}
+
+/// A file below `tests/pyspark`.
+pub fn file(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("pyspark").join(name)
+}
+
+/// The cluster with so many more workers, which have the client. `None`, and a word about it, where that is not installed.
+pub fn with_workers(mut cluster: Cluster, workers: usize) -> Option<Cluster> {
+    if !environment().join("versions").exists() {
+        let text = format!(
+            "NOT TESTED: PySpark: its client is not at {} (run scripts/get-pyspark.sh)",
+            environment().display()
+        );
+        assert!(std::env::var_os(REQUIRED).is_none_or(|value| value.is_empty()), "{text}");
+        // Past the test harness, which keeps the output of tests that pass.
+        let _ = writeln!(std::io::stderr(), "{text}");
+        return None;
+    }
+    cluster.worker_args.push(format!("--python={}/bin/python", environment().display()));
+    for _ in 0..workers {
+        cluster.add_worker();
+    }
+    Some(cluster)
+}
+
+/// `submit` from the cluster's directory, in UTC, as from a shell in which the environment is active.
+pub fn submit(cluster: &Cluster, flags: &[&str], script: &Path) -> Command {
+    let mut command = cluster.submit(flags);
+    let path = format!("{}/bin:{}", environment().display(), std::env::var("PATH").unwrap_or_default());
+    command.arg(script).env("PATH", path).env("TZ", "UTC").current_dir(cluster.dir());
+    command.env_remove("PYSPARK_PYTHON").env_remove("PYSPARK_DRIVER_PYTHON");
+    command
+}
+
+/// What a script prints that has to succeed.
+pub fn printed(command: &mut Command) -> String {
+    let run = Run::of(command.output().expect("it runs"));
+    assert_eq!(run.code, 0, "{command:?}\n{}\n{}", run.stdout, run.stderr);
+    run.stdout
+}

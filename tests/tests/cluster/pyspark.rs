@@ -1,0 +1,129 @@
+//! Scripts print what they have printed on Spark 4.3 (`tests/pyspark/README.md`).
+
+use firesteel_tests::cluster::Cluster;
+use firesteel_tests::matrix::{Matrix, SPREAD};
+use firesteel_tests::pyspark::{environment, file, printed, submit, with_workers};
+use firesteel_tests::suite::{Suite, TPCDS, TPCH};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// The address of a real Spark, which then writes the answers anew.
+const RECORD: &str = "FIRESTEEL_RECORD_FROM";
+const STAGED: [&str; 2] = ["--conf", "firesteel.execution.mode=staged"];
+
+fn cluster() -> Option<Cluster> {
+    with_workers(Cluster::start(0, 1), 2)
+}
+
+/// The script's first argument is a new directory.
+fn assert_prints(cluster: &Cluster, flags: &[&str], script: &Path, arguments: &[&Path], answers: &Path) {
+    let run = |command: &mut Command| {
+        let directory = tempfile::tempdir_in(cluster.dir()).unwrap();
+        printed(command.arg(directory.path()).args(arguments).current_dir(directory.path()))
+    };
+    if let Some(spark) = std::env::var_os(RECORD) {
+        let mut python = Command::new(environment().join("bin/python"));
+        std::fs::write(answers, run(python.arg(script).env("SPARK_REMOTE", spark).env("TZ", "UTC"))).unwrap();
+    }
+    let (found, expected) =
+        (run(&mut submit(cluster, flags, script)), std::fs::read_to_string(answers).unwrap());
+    let different = found.lines().zip(expected.lines()).filter(|(found, expected)| found != expected);
+    let different: Vec<String> =
+        different.take(20).map(|(found, expected)| format!("here:  {found}\nSpark: {expected}")).collect();
+    assert!(found == expected, "{} with {flags:?}:\n{}", script.display(), different.join("\n"));
+}
+
+fn people_s_scripts(flags: &[&str]) {
+    let Some(cluster) = cluster() else { return };
+    let files = std::fs::read_dir(file("")).unwrap().map(|entry| entry.unwrap().path());
+    let scripts: Vec<PathBuf> =
+        files.filter(|path| path.extension().is_some_and(|end| end == "py")).collect();
+    assert!(scripts.len() > 20, "{scripts:?}");
+    for script in scripts {
+        assert_prints(&cluster, flags, &script, &[], &script.with_extension("txt"));
+    }
+    cluster.assert_clean();
+}
+
+#[test]
+fn scripts_print_what_spark_prints_in_client_mode() {
+    people_s_scripts(&[]);
+}
+
+#[test]
+fn scripts_print_what_spark_prints_in_cluster_mode() {
+    people_s_scripts(&["--deploy-mode", "cluster"]);
+}
+
+#[test]
+fn the_oldest_client_is_served() {
+    let Some(cluster) = cluster() else { return };
+    for name in ["orders", "joins", "windows"] {
+        let directory = tempfile::tempdir_in(cluster.dir()).unwrap();
+        let mut command = submit(&cluster, &[], &file(&format!("{name}.py")));
+        let found = printed(command.arg(directory.path()).env("PYTHONPATH", environment().join("oldest")));
+        assert_eq!(found, std::fs::read_to_string(file(&format!("{name}.txt"))).unwrap());
+    }
+}
+
+#[test]
+fn phrases_mean_the_same_in_one_task_and_in_many() {
+    let Some(cluster) = cluster() else { return };
+    let (script, phrases, answers) =
+        (file("checks/phrases.py"), file("checks/phrases.in"), file("checks/phrases.txt"));
+    assert_prints(&cluster, &[], &script, &[&phrases], &answers);
+    for flags in [&[][..], &STAGED] {
+        assert_prints(&cluster, flags, &script, &[&phrases, Path::new("spread")], &answers);
+    }
+}
+
+fn benchmark(suite: Suite, flags: &[&str]) {
+    let Some(cluster) = cluster() else { return };
+    let queries = cluster.script("queries.json", &Matrix::new(suite, 0.01).for_spark().to_string());
+    let answers = file(&format!("checks/{}.txt", suite.name));
+    assert_prints(
+        &cluster,
+        &[&SPREAD, flags].concat(),
+        &file("checks/answers.py"),
+        &[&suite.data(0.01), &queries],
+        &answers,
+    );
+}
+
+#[test]
+fn tpch_has_sparks_answers() {
+    benchmark(TPCH, &STAGED);
+}
+
+#[test]
+fn tpcds_has_sparks_answers() {
+    benchmark(TPCDS, &[]);
+}
+
+#[test]
+fn orc_is_read_and_written_as_its_own_library_does_and_avro_comes_back() {
+    let Some(cluster) = cluster() else { return };
+    assert_eq!(printed(&mut submit(&cluster, &SPREAD, &file("checks/formats.py"))), "all the same\n");
+}
+
+#[test]
+fn sql_scripts_may_be_in_sparks_dialect() {
+    let cluster = Cluster::start(1, 1);
+    let query = "SET n = 2;\nSELECT \"x\" AS `a b`, v FROM VALUES (array(1, ${n})) t(l) LATERAL VIEW explode(l) e AS v;";
+    let told = cluster.script("told.sql", &format!("SET firesteel.sql.dialect = spark;\n{query}"));
+    assert_eq!(cluster.csv("cluster", &told, &[]), "a b,v\nx,1\nx,2\n");
+    assert_eq!(
+        cluster.csv("client", &cluster.script("plain.sql", query), &["--dialect", "spark"]),
+        "a b,v\nx,1\nx,2\n"
+    );
+    let run = cluster.run([
+        "--dialect",
+        "spark",
+        cluster.script("wrong.sql", "SELECT 1;\nSELECT idd FROM range(1)").to_str().unwrap(),
+    ]);
+    assert!(
+        run.code == 1 && run.stderr.contains("wrong.sql:2") && run.stderr.contains("[`id`]"),
+        "{}",
+        run.stderr
+    );
+}
