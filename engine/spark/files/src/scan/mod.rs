@@ -3,6 +3,7 @@
 mod parquet;
 mod schemas;
 mod table;
+mod views;
 
 pub use parquet::ROW_METADATA;
 pub use schemas::{arrow, check_names, check_types, repeated};

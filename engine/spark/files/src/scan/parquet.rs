@@ -127,7 +127,7 @@ fn fits(from: &DataType, to: &DataType) -> bool {
     match (from, to) {
         (from, to) if from == to => true,
         (Dictionary(_, values), to) => fits(values, to),
-        (Utf8 | LargeUtf8 | Utf8View | Binary | LargeBinary | BinaryView, Utf8 | Binary) => true,
+        (Utf8 | LargeUtf8 | Utf8View | Binary | LargeBinary | BinaryView, Utf8 | Utf8View | Binary) => true,
         (FixedSizeBinary(_), Binary) => true,
         (Int8 | UInt8, Int16) | (Int8 | Int16 | UInt8 | UInt16, Int32) => true,
         (Int8 | Int16 | Int32 | UInt8 | UInt16 | UInt32, Int64) => true,

@@ -1,6 +1,6 @@
 //! Files as a table of DataFusion's. They were listed before: what a plan says of its columns is of the same files.
 
-use super::parquet;
+use super::{parquet, views};
 use crate::place::Found;
 use crate::text::{Format, TextSource};
 use arrow::array::StructArray;
@@ -195,8 +195,16 @@ impl TableProvider for FilesTable {
     }
 
     fn supports_filters_pushdown(&self, filters: &[&Expr]) -> Result<Vec<TableProviderFilterPushDown>> {
+        // A comparison may keep another filter from rows that it would fail for. Then both stay together in the plan.
+        let may_fail = |part: &Expr| Ok(matches!(part, Expr::ScalarFunction(_) | Expr::Cast(_)));
+        let guards = filters.iter().any(|filter| filter.exists(may_fail).unwrap_or(true));
         let support = |filter: &&Expr| match (self.is_decided(filter), &self.content) {
             (true, _) => TableProviderFilterPushDown::Exact,
+            (false, Content::Parquet { .. })
+                if !guards && views::compares_text(filter, self.table.file_schema()) =>
+            {
+                TableProviderFilterPushDown::Exact
+            }
             (false, Content::Parquet { .. }) => TableProviderFilterPushDown::Inexact,
             (false, Content::Text(_)) => TableProviderFilterPushDown::Unsupported,
         };
@@ -232,7 +240,16 @@ impl TableProvider for FilesTable {
         match &self.content {
             Content::Parquet { case_sensitive } => {
                 let scan = parquet::Scan { table: &table, store, case_sensitive: *case_sensitive };
-                scan.plan(session, files, projection, limit).await
+                let of_text =
+                    filters.iter().filter(|filter| views::compares_text(filter, table.file_schema()));
+                let Some(filter) = conjunction(of_text.cloned()) else {
+                    return scan.plan(session, files, projection, limit).await;
+                };
+                let wanted = projection.cloned().unwrap_or_else(|| (0..=last).collect());
+                let (table, read) = views::widened(&table, &wanted, &filter);
+                let rows =
+                    parquet::Scan { table: &table, ..scan }.plan(session, files, Some(&read), None).await?;
+                views::filtered(session, rows, filter, wanted.len())
             }
             Content::Text(format) => {
                 let partitions = session.config_options().execution.target_partitions;
