@@ -10,7 +10,7 @@
 //! | `int = 1`, `string = 'x'` | a constant where the argument is missing |
 //! | `int?` | an argument that may be missing |
 //! | `T...` | the last argument, as often as one likes, also never |
-//! | `-> T`, `-> T?`, `-> T!` | NULL where an argument is, perhaps NULL, never NULL |
+//! | `-> T`, `-> T?`, `-> T!` | NULL where an argument is, perhaps NULL, never NULL; of elements, too: `-> array<T!>` |
 
 use crate::coerce::{common_type, implicit, is_number, is_text};
 use crate::{Session, Typed, cast};
@@ -45,7 +45,7 @@ enum Pattern {
     Any,
     Type(DataType),
     Variable(char),
-    Array(Box<Pattern>),
+    Array(Box<Pattern>, Nulls),
     Map(Box<Pattern>, Box<Pattern>),
 }
 
@@ -82,11 +82,7 @@ impl Signature {
             Some(parameters) => (parameters, true),
             None => (parameters, false),
         };
-        let (result, nulls) = match result.as_bytes().last() {
-            Some(b'?') => (&result[..result.len() - 1], Nulls::Perhaps),
-            Some(b'!') => (&result[..result.len() - 1], Nulls::Never),
-            _ => (result, Nulls::OfArguments),
-        };
+        let (result, nulls) = marked(result);
         let parameters = split(parameters).into_iter().map(parameter).collect();
         Self { parameters, repeated, result: pattern(result), nulls }
     }
@@ -208,6 +204,14 @@ fn parameter(text: &str) -> Parameter {
     Parameter { pattern: pattern(text.trim_end_matches('?')), default, optional }
 }
 
+fn marked(text: &str) -> (&str, Nulls) {
+    match text.as_bytes().last() {
+        Some(b'?') => (&text[..text.len() - 1], Nulls::Perhaps),
+        Some(b'!') => (&text[..text.len() - 1], Nulls::Never),
+        _ => (text, Nulls::OfArguments),
+    }
+}
+
 fn pattern(text: &str) -> Pattern {
     let inside = |name: &str| text.strip_prefix(name).and_then(|rest| rest.strip_suffix('>'));
     let mut letters = text.chars();
@@ -216,8 +220,8 @@ fn pattern(text: &str) -> Pattern {
         _ if text == "any" => return Pattern::Any,
         _ => {}
     }
-    if let Some(element) = inside("array<") {
-        return Pattern::Array(Box::new(pattern(element)));
+    if let Some((element, nulls)) = inside("array<").map(marked) {
+        return Pattern::Array(Box::new(pattern(element)), nulls);
     }
     if let Some([key, value]) = inside("map<").map(split).as_deref() {
         return Pattern::Map(Box::new(pattern(key)), Box::new(pattern(value)));
@@ -241,7 +245,7 @@ fn collect(pattern: &Pattern, found: &DataType, nullable: bool, bindings: &mut V
                 }),
             };
         }
-        (Pattern::Array(inner), DataType::Array { element, contains_null }) => {
+        (Pattern::Array(inner, _), DataType::Array { element, contains_null }) => {
             collect(inner, element, *contains_null, bindings);
         }
         (Pattern::Map(k, v), DataType::Map { key, value, value_contains_null }) => {
@@ -291,8 +295,9 @@ fn substitute(pattern: &Pattern, bindings: &[Binding]) -> Option<DataType> {
         Pattern::Any => return None,
         Pattern::Type(data_type) => data_type.clone(),
         Pattern::Variable(_) => binding(pattern).map_or(DataType::Null, |binding| binding.chosen.clone()),
-        Pattern::Array(element) => {
-            let contains_null = may_be_null(element);
+        Pattern::Array(element, nulls) => {
+            let contains_null =
+                *nulls == Nulls::Perhaps || *nulls == Nulls::OfArguments && may_be_null(element);
             DataType::Array { element: Box::new(substitute(element, bindings)?), contains_null }
         }
         Pattern::Map(key, value) => {
@@ -315,8 +320,8 @@ fn convert(
     let found = &argument.data_type;
     let allowed = match (pattern, found) {
         (Pattern::Variable(_), _) | (_, DataType::Null) => true,
-        (Pattern::Array(_), DataType::Array { .. }) | (Pattern::Map(..), DataType::Map { .. }) => true,
-        (Pattern::Array(_) | Pattern::Map(..), _) => false,
+        (Pattern::Array(..), DataType::Array { .. }) | (Pattern::Map(..), DataType::Map { .. }) => true,
+        (Pattern::Array(..) | Pattern::Map(..), _) => false,
         _ => implicit(found, &wanted).is_some(),
     };
     if !allowed {
@@ -327,7 +332,7 @@ fn convert(
 
 fn shown(pattern: &Pattern, wanted: &DataType) -> String {
     match pattern {
-        Pattern::Array(_) => "ARRAY".to_owned(),
+        Pattern::Array(..) => "ARRAY".to_owned(),
         Pattern::Map(..) => "MAP".to_owned(),
         _ => wanted.sql(),
     }
