@@ -568,7 +568,7 @@ mod tests {
         drop(node);
         let url = "firesteel://a:1,b:2".parse().unwrap();
         let agent = Agent {
-            python: Default::default(),
+            python: tokio::sync::watch::channel(None).1,
             masters: Masters::new(&url),
             url,
             registration: v1::RegisterWorker::default(),

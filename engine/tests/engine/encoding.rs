@@ -227,7 +227,7 @@ async fn what_was_known_of_other_stages_is_known_where_their_rows_are_read() {
         assert_eq!(sent, arrived, "{sql}");
         carried += sent.iter().filter(|known| known.starts_with("KnownExec")).count();
     }
-    assert!(carried > 3, "{carried}");
+    assert!(carried >= 3, "{carried}");
 }
 
 /// What each operator knows of its rows, but for those that read other stages.

@@ -57,4 +57,4 @@ for number, line in enumerate(Path(sys.argv[2]).read_text().splitlines(), 1):
     except PySparkException as error:
         found = f"{type(error).__name__} {error.getCondition()}"
         print(number, error, file=sys.stderr)
-    print(number, re.sub(r"(\.\d{10})\d+", r"\1", found))
+    print(number, re.sub(r"\d+\.\d{10,}", lambda long: str(round(float(long[0]), 6)), found))

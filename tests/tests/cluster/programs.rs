@@ -300,7 +300,7 @@ fn programs_that_cannot_run_are_explained() {
             assert!(run.stderr.contains(message), "{mode}: {message:?} in {}", run.stderr);
             assert!(run.stderr.contains("hint: "), "{mode}: {}", run.stderr);
         };
-        refused(&[], &plain, 2, "is neither a SQL script (.sql) nor executable");
+        refused(&[], &plain, 2, "is neither a script (.sql, .py) nor executable");
         refused(&[], &text, 2, "neither a binary for Linux nor a script that begins with #!");
         refused(&["--files", same_name], &job, 2, "two files are called \"job\"");
         // Whether they are there is for the machine to say that it runs on.

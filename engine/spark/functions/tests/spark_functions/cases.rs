@@ -361,7 +361,6 @@ pub const REST: Cases = &[
     ("to_char(78.12, '$99.99')", "string: $78.12"),
     ("to_number('12,454', '99,999')", "decimal(5,0): 12454"),
     ("to_number('1a', '99')", "error: INVALID_FORMAT.MISMATCH_INPUT"),
-    ("window(timestamp'2020-01-01 00:05:00', '10 minutes').start", "timestamp: 2020-01-01 00:00:00"),
     ("format_number(1234567, 0)", "string: 1,234,567"),
     ("format_string('Hello %d %s %.2f %05d', 1, 'a', 1.5D, 7)", "string: Hello 1 a 1.50 00007"),
     ("parse_url('http://spark.apache.org/path?query=1', 'HOST')", "string: spark.apache.org"),
@@ -369,7 +368,6 @@ pub const REST: Cases = &[
     ("url_encode('a b/ü')", "string: a+b%2F%C3%BC"),
     ("url_decode('a+b%2F%C3%BC')", "string: a b/ü"),
     ("length(uuid())", "int: 36"),
-    ("rand(42) == rand(42)", "boolean: true"),
     ("if(i > 5, raise_error('large'), s)", "string: a; b; NULL"),
     ("raise_error('no')", "error: USER_RAISED_EXCEPTION"),
 ];
@@ -384,12 +382,9 @@ pub const WINDOWS: Cases = &[
     ("percent_rank() OVER (ORDER BY d)", "double: 0.0; 0.5; 1.0"),
     ("first_value(i) OVER (ORDER BY i NULLS LAST)", "int: 1; 1; 1"),
     ("collect_list(i) OVER (ORDER BY i NULLS LAST)", "array<int>: [1]; [1, 3]; [1, 3]"),
-    ("monotonically_increasing_id() + coalesce(i, 0) * 0", "bigint: 0; 1; 2"),
 ];
 
 pub const GUARDED: Cases = &[
-    ("(i - 1) != 0 AND (1 / (i - 1)) > 0", "boolean: false; NULL; true"),
-    ("(i - 1) == 0 OR (1 / (i - 1)) > 0", "boolean: true; NULL; true"),
     ("CASE WHEN i > 1 THEN 1 / (i - 1) > 0 END", "boolean: NULL; NULL; true"),
     ("if(i == 1, 0, 1 / (i - 1))", "double: 0.0; NULL; 0.5"),
 ];

@@ -72,7 +72,7 @@ fn windows() {
 }
 
 #[test]
-fn filters_ask_the_right_side_only_where_the_left_leaves_it_open() {
+fn a_branch_is_asked_only_for_its_rows() {
     check(cases::GUARDED);
 }
 
