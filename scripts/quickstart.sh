@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds Firesteel, starts a master and two workers on this machine, makes TPC-H sample data, and runs SQL on it.
+# Builds Firesteel, starts a master and two workers on this machine, makes TPC-H sample data, and runs SQL and PySpark on it.
 #
 # usage: scripts/quickstart.sh [--scale N]   sample data of TPC-H scale N [default: 0.1, about 100 MB before compression]
 #        scripts/quickstart.sh --once        stops everything at the end (FIRESTEEL_QUICKSTART_EXIT=1 does the same)
@@ -90,6 +90,19 @@ done
 script=$scripts/examples/pricing-summary.sql
 step "submit --master $url --deploy-mode cluster ${script#"$root/"}"
 (cd "$data" && "$bin_dir/submit" --master "$url" --deploy-mode cluster "$script")
+
+script=$scripts/examples/top-customers.py
+python=${PYSPARK_DRIVER_PYTHON:-${PYSPARK_PYTHON:-python3}}
+if "$python" -c 'import grpc, pandas, pyarrow, pyspark; assert int(pyspark.__version__.split(".")[0]) >= 4' 2>/dev/null; then
+    step "submit --master $url ${script#"$root/"}"
+    (cd "$data" && "$bin_dir/submit" --master "$url" "$script")
+else
+    step "PySpark"
+    cat <<END
+$python has no client of PySpark 4. To see ${script#"$root/"} run, too (it needs no Java):
+  python3 -m venv ~/pyspark && . ~/pyspark/bin/activate && pip install pyspark-client && scripts/quickstart.sh
+END
+fi
 
 if [ -z "$once" ]; then
     step "running"

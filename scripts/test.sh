@@ -9,6 +9,7 @@ cargo fmt --all --check
 scripts/get-axe.sh || echo "test: going on without axe-core" >&2
 scripts/get-duckdb.sh || echo "test: going on without DuckDB" >&2
 scripts/get-moto.sh || echo "test: going on without moto" >&2
+scripts/get-pyspark.sh || echo "test: going on without PySpark" >&2
 if [ $# -eq 0 ]; then
     # Builds everything before the first test runs: tests start programs of other crates, too.
     cargo test --release --workspace --locked

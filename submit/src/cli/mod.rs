@@ -26,13 +26,13 @@ application in FIRESTEEL_APPLICATION_ID, FIRESTEEL_MASTER and the descriptor FIR
 submit's: 128 and the number of a signal that ended it. Where that is one of the codes above, submit says on standard error \
 \"the program exited with code N\", and `submit status ID -o json` has it as exit_code; without that it is submit's own.";
 
-/// Submits SQL scripts and programs to a Firesteel cluster and looks after them.
+/// Submits PySpark scripts, SQL scripts and programs to a Firesteel cluster and looks after them.
 #[derive(Debug, Parser)]
 #[command(
     name = "submit",
     version,
     after_help = EXIT_CODES,
-    override_usage = "submit [OPTIONS] SCRIPT.sql\n       submit [OPTIONS] PROGRAM [ARGS]…\n       submit [OPTIONS] list | status ID | why ID | logs ID | result ID | wait ID… | kill ID… | hold ID… | resume ID…\n       submit [OPTIONS] usage | workers | masters | ui [ID] | doctor | config list | config show | completion SHELL | man",
+    override_usage = "submit [OPTIONS] SCRIPT.sql\n       submit [OPTIONS] SCRIPT.py [ARGS]…\n       submit [OPTIONS] PROGRAM [ARGS]…\n       submit [OPTIONS] list | status ID | why ID | logs ID | result ID | wait ID… | kill ID… | hold ID… | resume ID…\n       submit [OPTIONS] usage | workers | masters | ui [ID] | doctor | config list | config show | completion SHELL | man",
     subcommand_help_heading = "Commands",
     disable_help_subcommand = true,
     args_override_self = true,
