@@ -18,6 +18,7 @@ mod partitions;
 mod paths;
 mod pipelined;
 mod plan;
+mod promised;
 mod rules;
 mod script;
 mod session;

@@ -15,6 +15,7 @@ pub mod set_operations;
 pub mod subqueries;
 pub mod sum;
 
+mod promised;
 pub mod unsure;
 pub mod withheld;
 
@@ -27,6 +28,7 @@ type Rule = Arc<dyn PhysicalOptimizerRule + Send + Sync>;
 
 /// The functions that plans of [`with_rules`] call: for every process that runs them, too.
 pub fn with_functions(mut builder: SessionStateBuilder) -> SessionStateBuilder {
+    promised::replace(builder.scalar_functions().get_or_insert_default());
     own_aggregates::replace(builder.aggregate_functions().get_or_insert_default());
     builder
         .scalar_functions()
