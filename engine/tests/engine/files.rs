@@ -30,7 +30,9 @@ impl Files {
             .unwrap()
             .set_usize("datafusion.optimizer.repartition_file_min_size", 1);
         let builder = SessionStateBuilder::new().with_default_features().with_config(config);
-        let ctx = SessionContext::new_with_state(with_formats(builder).build());
+        let ctx = SessionContext::new_with_state(
+            with_formats(firesteel_engine::sql::rules::with_rules(builder)).build(),
+        );
         let told = Arc::<Mutex<Vec<String>>>::default();
         let tell = Arc::clone(&told);
         Notices::attach(&ctx, move |notice| tell.lock().unwrap().push(notice));
@@ -136,6 +138,8 @@ async fn a_cut_in_quotes_is_an_error_and_never_other_rows() {
     assert!(error.contains("mail.csv") && error.contains("format.newlines_in_values"), "{error}");
     let some = "SELECT town, count(*) FROM (SELECT town FROM t LIMIT 61000) q GROUP BY town";
     assert_eq!(files.query(some).await.as_deref(), Ok("Graz,61000\n"), "it ends before any of them can tell");
+    let inner = "SELECT n FROM t WHERE town = 'e' LIMIT 1";
+    assert_eq!(files.query(inner).await.as_deref(), Ok(""), "a line within quotes is no row");
     files.table("mail.csv", columns, "'format.newlines_in_values' 'true'").await.unwrap();
     assert_eq!(files.query(count).await.as_deref(), Ok("Graz,66000\n"));
 }

@@ -13,6 +13,7 @@ mod format;
 mod infer;
 mod json;
 mod known;
+pub mod limited;
 mod objects;
 mod options;
 mod scan;

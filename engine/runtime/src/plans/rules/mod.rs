@@ -43,6 +43,7 @@ pub fn with_rules(mut builder: SessionStateBuilder) -> SessionStateBuilder {
     *physical = offsets::apart(same_names::guarded(std::mem::take(physical)));
     let check = physical.iter().position(|rule| rule.name() == "SanityCheckPlan").unwrap_or(physical.len());
     physical.insert(check, Arc::new(orders::RestoreSorts));
+    physical.insert(0, Arc::new(crate::files::limited::WholeBelowLimits));
     // Before all others, which would take long.
     builder.analyzer().get_or_insert_default().rules.insert(0, Arc::new(balanced::BalancedConditions));
     let builder = withheld::with_rules_withheld(columns_first::with_columns_first(builder));
