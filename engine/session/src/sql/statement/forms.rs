@@ -3,7 +3,7 @@
 use super::visit;
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{
-    Expr, Fetch, JoinOperator, LimitClause, Query, Select, Value, VisitorMut,
+    Expr, Fetch, JoinOperator, LimitClause, Query, Select, SelectFlavor, SelectItem, Value, VisitorMut,
 };
 use std::ops::ControlFlow;
 
@@ -35,6 +35,11 @@ impl VisitorMut for Forms {
     }
 
     fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<()> {
+        // `FROM t` alone means all of its columns; DataFusion would take none.
+        if select.flavor == SelectFlavor::FromFirstNoSelect {
+            (select.flavor, select.projection) =
+                (SelectFlavor::Standard, vec![SelectItem::Wildcard(Default::default())]);
+        }
         for join in select.from.iter_mut().flat_map(|tables| &mut tables.joins) {
             match &join.join_operator {
                 JoinOperator::Semi(on) => join.join_operator = JoinOperator::LeftSemi(on.clone()),
