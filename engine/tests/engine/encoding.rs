@@ -212,6 +212,7 @@ async fn what_was_known_of_other_stages_is_known_where_their_rows_are_read() {
         "SELECT sum(c) OVER (PARTITION BY c ORDER BY b, a) FROM (SELECT DISTINCT 1 AS c, id AS a, id > 2 AS b FROM t) q",
         "SELECT rank() OVER (PARTITION BY a, b ORDER BY c) FROM (SELECT DISTINCT k AS a, v AS b, id AS c FROM t WHERE k = v) q",
         "SELECT rank() OVER (PARTITION BY c, a % 2 ORDER BY a) FROM (SELECT DISTINCT NULL AS c, id AS a FROM t WHERE id % 2 = 1) q",
+        "SELECT k, id, count(*) FROM t WHERE k = 1 GROUP BY k, id",
         "SELECT a, count(*) FROM (SELECT k AS a, v AS b FROM t WHERE k = v ORDER BY a LIMIT 9) q GROUP BY b, a ORDER BY b",
     ] {
         let plan = ctx.sql(sql).await.unwrap().create_physical_plan().await.unwrap();
@@ -227,7 +228,7 @@ async fn what_was_known_of_other_stages_is_known_where_their_rows_are_read() {
         assert_eq!(sent, arrived, "{sql}");
         carried += sent.iter().filter(|known| known.starts_with("KnownExec")).count();
     }
-    assert!(carried >= 3, "{carried}");
+    assert!(carried > 3, "{carried}");
 }
 
 /// What each operator knows of its rows, but for those that read other stages.
