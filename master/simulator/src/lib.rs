@@ -75,7 +75,6 @@ pub fn run_many(first: u64, count: u64) -> Result<Summary, Failure> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Disks {
     Honest,
-    #[cfg_attr(not(test), allow(dead_code))]
     ForgetSyncs,
 }
 
@@ -652,28 +651,7 @@ impl World {
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn three_hundred_clusters_survive() {
-        let sum = run_many(0, 300).unwrap_or_else(|failure| panic!("{failure}"));
-        for (what, count) in sum.counts() {
-            assert!(count > 0, "no {what} in any of them: {sum}");
-        }
-    }
-
-    #[test]
-    fn a_seed_repeats_exactly() {
-        for seed in [1, 77] {
-            assert_eq!(run(seed).unwrap(), run(seed).unwrap());
-        }
-    }
-
-    #[test]
-    fn a_disk_that_forgets_what_it_synced_is_noticed() {
-        let broken = |seed| World::new(seed, None, Disks::ForgetSyncs).and_then(World::run).is_err();
-        assert!((0..20).any(broken));
-    }
+/// Whether the checks notice disks that forget what they have synced: a test of the simulator itself.
+pub fn notices_forgetful_disks(seed: u64) -> bool {
+    World::new(seed, None, Disks::ForgetSyncs).and_then(World::run).is_err()
 }

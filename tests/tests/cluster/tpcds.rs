@@ -2,47 +2,44 @@
 //! executors.
 
 use firesteel_tests::cluster::Cluster;
-use firesteel_tests::matrix::{MODES, Matrix, SPREAD};
+use firesteel_tests::matrix::{Matrix, SPREAD};
 use firesteel_tests::suite::TPCDS;
 use std::sync::LazyLock;
 
 static MATRIX: LazyLock<Matrix> = LazyLock::new(|| Matrix::new(TPCDS, 0.01));
 
-fn equal(executors: &str) {
-    let cluster = Cluster::start(3, 1);
-    for mode in MODES {
-        let mode = format!("firesteel.execution.mode={mode}");
-        let flags = ["--num-executors", executors, "--conf", &mode];
-        MATRIX.assert_equal(&cluster, &[&flags, &SPREAD[..]].concat());
-    }
+// Each run has other plans than the rest. Tables this small make `auto` the same as `pipelined`, and a staged plan does not depend on the
+// number of executors.
+fn equal(executors: usize, mode: &str, more: &[&str]) {
+    let cluster = Cluster::start(executors, 1);
+    let flags =
+        ["--num-executors", &executors.to_string(), "--conf", &format!("firesteel.execution.mode={mode}")];
+    MATRIX.assert_equal(&cluster, &[&flags, &SPREAD[..], more].concat());
     cluster.assert_clean();
 }
 
 #[test]
 fn results_equal_single_process_datafusion_on_one_executor() {
-    equal("1");
-}
-
-#[test]
-fn results_equal_single_process_datafusion_on_two_executors() {
-    equal("2");
+    equal(1, "auto", &[]);
 }
 
 #[test]
 fn results_equal_single_process_datafusion_on_three_executors() {
-    equal("3");
+    equal(3, "pipelined", &[]);
 }
 
 /// Operators that may use 26 MiB per executor, and so few that the many of one task cannot have what they would take. (What
 /// spills is tests/tpch.rs; these tables are too small for that.)
+const SHORT: [&str; 4] = ["--executor-memory", "256m", "--conf", "firesteel.executor.memoryFraction=0.1"];
+
 #[test]
-fn results_equal_single_process_datafusion_when_memory_is_short() {
-    let cluster = Cluster::start_with(2, 1, "2g");
-    for mode in MODES {
-        let mode = format!("firesteel.execution.mode={mode}");
-        let memory = ["--executor-memory", "256m", "--conf", "firesteel.executor.memoryFraction=0.1"];
-        MATRIX.assert_equal(&cluster, &[&memory[..], &["--conf", &mode], &SPREAD[..]].concat());
-    }
+fn results_equal_single_process_datafusion_pipelined_when_memory_is_short() {
+    equal(2, "pipelined", &SHORT);
+}
+
+#[test]
+fn results_equal_single_process_datafusion_staged_when_memory_is_short() {
+    equal(2, "staged", &SHORT);
 }
 
 /// What one process cannot run, with a part of its error: a query that runs one day must leave the list. (DataFusion 55

@@ -2,10 +2,13 @@
 //! execution, over one to three executors, also with so little memory that operators spill.
 
 use firesteel_tests::cluster::Cluster;
-use firesteel_tests::matrix::{MODES, Matrix, SPREAD};
+use firesteel_tests::matrix::{Matrix, SPREAD};
 use firesteel_tests::status::{named_application, spilled_bytes};
 use firesteel_tests::suite::TPCH;
 use std::sync::LazyLock;
+
+/// Tables this small make `auto` the same as `pipelined`; it runs where memory is short.
+const MODES: [&str; 2] = ["pipelined", "staged"];
 
 static MATRIX: LazyLock<Matrix> = LazyLock::new(|| Matrix::new(TPCH, 0.01));
 
