@@ -3,6 +3,7 @@
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let files = [
         "firesteel/v1/types.proto",
+        "firesteel/v1/work.proto",
         "firesteel/v1/client.proto",
         "firesteel/v1/worker.proto",
         "firesteel/v1/fleet.proto",
@@ -18,6 +19,15 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         println!("cargo::rerun-if-changed={file}");
     }
     let descriptors = protox::compile(files, ["."])?;
-    tonic_prost_build::configure().btree_map(".").compile_fds(descriptors)?;
+    let mut builder = tonic_prost_build::configure().btree_map(".");
+    let work = descriptors.file.iter().filter(|file| file.name().ends_with("/work.proto"));
+    for name in work.flat_map(|file| &file.message_type).map(|message| message.name()).chain(["ProcessUsage"])
+    {
+        builder = builder.message_attribute(
+            format!(".firesteel.v1.{name}"),
+            "#[derive(serde::Serialize, serde::Deserialize)] #[serde(default)]",
+        );
+    }
+    builder.compile_fds(descriptors)?;
     Ok(())
 }

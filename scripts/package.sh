@@ -25,7 +25,7 @@ version=$("$bin_dir/submit" --version)
 name=firesteel-${version##* }-$(uname -m)
 mkdir "$staging/$name"
 mv "$staging/bin" "$staging/$name/"
-ln -s "$root/scripts" "$root/LICENSE" "$staging/$name/"
+ln -s "$root/scripts" "$root"/{LICENSE,README.md,CHANGELOG.md,docs} "$staging/$name/"
 # What links lead to, without what needs the sources.
 tar -chzf "$to/$name.tar.gz.new" --exclude=package.sh --exclude=test.sh --exclude='get-*.sh' -C "$staging" "$name"
 mv "$to/$name.tar.gz.new" "$to/$name.tar.gz"

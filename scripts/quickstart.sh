@@ -108,9 +108,10 @@ if [ -z "$once" ]; then
     step "running"
     cat <<END
 web page   $(ready_field master ui)
-your turn  cd $data
-           $bin_dir/submit --master $url my-script.sql
-           $bin_dir/submit --master $url list
+your turn  export PATH="$bin_dir:\$PATH" FIRESTEEL_MASTER=$url
+           cd $data
+           submit -e "SELECT count(*) FROM 'lineitem/'"
+           submit sql
 logs       $log_dir
 stop       scripts/quickstart.sh --stop
 END

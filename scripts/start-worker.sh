@@ -63,4 +63,5 @@ start_daemon "worker-$name" firesteel-worker ${arguments[@]+"${arguments[@]}"} -
 echo "worker   $(ready_field "worker-$name" worker_id)"
 echo "web page $(ready_field "worker-$name" ui)"
 echo "logs     $log_dir/worker-$name.log"
+echo "next     $bin_dir/submit --master $has_url sql"
 echo "stop     scripts/stop-worker.sh --name $name"

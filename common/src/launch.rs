@@ -32,6 +32,9 @@ pub struct DriverLaunch {
     /// The script's name as the user gave it, for messages.
     pub resource: String,
     pub output: OutputFormat,
+    /// The statements come from [`crate::shell`], not from the script.
+    #[serde(default)]
+    pub is_shell: bool,
     pub conf: BTreeMap<String, String>,
     pub memory_mib: u64,
     /// A private directory that is removed when the process has ended.

@@ -19,9 +19,11 @@ mod redaction;
 mod resources;
 mod secret;
 pub mod settings;
+pub mod shell;
 pub mod shuffle;
 mod states;
 pub mod submission;
+pub mod words;
 
 pub use address::{is_address, is_host};
 pub use application::{

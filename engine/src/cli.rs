@@ -114,7 +114,7 @@ fn run(command: Command) -> Result<u8, Box<dyn std::error::Error>> {
         Command::Driver { launch_fd, .. } => {
             // Descriptors are taken over before anything else opens one.
             let launch: DriverLaunch = launch::document(launch_fd)?;
-            log_to_stderr("warn");
+            log_to_stderr(&format!("warn,{}=info", driver::progress::LOG));
             die_with_parent()?;
             let run = driver::run(&launch, |launch, script, attached| {
                 match spark::sql::is_spark(launch, &script) {

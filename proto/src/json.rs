@@ -82,6 +82,7 @@ pub fn application(status: &ApplicationStatus) -> Value {
         "driver_usage": usage(status.driver_usage.as_ref()),
         "executors": status.executors.iter().map(executor).collect::<Vec<_>>(),
         "jobs": status.progress.as_ref().map_or(Value::Null, |p| p.jobs.iter().map(job).collect()),
+        "cached_tables": status.progress.as_ref().map(|p| &p.cached).filter(|cached| !cached.is_empty()),
         "jobs_error": text(&status.progress_error),
         "ui_url": text(&status.ui_url),
     }))
@@ -125,6 +126,9 @@ pub fn task_state(state: TaskState) -> &'static str {
 fn job(job: &JobProgress) -> Value {
     object(json!({
         "id": job.id,
+        "number": crate::progress::statement_number(job.id),
+        "scanned": job.scanned(),
+        "forecast": job.forecast,
         "description": text(&job.description),
         "state": task_state(job.state()),
         "started_ms": time(job.started_ms),
@@ -150,6 +154,7 @@ fn stage(stage: &StageProgress) -> Value {
         "output_bytes": stage.output_bytes,
         "spilled_bytes": stage.spilled_bytes,
         "inputs": stage.inputs,
+        "work": stage.work,
         "succeeded": stage.succeeded,
         "running": stage.running,
         "started_ms": time(stage.started_ms),

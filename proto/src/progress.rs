@@ -1,6 +1,7 @@
 //! How far a job is, and how long it may still take: what its pages and the command line say of it. Pure.
 
-use crate::v1::{JobProgress, StageProgress, TaskProgress, TaskState};
+use crate::v1::{JobProgress, Scanned, StageProgress, StageWork, TaskProgress, TaskState};
+use firesteel_common::words::{bytes, rounded};
 
 /// Before so many tasks and so large a share of them have ended, a guess would be noise.
 const DONE_MIN: u64 = 5;
@@ -43,9 +44,64 @@ pub fn stage_done(stage: &StageProgress) -> (u64, u64) {
     (told.max(stage.succeeded.into()), u64::from(stage.task_count).max(stage.tasks.len() as u64))
 }
 
-/// Remaining tasks × what recent ones took ÷ running ones, for a job whose stages run one after another. `None` while too
-/// little has been done to tell, and where all tasks run at once and tell nothing before they end.
+/// People count the statements of an application from 1; ids count from 0.
+pub fn statement_number(job: u32) -> u64 {
+    u64::from(job) + 1
+}
+
+/// What the scans of these stages have read. The total of rows is known only if that of each scan is.
+pub fn scanned<'a>(stages: impl IntoIterator<Item = &'a StageWork>) -> Scanned {
+    let (mut sum, mut is_known) = (Scanned::default(), true);
+    for one in stages.into_iter().filter_map(|stage| stage.scanned) {
+        sum.rows = sum.rows.saturating_add(one.rows);
+        sum.total_rows = sum.total_rows.saturating_add(one.total_rows);
+        sum.bytes = sum.bytes.saturating_add(one.bytes);
+        sum.total_bytes = sum.total_bytes.saturating_add(one.total_bytes);
+        is_known &= one.total_rows > 0 || (one.rows == 0 && one.bytes == one.total_bytes);
+    }
+    Scanned { total_rows: if is_known { sum.total_rows } else { 0 }, ..sum }
+}
+
+impl JobProgress {
+    pub fn scanned(&self) -> Scanned {
+        scanned(self.stages.iter().filter_map(|stage| stage.work.as_ref()))
+    }
+
+    /// `48.2 MiB/s`, or rows where no files are read; `None` while no table is being read.
+    pub fn rate(&self) -> Option<String> {
+        match self.forecast.map(|forecast| (forecast.bytes_per_second, forecast.rows_per_second))? {
+            (0, 0) => None,
+            (0, rows) => Some(format!("{} rows/s", rounded(rows))),
+            (rate, _) => Some(format!("{}/s", bytes(rate))),
+        }
+    }
+}
+
+impl Scanned {
+    /// `1.2 GiB of 3.1 GiB` and `24.0 M of 60.0 M rows`, as far as they are known.
+    pub fn texts(self) -> Vec<String> {
+        let of = |done: u64, total: u64, text: fn(u64) -> String| match done < total {
+            true => format!("{} of {}", text(done), text(total)),
+            false => text(done),
+        };
+        let noun = if self.rows.max(self.total_rows) == 1 { "row" } else { "rows" };
+        let size = (self.total_bytes > 0).then(|| of(self.bytes, self.total_bytes, bytes));
+        let rows = (self.rows > 0 || self.total_rows > 0)
+            .then(|| format!("{} {noun}", of(self.rows, self.total_rows, rounded)));
+        size.into_iter().chain(rows).collect()
+    }
+}
+
+/// The time that a running job has left; `None` while too little has been done to tell.
 pub fn eta(job: &JobProgress, now_ms: u64) -> Option<Eta> {
+    match job.forecast {
+        Some(told) => (told.most_ms > 0).then_some(Eta { least_ms: told.least_ms, most_ms: told.most_ms }),
+        None => eta_by_tasks(job, now_ms),
+    }
+}
+
+/// Remaining tasks × what recent ones took ÷ running ones: drivers up to 0.1.0 tell no more, and that of staged queries alone.
+fn eta_by_tasks(job: &JobProgress, now_ms: u64) -> Option<Eta> {
     let (done, total) = done(job);
     let guessable = job.state() == TaskState::Running
         && !job.mode.starts_with("pipelined")

@@ -9,7 +9,7 @@ use firesteel_common::{
 use firesteel_proto::channel::MAX_ARTIFACT_BYTES;
 use rustix::fs::Access;
 use std::ffi::{OsStr, OsString};
-use std::fs::{File, Metadata};
+use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
@@ -28,6 +28,8 @@ pub struct Application {
 /// What the application is made of.
 #[derive(Debug)]
 pub enum Work {
+    /// Statements as they are typed.
+    Shell,
     Script {
         text: String,
     },
@@ -55,7 +57,7 @@ impl Application {
 
     pub fn kind(&self) -> ApplicationKind {
         match &self.work {
-            Work::Script { .. } => ApplicationKind::Sql,
+            Work::Script { .. } | Work::Shell => ApplicationKind::Sql,
             Work::Program { program, .. } => ApplicationKind::Program(program.clone()),
         }
     }
@@ -68,6 +70,7 @@ impl Application {
                 beginning(&self.path).unwrap_or_default() + &program.arguments.concat()
             }
             Work::Program { .. } => return false,
+            Work::Shell => return true,
         };
         ["s3://", "s3a://", ".amazonaws.com/"].iter().any(|part| text.contains(part))
     }
@@ -76,6 +79,7 @@ impl Application {
     pub fn sources(&self) -> Vec<Source<'_>> {
         match &self.work {
             Work::Script { text } => vec![Source::Text(text)],
+            Work::Shell => Vec::new(),
             Work::Program { files, .. } => {
                 std::iter::once(&self.path).chain(files).map(|path| Source::File(path)).collect()
             }
@@ -84,6 +88,10 @@ impl Application {
 
     /// What can be said only once it is known where it runs.
     pub fn check_mode(&self, mode: DeployMode) -> Result<(), Failure> {
+        if matches!((&self.work, mode), (Work::Shell, DeployMode::Cluster)) {
+            return Err(Failure::usage("the shell runs in client mode")
+                .hint("submit --deploy-mode cluster -e \"SELECT …\" runs a statement under a worker"));
+        }
         let Work::Program { not_here, .. } = &self.work else { return Ok(()) };
         match (mode, not_here) {
             (DeployMode::Client, Some(why)) => Err(not_executable(&self.resource, why)),
@@ -112,6 +120,9 @@ impl Application {
 
 /// What the command line names.
 pub fn of(flags: &crate::cli::Submission) -> Result<Application, Failure> {
+    if let Some(application) = crate::inline::of(flags)? {
+        return Ok(application);
+    }
     if let Some((first, arguments)) = flags.words.split_first()
         && Path::new(first).extension().is_some_and(|extension| extension.eq_ignore_ascii_case("py"))
     {
@@ -148,7 +159,7 @@ fn beginning(path: &Path) -> Result<String, Failure> {
 fn load(words: &[OsString], files: &[PathBuf]) -> Result<Application, Failure> {
     let Some((first, arguments)) = words.split_first() else {
         return Err(Failure::usage("no script or program given")
-            .hint("submit --master URL SCRIPT.sql, or submit --master URL ./PROGRAM ARGS…; submit --help shows all options"));
+            .hint("submit SCRIPT.sql, submit SCRIPT.py, submit ./PROGRAM, submit -e \"SELECT …\" or submit sql; submit --help shows all options"));
     };
     let path = PathBuf::from(first);
     let resource = path.to_string_lossy().into_owned();
@@ -157,9 +168,9 @@ fn load(words: &[OsString], files: &[PathBuf]) -> Result<Application, Failure> {
         return Err(Failure::usage(format!("{resource}: there is no JVM here, so no .jar can run"))
             .hint("submit a SQL script, or a program for Linux"));
     }
-    let metadata = look(&path, &resource, "neither a SQL script nor a program")?;
+    look(&path, &resource, "neither a SQL script nor a program")?;
     let work = if extension.as_deref() == Some("sql") {
-        script(&path, &resource, &metadata, arguments, files)?
+        script(&path, &resource, arguments, files)?
     } else if rustix::fs::access(&path, Access::EXEC_OK).is_ok() {
         program(&path, &resource, arguments, files)?
     } else {
@@ -172,14 +183,14 @@ fn load(words: &[OsString], files: &[PathBuf]) -> Result<Application, Failure> {
 }
 
 /// Asked before opening: opening a FIFO would wait for its writer. `otherwise`: what it is not, if it is no file.
-fn look(path: &Path, resource: &str, otherwise: &str) -> Result<Metadata, Failure> {
+fn look(path: &Path, resource: &str, otherwise: &str) -> Result<(), Failure> {
     let metadata = match std::fs::metadata(path) {
         Ok(metadata) => metadata,
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Err(missing(path, resource)),
         Err(error) => return Err(cannot_read(path, &error)),
     };
     if metadata.is_file() {
-        return Ok(metadata);
+        return Ok(());
     }
     let kind = if metadata.is_dir() { "a directory" } else { "not a regular file" };
     Err(Failure::usage(format!("{resource} is {kind}, {otherwise}")))
@@ -189,13 +200,7 @@ fn cannot_read(path: &Path, error: &std::io::Error) -> Failure {
     Failure::usage(format!("cannot read {}: {error}", path.display()))
 }
 
-fn script(
-    path: &Path,
-    resource: &str,
-    metadata: &Metadata,
-    arguments: &[OsString],
-    files: &[PathBuf],
-) -> Result<Work, Failure> {
+fn script(path: &Path, resource: &str, arguments: &[OsString], files: &[PathBuf]) -> Result<Work, Failure> {
     if let Some(argument) = arguments.first() {
         let failure = Failure::usage(format!(
             "{resource} is a SQL script and takes no arguments, but {:?} follows it",
@@ -207,10 +212,14 @@ fn script(
         return Err(Failure::usage(format!("--files is for programs, and {resource} is a SQL script"))
             .hint("a script names its tables where they are: CREATE EXTERNAL TABLE … LOCATION"));
     }
-    let mut bytes = Vec::with_capacity(metadata.len().min(MAX_SCRIPT_BYTES) as usize);
-    File::open(path)
-        .and_then(|file| file.take(MAX_SCRIPT_BYTES + 1).read_to_end(&mut bytes))
-        .map_err(|error| cannot_read(path, &error))?;
+    read_script(File::open(path).map_err(|error| cannot_read(path, &error))?, resource)
+}
+
+pub fn read_script(from: impl Read, resource: &str) -> Result<Work, Failure> {
+    let mut bytes = Vec::new();
+    from.take(MAX_SCRIPT_BYTES + 1)
+        .read_to_end(&mut bytes)
+        .map_err(|error| cannot_read(Path::new(resource), &error))?;
     if bytes.len() as u64 > MAX_SCRIPT_BYTES {
         return Err(Failure::usage(format!(
             "{resource} is larger than {} MiB: not a script",

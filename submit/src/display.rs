@@ -1,5 +1,6 @@
 //! Text for people: times, counts, and what others wrote made safe for a terminal.
 
+pub use firesteel_common::words::{count, plural};
 use std::time::Duration;
 
 /// Removes control characters (escape sequences among them) from text that came over the network, and folds it into
@@ -39,24 +40,6 @@ pub fn duration(time: Duration) -> String {
 /// The time between two moments in milliseconds since 1970; zero when clocks disagree.
 pub fn between(from_ms: u64, to_ms: u64) -> String {
     duration(Duration::from_millis(to_ms.saturating_sub(from_ms)))
-}
-
-/// `1,234,567`.
-pub fn count(n: u64) -> String {
-    let digits = n.to_string();
-    let mut text = String::with_capacity(digits.len() * 4 / 3);
-    for (i, digit) in digits.chars().enumerate() {
-        if i > 0 && (digits.len() - i).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    text
-}
-
-/// `1 executor`, `2 executors`.
-pub fn plural(n: u64, noun: &str) -> String {
-    format!("{} {noun}{}", count(n), if n == 1 { "" } else { "s" })
 }
 
 /// Milliseconds since 1970, to compare with the times that the master tells.

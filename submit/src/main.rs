@@ -7,6 +7,7 @@ mod cli;
 mod commands;
 mod display;
 mod exit;
+mod inline;
 mod keys;
 mod log;
 mod master;
@@ -101,6 +102,10 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
     if matches!(&application.work, application::Work::Script { text } if firesteel_common::pyspark::names_spark_dialect(text))
     {
         submission.dialect = Some("spark".to_owned());
+    }
+    if matches!(application.work, application::Work::Shell) {
+        // A default of cluster mode is meant for scripts.
+        submission.deploy_mode.get_or_insert(cli::DeployModeArg::Client);
     }
     let mut sources = sources(&common)?;
     if !application.names_s3() {

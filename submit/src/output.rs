@@ -194,6 +194,20 @@ impl Reporter {
         self.note(&format!("{verb} {}", display::duration(self.started.elapsed())));
     }
 
+    /// For a shell's next statement.
+    pub fn restart(&mut self, started: Instant) {
+        self.started = started;
+        if let Sink::Live(bar) = &self.sink {
+            bar.set_message("");
+            bar.reset();
+        }
+    }
+
+    /// Tells those of the driver's notices that are new.
+    pub fn notices(&mut self, notices: &[String]) {
+        self.tracker.notices(notices).iter().for_each(|line| self.note(&line.text));
+    }
+
     pub fn clear(&mut self) {
         self.last = None;
         if let Sink::Live(bar) = &self.sink {

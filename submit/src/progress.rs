@@ -1,12 +1,15 @@
 //! From the master's status messages to lines for people. Pure: no clock, no terminal.
 
-use crate::display::{between, count, duration, one_line, plural, shorten};
-use firesteel_proto::progress::{done, eta};
+use crate::display::{between, duration, one_line, plural, shorten};
+use firesteel_proto::progress::{done, eta, statement_number};
 use firesteel_proto::v1::{
     ApplicationState, ApplicationStatus, ExecutorState, JobProgress, StageProgress, TaskState,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+
+/// A statement with so long to go is worth a line about its progress.
+const LONG_MS: u64 = 5000;
 
 /// Something that changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,6 +31,8 @@ pub struct Tracker {
     jobs: BTreeMap<u32, (TaskState, u32)>,
     /// The driver's.
     notices: BTreeSet<String>,
+    /// When a line last said how far a long statement is, by the driver's clock.
+    forecast_ms: u64,
 }
 
 impl Tracker {
@@ -53,16 +58,32 @@ impl Tracker {
             }
         }
         self.executors(status, &mut lines);
-        for notice in status.progress.iter().flat_map(|progress| &progress.notices) {
-            if self.notices.insert(notice.clone()) {
-                lines.push(Line { text: one_line(notice), keep: true });
-            }
-        }
-        let jobs = status.progress.as_ref().map_or(&[][..], |progress| &progress.jobs);
-        for (index, job) in jobs.iter().enumerate() {
-            self.job(index + 1, jobs.len(), job, &mut lines);
+        let Some(progress) = &status.progress else { return lines };
+        lines.extend(self.notices(&progress.notices));
+        // A PySpark script prints what its author wants to see of its actions.
+        let is_pyspark =
+            status.spec.iter().flat_map(|spec| &spec.program).any(|program| program.pyspark.is_some());
+        for job in &progress.jobs {
+            let name = statement_name(job, &progress.jobs);
+            self.job(&name, progress.jobs.len() > 1 && !is_pyspark, job, &mut lines);
+            lines.extend(self.forecast(name, job, progress.at_ms));
         }
         lines
+    }
+
+    pub fn notices(&mut self, notices: &[String]) -> Vec<Line> {
+        let news = notices.iter().filter(|notice| self.notices.insert(notice.to_string()));
+        news.map(|notice| Line { text: one_line(notice), keep: true }).collect()
+    }
+
+    /// Where no line can be redrawn, a long statement gets a new one now and then: more seldom the longer it has run.
+    fn forecast(&mut self, name: String, job: &JobProgress, at_ms: u64) -> Option<Line> {
+        let pause_ms = (at_ms.saturating_sub(job.started_ms) / 5).max(LONG_MS);
+        if job.forecast?.least_ms < LONG_MS || at_ms < self.forecast_ms.saturating_add(pause_ms) {
+            return None;
+        }
+        self.forecast_ms = at_ms;
+        Some(Line { text: running_job(name, job, at_ms).join(" · "), keep: false })
     }
 
     fn executors(&mut self, status: &ApplicationStatus, lines: &mut Vec<Line>) {
@@ -100,32 +121,21 @@ impl Tracker {
         }
     }
 
-    fn job(&mut self, index: usize, total: usize, job: &JobProgress, lines: &mut Vec<Line>) {
+    fn job(&mut self, name: &str, tells_end: bool, job: &JobProgress, lines: &mut Vec<Line>) {
         let before = self.jobs.insert(job.id, (job.state(), job.restarts));
         let (state_before, restarts_before) = before.unwrap_or((TaskState::Unspecified, 0));
-        let name = format!("statement {index}/{total}");
         if job.restarts > restarts_before {
             lines.push(Line { text: format!("{name} started again"), keep: true });
         }
-        if job.state() == state_before {
-            return;
-        }
-        match job.state() {
-            TaskState::Succeeded if total > 1 => {
-                let time = between(job.started_ms, job.ended_ms);
-                // Most statements without rows are no queries.
-                let text = match job.rows {
-                    0 => format!("{name}: {time}"),
-                    rows => format!("{name}: {} in {time}", plural(rows, "row")),
-                };
-                lines.push(Line { text, keep: false });
-            }
-            // The application's own error says it in full; this names the statement.
-            TaskState::Failed => {
-                let text = format!("{name} failed: {}", shorten(&one_line(&job.error), 200));
-                lines.push(Line { text, keep: false });
-            }
-            _ => {}
+        // A failure is told once, as the application's error.
+        if tells_end && job.state() == TaskState::Succeeded && state_before != TaskState::Succeeded {
+            let time = between(job.started_ms, job.ended_ms);
+            // Most statements without rows are no queries.
+            let text = match job.rows {
+                0 => format!("{name}: {time}"),
+                rows => format!("{name}: {} in {time}", plural(rows, "row")),
+            };
+            lines.push(Line { text, keep: false });
         }
     }
 }
@@ -140,12 +150,8 @@ pub fn live(status: &ApplicationStatus, elapsed: Duration, width: usize) -> Stri
         ApplicationState::Running => {
             let (jobs, at_ms) =
                 status.progress.as_ref().map_or((&[][..], 0), |progress| (&progress.jobs, progress.at_ms));
-            match jobs
-                .iter()
-                .enumerate()
-                .find(|(_, job)| job.ended_ms == 0 && job.state() == TaskState::Running)
-            {
-                Some((index, job)) => running_job(index, jobs.len(), job, at_ms, &mut parts),
+            match jobs.iter().find(|job| job.ended_ms == 0 && job.state() == TaskState::Running) {
+                Some(job) => parts = running_job(statement_name(job, jobs), job, at_ms),
                 None => parts.push("running".to_owned()),
             }
             let (ready, all) = executor_counts(status);
@@ -162,6 +168,9 @@ pub fn live(status: &ApplicationStatus, elapsed: Duration, width: usize) -> Stri
     // The time must stay visible when the rest is too long.
     let time = duration(elapsed);
     let room = width.saturating_sub(time.chars().count() + 2);
+    while parts.len() > 2 && parts.join(" · ").chars().count() > room {
+        parts.pop();
+    }
     format!("{}  {time}", shorten(&parts.join(" · "), room))
 }
 
@@ -175,27 +184,33 @@ fn waiting(status: &ApplicationStatus) -> String {
     }
 }
 
-/// `at_ms`: when the driver said so, by its own clock.
-fn running_job(index: usize, jobs: usize, job: &JobProgress, at_ms: u64, parts: &mut Vec<String>) {
-    parts.push(format!("statement {}/{jobs}", index + 1));
-    if let Some(stage) = current_stage(job) {
-        let title = shorten(&one_line(&stage.description), 30);
-        parts.push(if title.is_empty() {
-            format!("stage {}", stage.id)
-        } else {
-            format!("stage {} {title}", stage.id)
-        });
+fn statement_name(job: &JobProgress, all: &[JobProgress]) -> String {
+    format!("statement {}/{}", statement_number(job.id), statement_number(all.last().unwrap_or(job).id))
+}
+
+/// The most telling first: a narrow terminal loses the last. `at_ms`: when the driver said so, by its own clock.
+pub fn running_job(name: String, job: &JobProgress, at_ms: u64) -> Vec<String> {
+    let mut parts = vec![name];
+    match (job.forecast, done(job)) {
+        (Some(forecast), _) => parts.push(format!("{} %", forecast.permille / 10)),
+        (None, (_, 0)) => {}
+        (None, (done, total)) => parts.push(format!("tasks {done}/{total}")),
     }
-    let (done, total) = done(job);
-    if total > 0 {
-        parts.push(format!("tasks {done}/{total}"));
-    }
+    parts.extend(
+        eta(job, at_ms).map(|eta| eta.text(|ms| duration(Duration::from_millis(ms)).replace(".0", ""))),
+    );
+    let mut scanned = job.scanned().texts().into_iter();
+    parts.extend(scanned.next().into_iter().chain(job.rate()));
+    parts.extend(
+        current_stage(job)
+            .map(|stage| shorten(&one_line(&stage.description), 40))
+            .filter(|name| !name.is_empty()),
+    );
+    parts.extend(scanned);
     if job.rows > 0 {
-        parts.push(format!("{} rows", count(job.rows)));
+        parts.push(format!("{} out", plural(job.rows, "row")));
     }
-    if let Some(eta) = eta(job, at_ms) {
-        parts.push(eta.text(|ms| duration(Duration::from_millis(ms))));
-    }
+    parts
 }
 
 /// The first stage with a running task.
@@ -299,18 +314,14 @@ mod tests {
     fn statements_are_told_as_they_end() {
         let mut tracker = Tracker::default();
         let mut s = status(ApplicationState::Running, "");
-        s.progress = Some(progress(vec![job(1, TaskState::Running), job(2, TaskState::Pending)]));
+        s.progress = Some(progress(vec![job(0, TaskState::Running), job(1, TaskState::Pending)]));
         assert!(tracker.update(&s).is_empty());
-        let done = JobProgress { ended_ms: 1300, rows: 4, ..job(1, TaskState::Succeeded) };
-        let failed = JobProgress { error: "no such table".into(), restarts: 1, ..job(2, TaskState::Failed) };
+        let done = JobProgress { ended_ms: 1300, rows: 4, ..job(0, TaskState::Succeeded) };
+        let failed = JobProgress { error: "no such table".into(), restarts: 1, ..job(1, TaskState::Failed) };
         s.progress = Some(progress(vec![done, failed]));
         assert_eq!(
             texts(tracker.update(&s)),
-            [
-                "statement 1/2: 4 rows in 300 ms",
-                "statement 2/2 started again",
-                "statement 2/2 failed: no such table"
-            ]
+            ["statement 1/2: 4 rows in 300 ms", "statement 2/2 started again",]
         );
         assert!(tracker.update(&s).is_empty());
     }
@@ -347,7 +358,7 @@ mod tests {
         let mut s = status(ApplicationState::Running, "");
         s.executors = vec![executor(0, ExecutorState::Running), executor(1, ExecutorState::Launching)];
         let task = |state: TaskState| TaskProgress { state: state.into(), ..Default::default() };
-        let mut running = JobProgress { rows: 1234, ..job(2, TaskState::Running) };
+        let mut running = JobProgress { rows: 1234, ..job(1, TaskState::Running) };
         running.stages = vec![
             StageProgress {
                 id: 1,
@@ -362,13 +373,10 @@ mod tests {
                 ..Default::default()
             },
         ];
-        let done = JobProgress { ended_ms: 5, ..job(1, TaskState::Succeeded) };
+        let done = JobProgress { ended_ms: 5, ..job(0, TaskState::Succeeded) };
         s.progress = Some(progress(vec![done, running]));
         let line = live(&s, Duration::from_millis(3400), 200);
-        assert_eq!(
-            line,
-            "statement 2/2 · stage 2 join [m · tasks 1/2 · 1,234 rows · 1 of 2 executors up  3.4 s"
-        );
+        assert_eq!(line, "statement 2/2 · tasks 1/2 · join [m · 1,234 rows out · 1 of 2 executors up  3.4 s");
     }
 
     #[test]

@@ -1,7 +1,9 @@
 //! What the tests and the benchmark share: a fresh cluster of the real binaries, SQL scripts, results to compare.
 
+pub mod axe;
 pub mod azure;
 pub mod chaos;
+pub mod chromium;
 pub mod cluster;
 pub mod csv;
 pub mod history;
@@ -17,4 +19,5 @@ pub mod stand_in;
 pub mod statements;
 pub mod status;
 pub mod suite;
+pub mod terminal;
 mod web;

@@ -48,6 +48,7 @@ impl WorkerLogs for LogService {
         let name = match v1::LogStream::try_from(request.stream) {
             Ok(v1::LogStream::Stdout) => "stdout",
             Ok(v1::LogStream::Stderr) => "stderr",
+            Ok(v1::LogStream::Usage) => log_files::USAGE,
             _ => return Err(Status::invalid_argument("stream is neither stdout nor stderr")),
         };
         let id = convert::process_id(request.process.clone())?;

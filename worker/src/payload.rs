@@ -80,6 +80,7 @@ async fn script(
     let script = scratch.join("script");
     fetch(context, &spec.artifact, &script).await?;
     let document = document(&DriverLaunch {
+        is_shell: false,
         application: application.clone(),
         master: context.master_url.to_string(),
         token: launch.token.clone(),

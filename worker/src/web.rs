@@ -159,6 +159,15 @@ fn render(page: &Page) -> Markup {
                 link rel="stylesheet" href="/style.css";
             }
             body {
+                nav aria-label="Pages" {
+                    strong { "Firesteel" }
+                    @if let Link::Registered { ui_url, .. } = &link && ui_url.starts_with("http") {
+                        @for (path, name) in [("", "Overview"), ("apps", "Applications"), ("workers", "Workers")] {
+                            a href=(format!("{ui_url}/{path}")) { (name) }
+                        }
+                    }
+                    span aria-current="page" { "This worker" }
+                }
                 header {
                     h1 { (page.id) }
                     p.muted { "Firesteel worker " (env!("CARGO_PKG_VERSION")) ". The logs of what runs here are on the masters' pages, too." }

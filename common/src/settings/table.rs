@@ -132,6 +132,9 @@ table! {
         WAIT_SECONDS: u64 = Type { words: "a whole number of seconds", example: "120", read: |text| text.parse().ok() },
             Engine, "firesteel.executor.waitSeconds", "120",
             "how long to wait for new executors once all are gone";
+        SHELL_IDLE_SECONDS: u64 = Type { words: "a whole number of seconds from 1", example: "600", read: |text| within(text, 1..=1 << 30) },
+            Engine, "firesteel.shell.idleSeconds", "60",
+            "submit sql gives its executors back after so long without a statement";
         CPU_HARD: bool = FLAG, Cluster, "firesteel.executor.cpu.hard", "false",
             "an executor gets no more processor time than its cores, even while others are idle";
         SANDBOX_AXES: String = Type {

@@ -33,3 +33,6 @@ pub fn among_tasks(partition: usize, partitions: usize, context: &Arc<TaskContex
     let task = DistributedTaskContext::from_ctx(context);
     (task.task_index * partitions + partition, task.task_count * partitions)
 }
+
+/// The metric by which a scan of text says how far it is in its files.
+pub const BYTES_READ: &str = "bytes_read";

@@ -11,6 +11,7 @@ use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::logical_expr::{Expr, TableType};
 use datafusion::physical_expr::EquivalenceProperties;
 use datafusion::physical_plan::execution_plan::{Boundedness, EmissionType};
+use datafusion::physical_plan::metrics::{BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties, Statistics, StatisticsArgs,
@@ -99,6 +100,7 @@ pub(crate) struct RangeScan {
 pub(crate) struct RangeExec {
     pub scan: RangeScan,
     properties: Arc<PlanProperties>,
+    metrics: ExecutionPlanMetricsSet,
 }
 
 impl RangeExec {
@@ -110,7 +112,7 @@ impl RangeExec {
             EmissionType::Incremental,
             Boundedness::Bounded,
         );
-        Self { scan, properties: Arc::new(properties) }
+        Self { scan, properties: Arc::new(properties), metrics: ExecutionPlanMetricsSet::new() }
     }
 }
 
@@ -136,14 +138,21 @@ impl ExecutionPlan for RangeExec {
         Ok(Arc::new(self.scan.range.sizes(&self.schema())))
     }
 
+    fn metrics(&self) -> Option<MetricsSet> {
+        Some(self.metrics.clone_inner())
+    }
+
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
         let RangeScan { range: Range { start, step, rows }, partitions, has_column } = self.scan;
         let (part, parts) = among_tasks(partition, partitions, &context);
         let border = |part: usize| (u128::from(rows) * part as u128 / parts.max(1) as u128) as u64;
         let (end, batch_rows, schema) =
             (border(part + 1), context.session_config().batch_size(), self.schema());
+        let metrics = BaselineMetrics::new(&self.metrics, partition);
         let batches = (border(part)..end).step_by(batch_rows).map(move |first| {
             let count = (end - first).min(batch_rows as u64);
+            let _timer = metrics.elapsed_compute().timer();
+            metrics.record_output(count as usize);
             // The product may wrap; the sum lies between start and end again.
             let values = (first..first + count).map(|at| start.wrapping_add(step.wrapping_mul(at as i64)));
             let column = has_column.then(|| Arc::new(Int64Array::from_iter_values(values)) as ArrayRef);

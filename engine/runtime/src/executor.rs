@@ -3,6 +3,7 @@
 use crate::cached::{BatchMemory, CachedReader, YieldingPool};
 use crate::filters::{FilterHub, FilterService};
 use crate::memory::free_ended;
+use crate::metering::{Meters, TASK_HEADER};
 use crate::network::{AnswerHere, Network};
 use crate::session::{self, FrontEnds, option_header};
 use crate::settings::{InvalidSetting, Settings};
@@ -13,7 +14,10 @@ use crate::version::BUILD;
 use datafusion::error::DataFusionError;
 use datafusion::execution::SessionState;
 use datafusion::execution::runtime_env::RuntimeEnv;
-use datafusion_distributed::{DistributedExt, Worker, WorkerQueryContext, WorkerSessionBuilder};
+use datafusion_distributed::{
+    DistributedExt, Worker, WorkerPlanRewriteEvent, WorkerPlanRewriteEventResponse, WorkerQueryContext,
+    WorkerSessionBuilder,
+};
 use firesteel_common::{ExecutorLaunch, PortRange};
 use firesteel_proto::channel::MAX_HEADER_BYTES;
 use firesteel_proto::v1::filters_server::FiltersServer;
@@ -53,6 +57,7 @@ struct TaskSessions {
     channels: ApplicationChannels,
     cached: Arc<CachedReader>,
     filters: FilterHub,
+    meters: Meters,
     memory_bytes: u64,
     slots: usize,
     extend: FrontEnds,
@@ -78,6 +83,12 @@ impl WorkerSessionBuilder for TaskSessions {
             session::fit_to_memory(config.options_mut(), self.memory_bytes, self.slots)?;
             config.set_extension(Arc::clone(&self.cached));
             config.set_extension(Arc::new(self.filters.clone()));
+            if let Some(task) = headers.get(TASK_HEADER).and_then(|task| task.to_str().ok()?.parse().ok()) {
+                let meters = self.meters.clone();
+                config.set_distributed_worker_plan_rewrite_handler(move |event: WorkerPlanRewriteEvent| {
+                    meters.metered_below_head(&task, event.plan).map(WorkerPlanRewriteEventResponse::new)
+                });
+            }
         }
         let builder = (self.extend)(builder);
         Ok(builder.with_distributed_channel_resolver(self.channels.clone()).build())
@@ -105,7 +116,7 @@ async fn serve_tasks(
     let security = ApplicationSecurity::of(&launch.token, launch.authorities.as_ref())?;
     let channels = ApplicationChannels::new(&launch.token, security.clone(), network.handle())?;
     let (cached, runtime) = with_cached_tables(&launch, &settings, memory, &runtime, channels.clone());
-    let filters = FilterHub::default();
+    let (filters, meters) = (FilterHub::default(), Meters::default());
     let test_functions = settings.test_functions;
     let extend: FrontEnds =
         Arc::new(move |builder| front_ends(session::with_extensions(builder, test_functions)));
@@ -113,6 +124,7 @@ async fn serve_tasks(
         channels: channels.clone(),
         cached: Arc::clone(&cached),
         filters: filters.clone(),
+        meters: meters.clone(),
         memory_bytes: memory,
         slots: launch.cores.max(1) as usize,
         extend: Arc::clone(&extend),
@@ -128,7 +140,7 @@ async fn serve_tasks(
         runtime,
         channels,
         Arc::clone(&cached),
-        filters.clone(),
+        (filters.clone(), meters),
         worker.clone(),
     )?;
     let tasks = TaskService::new(runner, Arc::clone(&cached));

@@ -10,6 +10,7 @@ pub mod files;
 pub mod filters;
 pub mod find_error;
 pub mod memory;
+pub mod metering;
 pub mod network;
 pub mod notices;
 pub mod panics;

@@ -8,6 +8,7 @@
 //! - `test_eat(value, 'DIR', n)`: the first `n` batches that come through take memory until the process is killed.
 //! - `test_hold(value, key, 'DIR')`: a batch with a row in which `value = key` leaves the file `held-PID` in the directory
 //!   and goes on once there is a file `go`.
+//! - `test_pace(value, 'DIR', n)`: each row takes `n` microseconds, however busy the machine is.
 //! - `test_hold_once(value, key, 'DIR')`: the same, but only the first that comes there stands still.
 //! - `test_hold_thread(value, key, 'DIR')`: the same as `test_hold`, but nothing else of the thread goes on either.
 //!
@@ -31,12 +32,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-fn all() -> [ScalarUDF; 6] {
+fn all() -> [ScalarUDF; 7] {
     let signature = Signature::any(3, Volatility::Stable);
     [
         ScalarUDF::from(TestFunction { kind: Kind::Fail, signature: signature.clone() }),
         ScalarUDF::from(TestFunction { kind: Kind::Panic, signature: signature.clone() }),
         ScalarUDF::from(TestFunction { kind: Kind::Eat, signature: signature.clone() }),
+        ScalarUDF::from(TestFunction { kind: Kind::Pace, signature: signature.clone() }),
         ScalarUDF::from(TestFunction { kind: Kind::Hold, signature: signature.clone() }),
         ScalarUDF::from(TestFunction { kind: Kind::HoldOnce, signature: signature.clone() }),
         ScalarUDF::from(TestFunction { kind: Kind::HoldThread, signature }),
@@ -78,6 +80,7 @@ enum Kind {
     Fail,
     Panic,
     Eat,
+    Pace,
     Hold,
     HoldOnce,
     HoldThread,
@@ -95,6 +98,7 @@ impl ScalarUDFImpl for TestFunction {
             Kind::Fail => "test_fail",
             Kind::Panic => "test_panic",
             Kind::Eat => "test_eat",
+            Kind::Pace => "test_pace",
             Kind::Hold => "test_hold",
             Kind::HoldOnce => "test_hold_once",
             Kind::HoldThread => "test_hold_thread",
@@ -131,6 +135,14 @@ impl ScalarUDFImpl for TestFunction {
                 if next_of(&directory(second)?, third)?.is_some() {
                     return eat();
                 }
+            }
+            Kind::Pace => {
+                let ColumnarValue::Scalar(ScalarValue::Int64(Some(micros))) = third else {
+                    return exec_err!("the pace must be a literal");
+                };
+                let time =
+                    Duration::from_micros(micros.unsigned_abs().saturating_mul(call.number_rows as u64));
+                tokio::task::block_in_place(|| std::thread::sleep(time));
             }
             kind => hold(value, second, &directory(third)?, kind)?,
         }

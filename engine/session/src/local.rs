@@ -117,7 +117,8 @@ pub fn run(run: LocalRun) -> futures::future::LocalBoxFuture<'static, Result<Tim
     Box::pin(run_statements(run))
 }
 
-async fn run_statements(run: LocalRun) -> Result<Timings, String> {
+async fn run_statements(mut run: LocalRun) -> Result<Timings, String> {
+    run.settings.working_directory = run.settings.working_directory.or(std::env::current_dir().ok());
     let name = run.script.display().to_string();
     let sql = std::fs::read_to_string(&run.script).map_err(|e| format!("cannot read {name}: {e}"))?;
     let statements = script::parse(&name, &sql).map_err(|e| e.to_string())?;
@@ -131,8 +132,7 @@ async fn run_statements(run: LocalRun) -> Result<Timings, String> {
     Notices::attach(&ctx, |notice| eprintln!("notice: {notice}"));
     let backend = Arc::new(LocalBackend::default());
     let mut writer = ResultWriter::new(io::BufWriter::new(io::stdout()), run.output);
-    let here = std::env::current_dir().ok();
-    let session = Session::new(Arc::clone(&backend), ctx, run.settings.working_directory.or(here));
+    let session = Session::new(Arc::clone(&backend), ctx, run.settings.working_directory);
     run_script(&session, &name, statements, &mut writer).await.map_err(|e| e.to_string())?;
     Ok(std::mem::take(&mut *lock(&backend.timings)))
 }

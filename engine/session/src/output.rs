@@ -1,7 +1,7 @@
 //! Results as people and programs read them.
 
 mod csv;
-mod json;
+pub(crate) mod json;
 
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
@@ -50,6 +50,7 @@ pub trait Results: Send {
 
 /// Rows of a table whose widths decide the columns; later rows follow the same widths.
 const MEASURED_ROWS: usize = 10_000;
+const MEASURED_ROWS_EAGERLY: usize = 100;
 const CELL_CHARS_MAX: usize = 1_000;
 
 /// Writes the results of a script's statements, one after another.
@@ -57,6 +58,7 @@ pub struct ResultWriter<W> {
     out: W,
     format: OutputFormat,
     results: u32,
+    is_eager: bool,
 }
 
 /// One result under way.
@@ -91,7 +93,12 @@ impl<W: Write + Send> Results for ResultWriter<W> {
 
 impl<W: Write> ResultWriter<W> {
     pub fn new(out: W, format: OutputFormat) -> Self {
-        Self { out, format, results: 0 }
+        Self { out, format, results: 0, is_eager: false }
+    }
+
+    /// For somebody who watches: rows are written as they come, once a screen of them has shown the widths.
+    pub fn eager(self) -> Self {
+        Self { is_eager: true, ..self }
     }
 
     pub fn format(&self) -> OutputFormat {
@@ -125,10 +132,14 @@ impl<W: Write> ResultWriter<W> {
             }
             OutputFormat::Table => {
                 result.held.extend(cells(batch)?);
-                if result.widths.is_some() || result.held.len() >= MEASURED_ROWS {
+                let measured = if self.is_eager { MEASURED_ROWS_EAGERLY } else { MEASURED_ROWS };
+                if result.widths.is_some() || result.held.len() >= measured {
                     self.print_held(result)?;
                 }
             }
+        }
+        if self.is_eager {
+            self.out.flush()?;
         }
         Ok(())
     }

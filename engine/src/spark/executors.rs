@@ -144,7 +144,7 @@ impl EngineSession for OnExecutors {
                 stage_id: stage.id.into(),
                 num_tasks: stage.task_count.into(),
                 num_completed_tasks: stage.succeeded.into(),
-                input_bytes_read: 0,
+                input_bytes_read: firesteel_proto::progress::scanned(&stage.work).bytes as i64,
                 done: stage.succeeded == stage.task_count,
             });
         }

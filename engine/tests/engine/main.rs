@@ -7,6 +7,7 @@ mod encoding;
 mod files;
 mod filters;
 mod fleet;
+mod forecast;
 mod hosts;
 mod joins;
 mod memory;

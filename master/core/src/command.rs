@@ -134,6 +134,12 @@ pub enum Command {
         incarnation: u64,
         python: firesteel_common::WorkerPython,
     },
+    /// Gives an application a time limit, unless it has one. Of level [`crate::TIME_LIMIT_LEVEL`].
+    LimitApplication {
+        application: ApplicationId,
+        timeout_ms: u64,
+        at_ms: u64,
+    },
     /// Somebody wants nothing to be granted to a waiting application, or takes that back.
     SetApplicationHeld {
         application: ApplicationId,

@@ -65,6 +65,6 @@ pub use scheduler::{
 };
 pub use state::{
     Application, BASE_LEVEL, ClusterState, ELASTIC_LEVEL, FEATURE_LEVEL, FindError, Hold, LaunchFailure,
-    Member, PYSPARK_LEVEL, Process, Record, Worker, check_pyspark_level,
+    Member, PYSPARK_LEVEL, Process, Record, TIME_LIMIT_LEVEL, TimeLimit, Worker, check_pyspark_level,
 };
 pub use usage::{Spent, UsageBy, UsageRow, spent, usage};

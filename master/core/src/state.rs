@@ -15,7 +15,7 @@ use std::sync::Arc;
 /// During a rolling upgrade masters of two builds run side by side, and each must be able to apply whatever is committed.
 /// So a command of a newer level may only be proposed once [`ClusterState::feature_level`] says so, and the state says so
 /// once every member's build knows that level ([`crate::feature_level_to_set`]).
-pub const FEATURE_LEVEL: u32 = 6;
+pub const FEATURE_LEVEL: u32 = 7;
 /// What 0.1.0 knows, the oldest build whose data are read and which may run beside this one. A cluster is below it only until its first
 /// masters have said what they know; what a log has from that moment must come out the same again.
 pub const BASE_LEVEL: u32 = 4;
@@ -23,6 +23,8 @@ pub const BASE_LEVEL: u32 = 4;
 pub const ELASTIC_LEVEL: u32 = 5;
 /// From this level on there are PySpark scripts, which configure their applications, and workers have Pythons.
 pub const PYSPARK_LEVEL: u32 = 6;
+/// From this level on applications may have time limits.
+pub const TIME_LIMIT_LEVEL: u32 = 7;
 
 /// The replicated state. Cloning copies pointers; it serialises the same on every master.
 ///
@@ -212,6 +214,8 @@ pub struct Application {
     /// What was submitted, once its script has changed `spec`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub submitted_spec: Option<Arc<ApplicationSpec>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_limit: Option<TimeLimit>,
     /// Programs: how the process ended that was its result.
     #[serde(default)]
     pub program_end: Option<ProcessEnd>,
@@ -473,5 +477,23 @@ pub fn check_pyspark_level(state: &ClusterState) -> Result<(), crate::Rejection>
             needed: PYSPARK_LEVEL,
             current,
         }),
+    }
+}
+
+/// The leader kills an application that has not ended by then.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TimeLimit {
+    pub timeout_ms: u64,
+    pub deadline_ms: u64,
+}
+
+impl TimeLimit {
+    /// Follows "killed by".
+    pub fn in_words(self) -> String {
+        match self.timeout_ms {
+            ms if ms.is_multiple_of(3_600_000) => format!("its time limit of {} h", ms / 3_600_000),
+            ms if ms.is_multiple_of(60_000) => format!("its time limit of {} min", ms / 60_000),
+            ms => format!("its time limit of {} s", ms as f64 / 1000.0),
+        }
     }
 }

@@ -5,6 +5,7 @@ use crate::audit::By;
 use crate::cluster::{Cluster, find, now_ms, rejected, status};
 use crate::peers::artifacts::{obtain, replicate};
 use crate::services::artifact_status;
+use firesteel_common::settings::WORKING_DIRECTORY;
 use firesteel_common::{ApplicationSpec, DeployMode, Secret, with_hint};
 use firesteel_master_core::{
     ClusterState, Command, MAX_ACTIVE_APPLICATIONS, Outcome, Rejection, Worker, feature_level_to_set,
@@ -93,10 +94,7 @@ async fn submit_unseen(
     cluster.must_lead()?;
     check_share(&cluster.state(), &spec.user, &key)?;
     if spec.kind.is_pyspark() {
-        // A new cluster gets its level within its first second.
-        let mut published = cluster.published();
-        let risen = async { while level_will_rise(cluster) && published.changed().await.is_ok() {} };
-        let _ = tokio::time::timeout(std::time::Duration::from_secs(2), risen).await;
+        wait_for_level(cluster).await;
         let checked = firesteel_master_core::check_pyspark_level(&cluster.state());
         checked.map_err(|why| not_submitted(cluster, &why))?;
     }
@@ -111,6 +109,10 @@ async fn submit_unseen(
     }
     let token = firesteel_security::new_token().map_err(|e| Status::internal(e.to_string()))?;
     tracing::debug!(name = spec.name, user = spec.user, "submission");
+    let differing = cluster
+        .state()
+        .application_of_key(&key)
+        .map(|known| differences(known.submitted_spec.as_ref().unwrap_or(&known.spec), &spec));
     let command = Command::SubmitApplication { spec, token: token.clone(), key, ticket, at_ms: now_ms() };
     match cluster.change(command).await? {
         Ok(Outcome::Submitted { id }) => {
@@ -123,8 +125,62 @@ async fn submit_unseen(
             Ok(Submitted { application_id: id.to_string(), token: first, existed })
         }
         Ok(_) => Err(Status::internal("the submission has no id")),
+        Err(why @ Rejection::KeyReused { .. }) if differing.is_some() => {
+            let message = format!("{why}; what differs: {}", differing.unwrap_or_default());
+            Err(status(Code::AlreadyExists, message, "give another submission another --idempotency-key"))
+        }
         Err(why) => Err(not_submitted(cluster, &why)),
     }
+}
+
+/// A new cluster gets its level within its first second.
+async fn wait_for_level(cluster: &Cluster) {
+    let mut published = cluster.published();
+    let risen = async { while level_will_rise(cluster) && published.changed().await.is_ok() {} };
+    let _ = tokio::time::timeout(std::time::Duration::from_secs(2), risen).await;
+}
+
+/// Gives an application a time limit; false while a master is of a build that knows none.
+pub async fn limit(
+    cluster: &Cluster,
+    application: firesteel_common::ApplicationId,
+    timeout_ms: u64,
+) -> Result<bool, Status> {
+    wait_for_level(cluster).await;
+    if cluster.state().feature_level() < firesteel_master_core::TIME_LIMIT_LEVEL {
+        return Ok(false);
+    }
+    Ok(cluster.change(Command::LimitApplication { application, timeout_ms, at_ms: now_ms() }).await?.is_ok())
+}
+
+/// What a submission has other than the one that its key names: names alone, as values may be secrets.
+fn differences(known: &ApplicationSpec, new: &ApplicationSpec) -> String {
+    let keys: std::collections::BTreeSet<_> = known.conf.keys().chain(new.conf.keys()).collect();
+    let settings = keys.into_iter().filter(|key| known.conf.get(*key) != new.conf.get(*key)).take(10).map(
+        |key| match key == WORKING_DIRECTORY.about.name {
+            true => "the directory in which submit is called",
+            false => key,
+        },
+    );
+    let parts = [
+        ("the script or program", (&known.artifact, &known.resource) != (&new.artifact, &new.resource)),
+        ("arguments or files", known.kind != new.kind),
+        ("the name", known.name != new.name),
+        ("the user", known.user != new.user),
+        ("the deploy mode", (known.deploy_mode, known.supervise) != (new.deploy_mode, new.supervise)),
+        ("the format of results", known.output != new.output),
+        (
+            "executors, cores or memory",
+            (known.driver, known.executor, known.executors) != (new.driver, new.executor, new.executors),
+        ),
+    ];
+    parts
+        .into_iter()
+        .filter(|(_, differs)| *differs)
+        .map(|(name, _)| name)
+        .chain(settings)
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 fn not_submitted(cluster: &Cluster, why: &Rejection) -> Status {
@@ -144,6 +200,13 @@ fn level_will_rise(cluster: &Cluster) -> bool {
 /// Kills the application that `id` (or a piece of it) names; its full id.
 pub async fn kill(cluster: &Cluster, by: &By, id: &str) -> Result<String, Status> {
     by.does(cluster.audit(), "kill", id, kill_unseen(cluster, id, by.name())).await
+}
+
+/// As [`kill`], for a submitter whose clock has reached the time limit before the leader's.
+pub async fn time_out(cluster: &Cluster, by: &By, id: &str) -> Result<String, Status> {
+    let limit = find(&cluster.state(), id).ok().and_then(|app| app.time_limit);
+    let killer = limit.map_or_else(|| by.name().to_owned(), |limit| limit.in_words());
+    by.does(cluster.audit(), "kill", id, kill_unseen(cluster, id, &killer)).await
 }
 
 async fn kill_unseen(cluster: &Cluster, id: &str, user: &str) -> Result<String, Status> {

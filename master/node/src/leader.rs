@@ -172,6 +172,19 @@ pub fn overdue(
             });
         }
     }
+    for (app, limit) in state.active().filter_map(|app| Some((app, app.time_limit?))) {
+        if clock
+            .now
+            .checked_add(Duration::from_millis(limit.deadline_ms.saturating_sub(clock.now_ms)))
+            .is_some_and(&mut due)
+        {
+            commands.push(Command::KillApplication {
+                application: app.id.clone(),
+                by: limit.in_words(),
+                at_ms: clock.now_ms,
+            });
+        }
+    }
     (commands, next)
 }
 

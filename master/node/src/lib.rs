@@ -12,6 +12,7 @@ pub mod artifacts;
 pub mod audit;
 pub mod cluster;
 pub mod consensus;
+pub mod consumption;
 pub mod counts;
 pub mod duties;
 pub mod formation;

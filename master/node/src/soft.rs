@@ -2,6 +2,7 @@
 //!
 //! It is gone with the process; workers and drivers tell it again when they attach to the next leader.
 
+use crate::consumption::Consumption;
 use crate::counts::Counts;
 use firesteel_common::{ApplicationId, ProcessId, WorkerId};
 use firesteel_proto::v1;
@@ -46,6 +47,7 @@ struct WorkerEntry {
 }
 
 struct DriverEntry {
+    consumption: Arc<Consumption>,
     pub attached: u32,
     /// When the last stream ended; `None` while one is open or none ever was.
     gone_since: Option<Instant>,
@@ -155,8 +157,21 @@ impl Soft {
         if let Some(worker) = inner.workers.get_mut(&session.id)
             && worker.session == session.number
         {
+            let mut applications: HashMap<ApplicationId, Vec<_>> = HashMap::new();
+            for (process, usage) in &usage {
+                applications.entry(process.application().clone()).or_default().push((process.name(), *usage));
+            }
             worker.processes = usage;
+            for (id, processes) in applications {
+                Arc::make_mut(&mut inner.driver(&id).consumption)
+                    .report(&processes, crate::cluster::now_ms());
+            }
         }
+    }
+
+    /// What the application has taken while this master led.
+    pub fn consumption(&self, id: &ApplicationId) -> Arc<Consumption> {
+        self.lock().drivers.get(id).map(|driver| driver.consumption.clone()).unwrap_or_default()
     }
 
     /// What a process takes, as its worker has told last.
@@ -238,7 +253,8 @@ impl Soft {
 
     /// The application's record has it.
     pub fn forget_progress(&self, id: &ApplicationId) {
-        if let Some(driver) = self.lock().drivers.get(id) {
+        if let Some(driver) = self.lock().drivers.get_mut(id) {
+            driver.consumption = Arc::default();
             driver.progress.send_replace(None);
         }
     }
@@ -273,6 +289,7 @@ impl Soft {
 impl Inner {
     pub fn driver(&mut self, id: &ApplicationId) -> &mut DriverEntry {
         self.drivers.entry(id.clone()).or_insert_with(|| DriverEntry {
+            consumption: Arc::default(),
             attached: 0,
             gone_since: None,
             progress: watch::Sender::new(None),

@@ -55,6 +55,21 @@ pub fn application_status(
     }
 }
 
+/// Adds what processes that have ended have taken; of an ended application once its record is loaded.
+pub fn with_consumption(
+    cluster: &Cluster,
+    app: &Application,
+    mut status: v1::ApplicationStatus,
+) -> v1::ApplicationStatus {
+    let taken = cluster.history().consumption(app).unwrap_or_else(|| cluster.soft().consumption(&app.id));
+    let of = |process: &str| taken.processes.get(process).copied();
+    status.driver_usage = status.driver_usage.or(of(&status.driver));
+    for executor in &mut status.executors {
+        executor.usage = executor.usage.or_else(|| of(&format!("executor-{}", executor.number)));
+    }
+    status
+}
+
 /// Whether the application has failed because its driver's process ended: its message then repeats what is known of that. `None` in client
 /// mode, where only the submitter has seen the process.
 fn driver_was_silent(app: &Application) -> Option<bool> {

@@ -8,13 +8,13 @@ use super::layout::{
     Live, Page, Section, application_state, cell, command, executor_state, fact, head, number_cell, on_page,
     pager, parts_bar, path, task_state,
 };
-use super::{Answer, View, application_path, applications, events};
+use super::{Answer, View, application_path, applications, events, run};
 use axum::extract::{Path, Query};
-use firesteel_common::{ApplicationState, DeployMode, ExecutorId, MemorySize, ProcessId};
+use firesteel_common::{ApplicationState, DeployMode, ExecutorId, MemorySize, ProcessId, WorkerId};
 use firesteel_master_core::{Application, ClusterState, Obstacle, Process, spent};
 use firesteel_master_node::access::Access;
 use firesteel_master_node::status::shown_spec;
-use firesteel_proto::progress::{eta, stage_done};
+use firesteel_proto::progress::{stage_done, statement_number};
 use firesteel_proto::v1::{JobProgress, ProcessUsage, StageProgress, TaskState};
 use maud::{Markup, html};
 use serde::Deserialize;
@@ -27,18 +27,22 @@ const JOBS_PER_PAGE: usize = 200;
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub struct Asked {
-    /// The page of the jobs, from 0.
-    jobs: usize,
+    /// The page of the statements, from 0; without it the one with the last that has begun.
+    jobs: Option<usize>,
 }
 
 pub async fn page(view: View, Path(id): Path<String>, Query(asked): Query<Asked>) -> Answer {
     let app = view.application(&id, "")?;
     let live = if app.state.is_final() { Live::Seldom } else { Live::Often };
+    let progress = view.progress(&app.id).unwrap_or_default();
     let page = Page::new(&app.spec.name, Section::Applications, live)
         .part("head", &heading(&view, &app))
         .part("why", &why(&view, &app))
         .part("facts", &facts(&view, &app))
         .part("jobs", &jobs(&view, &app, asked.jobs))
+        .part("tasks", &run::tasks(&view, &app, &progress))
+        .part("load", &run::load(&view.consumption(&app)))
+        .part("cached", &run::cached(&view, &app, &progress))
         .part("executors", &executors(&view, &app))
         .part("bill", &costs(&view, &app))
         .part("submission", &submission(&view, &app))
@@ -52,10 +56,10 @@ fn heading(view: &View, app: &Application) -> Markup {
         (path(&[("/apps".into(), "Applications".into())], app.id.as_str()))
         (view.role_notice())
         h1 { span.name { (app.spec.name) } " " (application_state(app.state)) }
-        p.actions {
+        div.actions {
             @if app.is_cluster_mode() && let Some((attempt, _)) = app.driver() {
                 @let log = format!("{at}/log/driver-{attempt}");
-                a.button href=(format!("{log}?stream=stdout")) { "Result" }
+                a.button href=(format!("/sql/{}", app.id)) { "Result" }
                 a.button href=(format!("{log}?stream=stderr")) { @if app.spec.kind.needs_executors() { "Driver log" } @else { "Program log" } }
             }
             @if app.state == ApplicationState::Waiting && view.may(Access::Operate) && view.published.leader {
@@ -140,14 +144,14 @@ fn facts(view: &View, app: &Application) -> Markup {
             }
             @if let Some((attempt, driver)) = app.driver() {
                 @let id = ProcessId::Driver { application: app.id.clone(), attempt };
-                (fact(if spec.kind.reports_result() { "Driver" } else { "Process" }, html! {
-                    (executor_state(driver.state)) " on " (host_link(&view.published.state, driver))
+                div.wide { dt { @if spec.kind.reports_result() { "Driver" } @else { "Process" } } dd {
+                    (executor_state(driver.state)) " on " (worker_link(&view.published.state, &driver.worker))
                     @if attempt > 0 { ", attempt " (attempt + 1) }
-                    @if driver.is_live() && let Some(usage) = view.soft.process_usage(&driver.worker, &id) {
-                        ", " (memory_used(Some(&usage))) ", " (duration(usage.cpu_ms)) " of CPU time"
+                    @if let Some(usage) = view.usage(app, &id) {
+                        p.why { (memory_used(Some(&usage))) ", " (duration(usage.cpu_ms)) " of CPU time" }
                     }
                     @if !driver.message.is_empty() { p.why { (driver.message) } }
-                }))
+                } }
             }
         }
     }
@@ -157,52 +161,51 @@ pub fn memory(mib: u64) -> String {
     if mib == 0 { "0 MiB".to_owned() } else { MemorySize::from_mib(mib).to_string() }
 }
 
-/// The host that a process runs on, or its worker's id if that is forgotten.
-pub fn host(state: &ClusterState, process: &Process) -> String {
-    match state.worker(&process.worker) {
-        Some(worker) => worker.host.clone(),
-        None => process.worker.to_string(),
-    }
+/// Its host and port, which tell workers on one machine apart; its id if it is forgotten.
+fn worker_name(state: &ClusterState, id: &WorkerId) -> String {
+    state.worker(id).map_or_else(
+        || id.to_string(),
+        |worker| firesteel_proto::channel::authority(&worker.host, worker.port),
+    )
 }
 
-pub fn host_link(state: &ClusterState, process: &Process) -> Markup {
-    html! { a href=(format!("/worker/{}", process.worker)) title=(process.worker) { (host(state, process)) } }
+pub fn worker_link(state: &ClusterState, id: &WorkerId) -> Markup {
+    html! { a href=(format!("/worker/{id}")) title=(id) { (worker_name(state, id)) } }
 }
 
 /// The host of the application's executor of this number, if it is remembered.
 pub fn executor_host(view: &View, app: &Application, number: u32) -> Option<String> {
-    app.executors.get(&number).map(|process| host(&view.published.state, process))
+    app.executors.get(&number).map(|process| worker_name(&view.published.state, &process.worker))
 }
 
-fn jobs(view: &View, app: &Application, page: usize) -> Markup {
+fn jobs(view: &View, app: &Application, page: Option<usize>) -> Markup {
     let Some(progress) = view.progress(&app.id) else {
         return html! {
             // What needs no executors reports jobs only if it runs any.
             @if app.spec.kind.needs_executors() {
                 section {
-                    h2 { "Jobs" }
+                    h2 { "Statements" }
                     @if let Some(error) = view.progress_error(&app.id) { p.note.bad { (error) } }
-                    @else if app.state.is_final() { p.note { "No driver has told the masters about any jobs." } } @else { p.note { "The driver has not reported yet." } }
+                    @else if app.state.is_final() { p.note { "No driver has told the masters about any statements." } } @else { p.note { "The driver has not reported yet." } }
                 }
             }
         };
     };
     // What a driver that is gone last said still runs does not run any more.
     let now_ms = app.ended_ms.unwrap_or(view.now_ms);
-    // The newest first: it is what goes on.
-    let newest_first: Vec<_> = progress.jobs.iter().rev().collect();
-    let (shown, page) = on_page(&newest_first, page, JOBS_PER_PAGE);
+    let current = progress.jobs.iter().rposition(|job| job.started_ms > 0).unwrap_or(0) / JOBS_PER_PAGE;
+    let (shown, page) = on_page(&progress.jobs, page.unwrap_or(current), JOBS_PER_PAGE);
     html! {
         @for notice in &progress.notices { p.notice { (notice) } }
         section {
-            h2 { "Jobs " span.count { (count(progress.jobs.len() as u64)) } }
+            h2 { "Statements " span.count { (count(progress.jobs.len() as u64)) } }
             @if progress.jobs.is_empty() { p.note { "No statement has begun yet." } }
             @else {
                 table.jobs {
-                    (head("Jobs, the newest first", &["Job", "State", "Statement", "Tasks", "#Rows", "#Duration"]))
+                    (head("Statements", &["Number", "State", "Statement", "Progress", "#Rows", "#Duration"]))
                     tbody { @for job in shown { (job_row(app, job, now_ms)) } }
                 }
-                (pager(page, JOBS_PER_PAGE, progress.jobs.len(), "jobs", |page| format!("{}?jobs={page}", application_path(&app.id))))
+                (pager(page, JOBS_PER_PAGE, progress.jobs.len(), "statements", |page| format!("{}?jobs={page}", application_path(&app.id))))
             }
         }
     }
@@ -211,7 +214,7 @@ fn jobs(view: &View, app: &Application, page: usize) -> Markup {
 fn job_row(app: &Application, job: &JobProgress, now_ms: u64) -> Markup {
     html! {
         tr id=(format!("job-{}", job.id)) {
-            (cell("Job", html! { a href=(job_path(app, job.id)) { "Job " (job.id) } }))
+            (cell("Number", html! { a href=(job_path(app, job.id)) { "Statement " (statement_number(job.id)) } }))
             (cell("State", html! {
                 (task_state(job.state()))
                 @if job.restarts > 0 {
@@ -222,10 +225,7 @@ fn job_row(app: &Application, job: &JobProgress, now_ms: u64) -> Markup {
                 code.statement { (applications::first_line(&job.description)) }
                 @if !job.error.is_empty() { p.error { (applications::first_line(&job.error)) } }
             }))
-            (cell("Tasks", html! {
-                @if !job.stages.is_empty() { (tasks_bar(job.stages.iter())) }
-                @if let Some(eta) = eta(job, now_ms) { span.note { (eta.text(duration)) } }
-            }))
+            (cell("Progress", applications::job_progress(job, now_ms, !app.state.is_final())))
             (number_cell("Rows", if job.rows == 0 { "–".to_owned() } else { plural(job.rows, "row") }))
             (number_cell("Duration", took(job.started_ms, job.ended_ms, job.state() == TaskState::Running, now_ms)))
         }
@@ -233,7 +233,7 @@ fn job_row(app: &Application, job: &JobProgress, now_ms: u64) -> Markup {
 }
 
 pub fn job_path(app: &Application, job: u32) -> String {
-    format!("{}/job/{job}", application_path(&app.id))
+    format!("{}/statement/{}", application_path(&app.id), statement_number(job))
 }
 
 pub fn stage_path(app: &Application, job: u32, stage: u32) -> String {
@@ -250,13 +250,10 @@ pub fn took(started_ms: u64, ended_ms: u64, running: bool, now_ms: u64) -> Marku
     }
 }
 
-/// Tasks by state, in words and as a bar.
-pub fn tasks_bar<'a>(stages: impl Iterator<Item = &'a StageProgress>) -> Markup {
-    const STATES: [(TaskState, &str, &str); 3] = [
-        (TaskState::Succeeded, "good", "done"),
-        (TaskState::Running, "run", "running"),
-        (TaskState::Failed, "bad", "failed"),
-    ];
+/// Tasks by state in words, and a bar of what is done: `permille` of the work where that is known, else of the tasks.
+pub fn tasks_bar<'a>(stages: impl Iterator<Item = &'a StageProgress>, permille: Option<u64>) -> Markup {
+    const STATES: [(TaskState, &str); 3] =
+        [(TaskState::Succeeded, "done"), (TaskState::Running, "running"), (TaskState::Failed, "failed")];
     let (mut numbers, mut total, mut again) = ([0u64; 3], 0u64, 0u64);
     for stage in stages {
         let told = |state| stage.tasks.iter().filter(|task| task.state() == state).count() as u64;
@@ -269,12 +266,20 @@ pub fn tasks_bar<'a>(stages: impl Iterator<Item = &'a StageProgress>) -> Markup 
         again += u64::from(stage.again);
     }
     let pending = total.saturating_sub(numbers.iter().sum());
-    let named = STATES.iter().zip(numbers).map(|((_, class, word), n)| (*class, *word, n));
-    let named: Vec<_> = named.chain([("track", "pending", pending)]).collect();
+    let named = STATES.iter().map(|(_, word)| *word).zip(numbers).chain([("pending", pending)]);
     let words: Vec<String> =
-        named.iter().filter(|(.., n)| *n > 0).map(|(_, word, n)| format!("{} {word}", count(*n))).collect();
+        named.filter(|(_, n)| *n > 0).map(|(word, n)| format!("{} {word}", count(n))).collect();
     let words = if words.is_empty() { "none".to_owned() } else { words.join(", ") };
-    let parts: Vec<_> = named.iter().map(|(class, _, n)| (*class, *n as usize)).collect();
+    let [done, _, failed] = numbers;
+    let permille = permille.unwrap_or(done * 1000 / total.max(1)).min(1000) as usize;
+    let tone = if failed > 0 {
+        "bad"
+    } else if done < total {
+        "run"
+    } else {
+        "good"
+    };
+    let parts = [(tone, permille), ("track", 1000 - permille)];
     html! {
         span.used { (words) @if again > 0 { span.warn { ", " (count(again)) " run again" } } }
         (parts_bar(&parts, &format!("Tasks: {words}")))
@@ -314,14 +319,13 @@ pub fn executor_row(
 ) -> Markup {
     let end = executor.ended_ms.unwrap_or(0);
     let id = ExecutorId { application: app.id.clone(), number };
-    let usage =
-        view.soft.process_usage(&executor.worker, &ProcessId::Executor(id)).filter(|_| executor.is_live());
+    let usage = view.usage(app, &ProcessId::Executor(id));
     html! {
         tr.gone[!executor.is_live()] id=(format!("{}-executor-{number}", app.id)) {
             @if with_application { (cell("Application", html! { a href=(application_path(&app.id)) { code { (app.id) } } })) }
             (cell("Executor", number))
             (cell("State", executor_state(executor.state)))
-            (cell("Worker", host_link(&view.published.state, executor)))
+            (cell("Worker", worker_link(&view.published.state, &executor.worker)))
             (number_cell("Cores", executor.resources.cores))
             (number_cell("Memory", MemorySize::from_mib(executor.resources.memory_mib).to_string()))
             (number_cell("Used", memory_used(usage.as_ref())))
@@ -338,7 +342,7 @@ pub fn executor_row(
 pub fn memory_used(usage: Option<&ProcessUsage>) -> Markup {
     html! {
         @if let Some(usage) = usage {
-            (bytes(usage.memory_bytes)) " " span.quiet { "peak " (bytes(usage.memory_peak_bytes)) }
+            @if usage.memory_bytes > 0 { (bytes(usage.memory_bytes)) " " } span.quiet { "peak " (bytes(usage.memory_peak_bytes)) }
         } @else { "–" }
     }
 }

@@ -1,15 +1,17 @@
 //! All applications, page by page.
 
 use super::figures::peak::peak_cores;
-use super::format::{count, decimal, duration, moment, running_for};
-use super::layout::{Live, Page, Section, application_state, bar, cell, head, number_cell, on_page, pager};
+use super::format::{count, decimal, duration, moment, plural, running_for};
+use super::layout::{
+    Live, Page, Section, application_state, cell, head, number_cell, on_page, pager, parts_bar,
+};
 use super::{View, application_path};
 use axum::extract::Query;
 use axum::response::Response;
 use firesteel_common::ApplicationState;
 use firesteel_master_core::{Application, spent};
 use firesteel_master_node::access::Access;
-use firesteel_proto::progress::{done, eta};
+use firesteel_proto::progress::eta;
 use firesteel_proto::v1::{JobProgress, TaskState};
 use maud::{Markup, html};
 use serde::Deserialize;
@@ -104,8 +106,8 @@ fn form(view: &View, filter: &Filter) -> Markup {
 
 pub fn table(view: &View, caption: &str, apps: &[Arc<Application>]) -> Markup {
     html! {
-        table {
-            (head(caption, &["Application", "User", "State", "Progress", "#Executors", "#Cores", "#Core-s", "#GiB-s", "#Submitted", "#Duration", ""]))
+        table.applications {
+            (head(caption, &["Application", "User", "State", "Progress or outcome", "#Executors", "#Bill", "#Duration", ""]))
             tbody { @for app in apps { (row(view, app)) } }
         }
     }
@@ -123,17 +125,18 @@ fn row(view: &View, app: &Application) -> Markup {
             }))
             (cell("User", html! { span.name { (app.spec.user) } }))
             (cell("State", state(view, app)))
-            (cell("Progress", html! { @if app.state == ApplicationState::Running { (progress(view, app)) } }))
-            (number_cell("Executors", html! { @if live { (executors) " / " (app.executor_target()) } @else { "–" } }))
-            (number_cell("Cores", html! {
-                @if live { (app.held().cores) span.quiet { " max " (peak) } } @else { span.quiet { "max " } (peak) }
+            (cell("Progress", progress(view, app)))
+            (number_cell("Executors", html! {
+                @if live { div { (executors) " / " (app.executor_target()) } }
+                div.quiet { @if live { (plural(app.held().cores.into(), "core")) } @else { "max " (plural(peak, "core")) } }
             }))
-            (number_cell("Core-s", decimal(spent.core_seconds())))
-            (number_cell("GiB-s", decimal(spent.gib_seconds())))
-            (number_cell("Submitted", moment(app.submitted_ms, view.now_ms)))
-            (number_cell("Duration", match app.ended_ms {
-                Some(ended) => html! { (duration(ended.saturating_sub(app.submitted_ms))) },
-                None => running_for(app.submitted_ms, view.now_ms),
+            (number_cell("Bill", html! { (decimal(spent.core_seconds())) " core-s" div.quiet { (decimal(spent.gib_seconds())) " GiB-s" } }))
+            (number_cell("Duration", html! {
+                @match app.ended_ms {
+                    Some(ended) => (duration(ended.saturating_sub(app.submitted_ms))),
+                    None => (running_for(app.submitted_ms, view.now_ms)),
+                }
+                div.quiet title="Submitted" { (moment(app.submitted_ms, view.now_ms)) }
             }))
             (cell("", html! {
                 @if live && view.may(Access::Operate) {
@@ -150,28 +153,36 @@ fn state(view: &View, app: &Application) -> Markup {
     html! {
         (application_state(app.state))
         @if let Some(position) = why.and_then(|w| w.queue_position) { span.position { " #" (position) } }
-        @if let Some(code) = app.exit_code() { span.position { " exit code " (code) } }
-        @if let Some(why) = why { p.why { (why.text) } }
-        @else if !app.message.is_empty() { p.why { (first_line(&app.message)) } }
+        @if let Some(code) = app.exit_code() { div.position { " exit code " (code) } }
     }
 }
 
-/// The job that goes on: how much of it is done, and how long the rest may take.
+/// Why it waits, how far its statement is, or how it ended.
 fn progress(view: &View, app: &Application) -> Markup {
     let progress = view.progress(&app.id);
     let job =
         progress.as_ref().and_then(|p| p.jobs.iter().rev().find(|job| job.state() == TaskState::Running));
-    html! { @if let Some(job) = job { (job_progress(job, view.now_ms)) } }
+    html! {
+        @if let Some(job) = job.filter(|_| app.state == ApplicationState::Running) { (job_progress(job, view.now_ms, true)) }
+        @if let Some(why) = view.why().get(&app.id) { p.why { (why.text) } }
+        @else if !app.message.is_empty() { p.why.brief { (first_line(&app.message)) } }
+    }
 }
 
-pub fn job_progress(job: &JobProgress, now_ms: u64) -> Markup {
-    let (done, total) = done(job);
+/// `is_alive`: its driver is; what one that is gone has foretold does not come.
+pub fn job_progress(job: &JobProgress, now_ms: u64, is_alive: bool) -> Markup {
+    let left = eta(job, now_ms).filter(|_| is_alive).map(|eta| eta.text(|ms| duration(ms).replace(".0", "")));
+    let read = job.scanned().texts().into_iter().chain(job.rate().filter(|_| is_alive));
     html! {
-        @if total > 0 {
-            span.used { (count(done)) " / " (count(total)) " tasks" }
-            (bar(done, total, &format!("{done} of {total} tasks done")))
+        @if let Some(forecast) = job.forecast {
+            @let (done, percent) = (forecast.permille.min(1000) as usize, format!("{} %", forecast.permille / 10));
+            span.used { strong { (percent) } @if let Some(left) = left { " · " (left) } }
+            (parts_bar(&[("run", done), ("track", 1000 - done)], &percent))
+        } @else if !job.stages.is_empty() {
+            span.used.quiet { "tasks: " } (super::application::tasks_bar(job.stages.iter(), None))
+            @if let Some(left) = left { span.note { (left) } }
         }
-        @if let Some(eta) = eta(job, now_ms) { span.note { (eta.text(duration)) } }
+        @if !job.stages.is_empty() { div.read { @for text in read { span { (text) } } } }
     }
 }
 

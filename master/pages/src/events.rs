@@ -10,9 +10,9 @@ use firesteel_master_node::access::Access;
 use maud::{Markup, html};
 use serde::Deserialize;
 
-const PER_PAGE: usize = 200;
+const PER_PAGE: usize = 50;
 const EVENTS_MAX: usize = 5000;
-const AUDIT_SHOWN: usize = 50;
+const AUDIT_SHOWN: usize = 25;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]

@@ -1,5 +1,6 @@
 //! Numbers and times as people and as machines read them.
 
+pub use firesteel_common::words::{bytes, count, plural};
 use maud::{Markup, html};
 
 const MONTHS: [&str; 12] =
@@ -97,33 +98,4 @@ pub fn decimal(number: f64) -> String {
     } else {
         count(number.round().max(0.0) as u64)
     }
-}
-
-/// `12 KiB`, `12.5 MiB`, `3.1 GiB`
-pub fn bytes(bytes: u64) -> String {
-    let kib = bytes as f64 / 1024.0;
-    match bytes {
-        0..0x10_0000 => format!("{:.0} KiB", kib.ceil()),
-        0x10_0000..0x4000_0000 => format!("{:.1} MiB", kib / 1024.0),
-        _ => format!("{:.1} GiB", kib / 1024.0 / 1024.0),
-    }
-}
-
-/// `1,234,567`
-pub fn count(number: u64) -> String {
-    let digits = number.to_string();
-    let mut text = String::with_capacity(digits.len() + digits.len() / 3);
-    for (at, digit) in digits.chars().enumerate() {
-        if at > 0 && (digits.len() - at).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    text
-}
-
-/// `1 core`, `2 cores`
-pub fn plural(number: u64, singular: &str) -> String {
-    let s = if number == 1 { "" } else { "s" };
-    format!("{} {singular}{s}", count(number))
 }

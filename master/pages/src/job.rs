@@ -1,15 +1,16 @@
 //! One job: its statement and plan, its stages as a graph, as bars in time and as a table.
 
-use super::application::{job_path, stage_path, tasks_bar, took};
+use super::application::{job_path, stage_path, took};
 use super::applications::job_progress;
 use super::figures::gantt::{Scale, stage_span};
 use super::figures::graph::{Graph, Node, layout};
 use super::format::{bytes, count, duration, plural};
 use super::layout::{Live, Page, Section, cell, fact, head, number_cell, path, task_state};
-use super::{Answer, Refusal, View, application_path};
-use axum::extract::Path;
+use super::{Answer, Refusal, View, application_path, work};
+use axum::extract::{Path, RawQuery};
+use axum::response::{IntoResponse, Redirect};
 use firesteel_master_core::Application;
-use firesteel_proto::progress::stage_done;
+use firesteel_proto::progress::{stage_done, statement_number};
 use firesteel_proto::v1::{JobProgress, Progress, StageProgress, TaskState};
 use maud::{Markup, html};
 use std::sync::Arc;
@@ -27,11 +28,11 @@ pub struct Found {
 
 impl Found {
     /// Or the answer to whoever asked. `rest`: what follows the application's id in the path.
-    pub fn job(view: &View, id: &str, job: u32, rest: &str) -> Result<Self, Refusal> {
+    pub fn job(view: &View, id: &str, number: u64, rest: &str) -> Result<Self, Refusal> {
         let app = view.application(id, rest)?;
         let progress = view.progress(&app.id);
         let found = progress.and_then(|progress| {
-            let at = progress.jobs.iter().position(|known| known.id == job)?;
+            let at = progress.jobs.iter().position(|known| statement_number(known.id) == number)?;
             Some((progress, at))
         });
         match found {
@@ -40,9 +41,9 @@ impl Found {
                 Ok(Self { app, progress, at, now_ms })
             }
             None => Err(view.not_found(
-                "No such job",
+                "No such statement",
                 &html! {
-                    p { "No driver has told this master about job " (job) " of " a href=(application_path(&app.id)) { (app.id) } "." }
+                    p { "No driver has told this master about statement " (number) " of " a href=(application_path(&app.id)) { (app.id) } "." }
                     (view.role_notice())
                 },
             )
@@ -73,29 +74,48 @@ impl Found {
     }
 }
 
-pub async fn page(view: View, Path((id, job)): Path<(String, u32)>) -> Answer {
-    let found = Found::job(&view, &id, job, &format!("/job/{job}"))?;
-    let Some(job) = found.of() else { return Ok(view.not_found("No such job", &html! {})) };
-    let title = format!("Job {} of {}", job.id, found.app.spec.name);
+/// Addresses of 0.1.0 name a statement by its id.
+pub async fn by_id(
+    view: View,
+    Path((id, rest)): Path<(String, String)>,
+    RawQuery(query): RawQuery,
+) -> Answer {
+    let (job, below) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    let Some(job) = job.parse().ok().filter(|_| below.chars().all(|c| c == '/' || c.is_ascii_alphanumeric()))
+    else {
+        return Ok(view.not_found("No such statement", &html! {}));
+    };
+    let (app, query) = (
+        view.application(&id, &format!("/job/{rest}"))?,
+        query.map(|query| format!("?{query}")).unwrap_or_default(),
+    );
+    Ok(Redirect::permanent(&format!("{}{below}{query}", job_path(&app, job))).into_response())
+}
+
+pub async fn page(view: View, Path((id, job)): Path<(String, u64)>) -> Answer {
+    let found = Found::job(&view, &id, job, &format!("/statement/{job}"))?;
+    let Some(job) = found.of() else { return Ok(view.not_found("No such statement", &html! {})) };
+    let title = format!("Statement {} of {}", statement_number(job.id), found.app.spec.name);
     let page = Page::new(&title, Section::Applications, found.live())
         .part("head", &heading(&view, &found, job))
         .part("statement", &statement(job))
+        .part("stages", &stages(&found, job))
+        .part("operators", &work::operators(&found, job, &job.stages))
         .part("graph", &graph(&found, job))
-        .part("times", &times(&found, job))
-        .part("stages", &stages(&found, job));
+        .part("times", &times(&found, job));
     Ok(view.page(page))
 }
 
 fn heading(view: &View, found: &Found, job: &JobProgress) -> Markup {
     html! {
-        (path(&found.steps(), &format!("Job {}", job.id)))
+        (path(&found.steps(), &format!("Statement {}", statement_number(job.id))))
         (view.role_notice())
-        h1 { "Job " (job.id) " " (task_state(job.state())) }
+        h1 { "Statement " (statement_number(job.id)) " " (task_state(job.state())) }
         dl.facts {
             (fact("Duration", took(job.started_ms, job.ended_ms, found.live() == Live::Often, found.now_ms)))
             @if job.rows > 0 { (fact("Rows", count(job.rows))) }
-            @if !job.mode.is_empty() { (fact("Mode", html! { span.name { (job.mode) } })) }
-            @if !job.stages.is_empty() { (fact("Progress", job_progress(job, found.now_ms))) }
+            @if !job.mode.is_empty() { div.wide { dt { "Mode" } dd { (job.mode) } } }
+            @if !job.stages.is_empty() { div.wide { dt { "Progress" } dd { (job_progress(job, found.now_ms, found.live() == Live::Often)) } } }
             @if job.restarts > 0 { (fact("Started again", plural(job.restarts.into(), "time"))) }
         }
         @if !job.error.is_empty() { section.card.final.bad { h2 { "Why it failed" } pre { (job.error) } } }
@@ -106,7 +126,7 @@ fn statement(job: &JobProgress) -> Markup {
     let text = if job.statement.is_empty() { &job.description } else { &job.statement };
     html! {
         section {
-            h2 { "Statement" }
+            h2.hidden { "Text" }
             pre.sql tabindex="0" { (text) }
             @if !job.plan.is_empty() {
                 details id="plan" { summary { "Plan" } pre.plan tabindex="0" { (job.plan) } }
@@ -115,10 +135,11 @@ fn statement(job: &JobProgress) -> Markup {
     }
 }
 
-const NODE_WIDTH: usize = 190;
+// The graph runs downwards: queries are deep rather than wide, and pages scroll that way.
+const NODE_WIDTH: usize = 230;
 const NODE_HEIGHT: usize = 62;
-const COLUMN: usize = 250;
-const ROW: usize = 82;
+const COLUMN: usize = 246;
+const ROW: usize = 94;
 
 fn graph(found: &Found, job: &JobProgress) -> Markup {
     let Some(graph) = layout(job) else { return html! {} };
@@ -128,8 +149,8 @@ fn graph(found: &Found, job: &JobProgress) -> Markup {
         section {
             h2 { "Stage graph" }
             div.drawing tabindex="0" role="group" aria-label="Graph of the stages, scrolls" {
-                svg.graph width=(width) height=(height) viewBox=(format!("0 0 {width} {height}")) role="group"
-                    aria-label=(format!("{} stages, each right of those that it reads; the table below has the same", job.stages.len())) {
+                svg.graph.fits[graph.columns <= 3].(if graph.columns <= 7 { "fits-wide" } else { "" }) width=(width) height=(height) viewBox=(format!("0 0 {width} {height}")) role="group"
+                    aria-label=(format!("{} stages, each below those that it reads; the table above has the same", job.stages.len())) {
                     @for (from, to) in &graph.edges { (edge(&graph, *from, *to)) }
                     @for node in &graph.nodes {
                         @if let Some(stage) = job.stages.iter().find(|s| s.id == node.stage) { (node_box(found, job, stage, *node)) }
@@ -147,15 +168,15 @@ fn corner(node: Node) -> (usize, usize) {
 fn edge(graph: &Graph, from: usize, to: usize) -> Markup {
     let (Some(from), Some(to)) = (graph.nodes.get(from), graph.nodes.get(to)) else { return html! {} };
     let ((x1, y1), (x2, y2)) = (corner(*from), corner(*to));
-    let (x1, y1, y2) = (x1 + NODE_WIDTH, y1 + NODE_HEIGHT / 2, y2 + NODE_HEIGHT / 2);
-    let bend = x1 + (COLUMN - NODE_WIDTH) / 2;
-    html! { path.edge d=(format!("M{x1} {y1} C{bend} {y1} {} {y2} {x2} {y2}", x2 - (COLUMN - NODE_WIDTH) / 2)) {} }
+    let (x1, y1, x2, bend) =
+        (x1 + NODE_WIDTH / 2, y1 + NODE_HEIGHT, x2 + NODE_WIDTH / 2, y2.saturating_sub(ROW - NODE_HEIGHT));
+    html! { path.edge d=(format!("M{x1} {y1} V{bend} C{x1} {y2} {x2} {bend} {x2} {y2}")) {} }
 }
 
 fn node_box(found: &Found, job: &JobProgress, stage: &StageProgress, node: Node) -> Markup {
     let (x, y) = corner(node);
     let (done, total) = stage_done(stage);
-    let width = if total == 0 { 0.0 } else { done as f64 / total as f64 * (NODE_WIDTH - 20) as f64 };
+    let width = work::permille(stage) as f64 / 1000.0 * (NODE_WIDTH - 20) as f64;
     let tone = tone(stage);
     html! {
         a href=(stage_path(&found.app, job.id, stage.id)) {
@@ -164,7 +185,7 @@ fn node_box(found: &Found, job: &JobProgress, stage: &StageProgress, node: Node)
             rect.node.(tone) x=(x) y=(y) width=(NODE_WIDTH) height=(NODE_HEIGHT) rx="8" {}
             text.title x=(x + 10) y=(y + 19) { "Stage " (stage.id) }
             text.tasks x=(x + NODE_WIDTH - 10) y=(y + 19) text-anchor="end" { (done) " / " (total) }
-            text.what x=(x + 10) y=(y + 37) { (short(&stage.description, 25)) }
+            text.what x=(x + 10) y=(y + 37) { (short(&stage.description, 34)) }
             rect.track x=(x + 10) y=(y + 47) width=(NODE_WIDTH - 20) height="5" rx="2" {}
             rect.(tone) x=(x + 10) y=(y + 47) width=(format!("{width:.1}")) height="5" rx="2" {}
         }
@@ -182,7 +203,7 @@ fn tone(stage: &StageProgress) -> &'static str {
     }
 }
 
-fn short(text: &str, chars_max: usize) -> String {
+pub fn short(text: &str, chars_max: usize) -> String {
     if text.chars().count() <= chars_max {
         return text.to_owned();
     }
@@ -234,7 +255,7 @@ fn stages(found: &Found, job: &JobProgress) -> Markup {
             @if job.stages.is_empty() { p.note { "This statement needs no executor, or has not been planned yet." } }
             @else {
                 table.stages {
-                    (head("Stages", &["Stage", "Description", "Reads", "Tasks", "Output", "#Duration"]))
+                    (head("Stages", &["Stage", "Does", "Tasks", "Input", "Output", "#Computed", "#Waited", "#Duration"]))
                     tbody { @for stage in job.stages.iter().take(STAGES_SHOWN) { (stage_row(found, job, stage)) } }
                 }
             }
@@ -246,15 +267,18 @@ fn stage_row(found: &Found, job: &JobProgress, stage: &StageProgress) -> Markup 
     html! {
         tr id=(format!("stage-{}", stage.id)) {
             (cell("Stage", html! { a href=(stage_path(&found.app, job.id, stage.id)) { "Stage " (stage.id) } }))
-            (cell("Description", html! { span.message { (stage.description) } }))
-            (cell("Reads", html! {
-                @for (n, input) in stage.inputs.iter().take(50).enumerate() {
+            (cell("Does", html! {
+                span.name { (stage.description) }
+                @if !stage.inputs.is_empty() { div.note { "after " @for (n, input) in stage.inputs.iter().take(50).enumerate() {
                     @if n > 0 { ", " }
-                    a href=(stage_path(&found.app, job.id, *input)) { (input) }
-                }
+                    a href=(stage_path(&found.app, job.id, *input)) { "stage " (input) }
+                } } }
             }))
-            (cell("Tasks", tasks_bar(std::iter::once(stage))))
+            (cell("Tasks", work::stage_progress(stage)))
+            (cell("Input", work::input(stage)))
             (cell("Output", output(stage)))
+            (number_cell("Computed", stage.work.as_ref().map_or("–".to_owned(), |work| duration(work.compute_ms))))
+            (number_cell("Waited", stage.work.as_ref().map_or("–".to_owned(), |work| duration(work.waited_ms))))
             (number_cell("Duration", stage_duration(stage, found)))
         }
     }
@@ -264,9 +288,9 @@ fn stage_row(found: &Found, job: &JobProgress, stage: &StageProgress) -> Markup 
 pub fn output(stage: &StageProgress) -> Markup {
     html! {
         @if stage.output_bytes == 0 { "–" } @else {
-            (plural(stage.output_rows, "row")) ", " (bytes(stage.output_bytes))
+            div.used { (bytes(stage.output_bytes)) } div.used { (plural(stage.output_rows, "row")) }
         }
-        @if stage.spilled_bytes > 0 { span.warn { ", " (bytes(stage.spilled_bytes)) " spilled" } }
+        @if stage.spilled_bytes > 0 { div.used.warn { (bytes(stage.spilled_bytes)) " spilled" } }
     }
 }
 
@@ -283,5 +307,5 @@ pub fn stage_duration(stage: &StageProgress, found: &Found) -> Markup {
 
 /// For the pages below a job.
 pub fn job_step(found: &Found, job: &JobProgress) -> (String, String) {
-    (job_path(&found.app, job.id), format!("Job {}", job.id))
+    (job_path(&found.app, job.id), format!("Statement {}", statement_number(job.id)))
 }

@@ -82,6 +82,7 @@ pub struct Page {
     section: Section,
     pub live: Live,
     pub parts: Vec<Part>,
+    pub fixed: Option<&'static str>,
 }
 
 /// This master's part in the group.
@@ -94,13 +95,18 @@ pub enum Role {
 
 impl Page {
     pub fn new(title: &str, section: Section, live: Live) -> Self {
-        Self { title: title.to_owned(), section, live, parts: Vec::new() }
+        Self { title: title.to_owned(), section, live, parts: Vec::new(), fixed: None }
     }
 
     /// Adds a part, in the order in which they are shown.
     pub fn part(mut self, name: &'static str, content: &Markup) -> Self {
         self.parts.push(Part { name, html: content.0.clone() });
         self
+    }
+
+    /// Adds a part that updates leave alone, because the reader writes in it.
+    pub fn fixed(self, name: &'static str, content: &Markup) -> Self {
+        Self { fixed: Some(name), ..self.part(name, content) }
     }
 
     pub fn render(&self, view: &View) -> Markup {

@@ -6,6 +6,8 @@ pub mod api;
 mod application;
 mod applications;
 pub mod assets;
+mod console;
+mod curve;
 mod environment;
 mod events;
 mod executors;
@@ -23,11 +25,12 @@ mod masters;
 mod metrics;
 mod overview;
 pub mod panics;
+mod run;
 pub mod security;
-mod sql;
 mod stage;
 mod task;
 pub mod usage;
+mod work;
 mod workers;
 
 pub use environment::Environment;
@@ -131,10 +134,15 @@ fn pages(context: &WebContext) -> Router<WebContext> {
         .route("/", get(overview::page))
         .route("/apps", get(applications::page))
         .route("/app/{id}", get(application::page))
-        .route("/app/{id}/job/{job}", get(job::page))
-        .route("/app/{id}/job/{job}/stage/{stage}", get(stage::page))
-        .route("/app/{id}/job/{job}/stage/{stage}/task/{task}", get(task::page))
+        .route("/app/{id}/statement/{number}", get(job::page))
+        .route("/app/{id}/statement/{number}/stage/{stage}", get(stage::page))
+        .route("/app/{id}/statement/{number}/stage/{stage}/task/{task}", get(task::page))
         .route("/app/{id}/log/{process}", get(logs::page))
+        .route("/app/{id}/job/{*rest}", get(job::by_id))
+        .route(
+            "/sql/{id}/{number}/{format}",
+            get(console::download::file).layer(axum::Extension(live::Slots::default())),
+        )
         .route("/executors", get(executors::page))
         .route("/workers", get(workers::list_page))
         .route("/worker/{id}", get(workers::page))
@@ -142,7 +150,7 @@ fn pages(context: &WebContext) -> Router<WebContext> {
         .route("/masters", get(masters::page))
         .route("/events", get(events::page))
         .route("/environment", get(environment::page))
-        .route("/sql/{id}", get(sql::result_page))
+        .route("/sql/{id}", get(console::result_page))
         .fallback(unknown_page)
         .layer(axum::middleware::from_fn_with_state(context.clone(), history::load))
 }
@@ -164,7 +172,7 @@ fn actions() -> Router<WebContext> {
         .route("/app/{id}/resume", post(actions::resume))
         .route("/worker/{id}/drain", get(actions::drain_page).merge(post(actions::drain)))
         .route("/worker/{id}/undrain", get(actions::undrain_page).merge(post(actions::undrain)))
-        .route("/sql", get(sql::page).merge(post(sql::submit)))
+        .route("/sql", get(console::page).merge(post(console::submit)))
 }
 
 /// Everything as of one moment, so that the parts of a page agree.
@@ -217,6 +225,26 @@ impl View {
             Some(Ok(progress)) => Some(progress).filter(|progress| **progress != Progress::default()),
             _ => self.soft.latest_progress(id),
         }
+    }
+
+    fn consumption(&self, app: &Application) -> Arc<firesteel_master_node::consumption::Consumption> {
+        self.history
+            .as_ref()
+            .and_then(|history| history.consumption(app))
+            .unwrap_or_else(|| self.soft.consumption(&app.id))
+    }
+
+    /// What a process takes, or has taken.
+    fn usage(
+        &self,
+        app: &Application,
+        id: &firesteel_common::ProcessId,
+    ) -> Option<firesteel_proto::v1::ProcessUsage> {
+        let live = app
+            .process(id)
+            .filter(|process| process.is_live())
+            .and_then(|process| self.soft.process_usage(&process.worker, id));
+        live.or_else(|| self.consumption(app).processes.get(&id.name()).copied())
     }
 
     /// Why the record of an ended application does not answer.
@@ -294,7 +322,8 @@ impl View {
         let mut response = Html(text).into_response();
         if page.live != Live::Never {
             let settled = page.live == Live::Settled;
-            response.extensions_mut().insert(Arc::new(Picture { parts: page.parts, settled }));
+            let parts = page.parts.into_iter().filter(|part| page.fixed != Some(part.name)).collect();
+            response.extensions_mut().insert(Arc::new(Picture { parts, settled }));
         }
         response
     }

@@ -160,7 +160,7 @@ fn render(context: &WebContext, headers: &HeaderMap, next: &str, why: Option<&De
         section.card {
             h1 { "Log in" }
             @if let Ok(principal) = &who {
-                p { "You are " strong { (principal.name) } ", who may " (principal.access) "." }
+                p { "You are " strong { (principal.name) } ", with " (principal.access) " access." }
                 @if context.door.tokens.is_some() {
                     form method="post" action="/logout" { button type="submit" { "Log out" } }
                 }

@@ -213,6 +213,42 @@ pub async fn result(view: &View, app: &Arc<Application>) -> Markup {
     }
 }
 
+/// A stretch of a driver's standard output.
+pub(crate) struct Output {
+    chunks: Chunks,
+    offset: u64,
+    end: u64,
+}
+
+impl Output {
+    pub fn open(view: &View, app: &Arc<Application>, offset: u64, bytes: u64) -> Result<Self, Status> {
+        let attempt = app.driver().map_or(0, |(attempt, _)| attempt);
+        let log =
+            Log { app: app.clone(), process: ProcessId::Driver { application: app.id.clone(), attempt } };
+        let request =
+            v1::ReadLogRequest { stream: v1::LogStream::Stdout.into(), offset, ..Default::default() };
+        Ok(Self { chunks: log.read(view, request)?, offset, end: offset.saturating_add(bytes) })
+    }
+
+    /// A gap or an early end is an error.
+    pub async fn next(&mut self) -> Result<Option<Vec<u8>>, Status> {
+        if self.offset == self.end {
+            return Ok(None);
+        }
+        let chunk = tokio::time::timeout(PATIENCE, self.chunks.recv())
+            .await
+            .map_err(|_| Status::deadline_exceeded("the worker has not sent the result in time"))?;
+        let chunk = chunk
+            .transpose()?
+            .filter(|chunk| chunk.next_offset.checked_sub(chunk.data.len() as u64) == Some(self.offset));
+        let mut data =
+            chunk.ok_or_else(|| Status::not_found("a part of the result is gone from its worker"))?.data;
+        data.truncate((self.end - self.offset) as usize);
+        self.offset += data.len() as u64;
+        Ok(Some(data))
+    }
+}
+
 /// As text without what only a terminal understands.
 pub fn shown(bytes: &[u8]) -> String {
     let text = String::from_utf8_lossy(bytes);

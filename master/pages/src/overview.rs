@@ -13,7 +13,7 @@ use maud::{Markup, html};
 
 /// Applications on this page; all of them have pages of their own.
 const ACTIVE_SHOWN: usize = 50;
-const FINISHED_SHOWN: usize = 20;
+const FINISHED_SHOWN: usize = 10;
 const WORKERS_SHOWN: usize = 50;
 const ATTENTION_SHOWN: usize = 12;
 

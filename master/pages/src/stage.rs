@@ -1,14 +1,14 @@
 //! One stage: how its tasks stand, how evenly they take their time, and each of them.
 
-use super::application::{executor_host, stage_path, tasks_bar, took};
+use super::application::{executor_host, stage_path, took};
 use super::figures::gantt::{Scale, by_executor};
 use super::figures::skew::{Skew, skew};
 use super::format::{bytes, count, duration};
 use super::job::{Found, job_step, output, stage_duration};
 use super::layout::{Live, Page, Section, cell, fact, head, number_cell, on_page, pager, path, task_state};
-use super::{Answer, View};
+use super::{Answer, View, work};
 use axum::extract::{Path, Query};
-use firesteel_proto::progress::task_ms;
+use firesteel_proto::progress::{statement_number, task_ms};
 use firesteel_proto::v1::{JobProgress, StageProgress, TaskProgress, TaskState};
 use maud::{Markup, html};
 use serde::Deserialize;
@@ -61,21 +61,25 @@ const STATES: [(TaskState, &str); 4] = [
 
 pub async fn page(
     view: View,
-    Path((id, job, stage)): Path<(String, u32, u32)>,
+    Path((id, job, stage)): Path<(String, u64, u32)>,
     Query(shown): Query<Shown>,
 ) -> Answer {
-    let found = Found::job(&view, &id, job, &format!("/job/{job}/stage/{stage}"))?;
+    let found = Found::job(&view, &id, job, &format!("/statement/{job}/stage/{stage}"))?;
     let (Some(job), Some(stage)) = (found.of(), found.stage(stage)) else {
-        let text = html! { p { "The job has no stage of that number." } };
+        let text = html! { p { "The statement has no stage of that number." } };
         return Ok(view.not_found("No such stage", &text));
     };
-    let page =
-        Page::new(&format!("Stage {} of job {}", stage.id, job.id), Section::Applications, found.live())
-            .part("head", &heading(&view, &found, job, stage))
-            .part("skew", &skew_strip(&view, &found, job, stage))
-            .part("times", &times(&view, &found, stage))
-            .part("filter", &form(&found, job, stage, &shown))
-            .part("tasks", &tasks(&view, &found, job, stage, &shown));
+    let page = Page::new(
+        &format!("Stage {} of statement {}", stage.id, statement_number(job.id)),
+        Section::Applications,
+        found.live(),
+    )
+    .part("head", &heading(&view, &found, job, stage))
+    .part("operators", &work::operators(&found, job, std::slice::from_ref(stage)))
+    .part("skew", &skew_strip(&view, &found, job, stage))
+    .part("times", &times(&view, &found, stage))
+    .part("filter", &form(&found, job, stage, &shown))
+    .part("tasks", &tasks(&view, &found, job, stage, &shown));
     Ok(view.page(page))
 }
 
@@ -87,8 +91,13 @@ fn heading(view: &View, found: &Found, job: &JobProgress, stage: &StageProgress)
         (view.role_notice())
         h1 { "Stage " (stage.id) span.sub { (stage.description) } }
         dl.facts {
-            (fact("Tasks", tasks_bar(std::iter::once(stage))))
+            (fact("Tasks", work::stage_progress(stage)))
             (fact("Duration", stage_duration(stage, found)))
+            @if let Some(done) = &stage.work {
+                (fact("Computed", duration(done.compute_ms)))
+                (fact("Waited", duration(done.waited_ms)))
+                (fact("Input", work::input(stage)))
+            }
             (fact("Output", output(stage)))
             @if stage.attempts > 0 {
                 (fact("Attempts", html! { (count(stage.attempts.into())) @if stage.again > 0 { span.warn { ", " (count(stage.again.into())) " again" } } }))

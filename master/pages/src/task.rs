@@ -10,8 +10,8 @@ use axum::extract::Path;
 use firesteel_proto::v1::{AttemptProgress, TaskProgress, TaskState};
 use maud::{Markup, html};
 
-pub async fn page(view: View, Path((id, job, stage, task)): Path<(String, u32, u32, u32)>) -> Answer {
-    let found = Found::job(&view, &id, job, &format!("/job/{job}/stage/{stage}/task/{task}"))?;
+pub async fn page(view: View, Path((id, job, stage, task)): Path<(String, u64, u32, u32)>) -> Answer {
+    let found = Found::job(&view, &id, job, &format!("/statement/{job}/stage/{stage}/task/{task}"))?;
     let stage = found.stage(stage);
     let known = stage.and_then(|stage| stage.tasks.iter().find(|known| known.index == task));
     let (Some(job), Some(stage), Some(task)) = (found.of(), stage, known) else {
@@ -49,7 +49,7 @@ fn facts(view: &View, found: &Found, task: &TaskProgress) -> Markup {
             (fact("Rows", rows(task)))
             (fact("Bytes", size(task)))
             @if task.spilled_bytes > 0 { (fact("Spilled", html! { span.warn { (bytes(task.spilled_bytes)) } })) }
-            (fact("Attempts", task.attempts))
+            (fact("Attempts", task.attempts.max((task.state() != TaskState::Pending).into())))
         }
     }
 }

@@ -75,16 +75,19 @@ fn table(by: Grouping, lines: &[UsageRow], all: &[UsageRow]) -> Markup {
         Grouping::Day => "Day",
         Grouping::Application => "Application",
     };
-    let most = all.iter().map(|line| line.spent.core_ms).max().unwrap_or(0);
+    let whole = all.iter().map(|line| line.spent.core_ms).fold(0, u64::saturating_add);
+    let mut columns = vec![first, "#Applications", "#Core-seconds", "#GiB-seconds", "Share of core-seconds"];
+    columns.retain(|column| by != Grouping::Application || *column != "#Applications");
     html! {
         table {
-            (head(&format!("Usage by {}", by.name()), &[first, "#Applications", "#Core-seconds", "#GiB-seconds", "Share"]))
+            (head(&format!("Usage by {}", by.name()), &columns))
             tbody { @for line in lines { tr {
                 (cell(first, key(by, line)))
-                (number_cell("Applications", count(line.applications.into())))
+                @if by != Grouping::Application { (number_cell("Applications", count(line.applications.into()))) }
                 (number_cell("Core-seconds", decimal(line.spent.core_seconds())))
                 (number_cell("GiB-seconds", decimal(line.spent.gib_seconds())))
-                (cell("Share", bar(line.spent.core_ms, most, "of the largest")))
+                @let share = format!("{:.0} %", line.spent.core_ms as f64 * 100.0 / whole.max(1) as f64);
+                (cell("Share", html! { span.used { (share) } (bar(line.spent.core_ms, whole, &share)) }))
             } } }
         }
     }

@@ -59,7 +59,7 @@ fn work() -> Progress {
         statement: "SELECT 1;".into(),
         ..Default::default()
     };
-    Progress { jobs: vec![job], at_ms: 2_000, notices: vec![] }
+    Progress { jobs: vec![job], at_ms: 2_000, notices: vec![], cached: Vec::new(), console: None }
 }
 
 /// A master with a worker, on which an application runs that has told of its work.

@@ -1,13 +1,13 @@
 //! The pages as a browser sees them.
 
-use crate::axe::Axe;
-use crate::chromium::{Browser, Look, program};
 use crate::demo::{Demo, progress};
 use crate::web::Cluster;
 use crate::web_live::large;
 use firesteel_master::consensus::Published;
 use firesteel_master::web::router;
 use firesteel_master_core::Command;
+use firesteel_tests::axe::Axe;
+use firesteel_tests::chromium::{Browser, Look, program};
 use std::io::Write;
 use std::path::PathBuf;
 use std::time::Instant;
@@ -63,9 +63,9 @@ impl Served {
             ("overview", "/".into()),
             ("applications", "/apps".into()),
             ("application", app.clone()),
-            ("job", format!("{app}/job/1")),
-            ("stage", format!("{app}/job/1/stage/3")),
-            ("task", format!("{app}/job/1/stage/3/task/7")),
+            ("job", format!("{app}/statement/2")),
+            ("stage", format!("{app}/statement/2/stage/3")),
+            ("task", format!("{app}/statement/2/stage/3/task/7")),
             ("executors", "/executors".into()),
             ("workers", "/workers".into()),
             ("worker", format!("/worker/{}", self.demo.worker)),
@@ -77,8 +77,8 @@ impl Served {
             ("kill", format!("{app}/kill")),
             ("log", format!("{app}/log/executor-0")),
             ("hostile", hostile.clone()),
-            ("hostile-job", format!("{hostile}/job/1")),
-            ("hostile-task", format!("{hostile}/job/1/stage/3/task/7")),
+            ("hostile-job", format!("{hostile}/statement/2")),
+            ("hostile-task", format!("{hostile}/statement/2/stage/3/task/7")),
         ]
     }
 }
@@ -146,7 +146,7 @@ async fn a_page_that_is_open_changes_in_place() {
     browser.look(Look { dark: false, width: 1000, script: true }).await;
 
     // What the reader has opened and where they are stays.
-    open_live(&mut browser, &format!("{app}/job/1")).await;
+    open_live(&mut browser, &format!("{app}/statement/2")).await;
     browser.eval("document.querySelector('#plan').open = true; window.scrollTo(0, 200); window.same = document.querySelector('h1'); 0").await;
     let now_ms = served.demo.cluster.now_ms;
     let mut told = progress(now_ms, "SELECT 1");

@@ -1,9 +1,9 @@
 //! What is done in a browser, by clicks, against a whole master.
 
 use crate::browser::{LIVE, open_live};
-use crate::chromium::{Browser, Look, program};
 use crate::harness::{FakeLogs, FakeWorker, Master, client_spec};
 use firesteel_proto::v1;
+use firesteel_tests::chromium::{Browser, Look, program};
 
 const RUNNING: v1::ExecutorState = v1::ExecutorState::Running;
 const SCRIPTED: Look = Look { dark: false, width: 1280, script: true };
@@ -119,7 +119,7 @@ async fn a_page_that_is_open_goes_on_after_a_restart_of_the_master() {
 
 const RESULT: &str = "n_name,revenue\n<b>PERU</b>,12\n";
 
-/// From the empty form to the downloaded result.
+/// From the empty form to the downloaded result, with a driver of 0.1.0, which does not tell where its results are.
 async fn run_in_the_console(browser: &mut Browser, look: Look) {
     let master = Master::start_patient().await;
     let logs = FakeLogs::serve().await;
@@ -128,12 +128,16 @@ async fn run_in_the_console(browser: &mut Browser, look: Look) {
     browser.look(look).await;
     browser.open(&format!("{ui}/sql")).await;
     browser.write("#script", "SELECT n_name, revenue FROM nations;").await;
+    browser.click("Executors and settings").await;
     browser.write("[name=name]", "by nation").await;
     browser.follow("Run").await;
     let at = browser.at().await;
     let id = at.strip_prefix("/sql/").expect("the page of what was submitted").to_owned();
     let spec = master.status(&id).await.spec.unwrap();
-    assert_eq!(master.artifact(&spec.artifact).await.unwrap(), b"SELECT n_name, revenue FROM nations;");
+    assert_eq!(
+        master.artifact(&spec.artifact).await.unwrap(),
+        b"SELECT n_name, revenue FROM nations;\n-- tables of the console: []"
+    );
     assert_eq!(spec.name, "by nation");
 
     let driver = |launch: &v1::Launch| launch.process.as_ref().is_some_and(|p| p.name == "driver-0");
@@ -148,7 +152,7 @@ async fn run_in_the_console(browser: &mut Browser, look: Look) {
     assert_eq!(browser.complaints(&ui), Vec::<String>::new());
     assert_eq!(browser.at().await, at);
     let (name, result) = browser.download("Download").await;
-    assert_eq!(result, RESULT);
+    assert_eq!(result, RESULT.as_bytes());
     assert_eq!(name, format!("{}-driver-0.stdout.txt", application.application_id));
     drop(worker);
     master.stop().await;

@@ -1,12 +1,12 @@
 //! What a hostile site, a hostile name for this host and hostile text can do in a browser: nothing.
 
 use crate::browser::open_live;
-use crate::chromium::{Browser, Look, program};
 use crate::harness::{FakeLogs, FakeWorker, Master, client_spec, cluster_spec};
 use axum::Router;
 use axum::response::Html;
 use axum::routing::get;
 use firesteel_proto::v1;
+use firesteel_tests::chromium::{Browser, Look, program};
 use tokio::net::TcpListener;
 
 const SCRIPTED: Look = Look { dark: false, width: 1280, script: true };
@@ -136,7 +136,7 @@ fn hostile_progress() -> v1::Progress {
         stages: vec![stage],
         ..Default::default()
     };
-    v1::Progress { jobs: vec![job], at_ms: 1000, notices: vec![text()] }
+    v1::Progress { jobs: vec![job], at_ms: 1000, notices: vec![text()], cached: Vec::new(), console: None }
 }
 
 #[tokio::test]
@@ -170,7 +170,7 @@ async fn hostile_text_is_text_on_every_page() {
     let mut browser = Browser::start(&program).await;
     browser.look(SCRIPTED).await;
     let app = format!("/app/{id}");
-    let job = format!("{app}/job/1");
+    let job = format!("{app}/statement/2");
     let live = [
         "/".to_owned(),
         "/apps".into(),

@@ -1,9 +1,9 @@
 //! Logging in and out with a browser, over TLS, and what each access is shown.
 
 use crate::browser::{LIVE, open_live};
-use crate::chromium::{Browser, Look, program};
 use crate::harness::{FakeWorker, client_spec};
 use crate::security::Secured;
+use firesteel_tests::chromium::{Browser, Look, program};
 
 /// Everything on a page that only somebody who may operate can use.
 const ACTS: &str = "[...document.querySelectorAll('form[method=post], a[href$=\"/kill\"], a[href$=\"/drain\"], a[href=\"/sql\"]')]

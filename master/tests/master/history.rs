@@ -35,7 +35,7 @@ fn work() -> Progress {
         plan: "Scan: t".into(),
         ..Default::default()
     };
-    Progress { jobs: vec![job], at_ms: 30, notices: vec![] }
+    Progress { jobs: vec![job], at_ms: 30, notices: vec![], cached: Vec::new(), console: None }
 }
 
 /// An application that has run, told of its work, and ended.

@@ -38,7 +38,13 @@ async fn live(channel: Channel, number: u32) -> String {
         token: submitted.token,
         success: true,
         message: String::new(),
-        progress: Some(Progress { jobs: vec![job], at_ms: 1, notices: vec![] }),
+        progress: Some(Progress {
+            jobs: vec![job],
+            at_ms: 1,
+            notices: vec![],
+            cached: Vec::new(),
+            console: None,
+        }),
     };
     DriversClient::new(channel).finish(request).await.unwrap();
     submitted.application_id

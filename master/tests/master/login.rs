@@ -98,7 +98,7 @@ async fn a_session_lasts_until_the_logout_or_the_end_of_the_token() {
     assert_eq!(page.get("/", &[("cookie", &forged)]).await, StatusCode::UNAUTHORIZED);
     let shown = page.ask("GET", "/login", &[("cookie", &cookie)], "").await;
     let shown = to_bytes(shown.into_body(), usize::MAX).await.unwrap();
-    assert!(String::from_utf8_lossy(&shown).contains("who may operate"));
+    assert!(String::from_utf8_lossy(&shown).contains("with operate access"));
     let leave = [("cookie", cookie.as_str()), ("sec-fetch-site", "same-origin")];
     assert_eq!(page.ask("POST", "/logout", &leave, "").await.status(), StatusCode::SEE_OTHER);
     assert_eq!(page.get("/", &[("cookie", &cookie)]).await, StatusCode::UNAUTHORIZED);

@@ -1,12 +1,10 @@
 //! The master from outside: its program, and its services and pages in this process.
 
 mod api;
-mod axe;
 mod browser;
 mod browser_acts;
 mod browser_attacks;
 mod browser_login;
-mod chromium;
 mod daemon;
 mod demo;
 mod elastic;

@@ -56,6 +56,23 @@ fn extreme(n: u64, early: bool, on: bool) -> Progress {
         running: if on { 20 } else { 0 },
         started_ms: if early { 0 } else { n },
         ended_ms: if early { 1 } else { ended_ms },
+        work: Some(v1::StageWork {
+            scanned: Some(v1::Scanned { rows: n, total_rows: n, bytes: n, total_bytes: n }),
+            received_rows: n,
+            compute_ms: n,
+            waited_ms: n,
+            permille: small,
+            operators: vec![
+                v1::OperatorWork {
+                    depth: small,
+                    rows: n,
+                    compute_ms: n,
+                    spilled_bytes: n,
+                    ..Default::default()
+                };
+                2
+            ],
+        }),
     };
     let job = |id| JobProgress {
         id,
@@ -66,11 +83,24 @@ fn extreme(n: u64, early: bool, on: bool) -> Progress {
         stages: vec![stage(u32::MAX - 2), stage(u32::MAX - 1), stage(u32::MAX)],
         rows: n,
         restarts: small,
+        forecast: early.then_some(v1::Forecast {
+            permille: small,
+            bytes_per_second: n,
+            rows_per_second: n,
+            least_ms: n,
+            most_ms: n,
+        }),
         mode: "staged (auto)".into(),
         statement: "SELECT 1;".into(),
         ..Default::default()
     };
-    Progress { jobs: vec![job(u32::MAX - 1), job(u32::MAX)], at_ms: n, notices: vec![] }
+    Progress {
+        jobs: vec![job(u32::MAX - 1), job(u32::MAX)],
+        at_ms: n,
+        notices: vec![],
+        cached: Vec::new(),
+        console: None,
+    }
 }
 
 /// Ends before beginnings, too.
@@ -104,11 +134,11 @@ fn addresses(id: &str) -> Vec<String> {
             .into();
     all.extend([
         app.clone(),
-        format!("{app}/job/{job}"),
-        format!("{app}/job/{job}/stage/{stage}"),
-        format!("{app}/job/{job}/stage/{stage}?sort=duration"),
-        format!("{app}/job/{job}/stage/{stage}?sort=bytes"),
-        format!("{app}/job/{job}/stage/{stage}/task/{}", u32::MAX),
+        format!("{app}/statement/4294967296"),
+        format!("{app}/statement/4294967296/stage/{stage}"),
+        format!("{app}/statement/4294967296/stage/{stage}?sort=duration"),
+        format!("{app}/statement/4294967296/stage/{stage}?sort=bytes"),
+        format!("{app}/statement/4294967296/stage/{stage}/task/{}", u32::MAX),
         "/api/v1/applications".to_owned(),
         api.clone(),
         format!("{api}/jobs"),

@@ -126,7 +126,12 @@ async fn an_application_is_its_submitters_whoever_it_says() {
     let (ana, eve) = (secured.user("operate"), secured.user("eve"));
     let spec = || v1::ApplicationSpec { user: "somebody".into(), ..client_spec(1) };
     let submit = async |master: &Master| {
-        let request = v1::SubmitApplicationRequest { spec: Some(spec()), key: "nightly".into(), ticket: 0 };
+        let request = v1::SubmitApplicationRequest {
+            spec: Some(spec()),
+            key: "nightly".into(),
+            ticket: 0,
+            timeout_ms: 0,
+        };
         master.client().await.submit_application(request).await.map(tonic::Response::into_inner)
     };
     let first = submit(secured.as_(ana.clone()).await).await.unwrap();

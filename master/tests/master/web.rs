@@ -196,7 +196,10 @@ impl Cluster {
             ..Default::default()
         };
         let notices = vec![format!("out of reach {HOSTILE}")];
-        self.soft.set_progress(id, Progress { jobs: vec![job], at_ms: self.now_ms, notices });
+        self.soft.set_progress(
+            id,
+            Progress { jobs: vec![job], at_ms: self.now_ms, notices, cached: Vec::new(), console: None },
+        );
     }
 
     pub fn published(&self) -> Published {
@@ -392,12 +395,12 @@ async fn an_application_page_shows_why_executors_jobs_and_tasks() {
         "started again once",
         r#"<p class="notice">out of reach "#,
         "1 done, 449 running",
-        &format!(r#"href="{path}/job/3""#),
+        &format!(r#"href="{path}/statement/4""#),
     ]);
 
-    let job = cluster.get(&format!("{path}/job/3")).await;
-    job.has(&["1 done, 449 running", "When they ran", &format!(r#"href="{path}/job/3/stage/2""#)]);
-    let stage = format!("{path}/job/3/stage/2");
+    let job = cluster.get(&format!("{path}/statement/4")).await;
+    job.has(&["1 done, 449 running", "When they ran", &format!(r#"href="{path}/statement/4/stage/2""#)]);
+    let stage = format!("{path}/statement/4/stage/2");
     let first = cluster.get(&stage).await;
     first.has(&["tasks 1 to 200 of 450", "1.5 s", "page=1", "How evenly they run", "95 % within"]);
     let last = cluster.get(&format!("{stage}?page=99")).await;
@@ -408,15 +411,17 @@ async fn an_application_page_shows_why_executors_jobs_and_tasks() {
     done.has_not(&["tasks 1 to", r#"id="task-1""#]);
     cluster.get(&format!("{stage}/task/0")).await.has(&["succeeded", "1.5 s", "Attempts"]);
     for (missing, text) in [
-        (format!("{path}/job/9"), "No such job"),
-        (format!("{path}/job/3/stage/9"), "No such stage"),
+        (format!("{path}/statement/10"), "No such statement"),
+        (format!("{path}/statement/4/stage/9"), "No such stage"),
         (format!("{stage}/task/999"), "No such task"),
     ] {
         let page = cluster.get(&missing).await;
         assert_eq!(page.status, StatusCode::NOT_FOUND, "{missing}");
         page.has(&[text]);
     }
-    let odd = cluster.get(&format!("{path}/job/x")).await;
+    let old = cluster.get(&format!("{path}/job/1/stage/3?sort=bytes")).await;
+    assert_eq!(old.headers["location"], format!("{path}/statement/2/stage/3?sort=bytes"));
+    let odd = cluster.get(&format!("{path}/statement/x")).await;
     assert_eq!(odd.status, StatusCode::BAD_REQUEST);
 }
 
@@ -429,7 +434,9 @@ async fn hostile_text_is_inert_everywhere() {
     cluster.progress(&id, 2);
     let at_ms = cluster.now_ms;
     let app = format!("/app/{id}");
-    for path in ["/".to_owned(), app.clone(), format!("{app}/job/3"), format!("{app}/job/3/stage/2")] {
+    for path in
+        ["/".to_owned(), app.clone(), format!("{app}/statement/4"), format!("{app}/statement/4/stage/2")]
+    {
         let page = cluster.get(&path).await;
         page.has(&["&lt;script&gt;alert(1)&lt;/script&gt;&quot;"]);
         page.has_not(&["<script>", "alert(1)</"]);

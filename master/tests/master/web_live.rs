@@ -131,10 +131,16 @@ pub fn large() -> (Cluster, Vec<String>) {
     };
     let state = TaskState::Running.into();
     let job = JobProgress { id: 1, state, stages: vec![stage], ..Default::default() };
-    let progress = Progress { jobs: vec![job], at_ms: cluster.now_ms, notices: vec![] };
+    let progress = Progress {
+        jobs: vec![job],
+        at_ms: cluster.now_ms,
+        notices: vec![],
+        cached: Vec::new(),
+        console: None,
+    };
     cluster.soft.set_progress(&ids[0], progress);
     let app = format!("/app/{}", ids[0]);
-    let (job, stage) = (format!("{app}/job/1"), format!("{app}/job/1/stage/1"));
+    let (job, stage) = (format!("{app}/statement/2"), format!("{app}/statement/2/stage/1"));
     (cluster, vec!["/".into(), "/apps".into(), "/usage".into(), "/events".into(), app, job, stage])
 }
 

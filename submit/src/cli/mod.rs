@@ -32,7 +32,7 @@ submit's: 128 and the number of a signal that ended it. Where that is one of the
     name = "submit",
     version,
     after_help = EXIT_CODES,
-    override_usage = "submit [OPTIONS] SCRIPT.sql\n       submit [OPTIONS] SCRIPT.py [ARGS]…\n       submit [OPTIONS] PROGRAM [ARGS]…\n       submit [OPTIONS] list | status ID | why ID | logs ID | result ID | wait ID… | kill ID… | hold ID… | resume ID…\n       submit [OPTIONS] usage | workers | masters | ui [ID] | doctor | config list | config show | completion SHELL | man",
+    override_usage = "submit [OPTIONS] SCRIPT.sql\n       submit [OPTIONS] -e \"SELECT …\" | - (standard input) | sql (a shell)\n       submit [OPTIONS] SCRIPT.py [ARGS]…\n       submit [OPTIONS] PROGRAM [ARGS]…\n       submit [OPTIONS] list | status ID | why ID | logs ID | result ID | wait ID… | kill ID… | hold ID… | resume ID…\n       submit [OPTIONS] usage | workers | masters | ui [ID] | doctor | config list | config show | completion SHELL | man",
     subcommand_help_heading = "Commands",
     disable_help_subcommand = true,
     args_override_self = true,
@@ -88,10 +88,18 @@ pub fn commands() -> Vec<String> {
 /// # Errors
 /// clap's own, which print themselves (help and version are among them).
 pub fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Error> {
-    let args: Vec<OsString> = args.into_iter().collect();
+    let mut args: Vec<OsString> = args.into_iter().collect();
     let command = Cli::command().color(clap_color(&args));
-    let matches = command.clone().try_get_matches_from(args)?;
+    let matches = command.clone().try_get_matches_from(&args)?;
     let mut cli = Cli::from_arg_matches(&matches)?;
+    // The shell takes a submission's options, also behind its name. A program called `sql` is still submitted.
+    let words = &cli.submission.words;
+    if words.first().is_some_and(|word| word == "sql") && !std::path::Path::new("sql").is_file() {
+        args.remove(args.len() - words.len());
+        cli = parse(args)?;
+        cli.submission.shell = true;
+        return Ok(cli);
+    }
     if let Some(sub) = cli.command.as_ref().filter(|sub| !matches!(sub, Command::Config { .. })) {
         // clap lets an option of the submission stand before a command; it would do nothing there.
         let common = ["master", "properties_file", "security_dir", "quiet", "verbose", "color"];
@@ -121,7 +129,16 @@ pub fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Erro
     if let Some(id) = cli.submission.kill.take() {
         cli.command = Some(Command::Kill { ids: vec![id], yes: false });
     } else if let Some(id) = cli.submission.status.take() {
-        cli.command = Some(Command::Status { id, output: ListFormat::Table, watch: false });
+        let output = match cli.submission.output {
+            None | Some(ResultFormat::Table) => ListFormat::Table,
+            Some(ResultFormat::Json) => ListFormat::Json,
+            Some(ResultFormat::Csv) => {
+                return Err(command
+                    .clone()
+                    .error(clap::error::ErrorKind::InvalidValue, "a status is a table or json"));
+            }
+        };
+        cli.command = Some(Command::Status { id, output, watch: false });
     }
     Ok(cli)
 }
@@ -232,7 +249,11 @@ mod tests {
             matches!(cli("submit --status a").unwrap().command, Some(Command::Status { id, .. }) if id == "a")
         );
         assert!(cli("submit --status a x.sql").is_err());
-        assert!(cli("submit --status a -o json").is_err(), "that would be a result's format");
+        assert!(matches!(
+            cli("submit --status a -o json").unwrap().command,
+            Some(Command::Status { output: ListFormat::Json, .. })
+        ));
+        assert!(cli("submit --status a -o csv").is_err());
     }
 
     #[test]

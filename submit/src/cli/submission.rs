@@ -32,6 +32,14 @@ pub struct Submission {
     /// The SQL script to run, or a PySpark script or a program and its arguments
     #[arg(value_name = "SCRIPT.sql | SCRIPT.py | PROGRAM", trailing_var_arg = true, num_args = 0..)]
     pub words: Vec<OsString>,
+    /// Statements to run instead of a script; a script called - is read from standard input
+    #[arg(short, long, value_name = "SQL", conflicts_with_all = ["words", "kill", "status"], allow_hyphen_values = true)]
+    pub execute: Option<String>,
+
+    /// `submit sql`
+    #[arg(skip)]
+    pub shell: bool,
+
     /// Files that are sent along with a program or a PySpark script and lie in its working directory; may be repeated
     #[arg(long, value_name = "FILE,…", value_delimiter = ',')]
     pub files: Vec<PathBuf>,
@@ -82,17 +90,17 @@ pub struct Submission {
     /// Say where it would run and with what settings, without submitting it
     #[arg(long, conflicts_with = "detach")]
     pub dry_run: bool,
-    /// Kill the application when it has not ended in this time: 90s, 10m, 2h
+    /// Kill the application when it has not ended in this time: 90s, 10m, 2h. The master sees to it, also with --detach
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub timeout: Option<Duration>,
-    /// How results are written to standard output; csv and json are the data alone [default: table]
+    /// How results are written to standard output; csv and json (an object per line) are the data alone [default: table]
     #[arg(short, long, value_name = "FORMAT")]
     pub output: Option<ResultFormat>,
     /// Same as `submit kill ID`
     #[arg(long, value_name = "ID", conflicts_with_all = ["status", "words"])]
     pub kill: Option<String>,
     /// Same as `submit status ID`
-    #[arg(long, value_name = "ID", conflicts_with_all = ["words", "output"])]
+    #[arg(long, value_name = "ID", conflicts_with = "words")]
     pub status: Option<String>,
     #[arg(long, hide = true)]
     pub class: Option<OsString>,

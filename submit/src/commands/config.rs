@@ -42,7 +42,11 @@ pub fn show(settings: &Settings, origin: bool) -> Result<Exit, Failure> {
             // Lines for a properties file, where stars would be taken for the secret.
             let mark = |is_whole| if is_whole { "" } else { "# " };
             let line = |(p, all): (Property, &Property)| {
-                format!("{}{}\n", mark(p.value == all.value), property_line(&p.key, &p.value))
+                format!(
+                    "{}{}\n",
+                    mark(p.value == all.value && !depends_on_script(&p)),
+                    property_line(&p.key, &p.value)
+                )
             };
             shown.map(line).collect()
         }
@@ -53,4 +57,9 @@ pub fn show(settings: &Settings, origin: bool) -> Result<Exit, Failure> {
 fn redacted(property: &Property) -> Property {
     let value = redacted_value(&property.key, &property.value).into_owned();
     Property { value, ..property.clone() }
+}
+
+/// Such a default, read back from a file, would count for every script and program.
+fn depends_on_script(property: &Property) -> bool {
+    property.origin == "built-in" && property.key == firesteel_common::settings::NAME.about.name
 }

@@ -45,7 +45,11 @@ async fn kill(cluster: &Cluster, id: &str, user: &str) -> Result<String, Failure
     let mut unsure = false;
     let asked = cluster
         .request(async |leader| {
-            let request = KillApplicationRequest { application_id: id.to_owned(), user: user.to_owned() };
+            let request = KillApplicationRequest {
+                is_timeout: false,
+                application_id: id.to_owned(),
+                user: user.to_owned(),
+            };
             let answer = client(&leader).kill_application(request).await;
             unsure |= answer.as_ref().is_err_and(may_have_been_done);
             answer

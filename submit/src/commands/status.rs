@@ -10,7 +10,7 @@ use crate::output::print;
 use crate::progress::{executor_counts, state_name};
 use firesteel_common::Resources;
 use firesteel_proto::json;
-use firesteel_proto::progress::done;
+use firesteel_proto::progress::{done, statement_number};
 use firesteel_proto::v1::{ApplicationState, ApplicationStatus, DeployMode, ExecutorInfo, JobProgress};
 use std::io::IsTerminal;
 use tokio::sync::mpsc;
@@ -143,6 +143,33 @@ fn render(status: &ApplicationStatus, now_ms: u64) -> String {
         let running = executor_counts(status).0;
         field("executors", format!("{running} of {}{each}", status.executor_target));
     }
+    for (progress, job) in
+        status.progress.iter().flat_map(|progress| progress.jobs.iter().map(move |job| (progress, job)))
+    {
+        if job.forecast.is_some() && status.state() == ApplicationState::Running {
+            field(
+                "progress",
+                crate::progress::running_job(
+                    format!("statement {}", statement_number(job.id)),
+                    job,
+                    progress.at_ms,
+                )
+                .join(" · "),
+            );
+        }
+    }
+    let usage = || status.executors.iter().filter_map(|executor| executor.usage);
+    if let Some(peak) = usage().map(|usage| usage.memory_peak_bytes).max() {
+        let cpu_ms = usage().fold(0u64, |sum, usage| sum.saturating_add(usage.cpu_ms));
+        field(
+            "used",
+            format!(
+                "{} of CPU time; at most {} per executor",
+                between(0, cpu_ms),
+                firesteel_common::words::bytes(peak)
+            ),
+        );
+    }
     field("page", one_line(&status.ui_url));
     if !status.executors.is_empty() {
         text.push('\n');
@@ -157,7 +184,7 @@ fn render(status: &ApplicationStatus, now_ms: u64) -> String {
     let jobs = status.progress.as_ref().map_or(&[][..], |progress| &progress.jobs);
     if !jobs.is_empty() {
         text.push('\n');
-        let rows = jobs.iter().enumerate().map(|(i, job)| job_row(i + 1, job, now_ms)).collect();
+        let rows = jobs.iter().map(|job| job_row(job, now_ms)).collect();
         let header = ["STATEMENT", "STATE", "TASKS", "ROWS", "TIME", "SQL", "ERROR"];
         text += &table(&header, &["STATEMENT", "TASKS", "ROWS", "TIME"], rows);
     }
@@ -176,11 +203,11 @@ fn executor_row(executor: &ExecutorInfo, now_ms: u64) -> Vec<String> {
     ]
 }
 
-fn job_row(index: usize, job: &JobProgress, now_ms: u64) -> Vec<String> {
+fn job_row(job: &JobProgress, now_ms: u64) -> Vec<String> {
     let (done, total) = done(job);
     let until = if job.ended_ms == 0 { now_ms } else { job.ended_ms };
     vec![
-        index.to_string(),
+        statement_number(job.id).to_string(),
         json::task_state(job.state()).to_owned(),
         if total == 0 { String::new() } else { format!("{done}/{total}") },
         count(job.rows),
@@ -271,7 +298,7 @@ mod tests {
             "submitted   5 s ago\n",
             "executors   1 of 2, each 2 cores, 1 GiB\n",
             "       3  RUNNING  h",
-            "        1  FAILED",
+            "        8  FAILED",
             "SELECT 1",
         ] {
             assert!(text.contains(expected), "{expected:?} in\n{text}");

@@ -4,18 +4,19 @@ use super::list::age;
 use super::table;
 use crate::cli::{ListFormat, WorkersCommand};
 use crate::display::{duration, now_ms, one_line};
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, Failure, warn};
 use crate::master::{Backoff, Cluster, RequestError, client};
 use crate::output::print;
 use crate::user;
 use firesteel_common::MemorySize;
+use firesteel_common::words::{bytes, plural};
 use firesteel_proto::channel::Channel;
 use firesteel_proto::json;
 use firesteel_proto::masters::Leader;
 use firesteel_proto::v1::fleet_client::FleetClient;
 use firesteel_proto::v1::{
-    DrainWorkerRequest, ListWorkersRequest, ListWorkersResponse, UndrainWorkerRequest, WorkerInfo,
-    WorkerStatus,
+    DrainWorkerRequest, GetHandoverRequest, ListWorkersRequest, ListWorkersResponse, UndrainWorkerRequest,
+    WorkerInfo, WorkerStatus,
 };
 use serde_json::Value;
 use std::io::Write;
@@ -82,6 +83,7 @@ async fn wait(cluster: &Cluster, id: &str, timeout: Option<Duration>, quiet: boo
         let workers = workers(cluster).await?.workers;
         match drain(workers.iter().find(|worker| worker.id == id)) {
             Drain::Left => {
+                tell_handover(cluster, id, quiet).await;
                 print(&format!("{} has left\n", one_line(id)))?;
                 return Ok(Exit::Success);
             }
@@ -104,6 +106,34 @@ async fn wait(cluster: &Cluster, id: &str, timeout: Option<Duration>, quiet: boo
             )));
         }
         tokio::time::sleep(backoff.next().min(left)).await;
+    }
+}
+
+/// Says what the masters have of the worker's results and logs, and what only its directory has.
+async fn tell_handover(cluster: &Cluster, id: &str, quiet: bool) {
+    let ask =
+        async |leader| fleet(&leader).get_handover(GetHandoverRequest { worker_id: id.to_owned() }).await;
+    let way_back = "a worker that is started on the same directory serves them again";
+    let Ok(handover) = cluster.request(ask).await.map(tonic::Response::into_inner) else {
+        return warn("the masters do not say which results and logs of this worker they have", way_back);
+    };
+    if handover.applications > 0 && !quiet {
+        let (results, applications) =
+            (plural(handover.results.into(), "result"), plural(handover.applications.into(), "application"));
+        drop(writeln!(
+            std::io::stderr(),
+            "the masters keep {results} and the ends of the logs of {applications} ({})",
+            bytes(handover.bytes)
+        ));
+    }
+    if !handover.left_behind.is_empty() {
+        warn(
+            &format!(
+                "these results stay in the worker's directory alone: {}",
+                handover.left_behind.join(", ")
+            ),
+            way_back,
+        );
     }
 }
 

@@ -3,8 +3,8 @@
 use super::driver::Driver;
 use super::submission::{repetition_hint, submit};
 use super::{
-    Interrupts, Run, end_verb, is_about_the_process, kill, next_redraw, outcome, presence, report_sight,
-    sleep_until,
+    Interrupts, Run, end_verb, is_about_the_process, kill, kill_for, next_redraw, outcome, presence,
+    report_sight, sleep_until,
 };
 use crate::exit::{Exit, Failure};
 use crate::master::{client as client_of, watch};
@@ -48,7 +48,7 @@ async fn run_script(
 ) -> (Option<Driver>, Result<Exit, Failure>) {
     // On a terminal results and the progress line share the screen, so they must pass through one hand.
     let capture = reporter.is_live() && std::io::stdout().is_terminal();
-    let mut driver = match Driver::spawn(run, capture) {
+    let mut driver = match Driver::spawn(run, std::process::Stdio::null(), capture) {
         Ok(driver) => driver,
         Err(failure) => return (None, Err(failure)),
     };
@@ -96,7 +96,7 @@ async fn hand_in(run: &Run, reporter: &Reporter) -> Result<Submitted, Failure> {
 }
 
 /// What has to be done before the application runs.
-async fn uninterrupted<T>(
+pub(super) async fn uninterrupted<T>(
     run: &Run,
     interrupts: &mut Interrupts,
     setup: impl Future<Output = Result<T, Failure>>,
@@ -134,7 +134,7 @@ async fn attend(
             reporter.clear();
             // Somebody who presses Ctrl-C again wants out now; the dying driver tells the master.
             let killed = tokio::select! {
-                killed = kill(&run.cluster, &submitted.id) => killed,
+                killed = kill_for(&run.cluster, &submitted.id, matches!(stop, Stop::TimedOut)) => killed,
                 () = interrupts.recv() => return Err(Failure::quiet(Exit::Interrupted)),
             };
             tokio::select! {

@@ -2,8 +2,8 @@
 
 use super::submission::{repetition_hint, submit};
 use super::{
-    Interrupts, Run, end_verb, incomplete, is_about_the_process, kill, next_redraw, outcome, report_sight,
-    sleep_until,
+    Interrupts, Run, end_verb, incomplete, is_about_the_process, kill_for, next_redraw, outcome,
+    report_sight, sleep_until,
 };
 use crate::exit::{Exit, Failure};
 use crate::log::{Copied, Log, Movement, PATIENCE, copy_result, endless};
@@ -30,6 +30,12 @@ pub async fn run(run: &Run, reporter: &mut Reporter, interrupts: &mut Interrupts
     };
     let id = submitted.application_id;
     if run.settings.detach {
+        if run.settings.timeout.is_some() && !submitted.keeps_timeout {
+            crate::exit::warn(
+                "--timeout has no effect: a master is of an older build",
+                &format!("submit kill {id} ends it"),
+            );
+        }
         print(&format!("{id}\n"))?;
         return Ok(Exit::Success);
     }
@@ -108,7 +114,7 @@ impl<'a> Wait<'a> {
                 }
                 () = sleep_until(deadline) => {
                     reporter.clear();
-                    let killed = kill(&self.run.cluster, &self.id).await;
+                    let killed = kill_for(&self.run.cluster, &self.id, true).await;
                     return Err(self.run.timeout_failure(&self.id, killed));
                 }
                 () = next_redraw(reporter) => reporter.redraw(),

@@ -37,7 +37,7 @@ pub struct Driver {
 impl Driver {
     /// Starts the engine, before the master has been asked: it loads while the submission is under way, and then reads
     /// what to do from its descriptor.
-    pub fn spawn(run: &Run, capture_stdout: bool) -> Result<Self, Failure> {
+    pub fn spawn(run: &Run, stdin: Stdio, capture_stdout: bool) -> Result<Self, Failure> {
         let engine = engine()?;
         let scratch = scratch()?;
         let (read, write) = rustix::pipe::pipe_with(rustix::pipe::PipeFlags::CLOEXEC)
@@ -47,7 +47,7 @@ impl Driver {
             .args(["driver", "--launch-fd", &read.as_raw_fd().to_string()])
             // For people who run `ps`.
             .arg(crate::display::one_line(run.application.file_name()))
-            .stdin(Stdio::null())
+            .stdin(stdin)
             .stdout(if capture_stdout { Stdio::piped() } else { Stdio::inherit() })
             .stderr(if run.verbose { Stdio::inherit() } else { Stdio::piped() });
         let child = start(command, &read)
@@ -132,12 +132,22 @@ impl Driver {
     /// Tells the waiting process what to run.
     pub async fn launch(&mut self, run: &Run, id: &str, token: String) -> Result<(), Failure> {
         let spec = &run.settings.spec;
+        let script = match &run.application.work {
+            Work::Script { .. } if run.application.path.is_file() => {
+                std::path::absolute(&run.application.path)
+            }
+            work => {
+                let path = self.scratch.path().join("script.sql");
+                std::fs::write(&path, if let Work::Script { text } = work { text } else { "" }).map(|()| path)
+            }
+        };
+        let script = script.map_err(|error| local("cannot hand the script to the driver", &error))?;
         let launch = DriverLaunch {
             application: application_id(id)?,
             master: run.master.to_string(),
             token: Secret::new(token),
-            script: std::path::absolute(&run.application.path)
-                .map_err(|error| local("cannot find the script", &error))?,
+            script,
+            is_shell: matches!(run.application.work, Work::Shell),
             resource: run.application.resource.clone(),
             output: spec.output,
             conf: spec.conf.clone(),

@@ -6,6 +6,7 @@ mod driver;
 mod dry_run;
 mod presence;
 mod scratch;
+mod shell;
 mod submission;
 
 use crate::application::Application;
@@ -74,10 +75,22 @@ impl Run {
         let mut reporter = Reporter::new(self.quiet || self.settings.detach, live, self.started);
         self.preamble(&reporter);
         let mut interrupts = Interrupts::new()?;
-        match self.settings.spec.deploy_mode {
+        let ended = match self.settings.spec.deploy_mode {
+            _ if matches!(self.application.work, crate::application::Work::Shell) => {
+                shell::run(&self, &mut reporter, &mut interrupts).await
+            }
             DeployMode::Client => client::run(&self, &mut reporter, &mut interrupts).await,
             DeployMode::Cluster => cluster::run(&self, &mut reporter, &mut interrupts).await,
-        }
+        };
+        // The master may have been the first to see that the time is over.
+        let is_over = self.settings.timeout.is_some_and(|timeout| self.started.elapsed() >= timeout);
+        ended.map_err(|failure| {
+            if failure.exit == Exit::Killed && is_over {
+                Failure { exit: Exit::Timeout, ..failure }
+            } else {
+                failure
+            }
+        })
     }
 
     fn preamble(&self, reporter: &Reporter) {
@@ -113,9 +126,13 @@ impl Run {
 
 /// Kills an application that nobody waits for any more, without letting unreachable masters hold up the exit.
 async fn kill(cluster: &Cluster, id: &str) -> Result<(), Failure> {
+    kill_for(cluster, id, false).await
+}
+
+async fn kill_for(cluster: &Cluster, id: &str, is_timeout: bool) -> Result<(), Failure> {
     // Longer than an election.
     const PATIENCE: Duration = Duration::from_secs(5);
-    let request = KillApplicationRequest { application_id: id.to_owned(), user: user::name() };
+    let request = KillApplicationRequest { application_id: id.to_owned(), user: user::name(), is_timeout };
     let killing = cluster.request(async |leader| client_of(&leader).kill_application(request.clone()).await);
     let cannot = |why: String| {
         Err(Failure::new(Exit::Unreachable, format!("cannot kill {id}: {}", display::one_line(&why))))

@@ -127,6 +127,11 @@ impl<'a> Submission<'a> {
                 spec: Some((&spec).into()),
                 key: self.run.key.clone(),
                 ticket: self.ticket,
+                timeout_ms: self
+                    .run
+                    .settings
+                    .timeout
+                    .map_or(0, |timeout| timeout.as_millis().try_into().unwrap_or(u64::MAX)),
             };
             match client.submit_application(request).await {
                 Ok(answer) => return Ok(answer.into_inner()),

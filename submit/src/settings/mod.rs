@@ -90,11 +90,6 @@ pub fn resolve(
         return Err(Failure::usage("--detach needs --deploy-mode cluster")
             .hint("in client mode the driver is a child of submit and ends with it"));
     }
-    if flags.detach && flags.timeout.is_some() {
-        return Err(Failure::usage(
-            "--timeout has no effect with --detach: nobody would be there to kill it",
-        ));
-    }
     Ok(Settings {
         master,
         security_dir,

@@ -131,7 +131,6 @@ fn errors_name_where_the_value_was_written() {
 #[test]
 fn what_cannot_work_is_refused() {
     assert!(message("--detach x.sql", "").contains("--detach needs --deploy-mode cluster"));
-    assert!(message("--detach --deploy-mode cluster --timeout 1s x.sql", "").contains("--timeout"));
     let error = resolved("x.sql", "", None).unwrap().master().unwrap_err();
     assert_eq!(error.message, "no master given");
     let no_url = resolved("--master h:7077 x.sql", "", None).unwrap().master().unwrap_err();

@@ -263,7 +263,7 @@ impl Client for State {
         request: Request<SubmitApplicationRequest>,
     ) -> Answer<SubmitApplicationResponse> {
         self.must_lead()?;
-        let SubmitApplicationRequest { spec, key, ticket } = request.into_inner();
+        let SubmitApplicationRequest { spec, key, ticket, .. } = request.into_inner();
         let spec = spec.unwrap();
         firesteel_proto::convert::application_spec(Some(spec.clone())).unwrap();
         match spec.name.as_str() {
@@ -286,6 +286,7 @@ impl Client for State {
             application_id: ID.into(),
             token: "t0ken".into(),
             ui_url: "http://ui/app".into(),
+            keeps_timeout: false,
         })
         .await
     }

@@ -81,6 +81,11 @@ fn everything() -> ApplicationStatus {
         task_count: 1,
         tasks: vec![task],
         inputs: vec![3],
+        work: Some(firesteel_proto::v1::StageWork {
+            scanned: Some(Default::default()),
+            operators: vec![Default::default()],
+            ..Default::default()
+        }),
         ..Default::default()
     };
     let job = JobProgress {
@@ -96,6 +101,7 @@ fn everything() -> ApplicationStatus {
         mode: "staged".into(),
         statement: "SELECT 1".into(),
         plan: "Scan".into(),
+        forecast: Some(Default::default()),
     };
     let usage = Some(ProcessUsage { cpu_ms: 1, memory_bytes: 2, memory_peak_bytes: 3 });
     ApplicationStatus {
@@ -136,7 +142,13 @@ fn everything() -> ApplicationStatus {
         driver: "driver-0".into(),
         driver_silent: Some(true),
         driver_worker_id: "worker-1".into(),
-        progress: Some(Progress { jobs: vec![job], at_ms: 1, notices: vec![] }),
+        progress: Some(Progress {
+            jobs: vec![job],
+            at_ms: 1,
+            notices: vec![],
+            cached: vec![Default::default()],
+            console: None,
+        }),
         ui_url: "http://h/".into(),
         queue_position: 1,
         executor_target: 1,

@@ -2,6 +2,7 @@
 
 mod architecture;
 mod cached;
+mod console;
 mod elastic;
 mod failures;
 mod files;
@@ -9,9 +10,12 @@ mod filters;
 mod judge;
 mod masters;
 mod operate;
+mod outlive;
 mod programs;
+mod progress;
 mod pyspark;
 mod pyspark_life;
+mod questions;
 mod reference;
 mod rows;
 mod said;

@@ -373,7 +373,8 @@ fn a_follower_that_was_away_for_long_catches_up_by_a_snapshot() {
 
 /// Its name is its key, too.
 async fn submit(master: Channel, name: String) -> Result<(), tonic::Status> {
-    let request = v1::SubmitApplicationRequest { spec: Some(spec(&name)), key: name, ticket: u64::MAX };
+    let request =
+        v1::SubmitApplicationRequest { spec: Some(spec(&name)), key: name, ticket: u64::MAX, timeout_ms: 0 };
     ClientClient::new(master).submit_application(request).await.map(drop)
 }
 
@@ -600,6 +601,7 @@ async fn ask(masters: &Masters, object: &str, operation: Operation, id: Option<S
                     spec: Some(spec(object)),
                     key: object.to_owned(),
                     ticket: u64::MAX,
+                    timeout_ms: 0,
                 };
                 let answer = client.submit_application(request).await?.into_inner();
                 Ok((Answer::Submitted, Some(answer.application_id)))
@@ -608,6 +610,7 @@ async fn ask(masters: &Masters, object: &str, operation: Operation, id: Option<S
                 let request = v1::KillApplicationRequest {
                     application_id: id.unwrap_or_default(),
                     user: "test".into(),
+                    is_timeout: false,
                 };
                 match client.kill_application(request).await {
                     Ok(_) => Ok((Answer::Killed, None)),

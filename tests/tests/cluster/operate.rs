@@ -253,7 +253,7 @@ fn a_script_from_the_console_runs_and_its_page_shows_the_result() {
     );
 
     let page = send("SELECT 1", "explain", "explained");
-    assert!(until(&page, "finished").contains("ProjectionExec"));
+    until(&page, "ProjectionExec");
     let page = send("SELECT * FROM nowhere", "run", "mistaken");
     assert!(until(&page, "console.sql:1:").contains("failed"), "with the place of the mistake");
 }

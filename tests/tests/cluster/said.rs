@@ -65,8 +65,8 @@ fn passwords_in_addresses_are_seen_by_nobody() {
     ];
     let pages = [
         format!("/app/{id}"),
-        format!("/app/{id}/job/0"),
-        format!("/app/{id}/job/1"),
+        format!("/app/{id}/statement/1"),
+        format!("/app/{id}/statement/2"),
         "/".into(),
         "/events".into(),
     ];

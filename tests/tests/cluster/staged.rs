@@ -624,7 +624,7 @@ fn ten_thousand_tasks_run_within_bounds() {
     while run.ended().is_none() {
         most = most.max(files());
         // Looking through all processes without a pause would take a core from the tasks.
-        std::thread::sleep(Duration::from_millis(10));
+        std::thread::sleep(Duration::from_millis(100));
     }
     let run = lab.finish(run);
     assert_eq!(run.stdout, groups_of_many(60_000));

@@ -12,6 +12,9 @@ use std::io;
 use std::os::fd::{BorrowedFd, OwnedFd};
 use std::path::Path;
 
+/// A third stream: what the process has taken, as JSON, once it has ended.
+pub const USAGE: &str = "usage";
+
 /// How much of a log is kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Limits {

@@ -4,6 +4,7 @@ use ::bytes::Bytes;
 use datafusion::common::parsers::CompressionTypeVariant;
 use datafusion::datasource::file_format::file_compression_type::FileCompressionType;
 use datafusion::error::{DataFusionError, Result};
+use datafusion::physical_plan::metrics::Count;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt, stream};
 use object_store::path::Path;
@@ -41,12 +42,38 @@ fn compression(first: &[u8], said: CompressionTypeVariant) -> FileCompressionTyp
 
 /// All of a file.
 pub async fn read(store: &Arc<dyn ObjectStore>, file: &Path, said: CompressionTypeVariant) -> Result<Pieces> {
+    read_counted(store, file, said, Count::new()).await
+}
+
+/// Counts the bytes of pieces as they are taken.
+pub fn counted(
+    pieces: impl futures::Stream<Item = object_store::Result<Bytes>> + Send + 'static,
+    count: Count,
+) -> Pieces {
+    pieces.inspect_ok(move |piece| count.add(piece.len())).map_err(DataFusionError::from).boxed()
+}
+
+struct CountedFile(std::fs::File, Count);
+
+impl Read for CountedFile {
+    fn read(&mut self, buffer: &mut [u8]) -> std::io::Result<usize> {
+        self.0.read(buffer).inspect(|bytes| self.1.add(*bytes))
+    }
+}
+
+/// As [`read`]; `count` gets the bytes as they are stored.
+pub async fn read_counted(
+    store: &Arc<dyn ObjectStore>,
+    file: &Path,
+    said: CompressionTypeVariant,
+    count: Count,
+) -> Result<Pieces> {
     match store.get_opts(file, GetOptions::default()).await?.payload {
         GetResultPayload::File(mut file, _) => {
             let mut first = Vec::with_capacity(MAGIC_BYTES);
             (&mut file).take(MAGIC_BYTES as u64).read_to_end(&mut first)?;
             let compression = compression(&first, said);
-            let mut reader = compression.convert_read(Cursor::new(first).chain(file))?;
+            let mut reader = compression.convert_read(Cursor::new(first).chain(CountedFile(file, count)))?;
             let pieces = std::iter::from_fn(move || {
                 let mut piece = Vec::with_capacity(PIECE_BYTES);
                 match (&mut reader).take(PIECE_BYTES as u64).read_to_end(&mut piece) {
@@ -65,8 +92,8 @@ pub async fn read(store: &Arc<dyn ObjectStore>, file: &Path, said: CompressionTy
                 first.extend_from_slice(&piece);
             }
             let compression = compression(&first, said);
-            let pieces = stream::iter([Ok(Bytes::from(first))]).chain(pieces.map_err(DataFusionError::from));
-            compression.convert_stream(pieces.boxed())
+            let pieces = stream::iter([Ok(Bytes::from(first))]).chain(pieces);
+            compression.convert_stream(counted(pieces, count))
         }
     }
 }

@@ -11,6 +11,7 @@ use arrow::datatypes::{DataType, Schema, SchemaRef};
 use datafusion::common::parsers::CompressionTypeVariant;
 use datafusion::datasource::file_format::csv::CsvDecoder;
 use datafusion::error::{DataFusionError, Result};
+use datafusion::physical_plan::metrics::Count;
 use datafusion_datasource::boundary_stream::AlignedBoundaryStream;
 use datafusion_datasource::decoder::{DecoderDeserializer, deserialize_stream};
 use firesteel_formats::csv::{Column, Kind, Layout, Options, Quotes, Rewriter};
@@ -75,6 +76,7 @@ impl CsvScan {
         store: Arc<dyn ObjectStore>,
         file: ObjectMeta,
         range: Option<Range<u64>>,
+        read_bytes: Count,
     ) -> Result<BoxStream<'static, Result<arrow::array::RecordBatch>>> {
         let columns = columns(&self.schema);
         let location = file.location.clone();
@@ -84,7 +86,9 @@ impl CsvScan {
             Some(layout) => layout,
             None => {
                 let pieces = match range {
-                    None => bytes::read(&store, &location, self.compression).await?,
+                    None => {
+                        bytes::read_counted(&store, &location, self.compression, read_bytes.clone()).await?
+                    }
                     Some(_) => bytes::read_parts(&store, &file),
                 };
                 let read = Head::of(pieces, has_lines(self.options.lines_above() + 1)).await?;
@@ -102,7 +106,9 @@ impl CsvScan {
         text.is_piece = is_piece;
         let pieces = match (range, head) {
             (None, Some(head)) => head.into_pieces(),
-            (None, None) => bytes::read(&store, &location, self.compression).await?,
+            (None, None) => {
+                bytes::read_counted(&store, &location, self.compression, read_bytes.clone()).await?
+            }
             (Some(range), _) => {
                 // The first row of data belongs to whoever has its first byte, whatever ends the line above it.
                 let start = if range.start <= above { 0 } else { range.start };
@@ -110,10 +116,15 @@ impl CsvScan {
                     (text.mark, text.above) = (0, 0);
                 }
                 let end = if range.end <= above { start } else { range.end };
-                AlignedBoundaryStream::new(Arc::clone(&store), location.clone(), start, end, file.size, b'\n')
-                    .await?
-                    .map_err(DataFusionError::from)
-                    .boxed()
+                let pieces = AlignedBoundaryStream::new(
+                    Arc::clone(&store),
+                    location.clone(),
+                    start,
+                    end,
+                    file.size,
+                    b'\n',
+                );
+                bytes::counted(pieces.await?, read_bytes)
             }
         };
         let decoder = self.parser(&layout)?.build_decoder();

@@ -13,6 +13,7 @@ use arrow::json::reader::Decoder;
 use datafusion::common::parsers::CompressionTypeVariant;
 use datafusion::datasource::file_format::json::JsonDecoder;
 use datafusion::error::{DataFusionError, Result};
+use datafusion::physical_plan::metrics::Count;
 use datafusion_datasource::boundary_stream::AlignedBoundaryStream;
 use datafusion_datasource::decoder::{DecoderDeserializer, deserialize_stream};
 use firesteel_formats::encoding::ToUtf8;
@@ -50,11 +51,16 @@ impl JsonScan {
         store: Arc<dyn ObjectStore>,
         file: ObjectMeta,
         range: Option<Range<u64>>,
+        read_bytes: Count,
     ) -> Result<BoxStream<'static, Result<RecordBatch>>> {
         let location = file.location.clone();
         let (pieces, text) = match range {
             None => {
-                let head = head(&store, &location, self.compression).await?;
+                let head = Head::of(
+                    bytes::read_counted(&store, &location, self.compression, read_bytes).await?,
+                    has_lines(1),
+                )
+                .await?;
                 let text = Text::new(&Layout::of(head.bytes(), &self.options), &location);
                 (head.into_pieces(), text)
             }
@@ -74,7 +80,7 @@ impl JsonScan {
                     text.mark =
                         Encoding::of(&first_bytes(&store, &location).await?, self.options.encoding).mark;
                 }
-                (pieces.map_err(DataFusionError::from).boxed(), text)
+                (bytes::counted(pieces, read_bytes), text)
             }
         };
         let input = rewritten(pieces, text).fuse();

@@ -14,7 +14,7 @@ use datafusion::error::Result;
 use datafusion::physical_expr::projection::ProjectionExprs;
 use datafusion::physical_expr::{LexOrdering, PhysicalExpr};
 use datafusion::physical_plan::DisplayFormatType;
-use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
+use datafusion::physical_plan::metrics::{Count, ExecutionPlanMetricsSet, MetricBuilder};
 use datafusion::physical_plan::proto::ExecutionPlanEncodeCtx;
 use datafusion_datasource::PartitionedFile;
 use datafusion_proto::protobuf::PhysicalPlanNode;
@@ -59,9 +59,11 @@ impl FileSource for TextSource {
         &self,
         store: Arc<dyn ObjectStore>,
         _files: &FileScanConfig,
-        _partition: usize,
+        partition: usize,
     ) -> Result<Arc<dyn FileOpener>> {
         let Some(batch_size) = self.batch_size else { return internal_err!("a scan without a batch size") };
+        let read_bytes =
+            MetricBuilder::new(&self.metrics).counter(firesteel_operators::BYTES_READ, partition);
         let (schema, wanted) = (self.table.file_schema(), &self.projection.file_indices);
         let compression = self.reading.compression()?;
         let scan = match &self.reading.format {
@@ -80,7 +82,7 @@ impl FileSource for TextSource {
             }),
         };
         firesteel_operators::projected(
-            Arc::new(Opener { scan, store }),
+            Arc::new(Opener { scan, store, read_bytes }),
             &self.projection,
             self.table_schema(),
         )
@@ -160,6 +162,7 @@ enum Scan {
 }
 
 struct Opener {
+    read_bytes: Count,
     scan: Scan,
     store: Arc<dyn ObjectStore>,
 }
@@ -169,8 +172,12 @@ impl FileOpener for Opener {
         let store = Arc::clone(&self.store);
         let range = file.range.map(|range| range.start.max(0) as u64..range.end.max(0) as u64);
         Ok(match &self.scan {
-            Scan::Csv(scan) => Box::pin(scan.clone().open(store, file.object_meta, range)),
-            Scan::Json(scan) => Box::pin(scan.clone().open(store, file.object_meta, range)),
+            Scan::Csv(scan) => {
+                Box::pin(scan.clone().open(store, file.object_meta, range, self.read_bytes.clone()))
+            }
+            Scan::Json(scan) => {
+                Box::pin(scan.clone().open(store, file.object_meta, range, self.read_bytes.clone()))
+            }
         })
     }
 }

@@ -46,9 +46,10 @@ impl Look<'_> {
     fn nothing(&self, members: &Members) -> TableError {
         let (written, empty) = (&self.statement.locations, &members.passed_by.empty);
         let why = match empty.count {
-            0 if written.iter().all(|path| !path.contains("://") && !Path::new(path).exists()) => {
-                WhyNothing::Missing
-            }
+            0 if written.iter().all(|path| !path.contains("://") && !Path::new(path).exists()) => written
+                .iter()
+                .find_map(|path| super::undeclared::beside(Path::new(path)))
+                .map_or(WhyNothing::Missing, WhyNothing::Misspelt),
             0 => WhyNothing::Others { format: self.statement.file_type.to_uppercase() },
             _ => WhyNothing::Empty { file: empty.first.clone() },
         };

@@ -48,6 +48,8 @@ pub enum TableError {
 pub enum WhyNothing {
     #[error("the path does not exist on the machine where the driver runs")]
     Missing,
+    #[error("the path does not exist; there is {0} beside it")]
+    Misspelt(String),
     #[error("{file} is empty; name the columns to create a table without rows")]
     Empty { file: String },
     #[error(

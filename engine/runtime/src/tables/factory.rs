@@ -27,7 +27,7 @@ use url::Url;
 const FILE_TYPES: [&str; 6] = ["PARQUET", "CSV", "JSON", "NDJSON", "AVRO", "ARROW"];
 
 #[derive(Debug)]
-struct FileTables;
+pub(super) struct FileTables;
 
 /// Lets `CREATE EXTERNAL TABLE` make a [`FileTable`], and partitions be written as they are read.
 pub fn register(mut builder: SessionStateBuilder) -> SessionStateBuilder {

@@ -16,4 +16,5 @@ mod scan;
 pub mod schema;
 mod spread;
 pub mod table;
+pub mod undeclared;
 pub mod write;

@@ -58,6 +58,17 @@ pub fn content(name: &str, format: &str) -> Content {
     }
 }
 
+/// The format that a file's name says.
+pub fn format(name: &str) -> Option<&'static str> {
+    let is_tsv = name.to_ascii_lowercase().split('.').skip(1).any(|ending| ending == "tsv")
+        && content(name, "csv") == Content::Unsaid;
+    FORMATS
+        .iter()
+        .map(|(format, _)| *format)
+        .find(|format| content(name, format) == Content::Data)
+        .or(is_tsv.then_some("csv"))
+}
+
 fn ending(name: &str) -> Option<String> {
     let (stem, ending) = name.rsplit_once('.')?;
     (!stem.is_empty() && !ending.is_empty()).then(|| ending.to_ascii_lowercase())

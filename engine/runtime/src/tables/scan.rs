@@ -84,7 +84,9 @@ impl FileTable {
         let Members { files, partitions, .. } = members;
         let read = files.into_iter().map(|(file, partition)| {
             let values = partitions.get(partition).cloned().unwrap_or_default();
-            let file = PartitionedFile::new_from_meta(file).with_partition_values(values);
+            let file = PartitionedFile::new_from_meta(file)
+                .with_partition_values(values)
+                .with_table_reference(self.place.locations[0].get_table_ref().clone());
             match measures {
                 true => self.measure(session, &store, file).boxed(),
                 false => ready(Ok(file)).boxed(),

@@ -3,6 +3,7 @@
 use crate::cached::CachedReader;
 use crate::filters::{FilterHub, TaskKeys};
 use crate::memory::free_ended;
+use crate::metering::Meters;
 use crate::plans::write;
 use crate::session::{self, option_header};
 use crate::settings::Settings;
@@ -48,6 +49,7 @@ pub struct TaskRunner {
     reader: OutputReader,
     cached: Arc<CachedReader>,
     filters: FilterHub,
+    pub(super) meters: Meters,
     /// Who runs the tasks of pipelined queries here.
     pipelined: Worker,
     /// Which machine this is ([`machine`]).
@@ -68,7 +70,7 @@ impl TaskRunner {
         runtime: Arc<RuntimeEnv>,
         channels: ApplicationChannels,
         cached: Arc<CachedReader>,
-        filters: FilterHub,
+        (filters, meters): (FilterHub, Meters),
         pipelined: Worker,
     ) -> Result<Self> {
         let here = (launch.shuffle.worker.to_string(), launch.shuffle.dir.clone());
@@ -78,6 +80,7 @@ impl TaskRunner {
             reader: OutputReader::new(launch.executor.application.clone(), channels, Some(here)),
             cached,
             filters,
+            meters,
             pipelined,
             machine: machine(),
             extend,
@@ -149,7 +152,8 @@ impl TaskRunner {
             true => compact_scans(joins_by_sorting(Arc::clone(&planned))?)?,
             false => Arc::clone(&planned),
         };
-        let head = Head::take(plan);
+        let mut head = Head::take(plan);
+        head.plan = self.meters.metered(&output, head.plan);
         let mut writer = OutputWriter::new(
             output,
             Arc::clone(&self.directory),

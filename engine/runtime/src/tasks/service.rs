@@ -61,15 +61,21 @@ impl Tasks for TaskService {
         Ok(Response::new(futures::stream::once(end).boxed()))
     }
 
+    async fn measure(
+        &self,
+        request: Request<v1::MeasureRequest>,
+    ) -> Result<Response<v1::MeasureResponse>, Status> {
+        let v1::MeasureRequest { query, known, is_last } = request.into_inner();
+        let tasks = self.runner.meters.measure(run_id(&query)?, &known.into_iter().collect(), is_last);
+        Ok(Response::new(v1::MeasureResponse { tasks }))
+    }
+
     async fn forget(
         &self,
         request: Request<v1::ForgetRequest>,
     ) -> Result<Response<v1::ForgetResponse>, Status> {
         for query in request.into_inner().queries {
-            let query = u128::from_str_radix(&query, 16).map_err(|_| {
-                Status::invalid_argument(format!("{query:?} does not name the run of a query"))
-            })?;
-            self.cached.memory().forget(query);
+            self.cached.memory().forget(run_id(&query)?);
         }
         Ok(Response::new(v1::ForgetResponse {}))
     }
@@ -110,4 +116,9 @@ fn directories(told: Vec<v1::WriteDirectory>) -> Result<Vec<Directory>, Status> 
 
 fn refused(error: DataFusionError) -> Status {
     Status::failed_precondition(friendly(&error))
+}
+
+fn run_id(query: &str) -> Result<u128, Status> {
+    u128::from_str_radix(query, 16)
+        .map_err(|_| Status::invalid_argument(format!("{query:?} does not name the run of a query")))
 }

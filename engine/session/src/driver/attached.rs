@@ -5,6 +5,7 @@ use super::link::{Link, LinkError, MasterView};
 use super::progress::ProgressBoard;
 use crate::client::ClientError;
 use firesteel_common::ProgramLaunch;
+use firesteel_proto::v1::ExecutorWish;
 use firesteel_security::ApplicationSecurity;
 use futures::future::BoxFuture;
 use std::collections::BTreeMap;
@@ -51,6 +52,34 @@ impl Attached {
                 .await;
             Ok(())
         })
+    }
+
+    /// Returns the wish that brings as many back; `None` where the masters take none. Cached tables stay on the workers.
+    pub fn give_executors_back(&self) -> Option<ExecutorWish> {
+        let view = self.view.borrow();
+        let live = view.executors.iter().flatten().filter(|executor| !executor.state.is_final());
+        let released: Vec<u32> = live.map(|executor| executor.number).collect();
+        if !view.is_elastic || released.is_empty() {
+            return None;
+        }
+        self.link.wish.send_replace(Some(ExecutorWish {
+            maximum: Some(0),
+            minimum: None,
+            released: released.clone(),
+        }));
+        Some(ExecutorWish { maximum: Some(view.target), minimum: None, released })
+    }
+
+    /// Returns once no executor is in view that was given back.
+    pub async fn ask_for_executors(&self, wish: ExecutorWish) {
+        self.link.wish.send_replace(Some(wish.clone()));
+        let are_gone = |view: &MasterView| {
+            view.executors
+                .iter()
+                .flatten()
+                .all(|executor| executor.state.is_final() || !wish.released.contains(&executor.number))
+        };
+        let _ = self.view.clone().wait_for(are_gone).await;
     }
 
     /// Returns once a master has the picture of the jobs as they are now.

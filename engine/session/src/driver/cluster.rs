@@ -261,7 +261,8 @@ impl Backend for ClusterBackend {
         let outputs = self.with_killings(&killed, run).await?;
         let (application, channels) = (self.application.clone(), self.channels.clone());
         let (view, jobs) = (self.view.clone(), self.jobs.clone());
-        let kept = KeptOutputs::new(table, schema, outputs, application, channels, view, jobs);
+        let kept = KeptOutputs::new(table, schema, outputs, application, channels, view, jobs)
+            .listed_on(&self.board);
         let (rows, bytes) = (kept.rows(), kept.bytes());
         Ok(Kept { result: Arc::new(kept), rows, bytes })
     }

@@ -81,6 +81,8 @@ impl Fleet {
         self.missed.retain(|number, _| lists(&self.executors, *number));
         self.builds.retain(|number, _| lists(&self.executors, *number));
         self.target = target;
+        // Executors that were given back are not missed: the next query waits for new ones as the first did.
+        self.had_executors &= target > 0;
         self.waiting_reason = waiting_reason;
         self.note_change(before, now);
     }

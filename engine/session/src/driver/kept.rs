@@ -3,6 +3,7 @@
 use crate::cached::{CachedScanExec, Piece, Place, spread_pieces};
 use crate::driver::jobs::{Command, Jobs, KeptOutput};
 use crate::driver::link::MasterView;
+use crate::driver::progress::{Listed, ProgressBoard};
 use crate::sql::cache::KeptResult;
 use crate::transport::ApplicationChannels;
 use arrow::datatypes::SchemaRef;
@@ -35,6 +36,7 @@ pub struct KeptOutputs {
     channels: ApplicationChannels,
     view: watch::Receiver<MasterView>,
     jobs: Jobs,
+    listed: Option<Listed>,
     lost: AtomicBool,
     /// Where the workers were when a scan was last planned.
     told: Mutex<BTreeMap<String, String>>,
@@ -58,7 +60,30 @@ impl KeptOutputs {
         jobs: Jobs,
     ) -> Self {
         let (lost, told) = (AtomicBool::new(false), Mutex::default());
-        Self { table: table.to_owned(), schema, outputs, application, channels, view, jobs, lost, told }
+        Self {
+            table: table.to_owned(),
+            schema,
+            outputs,
+            application,
+            channels,
+            view,
+            jobs,
+            listed: None,
+            lost,
+            told,
+        }
+    }
+
+    /// The pages show the table for as long as it is kept.
+    pub fn listed_on(mut self, board: &ProgressBoard) -> Self {
+        let mut table = v1::CachedTable { name: self.table.clone(), rows: self.rows(), ..Default::default() };
+        for output in &self.outputs {
+            table.partitions += output.partition_bytes.len() as u32;
+            *table.bytes.entry(output.worker.clone()).or_default() +=
+                output.partition_bytes.iter().sum::<u64>();
+        }
+        self.listed = Some(board.cached(table));
+        self
     }
 
     pub fn rows(&self) -> u64 {

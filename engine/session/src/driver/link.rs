@@ -32,6 +32,8 @@ pub struct MasterView {
     /// Where each worker serves map outputs.
     pub hosts: BTreeMap<String, String>,
     pub target: u32,
+    /// The masters take executors back.
+    pub is_elastic: bool,
     pub waiting_reason: String,
     /// The application has ended in the master's eyes: why.
     pub stop: Option<String>,
@@ -57,6 +59,8 @@ pub struct Link {
     progress: ProgressBoard,
     /// How many executors it asks for; `None`: those that the application was submitted for.
     executors: Option<u32>,
+    /// What it has wished since; said again to each new leader.
+    pub(super) wish: watch::Sender<Option<v1::ExecutorWish>>,
 }
 
 impl Link {
@@ -69,7 +73,7 @@ impl Link {
     ) -> Self {
         let credentials = security.map(|security| Credentials::tls(security.to_masters.clone()));
         let masters = Masters::with(&url, credentials.unwrap_or_default());
-        Self { masters, application, token, progress, executors: None }
+        Self { masters, application, token, progress, executors: None, wish: watch::Sender::default() }
     }
 
     /// A link that asks for so many executors. Masters grant that to programs alone.
@@ -115,7 +119,7 @@ impl Link {
         let _ = to_master.send(v1::DriverMessage { kind: Some(hello) }).await;
         let attached = client.attach(ReceiverStream::new(messages)).await;
         let mut updates = attached.map_err(|status| self.failed(&leader, &status))?.into_inner();
-        let report = tokio::spawn(report_progress(self.progress.clone(), to_master));
+        let report = tokio::spawn(report_progress(self.progress.clone(), self.wish.subscribe(), to_master));
         let outcome = loop {
             match updates.message().await {
                 Ok(Some(update)) => {
@@ -229,22 +233,30 @@ fn is_refusal(code: Code) -> bool {
     )
 }
 
-async fn report_progress(board: ProgressBoard, to_master: mpsc::Sender<v1::DriverMessage>) {
+async fn report_progress(
+    board: ProgressBoard,
+    mut wish: watch::Receiver<Option<v1::ExecutorWish>>,
+    to_master: mpsc::Sender<v1::DriverMessage>,
+) {
     use v1::driver_message::Kind;
     let mut changes = board.changes();
     // A new leader knows nothing of what an earlier one was told.
     changes.mark_changed();
+    wish.mark_changed();
     loop {
         let mut pause = PROGRESS_INTERVAL;
-        let kind = match tokio::time::timeout(HEARTBEAT_INTERVAL, changes.changed()).await {
-            Ok(Ok(())) => {
+        let kind = tokio::select! {
+            biased;
+            Ok(()) = wish.changed() => match wish.borrow_and_update().clone() {
+                Some(wish) => Kind::Executors(wish),
+                None => continue,
+            },
+            Ok(()) = changes.changed() => {
                 let picture = board.picture();
-                pause = pause
-                    .max(Duration::from_secs(1) * picture.encoded_len() as u32 / PROGRESS_BYTES_PER_SECOND);
+                pause = pause.max(Duration::from_secs(1) * picture.encoded_len() as u32 / PROGRESS_BYTES_PER_SECOND);
                 Kind::Progress(picture)
             }
-            Ok(Err(_)) => return,
-            Err(_) => Kind::Heartbeat(v1::DriverHeartbeat {}),
+            () = tokio::time::sleep(HEARTBEAT_INTERVAL) => Kind::Heartbeat(v1::DriverHeartbeat {}),
         };
         if to_master.send(v1::DriverMessage { kind: Some(kind) }).await.is_err() {
             return;
@@ -275,6 +287,7 @@ fn read_update(update: v1::DriverUpdate) -> MasterView {
         executors: Some(executors),
         hosts,
         target: update.executor_target,
+        is_elastic: update.elastic,
         waiting_reason: update.waiting_reason,
         stop: update.stop.then_some(update.stop_reason),
     }

@@ -3,12 +3,14 @@
 mod attached;
 pub mod cluster;
 mod commit;
+mod console;
 pub mod filters;
 pub mod fleet;
 pub mod jobs;
 pub mod kept;
 pub mod link;
 mod measure;
+pub mod metering;
 pub mod mode;
 pub mod pipelined;
 pub mod planning;
@@ -16,6 +18,7 @@ pub mod prepare;
 pub mod progress;
 pub mod reach;
 mod runs;
+pub mod shell;
 pub mod writes;
 
 pub use attached::Attached;
@@ -24,7 +27,7 @@ use crate::network::Network;
 use crate::output::ResultWriter;
 use crate::session::{self, Session};
 use crate::settings::{InvalidSetting, Settings};
-use crate::sql::run::{StatementError, run_script};
+use crate::sql::run::{StatementError, run_job, run_script};
 use crate::sql::script::{self, SyntaxError};
 use crate::transport::{ApplicationChannels, InvalidToken};
 use cluster::ClusterBackend;
@@ -66,6 +69,8 @@ pub enum DriverError {
     Network(io::Error),
     #[error(transparent)]
     Link(#[from] LinkError),
+    #[error("cannot talk to the shell: {0}")]
+    Shell(io::Error),
     /// By the master.
     #[error("stopped: {0}")]
     Stopped(String),
@@ -189,10 +194,11 @@ pub fn run_sql(
 }
 
 async fn run_statements(launch: &DriverLaunch, sql: String, attached: Attached) -> Result<(), DriverError> {
-    let Attached { security, board, view, .. } = attached;
-    let settings = Settings::parse(&launch.conf)?;
-    let statements = script::parse(&launch.resource, &sql)?;
-    board.plan_jobs(statements.iter().map(|s| s.text.as_str()));
+    let Attached { security, board, view, .. } = attached.clone();
+    let mut settings = Settings::parse(&launch.conf)?;
+    if launch.is_shell && !launch.conf.contains_key(firesteel_common::settings::RESULT_BUFFER.about.name) {
+        settings.result_buffer_bytes = 0;
+    }
 
     let network = Network::start().map_err(DriverError::Network)?;
     let channels = ApplicationChannels::new(&launch.token, security, network.handle())?;
@@ -201,14 +207,48 @@ async fn run_statements(launch: &DriverLaunch, sql: String, attached: Attached) 
     let backend = Arc::new(ClusterBackend::new(&launch.application, &settings, channels, board, view));
     let ctx = backend.context(&settings, runtime)?;
     tokio::spawn(end_when_terminated(Arc::clone(backend.writes())));
-    let mut writer = ResultWriter::new(io::BufWriter::with_capacity(64 << 10, io::stdout()), launch.output);
     let session = Session::new(Arc::clone(&backend), ctx, settings.working_directory);
-    let run = run_script(&session, &launch.resource, statements, &mut writer);
+    let run = async {
+        if launch.is_shell {
+            return run_shell(launch, &attached, &session).await;
+        }
+        if let Some((typed, tables)) = console::split(&sql) {
+            return console::run(&session, typed, tables).await;
+        }
+        let statements = script::parse(&launch.resource, &sql)?;
+        attached.board.plan_jobs(statements.iter().map(|s| s.text.as_str()));
+        let mut writer =
+            ResultWriter::new(io::BufWriter::with_capacity(64 << 10, io::stdout()), launch.output);
+        Ok(run_script(&session, &launch.resource, statements, &mut writer).await?)
+    };
     let why = tokio::select! {
-        outcome = run => return Ok(outcome?),
+        outcome = run => return outcome,
         why = interrupted => why,
     };
     // The statement under way has been dropped, and its tasks with it.
     backend.clear_up(&session.ctx).await;
     Err(why)
+}
+
+async fn run_shell(
+    launch: &DriverLaunch,
+    attached: &Attached,
+    session: &Session<ClusterBackend>,
+) -> Result<(), DriverError> {
+    let mut jobs = 0..;
+    let run = async |text: String, mut writer| {
+        for (statement, job) in script::parse(&launch.resource, &text)?.into_iter().zip(&mut jobs) {
+            let line = statement.line;
+            let failed = |source| StatementError::new(&launch.resource, line, source);
+            crate::sql::set::check(&statement).map_err(failed)?;
+            attached.board.add_job(job, &statement.text);
+            run_job(session, statement, job, &mut writer).await.map_err(failed)?;
+        }
+        Ok(())
+    };
+    let settle = async || {
+        session.backend.clear_up(&session.ctx).await;
+        session.tables().await
+    };
+    shell::serve(launch, attached, run, settle).await
 }

@@ -15,7 +15,9 @@ use datafusion_distributed::{
     NetworkBoundaryExt, RouteTasksEvent, RouteTasksEventResponse, SetPlanRequest, Stage, WorkerChannel,
     WorkerToCoordinatorMsg,
 };
+use firesteel_common::shuffle::OutputId;
 use firesteel_proto::v1::TaskState;
+use firesteel_runtime::metering::TASK_HEADER;
 use futures::stream::BoxStream;
 use http::HeaderMap;
 use std::sync::Arc;
@@ -97,6 +99,8 @@ pub struct TrackedChannels {
     pub channels: ApplicationChannels,
     pub board: ProgressBoard,
     pub routes: Arc<Routes>,
+    /// The run under which executors measure the tasks.
+    pub metered_as: Option<u128>,
 }
 
 #[async_trait::async_trait]
@@ -108,13 +112,20 @@ impl ChannelResolver for TrackedChannels {
                 self.channels.forget(&address);
             }
         })?;
-        Ok(Box::new(TrackedChannel { inner, executor, job: self.routes.job, board: self.board.clone() }))
+        Ok(Box::new(TrackedChannel {
+            inner,
+            executor,
+            metered_as: self.metered_as,
+            job: self.routes.job,
+            board: self.board.clone(),
+        }))
     }
 }
 
 struct TrackedChannel {
     inner: Box<dyn WorkerChannel>,
     executor: Option<u32>,
+    metered_as: Option<u128>,
     job: u32,
     board: ProgressBoard,
 }
@@ -123,15 +134,24 @@ struct TrackedChannel {
 impl WorkerChannel for TrackedChannel {
     async fn coordinator_channel(
         &mut self,
-        headers: HeaderMap,
+        mut headers: HeaderMap,
         request: SetPlanRequest,
         messages: BoxStream<'static, CoordinatorToWorkerMsg>,
         metrics: ExecutionPlanMetricsSet,
         context: &Arc<TaskContext>,
     ) -> DfResult<BoxStream<'static, DfResult<WorkerToCoordinatorMsg>>> {
         let key = request.task_key;
+        let task = self.metered_as.map(|query| OutputId {
+            query,
+            stage: key.stage_id as u32,
+            task: key.task_number as u32,
+            attempt: 0,
+        });
+        if let Some(Ok(task)) = task.map(|task| task.to_string().parse()) {
+            headers.insert(TASK_HEADER, task);
+        }
         let answers = self.inner.coordinator_channel(headers, request, messages, metrics, context).await?;
-        // All tasks run until the query ends: the stream of answers may end long before.
+        // The stream of answers may end long before the task: its measurements tell when that does.
         self.board.task_changed(self.job, key, TaskState::Running, self.executor);
         Ok(answers)
     }

@@ -40,6 +40,7 @@ impl Room {
 
 pub struct Prepared {
     pub choice: Choice,
+    pub purpose: Purpose,
     /// The session's, with what tasks need to know.
     pub state: SessionState,
     pub plan: Arc<dyn ExecutionPlan>,
@@ -140,7 +141,16 @@ pub async fn prepare(
     }
     let stages = stages(&plan)?;
     let plan = folded(with_knowledge(plan)?)?;
-    Ok(Prepared { choice, state, plan, stages, graph, has_filters: !filters.is_empty(), directories })
+    Ok(Prepared {
+        choice,
+        purpose,
+        state,
+        plan,
+        stages,
+        graph,
+        has_filters: !filters.is_empty(),
+        directories,
+    })
 }
 
 /// How many tasks a stage of `plan` may have when it runs in stages: what its input is worth, and at least one per slot. Sets how much

@@ -5,8 +5,16 @@ use crate::sql::plan::StageShape;
 use crate::sql::script::summary;
 use datafusion_distributed::TaskKey;
 use firesteel_common::redacted;
-use firesteel_proto::v1::{JobProgress, Progress, StageProgress, TaskProgress, TaskState};
+use firesteel_common::words::plural;
+use firesteel_proto::progress::statement_number;
+use firesteel_proto::v1::{
+    CachedTable, ConsoleRun, Forecast, JobProgress, Progress, StageProgress, StageWork, TaskMeasurement,
+    TaskProgress, TaskState,
+};
+use prost::Message;
 use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 use tokio::sync::watch;
@@ -22,23 +30,33 @@ const TEXTS_BYTES_IN_ALL: usize = 1 << 20;
 /// A session may run any number of statements; the last so many are told.
 const SESSION_JOBS_TOLD_MAX: usize = 1000;
 
+/// The lines of the driver's log that tell what it does have this target.
+pub const LOG: &str = "driver";
+
 /// Shared by whoever learns something about the work; every change wakes the link to the master.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct ProgressBoard {
     progress: Arc<Mutex<Progress>>,
     /// Of statements, beside those of the fleet, which come and go.
     noticed: Arc<Mutex<Vec<String>>>,
     changed: Arc<watch::Sender<u64>>,
+    tables_cached: Arc<AtomicU32>,
+}
+
+/// A cached table's entry on the board.
+pub struct Listed {
+    board: ProgressBoard,
+    id: u32,
+}
+
+impl Drop for Listed {
+    fn drop(&mut self) {
+        self.board.change(|p| p.cached.retain(|table| table.id != self.id));
+    }
 }
 
 pub fn now_ms() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |d| d.as_millis() as u64)
-}
-
-impl Default for ProgressBoard {
-    fn default() -> Self {
-        Self { progress: Arc::default(), noticed: Arc::default(), changed: Arc::new(watch::Sender::new(0)) }
-    }
 }
 
 impl ProgressBoard {
@@ -122,13 +140,14 @@ impl ProgressBoard {
         self.change_job(id, |job| {
             job.state = TaskState::Running.into();
             job.started_ms = now_ms();
+            tracing::info!(target: LOG, "statement {}: {}", statement_number(id), job.description);
         });
     }
 
     /// A query (again) begins: its plan as `EXPLAIN` shows it, and its stages, all tasks pending.
     pub fn stages_planned(&self, id: u32, plan: &str, stages: &[StageShape], restarts: u32) {
         self.change_job(id, |job| {
-            job.restarts = restarts;
+            (job.restarts, job.forecast) = (restarts, None);
             // A statement's text comes without them.
             job.plan = beginning(redacted(plan));
             job.stages = stages
@@ -176,13 +195,57 @@ impl ProgressBoard {
             if let Some(told) = job.stages.iter_mut().find(|s| s.id == stage.id) {
                 let (description, inputs) =
                     (std::mem::take(&mut told.description), std::mem::take(&mut told.inputs));
-                *told = StageProgress { description, inputs, ..stage };
+                *told = StageProgress { description, inputs, work: told.work.take(), ..stage };
             }
         });
     }
 
+    /// What tasks of a pipelined query have handed on; the scheduler tells that of a staged one.
+    pub fn tasks_measured(&self, id: u32, tasks: &[TaskMeasurement]) {
+        self.change_job(id, |job| {
+            for stage in &mut job.stages {
+                for measured in tasks {
+                    let name = measured.name.filter(|name| name.stage == stage.id);
+                    let Some(task) = name.and_then(|name| stage.tasks.get_mut(name.task as usize)) else {
+                        continue;
+                    };
+                    (task.rows, task.bytes) = (measured.rows, measured.bytes);
+                    task.spilled_bytes =
+                        measured.operators.iter().map(|operator| operator.spilled_bytes).sum();
+                    if measured.is_complete && task.state() == TaskState::Running {
+                        task.state = TaskState::Succeeded.into();
+                        task.ended_ms = now_ms().min(task.started_ms + measured.elapsed_us.div_ceil(1000));
+                    }
+                }
+                stage.output_rows = stage.tasks.iter().map(|task| task.rows).sum();
+                stage.output_bytes = stage.tasks.iter().map(|task| task.bytes).sum();
+                stage.spilled_bytes = stage.tasks.iter().map(|task| task.spilled_bytes).sum();
+                count(stage);
+            }
+        });
+    }
+
+    pub fn work_measured(&self, id: u32, mut stages: BTreeMap<u32, StageWork>, forecast: Forecast) {
+        self.change_job(id, |job| {
+            job.forecast = Some(forecast);
+            job.stages.iter_mut().for_each(|stage| stage.work = stages.remove(&stage.id));
+        });
+    }
+
+    /// Lists a cached table until what this returns is dropped.
+    pub fn cached(&self, table: CachedTable) -> Listed {
+        let id = self.tables_cached.fetch_add(1, Ordering::Relaxed);
+        self.change(|p| p.cached.push(CachedTable { id, ..table }));
+        Listed { board: self.clone(), id }
+    }
+
+    pub fn console(&self, change: impl FnOnce(&mut ConsoleRun)) {
+        self.change(|p| change(p.console.get_or_insert_default()));
+    }
+
     /// How the query runs, and why.
     pub fn mode_chosen(&self, id: u32, mode: String) {
+        tracing::info!(target: LOG, "statement {} runs {mode}", statement_number(id));
         self.change_job(id, |job| job.mode = mode);
     }
 
@@ -196,6 +259,8 @@ impl ProgressBoard {
             job.ended_ms = now_ms();
             job.rows = rows;
             job.error = error.map(|e| summary(e, 1000)).unwrap_or_default();
+            job.forecast = None;
+            log_end(job);
             for stage in &mut job.stages {
                 let mut changed = false;
                 for task in stage.tasks.iter_mut().filter(|task| task.state() == TaskState::Running) {
@@ -210,8 +275,33 @@ impl ProgressBoard {
         });
     }
 
+    /// For statements that were dropped.
+    pub fn end_running_jobs(&self, why: &str) {
+        let is_running = |job: &&JobProgress| job.state() == TaskState::Running;
+        let running: Vec<u32> =
+            crate::panics::lock(&self.progress).jobs.iter().filter(is_running).map(|job| job.id).collect();
+        running.into_iter().for_each(|id| self.job_ended(id, 0, Some(why)));
+    }
+
+    pub fn notices(&self) -> Vec<String> {
+        crate::panics::lock(&self.noticed).clone()
+    }
+
     pub fn rows_so_far(&self, id: u32, rows: u64) {
         self.change_job(id, |job| job.rows = rows);
+    }
+}
+
+fn log_end(job: &JobProgress) {
+    let (number, ms) = (statement_number(job.id), job.ended_ms.saturating_sub(job.started_ms));
+    match job.scanned().texts().join(", ") {
+        _ if job.state() == TaskState::Failed => {
+            tracing::info!(target: LOG, "statement {number} failed after {ms} ms")
+        }
+        read if read.is_empty() => tracing::info!(target: LOG, "statement {number} took {ms} ms"),
+        read => {
+            tracing::info!(target: LOG, "statement {number} took {ms} ms: read {read}; gave {}", plural(job.rows, "row"))
+        }
     }
 }
 
@@ -230,10 +320,13 @@ fn beginning(text: Cow<'_, str>) -> String {
     text[..text.floor_char_boundary(TEXT_BYTES_MAX)].to_owned()
 }
 
-/// The oldest jobs give up their tasks, then their texts, until the bounds hold.
+/// The oldest jobs give up their tasks, then their texts and operators, until the bounds hold.
 fn keep_small(progress: &mut Progress) {
     let tasks = |job: &JobProgress| job.stages.iter().map(|stage| stage.tasks.len()).sum::<usize>();
-    let texts = |job: &JobProgress| job.statement.len() + job.plan.len();
+    let operators = |stage: &StageProgress| stage.work.as_ref().map_or(0, Message::encoded_len);
+    let texts = |job: &JobProgress| {
+        job.statement.len() + job.plan.len() + job.stages.iter().map(operators).sum::<usize>()
+    };
     let mut tasks_left = TASKS_TOLD_IN_ALL;
     let mut texts_left = TEXTS_BYTES_IN_ALL;
     for job in progress.jobs.iter_mut().rev() {
@@ -250,6 +343,10 @@ fn keep_small(progress: &mut Progress) {
             None => {
                 texts_left = 0;
                 (job.statement, job.plan) = (String::new(), String::new());
+                job.stages
+                    .iter_mut()
+                    .flat_map(|stage| &mut stage.work)
+                    .for_each(|work| work.operators.clear());
             }
         }
     }

@@ -5,6 +5,7 @@ use crate::driver::commit::Commit;
 use crate::driver::filters::FilterExchange;
 use crate::driver::fleet::Executor;
 use crate::driver::jobs::{Command, KeptOutput, Purpose, StagedQuery, VirtualUrls};
+use crate::driver::metering::Metering;
 use crate::driver::mode::{self, Choice};
 use crate::driver::pipelined::{Routes, TrackedChannels};
 use crate::driver::planning::Planned;
@@ -62,10 +63,12 @@ impl Query<'_> {
             }
             cluster.board.stages_planned(self.job, &run.shown(), &run.stages, restarts);
             cluster.use_executors(&mut run, self.job, &executors)?;
-            let error = match self.attempt(run.plan, run.state.task_ctx(), ready(Ok(()))).await {
-                Ok(()) => return write.commit(None).await,
-                Err(error) => error,
-            };
+            let metering = Metering::new(cluster, self.job, &run);
+            let error =
+                match metering.during(self.attempt(run.plan, run.state.task_ctx(), ready(Ok(())))).await {
+                    Ok(()) => return write.commit(None).await,
+                    Err(error) => error,
+                };
             let dead = match &error {
                 RunError::DataFusion(_) => cluster.reach.bury_the_dead(&executors).await,
                 _ => 0,
@@ -110,8 +113,10 @@ impl Query<'_> {
             cluster.board.stages_planned(self.job, &run.shown(), &run.stages, restarts);
             let stages = cluster.use_stages(&mut run, self.job, purpose);
             let _ends_with_us = stages.guard();
+            let metering = Metering::new(cluster, self.job, &run);
+            let attempt = self.attempt(run.plan, run.state.task_ctx(), stages.belongs_together());
             let outcome = tokio::select! {
-                outcome = self.attempt(run.plan, run.state.task_ctx(), stages.belongs_together()) => outcome,
+                outcome = metering.during(attempt) => outcome,
                 starved = cluster.reach.starved() => Err(starved),
             };
             let error = match outcome {
@@ -237,6 +242,8 @@ impl ClusterBackend {
             channels: self.channels.clone(),
             board: self.board.clone(),
             routes: Arc::clone(&routes),
+            // `EXPLAIN ANALYZE` counts on the operators that it has sent.
+            metered_as: (run.purpose != Purpose::Measure).then_some(run.graph.query),
         });
         config.set_distributed_route_tasks_handler(move |event: RouteTasksEvent| Some(routes.route(&event)));
         Ok(())

@@ -30,7 +30,7 @@ pub fn values<'a>(field: &'a FieldRef, column: &'a ArrayRef) -> Result<NullableE
 
 /// A program that reads an object sees the last of two members of one name: so the first column keeps its name, others get `name_1`,
 /// `name_2` and so on, as far as no column has that name.
-fn distinct(fields: &Fields) -> Vec<String> {
+pub fn distinct(fields: &Fields) -> Vec<String> {
     let mut taken: HashSet<String> = fields.iter().map(|field| field.name().clone()).collect();
     let mut copies: HashMap<&str, usize> = HashMap::new();
     let mut names = Vec::with_capacity(fields.len());

@@ -50,6 +50,15 @@ impl<B: Backend> Session<B> {
         Ok(Self { ctx: SessionContext::new_with_state(state), ..self.clone() })
     }
 
+    /// The same tables, for a statement whose relative paths start elsewhere.
+    pub fn in_directory(&self, directory: Option<PathBuf>) -> Self {
+        let mut state = self.ctx.state();
+        let mut settings = settings_of(&state);
+        Arc::make_mut(&mut settings).working_directory.clone_from(&directory);
+        state.config_mut().set_extension(settings);
+        Self { ctx: SessionContext::new_with_state(state), directory, ..self.clone() }
+    }
+
     /// The same session for a query that one task runs, so that its rows come in the same order each time.
     pub fn in_order(&self) -> Self {
         let mut state = self.ctx.state();
@@ -62,6 +71,30 @@ impl<B: Backend> Session<B> {
         if let Some(listings) = self.ctx.runtime_env().cache_manager.get_list_files_cache() {
             listings.clear();
         }
+    }
+
+    /// The tables and views that need no schema before their names.
+    pub fn table_names(&self) -> Vec<String> {
+        self.ctx
+            .state_ref()
+            .read()
+            .schema_for_ref("any")
+            .map(|schema| schema.table_names())
+            .unwrap_or_default()
+    }
+
+    /// The same with their columns.
+    pub async fn tables(&self) -> firesteel_common::shell::Tables {
+        let mut tables = std::collections::BTreeMap::new();
+        for name in self.table_names() {
+            if let Ok(table) =
+                self.ctx.table_provider(datafusion::common::TableReference::bare(name.as_str())).await
+            {
+                tables
+                    .insert(name, table.schema().fields().iter().map(|field| field.name().clone()).collect());
+            }
+        }
+        tables
     }
 
     /// The plan of a statement, whose paths, names and operators mean what they do in a script.

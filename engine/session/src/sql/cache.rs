@@ -393,7 +393,13 @@ impl CachedTables {
                     return Ok((format!("{name} is cached"), 0));
                 };
                 let plural = if rows == 1 { "" } else { "s" };
-                Ok((format!("{name} is cached: {rows} row{plural}, {} KiB", bytes.div_ceil(1024)), rows))
+                Ok((
+                    format!(
+                        "{name} is cached: {rows} row{plural}, {}",
+                        firesteel_common::words::bytes(bytes)
+                    ),
+                    rows,
+                ))
             }
             CacheStatement::Uncache { table, if_exists } => {
                 let name = named(table)?;

@@ -1,5 +1,6 @@
 //! SQL scripts: parse, plan, run statement by statement.
 
+pub mod advice;
 pub mod cache;
 mod dialect;
 pub mod paths;
@@ -7,7 +8,7 @@ pub mod plan;
 pub mod run;
 pub mod script;
 mod secrets;
-mod set;
+pub(crate) mod set;
 pub mod statement;
 
 pub use firesteel_runtime::plans::{limits, partitions, rules, scan, write};

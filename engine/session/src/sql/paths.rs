@@ -28,7 +28,10 @@ pub fn make_absolute(
     }
 }
 
-fn absolute(path: &mut String, working_directory: Option<&Path>) -> Result<(), NoWorkingDirectory> {
+pub(crate) fn absolute(
+    path: &mut String,
+    working_directory: Option<&Path>,
+) -> Result<(), NoWorkingDirectory> {
     if path.contains("://") || Path::new(path.as_str()).is_absolute() {
         *path = address::inside(path).unwrap_or_else(|| std::mem::take(path));
         return Ok(());

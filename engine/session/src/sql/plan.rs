@@ -4,6 +4,7 @@
 //! scan, join, sort or aggregate: a head that does more than merge or limit streams becomes a stage of one task, and a
 //! plan without any stage becomes one task as a whole. Only plans over the session's own metadata stay local.
 
+use crate::driver::metering::outline::{Step, outline};
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
@@ -23,8 +24,9 @@ pub struct StageShape {
     /// The planner's number, unique within the query.
     pub id: usize,
     pub tasks: usize,
-    /// Names of the operators from the stage's top, shortened.
+    /// What it does: "scan lineitem, aggregate".
     pub description: String,
+    pub steps: Vec<Step>,
     /// The stages that it reads.
     pub inputs: Vec<usize>,
 }
@@ -179,8 +181,8 @@ pub fn stages(plan: &Arc<dyn ExecutionPlan>) -> Result<Vec<StageShape>> {
         if let Some(boundary) = node.as_network_boundary()
             && let Stage::Local(local) = boundary.input_stage()
         {
-            let (description, inputs) = (describe(&local.plan), inputs(&local.plan)?);
-            stages.push(StageShape { id: local.num, tasks: local.tasks, description, inputs });
+            let ((description, steps), inputs) = (outline(&local.plan), inputs(&local.plan)?);
+            stages.push(StageShape { id: local.num, tasks: local.tasks, description, steps, inputs });
         }
         Ok(TreeNodeRecursion::Continue)
     })?;
@@ -200,22 +202,4 @@ fn inputs(plan: &Arc<dyn ExecutionPlan>) -> Result<Vec<usize>> {
     inputs.sort_unstable();
     inputs.dedup();
     Ok(inputs)
-}
-
-/// The operators of one stage, without repetition, top first.
-fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
-    let mut names: Vec<&str> = Vec::new();
-    let mut todo = vec![plan];
-    while let Some(node) = todo.pop() {
-        let name = node.name().trim_end_matches("Exec");
-        let noise =
-            matches!(name, "CoalesceBatches" | "CoalescePartitions" | "Projection" | "CooperativeExec");
-        if !noise && !names.contains(&name) && names.len() < 6 {
-            names.push(name);
-        }
-        if !node.is_network_boundary() {
-            todo.extend(node.children());
-        }
-    }
-    names.join(" ← ")
 }

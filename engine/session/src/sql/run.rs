@@ -31,13 +31,25 @@ use std::sync::Arc;
 pub struct StatementError {
     pub file: String,
     pub line: u64,
+    /// 0 where it is not known.
+    pub column: u64,
     pub source: RunError,
+}
+
+impl StatementError {
+    /// `line` is where the statement begins.
+    pub fn new(file: &str, line: u64, source: RunError) -> Self {
+        let (line, column) = source.place().unwrap_or((line, 0));
+        Self { file: file.to_owned(), line, column, source }
+    }
 }
 
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
     #[error("{}", friendly(.0))]
     DataFusion(#[from] DataFusionError),
+    #[error("{advice}")]
+    Advised { advice: String, error: Box<RunError> },
     #[error(transparent)]
     Output(#[from] OutputError),
     #[error(transparent)]
@@ -78,15 +90,14 @@ pub async fn run_script<B: Backend, R: Results>(
     writer: &mut R,
 ) -> Result<(), StatementError> {
     for statement in &statements {
-        let wrong = |source| StatementError { file: file.to_owned(), line: statement.line, source };
+        let wrong = |source| StatementError::new(file, statement.line, source);
         set::check(statement).map_err(wrong)?;
     }
     for (job, statement) in (0..).zip(statements) {
         let line = statement.line;
-        if let Err(source) = run_job(session, statement, job, writer).await {
-            let line = source.line().unwrap_or(line);
-            return Err(StatementError { file: file.to_owned(), line, source });
-        }
+        run_job(session, statement, job, writer)
+            .await
+            .map_err(|source| StatementError::new(file, line, source))?;
     }
     Ok(())
 }
@@ -116,6 +127,17 @@ async fn run_statement<B: Backend, R: Results>(
     writer: &mut R,
 ) -> Result<u64, RunError> {
     let (ctx, cached) = (&session.ctx, &session.cached);
+    let names = || {
+        (
+            session.table_names(),
+            session.directory.as_deref().map(crate::tables::undeclared::candidates).unwrap_or_default(),
+        )
+    };
+    let advised = |error: RunError| match super::advice::for_plan(&error.to_string(), &statement.text, names)
+    {
+        Some(advice) => RunError::Advised { advice, error: Box::new(error) },
+        None => error,
+    };
     let parsed = match statement.parsed {
         Parsed::Sql(parsed) => parsed,
         Parsed::Cache(cache) => {
@@ -125,7 +147,7 @@ async fn run_statement<B: Backend, R: Results>(
             return Ok(rows);
         }
     };
-    let logical = session.plan(parsed).await?;
+    let logical = session.plan(parsed).await.map_err(advised)?;
     match &logical {
         LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(_)) => Err(RunError::Unsupported(
             "CREATE TABLE would keep its rows in the driver's memory\nhint: use CREATE VIEW for a name, or COPY (…) TO \
@@ -138,7 +160,7 @@ async fn run_statement<B: Backend, R: Results>(
             }
             let outcome = ctx.execute_logical_plan(logical).await;
             cached.follow_catalog(ctx).await;
-            outcome?.collect().await?;
+            outcome.map_err(|error| advised(error.into()))?.collect().await?;
             Ok(0)
         }
         // They would plan and run beside all that queries go through here.
@@ -245,10 +267,13 @@ pub fn show_plan(physical: &dyn datafusion::physical_plan::ExecutionPlan) -> Str
 }
 
 impl RunError {
-    /// The line that DataFusion's own diagnostic points at.
-    fn line(&self) -> Option<u64> {
+    /// The line and column that DataFusion's own diagnostic points at.
+    fn place(&self) -> Option<(u64, u64)> {
         match self {
-            Self::DataFusion(error) => error.diagnostic()?.span.map(|span| span.start.line),
+            Self::DataFusion(error) => {
+                error.diagnostic()?.span.map(|span| (span.start.line, span.start.column))
+            }
+            Self::Advised { error, .. } => error.place(),
             _ => None,
         }
     }

@@ -48,7 +48,7 @@ pub enum CacheStatement {
 
 /// A script that is not SQL, with the place.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{file}:{line}:{column}: {message}\n{excerpt}")]
+#[error("{file}:{line}:{column}: {message}\n{excerpt}{}", .hint.as_ref().map(|hint| format!("\nhint: {hint}")).unwrap_or_default())]
 pub struct SyntaxError {
     pub file: String,
     /// Counted from 1.
@@ -58,6 +58,7 @@ pub struct SyntaxError {
     pub message: String,
     /// The line of the script with a caret under the place.
     pub excerpt: String,
+    pub hint: Option<String>,
 }
 
 /// Parses a script; `file` is only used in errors.
@@ -69,6 +70,7 @@ pub fn parse(file: &str, sql: &str) -> Result<Vec<ScriptStatement>, SyntaxError>
         column,
         message,
         excerpt: excerpt(text, line, column),
+        hint: None,
     };
     let tokens = Tokenizer::new(&dialect, sql)
         .tokenize_with_location()
@@ -94,6 +96,7 @@ pub fn parse(file: &str, sql: &str) -> Result<Vec<ScriptStatement>, SyntaxError>
             );
             return Err(fail(&shown, place.line, place.column, message));
         }
+        let text = shown.get(places.offset(first.start)..places.offset(last.end)).unwrap_or_default();
         let parsed = DFParserBuilder::new(group)
             .with_dialect(&dialect)
             .with_recursion_limit(NESTED_MAX)
@@ -105,18 +108,22 @@ pub fn parse(file: &str, sql: &str) -> Result<Vec<ScriptStatement>, SyntaxError>
             .map_err(|error| {
                 let (message, place) = split_location(&error_text(&error));
                 let (line, column) = place.unwrap_or(at_end);
-                fail(&shown, line, column, message)
+                SyntaxError { hint: super::advice::for_spelling(text), ..fail(&shown, line, column, message) }
             })?;
-        let (begin, end) = (places.offset(first.start), places.offset(last.end));
+
         for parsed in parsed {
-            statements.push(ScriptStatement {
-                text: shown.get(begin..end).unwrap_or_default().to_owned(),
-                line: first.start.line,
-                parsed,
-            });
+            statements.push(ScriptStatement { text: text.to_owned(), line: first.start.line, parsed });
         }
     }
     Ok(statements)
+}
+
+/// The script as others may read it; nothing of one in which secrets cannot be told from the rest.
+pub fn shown(sql: &str) -> String {
+    Tokenizer::new(&ScriptDialect, sql)
+        .tokenize_with_location()
+        .map(|tokens| without_secrets(sql, &tokens))
+        .unwrap_or_default()
 }
 
 /// Where functions and `CASE` stand in each other too deeply.

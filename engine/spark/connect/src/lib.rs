@@ -26,7 +26,7 @@ mod tables;
 mod writes;
 
 pub use engine::{Cache, Engine, EngineSession, Explained, Query};
-pub use script::{Batches, ScriptFault, run_script};
+pub use script::{Batches, ScriptFault, ScriptSession};
 
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;

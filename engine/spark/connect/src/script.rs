@@ -23,26 +23,39 @@ pub struct ScriptFault {
     pub condition: Condition,
 }
 
-/// Runs the statements until one fails; `show` gets each result. Dropped, the script is cancelled.
-pub async fn run_script(
-    text: String,
+/// The views and settings of a script, or of a shell's many.
+pub struct ScriptSession {
+    session: Arc<Session>,
     engine: Arc<dyn Engine>,
     settings: BTreeMap<String, String>,
-    mut show: impl FnMut(SchemaRef, Batches<'_>) -> Result<(), Condition> + Send + 'static,
-) -> Result<(), Box<ScriptFault>> {
-    let ran = ask(move |work| {
+}
+
+impl ScriptSession {
+    pub fn new(engine: Arc<dyn Engine>, settings: BTreeMap<String, String>) -> Self {
         let user = std::env::var("USER").unwrap_or_default();
-        let session = Session::new("script", &user, Arc::default(), &settings);
-        for statement in parse_script_with(&text, settings)? {
-            let (line, text) = (Some(statement.line), statement.text.clone());
-            if let Err(condition) = run(statement, &session, engine.as_ref(), work, &mut show) {
-                return Ok(Some(ScriptFault { line, condition: condition.located_in(&text) }));
+        Self { session: Arc::new(Session::new("script", &user, Arc::default(), &settings)), engine, settings }
+    }
+
+    /// Runs the statements until one fails; `show` gets each result. Dropped, the script is cancelled.
+    pub async fn run(
+        &self,
+        text: String,
+        mut show: impl FnMut(SchemaRef, Batches<'_>) -> Result<(), Condition> + Send + 'static,
+    ) -> Result<(), Box<ScriptFault>> {
+        let (session, engine, settings) =
+            (Arc::clone(&self.session), Arc::clone(&self.engine), self.settings.clone());
+        let ran = ask(move |work| {
+            for statement in parse_script_with(&text, settings)? {
+                let (line, text) = (Some(statement.line), statement.text.clone());
+                if let Err(condition) = run(statement, &session, engine.as_ref(), work, &mut show) {
+                    return Ok(Some(ScriptFault { line, condition: condition.located_in(&text) }));
+                }
             }
-        }
-        Ok(None)
-    });
-    let fault = ran.await.unwrap_or_else(|condition| Some(ScriptFault { line: None, condition }));
-    fault.map_or(Ok(()), |fault| Err(Box::new(fault)))
+            Ok(None)
+        });
+        let fault = ran.await.unwrap_or_else(|condition| Some(ScriptFault { line: None, condition }));
+        fault.map_or(Ok(()), |fault| Err(Box::new(fault)))
+    }
 }
 
 fn run(

@@ -91,6 +91,7 @@ pub(super) fn submit(
         executors_asked: None,
         executors_min: None,
         submitted_spec: None,
+        time_limit: None,
         program_end: None,
         hold: None,
         record: None,

@@ -81,6 +81,14 @@ fn try_apply(state: &mut ClusterState, index: u64, command: Command) -> Result<O
             let change = |spec| firesteel_common::ApplicationSpec { name, executor, executors, conf, ..spec };
             applications::configure(state, &application, change, at_ms)?;
         }
+        Command::LimitApplication { application, timeout_ms, at_ms } => {
+            let app =
+                state.applications.get_mut(&application).ok_or(Rejection::NoSuchApplication(application))?;
+            std::sync::Arc::make_mut(app).time_limit.get_or_insert(crate::TimeLimit {
+                timeout_ms,
+                deadline_ms: at_ms.saturating_add(timeout_ms),
+            });
+        }
         Command::SetWorkerPython { id, incarnation, python } => {
             if let Some(worker) =
                 state.workers.get_mut(&id).filter(|worker| worker.incarnation == incarnation)

@@ -382,6 +382,9 @@ fn short(command: &Command) -> String {
         Command::ConfigureApplication { application, executor, .. } => {
             format!("{application} wants executors of {executor}")
         }
+        Command::LimitApplication { application, timeout_ms, .. } => {
+            format!("{application} has {timeout_ms} ms")
+        }
         Command::SetWorkerPython { id, python, .. } => format!("{id} has PySpark {}", python.pyspark),
         Command::RecordApplication { application, .. } => format!("record of {application}"),
         Command::ForgetApplications { applications, .. } => {

@@ -5,11 +5,13 @@
 //! end, or at the time of that picture if its end was never told. So the pages are made from the same lines.
 
 use super::HistoryError;
+use crate::consumption::Consumption;
 use crate::status::shown_spec;
 use firesteel_common::ApplicationKind;
 use firesteel_master_core::{Application, ClusterState, Process};
 use firesteel_proto::v1::{
-    AttemptProgress, JobProgress, Progress, Resources, StageProgress, TaskProgress, TaskState,
+    AttemptProgress, ConsoleRun, JobProgress, Progress, Resources, StageProgress, StageWork, TaskProgress,
+    TaskState,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -102,6 +104,8 @@ enum Event {
     Job(Box<JobLine>),
     Stage(Box<StageLine>),
     Task(Box<TaskLine>),
+    Consumption(Box<Consumption>),
+    Console(Box<ConsoleRun>),
     /// Of a newer build.
     #[serde(other)]
     Unknown,
@@ -159,6 +163,8 @@ struct StageLine {
     inputs: Vec<u32>,
     succeeded: u32,
     running: u32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    work: Option<StageWork>,
     started_ms: u64,
     ended_ms: u64,
 }
@@ -235,12 +241,13 @@ pub fn compose(
     state: &ClusterState,
     app: &Application,
     progress: Option<&Progress>,
+    consumption: &Consumption,
     now_ms: u64,
     bytes_max: usize,
 ) -> serde_json::Result<Vec<u8>> {
     let mut lines = Vec::new();
     for details in Details::LEVELS {
-        lines = compose_with(state, app, progress, now_ms, details)?;
+        lines = compose_with(state, app, progress, consumption, now_ms, details)?;
         if lines.len() <= bytes_max {
             break;
         }
@@ -252,6 +259,7 @@ fn compose_with(
     state: &ClusterState,
     app: &Application,
     progress: Option<&Progress>,
+    consumption: &Consumption,
     now_ms: u64,
     details: Details,
 ) -> serde_json::Result<Vec<u8>> {
@@ -273,6 +281,18 @@ fn compose_with(
         for (place, job) in progress.jobs.iter().enumerate() {
             job_lines(job, place, progress.at_ms, details, &mut lines);
         }
+        lines.extend(
+            progress
+                .console
+                .clone()
+                .map(|run| Line { at_ms: progress.at_ms, event: Event::Console(Box::new(run)) }),
+        );
+    }
+    if details < Details::NoJobs && !consumption.processes.is_empty() {
+        lines.push(Line {
+            at_ms: app.ended_ms.unwrap_or(now_ms),
+            event: Event::Consumption(Box::new(consumption.clone())),
+        });
     }
     if let Some(at_ms) = app.ended_ms {
         let event = Event::ApplicationEnded {
@@ -403,6 +423,7 @@ fn job_lines(job: &JobProgress, place: usize, picture_ms: u64, details: Details,
             inputs: stage.inputs.clone(),
             succeeded: stage.succeeded,
             running: stage.running,
+            work: stage.work.clone().filter(|_| details < Details::NoTexts),
             started_ms: stage.started_ms,
             ended_ms: stage.ended_ms,
         };
@@ -459,8 +480,9 @@ fn attempt_line(attempt: &AttemptProgress) -> AttemptLine {
     }
 }
 
-/// The driver's last picture, put together again from a record's lines.
-pub fn progress(lines: &[u8]) -> Result<Progress, HistoryError> {
+/// The driver's last picture and what the processes took, put together again from a record's lines.
+pub fn read(lines: &[u8]) -> Result<(Progress, Consumption), HistoryError> {
+    let (mut console, mut consumption) = (None, Consumption::default());
     let mut expected = None;
     let (mut picture_ms, mut notices) = (0, Vec::new());
     let mut jobs: BTreeMap<u32, (usize, JobProgress)> = BTreeMap::new();
@@ -476,6 +498,8 @@ pub fn progress(lines: &[u8]) -> Result<Progress, HistoryError> {
                 expected = Some(lines.saturating_add(1));
                 (picture_ms, notices) = (progress_ms, told);
             }
+            Event::Console(run) => console = Some(*run),
+            Event::Consumption(taken) => consumption = *taken,
             Event::Job(line) => drop(jobs.insert(line.job, (line.place, job_progress(*line)))),
             Event::Stage(line) => {
                 stages.insert((line.job, line.stage), (line.place, stage_progress(*line)));
@@ -507,7 +531,8 @@ pub fn progress(lines: &[u8]) -> Result<Progress, HistoryError> {
     }
     let mut jobs: Vec<_> = jobs.into_values().collect();
     jobs.sort_by_key(|(place, _)| *place);
-    Ok(Progress { jobs: jobs.into_iter().map(|(_, job)| job).collect(), at_ms: picture_ms, notices })
+    let jobs = jobs.into_iter().map(|(_, job)| job).collect();
+    Ok((Progress { jobs, at_ms: picture_ms, notices, console, cached: Vec::new() }, consumption))
 }
 
 fn job_progress(line: JobLine) -> JobProgress {
@@ -524,6 +549,7 @@ fn job_progress(line: JobLine) -> JobProgress {
         mode: line.mode,
         statement: line.statement,
         plan: line.plan,
+        forecast: None,
     }
 }
 
@@ -541,6 +567,7 @@ fn stage_progress(line: StageLine) -> StageProgress {
         inputs: line.inputs,
         succeeded: line.succeeded,
         running: line.running,
+        work: line.work,
         started_ms: line.started_ms,
         ended_ms: line.ended_ms,
     }

@@ -146,9 +146,15 @@ async fn write(cluster: &Cluster, id: &ApplicationId) -> Result<(), Status> {
     let Some(app) = state.application(id).cloned() else { return Ok(()) };
     // Of a driver that told another leader nothing is known here but what the state says.
     let progress = cluster.soft().latest_progress(id);
+    let mut consumption = std::sync::Arc::unwrap_or_clone(cluster.soft().consumption(id));
+    let outputs = super::outputs::fetch(cluster, &state, &app, &mut consumption).await;
     let composed = tokio::task::spawn_blocking(move || {
-        let lines = compose(&state, &app, progress.as_deref(), now_ms(), MAX_RECORD_BYTES)?;
-        pack(&lines)
+        let lines = compose(&state, &app, progress.as_deref(), &consumption, now_ms(), MAX_RECORD_BYTES)?;
+        let mut packed = pack(&lines)?;
+        if !outputs.logs.is_empty() {
+            packed.extend(pack(&prost::Message::encode_to_vec(&outputs))?);
+        }
+        std::io::Result::Ok(packed)
     });
     let packed = composed.await.map_err(|e| Status::internal(e.to_string()))?;
     let packed = packed.map_err(|e| Status::internal(e.to_string()))?;

@@ -6,15 +6,17 @@
 
 pub mod events;
 pub mod keeper;
+pub mod outputs;
 
 pub use events::{Details, MAX_RECORD_BYTES, compose};
 
 use crate::artifacts::Artifacts;
+use crate::consumption::Consumption;
 use firesteel_common::hex;
-use firesteel_master_core::Record;
-use firesteel_proto::v1::Progress;
+use firesteel_master_core::{Application, Record};
+use firesteel_proto::v1::{KeptLog, KeptLogs, Progress};
 use flate2::Compression;
-use flate2::read::GzDecoder;
+use flate2::bufread::GzDecoder;
 use flate2::write::GzEncoder;
 use prost::Message;
 use sha2::{Digest, Sha256};
@@ -55,6 +57,7 @@ pub struct History {
 struct Loaded {
     pub sha256: String,
     bytes: usize,
+    consumption: Arc<Consumption>,
     progress: Result<Arc<Progress>, HistoryError>,
 }
 
@@ -80,13 +83,17 @@ impl History {
         }
         let read = async {
             let packed = self.packed(record).await?;
-            off_the_async_threads(move || events::progress(&unpack(&packed)?)).await
+            off_the_async_threads(move || events::read(&unpack(&mut &packed[..])?)).await
         };
-        let progress = read.await.map(Arc::new);
+        let (progress, consumption) = match read.await {
+            Ok((progress, consumption)) => (Ok(Arc::new(progress)), Arc::new(consumption)),
+            Err(error) => (Err(error), Arc::default()),
+        };
         let one = Loaded {
             sha256: record.sha256.clone(),
             bytes: progress.as_ref().map_or(0, |progress| progress.encoded_len()),
             progress: progress.clone(),
+            consumption,
         };
         let mut loaded = self.loaded.lock().unwrap_or_else(PoisonError::into_inner);
         loaded.retain(|other| other.sha256 != one.sha256);
@@ -99,10 +106,30 @@ impl History {
         progress
     }
 
+    /// What an ended application has taken, once its record is [loaded](Self::load).
+    pub fn consumption(&self, app: &Application) -> Option<Arc<Consumption>> {
+        let (record, loaded) =
+            (app.record.as_ref()?, self.loaded.lock().unwrap_or_else(PoisonError::into_inner));
+        loaded.iter().find(|one| one.sha256 == record.sha256).map(|one| one.consumption.clone())
+    }
+
+    /// See [`outputs`]. A record that is old, missing or damaged has none.
+    pub async fn kept_logs(&self, app: &Application) -> Vec<KeptLog> {
+        let read = async {
+            let packed = self.packed(app.record.as_ref()?).await.ok()?;
+            let second = off_the_async_threads(move || {
+                let mut rest = &packed[..];
+                unpack(&mut rest).and_then(|_lines| unpack(&mut rest))
+            });
+            KeptLogs::decode(&second.await.ok()?[..]).ok().filter(|kept| kept.format == outputs::FORMAT)
+        };
+        read.await.unwrap_or_default().logs
+    }
+
     /// The record itself: JSON lines.
     pub async fn lines(&self, record: &Record) -> Result<Vec<u8>, HistoryError> {
         let packed = self.packed(record).await?;
-        off_the_async_threads(move || unpack(&packed)).await
+        off_the_async_threads(move || unpack(&mut &packed[..])).await
     }
 
     /// The file, which is what its hash says. If it is not, it is fetched again from another master.
@@ -144,7 +171,8 @@ pub fn pack(lines: &[u8]) -> io::Result<Vec<u8>> {
     encoder.finish()
 }
 
-fn unpack(packed: &[u8]) -> Result<Vec<u8>, HistoryError> {
+/// Takes one gzip member off the front.
+fn unpack(packed: &mut &[u8]) -> Result<Vec<u8>, HistoryError> {
     let mut lines = Vec::new();
     // Ours are never longer; what is would fill the memory.
     let limit = MAX_RECORD_BYTES as u64;

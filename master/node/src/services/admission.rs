@@ -30,7 +30,7 @@ pub enum Need {
 }
 
 /// What each method takes; one that is not here takes no call.
-pub const NEEDS: [(&str, Need); 25] = [
+pub const NEEDS: [(&str, Need); 26] = [
     ("Client/UploadArtifact", Need::User(Access::Operate)),
     ("Client/SubmitApplication", Need::User(Access::Operate)),
     ("Client/WatchApplication", Need::User(Access::View)),
@@ -51,6 +51,7 @@ pub const NEEDS: [(&str, Need); 25] = [
     ("Masters/TakeSnapshot", Need::User(Access::Admin)),
     ("Fleet/DrainWorker", Need::User(Access::Admin)),
     ("Fleet/UndrainWorker", Need::User(Access::Admin)),
+    ("Fleet/GetHandover", Need::User(Access::View)),
     ("Workers/Attach", Need::Worker),
     ("Workers/GetArtifact", Need::Worker),
     ("Drivers/Attach", Need::Application),

@@ -56,7 +56,7 @@ impl v1::client_server::Client for ClientService {
         request: Request<v1::SubmitApplicationRequest>,
     ) -> Result<Response<v1::SubmitApplicationResponse>, Status> {
         let by = By::of(&request);
-        let v1::SubmitApplicationRequest { spec, key, ticket } = request.into_inner();
+        let v1::SubmitApplicationRequest { spec, key, ticket, timeout_ms } = request.into_inner();
         let spec = convert::application_spec(spec)?;
         let submitted = actions::submit(&self.cluster, &by.called(&spec.user), spec, key, ticket).await?;
         let id = convert::application_id(&submitted.application_id)?;
@@ -65,6 +65,7 @@ impl v1::client_server::Client for ClientService {
             application_id: submitted.application_id,
             token: submitted.token.expose().to_owned(),
             existed: submitted.existed,
+            keeps_timeout: timeout_ms > 0 && actions::limit(&self.cluster, id, timeout_ms).await?,
         }))
     }
 
@@ -101,7 +102,10 @@ impl v1::client_server::Client for ClientService {
         let by = By::of(&request);
         let request = request.into_inner();
         let by = by.called(&request.user);
-        let application_id = actions::kill(&self.cluster, &by, &request.application_id).await?;
+        let application_id = match request.is_timeout {
+            true => actions::time_out(&self.cluster, &by, &request.application_id).await?,
+            false => actions::kill(&self.cluster, &by, &request.application_id).await?,
+        };
         Ok(Response::new(v1::KillApplicationResponse { application_id }))
     }
 
@@ -260,7 +264,8 @@ async fn watch(
                 Err(error) => progress_error = error.to_string(),
             }
         }
-        let status = application_status(&cluster, &now.state, app);
+        let status =
+            crate::status::with_consumption(&cluster, app, application_status(&cluster, &now.state, app));
         let status = v1::ApplicationStatus { progress_error, ..status };
         let is_told = last.as_ref().is_some_and(|(told, told_progress)| {
             *told == status

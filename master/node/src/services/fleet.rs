@@ -32,6 +32,15 @@ impl v1::fleet_server::Fleet for FleetService {
         Ok(Response::new(v1::DrainWorkerResponse { worker_id }))
     }
 
+    async fn get_handover(
+        &self,
+        request: Request<v1::GetHandoverRequest>,
+    ) -> Result<Response<v1::GetHandoverResponse>, Status> {
+        let worker = firesteel_proto::convert::worker_id(&request.into_inner().worker_id)?;
+        self.cluster.read_barrier().await?;
+        Ok(Response::new(crate::history::outputs::handover(&self.cluster, &worker).await))
+    }
+
     async fn undrain_worker(
         &self,
         request: Request<v1::UndrainWorkerRequest>,

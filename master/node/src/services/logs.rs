@@ -111,12 +111,51 @@ fn may_come(state: &ClusterState, wanted: &Wanted) -> Result<(), Status> {
     }
 }
 
+/// From the worker, which has all of a log; without it, what the record has.
 async fn read(
     cluster: &Cluster,
     state: &Arc<ClusterState>,
     process: &Process,
     wanted: &Wanted,
     sender: &mpsc::Sender<Result<v1::LogChunk, Status>>,
+) -> Result<(), Status> {
+    let kept = async || {
+        let logs = cluster.history().kept_logs(state.application(wanted.process.application())?).await;
+        logs.into_iter()
+            .find(|log| log.process == wanted.process.name() && log.stream == wanted.request.stream)
+    };
+    let is_alive = state.worker(&process.worker).is_some_and(|worker| worker.is_alive());
+    let mut sent = 0;
+    let log = match if is_alive { None } else { kept().await } {
+        Some(log) => log,
+        None => match read_from_worker(cluster, state, process, wanted, sender, &mut sent).await {
+            Err(error) if matches!(error.code(), Code::Unavailable | Code::NotFound) => {
+                kept().await.ok_or(error)?
+            }
+            end => return end,
+        },
+    };
+    let end = log.offset.saturating_add(log.data.len() as u64);
+    let asked = match wanted.request.tail_bytes {
+        0 => wanted.request.offset,
+        tail => end.saturating_sub(tail),
+    };
+    let mut next_offset = asked.max(sent).clamp(log.offset, end);
+    for data in log.data[(next_offset - log.offset) as usize..].chunks(channel::CHUNK_BYTES) {
+        next_offset = next_offset.saturating_add(data.len() as u64);
+        sender.send(Ok(v1::LogChunk { data: data.to_vec(), next_offset })).await.map_err(gone)?;
+    }
+    Ok(())
+}
+
+/// `sent`: the offset up to which the reader has it.
+async fn read_from_worker(
+    cluster: &Cluster,
+    state: &Arc<ClusterState>,
+    process: &Process,
+    wanted: &Wanted,
+    sender: &mpsc::Sender<Result<v1::LogChunk, Status>>,
+    sent: &mut u64,
 ) -> Result<(), Status> {
     let Some(worker) = state.worker(&process.worker) else {
         return Err(Status::not_found(format!("the worker {}, which has this log, is gone", process.worker)));
@@ -141,7 +180,10 @@ async fn read(
     };
     loop {
         match chunks.message().await {
-            Ok(Some(chunk)) => sender.send(Ok(chunk)).await.map_err(gone)?,
+            Ok(Some(chunk)) => {
+                *sent = chunk.next_offset;
+                sender.send(Ok(chunk)).await.map_err(gone)?;
+            }
             Ok(None) => return Ok(()),
             Err(error) => {
                 cluster.worker_channels().forget(&address);

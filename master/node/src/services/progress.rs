@@ -1,6 +1,9 @@
 //! What a driver tells of its work, within bounds: a program's numbers are its own affair, the pages that add them up are everybody's.
 
-use firesteel_proto::v1::{AttemptProgress, JobProgress, Progress, StageProgress, TaskProgress};
+use firesteel_proto::v1::{
+    AttemptProgress, Forecast, JobProgress, OperatorWork, Progress, Scanned, StageProgress, StageWork,
+    TaskProgress,
+};
 
 /// Clocks differ, but not by more.
 const AHEAD_MAX_MS: u64 = 24 * 3600 * 1000;
@@ -8,13 +11,19 @@ const AHEAD_MAX_MS: u64 = 24 * 3600 * 1000;
 const COUNT_MAX: u64 = (1 << 53) - 1;
 /// All are on one page.
 const NOTICES_MAX: usize = 20;
+const TABLES_MAX: usize = 1000;
 
 /// Cuts times and counts to what can be. Fields are named one by one, so that a new one is not forgotten.
 pub fn bound(progress: &mut Progress, now_ms: u64) {
     let latest_ms = now_ms.saturating_add(AHEAD_MAX_MS);
-    let Progress { jobs, at_ms, notices } = progress;
+    let Progress { jobs, at_ms, notices, cached, console } = progress;
     cut(latest_ms, [at_ms]);
     notices.truncate(NOTICES_MAX);
+    cached.truncate(TABLES_MAX);
+    cached.iter_mut().for_each(|table| cut(COUNT_MAX, table.bytes.values_mut().chain([&mut table.rows])));
+    if let Some(console) = console {
+        console.tables.truncate(TABLES_MAX);
+    }
     for job in jobs {
         let JobProgress {
             id: _,
@@ -29,9 +38,14 @@ pub fn bound(progress: &mut Progress, now_ms: u64) {
             mode: _,
             statement: _,
             plan: _,
+            forecast,
         } = job;
         cut(latest_ms, [started_ms, ended_ms]);
         cut(COUNT_MAX, [rows]);
+        if let Some(Forecast { permille, bytes_per_second, rows_per_second, least_ms, most_ms }) = forecast {
+            *permille = 1000.min(*permille);
+            cut(COUNT_MAX, [bytes_per_second, rows_per_second, least_ms, most_ms]);
+        }
         stages.iter_mut().for_each(|stage| bound_stage(stage, latest_ms));
     }
 }
@@ -50,11 +64,22 @@ fn bound_stage(stage: &mut StageProgress, latest_ms: u64) {
         inputs: _,
         succeeded: _,
         running: _,
+        work,
         started_ms,
         ended_ms,
     } = stage;
     cut(latest_ms, [started_ms, ended_ms]);
     cut(COUNT_MAX, [output_rows, output_bytes, spilled_bytes]);
+    if let Some(StageWork { scanned, received_rows, compute_ms, waited_ms, permille, operators }) = work {
+        *permille = 1000.min(*permille);
+        cut(COUNT_MAX, [received_rows, compute_ms, waited_ms]);
+        if let Some(Scanned { rows, total_rows, bytes, total_bytes }) = scanned {
+            cut(COUNT_MAX, [rows, total_rows, bytes, total_bytes]);
+        }
+        for OperatorWork { name: _, details: _, depth: _, rows, compute_ms, spilled_bytes } in operators {
+            cut(COUNT_MAX, [rows, compute_ms, spilled_bytes]);
+        }
+    }
     for task in tasks {
         let TaskProgress {
             index: _,
@@ -78,7 +103,7 @@ fn bound_stage(stage: &mut StageProgress, latest_ms: u64) {
     }
 }
 
-fn cut<const N: usize>(most: u64, numbers: [&mut u64; N]) {
+fn cut<'a>(most: u64, numbers: impl IntoIterator<Item = &'a mut u64>) {
     for number in numbers {
         *number = most.min(*number);
     }

@@ -337,7 +337,10 @@ async fn tell(
             return Err(cluster.not_leader());
         }
         let draining = now.state.worker(id).is_some_and(|worker| worker.draining);
-        let orders = (draining, is_drained(&now.state, id));
+        let orders = (
+            draining,
+            is_drained(&now.state, id) && !crate::history::outputs::are_awaited(&now.state, id, now_ms()),
+        );
         let wanted = (now.epoch, desired(&now.state, id), tenants(cluster, &now.state, id), orders);
         let changed = last.as_ref() != Some(&wanted);
         if changed {

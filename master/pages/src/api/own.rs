@@ -16,7 +16,7 @@ use firesteel_master_node::actions;
 use firesteel_master_node::audit::By;
 use firesteel_master_node::cluster::{Cluster, find, now_ms};
 use firesteel_master_node::services::{UPLOAD_IDLE, worker_info};
-use firesteel_master_node::status::application_status;
+use firesteel_master_node::status::{application_status, with_consumption};
 use firesteel_master_node::{membership, peers};
 use firesteel_proto::{json as shape, v1};
 use futures::StreamExt;
@@ -165,7 +165,7 @@ async fn application(State(context): State<WebContext>, Path(id): Path<String>) 
     let cluster = cluster(&context)?;
     let view = View::of(&context);
     let app = find(&view.published.state, &id)?;
-    let mut status = application_status(cluster, &view.published.state, app);
+    let mut status = with_consumption(cluster, app, application_status(cluster, &view.published.state, app));
     status.progress = view.progress(&app.id).as_deref().cloned();
     status.progress_error = view.progress_error(&app.id).map(|error| error.to_string()).unwrap_or_default();
     Ok(Json(shape::application(&status)))

@@ -38,6 +38,7 @@ pub fn routes() -> Router<WebContext> {
         .route("/applications/{id}/allexecutors", get(all_executors))
         .route("/applications/{id}/environment", get(environment))
         .route("/applications/{id}/storage/rdd", get(storage))
+        .route("/applications/{id}/storage/rdd/{rdd}", get(one_stored))
         .route("/applications/{id}/logs", get(logs))
         .fallback(unknown_path)
         .method_not_allowed_fallback(unknown_method)
@@ -320,10 +321,31 @@ async fn environment(State(context): State<WebContext>, Path(id): Path<String>) 
     Ok(Json(application::environment(&work)))
 }
 
-/// There are no resilient distributed datasets.
+/// Cached tables stand for Spark's stored datasets.
 async fn storage(State(context): State<WebContext>, Path(id): Path<String>) -> Answer {
-    Work::known(&context, &id)?;
-    Ok(Json(json!([])))
+    Ok(Json(stored(&Work::known(&context, &id)?).collect()))
+}
+
+async fn one_stored(State(context): State<WebContext>, Path((id, rdd)): Path<(String, u32)>) -> Answer {
+    let found = stored(&Work::known(&context, &id)?).find(|one| one["id"] == rdd);
+    found.map(Json).ok_or_else(|| ApiError::not_found(format!("unknown cached table: {rdd}"), ""))
+}
+
+/// `RDDStorageInfo`. What executors hold in memory besides is not counted.
+fn stored(work: &Work) -> impl Iterator<Item = Value> {
+    work.progress.cached.iter().filter(|_| !work.app.state.is_final()).map(|table| {
+        let place = |(worker, bytes)| json!({"address": worker, "memoryUsed": 0, "memoryRemaining": 0, "diskUsed": bytes});
+        json!({
+            "id": table.id,
+            "name": table.name,
+            "numPartitions": table.partitions,
+            "numCachedPartitions": table.partitions,
+            "storageLevel": "Disk Memory Deserialized 1x Replicated",
+            "memoryUsed": 0,
+            "diskUsed": table.bytes.values().copied().fold(0, u64::saturating_add),
+            "dataDistribution": table.bytes.iter().map(place).collect::<Vec<_>>(),
+        })
+    })
 }
 
 /// The event log. Spark packs its files into an archive; this is one, as it is.
@@ -344,6 +366,7 @@ pub(super) async fn event_log(context: &WebContext, id: &str) -> Result<Response
                     state,
                     &app,
                     Some(&progress),
+                    &view.consumption(&app),
                     now_ms,
                     firesteel_master_node::history::MAX_RECORD_BYTES,
                 )

@@ -1,6 +1,6 @@
-//! What an operator should look at.
+//! What an operator can act on. A failed application is its user's affair.
 
-use firesteel_common::{ApplicationState, WorkerStatus};
+use firesteel_common::WorkerStatus;
 use firesteel_master_core::{ClusterState, Explanation, Obstacle};
 use firesteel_master_node::consensus::MembersView;
 use firesteel_master_node::membership::alive;
@@ -77,17 +77,6 @@ pub fn attention(
         if app.driver_failures > 0 {
             note(false, format!("the driver of {} has been started again", app.id), href);
         }
-    }
-    let failed = |app: &&std::sync::Arc<firesteel_master_core::Application>| {
-        app.state == ApplicationState::Failed && app.ended_ms.is_some_and(recent)
-    };
-    let failures = state.finished().filter(failed).count();
-    if failures > 0 {
-        let text = format!(
-            "{} failed within the last hour",
-            count(failures, "application has", "applications have")
-        );
-        note(false, text, "/apps?state=failed".into());
     }
     items.sort_by_key(|item| !item.urgent);
     items

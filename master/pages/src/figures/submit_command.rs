@@ -1,5 +1,6 @@
 //! The command that would submit an application again.
 
+use firesteel_common::shell::{COMMAND_LINE, SHELL, STANDARD_INPUT};
 use firesteel_proto::v1;
 use v1::application_spec::Executors;
 
@@ -47,7 +48,12 @@ pub fn submit_command(master_url: &str, spec: &v1::ApplicationSpec) -> String {
             words.extend(["--files".to_owned(), files.join(",")]);
         }
     }
-    words.push(spec.resource.clone());
+    let what = match (spec.resource.as_str(), &spec.program) {
+        (COMMAND_LINE | STANDARD_INPUT, None) => "-",
+        (SHELL, None) => "sql",
+        (path, _) => path,
+    };
+    words.push(what.to_owned());
     words.extend(spec.program.iter().flat_map(|program| program.arguments.iter().cloned()));
     words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ")
 }

@@ -226,7 +226,11 @@ impl Master {
     }
 
     pub async fn kill(&self, id: &str) -> Result<String, Status> {
-        let request = v1::KillApplicationRequest { application_id: id.to_owned(), user: "ana".into() };
+        let request = v1::KillApplicationRequest {
+            application_id: id.to_owned(),
+            user: "ana".into(),
+            is_timeout: false,
+        };
         Ok(self.client().await.kill_application(request).await?.into_inner().application_id)
     }
 

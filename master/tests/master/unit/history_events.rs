@@ -61,6 +61,11 @@ fn work(tasks: u32) -> Progress {
         running: 12,
         started_ms: 13,
         ended_ms: 14,
+        work: Some(firesteel_proto::v1::StageWork {
+            waited_ms: 7,
+            operators: vec![Default::default()],
+            ..Default::default()
+        }),
     };
     let job = |id, ended_ms| JobProgress {
         id,
@@ -76,9 +81,16 @@ fn work(tasks: u32) -> Progress {
         mode: "staged".into(),
         statement: "SELECT 1".into(),
         plan: "Scan".into(),
+        forecast: None,
     };
     let jobs = vec![job(7, NOON_MS + 100), job(4, 0)];
-    Progress { jobs, at_ms: NOON_MS + 950, notices: vec!["out of reach".into()] }
+    Progress {
+        jobs,
+        at_ms: NOON_MS + 950,
+        notices: vec!["out of reach".into()],
+        cached: Vec::new(),
+        console: None,
+    }
 }
 
 fn parsed(lines: &[u8]) -> Vec<Value> {
@@ -89,17 +101,19 @@ fn parsed(lines: &[u8]) -> Vec<Value> {
 fn what_was_told_comes_back_as_it_was() {
     let (state, app) = ended();
     let work = work(10);
-    let lines = compose(&state, &app, Some(&work), NOON_MS + 2000, MAX_RECORD_BYTES).unwrap();
+    let lines =
+        compose(&state, &app, Some(&work), &Default::default(), NOON_MS + 2000, MAX_RECORD_BYTES).unwrap();
     assert_eq!(progress(&lines).unwrap(), work);
     // Of a driver that never told anything.
-    let lines = compose(&state, &app, None, NOON_MS + 2000, MAX_RECORD_BYTES).unwrap();
+    let lines = compose(&state, &app, None, &Default::default(), NOON_MS + 2000, MAX_RECORD_BYTES).unwrap();
     assert_eq!(progress(&lines).unwrap(), Progress::default());
 }
 
 #[test]
 fn lines_are_in_the_order_of_time_and_without_secrets() {
     let (state, app) = ended();
-    let lines = compose(&state, &app, Some(&work(3)), NOON_MS + 2000, MAX_RECORD_BYTES).unwrap();
+    let lines =
+        compose(&state, &app, Some(&work(3)), &Default::default(), NOON_MS + 2000, MAX_RECORD_BYTES).unwrap();
     let text = String::from_utf8(lines.clone()).unwrap();
     assert!(!text.contains("hunter2") && !text.contains("t0ken") && text.contains("***"), "{text}");
     let events = parsed(&lines);
@@ -125,7 +139,9 @@ fn lines_are_in_the_order_of_time_and_without_secrets() {
 #[test]
 fn a_record_that_is_made_again_is_the_same() {
     let (state, app) = ended();
-    let made_at = |now_ms| compose(&state, &app, Some(&work(3)), now_ms, MAX_RECORD_BYTES).unwrap();
+    let made_at = |now_ms| {
+        compose(&state, &app, Some(&work(3)), &Default::default(), now_ms, MAX_RECORD_BYTES).unwrap()
+    };
     assert_eq!(made_at(NOON_MS + 2000), made_at(NOON_MS + 12_000));
 }
 
@@ -134,7 +150,8 @@ fn a_large_record_loses_its_details_and_says_so() {
     let (state, app) = ended();
     let work = work(300);
     let size = |bytes_max| {
-        let lines = compose(&state, &app, Some(&work), NOON_MS + 2000, bytes_max).unwrap();
+        let lines =
+            compose(&state, &app, Some(&work), &Default::default(), NOON_MS + 2000, bytes_max).unwrap();
         let details = parsed(&lines)[0]["details"].as_str().unwrap().to_owned();
         (details, lines.len(), progress(&lines).unwrap())
     };
@@ -177,7 +194,8 @@ fn no_record_is_too_large_to_be_read_again() {
     app.message = long.clone();
     let spec = std::sync::Arc::make_mut(&mut app.spec);
     spec.conf = (0..100).map(|n| (format!("datafusion.{n}"), long.clone())).collect();
-    let lines = compose(&state, &app, Some(&work(10)), NOON_MS + 2000, MAX_RECORD_BYTES).unwrap();
+    let lines = compose(&state, &app, Some(&work(10)), &Default::default(), NOON_MS + 2000, MAX_RECORD_BYTES)
+        .unwrap();
     assert!(lines.len() <= MAX_RECORD_BYTES, "{}", lines.len());
     assert_eq!(progress(&lines).unwrap().jobs, []);
     let events = parsed(&lines);
@@ -194,7 +212,8 @@ fn no_record_is_too_large_to_be_read_again() {
 #[test]
 fn newer_lines_are_passed_over_and_missing_ones_noticed() {
     let (state, app) = ended();
-    let lines = compose(&state, &app, Some(&work(2)), NOON_MS, MAX_RECORD_BYTES).unwrap();
+    let lines =
+        compose(&state, &app, Some(&work(2)), &Default::default(), NOON_MS, MAX_RECORD_BYTES).unwrap();
     let text = String::from_utf8(lines).unwrap();
     let count = text.lines().count() - 1;
     let newer = text.replacen(&format!("\"lines\":{count}"), &format!("\"lines\":{}", count + 1), 1)
@@ -206,4 +225,8 @@ fn newer_lines_are_passed_over_and_missing_ones_noticed() {
     assert!(error.contains(&format!("it has {count} of {} lines", count + 1)), "{error}");
     assert!(progress(b"").unwrap_err().to_string().contains("first line is missing"));
     assert!(progress(&text.as_bytes()[..text.len() - 5]).unwrap_err().to_string().contains("line "));
+}
+
+fn progress(lines: &[u8]) -> Result<Progress, firesteel_master::history::HistoryError> {
+    read(lines).map(|(progress, _)| progress)
 }

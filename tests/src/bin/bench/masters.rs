@@ -115,6 +115,7 @@ fn submissions(cluster: &Cluster, clients: usize, seconds: u64) -> (Vec<f64>, f6
                             spec: Some(spec()),
                             key: format!("bench-{clients}-{n}"),
                             ticket: u64::MAX,
+                            timeout_ms: 0,
                         };
                         let answer =
                             client.submit_application(request).await.expect("acknowledged").into_inner();
@@ -123,6 +124,7 @@ fn submissions(cluster: &Cluster, clients: usize, seconds: u64) -> (Vec<f64>, f6
                         let kill = v1::KillApplicationRequest {
                             application_id: answer.application_id,
                             user: String::new(),
+                            is_timeout: false,
                         };
                         client.kill_application(kill).await.expect("killed");
                     }

@@ -11,6 +11,7 @@ mod isolation;
 mod output;
 mod reap;
 pub mod spec;
+mod taken;
 mod watch;
 
 pub use child::in_words;
@@ -87,6 +88,8 @@ fn supervise(control: &mut Control) -> Result<(), LaunchError> {
         complain(&format!("cannot remove {}: {error}", spec.scratch_dir.display()));
     }
     if let Some(end) = outcome? {
+        // A full disk costs the numbers alone.
+        drop(spec.stderr.parent().map(taken::write));
         control.report(Report::Ended(end));
     }
     Ok(())

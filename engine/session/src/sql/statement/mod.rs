@@ -2,6 +2,7 @@
 
 mod aliases;
 mod dates;
+mod files;
 mod forms;
 mod marks;
 mod names;
@@ -38,8 +39,10 @@ pub async fn logical_plan(state: &SessionState, mut statement: Statement) -> Res
     let is_view =
         matches!(&statement, Statement::Statement(sql) if matches!(**sql, SqlStatement::CreateView(_)));
     let definition = is_view.then(|| statement.to_string());
-    using::merge_columns(&mut statement).map_err(|error| DataFusionError::External(Box::new(error)))?;
+    let with_files = files::with_files(state, &mut statement).await?;
+    let state = with_files.as_ref().unwrap_or(state);
     forms::as_known(&mut statement);
+    using::merge_columns(&mut statement).map_err(|error| DataFusionError::External(Box::new(error)))?;
     patterns::as_known(&mut statement);
     rows::compare_columns(&mut statement, |name| state.aggregate_functions().contains_key(name));
     order::select_keys(&mut statement, order::has_subquery);

@@ -8,6 +8,7 @@ use datafusion::common::{exec_err, not_impl_err};
 use datafusion::datasource::file_format::file_compression_type::FileCompressionType;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
+use datafusion::physical_plan::metrics::Count;
 use encoding_rs::{Decoder, Encoding};
 use firesteel_spark_tree::Condition;
 use futures::stream::BoxStream;
@@ -148,7 +149,11 @@ struct State {
 }
 
 impl Source {
-    pub fn batches(self, parser: Box<dyn Parser>) -> Result<BoxStream<'static, Result<RecordBatch>>> {
+    pub fn batches(
+        self,
+        parser: Box<dyn Parser>,
+        read_bytes: Count,
+    ) -> Result<BoxStream<'static, Result<RecordBatch>>> {
         let name = self.file.location.filename().unwrap_or_default().to_owned();
         let path = format!("/{}", self.file.location);
         let compression: FileCompressionType = compression(&name)?.into();
@@ -156,7 +161,11 @@ impl Source {
         let range = self.range.clone().filter(|range| *range != (0..self.file.size));
         let start = range.as_ref().map_or(0, |range| range.start.saturating_sub(1));
         let state = State {
-            pieces: compression.convert_stream(parts(self.store, self.file, start))?,
+            pieces: compression.convert_stream(
+                parts(self.store, self.file, start)
+                    .inspect_ok(move |piece| read_bytes.add(piece.len()))
+                    .boxed(),
+            )?,
             characters: Characters::of(&self.encoding)?,
             parser,
             text: Vec::new(),

@@ -15,7 +15,7 @@ use datafusion::error::Result;
 use datafusion::object_store::ObjectStore;
 use datafusion::physical_expr::projection::ProjectionExprs;
 use datafusion::physical_expr::{LexOrdering, PhysicalExpr};
-use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
+use datafusion::physical_plan::metrics::{Count, ExecutionPlanMetricsSet, MetricBuilder};
 use datafusion::physical_plan::proto::ExecutionPlanEncodeCtx;
 use datafusion_proto::protobuf::PhysicalPlanNode;
 use std::sync::Arc;
@@ -50,11 +50,18 @@ impl FileSource for TextSource {
         &self,
         store: Arc<dyn ObjectStore>,
         files: &FileScanConfig,
-        _partition: usize,
+        partition: usize,
     ) -> Result<Arc<dyn FileOpener>> {
         let Some(batch_size) = self.batch_size else { return internal_err!("a scan without a batch size") };
-        let opener =
-            Opener { source: self.clone(), store, batch_size, address: files.object_store_url.to_string() };
+        let read_bytes =
+            MetricBuilder::new(&self.metrics).counter(firesteel_operators::BYTES_READ, partition);
+        let opener = Opener {
+            read_bytes,
+            source: self.clone(),
+            store,
+            batch_size,
+            address: files.object_store_url.to_string(),
+        };
         firesteel_operators::projected(Arc::new(opener), &self.projection, &self.table)
     }
 
@@ -140,6 +147,7 @@ impl FileSource for TextSource {
 }
 
 struct Opener {
+    read_bytes: Count,
     source: TextSource,
     store: Arc<dyn ObjectStore>,
     batch_size: usize,
@@ -167,6 +175,6 @@ impl FileOpener for Opener {
             format.parser(table.file_schema(), &projection.file_indices, self.batch_size, at_start)?;
         let encoding = format.encoding().to_owned();
         let source = Source { store: Arc::clone(&self.store), file: file.object_meta, range, encoding };
-        Ok(Box::pin(async move { source.batches(parser) }))
+        Ok(Box::pin(std::future::ready(source.batches(parser, self.read_bytes.clone()))))
     }
 }

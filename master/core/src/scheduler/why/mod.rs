@@ -318,7 +318,7 @@ impl<'r, 'a> Case<'r, 'a> {
             .find(|other| held_on(other, &worker.id).fits(lack));
         Some(match holder {
             Some(other) => format!("Fits when {} releases {lack_text}", other.id),
-            None => format!("Fits when {lack_text} are released on {}", worker.id),
+            None => format!("Fits when {} releases {lack_text}", worker.id),
         })
     }
 

@@ -146,6 +146,7 @@ pub fn stage(work: &Work, job: &JobProgress, stage: &StageProgress, details: boo
         _ => 0,
     };
     let counts = counts(stage, is_over(work, job));
+    let scanned = firesteel_proto::progress::scanned(&stage.work);
     let run_time = total(begun.iter().map(|task| duration(task, work.now_ms())));
     let inputs = || job.stages.iter().filter(|other| stage.inputs.contains(&other.id));
     let (read_bytes, read_rows) =
@@ -172,6 +173,9 @@ pub fn stage(work: &Work, job: &JobProgress, stage: &StageProgress, details: boo
         "failureReason": if status == "FAILED" && !job.error.is_empty() { json!(job.error) } else { Value::Null },
         "executorRunTime": run_time,
         "diskBytesSpilled": stage.spilled_bytes,
+        "executorCpuTime": stage.work.as_ref().map_or(0, |work| work.compute_ms.saturating_mul(1_000_000)),
+        "inputBytes": scanned.bytes,
+        "inputRecords": scanned.rows,
         "outputBytes": out.0,
         "outputRecords": out.1,
         "shuffleReadBytes": read_bytes,
@@ -192,14 +196,11 @@ pub fn stage(work: &Work, job: &JobProgress, stage: &StageProgress, details: boo
     for uncounted in [
         "executorDeserializeTime",
         "executorDeserializeCpuTime",
-        "executorCpuTime",
         "resultSize",
         "jvmGcTime",
         "resultSerializationTime",
         "memoryBytesSpilled",
         "peakExecutionMemory",
-        "inputBytes",
-        "inputRecords",
         "shuffleRemoteBlocksFetched",
         "shuffleLocalBlocksFetched",
         "shuffleFetchWaitTime",

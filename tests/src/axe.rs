@@ -3,7 +3,7 @@
 use crate::chromium::{Browser, is_required};
 use serde_json::Value;
 use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// Names the file; else it is where `scripts/get-axe.sh` puts it.
 const AXE: &str = "FIRESTEEL_TEST_AXE";
@@ -18,7 +18,8 @@ impl Axe {
     /// # Panics
     /// Without it where it is required.
     pub fn find() -> Option<Self> {
-        let usual = || Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("axe-core").join("axe.min.js");
+        let usual =
+            || std::env::current_exe().unwrap_or_default().with_file_name("../../axe-core/axe.min.js");
         let path = std::env::var_os(AXE).map_or_else(usual, PathBuf::from);
         let source = std::fs::read_to_string(&path).ok();
         if source.is_none() {

@@ -46,6 +46,8 @@ pub fn is_required() -> bool {
 }
 
 pub struct Browser {
+    /// The reader has no mouse: Tab leads to an element, Enter uses it.
+    pub by_keyboard: bool,
     child: Child,
     to: ChildStdin,
     from: BufReader<ChildStdout>,
@@ -88,7 +90,16 @@ impl Browser {
             .unwrap();
         let (to, from) = (child.stdin.take().unwrap(), BufReader::new(child.stdout.take().unwrap()));
         let window = Window(String::new());
-        let mut browser = Self { child, to, from, next_id: 0, events: Vec::new(), window, _profile: profile };
+        let mut browser = Self {
+            by_keyboard: false,
+            child,
+            to,
+            from,
+            next_id: 0,
+            events: Vec::new(),
+            window,
+            _profile: profile,
+        };
         browser.new_window().await;
         browser
     }
@@ -211,6 +222,9 @@ impl Browser {
             "[...document.querySelectorAll('a, button, summary')].find((e) => (e.ariaLabel ?? e.innerText).trim() === {name})"
         ))
         .await;
+        if self.by_keyboard {
+            self.key("Enter", false).await;
+        }
     }
 
     /// [`click`](Self::click), where it leads to another page: returns once that is there.
@@ -221,7 +235,7 @@ impl Browser {
     }
 
     /// Clicks on what is a download, and reads the file under the name that the browser gives it.
-    pub async fn download(&mut self, name: &str) -> (String, String) {
+    pub async fn download(&mut self, name: &str) -> (String, Vec<u8>) {
         let dir = tempfile::tempdir().unwrap();
         let there = json!({ "behavior": "allow", "downloadPath": dir.path(), "eventsEnabled": true });
         self.call("Browser.setDownloadBehavior", there).await;
@@ -236,16 +250,43 @@ impl Browser {
         let files: Vec<_> = std::fs::read_dir(dir.path()).unwrap().map(|file| file.unwrap().path()).collect();
         let [file] = &files[..] else { panic!("not one file: {files:?}") };
         let named = file.file_name().unwrap().to_str().unwrap().to_owned();
-        (named, std::fs::read_to_string(file).unwrap())
+        (named, std::fs::read(file).unwrap())
     }
 
     /// Writes into the field that the selector finds, after what is there.
     pub async fn write(&mut self, selector: &str, text: &str) {
         self.press(&format!("document.querySelector({})", json!(selector))).await;
+        self.type_text(text).await;
+    }
+
+    /// Types where the cursor is.
+    pub async fn type_text(&mut self, text: &str) {
         self.call("Input.insertText", json!({ "text": text })).await;
     }
 
+    /// Presses Tab or Enter.
+    pub async fn key(&mut self, key: &str, with_control: bool) {
+        let (code, text) = if key == "Tab" { (9, "") } else { (13, if with_control { "" } else { "\r" }) };
+        for kind in ["keyDown", "keyUp"] {
+            let event = json!({ "type": kind, "key": key, "windowsVirtualKeyCode": code, "text": text, "modifiers": 2 * u8::from(with_control) });
+            self.call("Input.dispatchKeyEvent", event).await;
+        }
+    }
+
+    async fn tab_to(&mut self, element: &str) {
+        for _ in 0..100 {
+            if self.eval(&format!("document.activeElement === {element}")).await == true {
+                return;
+            }
+            self.key("Tab", false).await;
+        }
+        panic!("Tab does not reach {element} at {}", self.at().await);
+    }
+
     async fn press(&mut self, element: &str) {
+        if self.by_keyboard {
+            return self.tab_to(element).await;
+        }
         let place = self
             .eval(&format!(
                 "(() => {{

@@ -1,0 +1,39 @@
+//! Numbers as people read them, the same in the terminal and on the pages.
+
+/// `1.2 M`; in full below a million.
+pub fn rounded(number: u64) -> String {
+    match number {
+        ..1_000_000 => count(number),
+        1_000_000..1_000_000_000 => format!("{:.1} M", number as f64 / 1e6),
+        _ => format!("{:.1} G", number as f64 / 1e9),
+    }
+}
+
+/// `12 KiB`, `12.5 MiB`, `3.1 GiB`
+pub fn bytes(bytes: u64) -> String {
+    let kib = bytes as f64 / 1024.0;
+    match bytes {
+        0..0x10_0000 => format!("{:.0} KiB", kib.ceil()),
+        0x10_0000..0x4000_0000 => format!("{:.1} MiB", kib / 1024.0),
+        _ => format!("{:.1} GiB", kib / 1024.0 / 1024.0),
+    }
+}
+
+/// `1,234,567`
+pub fn count(number: u64) -> String {
+    let digits = number.to_string();
+    let mut text = String::with_capacity(digits.len() + digits.len() / 3);
+    for (at, digit) in digits.chars().enumerate() {
+        if at > 0 && (digits.len() - at).is_multiple_of(3) {
+            text.push(',');
+        }
+        text.push(digit);
+    }
+    text
+}
+
+/// `1 core`, `2 cores`
+pub fn plural(number: u64, singular: &str) -> String {
+    let s = if number == 1 { "" } else { "s" };
+    format!("{} {singular}{s}", count(number))
+}

@@ -1,0 +1,190 @@
+//! A stage in words for people: its name, its operators, and how much its scans have to read.
+
+use crate::cached::CachedScanExec;
+use crate::sql::script::summary;
+use datafusion::datasource::physical_plan::FileScanConfig;
+use datafusion::datasource::source::DataSourceExec;
+use datafusion::functions_table::generate_series::GenericSeriesState;
+use datafusion::physical_plan::aggregates::AggregateExec;
+use datafusion::physical_plan::filter::FilterExec;
+use datafusion::physical_plan::joins::HashJoinExec;
+use datafusion::physical_plan::memory::LazyMemoryExec;
+use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, StatisticsArgs};
+use datafusion_distributed::{DistributedLeafExec, NetworkBoundaryExt, NetworkBroadcastExec};
+use firesteel_common::redacted;
+use firesteel_runtime::metering::file_bytes;
+use firesteel_runtime::metering::operators::{Kind, Operator, operators};
+use std::sync::Arc;
+
+const DETAILS_CHARS_MAX: usize = 120;
+const STEPS_NAMED_MAX: usize = 5;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Step {
+    pub key: u64,
+    pub name: String,
+    pub details: String,
+    pub depth: u32,
+    pub load: Load,
+}
+
+/// What says how many rows a step has before it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Load {
+    /// 0 where not known.
+    Table {
+        rows: u64,
+        bytes: u64,
+    },
+    Stage {
+        id: u32,
+        is_broadcast: bool,
+    },
+    /// A sort hands on its input's rows after it has taken them all.
+    Held,
+    /// It keeps pace with its inputs, and hands on far fewer rows as a rule.
+    Reducing,
+    /// It keeps pace with its inputs.
+    Passing,
+}
+
+/// The name of a stage, such as "scan lineitem, join orders, aggregate", and its steps from the top.
+pub fn outline(stage: &Arc<dyn ExecutionPlan>) -> (String, Vec<Step>) {
+    let operators = operators(stage);
+    let steps: Vec<Step> = operators.iter().map(step).collect();
+    let mut names: Vec<&str> = Vec::new();
+    for (operator, step) in operators.iter().zip(&steps).rev() {
+        let is_joined =
+            |table: &str| steps.iter().any(|other| other.name.strip_prefix("join ") == Some(table));
+        let is_minor = matches!(
+            operator.kind,
+            Kind::Exchange | Kind::Filter | Kind::Compute | Kind::Limit | Kind::Merge
+        ) || (!names.is_empty() && step.name.strip_prefix("scan ").is_some_and(is_joined));
+        if !is_minor && !names.contains(&step.name.as_str()) {
+            names.push(&step.name);
+        }
+    }
+    let name = match names.len() {
+        0 if operators.iter().any(|operator| operator.kind == Kind::Exchange) => "collect".to_owned(),
+        0 => "compute".to_owned(),
+        1..=STEPS_NAMED_MAX => names.join(", "),
+        _ => format!("{}, …", names[..STEPS_NAMED_MAX].join(", ")),
+    };
+    (name, steps)
+}
+
+fn step(&Operator { key, kind, depth, node }: &Operator<'_>) -> Step {
+    let verb = format!("{kind:?}").to_lowercase();
+    let (name, load) = match (kind, node.as_network_boundary()) {
+        (_, Some(boundary)) => {
+            let id = boundary.input_stage().num() as u32;
+            (format!("read stage {id}"), Load::Stage { id, is_broadcast: node.is::<NetworkBroadcastExec>() })
+        }
+        (Kind::Scan, _) => (format!("scan {}", table_name(node)), table_size(node)),
+        (Kind::Join, _) => {
+            let joined = node.children().into_iter().find_map(only_table);
+            (joined.map_or(verb, |table| format!("join {table}")), Load::Passing)
+        }
+        (Kind::Sort, _) if node.fetch().is_none() => (verb, Load::Held),
+        (Kind::Sort | Kind::Aggregate | Kind::Limit, _) => (verb, Load::Reducing),
+        _ => (verb, Load::Passing),
+    };
+    Step {
+        key,
+        name,
+        details: summary(&redacted(&without_indexes(&details(kind, node))), DETAILS_CHARS_MAX),
+        depth,
+        load,
+    }
+}
+
+fn details(kind: Kind, node: &Arc<dyn ExecutionPlan>) -> String {
+    if let Some(filter) = node.downcast_ref::<FilterExec>() {
+        return filter.predicate().to_string();
+    }
+    if let Some(join) = node.downcast_ref::<HashJoinExec>() {
+        let keys: Vec<_> = join.on().iter().map(|(left, right)| format!("{left} = {right}")).collect();
+        return format!("{} on {}", join.join_type().to_string().to_lowercase(), keys.join(" and "));
+    }
+    if let Some(aggregate) = node.downcast_ref::<AggregateExec>() {
+        let keys: Vec<_> = aggregate.group_expr().expr().iter().map(|(_, name)| name.as_str()).collect();
+        return if keys.is_empty() { "all rows".to_owned() } else { format!("by {}", keys.join(", ")) };
+    }
+    match kind {
+        Kind::Filter => "by the keys of a join".to_owned(),
+        Kind::Sort | Kind::Merge => {
+            node.output_ordering().map(|order| format!("by {order}")).unwrap_or_default()
+        }
+        Kind::Limit => node.fetch().map(|rows| rows.to_string()).unwrap_or_default(),
+        Kind::Scan | Kind::Compute => node
+            .schema()
+            .fields()
+            .iter()
+            .take(30)
+            .map(|field| field.name().as_str())
+            .collect::<Vec<_>>()
+            .join(", "),
+        _ => String::new(),
+    }
+}
+
+/// `price@3 > 5` becomes `price > 5`.
+fn without_indexes(text: &str) -> String {
+    let mut parts = text.split('@');
+    let first = parts.next().unwrap_or_default().to_owned();
+    parts.fold(first, |text, part| match part.trim_start_matches(|c: char| c.is_ascii_digit()) {
+        rest if rest.len() == part.len() => text + "@" + part,
+        rest => text + rest,
+    })
+}
+
+/// The table that all rows of an input come from, through whatever stages.
+fn only_table(node: &Arc<dyn ExecutionPlan>) -> Option<String> {
+    match node.children().as_slice() {
+        [] => Some(table_name(
+            node.downcast_ref::<DistributedLeafExec>().map_or(node, DistributedLeafExec::original),
+        )),
+        [input] => only_table(input),
+        _ => None,
+    }
+}
+
+fn files(node: &Arc<dyn ExecutionPlan>) -> Option<&FileScanConfig> {
+    node.downcast_ref::<DataSourceExec>()?.data_source().downcast_ref()
+}
+
+fn table_name(node: &Arc<dyn ExecutionPlan>) -> String {
+    if let Some(cached) = node.downcast_ref::<CachedScanExec>() {
+        return cached.table().to_owned();
+    }
+    let mut all = files(node).into_iter().flat_map(|files| &files.file_groups).flat_map(|group| group.iter());
+    let Some(first) = all.next() else {
+        return if matches!(node.name(), "RangeExec" | "LazyMemoryExec") { "range" } else { "values" }
+            .to_owned();
+    };
+    if let Some(table) = &first.table_reference {
+        return redacted(table.table()).into_owned();
+    }
+    // A DataFrame has no name: its file or directory stands for one.
+    let is_one_file = all.all(|other| other.path() == first.path());
+    let mut parts = first.path().as_ref().rsplit('/').skip(usize::from(!is_one_file));
+    parts.find(|part| !part.contains('=') && !part.starts_with("part-")).unwrap_or("files").to_owned()
+}
+
+fn table_size(node: &Arc<dyn ExecutionPlan>) -> Load {
+    let statistics = node.statistics_from_inputs(&[], &StatisticsArgs::new()).ok();
+    let rows = statistics.and_then(|statistics| statistics.num_rows.get_value().map(|rows| *rows as u64));
+    let bytes = match node.downcast_ref::<CachedScanExec>() {
+        Some(cached) => cached.bytes(),
+        None => files(node).map_or(0, |files| file_bytes(files).sum()),
+    };
+    Load::Table { rows: rows.or_else(|| series_rows(node)).unwrap_or(0), bytes }
+}
+
+/// `generate_series` has no statistics.
+fn series_rows(node: &Arc<dyn ExecutionPlan>) -> Option<u64> {
+    let generator = node.downcast_ref::<LazyMemoryExec>()?.generators().first()?.read();
+    let series = generator.as_any().downcast_ref::<GenericSeriesState<i64>>()?;
+    let distance = series.end().abs_diff(*series.start()).saturating_add(series.include_end().into());
+    Some(distance.div_ceil(series.step().unsigned_abs().max(1)))
+}

@@ -1,0 +1,66 @@
+//! A chart of a result of two columns whose second is a number: bars for few rows, a line over dates or numbers.
+
+use super::rows::{Row, is_number, type_name};
+use crate::curve::{Curve, curve};
+use arrow::compute::kernels::cast_utils::string_to_timestamp_nanos;
+use firesteel_proto::v1::ColumnDescription;
+use maud::{Markup, html};
+
+const BARS_MAX: usize = 30;
+
+pub fn chart(columns: &[ColumnDescription], rows: &[Row]) -> Markup {
+    let [by, amount] = columns else { return html! {} };
+    let number = |text: &str| text.parse().ok().filter(|value: &f64| value.is_finite());
+    let points: Vec<Point<'_>> = (rows.iter())
+        .filter_map(|row| {
+            row[1]
+                .as_deref()
+                .and_then(|text| Some((row[0].as_deref().unwrap_or("NULL"), text, number(text)?)))
+        })
+        .collect();
+    if !is_number(amount) || points.len() < 2 {
+        return html! {};
+    }
+    let title = format!("{} by {}", amount.name, by.name);
+    let place = |label: &str| match type_name(&by.data_type) {
+        "date" | "timestamp" => string_to_timestamp_nanos(label).ok().map(|nanos| nanos as f64),
+        _ => number(label).filter(|_| is_number(by) && points.len() > BARS_MAX),
+    };
+    let mut line: Vec<_> =
+        points.iter().filter_map(|(label, _, value)| Some((place(label)?, *value, *label))).collect();
+    line.sort_by(|a, b| a.0.total_cmp(&b.0));
+    match line.as_slice() {
+        // Several values at one place make no line.
+        [first, .., last] if line.windows(2).all(|pair| pair[0].0 < pair[1].0) => curve(&Curve {
+            title: &title,
+            points: &line.iter().map(|(x, y, _)| (*x, *y)).collect::<Vec<_>>(),
+            ends: (first.2, last.2),
+            label: &|value| {
+                points.iter().find(|point| point.2 == value).map_or("0", |point| point.1).to_owned()
+            },
+        }),
+        _ if points.len() <= BARS_MAX => bars(&title, &points),
+        _ => html! {},
+    }
+}
+
+/// A label, and a value as text and as a number.
+type Point<'a> = (&'a str, &'a str, f64);
+
+fn bars(title: &str, points: &[Point<'_>]) -> Markup {
+    let (least, most) =
+        points.iter().fold((0.0, 0.0), |(least, most), (.., value)| (value.min(least), value.max(most)));
+    let percent = |length: f64| format!("{:.2}", length / (most - least).max(f64::MIN_POSITIVE) * 100.0);
+    html! {
+        figure.card.chart {
+            figcaption { (title) }
+            div.bars role="img" aria-label=(format!("{title}; the table has the same")) { @for (label, text, value) in points {
+                span { (crate::job::short(label, 60)) }
+                svg viewBox="0 0 100 10" preserveAspectRatio="none" {
+                    rect.run x=(percent(value.min(0.0) - least)) width=(percent(value.abs())) height="10" {}
+                }
+                span.used { (text) }
+            } }
+        }
+    }
+}

@@ -1,0 +1,130 @@
+//! The console in a browser, over a real cluster.
+
+use firesteel_tests::axe::Axe;
+use firesteel_tests::chromium::{Browser, Look, program};
+use firesteel_tests::cluster::Cluster;
+use firesteel_tests::status::ask;
+use serde_json::{Value, json};
+use std::path::Path;
+
+const ROWS: &str = "[...document.querySelectorAll('#result tbody tr')].map((row) => row.innerText)";
+const SELECTED: &str = "(({ value, selectionStart, selectionEnd }) => value.slice(selectionStart, selectionEnd))(document.activeElement)";
+
+async fn open(cluster: &Cluster, by_keyboard: bool) -> Option<Browser> {
+    let mut browser = Browser::start(&program("the console")?).await;
+    browser.by_keyboard = by_keyboard;
+    browser.look(Look { dark: by_keyboard, width: if by_keyboard { 390 } else { 1280 }, script: true }).await;
+    browser.open(&format!("{}/sql", cluster.ui())).await;
+    Some(browser)
+}
+
+async fn run(browser: &mut Browser, ends: &str) {
+    match browser.by_keyboard {
+        true => {
+            browser.key("Enter", true).await;
+            browser.loaded().await;
+        }
+        false => browser.follow("Run").await,
+    }
+    browser.until("/finished|failed/.test(document.querySelector('h1').innerText)").await;
+    let page = browser.eval("document.querySelector('main').innerText").await;
+    assert_eq!(
+        browser.eval(&format!("document.querySelector('h1').innerText.includes('{ends}')")).await,
+        true,
+        "{page}"
+    );
+}
+
+async fn look_at(browser: &mut Browser, name: &str) {
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("screenshots");
+    std::fs::create_dir_all(&dir).unwrap();
+    browser
+        .screenshot(&dir.join(format!(
+            "console-{name}-{}.png",
+            if browser.by_keyboard { "dark-390" } else { "light-1280" }
+        )))
+        .await;
+    assert_eq!(browser.eval("document.documentElement.scrollWidth <= window.innerWidth").await, true);
+    if let Some(axe) = Axe::find() {
+        assert_eq!(axe.look_at(browser).await, [""; 0]);
+    }
+}
+
+async fn from_a_typing_error_to_a_download(by_keyboard: bool) {
+    let cluster = Cluster::start(1, 2);
+    cluster.script("sales.csv", "region,amount\n<b>north</b>,10\n=south,-32\nwest,9\nwest,100\n");
+    let Some(mut browser) = open(&cluster, by_keyboard).await else { return };
+    browser.write("[name=directory]", cluster.dir().to_str().unwrap()).await;
+    let typed = "CREATE VIEW sales AS FROM 'sales.csv';\nSELECT region, sum(amuont) AS total FROM sales GROUP BY region ORDER BY region";
+    browser.write("#script", typed).await;
+    run(&mut browser, "failed").await;
+    assert_eq!(
+        browser.eval("[script.value, document.querySelector('mark').innerText]").await,
+        json!([typed, "amuont"])
+    );
+    look_at(&mut browser, "mistake").await;
+    assert_eq!(browser.eval(SELECTED).await, "amuont");
+
+    browser.type_text("amount").await;
+    run(&mut browser, "finished").await;
+    assert_eq!(browser.eval(ROWS).await, json!(["<b>north</b>\t10", "=south\t-32", "west\t109"]));
+    assert_eq!(browser.eval("['.bars rect', '#history li', '#tables dt'].map((all) => document.querySelectorAll(all).length)").await, json!([3, 2, 2]));
+    look_at(&mut browser, "result").await;
+    browser.follow("Sort by total").await;
+    assert_eq!(browser.eval(ROWS).await[0], "=south\t-32");
+    assert_eq!(
+        browser.download("Download as CSV").await.1,
+        b"region,total\r\n<b>north</b>,10\r\n'=south,-32\r\nwest,109\r\n"
+    );
+    let rows: Value = serde_json::from_slice(&browser.download("Download as JSON").await.1).unwrap();
+    assert_eq!(rows[1], json!({"region": "=south", "total": -32}));
+
+    browser.follow("SQL").await;
+    browser.write("[name=directory]", "/elsewhere").await;
+    browser.write("#script", "SELECT value FROM sales, range(60) ORDER BY value").await;
+    run(&mut browser, "finished").await;
+    browser.follow("after →").await;
+    assert_eq!(
+        browser.eval(ROWS).await[0],
+        "25",
+        "the view has stayed with its directory, and this is row 101"
+    );
+    std::fs::remove_file(cluster.dir().join("sales.csv")).unwrap();
+    browser.follow("SQL").await;
+    browser.write("#script", "DROP VIEW sales").await;
+    run(&mut browser, "finished").await;
+    assert_eq!(browser.eval("document.querySelectorAll('#tables summary').length").await, 0);
+    assert_eq!(browser.complaints(&cluster.ui()), [""; 0]);
+    browser.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn from_a_typing_error_to_a_download_with_the_mouse() {
+    from_a_typing_error_to_a_download(false).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn from_a_typing_error_to_a_download_by_keyboard_alone() {
+    from_a_typing_error_to_a_download(true).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_parquet_download_has_all_rows_with_their_values() {
+    let cluster = Cluster::start(1, 2);
+    let Some(mut browser) = open(&cluster, false).await else { return };
+    let query = "SELECT value + 9007199254740993 AS n, CAST('12345678901234567890.123' AS DECIMAL(30, 3)) AS d, value / 7.0 AS f,
+        CAST('NaN' AS DOUBLE) AS nan, CAST('-inf' AS FLOAT) AS low, nullif(concat('ä\"', value % 2), 'ä\"1') AS s, DATE '2026-01-05' AS day,
+        TIMESTAMP '2026-01-05 01:02:03.000000004' AT TIME ZONE 'Asia/Tokyo' AS t, [value, NULL] AS a, named_struct('x', true) AS o,
+        X'00ff' AS b, INTERVAL '1 day' AS i, NULL AS nothing FROM range(12000) ORDER BY n";
+    browser.write("#script", query).await;
+    run(&mut browser, "finished").await;
+    let file = cluster.dir().join("download.parquet");
+    std::fs::write(&file, browser.download("Download as Parquet").await.1).unwrap();
+    let [asked, read] = [query, &format!("FROM '{}' ORDER BY n", file.display())]
+        .map(|sql| cluster.run(["-o", "json", "-e", sql]).stdout);
+    assert_eq!((read.lines().count(), asked.lines().count()), (12_000, 12_000));
+    assert_eq!(read.lines().zip(asked.lines()).find(|(read, asked)| read != asked), None);
+    let list = ask(&cluster, &["list"]);
+    assert_eq!(list[0]["user"], list[2]["user"], "the console and the command line are one person's");
+    browser.close().await;
+}

@@ -1,0 +1,133 @@
+//! Questions without a script: in one line, from standard input, in the shell; and the answers to mistakes.
+
+use firesteel_tests::cluster::{Cluster, Run};
+use firesteel_tests::hold;
+use firesteel_tests::procs::wait_for;
+use firesteel_tests::status::{items, named_application};
+use firesteel_tests::terminal::Terminal;
+use std::process::Command;
+use std::time::Duration;
+
+fn with_sales() -> Cluster {
+    let cluster = Cluster::start(1, 2);
+    std::fs::create_dir_all(cluster.dir().join("home/years")).unwrap();
+    for name in ["sales.csv", "years/2025.csv", "years/2026.csv"] {
+        cluster
+            .script(&format!("home/{name}"), "region;amount;day\nnorth;10;2026-01-05\nsouth;32;2026-02-01\n");
+    }
+    cluster.script("home/years/plan.json", "{\"amount\": 1000}\n");
+    cluster
+}
+
+fn at_home(cluster: &Cluster, args: &[&str]) -> Command {
+    let (mut submit, home) = (
+        cluster.submit(["--num-executors", "1", "-o", "csv"].iter().chain(args)),
+        cluster.dir().join("home"),
+    );
+    submit.current_dir(&home).env("HOME", home);
+    submit
+}
+
+#[test]
+fn a_statement_comes_from_the_command_line_or_standard_input_and_names_its_files() {
+    let cluster = with_sales();
+    let sql = "SELECT sum(sales.amount + y.amount) AS n FROM 'sales.csv' JOIN 'years/*.csv' y USING (region)";
+    let input = cluster.script("input", sql);
+    for args in
+        [&["-e", sql][..], &[sql], &["-"], &["sql", "-q"], &["--deploy-mode", "cluster", "/dev/stdin"]]
+    {
+        let run =
+            Run::of(at_home(&cluster, args).stdin(std::fs::File::open(&input).unwrap()).output().unwrap());
+        assert_eq!((run.code, &*run.stdout), (0, "n\n168\n"), "{args:?}: {}", run.stderr);
+    }
+    let sql = "COPY (FROM 'sales.csv') TO 'out/' STORED AS PARQUET; CREATE VIEW \"sales.csv\" AS SELECT 1 AS amount;
+        WITH 'a.csv' AS (FROM 'out') SELECT sum(amount) AS n FROM (SELECT amount FROM 'a.csv' UNION ALL FROM 'sales.csv')";
+    let run = Run::of(at_home(&cluster, &["-e", sql]).output().unwrap());
+    assert_eq!(run.stdout, "n\n43\n", "names come before files: {}", run.stderr);
+}
+
+#[test]
+fn a_mistake_gets_its_translation_once() {
+    let cluster = with_sales();
+    for (sql, answer) in [
+        (
+            "SELECT * FROM 'sales.csv' WHERE day >= \"2026-02-01\"",
+            "text stands in single quotes: '2026-02-01'",
+        ),
+        ("SELECT * FROM 'sales.csv' WHERE region = \"north\"", "text stands in single quotes: 'north'"),
+        (
+            "CREATE TABLE c USING parquet LOCATION 'c'",
+            "write CREATE EXTERNAL TABLE c STORED AS PARQUET LOCATION 'c'",
+        ),
+        ("CREATE OR REPLACE TEMP VIEW v AS SELECT 1", "write CREATE VIEW"),
+        ("SELECT year(day) FROM 'sales.csv'", "write extract(year FROM d)"),
+        ("CREATE EXTERNAL TABLE y STORED AS CSV LOCATION 'year/'", "there is years/ beside it"),
+        ("FROM 'sale.csv'", "there is sales.csv beside it"),
+        ("FROM sales", "FROM 'sales.csv'"),
+        ("FROM 'years/'", "has files of several formats: csv, json"),
+        ("SELECT region, count(*) FROM 'sales.csv'", "1: sales.region must be in GROUP BY"),
+        ("SELECT sum(region) FROM 'sales.csv'", "1: sum does not take text\n"),
+    ] {
+        let run = Run::of(
+            at_home(&cluster, &["-e", &format!("SET datafusion.execution.batch_size = 100; {sql}")])
+                .output()
+                .unwrap(),
+        );
+        assert_eq!((run.code, run.stderr.matches(answer).count()), (1, 1), "{sql}: {}", run.stderr);
+    }
+}
+
+/// Returns once the next prompt is there.
+fn enter(shell: &mut Terminal, keys: &str, answer: &str) {
+    shell.press(keys);
+    shell.until(answer);
+    shell.until("sql> ");
+}
+
+#[test]
+fn the_shell_keeps_its_tables_through_mistakes_cancels_and_idle_times() {
+    let cluster = with_sales();
+    let mut shell = Terminal::start(at_home(
+        &cluster,
+        &["sql", "-c", "firesteel.shell.idleSeconds=1", "-c", "firesteel.test.functions=true"],
+    ));
+    shell.until("sql> ");
+    enter(&mut shell, "CACHE TABLE kept AS SELECT * FROM 'sal\t';\r", "s\r\n");
+    enter(&mut shell, "FROM kep;\r", "did you mean kept?");
+    std::fs::remove_file(cluster.dir().join("home/sales.csv")).unwrap();
+    let status = wait_for("an idle shell without executors", Duration::from_secs(60), || {
+        let status = named_application(&cluster, "shell");
+        let is_idle = status["executor_target"] == 0
+            && items(&status, "executors").all(|executor| executor["ended_ms"].is_u64());
+        if is_idle && status["cached_tables"][0]["rows"] == 2 { Ok(status) } else { Err(status.to_string()) }
+    });
+    let id = status["id"].as_str().unwrap();
+    assert!(
+        cluster
+            .get(&cluster.ui(), &format!("/api/v1/applications/{id}/storage/rdd"))
+            .unwrap()
+            .contains("\"name\":\"kept\"")
+    );
+    assert!(cluster.get(&cluster.ui(), &format!("/app/{id}")).unwrap().contains("Cached tables"));
+
+    let signals = hold::signals(&cluster, "signals");
+    shell.press(&format!("SELECT test_hold(amount, 10, '{}') FROM kept;\r", signals.display()));
+    hold::wait(&cluster, &signals, 1);
+    enter(&mut shell, "\x03", "cancelled");
+    hold::go(&signals);
+    enter(&mut shell, "SELECT sum(amo\t) AS n FROM ke\t;\r", "42\r\n");
+    enter(&mut shell, "SELECT 6000 + 7 AS n;\r", "6007\r\n");
+    shell.press("\x04");
+    assert_eq!(shell.program.finish().code, 0);
+    assert_eq!(named_application(&cluster, "shell")["state"], "FINISHED");
+
+    let mut next = Terminal::start(at_home(&cluster, &["sql", "--dialect", "spark"]));
+    next.until("sql> ");
+    enter(&mut next, "\x1b[A\r", "6007\r\n");
+    enter(&mut next, "CREATE TEMP VIEW v AS SELECT year(\"2026-01-05\") + 1 AS y;\r", "s\r\n");
+    enter(&mut next, "SELECT * FROM v;\r", "2027\r\n");
+    assert_eq!(cluster.run(["kill", named_application(&cluster, "shell")["id"].as_str().unwrap()]).code, 0);
+    next.until("killed by");
+    assert_eq!(next.program.finish().code, 5);
+    cluster.assert_clean();
+}
