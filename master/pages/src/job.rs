@@ -7,8 +7,7 @@ use super::figures::graph::{Graph, Node, layout};
 use super::format::{bytes, count, duration, plural};
 use super::layout::{Live, Page, Section, cell, fact, head, number_cell, path, task_state};
 use super::{Answer, Refusal, View, application_path, work};
-use axum::extract::{Path, RawQuery};
-use axum::response::{IntoResponse, Redirect};
+use axum::extract::Path;
 use firesteel_master_core::Application;
 use firesteel_proto::progress::{stage_done, statement_number};
 use firesteel_proto::v1::{JobProgress, Progress, StageProgress, TaskState};
@@ -72,24 +71,6 @@ impl Found {
             (application_path(&self.app.id), self.app.id.to_string()),
         ]
     }
-}
-
-/// Addresses of 0.1.0 name a statement by its id.
-pub async fn by_id(
-    view: View,
-    Path((id, rest)): Path<(String, String)>,
-    RawQuery(query): RawQuery,
-) -> Answer {
-    let (job, below) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-    let Some(job) = job.parse().ok().filter(|_| below.chars().all(|c| c == '/' || c.is_ascii_alphanumeric()))
-    else {
-        return Ok(view.not_found("No such statement", &html! {}));
-    };
-    let (app, query) = (
-        view.application(&id, &format!("/job/{rest}"))?,
-        query.map(|query| format!("?{query}")).unwrap_or_default(),
-    );
-    Ok(Redirect::permanent(&format!("{}{below}{query}", job_path(&app, job))).into_response())
 }
 
 pub async fn page(view: View, Path((id, job)): Path<(String, u64)>) -> Answer {

@@ -6,6 +6,7 @@ pub mod api;
 mod application;
 mod applications;
 pub mod assets;
+mod by_job_id;
 mod console;
 mod curve;
 mod environment;
@@ -138,7 +139,9 @@ fn pages(context: &WebContext) -> Router<WebContext> {
         .route("/app/{id}/statement/{number}/stage/{stage}", get(stage::page))
         .route("/app/{id}/statement/{number}/stage/{stage}/task/{task}", get(task::page))
         .route("/app/{id}/log/{process}", get(logs::page))
-        .route("/app/{id}/job/{*rest}", get(job::by_id))
+        .route("/app/{id}/job/{job}", get(by_job_id::statement))
+        .route("/app/{id}/job/{job}/stage/{stage}", get(by_job_id::stage))
+        .route("/app/{id}/job/{job}/stage/{stage}/task/{task}", get(by_job_id::task))
         .route(
             "/sql/{id}/{number}/{format}",
             get(console::download::file).layer(axum::Extension(live::Slots::default())),
