@@ -145,3 +145,41 @@ fn integers_that_do_not_fit_are_errors_with_a_way_out() {
         }
     }
 }
+
+/// The outer join's filter on `x` must not reach the semi join's other `x`.
+#[test]
+fn a_filter_crosses_a_semi_join_only_between_its_keys() {
+    let cluster = Cluster::start(2, 1);
+    let mut sql = String::new();
+    for (name, rows) in [
+        ("a", "value AS x, value + 1000 AS y FROM range(100)"),
+        ("b", "value + 1000 AS x, value AS y FROM range(200)"),
+        ("c", "value AS k FROM range(3)"),
+    ] {
+        let file = cluster.dir().join(format!("{name}.parquet"));
+        sql += &format!(
+            "COPY (SELECT {rows}) TO '{0}'; CREATE EXTERNAL TABLE {name} STORED AS PARQUET LOCATION '{0}';\n",
+            file.display()
+        );
+    }
+    let joined = [
+        "SELECT x FROM a WHERE EXISTS (SELECT 1 FROM b WHERE a.x = b.y AND a.y = b.x)",
+        "SELECT y FROM b WHERE EXISTS (SELECT 1 FROM a WHERE a.x = b.y AND a.y = b.x)",
+        "SELECT x FROM a WHERE EXISTS (SELECT 1 FROM b WHERE a.x = b.x - 1000)",
+        "SELECT x FROM a WHERE EXISTS (SELECT 1 FROM b WHERE a.x = b.y AND a.x < b.x)",
+        "SELECT x FROM (SELECT x, y FROM a INTERSECT SELECT y, x FROM b)",
+        "SELECT y FROM (SELECT x, y FROM a UNION ALL SELECT y, x FROM a) WHERE x + y > 0",
+        "SELECT x - 1000 AS x FROM b GROUP BY b.x - 1000",
+    ];
+    for query in joined {
+        sql += &format!("SELECT count(*) AS n FROM c JOIN ({query}) s(j) ON k = j;\n");
+    }
+    let (script, right) = (cluster.script("semi.sql", &sql), joined.map(|_| "n\n3\n").join("\n"));
+    for mode in ["pipelined", "staged", "auto"] {
+        assert_eq!(
+            cluster.csv("client", &script, &["--conf", &format!("firesteel.execution.mode={mode}")]),
+            right,
+            "{mode}"
+        );
+    }
+}

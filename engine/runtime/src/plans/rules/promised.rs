@@ -1,6 +1,6 @@
 //! Functions of DataFusion that promise one type of text and give another for constants.
 //!
-//! A scan turns a column that has one value in a file into a constant, after all types are settled. A struct of a join's keys then panics.
+//! A scan turns a column that has one value in a file into a constant, after all types are settled. Other functions trust those types.
 
 use datafusion::arrow::datatypes::{DataType, FieldRef};
 use datafusion::error::Result;

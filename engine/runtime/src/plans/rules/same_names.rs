@@ -5,14 +5,17 @@
 
 use crate::plans::rules::Rule;
 use datafusion::arrow::datatypes::DataType;
+use datafusion::common::JoinType;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
 use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::filter_pushdown::{
     ChildFilterDescription, FilterDescription, FilterPushdownPhase,
 };
+use datafusion::physical_plan::joins::HashJoinExec;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use firesteel_operators::{one_input, same_rows};
 use std::collections::{HashMap, HashSet};
@@ -77,7 +80,20 @@ fn unique_names(node: &Arc<dyn ExecutionPlan>) -> HashSet<usize> {
     let is_unique = |column: &usize| times.get(schema.field(*column).name().as_str()) == Some(&1);
     (0..schema.fields().len())
         .filter(|column| is_unique(column) && !has_list(schema.field(*column).data_type()))
+        .filter(|column| !is_mistaken_by_semi_join(node, schema.field(*column).name()))
         .collect()
+}
+
+/// A semi join hands a filter on one of its keys to the other side, too: to the column of the same name, whether or not that is what the
+/// key is compared with.
+fn is_mistaken_by_semi_join(node: &Arc<dyn ExecutionPlan>, name: &str) -> bool {
+    let Some(join) = node.downcast_ref::<HashJoinExec>() else { return false };
+    let is_it = |key: &Arc<dyn PhysicalExpr>| {
+        key.downcast_ref::<Column>().is_some_and(|column| column.name() == name)
+    };
+    matches!(join.join_type(), JoinType::LeftSemi | JoinType::RightSemi)
+        && join.children().iter().all(|side| side.schema().column_with_name(name).is_some())
+        && join.on().iter().any(|(left, right)| is_it(left) != is_it(right))
 }
 
 fn has_list(data_type: &DataType) -> bool {
