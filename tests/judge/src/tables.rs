@@ -157,7 +157,7 @@ impl Table {
         let cast = |(name, kind): &(&str, Type)| match kind {
             // All ids are smaller than that.
             Type::Int if self.copies > 1 => format!("CAST({name} + 64 * i AS BIGINT) AS {name}"),
-            Type::Text if self.copies > 1 => format!("{name} || i AS {name}"),
+            Type::Text if self.copies > 1 => format!("CAST({name} AS VARCHAR) || i AS {name}"),
             _ => format!("CAST({name} AS {}) AS {name}", kind.name()),
         };
         let casts: Vec<String> = self.columns.iter().map(cast).collect();
