@@ -67,19 +67,22 @@ impl Meter {
             }
         }
         let is_fresh = state.at.is_some_and(|at| at.elapsed() < INTERVAL);
-        if !is_fresh || state.known.keys().any(|id| !state.last.contains_key(id)) {
-            // Read only if somebody needs it.
-            let mut tree = None;
-            state.last =
-                state.known.iter_mut().map(|(id, known)| (id.clone(), known.take(&mut tree))).collect();
+        if !is_fresh {
+            state.last.clear();
             state.at = Some(Instant::now());
+        }
+        // Read only if somebody needs it.
+        let mut tree = None;
+        for (id, known) in &mut state.known {
+            state.last.entry(id.clone()).or_insert_with(|| known.take(&mut tree, is_fresh));
         }
         state.last.clone()
     }
 }
 
 impl Known {
-    fn take(&mut self, tree: &mut Option<Tree>) -> Taken {
+    /// The processor time of one that `is_new` since the last look is not worth a search through all processes of the machine.
+    fn take(&mut self, tree: &mut Option<Tree>, is_new: bool) -> Taken {
         let (mut cpu_ms, mut memory, mut peak) = (None, None, None);
         if let Some(groups) = &self.groups {
             let group = Group::made_by_another(groups.home.clone(), groups.name.clone());
@@ -93,7 +96,7 @@ impl Known {
                 us.map(|us| us / 1000).or_else(|| number(&dir, "cpuacct.usage").map(|ns| ns / 1_000_000))
             });
         }
-        if cpu_ms.is_none() || memory.is_none() {
+        if (cpu_ms.is_none() && !is_new) || memory.is_none() {
             let seen = tree.get_or_insert_with(Tree::read).below(self.supervisor);
             cpu_ms.get_or_insert(seen.cpu_ms);
             memory.get_or_insert(seen.memory_bytes);

@@ -105,6 +105,8 @@ pub fn kill_all(
     let mut end = None;
     let mut pause = Duration::from_millis(1);
     let mut rounds = 0u32;
+    // The leader's death and the init's each end one wait.
+    let mut waits_for_init = 0..3;
     loop {
         loop {
             match rustix::process::wait(WaitOptions::NOHANG) {
@@ -119,6 +121,14 @@ pub fn kill_all(
             }
         }
         let killed = group.is_some_and(Group::kill);
+        // The init takes its whole namespace along, which saves a search through all processes of the machine.
+        if let Some(init) = init.filter(|init| is_child(*init))
+            && waits_for_init.next().is_some()
+        {
+            let _ = rustix::process::kill_process(init, Signal::KILL);
+            events.wait(Duration::from_millis(20));
+            continue;
+        }
         if !killed && rounds > 0 {
             // Still something: what forks as fast as it is killed has to be stopped first.
             stop_all();
