@@ -125,6 +125,9 @@ pub struct ApplicationSpec {
     /// Start the driver again when its process dies without having reported a result; cluster mode only.
     #[serde(default)]
     pub supervise: bool,
+    /// The queue that was asked for; empty if none was.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub queue: String,
 }
 
 /// Why a specification cannot be accepted.
@@ -144,6 +147,8 @@ pub enum InvalidSpec {
         "--total-executor-cores {total} is less than --executor-cores {per_executor}: not one executor would fit"
     )]
     TotalBelowOneExecutor { total: u32, per_executor: u32 },
+    #[error("the name of the queue is longer than {} bytes", crate::queues::MAX_NAME_BYTES)]
+    QueueName,
     #[error("--supervise needs --deploy-mode cluster: a driver beside submit ends with submit")]
     SuperviseClientMode,
     #[error(transparent)]
@@ -205,6 +210,9 @@ impl ApplicationSpec {
     }
 
     pub fn validate(&self) -> Result<(), InvalidSpec> {
+        if self.queue.len() > crate::queues::MAX_NAME_BYTES {
+            return Err(InvalidSpec::QueueName);
+        }
         if self.supervise && self.deploy_mode == DeployMode::Client {
             return Err(InvalidSpec::SuperviseClientMode);
         }
@@ -292,6 +300,7 @@ mod tests {
             executor: Resources::new(1, 1024),
             executors: ExecutorCount::Exactly(2),
             supervise: false,
+            queue: String::new(),
         }
     }
 

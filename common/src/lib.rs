@@ -15,6 +15,7 @@ mod ports;
 mod program;
 mod properties;
 pub mod pyspark;
+pub mod queues;
 mod redaction;
 mod resources;
 mod secret;

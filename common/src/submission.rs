@@ -94,6 +94,7 @@ impl Submission {
             executor: Resources::new(executor_cores, executor_memory.mib()),
             executors,
             supervise,
+            queue: layers.given(&settings::QUEUE)?.unwrap_or_default(),
         };
         spec.validate()?;
         let travelling = travelling.into_values().collect();

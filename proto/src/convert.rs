@@ -169,6 +169,7 @@ pub fn application_spec(wire: Option<v1::ApplicationSpec>) -> Result<Application
         artifact: wire.artifact,
         conf: wire.conf,
         supervise: wire.supervise,
+        queue: wire.queue,
         kind: application_kind(wire.program),
     };
     if spec.deploy_mode == DeployMode::Cluster {
@@ -233,6 +234,7 @@ impl From<&ApplicationSpec> for v1::ApplicationSpec {
                 ExecutorCount::TotalCores(n) => Executors::TotalExecutorCores(n),
             }),
             supervise: spec.supervise,
+            queue: spec.queue.clone(),
             program: spec.program().map(Into::into),
         }
     }
@@ -255,6 +257,7 @@ mod tests {
             executor: Resources::new(1, 1024),
             executors: ExecutorCount::TotalCores(2),
             supervise: false,
+            queue: String::new(),
             kind: ApplicationKind::Sql,
         })
     }

@@ -74,6 +74,7 @@ pub fn application(status: &ApplicationStatus) -> Value {
         "started_ms": time(status.started_ms),
         "ended_ms": time(status.ended_ms),
         "held_by": status.held_by,
+        "queue": if status.queue.is_empty() { Value::Null } else { json!(status.queue) },
         "queue_position": if status.queue_position == 0 { Value::Null } else { status.queue_position.into() },
         "executor_target": status.executor_target,
         "executor_resources": resources(spec.executor.as_ref()),

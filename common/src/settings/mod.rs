@@ -49,6 +49,7 @@ impl About {
     /// Whether `key` is a name of it.
     pub fn is_called(&self, key: &str) -> bool {
         self.name == key
+            || (key == "spark.yarn.queue" && self.name == QUEUE.about.name)
             || (self.reader == Reader::Submission && key.strip_prefix("spark.") == Some(self.short()))
     }
 

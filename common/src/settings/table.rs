@@ -65,6 +65,9 @@ table! {
         TOTAL_CORES: u32 = Type { example: "8", ..COUNT },
             "firesteel.cores.max", "--total-executor-cores", "FIRESTEEL_TOTAL_EXECUTOR_CORES", "",
             "As many executors as fit in so many cores";
+        QUEUE: String = Type { example: "etl", ..TEXT },
+            "firesteel.queue", "--queue", "FIRESTEEL_QUEUE", "the first that names you, else default",
+            "The queue to wait in, if the cluster has queues; also spark.yarn.queue";
         SUPERVISE: bool = FLAG,
             "firesteel.driver.supervise", "--supervise", "", "false",
             "Start the driver again when its process dies (cluster mode); as an attempt may be repeated, the result is copied here only once the application has ended";

@@ -60,6 +60,11 @@ impl Executors {
         if said.keys().any(|key| settings::DRIVER_MEMORY.about.is_called(key)) {
             self.attached.board.notice("spark.driver.memory comes too late in a script, whose driver runs already; --driver-memory sets it".to_owned());
         }
+        if said.keys().any(|key| settings::QUEUE.about.is_called(key)) {
+            self.attached
+                .board
+                .notice("spark.yarn.queue comes too late in a script; --queue sets it".to_owned());
+        }
         let mut shape = said.clone();
         shape.retain(|key, _| pyspark::shapes_application(key));
         let mut launch = self.launch.clone();

@@ -1,5 +1,6 @@
 //! What enters the log, and what becomes of it.
 
+use firesteel_common::queues::QueueSpec;
 use firesteel_common::{
     ApplicationId, ApplicationSpec, ExecutorState, ProcessEnd, ProcessId, Resources, Secret, WorkerId,
     WorkerStatus,
@@ -15,6 +16,7 @@ use std::collections::BTreeSet;
 /// nobody may propose it before the state says that every master is there. Fields that came later have a default, because
 /// a log may hold commands from before them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::large_enum_variant, reason = "commands are short-lived, and a round has a thousand at most")]
 pub enum Command {
     /// A worker is there, with so much to give. Another incarnation than before means that it was restarted.
     RegisterWorker {
@@ -140,6 +142,22 @@ pub enum Command {
         timeout_ms: u64,
         at_ms: u64,
     },
+    /// Makes or changes a queue, unless it is no longer as `replaces`. Of level [`crate::QUEUES_LEVEL`], as are the next two.
+    PutQueue {
+        name: String,
+        spec: Box<QueueSpec>,
+        replaces: Box<QueueSpec>,
+    },
+    RemoveQueue {
+        name: String,
+    },
+    /// Ends an executor for another queue's guarantee. Its application goes on wanting one.
+    PreemptExecutor {
+        application: ApplicationId,
+        number: u32,
+        for_queue: String,
+        at_ms: u64,
+    },
     /// Somebody wants nothing to be granted to a waiting application, or takes that back.
     SetApplicationHeld {
         application: ApplicationId,
@@ -205,6 +223,10 @@ pub enum Rejection {
     InvalidSpec(String),
     #[error("the queue is full: {0} applications are waiting or running")]
     QueueFull(usize),
+    #[error(transparent)]
+    Queue(#[from] crate::QueueRefusal),
+    #[error("application {0} cannot spare an executor")]
+    NothingToSpare(ApplicationId),
     #[error(
         "the key {key:?} names application {application}, which was submitted with another specification"
     )]

@@ -47,6 +47,7 @@ mod command;
 mod desired;
 mod history;
 pub mod invariants;
+mod queues;
 mod scheduler;
 mod state;
 mod usage;
@@ -59,12 +60,14 @@ pub use apply::{
 pub use command::{Command, Outcome, Rejection};
 pub use desired::{Launch, ShuffleTenants, desired, is_drained, shuffle_tenants, shuffle_workers};
 pub use history::{HistoryBounds, history_excess};
+pub use queues::QueueRefusal;
 pub use scheduler::{
-    ExecutorRange, Explanation, MAX_GRANTS_PER_ROUND, Obstacle, Preview, Reason, Round, preview, schedule,
-    waiting,
+    Account, ExecutorRange, Explanation, Ledger, Limit, MAX_GRANTS_PER_ROUND, Obstacle, Preview, Reason,
+    Round, WHOLE_SHARE, preview, schedule, waiting,
 };
 pub use state::{
     Application, BASE_LEVEL, ClusterState, ELASTIC_LEVEL, FEATURE_LEVEL, FindError, Hold, LaunchFailure,
-    Member, PYSPARK_LEVEL, Process, Record, TIME_LIMIT_LEVEL, TimeLimit, Worker, check_pyspark_level,
+    Member, PYSPARK_LEVEL, Process, QUEUES_LEVEL, Record, TIME_LIMIT_LEVEL, TimeLimit, Worker,
+    check_pyspark_level,
 };
 pub use usage::{Spent, UsageBy, UsageRow, spent, usage};

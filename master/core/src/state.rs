@@ -2,6 +2,7 @@
 
 use crate::scheduler::{ExecutorRange, first_line};
 use crate::usage::Spent;
+use firesteel_common::queues::{DEFAULT_QUEUE, QueueSpec};
 use firesteel_common::{
     ApplicationId, ApplicationSpec, ApplicationState, DeployMode, ExecutorState, ProcessEnd, ProcessId,
     Resources, Secret, WorkerId, WorkerStatus,
@@ -15,7 +16,7 @@ use std::sync::Arc;
 /// During a rolling upgrade masters of two builds run side by side, and each must be able to apply whatever is committed.
 /// So a command of a newer level may only be proposed once [`ClusterState::feature_level`] says so, and the state says so
 /// once every member's build knows that level ([`crate::feature_level_to_set`]).
-pub const FEATURE_LEVEL: u32 = 7;
+pub const FEATURE_LEVEL: u32 = 8;
 /// What 0.1.0 knows, the oldest build whose data are read and which may run beside this one. A cluster is below it only until its first
 /// masters have said what they know; what a log has from that moment must come out the same again.
 pub const BASE_LEVEL: u32 = 4;
@@ -25,6 +26,9 @@ pub const ELASTIC_LEVEL: u32 = 5;
 pub const PYSPARK_LEVEL: u32 = 6;
 /// From this level on applications may have time limits.
 pub const TIME_LIMIT_LEVEL: u32 = 7;
+
+/// From this level on there are queues, and preemption for their guarantees.
+pub const QUEUES_LEVEL: u32 = 8;
 
 /// The replicated state. Cloning copies pointers; it serialises the same on every master.
 ///
@@ -52,6 +56,8 @@ pub struct ClusterState {
     pub(crate) removed_members: BTreeMap<u64, u64>,
     #[serde(default = "first_feature_level")]
     pub(crate) feature_level: u32,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) queues: BTreeMap<String, Arc<QueueSpec>>,
 }
 
 const fn first_feature_level() -> u32 {
@@ -72,6 +78,7 @@ impl Default for ClusterState {
             members: BTreeMap::new(),
             removed_members: BTreeMap::new(),
             feature_level: first_feature_level(),
+            queues: BTreeMap::new(),
         }
     }
 }
@@ -216,6 +223,9 @@ pub struct Application {
     pub submitted_spec: Option<Arc<ApplicationSpec>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time_limit: Option<TimeLimit>,
+    /// The leaf that took it; empty if the cluster had no queues.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub queue: String,
     /// Programs: how the process ended that was its result.
     #[serde(default)]
     pub program_end: Option<ProcessEnd>,
@@ -246,6 +256,15 @@ pub struct Record {
 }
 
 impl Application {
+    pub fn queue(&self) -> &str {
+        if self.queue.is_empty() { DEFAULT_QUEUE } else { &self.queue }
+    }
+
+    /// Whether it counts among those that run in its queue.
+    pub fn has_started(&self) -> bool {
+        self.state != ApplicationState::Waiting || self.live_driver().is_some()
+    }
+
     pub fn is_held(&self) -> bool {
         self.hold.is_some()
     }

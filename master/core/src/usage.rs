@@ -39,6 +39,7 @@ pub enum UsageBy {
     Application,
     /// UTC.
     Day,
+    Queue,
 }
 
 /// One line of an account.
@@ -102,6 +103,7 @@ pub fn usage(state: &ClusterState, by: UsageBy, now_ms: u64) -> Vec<UsageRow> {
         match by {
             UsageBy::User => count(app.spec.user.clone(), "", spent(app, now_ms)),
             UsageBy::Application => count(app.id.to_string(), &app.spec.name, spent(app, now_ms)),
+            UsageBy::Queue => count(app.queue().to_owned(), "", spent(app, now_ms)),
             UsageBy::Day => {
                 for (day, spent) in by_day(app, now_ms) {
                     let (year, month, day) = utc_date(u64::from(day) * DAY_MS);

@@ -105,6 +105,7 @@ fn spec(name: &str) -> ApplicationSpec {
         executor: Resources::new(1, 1024),
         executors: ExecutorCount::Exactly(1),
         supervise: false,
+        queue: String::new(),
     }
 }
 

@@ -78,6 +78,10 @@ pub async fn submit(
     if cluster.security().is_some() {
         by.name().clone_into(&mut spec.user);
     }
+    // A master of an older build would store the application without it. Such a cluster has no queues.
+    if !spec.queue.is_empty() && crate::queues::check_level(cluster).await.is_err() {
+        spec.queue.clear();
+    }
     let name = spec.name.clone();
     let submitted = submit_unseen(cluster, spec, key, ticket).await;
     // Its id says more than its name, where it has got one.
@@ -134,7 +138,7 @@ async fn submit_unseen(
 }
 
 /// A new cluster gets its level within its first second.
-async fn wait_for_level(cluster: &Cluster) {
+pub(crate) async fn wait_for_level(cluster: &Cluster) {
     let mut published = cluster.published();
     let risen = async { while level_will_rise(cluster) && published.changed().await.is_ok() {} };
     let _ = tokio::time::timeout(std::time::Duration::from_secs(2), risen).await;
@@ -166,6 +170,7 @@ fn differences(known: &ApplicationSpec, new: &ApplicationSpec) -> String {
         ("the script or program", (&known.artifact, &known.resource) != (&new.artifact, &new.resource)),
         ("arguments or files", known.kind != new.kind),
         ("the name", known.name != new.name),
+        ("the queue", known.queue != new.queue),
         ("the user", known.user != new.user),
         ("the deploy mode", (known.deploy_mode, known.supervise) != (new.deploy_mode, new.supervise)),
         ("the format of results", known.output != new.output),

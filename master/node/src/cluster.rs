@@ -414,6 +414,7 @@ pub fn rejected(why: &Rejection) -> Status {
         Rejection::QueueFull(_) => {
             status(Code::ResourceExhausted, why, "wait until some have ended, or kill some")
         }
+        Rejection::Queue(why) => crate::queues::refused(why),
         Rejection::LevelTooLow { .. } => {
             status(Code::FailedPrecondition, why, "it rises when every master is of a build that knows them")
         }

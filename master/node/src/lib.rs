@@ -21,6 +21,7 @@ pub mod lapse;
 pub mod leader;
 pub mod membership;
 pub mod peers;
+pub mod queues;
 pub mod reports;
 pub mod services;
 pub mod soft;

@@ -43,6 +43,7 @@ pub fn application_status(
         progress: None,
         ui_url: cluster.application_url(&app.id),
         queue_position,
+        queue: app.queue.clone(),
         executor_target: app.executor_target(),
         exit_code: app.exit_code(),
         progress_error: String::new(),

@@ -111,6 +111,7 @@ fn obstacle_text(obstacle: &Obstacle) -> String {
         Obstacle::NoRoomForDriver => "no room for the driver at the same time".to_owned(),
         Obstacle::HeldFor(other) => format!("held for {other}, which comes first"),
         Obstacle::Held => "the application is held".to_owned(),
+        Obstacle::Limited => "has room, but the queue is at its limit".to_owned(),
         Obstacle::Fits => "fits".to_owned(),
     }
 }
@@ -122,6 +123,7 @@ fn facts(view: &View, app: &Application) -> Markup {
     html! {
         dl.facts {
             (fact("User", html! { span.name { (spec.user) } }))
+            @if !app.queue.is_empty() { (fact("Queue", html! { a href="/queues" { (app.queue) } })) }
             @match spec.program() {
                 Some(program) => (fact(if spec.kind.is_pyspark() { "PySpark script" } else { "Program" }, html! { code { (program.name) } })),
                 None => (fact("Script", html! { code { (spec.resource) } })),

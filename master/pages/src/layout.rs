@@ -30,6 +30,7 @@ pub enum Live {
 pub enum Section {
     Overview,
     Applications,
+    Queues,
     Executors,
     Workers,
     Usage,
@@ -40,9 +41,10 @@ pub enum Section {
     None,
 }
 
-const NAVIGATION: [(Section, &str, &str); 9] = [
+const NAVIGATION: [(Section, &str, &str); 10] = [
     (Section::Overview, "/", "Overview"),
     (Section::Applications, "/apps", "Applications"),
+    (Section::Queues, "/queues", "Queues"),
     (Section::Executors, "/executors", "Executors"),
     (Section::Workers, "/workers", "Workers"),
     (Section::Usage, "/usage", "Usage"),

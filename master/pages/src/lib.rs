@@ -26,6 +26,7 @@ mod masters;
 mod metrics;
 mod overview;
 pub mod panics;
+mod queues;
 mod run;
 pub mod security;
 mod stage;
@@ -149,6 +150,7 @@ fn pages(context: &WebContext) -> Router<WebContext> {
         .route("/executors", get(executors::page))
         .route("/workers", get(workers::list_page))
         .route("/worker/{id}", get(workers::page))
+        .route("/queues", get(queues::page))
         .route("/usage", get(usage::page))
         .route("/masters", get(masters::page))
         .route("/events", get(events::page))

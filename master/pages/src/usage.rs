@@ -26,17 +26,23 @@ enum Grouping {
     #[default]
     User,
     Application,
+    Queue,
     Day,
 }
 
 impl Grouping {
-    const ALL: [(Self, &'static str); 3] =
-        [(Self::User, "user"), (Self::Application, "application"), (Self::Day, "day")];
+    const ALL: [(Self, &'static str); 4] = [
+        (Self::User, "user"),
+        (Self::Application, "application"),
+        (Self::Queue, "queue"),
+        (Self::Day, "day"),
+    ];
 
     fn by(self) -> UsageBy {
         match self {
             Self::User => UsageBy::User,
             Self::Application => UsageBy::Application,
+            Self::Queue => UsageBy::Queue,
             Self::Day => UsageBy::Day,
         }
     }
@@ -72,6 +78,7 @@ pub async fn page(view: View, Query(shown): Query<Shown>) -> Response {
 fn table(by: Grouping, lines: &[UsageRow], all: &[UsageRow]) -> Markup {
     let first = match by {
         Grouping::User => "User",
+        Grouping::Queue => "Queue",
         Grouping::Day => "Day",
         Grouping::Application => "Application",
     };

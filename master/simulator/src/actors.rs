@@ -53,6 +53,7 @@ fn submission(name: &str, ticket: u64, at_ms: u64, shape: u64) -> Command {
         executor: Resources::new(1, 512),
         executors: ExecutorCount::Exactly(1 + (shape / 2 % 3) as u32),
         supervise: cluster_mode && shape.is_multiple_of(4),
+        queue: String::new(),
     };
     Command::SubmitApplication { spec, token: Secret::new("t"), key: name.to_owned(), ticket, at_ms }
 }

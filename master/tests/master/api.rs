@@ -368,7 +368,7 @@ async fn every_answer_is_as_the_document_says() {
     ask("POST", &format!("/applications/{held}/resume"), "/applications/{id}/resume", 409).await;
     ask("POST", &format!("/applications/{waiting}/kill"), "/applications/{id}/kill", 200).await;
     ask("POST", &format!("/applications/{waiting}/kill"), "/applications/{id}/kill", 409).await;
-    for by in ["user", "application", "day"] {
+    for by in ["user", "application", "queue", "day"] {
         let rows = ask("GET", &format!("/usage?by={by}"), "/usage", 200).await;
         assert!(!rows.as_array().unwrap().is_empty(), "{by}");
     }

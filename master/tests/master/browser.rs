@@ -69,6 +69,7 @@ impl Served {
             ("executors", "/executors".into()),
             ("workers", "/workers".into()),
             ("worker", format!("/worker/{}", self.demo.worker)),
+            ("queues", "/queues".into()),
             ("usage", "/usage?by=application".into()),
             ("events", "/events".into()),
             ("masters", "/masters".into()),

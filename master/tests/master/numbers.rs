@@ -129,7 +129,7 @@ fn addresses(id: &str) -> Vec<String> {
     let app = format!("/app/{id}");
     let api = format!("/api/v1/applications/{id}");
     let mut all: Vec<String> =
-        ["/", "/apps", "/executors", "/workers", "/usage", "/events", "/metrics", "/json/"]
+        ["/", "/apps", "/executors", "/queues", "/workers", "/usage", "/events", "/metrics", "/json/"]
             .map(str::to_owned)
             .into();
     all.extend([

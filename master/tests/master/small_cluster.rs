@@ -32,6 +32,7 @@ pub fn spec() -> ApplicationSpec {
         executor: Resources::new(1, 1024),
         executors: ExecutorCount::Exactly(1),
         supervise: false,
+        queue: String::new(),
     }
 }
 

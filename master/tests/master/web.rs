@@ -129,6 +129,7 @@ impl Cluster {
             executor: Resources::new(1, 1024),
             executors: ExecutorCount::Exactly(executors),
             supervise: false,
+            queue: String::new(),
         }
     }
 

@@ -29,6 +29,7 @@ pub enum UsageByArg {
     #[default]
     User,
     Application,
+    Queue,
     /// UTC
     Day,
 }
@@ -156,6 +157,14 @@ pub enum Command {
         #[command(subcommand)]
         action: Option<MastersCommand>,
     },
+    /// The queues: what each has, how many run and wait, how it is set
+    #[command(disable_help_subcommand = true)]
+    Queues {
+        #[arg(short, long, value_name = "FORMAT", default_value = "table")]
+        output: ListFormat,
+        #[command(subcommand)]
+        action: Option<QueuesCommand>,
+    },
     /// The workers of the cluster: what each has, what it runs, how it isolates
     #[command(disable_help_subcommand = true)]
     Workers {
@@ -165,6 +174,21 @@ pub enum Command {
         #[command(subcommand)]
         action: Option<WorkersCommand>,
     },
+}
+
+/// What an operator does to a queue.
+#[derive(Debug, Clone, Subcommand)]
+pub enum QueuesCommand {
+    /// Make a queue or change it; etl.nightly is within etl
+    Set {
+        name: String,
+        /// weight, priority, guaranteed-cores, guaranteed-memory, max-cores, max-memory, user-max-cores, user-max-memory, max-running,
+        /// max-waiting, order (fifo or fair), placement (spread or pack), users; KEY= brings the default back
+        #[arg(value_name = "KEY=VALUE")]
+        settings: Vec<String>,
+    },
+    /// Remove a queue that is empty
+    Remove { name: String },
 }
 
 /// What an operator does to a worker. It is named by its id, an unambiguous start or end of that, or its host.
@@ -236,6 +260,7 @@ impl Command {
             Self::Resume { .. } => "resume",
             Self::Usage { .. } => "usage",
             Self::Workers { .. } => "workers",
+            Self::Queues { .. } => "queues",
             Self::Ui { .. } => "ui",
             Self::Doctor => "doctor",
             Self::Config { .. } => "config",

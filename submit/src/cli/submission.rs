@@ -4,8 +4,8 @@ use super::values::{parse_duration, parse_key};
 use clap::{Args, ValueEnum};
 use firesteel_common::MemorySize;
 use firesteel_common::settings::{
-    DEPLOY_MODE, DRIVER_CORES, DRIVER_MEMORY, EXECUTOR_CORES, EXECUTOR_MEMORY, EXECUTORS, NAME, SUPERVISE,
-    TOTAL_CORES,
+    DEPLOY_MODE, DRIVER_CORES, DRIVER_MEMORY, EXECUTOR_CORES, EXECUTOR_MEMORY, EXECUTORS, NAME, QUEUE,
+    SUPERVISE, TOTAL_CORES,
 };
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -61,6 +61,8 @@ pub struct Submission {
     pub dialect: Option<String>,
     #[arg(long, value_name = "MODE", hide_possible_values = true, help = DEPLOY_MODE.about.help())]
     pub deploy_mode: Option<DeployModeArg>,
+    #[arg(long, value_name = "NAME", help = QUEUE.about.help())]
+    pub queue: Option<String>,
     #[arg(long, help = NAME.about.help())]
     pub name: Option<String>,
     /// A setting, as `submit config list` shows them; may be repeated

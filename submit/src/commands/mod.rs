@@ -8,6 +8,7 @@ mod list;
 mod logs;
 mod manual;
 mod masters;
+mod queues;
 mod result;
 mod status;
 mod usage;
@@ -47,6 +48,7 @@ pub async fn run(command: Command, url: MasterUrl, security: Security, quiet: bo
         Command::Hold { ids } => hold::run(&cluster, &ids, true).await,
         Command::Resume { ids } => hold::run(&cluster, &ids, false).await,
         Command::Usage { by, output } => usage::run(&cluster, by, output).await,
+        Command::Queues { output, action } => queues::run(&cluster, action, output).await,
         Command::Ui { id } => ui(&cluster, id.as_deref()).await,
         Command::Doctor => doctor::run(&cluster, &url, &security).await,
         Command::Masters { output, action: None } => {

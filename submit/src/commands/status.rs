@@ -111,9 +111,9 @@ fn render(status: &ApplicationStatus, now_ms: u64) -> String {
     field("name", one_line(&spec.name));
     field("user", one_line(&spec.user));
     field("state", state_name(status.state()).to_owned());
-    if status.queue_position > 0 {
-        field("queue", format!("position {}", status.queue_position));
-    }
+    let position = (status.queue_position > 0).then(|| format!("position {}", status.queue_position));
+    let queue = Some(one_line(&status.queue)).filter(|name| !name.is_empty());
+    field("queue", queue.into_iter().chain(position).collect::<Vec<_>>().join(", "));
     field("message", lines(&status.message));
     match &spec.program {
         Some(program) => {

@@ -14,6 +14,7 @@ pub async fn run(cluster: &Cluster, by: UsageByArg, format: UsageFormat) -> Resu
     let wire = match by {
         UsageByArg::User => UsageBy::User,
         UsageByArg::Application => UsageBy::Application,
+        UsageByArg::Queue => UsageBy::Queue,
         UsageByArg::Day => UsageBy::Day,
     };
     let request = GetUsageRequest { by: wire.into() };
@@ -34,6 +35,7 @@ fn render(rows: &[UsageRow], by: UsageByArg, format: UsageFormat) -> String {
             let mut text = match by {
                 UsageByArg::User => "user",
                 UsageByArg::Application => "application,name",
+                UsageByArg::Queue => "queue",
                 UsageByArg::Day => "day",
             }
             .to_owned();
@@ -52,6 +54,7 @@ fn render(rows: &[UsageRow], by: UsageByArg, format: UsageFormat) -> String {
             let key = match by {
                 UsageByArg::User => "USER",
                 UsageByArg::Application => "ID",
+                UsageByArg::Queue => "QUEUE",
                 UsageByArg::Day => "DAY",
             };
             let mut header = vec![key, "APPLICATIONS", "CORE-SECONDS", "GIB-SECONDS"];

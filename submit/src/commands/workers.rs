@@ -53,7 +53,7 @@ pub async fn change(cluster: &Cluster, action: WorkersCommand, quiet: bool) -> R
     }
 }
 
-fn fleet(leader: &Leader) -> FleetClient<Channel> {
+pub(super) fn fleet(leader: &Leader) -> FleetClient<Channel> {
     FleetClient::new(leader.channel.clone())
 }
 

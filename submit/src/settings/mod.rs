@@ -121,6 +121,7 @@ fn said_by(common: &Common, flags: &Submission) -> Vec<Property> {
         (&settings::EXECUTOR_CORES.about, number(flags.executor_cores)),
         (&settings::EXECUTORS.about, number(flags.num_executors)),
         (&settings::TOTAL_CORES.about, number(flags.total_executor_cores)),
+        (&settings::QUEUE.about, flags.queue.clone()),
         (&settings::SUPERVISE.about, flags.supervise.then(|| "true".to_owned())),
     ];
     let property = |(about, value): (&settings::About, Option<String>)| {

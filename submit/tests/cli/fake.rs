@@ -380,6 +380,7 @@ impl Client for State {
         self.must_lead()?;
         let (key, name) = match request.into_inner().by() {
             UsageBy::Application => (ID, "q.sql"),
+            UsageBy::Queue => ("default", ""),
             UsageBy::Day => ("2026-11-22", ""),
             _ => ("ana", ""),
         };

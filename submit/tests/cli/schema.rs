@@ -156,6 +156,7 @@ fn everything() -> ApplicationStatus {
         progress_error: "damaged".into(),
         held_by: Some("ana".into()),
         driver_usage: usage,
+        queue: "etl".into(),
     }
 }
 

@@ -16,6 +16,7 @@ mod progress;
 mod pyspark;
 mod pyspark_life;
 mod questions;
+mod queues;
 mod reference;
 mod rows;
 mod said;

@@ -49,6 +49,7 @@ fn supervised(supervise: bool) -> ApplicationSpec {
         executor: Resources::new(1, 512),
         executors: firesteel_common::ExecutorCount::Exactly(1),
         supervise,
+        queue: String::new(),
     }
 }
 fn words(actions: Vec<Action>) -> Vec<String> {

@@ -375,6 +375,7 @@ pub fn driver(attempt: u32, mode: &str, artifact: &str) -> v1::Launch {
         executor: Some(v1::Resources { cores: 1, memory_mib: 512 }),
         executors: Some(v1::application_spec::Executors::ExecutorCount(1)),
         supervise: false,
+        queue: String::new(),
         program: None,
     };
     let process = v1::ProcessId { application_id: "app-1".into(), name: format!("driver-{attempt}") };

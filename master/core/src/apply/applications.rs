@@ -64,6 +64,7 @@ pub(super) fn submit(
     if state.active.len() >= MAX_ACTIVE_APPLICATIONS {
         return Err(Rejection::QueueFull(state.active.len()));
     }
+    let queue = crate::queues::admit(state, &spec)?;
     state.submitted_total += 1;
     let id = ApplicationId::new(at_ms, state.submitted_total);
     // A client-mode program that asks for nothing runs already.
@@ -92,6 +93,7 @@ pub(super) fn submit(
         executors_min: None,
         submitted_spec: None,
         time_limit: None,
+        queue,
         program_end: None,
         hold: None,
         record: None,

@@ -12,8 +12,8 @@ pub use processes::{MAX_ENDED_DRIVERS, MAX_ENDED_EXECUTORS, MAX_EXECUTOR_FAILURE
 pub use workers::MAX_GONE_WORKERS;
 
 use crate::command::{Command, Outcome, Rejection};
-use crate::history;
 use crate::state::{Application, ClusterState, Member, Worker};
+use crate::{history, queues};
 use firesteel_common::{ApplicationId, Resources, WorkerStatus};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -88,6 +88,11 @@ fn try_apply(state: &mut ClusterState, index: u64, command: Command) -> Result<O
                 timeout_ms,
                 deadline_ms: at_ms.saturating_add(timeout_ms),
             });
+        }
+        Command::PutQueue { name, spec, replaces } => queues::put(state, &name, *spec, &replaces)?,
+        Command::RemoveQueue { name } => queues::remove(state, &name)?,
+        Command::PreemptExecutor { application, number, for_queue, at_ms } => {
+            processes::preempt_executor(state, application, number, &for_queue, at_ms)?;
         }
         Command::SetWorkerPython { id, incarnation, python } => {
             if let Some(worker) =

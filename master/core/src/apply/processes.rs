@@ -97,6 +97,29 @@ pub(super) fn release_executor(
     Ok(())
 }
 
+pub(super) fn preempt_executor(
+    state: &mut ClusterState,
+    application: ApplicationId,
+    number: u32,
+    for_queue: &str,
+    at_ms: u64,
+) -> Result<(), Rejection> {
+    // Another executor may have ended since the scheduler looked.
+    if crate::scheduler::spare(active(state, &application)?) == 0 {
+        return Err(Rejection::NothingToSpare(application));
+    }
+    let id = ProcessId::Executor(ExecutorId { application, number });
+    check_live(state, &id)?;
+    end_processes(
+        state,
+        [&id],
+        ExecutorState::Killed,
+        &format!("was preempted for the guarantee of queue {for_queue}"),
+        at_ms,
+    );
+    Ok(())
+}
+
 fn check_number(expected: u32, given: u32) -> Result<(), Rejection> {
     if expected == given { Ok(()) } else { Err(Rejection::WrongNumber { expected, given }) }
 }

@@ -37,6 +37,15 @@ impl Step {
         })
     }
 
+    pub fn total(&self) -> Resources {
+        let Resources { cores, memory_mib } = self.executor;
+        let executors = Resources::new(
+            cores.saturating_mul(self.executors),
+            memory_mib.saturating_mul(self.executors.into()),
+        );
+        Resources::total(self.driver.into_iter().chain([executors]))
+    }
+
     /// What a place is looked for first: an executor, or the driver of an application that needs none for its start.
     pub fn first(&self) -> Resources {
         match self.driver {

@@ -3,12 +3,12 @@
 use super::elastic::Step;
 use super::rank::{ExecutorsByWorker, rank};
 use super::setbacks::{Setback, Setbacks};
-use crate::state::{Application, ClusterState, Worker};
+use crate::state::{Application, ClusterState, Process, Worker};
 use firesteel_common::{Resources, WorkerId};
 use std::collections::BTreeMap;
 
 /// The alive workers and what is free on each.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Rooms<'a>(Vec<(&'a Worker, Resources)>);
 
 /// Where in [`Rooms`] a worker is.
@@ -37,6 +37,7 @@ pub(super) struct Terms<'a> {
     suspects: BTreeMap<&'a WorkerId, Setback<'a>>,
     /// It leaves the suspects alone. Where the other workers could never hold it, it does not: then suspects only come last.
     avoids_suspects: bool,
+    pub packs: bool,
 }
 
 impl<'a> Terms<'a> {
@@ -55,6 +56,7 @@ impl<'a> Terms<'a> {
             own,
             avoids_suspects: !suspects.is_empty(),
             suspects,
+            packs: false,
         };
         terms.avoids_suspects = terms.avoids_suspects && rooms.could_hold(step, &terms);
         terms
@@ -142,7 +144,13 @@ impl<'a> Rooms<'a> {
         fits: impl Fn(&Offer<'a>) -> bool,
     ) -> Option<Place> {
         let fitting = self.offers(terms).enumerate().filter(|(_, offer)| fits(offer));
-        fitting.min_by_key(|(_, offer)| rank(offer, own)).map(|(place, _)| Place(place))
+        fitting.min_by_key(|(_, offer)| rank(offer, own, terms.packs)).map(|(place, _)| Place(place))
+    }
+
+    pub fn release(&mut self, process: &Process) {
+        if let Some((_, free)) = self.0.iter_mut().find(|(worker, _)| worker.id == process.worker) {
+            *free = Resources::total([*free, process.resources]);
+        }
     }
 
     pub fn take(&mut self, Place(place): Place, need: Resources) -> &'a Worker {

@@ -1,4 +1,4 @@
-//! Which of the workers with room is the best: processes are spread out (Spark's `spreadOut`).
+//! Which of the workers with room is the best: processes are spread out (Spark's `spreadOut`), unless their queue packs them.
 
 use super::fit::Offer;
 use crate::state::Application;
@@ -19,7 +19,15 @@ pub(super) fn executors_by_worker(app: &Application) -> ExecutorsByWorker<'_> {
 
 /// The least is the best: the most free cores, then the most free memory, then the fewest executors of the application, then the
 /// first id. Workers that could not launch something come last.
-pub(super) fn rank<'a>(offer: &Offer<'a>, own: &ExecutorsByWorker<'_>) -> impl Ord + use<'a> {
+pub(super) fn rank<'a>(offer: &Offer<'a>, own: &ExecutorsByWorker<'_>, packs: bool) -> impl Ord + use<'a> {
     let executors = own.get(&offer.worker.id).copied().unwrap_or(0);
-    (offer.is_suspect, Reverse(offer.free.cores), Reverse(offer.free.memory_mib), executors, &offer.worker.id)
+    let fullest = packs.then_some((offer.free.cores, offer.free.memory_mib));
+    (
+        offer.is_suspect,
+        fullest,
+        Reverse(offer.free.cores),
+        Reverse(offer.free.memory_mib),
+        executors,
+        &offer.worker.id,
+    )
 }

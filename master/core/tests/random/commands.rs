@@ -59,6 +59,7 @@ pub fn spec(random: &mut Random) -> ApplicationSpec {
             _ => ExecutorCount::TotalCores(cores * (1 + random.below(4) as u32)),
         },
         supervise: deploy_mode == DeployMode::Cluster && random.below(2) == 0,
+        queue: String::new(),
     }
 }
 

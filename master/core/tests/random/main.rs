@@ -2,6 +2,7 @@
 //! gives the same state.
 
 mod commands;
+mod queues;
 mod reasons;
 
 use commands::{Random, any_command, member, spec};

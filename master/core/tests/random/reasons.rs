@@ -44,6 +44,7 @@ pub fn check(seed: u64, state: &ClusterState, now_ms: u64, seen: &mut BTreeSet<S
                 assert_eq!(helps, *reason == Reason::NoRoom, "{context}: the end of all others");
             }
             Reason::TooLarge => panic!("{context}: it runs"),
+            Reason::Limited { .. } => panic!("{context}: there are no queues"),
             Reason::NoRoom => {}
         }
         assert_eq!(
@@ -84,6 +85,7 @@ fn check_workers(
             Obstacle::TooFewAtOnce => has_room && range.min > 1,
             Obstacle::NoRoomForDriver => has_room && app.needs_driver(),
             Obstacle::HeldFor(other) => has_room && reason == Reason::Behind(other),
+            Obstacle::Limited => matches!(reason, Reason::Limited { .. }),
             Obstacle::Held => app.is_held(),
             Obstacle::Fits => {
                 has_room && matches!(reason, Reason::DriverPutOff { .. } | Reason::ExecutorPutOff { .. })

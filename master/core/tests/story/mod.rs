@@ -382,6 +382,11 @@ fn short(command: &Command) -> String {
         Command::ConfigureApplication { application, executor, .. } => {
             format!("{application} wants executors of {executor}")
         }
+        Command::PutQueue { name, .. } => format!("set queue {name}"),
+        Command::RemoveQueue { name } => format!("remove queue {name}"),
+        Command::PreemptExecutor { application, number, .. } => {
+            format!("preempt {application}/executor-{number}")
+        }
         Command::LimitApplication { application, timeout_ms, .. } => {
             format!("{application} has {timeout_ms} ms")
         }
@@ -459,5 +464,6 @@ fn spec(name: &str, mode: &str, rest: &[&str]) -> ApplicationSpec {
             None => ExecutorCount::Exactly(option(rest, "n").map_or(2, |n| n.parse().expect("a count"))),
         },
         supervise: rest.contains(&"supervise"),
+        queue: String::new(),
     }
 }

@@ -30,7 +30,7 @@ pub enum Need {
 }
 
 /// What each method takes; one that is not here takes no call.
-pub const NEEDS: [(&str, Need); 26] = [
+pub const NEEDS: [(&str, Need); 29] = [
     ("Client/UploadArtifact", Need::User(Access::Operate)),
     ("Client/SubmitApplication", Need::User(Access::Operate)),
     ("Client/WatchApplication", Need::User(Access::View)),
@@ -52,6 +52,9 @@ pub const NEEDS: [(&str, Need); 26] = [
     ("Fleet/DrainWorker", Need::User(Access::Admin)),
     ("Fleet/UndrainWorker", Need::User(Access::Admin)),
     ("Fleet/GetHandover", Need::User(Access::View)),
+    ("Fleet/ListQueues", Need::User(Access::View)),
+    ("Fleet/SetQueue", Need::User(Access::Admin)),
+    ("Fleet/RemoveQueue", Need::User(Access::Admin)),
     ("Workers/Attach", Need::Worker),
     ("Workers/GetArtifact", Need::Worker),
     ("Drivers/Attach", Need::Application),

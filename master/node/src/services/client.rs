@@ -140,6 +140,7 @@ impl v1::client_server::Client for ClientService {
             v1::UsageBy::User => UsageBy::User,
             v1::UsageBy::Application => UsageBy::Application,
             v1::UsageBy::Day => UsageBy::Day,
+            v1::UsageBy::Queue => UsageBy::Queue,
         };
         self.cluster.read_barrier().await?;
         let rows = usage(&self.cluster.state(), by, now_ms()).into_iter().map(|row| v1::UsageRow {

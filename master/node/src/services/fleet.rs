@@ -1,8 +1,8 @@
-//! The workers, for whoever operates them: how each stands, and draining.
+//! The workers and queues, for whoever operates them: how each stands, and draining.
 
-use crate::actions;
 use crate::audit::By;
 use crate::cluster::Cluster;
+use crate::{actions, queues};
 use firesteel_master_core::{ClusterState, Worker};
 use firesteel_proto::v1;
 use std::sync::Arc;
@@ -30,6 +30,32 @@ impl v1::fleet_server::Fleet for FleetService {
         let worker_id =
             actions::set_draining(&self.cluster, &by.called(&request.user), &request.worker, true).await?;
         Ok(Response::new(v1::DrainWorkerResponse { worker_id }))
+    }
+
+    async fn list_queues(
+        &self,
+        _: Request<v1::ListQueuesRequest>,
+    ) -> Result<Response<v1::ListQueuesResponse>, Status> {
+        self.cluster.read_barrier().await?;
+        Ok(Response::new(queues::list(&self.cluster.state())))
+    }
+
+    async fn set_queue(
+        &self,
+        request: Request<v1::SetQueueRequest>,
+    ) -> Result<Response<v1::SetQueueResponse>, Status> {
+        let (by, request) = (By::of(&request), request.into_inner());
+        queues::set(&self.cluster, &by.called(&request.user), &request.name, &request.settings).await?;
+        Ok(Response::new(v1::SetQueueResponse {}))
+    }
+
+    async fn remove_queue(
+        &self,
+        request: Request<v1::RemoveQueueRequest>,
+    ) -> Result<Response<v1::RemoveQueueResponse>, Status> {
+        let (by, request) = (By::of(&request), request.into_inner());
+        queues::remove(&self.cluster, &by.called(&request.user), &request.name).await?;
+        Ok(Response::new(v1::RemoveQueueResponse {}))
     }
 
     async fn get_handover(

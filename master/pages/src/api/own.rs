@@ -236,9 +236,10 @@ async fn account(State(context): State<WebContext>, Query(query): Query<AccountB
         None | Some("user") => UsageBy::User,
         Some("application") => UsageBy::Application,
         Some("day") => UsageBy::Day,
+        Some("queue") => UsageBy::Queue,
         Some(other) => {
             let message = format!("there is no account by {other:?}");
-            return Err(ApiError::bad_request(message, "by=user, by=application or by=day"));
+            return Err(ApiError::bad_request(message, "by=user, by=application, by=queue or by=day"));
         }
     };
     let rows = usage(&View::of(&context).published.state, by, now_ms()).into_iter().map(|row| {

@@ -14,6 +14,9 @@ pub fn submit_command(master_url: &str, spec: &v1::ApplicationSpec) -> String {
     if !spec.name.is_empty() && spec.name != spec.resource {
         flag("--name", spec.name.clone());
     }
+    if !spec.queue.is_empty() {
+        flag("--queue", spec.queue.clone());
+    }
     match &spec.executors {
         Some(Executors::ExecutorCount(count)) => flag("--num-executors", count.to_string()),
         Some(Executors::TotalExecutorCores(cores)) => flag("--total-executor-cores", cores.to_string()),

@@ -369,6 +369,7 @@ pub fn client_spec(executors: u32) -> v1::ApplicationSpec {
         executor: Some(v1::Resources { cores: 1, memory_mib: 1024 }),
         executors: Some(v1::application_spec::Executors::ExecutorCount(executors)),
         supervise: false,
+        queue: String::new(),
         program: None,
     }
 }

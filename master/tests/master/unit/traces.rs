@@ -59,6 +59,7 @@ impl Told {
             executor: Resources::new(1, 1024),
             executors: ExecutorCount::Exactly(1),
             supervise: false,
+            queue: String::new(),
         };
         let (token, key) = (Secret::new("t"), String::new());
         match self.after(|at_ms| Command::SubmitApplication { spec, token, key, ticket: 0, at_ms }) {

@@ -6,7 +6,7 @@ pub(crate) use words::first_line;
 
 use super::elastic::Step;
 use super::fit::{Offer, Terms};
-use super::{Reason, Round, schedule};
+use super::{Limit, Reason, Round, schedule};
 use crate::state::{Application, ClusterState, Hold, Worker};
 use firesteel_common::{
     ApplicationId, ApplicationSpec, ApplicationState, ExecutorState, MemorySize, REQUIRE_AXES, Resources,
@@ -56,6 +56,8 @@ pub enum Obstacle {
     NoRoomForDriver,
     /// An executor would fit, but that application comes first.
     HeldFor(ApplicationId),
+    /// An executor would fit, but a limit of the queue keeps it back.
+    Limited,
     /// Nothing is granted to the application: somebody holds it.
     Held,
     /// Nothing: the next attempt has been put off after failures.
@@ -66,14 +68,15 @@ pub enum Obstacle {
 /// before anybody reads it is noise.
 pub fn waiting(state: &ClusterState, now_ms: u64) -> BTreeMap<ApplicationId, Explanation> {
     let round = schedule(state, now_ms);
-    let mut queued = 0;
+    let mut queued: BTreeMap<String, u32> = BTreeMap::new();
     let explain = |&(app, reason): &(&Application, Reason<'_>)| {
         let explanation = match &app.hold {
             Some(hold) => held(state, app, hold),
             None => {
                 let is_queued = app.state == ApplicationState::Waiting;
-                queued += u32::from(is_queued);
-                Case::new(state, &round, app, reason)?.explain(is_queued.then_some(queued))
+                let queued = queued.entry(app.queue().to_owned()).or_default();
+                *queued += u32::from(is_queued);
+                Case::new(state, &round, app, reason)?.explain(is_queued.then_some(*queued))
             }
         };
         Some((app.id.clone(), explanation))
@@ -123,6 +126,9 @@ impl<'r, 'a> Case<'r, 'a> {
         let workers: BTreeMap<_, _> =
             self.offers().map(|offer| (offer.worker.id.clone(), self.obstacle(&offer))).collect();
         let mut text = match queue_position {
+            Some(n) if self.state.has_queues() => {
+                format!("Waiting, {} in queue {}. ", ordinal(n), self.app.queue())
+            }
             Some(n) => format!("Waiting, {} in queue. ", ordinal(n)),
             None => {
                 let target = self.app.executor_target();
@@ -134,6 +140,8 @@ impl<'r, 'a> Case<'r, 'a> {
             text.push_str(&self.no_workers());
         } else if !self.round.rooms.could_hold(&self.step, &self.terms) {
             text.push_str(&self.never());
+        } else if let Reason::Limited { queue, limit } = self.reason {
+            let _ = write!(text, "Needs {}. {}.", self.needs(), self.limited(queue, limit));
         } else if self.has_room && matches!(self.reason, Reason::DriverPutOff { .. }) {
             // Only the delay speaks against it.
             text.truncate(text.trim_end().len());
@@ -184,6 +192,8 @@ impl<'r, 'a> Case<'r, 'a> {
             Obstacle::LacksMemory { free_mib: offer.free.memory_mib }
         } else if let Reason::Behind(first) = self.reason {
             Obstacle::HeldFor(first.clone())
+        } else if matches!(self.reason, Reason::Limited { .. }) {
+            Obstacle::Limited
         } else if self.has_room {
             Obstacle::Fits
         } else if self.step.executors > 1 {
@@ -203,6 +213,26 @@ impl<'r, 'a> Case<'r, 'a> {
             n => Some(format!("{n} executors at the same time with {executor} each")),
         };
         [executors, driver].into_iter().flatten().collect::<Vec<_>>().join(" and ")
+    }
+
+    fn limited(&self, queue: &str, limit: Limit) -> String {
+        let (rules, account, user) =
+            (self.state.queue(queue), self.round.ledger.account(queue), self.app.spec.user.as_str());
+        let has = |used: Option<&Resources>| {
+            used.filter(|used| used.memory_mib > 0).map_or("nothing".to_owned(), |used| amount(*used))
+        };
+        let cause = match limit {
+            Limit::Running => {
+                format!("runs {} and may run {} at a time", account.running, rules.max_running.unwrap_or(0))
+            }
+            Limit::UserMax => format!(
+                "allows a user {}, and {user} has {}",
+                rules.user_max,
+                has(account.used_by_user.get(user))
+            ),
+            Limit::Max => format!("may have {}, and has {}", rules.max, has(Some(&account.used))),
+        };
+        format!("Queue {queue} {cause}; submit queues set {queue} changes its limits")
     }
 
     fn no_workers(&self) -> String {
