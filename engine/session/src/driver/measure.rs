@@ -20,6 +20,23 @@ const METRICS_TIMEOUT: Duration = Duration::from_secs(20);
 impl Query<'_> {
     /// The plan with what was measured.
     pub async fn measure(self, format: DistributedMetricsFormat) -> Result<String, RunError> {
+        let writes = matches!(self.query, LogicalPlan::Copy(_) | LogicalPlan::Dml(_));
+        // What it writes goes where it is to stay: no attempt of a task may write it again.
+        let mut measured = self.measure_once(format, writes.then(Choice::for_measured_write)).await?;
+        // A pipelined task that was never asked for rows never reports, as beside the empty side of a join.
+        if measured.is_none() && !writes {
+            measured = self.measure_once(format, Some(Choice::after_missing_measurements())).await?;
+        }
+        measured
+            .ok_or_else(|| RunError::Unsupported("an executor did not report what it measured".to_owned()))
+    }
+
+    /// `None` if a task's report is missing.
+    async fn measure_once(
+        self,
+        format: DistributedMetricsFormat,
+        choice: Option<Choice>,
+    ) -> Result<Option<String>, RunError> {
         let cluster = self.cluster;
         let executors = cluster.reach.ready().await?;
         let state = state_on(self.session, &executors)?;
@@ -27,12 +44,11 @@ impl Query<'_> {
         if planned.is_local()? {
             let mut batches = execute_stream(Arc::clone(&planned.plan), state.task_ctx())?;
             while batches.try_next().await?.is_some() {}
-            return Ok(show_plan(planned.plan.as_ref()));
+            return Ok(Some(show_plan(planned.plan.as_ref())));
         }
-        let choice = match self.query {
-            // What it writes goes where it is to stay: no attempt of a task may write it again.
-            LogicalPlan::Copy(_) | LogicalPlan::Dml(_) => Choice::for_measured_write(),
-            _ => choose(self.settings, &planned, &executors)?,
+        let choice = match choice {
+            Some(choice) => choice,
+            None => choose(self.settings, &planned, &executors)?,
         };
         cluster.board.mode_chosen(self.job, choice.to_string());
         let mut run = prepare(state, &planned, choice, Room::on(&executors), Purpose::Measure).await?;
@@ -62,8 +78,8 @@ impl Query<'_> {
         outcome?;
         // A lost report must not hang the statement.
         match tokio::time::timeout(METRICS_TIMEOUT, explain_analyze(run.plan, format)).await {
-            Ok(measured) => Ok(format!("mode: {}\n{}", run.choice, measured?.trim_end())),
-            Err(_) => Err(RunError::Unsupported("an executor did not report what it measured".to_owned())),
+            Ok(measured) => Ok(Some(format!("mode: {}\n{}", run.choice, measured?.trim_end()))),
+            Err(_) => Ok(None),
         }
     }
 }

@@ -51,6 +51,10 @@ impl Choice {
         Self { mode: Mode::Staged, reason: "auto: it has failed while all stages ran at once".to_owned() }
     }
 
+    pub fn after_missing_measurements() -> Self {
+        Self { mode: Mode::Staged, reason: "a task of the pipelined run did not report".to_owned() }
+    }
+
     pub fn for_kept_rows() -> Self {
         Self { mode: Mode::Staged, reason: "rows to be cached stay in files".to_owned() }
     }
