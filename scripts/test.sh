@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs every test.
 #
-# usage: scripts/test.sh [ARGUMENT...]     the arguments go to cargo test, for instance: --workspace --test cluster sql::
+# usage: scripts/test.sh [ARGUMENT...]     the arguments go to cargo test, for instance: --workspace sql::
 set -eu
 cd "$(dirname "$0")/.."
 case "${1:-}" in -h | --help) sed -n '2,4s/^# \{0,1\}//p' "$0" && exit 0 ;; esac
