@@ -33,7 +33,7 @@ fn a_minute_is_foretold(mode: &str) {
     let mut watch = Started::of(&mut cluster.submit(["status", &id, "--watch", "-o", "jsonl"]));
     let (mut pictures, mut page) = (Vec::new(), String::new());
     for line in BufReader::new(watch.stdout()).lines() {
-        let job = serde_json::from_str::<Value>(&line.unwrap()).unwrap()["jobs"][0].take();
+        let job = serde_json::from_str::<Value>(&line.unwrap()).unwrap()["jobs"][0].clone();
         if page.is_empty() && job["forecast"]["most_ms"].as_u64() > Some(0) {
             page = cluster.get(&cluster.ui(), &format!("/app/{id}/statement/1")).unwrap();
         }
