@@ -23,12 +23,13 @@ fn is_path_safe(text: &str) -> bool {
             .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || matches!(b, b'-' | b'.' | b'_'))
 }
 
+/// The text is shared, because a master copies all ids with each change of its state.
 macro_rules! string_id {
     ($(#[$doc:meta])* $name:ident, $prefix:literal, $kind:literal, $expected:literal) => {
         $(#[$doc])*
         #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         #[serde(try_from = "String", into = "String")]
-        pub struct $name(String);
+        pub struct $name(std::sync::Arc<str>);
 
         impl $name {
             pub fn as_str(&self) -> &str {
@@ -39,7 +40,7 @@ macro_rules! string_id {
             type Error = InvalidId;
             fn try_from(value: String) -> Result<Self, InvalidId> {
                 if value.starts_with($prefix) && is_path_safe(&value) {
-                    Ok(Self(value))
+                    Ok(Self(value.into()))
                 } else {
                     Err(InvalidId { value, kind: $kind, expected: $expected })
                 }
@@ -53,7 +54,7 @@ macro_rules! string_id {
         }
         impl From<$name> for String {
             fn from(id: $name) -> String {
-                id.0
+                id.as_str().to_owned()
             }
         }
         impl fmt::Display for $name {
@@ -82,7 +83,7 @@ string_id!(
 impl ApplicationId {
     /// Builds the id from the submission time (milliseconds since 1970, UTC) and the cluster's counter.
     pub fn new(submitted_ms: u64, number: u64) -> Self {
-        Self(format!("app-{}-{number:04}", compact_utc(submitted_ms)))
+        Self(format!("app-{}-{number:04}", compact_utc(submitted_ms)).into())
     }
 }
 
@@ -96,7 +97,7 @@ impl WorkerId {
             .map(|c| if c.is_ascii_alphanumeric() || c == '.' { c } else { '-' })
             .take(80)
             .collect();
-        Self(format!("worker-{}-{safe}", compact_utc(created_ms)))
+        Self(format!("worker-{}-{safe}", compact_utc(created_ms)).into())
     }
 }
 

@@ -3,7 +3,9 @@
 //! No async, no I/O. A type enters this crate only when the public APIs of two other crates need it.
 
 mod address;
+pub mod allocation;
 mod application;
+mod duration;
 mod hex;
 mod hint;
 mod ids;
@@ -11,6 +13,7 @@ mod launch;
 mod master_url;
 mod memory;
 mod nearest;
+pub mod placement;
 mod ports;
 mod program;
 mod properties;
@@ -31,6 +34,7 @@ pub use application::{
     AXES, ApplicationKind, ApplicationSpec, DeployMode, ExecutorCount, InvalidSpec, OutputFormat,
     REQUIRE_AXES,
 };
+pub use duration::parse_duration;
 pub use hex::hex;
 pub use hint::{split_hint, with_hint};
 pub use ids::{ApplicationId, Epoch, ExecutorId, InvalidId, ProcessId, WorkerId, utc_date};

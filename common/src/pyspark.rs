@@ -40,7 +40,7 @@ pub fn our_name(key: &str) -> Option<String> {
         "hadoop.fs.s3a.session.token" => store("aws_session_token"),
         "hadoop.fs.s3a.endpoint" => store("aws_endpoint"),
         "hadoop.fs.s3a.endpoint.region" => store("aws_region"),
-        _ => None,
+        _ => settings::from_spark(key),
     }
 }
 
@@ -101,6 +101,10 @@ impl ApplicationSpec {
                 spec.conf.insert(key.clone(), value.clone());
             }
         }
+        let is_counted = said.keys().any(|key| settings::EXECUTORS.about.is_called(key));
+        spec.settle_executors(
+            is_counted || self.is_elastic() || matches!(spec.executors, ExecutorCount::TotalCores(_)),
+        )?;
         Ok(spec)
     }
 }

@@ -21,6 +21,11 @@ pub struct QueueSpec {
     pub user_max: Quota,
     pub max_running: Option<u32>,
     pub max_waiting: Option<u32>,
+    /// From an application's start.
+    pub max_minutes: Option<u32>,
+    /// Of ended applications, within the masters' own bounds.
+    pub keep_days: Option<u32>,
+    pub keep_applications: Option<u32>,
     pub is_fair: bool,
     pub packs: bool,
     /// Who may submit; empty for everybody.
@@ -41,6 +46,9 @@ pub static UNSET: QueueSpec = QueueSpec {
     user_max: Quota::NONE,
     max_running: None,
     max_waiting: None,
+    max_minutes: None,
+    keep_days: None,
+    keep_applications: None,
     is_fair: false,
     packs: false,
     users: BTreeSet::new(),
@@ -115,7 +123,7 @@ macro_rules! key {
     };
 }
 
-static KEYS: [Key; 13] = [
+static KEYS: [Key; 16] = [
     key!("weight", weight, "a whole number from 1 to 1000", u32::to_string, weight),
     key!("priority", priority, "a whole number", i32::to_string, |text: &str| text.parse().ok()),
     key!("guaranteed-cores", guaranteed.cores, count),
@@ -126,6 +134,9 @@ static KEYS: [Key; 13] = [
     key!("user-max-memory", user_max.memory_mib, memory),
     key!("max-running", max_running, count),
     key!("max-waiting", max_waiting, count),
+    key!("max-minutes", max_minutes, count),
+    key!("keep-days", keep_days, count),
+    key!("keep-applications", keep_applications, count),
     key!("order", is_fair, "fifo" or "fair"),
     key!("placement", packs, "spread" or "pack"),
     key!("users", users, "names with commas between them, up to 16 KiB", names, users),
@@ -176,6 +187,11 @@ impl QueueSpec {
         (known.set)(self, if value.is_empty() { &default } else { value }).ok_or_else(|| {
             InvalidQueueSetting::Value { key: known.name, value: short(value), expected: known.expected }
         })
+    }
+
+    /// The names of all settings, each with what it may be.
+    pub fn keys() -> impl Iterator<Item = (&'static str, &'static str)> {
+        KEYS.iter().map(|key| (key.name, key.expected))
     }
 
     /// What differs from the defaults, as [`Self::set`] takes it.

@@ -40,6 +40,11 @@ impl Resources {
         }
     }
 
+    /// Each axis stops at its maximum.
+    pub fn times(self, count: u32) -> Self {
+        Self::new(self.cores.saturating_mul(count), self.memory_mib.saturating_mul(count.into()))
+    }
+
     /// Sums any number of amounts; each axis stops at its maximum.
     pub fn total(amounts: impl IntoIterator<Item = Self>) -> Self {
         amounts.into_iter().fold(Self::default(), |sum, r| Self {

@@ -43,6 +43,8 @@ pub enum InvalidSubmission {
         "{0} and {1} contradict each other\nhint: give the number of executors or their cores in total, not both"
     )]
     Executors(String, String),
+    #[error("--at and --after need --deploy-mode cluster: a driver beside submit starts at once")]
+    DeferredClient,
     #[error(transparent)]
     Spec(#[from] InvalidSpec),
 }
@@ -81,7 +83,7 @@ impl Submission {
             supervise = false;
             ignored.push("driver.supervise (client mode)".to_owned());
         }
-        let spec = ApplicationSpec {
+        let mut spec = ApplicationSpec {
             name,
             user: self.user,
             deploy_mode,
@@ -96,6 +98,12 @@ impl Submission {
             supervise,
             queue: layers.given(&settings::QUEUE)?.unwrap_or_default(),
         };
+        spec.settle_executors(
+            layers.find(&settings::EXECUTORS).or(layers.find(&settings::TOTAL_CORES)).is_some(),
+        )?;
+        if deploy_mode == DeployMode::Client && spec.is_deferred() {
+            return Err(InvalidSubmission::DeferredClient);
+        }
         spec.validate()?;
         let travelling = travelling.into_values().collect();
         Ok(Resolved { spec, master, security_dir, ignored, decided: layers.decided, travelling })
@@ -118,6 +126,11 @@ fn sorted(layers: &[Vec<Property>], speaks_spark: bool) -> (Layers, BTreeMap<Str
                 }
                 // Files may hold the settings of several programs.
                 _ if settings::daemon(key).is_some() => {}
+                _ if let Some(ours) = settings::from_spark(key) => {
+                    // The script may ask for it by Spark's name.
+                    travelling.extend(speaks_spark.then(|| (key.to_owned(), property.clone())));
+                    travelling.insert(ours.clone(), Property { key: ours, ..property.clone() });
+                }
                 _ if speaks_spark && crate::pyspark::our_name(key).is_some() => {
                     for (key, value) in crate::pyspark::translated(key, &property.value) {
                         travelling

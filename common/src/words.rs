@@ -37,3 +37,15 @@ pub fn plural(number: u64, singular: &str) -> String {
     let s = if number == 1 { "" } else { "s" };
     format!("{} {singular}{s}", count(number))
 }
+
+/// `2026-11-21`
+pub fn utc_day(ms: u64) -> String {
+    let (year, month, day) = crate::utc_date(ms);
+    format!("{year:04}-{month:02}-{day:02}")
+}
+
+/// `2026-11-21 07:45:00 UTC`
+pub fn utc_time(ms: u64) -> String {
+    let seconds = ms / 1000 % 86_400;
+    format!("{} {:02}:{:02}:{:02} UTC", utc_day(ms), seconds / 3600, seconds / 60 % 60, seconds % 60)
+}

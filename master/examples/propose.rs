@@ -13,6 +13,7 @@ const SPAN: Duration = Duration::from_secs(2);
 
 fn command(n: u64) -> Command {
     Command::RegisterWorker {
+        equipment: Default::default(),
         id: WorkerId::new(0, &format!("10.0.0.{}-7079", n % 100)),
         incarnation: n,
         host: "10.0.0.1".to_owned(),

@@ -3,7 +3,7 @@
 use crate::security_files::Tool;
 use clap::Parser;
 use firesteel_common::{DEFAULT_MASTER_PORT, InvalidProperty, MasterUrl, properties};
-use firesteel_master_core::{HistoryBounds, MAX_FINISHED_APPLICATIONS};
+use firesteel_master_core::{Command, HistoryBounds, MAX_FINISHED_APPLICATIONS};
 use firesteel_master_node::cluster::Timing;
 use firesteel_master_node::formation::{DEFAULT_RAFT_PORT, Plan};
 use firesteel_proto::channel;
@@ -69,6 +69,12 @@ pub struct Flags {
     /// Milliseconds of silence after which a worker is dead [default: 15000] [env: FIRESTEEL_MASTER_WORKER_TIMEOUT_MS]
     #[arg(long, value_name = "MS")]
     pub worker_timeout_ms: Option<String>,
+    /// Milliseconds between the reports of a worker on which nothing changes; at most a third of the timeout [default: 1000] [env: FIRESTEEL_MASTER_HEARTBEAT_MS]
+    #[arg(long, value_name = "MS")]
+    pub heartbeat_ms: Option<String>,
+    /// The queues of a cluster that has none yet, one in each line: etl weight=2 max-cores=40 [env: FIRESTEEL_MASTER_QUEUES_FILE]
+    #[arg(long, value_name = "FILE")]
+    pub queues_file: Option<String>,
     /// Milliseconds after which an application whose client-mode driver is gone fails [default: 30000] [env: FIRESTEEL_MASTER_DRIVER_TIMEOUT_MS]
     #[arg(long, value_name = "MS")]
     pub driver_timeout_ms: Option<String>,
@@ -122,6 +128,8 @@ pub struct Config {
     pub timing: Timing,
     /// What stays of ended applications, as long as this master leads.
     pub history: HistoryBounds,
+    /// What makes the queues of `--queues-file`.
+    pub queues: Vec<Command>,
     /// `None`: every port is open to whoever reaches it.
     pub security_dir: Option<PathBuf>,
     pub ready_file: Option<PathBuf>,
@@ -145,6 +153,7 @@ impl Config {
             ("non-voter", self.plan.non_voter.to_string()),
             ("data-dir", self.data_dir.display().to_string()),
             ("worker-timeout-ms", self.timing.worker_timeout.as_millis().to_string()),
+            ("heartbeat-ms", self.timing.heartbeat.as_millis().to_string()),
             ("driver-timeout-ms", self.timing.driver_timeout.as_millis().to_string()),
             ("history-max-applications", self.history.applications.to_string()),
             ("history-max-days", (self.history.age_ms / DAY_MS).to_string()),
@@ -164,6 +173,8 @@ pub enum ConfigError {
     File { path: PathBuf, source: std::io::Error },
     #[error("{}:{}: {error}", path.display(), error.line)]
     Line { path: PathBuf, error: InvalidProperty },
+    #[error("--queues-file {0}")]
+    Queues(String),
     #[error("{}: {PREFIX}{name} is not known; known are {}", path.display(), PROPERTIES.join(", "))]
     UnknownProperty { path: PathBuf, name: String },
     #[error(
@@ -194,6 +205,8 @@ const PROPERTIES: &[&str] = &[
     "data-dir",
     "worker-timeout-ms",
     "driver-timeout-ms",
+    "heartbeat-ms",
+    "queues-file",
     "history-max-applications",
     "history-max-days",
     "history-max-mib",
@@ -283,7 +296,13 @@ pub fn resolve(flags: Flags, environment: impl Fn(&str) -> Option<String>) -> Re
     )?;
     let timing = Timing {
         // Some beats may be late before their absence means anything.
-        heartbeat: defaults.heartbeat.min(worker_timeout / 5),
+        heartbeat: millis(
+            "heartbeat-ms",
+            flags.heartbeat_ms,
+            "FIRESTEEL_MASTER_HEARTBEAT_MS",
+            defaults.heartbeat.min(worker_timeout / 5),
+        )?
+        .min(worker_timeout / 3),
         worker_timeout,
         driver_timeout: millis(
             "driver-timeout-ms",
@@ -384,7 +403,9 @@ pub fn resolve(flags: Flags, environment: impl Fn(&str) -> Option<String>) -> Re
         Some(setting) => Some(setting.parse("a port (0 to 65535)")?),
         None => None,
     };
+    let queues = pick("queues-file", flags.queues_file, &["FIRESTEEL_MASTER_QUEUES_FILE"]);
     Ok(Config {
+        queues: queues.map(|file| read_queues(&file.value)).transpose()?.unwrap_or_default(),
         raft_port,
         plan: Plan { join, expect, non_voter: flags.non_voter },
         force_new_cluster: flags.force_new_cluster,
@@ -437,6 +458,13 @@ fn default_data_dir(environment: &impl Fn(&str) -> Option<String>) -> Option<Pat
     let absolute = |variable: &str| environment(variable).map(PathBuf::from).filter(|p| p.is_absolute());
     let state = absolute("XDG_STATE_HOME").or_else(|| Some(absolute("HOME")?.join(".local/state")))?;
     Some(state.join("firesteel/master"))
+}
+
+fn read_queues(path: &str) -> Result<Vec<Command>, ConfigError> {
+    let text =
+        std::fs::read_to_string(path).map_err(|error| ConfigError::Queues(format!("{path}: {error}")))?;
+    firesteel_master_node::queues::parse_file(&text)
+        .map_err(|(line, why)| ConfigError::Queues(format!("{path}:{line}: {why}")))
 }
 
 /// `firesteel.master.*` of the file; settings of other programs may stand in it, too.

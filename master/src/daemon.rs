@@ -203,7 +203,7 @@ impl Daemon {
         };
         let traces = config.otlp_endpoint.as_ref().map(to_collector).transpose()?;
         let known = (own.clone(), config.plan.clone());
-        duties::start(&mut tasks, &cluster, known, config.history, traces);
+        duties::start(&mut tasks, &cluster, known, config.history, config.queues.clone(), traces);
         let pages = web::router(WebContext {
             published: cluster.published(),
             members: cluster.members(),

@@ -1,11 +1,13 @@
 //! Wire → domain, once, with typed errors; and back.
 
 use crate::v1;
+use firesteel_common::placement::{Addresses, Equipment};
 use firesteel_common::{
     ApplicationId, ApplicationKind, ApplicationSpec, ApplicationState, DeployMode, ExecutorCount,
     ExecutorState, InvalidId, InvalidSpec, OutputFormat, ProcessEnd, ProcessId, Program, Resources,
     ShippedFile, WorkerId, WorkerStatus,
 };
+use std::collections::BTreeMap;
 
 /// A message that the protocol does not allow. Becomes `INVALID_ARGUMENT`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -26,6 +28,8 @@ pub enum InvalidMessage {
     Port(u32),
     #[error("{0} is not a signal")]
     Signal(i32),
+    #[error("labels and custom resources are words of letters, digits and -_./:, at most 256 of a kind")]
+    Equipment,
 }
 
 impl From<InvalidMessage> for tonic::Status {
@@ -64,6 +68,43 @@ impl From<v1::Resources> for Resources {
 impl From<Resources> for v1::Resources {
     fn from(r: Resources) -> Self {
         Self { cores: r.cores, memory_mib: r.memory_mib }
+    }
+}
+
+pub fn equipment(wire: v1::Equipment) -> Result<Equipment, InvalidMessage> {
+    let resources = wire
+        .resources
+        .into_iter()
+        .map(|(name, units)| (name, units.addresses.into_iter().collect()))
+        .collect();
+    Some(Equipment { labels: wire.labels, resources })
+        .filter(Equipment::is_valid)
+        .ok_or(InvalidMessage::Equipment)
+}
+
+pub fn units(addresses: &Addresses) -> BTreeMap<String, v1::Units> {
+    addresses
+        .iter()
+        .map(|(name, own)| (name.clone(), v1::Units { addresses: own.iter().cloned().collect() }))
+        .collect()
+}
+
+impl From<&Equipment> for v1::Equipment {
+    fn from(equipment: &Equipment) -> Self {
+        Self { labels: equipment.labels.clone(), resources: units(&equipment.resources) }
+    }
+}
+
+impl v1::Equipment {
+    /// For people: `ssd zone=a gpu×2`.
+    pub fn in_words(&self) -> String {
+        let labels = self
+            .labels
+            .iter()
+            .map(|(name, value)| if value.is_empty() { name.clone() } else { format!("{name}={value}") });
+        let resources =
+            self.resources.iter().map(|(name, units)| format!("{name}×{}", units.addresses.len()));
+        labels.chain(resources).collect::<Vec<_>>().join(" ")
     }
 }
 

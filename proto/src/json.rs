@@ -3,8 +3,8 @@
 
 use crate::v1::{
     ApplicationSpec, ApplicationState, ApplicationStatus, AttemptProgress, DeployMode, ExecutorInfo,
-    JobProgress, ListMembersResponse, Member, MemberRole, ProcessUsage, Resources, StageProgress,
-    TaskProgress, TaskState, UsageRow, WorkerInfo, WorkerStatus,
+    JobProgress, ListMembersResponse, Member, MemberRole, ProcessUsage, QueueInfo, Resources, StageProgress,
+    StandingInfo, TaskProgress, TaskState, UsageRow, WorkerInfo, WorkerStatus,
 };
 use serde_json::{Map, Value, json};
 
@@ -218,6 +218,10 @@ pub fn worker(worker: &WorkerInfo) -> Value {
         "heartbeat_age_ms": worker.heartbeat_age_ms,
         "cpu_percent": worker.heartbeat_age_ms.map(|_| worker.cpu_percent),
         "memory_used_mib": worker.heartbeat_age_ms.map(|_| worker.memory_used_mib),
+        "labels": worker.equipment.as_ref().map(|equipment| &equipment.labels).filter(|labels| !labels.is_empty()),
+        "resources": worker.equipment.as_ref().filter(|equipment| !equipment.resources.is_empty()).map(|equipment| {
+            equipment.resources.iter().map(|(name, units)| (name.clone(), json!(units.addresses))).collect::<Map<_, _>>()
+        }),
         "sandbox": worker.sandbox.as_ref().map(|sandbox| json!({
             "label": sandbox.label,
             "axes": sandbox.axes.iter().map(|axis| json!({
@@ -278,5 +282,37 @@ pub fn usage_row(row: &UsageRow) -> Value {
         "applications": row.applications,
         "core_seconds": row.core_seconds,
         "gib_seconds": row.gib_seconds,
+        "shuffle_bytes": row.shuffle_bytes,
+        "storage_bytes": row.storage_bytes,
+        "cost": row.cost,
+        "currency": text(&row.currency),
+    }))
+}
+
+pub fn queue(queue: &QueueInfo) -> Value {
+    let by_user: Map<_, _> =
+        queue.used_by_user.iter().map(|(user, used)| (user.clone(), resources(Some(used)))).collect();
+    json!({
+        "name": queue.name,
+        "settings": queue.settings,
+        "share": queue.share,
+        "used": resources(Some(&queue.used.unwrap_or_default())),
+        "used_by_user": by_user,
+        "running": queue.running,
+        "waiting": queue.waiting,
+    })
+}
+
+pub fn standing(standing: &StandingInfo) -> Value {
+    object(json!({
+        "name": standing.name,
+        "user": text(&standing.user),
+        "cron": standing.cron,
+        "time_zone": standing.time_zone,
+        "stopped": standing.due_ms == 0,
+        "due_ms": time(standing.due_ms),
+        "run": text(&standing.run),
+        "run_state": (standing.run_state != 0).then(|| state_name(standing.run_state())),
+        "missed": text(&standing.missed),
     }))
 }

@@ -3,6 +3,7 @@
 
 pub mod channel;
 pub mod convert;
+pub mod csv;
 pub mod json;
 pub mod masters;
 pub mod progress;

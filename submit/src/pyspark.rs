@@ -39,16 +39,22 @@ pub fn shipped(flags: &Submission) -> Result<(Vec<PathBuf>, PySpark), Failure> {
     Ok((files, script))
 }
 
+fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|value| !value.is_empty())
+}
+
+/// This machine's, such as `Europe/Berlin`.
+pub fn time_zone() -> Option<String> {
+    let zone =
+        variable("TZ").or_else(|| Some(std::fs::read_link("/etc/localtime").ok()?.to_str()?.to_owned()))?;
+    Some(zone.rsplit("zoneinfo/").next()?.trim_start_matches(':').to_owned())
+}
+
 /// What this machine says where nobody else has: its time zone, and the Python of Spark's variables.
 pub fn surroundings(mode: DeployMode) -> Vec<Property> {
-    let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
     let python = variable("PYSPARK_DRIVER_PYTHON")
         .filter(|_| mode == DeployMode::Client)
         .or_else(|| variable("PYSPARK_PYTHON"));
-    let zone =
-        variable("TZ").or_else(|| Some(std::fs::read_link("/etc/localtime").ok()?.to_str()?.to_owned()));
-    let zone =
-        zone.and_then(|zone| Some(zone.rsplit("zoneinfo/").next()?.trim_start_matches(':').to_owned()));
-    let said = [(settings::PYTHON.about.name, python), (settings::TIME_ZONE.about.name, zone)];
+    let said = [(settings::PYTHON.about.name, python), (settings::TIME_ZONE.about.name, time_zone())];
     said.into_iter().filter_map(|(key, value)| Some(Property::of(key, &value?))).collect()
 }

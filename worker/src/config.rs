@@ -1,5 +1,6 @@
 //! Flags and environment, parsed into types before anything is opened.
 
+use crate::equipment::{parse_label, parse_resource};
 use crate::lease::OnLeaseEnd;
 use crate::log_files;
 use crate::probe::Wishes;
@@ -29,7 +30,7 @@ const PROPERTY_PREFIX: &str = "firesteel.worker.";
 /// Unlike other flags, this one does not replace what its variable and its property name: they would be seen.
 const HIDE: &str = "hide";
 const HIDE_VARIABLE: &str = "FIRESTEEL_WORKER_HIDE";
-const PROPERTIES: [&str; 23] = [
+const PROPERTIES: [&str; 25] = [
     "host",
     "port",
     "executor-ports",
@@ -37,6 +38,8 @@ const PROPERTIES: [&str; 23] = [
     "webui-port",
     "cores",
     "memory",
+    "label",
+    "resource",
     "work-dir",
     "shuffle-quota",
     "shuffle-free-floor",
@@ -100,6 +103,14 @@ pub struct Args {
     /// Memory to offer, like 512m or 8g [default: what the machine has, less 1 GiB]
     #[arg(short, long, env = "FIRESTEEL_WORKER_MEMORY", value_name = "SIZE")]
     pub memory: Option<MemorySize>,
+
+    /// Labels that applications can ask for, like zone=a,ssd
+    #[arg(long, env = "FIRESTEEL_WORKER_LABEL", value_name = "NAME[=VALUE],…", value_delimiter = ',', value_parser = parse_label)]
+    pub label: Vec<(String, String)>,
+
+    /// Custom resources to offer, each with a script that prints {"name": "gpu", "addresses": ["0", "1"]}
+    #[arg(long, env = "FIRESTEEL_WORKER_RESOURCE", value_name = "NAME=SCRIPT,…", value_delimiter = ',', value_parser = parse_resource)]
+    pub resource: Vec<(String, PathBuf)>,
 
     /// Directory for scratch files, map outputs (shuffle files) and logs; one worker per directory
     #[arg(short = 'd', long, env = "FIRESTEEL_WORKER_DIR", value_name = "DIR", default_value = "./work")]
@@ -256,6 +267,13 @@ fn read_properties(path: &Path) -> Result<BTreeMap<String, String>, ArgsError> {
     let mut found = BTreeMap::new();
     for property in properties(&text) {
         let (line, name, value) = property.map_err(|error| invalid(error.line, error.to_string()))?;
+        if let Some(kind) =
+            name.strip_prefix("spark.worker.resource.").and_then(|rest| rest.strip_suffix(".discoveryScript"))
+        {
+            let pair = format!("{kind}={value}");
+            let all = found.remove("resource").map_or(pair.clone(), |others| format!("{others},{pair}"));
+            found.insert("resource".to_owned(), all);
+        }
         let Some(name) = name.strip_prefix(PROPERTY_PREFIX) else { continue };
         if !PROPERTIES.contains(&name) {
             let known = PROPERTIES.join(", ");
@@ -277,6 +295,9 @@ pub struct Config {
     pub python: Option<PathBuf>,
     pub webui_port: WebuiPort,
     pub capacity: Resources,
+    pub labels: BTreeMap<String, String>,
+    /// By the kind of resource.
+    pub discovery_scripts: BTreeMap<String, PathBuf>,
     pub work_dir: PathBuf,
     /// In bytes; `None`: by the size of the disk.
     pub shuffle_quota: Option<u64>,
@@ -409,6 +430,8 @@ impl Config {
             python: args.python.clone(),
             webui_port: args.webui_port.map_or(WebuiPort::Default, WebuiPort::Given),
             capacity: Resources::new(cores, args.memory.map_or(default.memory_mib, MemorySize::mib)),
+            labels: args.label.iter().cloned().collect(),
+            discovery_scripts: args.resource.iter().cloned().collect(),
             work_dir,
             shuffle_quota: args.shuffle_quota.map(MemorySize::bytes),
             shuffle_free_floor: args.shuffle_free_floor.map(MemorySize::bytes),

@@ -4,6 +4,7 @@ use crate::adoption::{self, Fate, Found};
 use crate::agent::{Agent, AgentError, Link};
 use crate::boottime::{self, Alarm};
 use crate::config::{Config, DEFAULT_WEBUI_PORT, WebuiPort};
+use crate::equipment::Inventory;
 use crate::launcher::{Context, Launcher, inherited_environment};
 use crate::logs::LogService;
 use crate::meter::Meter;
@@ -25,6 +26,7 @@ use crate::usage::Usage;
 use crate::web::{self, Page};
 use crate::wire;
 use crate::workdir::{Life, WorkDir, WorkDirError, write_atomically};
+use firesteel_common::placement::Equipment;
 use firesteel_common::{ProcessId, WorkerId};
 use firesteel_proto::channel::{self, Credentials, authority};
 use firesteel_proto::masters::Masters;
@@ -60,6 +62,8 @@ const LINGER: Duration = Duration::from_secs(5);
 pub enum DaemonError {
     #[error(transparent)]
     WorkDir(#[from] WorkDirError),
+    #[error(transparent)]
+    Discovery(#[from] crate::equipment::DiscoveryError),
     #[error("processes of an earlier run in {0} do not end")]
     OldSupervisors(String),
     #[error(transparent)]
@@ -92,6 +96,9 @@ impl DaemonError {
             Self::OldSupervisors(_) | Self::Stuck(_) => {
                 "look for firesteel-supervisor processes with ps".to_owned()
             }
+            Self::Discovery(_) => {
+                r#"the script must print a line like {"name": "gpu", "addresses": ["0", "1"]}"#.to_owned()
+            }
             Self::Bind { .. } => "choose another port; 0 takes any free one".to_owned(),
             Self::CutOff { .. } => channel::CUT_OFF_HINT.to_owned(),
             Self::Agent(error) => error.hint().to_owned(),
@@ -120,6 +127,8 @@ pub async fn run(config: Config) -> Result<(), DaemonError> {
     let mut hang_ups = HangUps::listen().map_err(system("wait for signals"))?;
     let itself = restart::Program::own().map_err(system("find out what program this is"))?;
     let security = config.security_dir.as_deref().map(WorkerSecurity::load).transpose()?;
+    let inventory = Inventory::discover(&config.discovery_scripts).await?;
+    let equipment = Equipment { labels: config.labels.clone(), resources: inventory.addresses() };
     orphans::adopt().map_err(system("become a subreaper"))?;
     let boot_id = boottime::boot_id();
     let opened = open_workdir(&config, boot_id.as_deref()).await?;
@@ -168,6 +177,7 @@ pub async fn run(config: Config) -> Result<(), DaemonError> {
     let context = Arc::new(Context {
         python: python.clone(),
         worker: id.clone(),
+        inventory,
         workdir: workdir.clone(),
         programs,
         host: config.host.clone(),
@@ -252,6 +262,7 @@ pub async fn run(config: Config) -> Result<(), DaemonError> {
         masters,
         registration: v1::RegisterWorker {
             sandbox: Some(wire::sandbox(table.as_ref())),
+            equipment: Some((&equipment).into()),
             ..registration(&config, &id, &bound, incarnation)
         },
         node: handle.clone(),
@@ -554,6 +565,7 @@ fn registration(config: &Config, id: &WorkerId, bound: &Bound, incarnation: u64)
         version: env!("CARGO_PKG_VERSION").to_owned(),
         ui_url: bound.ui.clone(),
         sandbox: None,
+        equipment: None,
         // Said anew with each connection.
         epoch: 0,
     }

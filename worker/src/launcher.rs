@@ -74,6 +74,7 @@ pub struct Context {
     pub shuffle: Limits,
     pub isolation: Isolation,
     pub python: crate::python::Found,
+    pub inventory: crate::equipment::Inventory,
 }
 
 impl Context {
@@ -543,6 +544,7 @@ async fn prepare(context: &Context, launch: Launch, record: &LaunchRecord) -> Re
         sandbox.files.programs.extend(python.iter().cloned());
         sandbox.files.readable.extend(python);
         sandbox.files.lent.clone_from(&payload.archives);
+        sandbox.files.devices = context.inventory.devices(&launch.addresses);
     }
     let keep = Keep {
         dir: context.workdir.run(&launch.id),
@@ -550,7 +552,9 @@ async fn prepare(context: &Context, launch: Launch, record: &LaunchRecord) -> Re
         grace_ms: context.adopt_within.as_millis() as u64,
         lease: context.workdir.lease(),
     };
-    Ok(orders(context, &launch.id, scratch, payload, sandbox, keep))
+    let mut spec = orders(context, &launch.id, scratch, payload, sandbox, keep);
+    spec.env.extend(crate::equipment::environment(&launch.addresses));
+    Ok(spec)
 }
 
 fn orders(

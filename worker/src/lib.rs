@@ -14,7 +14,7 @@
 //! | [`records`], [`adoption`] | what a restarted worker finds of what it ran, and how it takes that over |
 //! | [`restart`] | how a worker restarts itself, to be upgraded |
 //! | [`kept`] | what is written down for a later run, without waiting for the disk |
-//! | [`probe`], [`python`] | what this machine offers: isolation by [`firesteel_jail`], a Python |
+//! | [`probe`], [`python`], [`equipment`] | what this machine offers: isolation by [`firesteel_jail`], a Python, labels and custom resources |
 //! | [`agent`] | the connection to the masters |
 //! | [`log_files`], [`logs`], [`retention`] | the files of a log, reading them, and how long they stay |
 //! | [`shuffle`] | map outputs: their directories, who may read them, how |
@@ -31,6 +31,7 @@ pub mod boottime;
 pub mod cli;
 pub mod config;
 pub mod daemon;
+pub mod equipment;
 pub mod kept;
 pub mod launcher;
 pub mod lease;

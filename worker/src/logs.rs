@@ -280,6 +280,7 @@ mod tests {
             spec: None,
             conf: Default::default(),
             grant_index: 1,
+            addresses: Default::default(),
             incarnation: 0,
             ends_with_lease: false,
         };

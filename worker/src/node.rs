@@ -503,6 +503,7 @@ impl Node {
             host: "127.0.0.1".into(),
             executor_ports: None,
             python: tokio::sync::watch::channel(None).1,
+            inventory: Default::default(),
             master_url: url.clone(),
             masters: firesteel_proto::masters::Masters::new(&url),
             authorities: None,
@@ -565,6 +566,7 @@ mod tests {
             spec: None,
             conf: Default::default(),
             grant_index: 1,
+            addresses: Default::default(),
             incarnation: 0,
             ends_with_lease: true,
         }

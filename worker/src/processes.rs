@@ -25,6 +25,8 @@ pub const FORGOTTEN_MAX: usize = 1000;
 pub struct Launch {
     pub id: ProcessId,
     pub resources: Resources,
+    /// Its units of custom resources.
+    pub addresses: firesteel_common::placement::Addresses,
     pub token: Secret,
     /// Drivers only; `None` where this build does not understand it.
     pub spec: Option<ApplicationSpec>,

@@ -43,6 +43,8 @@ fn launch(wire: v1::Launch) -> Result<Launch, InvalidMessage> {
     Ok(Launch {
         id,
         resources: convert::resources(wire.resources, "launch.resources")?,
+        addresses: convert::equipment(v1::Equipment { resources: wire.units, ..Default::default() })?
+            .resources,
         token: Secret::new(wire.token),
         spec,
         conf: wire.conf,
@@ -125,6 +127,7 @@ mod tests {
                 spec: None,
                 conf: [("k".to_owned(), "v".to_owned())].into(),
                 grant_index: 9,
+                units: BTreeMap::new(),
                 incarnation: 8,
                 ends_with_lease: true,
             }],

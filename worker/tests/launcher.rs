@@ -31,6 +31,7 @@ fn launch(mode: &str) -> Launch {
         spec: None,
         conf: [("mode".to_owned(), mode.to_owned())].into(),
         grant_index: 1,
+        addresses: Default::default(),
         incarnation: 0,
         ends_with_lease: false,
     }
@@ -59,6 +60,7 @@ impl Fixture {
             host: "127.0.0.1".into(),
             executor_ports: None,
             python: tokio::sync::watch::channel(None).1,
+            inventory: Default::default(),
             masters: Masters::new(&master_url),
             authorities: None,
             master_url,

@@ -27,6 +27,8 @@ pub enum InvalidSetting {
     Unknown { origin: String, key: String, hint: String },
     #[error("{origin}: {value:?}: expected {values}, as in {name}={example}")]
     Value { origin: String, name: String, value: String, values: String, example: String },
+    #[error("{name} is {max}, and other settings ask for {least} executors at least")]
+    Range { name: &'static str, max: u32, least: u32 },
 }
 
 /// Where the origin is the name itself, it need not be said twice.
@@ -81,7 +83,7 @@ pub fn check(property: &Property, has_own: bool) -> Result<(), InvalidSetting> {
 impl About {
     /// Whether it goes along with an application.
     pub fn travels(&self) -> bool {
-        matches!(self.reader, Reader::Engine | Reader::Cluster)
+        matches!(self.reader, Reader::Engine | Reader::Cluster | Reader::Scheduler)
     }
 }
 

@@ -23,6 +23,8 @@ pub enum Reader {
     Engine,
     /// The master and the workers, of whatever the application starts.
     Cluster,
+    /// The master alone, once all masters know queues.
+    Scheduler,
     /// `POST /v1/submissions/create` alone, whose requests have no better place for it.
     SubmissionApi,
 }
@@ -49,8 +51,15 @@ impl About {
     /// Whether `key` is a name of it.
     pub fn is_called(&self, key: &str) -> bool {
         self.name == key
+            || self.resource_in(key).is_some()
             || (key == "spark.yarn.queue" && self.name == QUEUE.about.name)
             || (self.reader == Reader::Submission && key.strip_prefix("spark.") == Some(self.short()))
+    }
+
+    /// The custom resource that `key` names, if this setting has a `NAME` in its place.
+    pub fn resource_in<'a>(&self, key: &'a str) -> Option<&'a str> {
+        let name = key.strip_suffix(".amount")?.strip_prefix(self.name.strip_suffix("NAME.amount")?)?;
+        crate::placement::is_resource_name(name).then_some(name)
     }
 
     fn short(&self) -> &'static str {
@@ -125,9 +134,18 @@ pub fn find(key: &str) -> Option<&'static dyn AnySetting> {
     ALL.iter().copied().find(|setting| setting.about().is_called(key))
 }
 
+/// Our name for a setting that travels, and that Spark has, too.
+pub fn from_spark(key: &str) -> Option<String> {
+    let short = key
+        .strip_prefix("spark.")
+        .filter(|short| short.starts_with("dynamicAllocation.") || short.contains(".resource."))?;
+    Some(format!("{PREFIX}{short}")).filter(|name| find(name).is_some())
+}
+
 /// Settings that executors start with, or that all sessions have in common.
 pub fn is_of_application(key: &str) -> bool {
-    const PREFIXES: [&str; 5] = [
+    const PREFIXES: [&str; 6] = [
+        "firesteel.dynamicAllocation.",
         "firesteel.store.",
         "firesteel.executor.",
         "firesteel.cache.",

@@ -2,7 +2,9 @@
 
 use super::values::*;
 use super::{About, AnySetting, Reader, Setting};
+use crate::placement::{is_selector, is_word};
 use crate::{AXES, DeployMode, MemorySize, REQUIRE_AXES};
+use std::time::Duration;
 
 /// The SQL of a script.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -138,6 +140,43 @@ table! {
         SHELL_IDLE_SECONDS: u64 = Type { words: "a whole number of seconds from 1", example: "600", read: |text| within(text, 1..=1 << 30) },
             Engine, "firesteel.shell.idleSeconds", "60",
             "submit sql gives its executors back after so long without a statement";
+        DYNAMIC: bool = FLAG, Engine, "firesteel.dynamicAllocation.enabled", "false",
+            "executors follow the work; this and the next five may also begin with spark.";
+        DYNAMIC_MIN: u32 = COUNT, Engine, "firesteel.dynamicAllocation.minExecutors", "0",
+            "so many executors are neither given back nor preempted";
+        DYNAMIC_MAX: u32 = Type { read: |text| within(text, 1..=u32::MAX).map(|max| max.min(100_000)), words: "a whole number from 1", ..COUNT },
+            Engine, "firesteel.dynamicAllocation.maxExecutors", "100000",
+            "the most executors that it asks for";
+        DYNAMIC_INITIAL: u32 = COUNT, Engine, "firesteel.dynamicAllocation.initialExecutors", "minExecutors, at least 1",
+            "the executors that it begins with, also after it has given all back";
+        DYNAMIC_IDLE: Duration = TIME, Engine, "firesteel.dynamicAllocation.executorIdleTimeout", "60s",
+            "an executor without a task for so long is given back";
+        DYNAMIC_BACKLOG: Duration = TIME, Engine, "firesteel.dynamicAllocation.schedulerBacklogTimeout", "1s",
+            "each time that tasks have waited for so long, twice as many executors are added as the last time";
+        GANG: u32 = EXECUTOR_COUNT, Scheduler, "firesteel.scheduler.minExecutors", "1",
+            "the application starts with so many executors at once, or waits";
+        LABELS: String = Type {
+                words: "conditions like zone=a, disk!=hdd, ssd or !spot, separated by commas",
+                example: "zone=a,!spot",
+                read: |text| is_selector(text).then(|| text.to_owned()),
+            },
+            Scheduler, "firesteel.placement.labels", "",
+            "the labels of the workers that it may run on";
+        PER_WORKER: u32 = EXECUTOR_COUNT, Scheduler, "firesteel.placement.maxPerWorker", "any number",
+            "the most executors that it has on one worker";
+        APART: String = Type { words: "a word", example: "ingest", read: |text| is_word(text).then(|| text.to_owned()) },
+            Scheduler, "firesteel.placement.apart", "",
+            "applications with the same word share no worker";
+        EXECUTOR_RESOURCE: u32 = COUNT, Scheduler, "firesteel.executor.resource.NAME.amount", "0",
+            "units of a custom resource, such as gpu, for each executor; may also begin with spark.";
+        DRIVER_RESOURCE: u32 = COUNT, Scheduler, "firesteel.driver.resource.NAME.amount", "0",
+            "the same for a driver or program in cluster mode";
+        START_AT: u64 = Type { words: "milliseconds since 1970", example: "1798761600000", read: |text| text.parse().ok() },
+            Scheduler, "firesteel.start.at", "at once",
+            "nothing is granted before this time (cluster mode); --at takes it as people write it";
+        START_AFTER: String = Type { words: "ids of applications, separated by commas", example: "app-20261121074500-0001", ..TEXT },
+            Scheduler, "firesteel.start.after", "",
+            "nothing is granted before these have finished (cluster mode); also --after";
         CPU_HARD: bool = FLAG, Cluster, "firesteel.executor.cpu.hard", "false",
             "an executor gets no more processor time than its cores, even while others are idle";
         SANDBOX_AXES: String = Type {

@@ -42,11 +42,15 @@ pub(super) struct Type<T> {
 pub(super) const TEXT: Type<String> =
     Type { words: "a text", example: "x", read: |text| Some(text.to_owned()) };
 pub(super) const FLAG: Type<bool> =
-    Type { words: "true or false", example: "true", read: |text| text.parse().ok() };
+    Type { words: "true or false", example: "true", read: |text| text.to_ascii_lowercase().parse().ok() };
 pub(super) const COUNT: Type<u32> =
     Type { words: "a whole number", example: "2", read: |text| text.parse().ok() };
 pub(super) const TASKS: Type<usize> =
     Type { words: "a whole number from 1 to 100000", example: "200", read: |text| within(text, 1..=100_000) };
+pub(super) const EXECUTOR_COUNT: Type<u32> =
+    Type { words: "a whole number from 1 to 100000", example: "4", read: |text| within(text, 1..=100_000) };
+pub(super) const TIME: Type<std::time::Duration> =
+    Type { words: "a time like 90s or 10min", example: "30s", read: |text| crate::parse_duration(text).ok() };
 /// Whole MiB, as of processes.
 pub(super) const MEMORY: Type<MemorySize> =
     Type { words: "a size like 512m or 2g, at least 1m", example: "2g", read: |text| text.parse().ok() };

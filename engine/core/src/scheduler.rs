@@ -4,8 +4,8 @@ use crate::context::{Alarm, Context};
 use crate::graph::Graph;
 use crate::job::{Job, Reason};
 use crate::{
-    Action, AttemptId, Counters, Event, Failure, JobError, JobErrorKind, JobId, JobProgress, JobSpec, Output,
-    Place, Policy, StageId, TaskId, TaskProgress,
+    Action, AttemptId, Counters, Event, ExecutorId, Failure, JobError, JobErrorKind, JobId, JobProgress,
+    JobSpec, Output, Place, Policy, StageId, TaskId, TaskProgress,
 };
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -58,6 +58,16 @@ impl Scheduler {
     /// The tasks of a stage with their attempts, from `first` on, at most `limit`.
     pub fn tasks(&self, job: JobId, stage: StageId, first: u32, limit: usize) -> Vec<TaskProgress> {
         self.jobs.get(&job).map(|job| job.tasks_progress(&self.cx, stage, first, limit)).unwrap_or_default()
+    }
+
+    /// How many attempts run, and how many tasks lack nothing but a slot.
+    pub fn running_and_waiting(&self) -> (u64, u64) {
+        let stages = self.jobs.values().flat_map(|job| &job.stages).filter(|stage| stage.listed);
+        (self.cx.pools.sums().0, stages.map(|stage| stage.queue.len() as u64).sum())
+    }
+
+    pub fn is_busy(&self, executor: ExecutorId) -> bool {
+        self.cx.fleet.find(executor).is_some_and(|index| !self.cx.fleet.executor(index).running().is_empty())
     }
 
     /// Of all jobs, released ones too.

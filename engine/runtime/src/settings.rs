@@ -3,6 +3,7 @@
 
 use datafusion::config::{ConfigEntry, ConfigExtension, ConfigOptions, ExtensionOptions};
 use datafusion::error::DataFusionError;
+use firesteel_common::allocation::Allocation;
 use firesteel_common::settings::{self as table, About, DATAFUSION, Property, STORE, SchedulerMode};
 use firesteel_common::{MemorySize, redacted_value};
 use firesteel_engine_core::JobOrder;
@@ -25,6 +26,8 @@ pub struct Settings {
     /// Relative paths in a script are relative to this: the directory in which the user ran `submit`.
     pub working_directory: Option<PathBuf>,
     pub mode: Mode,
+    /// `None`: the application keeps the executors that it has.
+    pub allocation: Option<Allocation>,
     /// How many bytes of files a task of a staged query shall scan.
     pub task_bytes: usize,
     /// The most tasks that a stage is cut into.
@@ -124,6 +127,7 @@ impl Settings {
         Ok(Self {
             working_directory: table::WORKING_DIRECTORY.given(conf)?.map(PathBuf::from),
             mode: table::EXECUTION_MODE.read(conf)?,
+            allocation: Allocation::of(conf)?,
             task_bytes: table::STAGED_BYTES.read(conf)?,
             stage_tasks_max: table::STAGED_TASKS.read(conf)?,
             shuffle_tasks_max: table::SHUFFLE_TASKS.read(conf)?,

@@ -65,6 +65,12 @@ impl Executors {
                 .board
                 .notice("spark.yarn.queue comes too late in a script; --queue sets it".to_owned());
         }
+        let is_late = |key: &&String| {
+            settings::find(key).is_some_and(|setting| setting.about().reader == Reader::Scheduler)
+        };
+        for key in said.keys().filter(is_late).filter(|key| !pyspark::shapes_application(key)) {
+            self.attached.board.notice(format!("{key} comes too late in a script; --conf sets it"));
+        }
         let mut shape = said.clone();
         shape.retain(|key, _| pyspark::shapes_application(key));
         let mut launch = self.launch.clone();

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 fn executor(number: u32, state: ExecutorState) -> Executor {
     Executor {
+        has_notice: false,
         number,
         state,
         address: if state == ExecutorState::Running { format!("h:{number}") } else { String::new() },
@@ -157,4 +158,20 @@ fn why_workers_kill_executors_is_told_and_who_has_not_been_heard_of_is_known() {
     // It is not the reason of what fails in a later statement.
     let before = f.killed_so_far();
     assert_eq!(f.killings(&before), "");
+}
+
+#[test]
+fn one_with_notice_is_offered_only_for_lack_of_others_and_a_released_one_cannot_be_pinned() {
+    let (t, noticed) = (Instant::now(), Executor { has_notice: true, ..executor(0, ExecutorState::Running) });
+    let mut f = fleet(t);
+    for (state, offered) in [(ExecutorState::Launching, 0), (ExecutorState::Running, 1)] {
+        f.update(vec![noticed.clone(), executor(1, state)], 1, String::new(), t);
+        assert_eq!(f.offered().map(|e| e.number).collect::<Vec<_>>(), [offered]);
+    }
+    f.release(&[0], t);
+    assert!(!f.pin(&[0, 1]) && f.pin(&[1]));
+    f.unpin(&[1]);
+    assert_eq!([f.take_activity().1, f.take_activity().1], [BTreeSet::from([1]), BTreeSet::new()]);
+    f.release(&[1], t);
+    assert_eq!(f.readiness(t + Duration::from_secs(9999)), Readiness::Wait(None), "nothing was lost");
 }

@@ -1,6 +1,7 @@
 //! The engine's unit tests, a module per source file. They are outside of the library, which with them would be compiled a
 //! second time: for everything that DataFusion instantiates here, that takes minutes.
 
+mod allocator;
 mod cached;
 mod directories;
 mod encoding;
@@ -19,6 +20,7 @@ mod partitions;
 mod paths;
 mod pipelined;
 mod plan;
+mod progress;
 mod promised;
 mod rules;
 mod script;

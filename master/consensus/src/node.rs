@@ -16,7 +16,7 @@ use super::membership::{MembershipStep, conf_change_of, contains, refusal, to_co
 use super::raft_storage::RaftStorage;
 use super::replies::{Answer, Reads, Reply, SnapshotWaiters, Waiter};
 use super::snapshots::SnapshotStore;
-use super::state_machine::{StateMachine, decode_command, hash_of};
+use super::state_machine::{StateMachine, decode_command};
 use super::transport::Transport;
 use super::view::{LeadProof, MembersView};
 use super::watchdog::Watchdog;
@@ -24,7 +24,6 @@ use super::{ProposeError, Published};
 use firesteel_common::Epoch;
 use raft::eraftpb::{ConfChangeV2, Entry, EntryType, HardState, Message, MessageType};
 use raft::{Config, RawNode, ReadOnlyOption, Ready, SnapshotStatus, StateRole};
-use serde::Serialize;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -37,8 +36,6 @@ pub const GROUP_BYTES: u64 = 4 << 20;
 const MAX_UNCOMMITTED_BYTES: u64 = 32 << 20;
 const MAX_MESSAGE_BYTES: u64 = 256 << 10;
 const MAX_INFLIGHT_MESSAGES: usize = 64;
-/// The state is hashed at the indexes that this divides.
-const HASH_EVERY: u64 = 1024;
 
 pub struct Node<S: StateMachine, L: LogStore, P: SnapshotStore, T> {
     raw: RawNode<RaftStorage<L, P>>,
@@ -67,9 +64,9 @@ pub struct Node<S: StateMachine, L: LogStore, P: SnapshotStore, T> {
     /// Set by one that failed: when the next is due.
     snapshot_retry: Option<Instant>,
     bytes_since_snapshot: u64,
+    snapshot_bytes: u64,
     /// Entries up to here are not needed any more.
     compact_through: u64,
-    hash: Option<(u64, u64)>,
     published: watch::Sender<Published<S::State>>,
     members: watch::Sender<Arc<MembersView>>,
     contacts_published: Instant,
@@ -102,20 +99,19 @@ impl<S: StateMachine, L: LogStore, P: SnapshotStore, T: Transport> Node<S, L, P,
         // Raft hands out what lies behind the membership's index. What lies before, membership changes among it, has
         // been worked into the stored membership: only the commands are missing, because the state is not on disk.
         let mut bytes_since_snapshot = 0;
-        let mut hash = None;
         let mut next = snapshot_index + 1;
         while next <= loaded.membership.applied {
             let entries = log.entries(next, loaded.membership.applied + 1, Some(GROUP_BYTES))?;
             for entry in &entries {
                 bytes_since_snapshot += entry.data.len() as u64;
                 apply_command::<S>(&mut state, entry)?;
-                hash = hash_at(entry.index, &state).or(hash);
             }
             next += entries.len() as u64;
         }
         let applied =
             Position { index: loaded.membership.applied, term: log.term(loaded.membership.applied)? };
         snapshots.keep_only(loaded.snapshot.unwrap_or(loaded.truncated));
+        let snapshot_bytes = loaded.snapshot.map_or(0, |position| snapshots.bytes(position));
         let snapshot =
             loaded.snapshot.map(|position| (position, snapshots.written_ms(position).unwrap_or_default()));
 
@@ -167,8 +163,8 @@ impl<S: StateMachine, L: LogStore, P: SnapshotStore, T: Transport> Node<S, L, P,
             snapshot_waiters: SnapshotWaiters::default(),
             snapshot_retry: None,
             bytes_since_snapshot,
+            snapshot_bytes,
             compact_through: snapshot_index.saturating_sub(policy.margin),
-            hash,
             published,
             members,
             contacts_published: now,
@@ -472,7 +468,6 @@ impl<S: StateMachine, L: LogStore, P: SnapshotStore, T: Transport> Node<S, L, P,
             self.watchdog
                 .watch(|| snapshots.write_received(position, metadata.get_conf_state(), &snapshot.data))?;
             self.state = Arc::new(state);
-            self.hash = hash_at(position.index, &*self.state).or(self.hash);
             self.applied = position;
             self.note_snapshot(position);
             self.bytes_since_snapshot = 0;
@@ -512,7 +507,6 @@ impl<S: StateMachine, L: LogStore, P: SnapshotStore, T: Transport> Node<S, L, P,
                 }
             };
             self.applied = position;
-            self.hash = hash_at(position.index, &*self.state).or(self.hash);
             self.answer(position, outcome, refused);
         }
         Ok(())
@@ -552,10 +546,6 @@ impl<S: StateMachine, L: LogStore, P: SnapshotStore, T: Transport> Node<S, L, P,
         }
         Ok(())
     }
-}
-
-fn hash_at(index: u64, state: &impl Serialize) -> Option<(u64, u64)> {
-    index.is_multiple_of(HASH_EVERY).then(|| (index, hash_of(state)))
 }
 
 fn apply_command<S: StateMachine>(

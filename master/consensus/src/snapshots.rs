@@ -68,6 +68,10 @@ pub trait SnapshotStore: Clone + Send + 'static {
     fn keep_only(&self, position: Position);
     /// When it was written, in milliseconds since 1970.
     fn written_ms(&self, position: Position) -> Option<u64>;
+    /// Its size; 0 where that is not known.
+    fn bytes(&self, _: Position) -> u64 {
+        0
+    }
     /// For messages.
     fn file(&self, position: Position) -> PathBuf;
 
@@ -228,6 +232,10 @@ impl SnapshotStore for SnapshotDir {
                 tracing::warn!(file = %file.display(), %error, "cannot remove an old snapshot");
             }
         }
+    }
+
+    fn bytes(&self, position: Position) -> u64 {
+        fs::metadata(self.file(position)).map_or(0, |file| file.len())
     }
 
     fn written_ms(&self, position: Position) -> Option<u64> {

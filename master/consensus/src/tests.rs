@@ -322,26 +322,14 @@ async fn a_snapshot_can_be_asked_for() {
 }
 
 #[tokio::test]
-async fn the_view_shows_a_hash_that_members_can_compare() {
+async fn the_view_of_a_lone_member_shows_what_it_has_applied() {
     let temp = tempfile::tempdir().unwrap();
     let (group, _thread) = open(temp.path()).await;
-    let mut applied = 0;
-    while applied < 2100 {
-        applied = group.propose(vec!["x".to_owned(); 100]).await.unwrap()[99].0;
-    }
+    let applied = group.propose(vec!["x".to_owned(); 100]).await.unwrap()[99].0;
     let mut members = group.members();
     let view = members.wait_for(|view| view.applied == applied);
     let view = tokio::time::timeout(DEADLINE, view).await.unwrap().unwrap().clone();
-    let commands: Vec<_> = group.state().borrow().state.applied.clone();
-    let then = Journal { applied: commands.into_iter().filter(|(index, _)| *index <= 2048).collect() };
-    assert_eq!(view.hash, Some((2048, hash_of(&then))));
     assert!(view.quorum && view.leading && view.peers.is_empty());
-    group.stop().await;
-    // A start works it out again from the log.
-    let (group, _thread) = open(temp.path()).await;
-    let mut members = group.members();
-    let again = members.wait_for(|again| again.hash.is_some_and(|(index, _)| index == 2048));
-    assert_eq!(tokio::time::timeout(DEADLINE, again).await.unwrap().unwrap().hash, view.hash);
     group.stop().await;
 }
 

@@ -27,8 +27,6 @@ pub struct MembersView {
     /// A write could succeed now: this member leads and a majority has answered within the election timeout, or it
     /// follows a leader that it has heard within that time.
     pub quorum: bool,
-    /// The state's hash as of an index that is the same on every member: (index, hash).
-    pub hash: Option<(u64, u64)>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -1,5 +1,7 @@
 //! What enters the log, and what becomes of it.
 
+use crate::{Notice, Prices, Standing, Traffic};
+use firesteel_common::placement::Equipment;
 use firesteel_common::queues::QueueSpec;
 use firesteel_common::{
     ApplicationId, ApplicationSpec, ExecutorState, ProcessEnd, ProcessId, Resources, Secret, WorkerId,
@@ -16,7 +18,6 @@ use std::collections::BTreeSet;
 /// nobody may propose it before the state says that every master is there. Fields that came later have a default, because
 /// a log may hold commands from before them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(clippy::large_enum_variant, reason = "commands are short-lived, and a round has a thousand at most")]
 pub enum Command {
     /// A worker is there, with so much to give. Another incarnation than before means that it was restarted.
     RegisterWorker {
@@ -30,6 +31,9 @@ pub enum Command {
         /// The axes of isolation that it enforces as well as can be.
         #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
         axes: BTreeSet<String>,
+        /// Of level [`crate::QUEUES_LEVEL`].
+        #[serde(default, skip_serializing_if = "Equipment::is_empty")]
+        equipment: Equipment,
         at_ms: u64,
     },
     SetWorkerStatus {
@@ -142,7 +146,7 @@ pub enum Command {
         timeout_ms: u64,
         at_ms: u64,
     },
-    /// Makes or changes a queue, unless it is no longer as `replaces`. Of level [`crate::QUEUES_LEVEL`], as are the next two.
+    /// Makes or changes a queue, unless it is no longer as `replaces`. Of level [`crate::QUEUES_LEVEL`], as are those up to [`Command::SetPrices`].
     PutQueue {
         name: String,
         spec: Box<QueueSpec>,
@@ -151,12 +155,52 @@ pub enum Command {
     RemoveQueue {
         name: String,
     },
-    /// Ends an executor for another queue's guarantee. Its application goes on wanting one.
-    PreemptExecutor {
+    /// Asks an executor's driver to give it back. Its application goes on wanting one.
+    GiveNotice {
         application: ApplicationId,
         number: u32,
-        for_queue: String,
+        notice: Notice,
+    },
+    /// Ends an executor whose notice has run out.
+    EvictExecutor {
+        application: ApplicationId,
+        number: u32,
         at_ms: u64,
+    },
+    /// A driver needs nothing more of what its ended executors have left on a worker.
+    VacateWorker {
+        application: ApplicationId,
+        worker: WorkerId,
+    },
+    /// Makes a standing application, or replaces the one of the same name and user.
+    PutStanding {
+        standing: Box<Standing>,
+    },
+    /// Stops a standing application, or has it run again from `due_ms` on.
+    SetStandingDue {
+        name: String,
+        due_ms: Option<u64>,
+    },
+    RemoveStanding {
+        name: String,
+    },
+    /// Moves a standing application on from the time at which it was due, unless that has been done. With a `token` that is a run.
+    AdvanceStanding {
+        name: String,
+        due_ms: u64,
+        next_ms: Option<u64>,
+        token: Option<Secret>,
+        at_ms: u64,
+    },
+    /// The bytes of all queries so far, as told by the driver that the application had after so many `driver_starts`.
+    MeterApplication {
+        application: ApplicationId,
+        driver_starts: u32,
+        traffic: Traffic,
+        at_ms: u64,
+    },
+    SetPrices {
+        prices: Prices,
     },
     /// Somebody wants nothing to be granted to a waiting application, or takes that back.
     SetApplicationHeld {
@@ -227,6 +271,14 @@ pub enum Rejection {
     Queue(#[from] crate::QueueRefusal),
     #[error("application {0} cannot spare an executor")]
     NothingToSpare(ApplicationId),
+    #[error(transparent)]
+    Standing(#[from] crate::StandingRefusal),
+    #[error("it is to start after {0}, which has not finished well")]
+    AfterFailure(ApplicationId),
+    #[error("worker {worker} has too little of {resource} free")]
+    LacksResource { worker: WorkerId, resource: String },
+    #[error("the state has moved on")]
+    Outdated,
     #[error(
         "the key {key:?} names application {application}, which was submitted with another specification"
     )]

@@ -10,6 +10,7 @@ use std::sync::Arc;
 pub struct Launch {
     pub process: ProcessId,
     pub resources: Resources,
+    pub addresses: firesteel_common::placement::Addresses,
     pub token: Secret,
     pub spec: Arc<ApplicationSpec>,
     pub grant_index: u64,
@@ -35,6 +36,7 @@ pub fn desired(state: &ClusterState, worker: &WorkerId) -> Vec<Launch> {
             Some(Launch {
                 process: id.clone(),
                 resources: process.resources,
+                addresses: process.addresses.clone(),
                 token: app.token.clone(),
                 spec: app.spec.clone(),
                 grant_index: process.grant_index,
@@ -81,5 +83,5 @@ pub fn shuffle_workers(app: &Application) -> BTreeSet<&WorkerId> {
         (false, true) => app.live_driver().map(|(_, driver)| driver.grant_index),
     };
     let Some(since) = since else { return BTreeSet::new() };
-    app.executors.values().filter(|e| e.grant_index > since).map(|e| &e.worker).collect()
+    app.executors.values().filter(|e| e.grant_index > since && !e.is_vacated).map(|e| &e.worker).collect()
 }

@@ -50,6 +50,13 @@ fn never_over_committed(state: &ClusterState) -> Result<(), String> {
         let processes = worker.live.iter().filter_map(|id| state.process(id));
         let used = Resources::total(processes.map(|p| p.resources));
         ensure(used == worker.used, || format!("{} books {} but runs {used}", worker.id, worker.used))?;
+        let addresses =
+            worker.live.iter().filter_map(|id| state.process(id)).flat_map(|p| p.addresses.values());
+        let (had, lent) =
+            (addresses.map(BTreeSet::len).sum::<usize>(), worker.lent.values().map(BTreeSet::len).sum());
+        ensure(had == lent, || {
+            format!("{} lends {lent} addresses, and its processes have {had}", worker.id)
+        })?;
         ensure(worker.capacity.fits(used), || format!("{} runs {used} of {}", worker.id, worker.capacity))?;
     }
     Ok(())
@@ -156,7 +163,11 @@ fn waiting_have_no_executor(state: &ClusterState) -> Result<(), String> {
 
 fn within_target(state: &ClusterState) -> Result<(), String> {
     for app in state.applications() {
-        let live = app.live_executors().count();
+        let live = app.live_executors().filter(|(_, executor)| executor.notice.is_none()).count();
+        let counted = (app.executors.staying() as usize, app.executors.live() as usize);
+        ensure(counted == (live, app.live_executors().count()), || {
+            format!("{} miscounts its executors", app.id)
+        })?;
         let target = app.executor_target() as usize;
         ensure(live <= target, || format!("{} has {live} of {target} executors", app.id))?;
     }

@@ -23,8 +23,8 @@
 //!
 //! # Draining a worker
 //!
-//! Nothing is placed on a worker that is being drained; what runs there goes on. Map outputs count as running: an application
-//! that has not ended may still read them, and making them again elsewhere would cost more than waiting. When neither is left
+//! Nothing is placed on a worker that is being drained; its executors get [`Notice`], and others take their places. Map outputs count
+//! as running until their driver has vacated the worker: making them again elsewhere would cost more than waiting. When neither is left
 //! ([`is_drained`]), the leader tells the worker to leave. Another registration after that is a worker like any other.
 //!
 //! # Supervised drivers
@@ -43,12 +43,16 @@
 //! supervised or not; what fails on four workers, or four times where there are fewer, is the application's fault.
 
 mod apply;
+mod changes;
 mod command;
 mod desired;
 mod history;
 pub mod invariants;
+mod prices;
+mod process;
 mod queues;
 mod scheduler;
+mod standing;
 mod state;
 mod usage;
 
@@ -57,17 +61,20 @@ pub use apply::{
     MAX_FINISHED_APPLICATIONS, MAX_GONE_WORKERS, MAX_KEY_BYTES, MAX_REMOVED_MEMBERS, apply,
     feature_level_to_set,
 };
+pub use changes::{Changes, changes};
 pub use command::{Command, Outcome, Rejection};
 pub use desired::{Launch, ShuffleTenants, desired, is_drained, shuffle_tenants, shuffle_workers};
 pub use history::{HistoryBounds, history_excess};
+pub use prices::{InvalidPrice, Prices};
+pub use process::{Executors, Notice, Process};
 pub use queues::QueueRefusal;
 pub use scheduler::{
-    Account, ExecutorRange, Explanation, Ledger, Limit, MAX_GRANTS_PER_ROUND, Obstacle, Preview, Reason,
-    Round, WHOLE_SHARE, preview, schedule, waiting,
+    Account, Demand, ExecutorRange, Explanation, Ledger, Limit, MAX_GRANTS_PER_ROUND, NOTICE_MS, Obstacle,
+    Preview, Reason, Reasons, Round, Shape, WHOLE_SHARE, preview, schedule, waiting,
 };
+pub use standing::{Standing, StandingRefusal};
 pub use state::{
     Application, BASE_LEVEL, ClusterState, ELASTIC_LEVEL, FEATURE_LEVEL, FindError, Hold, LaunchFailure,
-    Member, PYSPARK_LEVEL, Process, QUEUES_LEVEL, Record, TIME_LIMIT_LEVEL, TimeLimit, Worker,
-    check_pyspark_level,
+    Member, PYSPARK_LEVEL, QUEUES_LEVEL, Record, TIME_LIMIT_LEVEL, TimeLimit, Worker, check_pyspark_level,
 };
-pub use usage::{Spent, UsageBy, UsageRow, spent, usage};
+pub use usage::{ALL_DAYS, Days, Spent, Traffic, UsageBy, UsageRow, spent, usage};

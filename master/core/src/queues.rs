@@ -166,8 +166,9 @@ pub(crate) fn admit(state: &ClusterState, spec: &ApplicationSpec) -> Result<Stri
     let leaf = chosen(state, spec)?;
     state.check_leaf(leaf)?;
     let driver = (spec.deploy_mode == DeployMode::Cluster).then_some(spec.driver);
-    let need =
-        Resources::total(driver.into_iter().chain((spec.executor_target() > 0).then_some(spec.executor)));
+    let need = Resources::total(
+        driver.into_iter().chain([spec.executor.times(spec.gang().min(spec.executor_target()))]),
+    );
     for queue in lineage(leaf) {
         let (rules, name) = (state.queue(queue), queue.to_owned());
         if !rules.users.is_empty() && !rules.users.contains(&spec.user) {

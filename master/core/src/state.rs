@@ -1,7 +1,11 @@
 //! What every master knows: workers, applications, their processes.
 
+use crate::prices::Prices;
+use crate::process::{Executors, Process};
 use crate::scheduler::{ExecutorRange, first_line};
-use crate::usage::Spent;
+use crate::standing::Standing;
+use crate::usage::{Bill, Spent, Traffic};
+use firesteel_common::placement::{Addresses, Equipment};
 use firesteel_common::queues::{DEFAULT_QUEUE, QueueSpec};
 use firesteel_common::{
     ApplicationId, ApplicationSpec, ApplicationState, DeployMode, ExecutorState, ProcessEnd, ProcessId,
@@ -27,7 +31,7 @@ pub const PYSPARK_LEVEL: u32 = 6;
 /// From this level on applications may have time limits.
 pub const TIME_LIMIT_LEVEL: u32 = 7;
 
-/// From this level on there are queues, and preemption for their guarantees.
+/// From this level on there are queues, notices, labels, custom resources, deferred and standing applications, and a lasting bill.
 pub const QUEUES_LEVEL: u32 = 8;
 
 /// The replicated state. Cloning copies pointers; it serialises the same on every master.
@@ -58,6 +62,13 @@ pub struct ClusterState {
     pub(crate) feature_level: u32,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) queues: BTreeMap<String, Arc<QueueSpec>>,
+    /// By name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) standing: BTreeMap<String, Arc<Standing>>,
+    #[serde(default, skip_serializing_if = "Bill::is_empty")]
+    pub(crate) bill: Bill,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) prices: Option<Prices>,
 }
 
 const fn first_feature_level() -> u32 {
@@ -79,6 +90,9 @@ impl Default for ClusterState {
             removed_members: BTreeMap::new(),
             feature_level: first_feature_level(),
             queues: BTreeMap::new(),
+            standing: BTreeMap::new(),
+            bill: Bill::default(),
+            prices: None,
         }
     }
 }
@@ -133,6 +147,11 @@ pub struct Worker {
     /// `None` until it has told, which builds without PySpark never do.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub python: Option<firesteel_common::WorkerPython>,
+    #[serde(default, skip_serializing_if = "Equipment::is_empty")]
+    pub equipment: Equipment,
+    /// The units of custom resources that its live processes have.
+    #[serde(default, skip_serializing_if = "Addresses::is_empty")]
+    pub lent: Addresses,
 }
 
 /// A worker could not start a process, so that nothing of it ever ran.
@@ -170,6 +189,13 @@ impl Worker {
         axes.iter().all(|axis| self.axes.contains(*axis))
     }
 
+    /// The units of a custom resource that no live process has.
+    pub(crate) fn free_addresses(&self, name: &str) -> impl Iterator<Item = &String> {
+        let lent = self.lent.get(name);
+        let all = self.equipment.resources.get(name).into_iter().flatten();
+        all.filter(move |address| lent.is_none_or(|lent| !lent.contains(*address)))
+    }
+
     pub fn free(&self) -> Resources {
         self.capacity.saturating_sub(self.used)
     }
@@ -198,7 +224,7 @@ pub struct Application {
     /// Cluster mode: driver processes by attempt: a live one, and the last of those that ended.
     pub drivers: BTreeMap<u32, Arc<Process>>,
     /// Executors by number: all live ones, and the last of those that ended.
-    pub executors: BTreeMap<u32, Arc<Process>>,
+    pub executors: Executors,
     pub next_executor: u32,
     /// Executors in a row that ended without any having become running.
     pub failed_starts: u32,
@@ -235,7 +261,22 @@ pub struct Application {
     /// Ended: where the details of its work are, once they are on a majority's disks.
     #[serde(default)]
     pub record: Option<Record>,
-    /// What processes were granted that are not remembered any more, by day (UTC) since 1970.
+    /// Nothing is granted to it before this time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub not_before_ms: Option<u64>,
+    /// Nor before these have finished; each leaves the set when it has.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub after: BTreeSet<ApplicationId>,
+    /// Those that wait for this one.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub followers: BTreeSet<ApplicationId>,
+    /// When the newest notice runs out that was given for it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub preempts_until_ms: Option<u64>,
+    /// What is billed already of the bytes that its driver has told, with [`Self::driver_starts`] as it was then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub metered: Option<(u32, Traffic)>,
+    /// Its bytes, and what processes were granted that are not remembered any more, by day (UTC) since 1970.
     #[serde(default)]
     pub spent_before: BTreeMap<u32, Spent>,
 }
@@ -305,7 +346,7 @@ impl Application {
     /// With how many executors it goes on, and how many it can use. One that can use any needs one, unless its driver says otherwise.
     pub fn executor_range(&self) -> ExecutorRange {
         let max = self.executors_asked.unwrap_or_else(|| self.spec.executor_target());
-        ExecutorRange { min: self.executors_min.unwrap_or(1).min(max), max }
+        ExecutorRange { min: self.executors_min.unwrap_or_else(|| self.spec.gang()).min(max), max }
     }
 
     /// How many executors it is meant to have: all that it can use.
@@ -315,11 +356,7 @@ impl Application {
 
     /// How many executors it lacks.
     pub fn missing_executors(&self) -> u32 {
-        self.executor_target().saturating_sub(self.live_executor_count())
-    }
-
-    pub(crate) fn live_executor_count(&self) -> u32 {
-        u32::try_from(self.live_executors().count()).unwrap_or(u32::MAX)
+        self.executor_target().saturating_sub(self.executors.staying())
     }
 
     /// The exit code of a program that has ended by itself, as a shell shows it.
@@ -349,32 +386,8 @@ impl Application {
     /// What its live processes were granted.
     pub fn held(&self) -> Resources {
         Resources::total(
-            self.drivers.values().chain(self.executors.values()).filter(|p| p.is_live()).map(|p| p.resources),
+            self.live_driver().map(|(_, driver)| driver.resources).into_iter().chain([self.executors.held()]),
         )
-    }
-}
-
-/// An executor, or a cluster-mode driver.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Process {
-    pub worker: WorkerId,
-    pub incarnation: u64,
-    pub resources: Resources,
-    pub state: ExecutorState,
-    /// Log index of the grant: rises with every launch, across leaders.
-    pub grant_index: u64,
-    pub granted_ms: u64,
-    pub started_ms: Option<u64>,
-    pub ended_ms: Option<u64>,
-    /// HOST:PORT of a running executor; empty otherwise.
-    pub address: String,
-    /// How it ended, in words; empty while it lives.
-    pub message: String,
-}
-
-impl Process {
-    pub fn is_live(&self) -> bool {
-        !self.state.is_final()
     }
 }
 

@@ -49,6 +49,7 @@ impl Log {
     fn supervised(at_ms: u64) -> (Self, ApplicationId) {
         let mut log = Self::default();
         let register = Command::RegisterWorker {
+            equipment: Default::default(),
             id: worker(),
             incarnation: 1,
             host: "h".into(),
@@ -267,6 +268,7 @@ impl Log {
 
     fn registers(&mut self, id: &str, incarnation: u64) {
         let register = Command::RegisterWorker {
+            equipment: Default::default(),
             id: id.parse().unwrap(),
             incarnation,
             host: "h".into(),

@@ -79,7 +79,7 @@ pub async fn submit(
         by.name().clone_into(&mut spec.user);
     }
     // A master of an older build would store the application without it. Such a cluster has no queues.
-    if !spec.queue.is_empty() && crate::queues::check_level(cluster).await.is_err() {
+    if !spec.queue.is_empty() && crate::queues::check_level(cluster, "queues").await.is_err() {
         spec.queue.clear();
     }
     let name = spec.name.clone();
@@ -97,20 +97,7 @@ async fn submit_unseen(
 ) -> Result<Submitted, Status> {
     cluster.must_lead()?;
     check_share(&cluster.state(), &spec.user, &key)?;
-    if spec.kind.is_pyspark() {
-        wait_for_level(cluster).await;
-        let checked = firesteel_master_core::check_pyspark_level(&cluster.state());
-        checked.map_err(|why| not_submitted(cluster, &why))?;
-    }
-    if spec.deploy_mode == DeployMode::Cluster {
-        for artifact in spec.artifacts() {
-            if !obtain(cluster, artifact).await.unwrap_or(false) {
-                let message = format!("the file {artifact} has not been uploaded to this master");
-                let message = with_hint(message, "upload it first; unused files are kept for an hour");
-                return Err(refused(&message, Reason::NotUploaded, None));
-            }
-        }
-    }
+    check_launchable(cluster, &spec).await?;
     let token = firesteel_security::new_token().map_err(|e| Status::internal(e.to_string()))?;
     tracing::debug!(name = spec.name, user = spec.user, "submission");
     let differing = cluster
@@ -134,6 +121,33 @@ async fn submit_unseen(
             Err(status(Code::AlreadyExists, message, "give another submission another --idempotency-key"))
         }
         Err(why) => Err(not_submitted(cluster, &why)),
+    }
+}
+
+/// Whether all masters know what the application asks for, and this one has its files.
+pub(crate) async fn check_launchable(cluster: &Cluster, spec: &ApplicationSpec) -> Result<(), Status> {
+    check_scheduling_level(cluster, spec).await?;
+    if spec.kind.is_pyspark() {
+        wait_for_level(cluster).await;
+        let checked = firesteel_master_core::check_pyspark_level(&cluster.state());
+        checked.map_err(|why| not_submitted(cluster, &why))?;
+    }
+    if spec.deploy_mode == DeployMode::Cluster {
+        for artifact in spec.artifacts() {
+            if !obtain(cluster, artifact).await.unwrap_or(false) {
+                let message = format!("the file {artifact} has not been uploaded to this master");
+                let message = with_hint(message, "upload it first; unused files are kept for an hour");
+                return Err(refused(&message, Reason::NotUploaded, None));
+            }
+        }
+    }
+    Ok(())
+}
+
+pub(crate) async fn check_scheduling_level(cluster: &Cluster, spec: &ApplicationSpec) -> Result<(), Status> {
+    match spec.scheduling_setting() {
+        Some(key) => crate::queues::check_level(cluster, &format!("applications with {key}")).await,
+        None => Ok(()),
     }
 }
 

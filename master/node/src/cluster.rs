@@ -4,18 +4,17 @@ use crate::artifacts::Artifacts;
 use crate::audit::{Audit, By};
 use crate::consensus::{Consensus, MembersView, MembershipStep, ProposeError, Published};
 use crate::counts::Happening;
+use crate::dispatch::Dispatch;
 use crate::history::History;
 use crate::peers::addresses::AddressBook;
 use crate::soft::Soft;
 use crate::worker_channels::WorkerChannels;
 use firesteel_common::{ApplicationId, MasterUrl, with_hint};
 use firesteel_master_core::{
-    Application, ClusterState, Command, Explanation, FindError, Outcome, Rejection, ShuffleTenants,
-    shuffle_tenants, waiting,
+    Application, ClusterState, Command, FindError, Outcome, Reasons, Rejection, StandingRefusal,
 };
 use firesteel_proto::{masters::not_leader_status, refusal::refused, v1};
 use firesteel_security::{ClientTls, MasterSecurity};
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -55,8 +54,24 @@ impl Timing {
     }
 }
 
-/// Why applications wait, by application.
-pub type Explanations = BTreeMap<ApplicationId, Explanation>;
+self_cell::self_cell!(
+    /// A state, and why applications wait in it.
+    pub struct Explanations {
+        owner: Arc<ClusterState>,
+        #[covariant]
+        dependent: Reasons,
+    }
+);
+
+impl Explanations {
+    pub fn of(state: Arc<ClusterState>, now_ms: u64) -> Self {
+        Self::new(state, |state| Reasons::of(state, now_ms))
+    }
+
+    pub fn reasons(&self) -> &Reasons<'_> {
+        self.borrow_dependent()
+    }
+}
 
 /// A handle to the replicated state, the soft state and the artifact store. Cloning shares it.
 #[derive(Clone)]
@@ -91,10 +106,9 @@ struct Inner {
     membership: tokio::sync::Mutex<()>,
     recovering: AtomicBool,
     worker_channels: WorkerChannels,
-    /// Many watchers ask for the same.
-    explained: Kept<Explanations>,
-    /// Every worker's stream asks for them after every change.
-    tenants: Kept<ShuffleTenants>,
+    /// With the second in which they were worked out: many watchers ask for the same.
+    explained: Mutex<Option<(u64, Arc<Explanations>)>>,
+    dispatch: Dispatch,
 }
 
 impl Cluster {
@@ -102,13 +116,13 @@ impl Cluster {
         let to_workers = parts.security.as_ref().map(|security| security.to_workers.clone());
         let inner = Inner {
             history: History::new(parts.artifacts.clone()),
+            dispatch: Dispatch::new(parts.consensus.state()),
             parts,
             soft: Soft::new(),
             membership: tokio::sync::Mutex::new(()),
             recovering: AtomicBool::new(false),
             worker_channels: WorkerChannels::new(to_workers),
             explained: Mutex::new(None),
-            tenants: Mutex::new(None),
         };
         Self { inner: Arc::new(inner) }
     }
@@ -325,33 +339,15 @@ impl Cluster {
     pub fn explanations(&self, state: &Arc<ClusterState>) -> Arc<Explanations> {
         let now_ms = now_ms();
         // Delays end without a change of the state: an answer is good for a second.
-        of_state(&self.inner.explained, state, now_ms / 1000, |state| waiting(state, now_ms))
+        let mut kept = self.inner.explained.lock().unwrap_or_else(PoisonError::into_inner);
+        kept.take_if(|(second, kept)| *second != now_ms / 1000 || !Arc::ptr_eq(kept.borrow_owner(), state));
+        kept.get_or_insert_with(|| (now_ms / 1000, Arc::new(Explanations::of(state.clone(), now_ms))))
+            .1
+            .clone()
     }
 
-    /// Whose map outputs each worker shall keep in the given state.
-    pub fn shuffle_tenants(&self, state: &Arc<ClusterState>) -> Arc<ShuffleTenants> {
-        of_state(&self.inner.tenants, state, 0, shuffle_tenants)
-    }
-}
-
-/// What follows from a state at a time.
-type Kept<T> = Mutex<Option<(Arc<ClusterState>, u64, Arc<T>)>>;
-
-/// What `work_out` says of `state`, worked out once for all who ask about the same state at the same time.
-fn of_state<T>(
-    kept: &Kept<T>,
-    state: &Arc<ClusterState>,
-    time: u64,
-    work_out: impl FnOnce(&ClusterState) -> T,
-) -> Arc<T> {
-    let mut kept = kept.lock().unwrap_or_else(PoisonError::into_inner);
-    match &*kept {
-        Some((of, at, result)) if Arc::ptr_eq(of, state) && *at == time => result.clone(),
-        _ => {
-            let result = Arc::new(work_out(state));
-            *kept = Some((state.clone(), time, result.clone()));
-            result
-        }
+    pub fn dispatch(&self) -> &Dispatch {
+        &self.inner.dispatch
     }
 }
 
@@ -415,6 +411,8 @@ pub fn rejected(why: &Rejection) -> Status {
             status(Code::ResourceExhausted, why, "wait until some have ended, or kill some")
         }
         Rejection::Queue(why) => crate::queues::refused(why),
+        Rejection::Standing(StandingRefusal::TooMany) => Status::resource_exhausted(why.to_string()),
+        Rejection::Standing(_) => Status::invalid_argument(why.to_string()),
         Rejection::LevelTooLow { .. } => {
             status(Code::FailedPrecondition, why, "it rises when every master is of a build that knows them")
         }

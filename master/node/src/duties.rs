@@ -3,8 +3,8 @@
 use crate::cluster::Cluster;
 use crate::formation::Plan;
 use crate::peers::addresses::Addresses;
-use crate::{history, leader, membership, peers, tidying, traces};
-use firesteel_master_core::HistoryBounds;
+use crate::{billing, dispatch, history, leader, membership, peers, queues, standing, tidying, traces};
+use firesteel_master_core::{Command, HistoryBounds};
 use firesteel_telemetry::traces::{Sending, Traces};
 use tokio::task::JoinSet;
 
@@ -14,12 +14,17 @@ pub fn start(
     cluster: &Cluster,
     (own, plan): (Addresses, Plan),
     history: HistoryBounds,
+    first_queues: Vec<Command>,
     traces: Option<(Traces, Sending)>,
 ) {
     tasks.spawn(membership::announce(cluster.clone(), own, plan));
     tasks.spawn(membership::lead(cluster.clone()));
     tasks.spawn(peers::artifacts::keep_complete(cluster.clone()));
     tasks.spawn(leader::run(cluster.clone()));
+    tasks.spawn(dispatch::run(cluster.clone()));
+    tasks.spawn(standing::run(cluster.clone()));
+    tasks.spawn(billing::run(cluster.clone()));
+    tasks.spawn(queues::seed(cluster.clone(), first_queues));
     tasks.spawn(tidying::run(cluster.clone()));
     tasks.spawn(history::keeper::keep(cluster.clone(), history));
     if let Some((traces, sending)) = traces {

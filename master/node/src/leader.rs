@@ -3,8 +3,9 @@
 use crate::cluster::{Cluster, Timing, now_ms};
 use crate::consensus::{ProposeError, Published};
 use crate::soft::{DriverSigns, Soft, WorkerSigns};
+use firesteel_common::queues::lineage;
 use firesteel_common::{DeployMode, WorkerStatus};
-use firesteel_master_core::{ClusterState, Command, Outcome, Round, schedule};
+use firesteel_master_core::{ClusterState, Command, Outcome, Round, TimeLimit, schedule};
 use std::time::{Duration, Instant};
 use tokio::time::sleep_until;
 
@@ -172,17 +173,24 @@ pub fn overdue(
             });
         }
     }
-    for (app, limit) in state.active().filter_map(|app| Some((app, app.time_limit?))) {
-        if clock
-            .now
-            .checked_add(Duration::from_millis(limit.deadline_ms.saturating_sub(clock.now_ms)))
-            .is_some_and(&mut due)
-        {
-            commands.push(Command::KillApplication {
-                application: app.id.clone(),
-                by: limit.in_words(),
-                at_ms: clock.now_ms,
-            });
+    for app in state.active() {
+        let mut is_over = |deadline_ms: u64| {
+            clock
+                .now
+                .checked_add(Duration::from_millis(deadline_ms.saturating_sub(clock.now_ms)))
+                .is_some_and(&mut due)
+        };
+        let own = app
+            .time_limit
+            .filter(|limit| app.after.is_empty() && is_over(limit.deadline_ms))
+            .map(TimeLimit::in_words);
+        let of_queue = |queue| {
+            let (started_ms, minutes) = (app.started_ms?, state.queue(queue).max_minutes?);
+            is_over(started_ms.saturating_add(u64::from(minutes) * 60_000))
+                .then(|| format!("the time limit of queue {queue}, {minutes} min"))
+        };
+        if let Some(by) = own.or_else(|| lineage(app.queue()).find_map(of_queue)) {
+            commands.push(Command::KillApplication { application: app.id.clone(), by, at_ms: clock.now_ms });
         }
     }
     (commands, next)

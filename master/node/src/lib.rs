@@ -3,17 +3,19 @@
 //! ```text
 //! services ──commands──► consensus ──Published──► leader (core::schedule, silence) ──commands──► consensus
 //!    ▲  └── soft (heartbeats, progress)                 │
-//!    └────────────── Published, to every stream ◄───────┘
+//!    └───── dispatch, to the streams it concerns ◄──────┘
 //! ```
 
 pub mod access;
 pub mod actions;
 pub mod artifacts;
 pub mod audit;
+pub mod billing;
 pub mod cluster;
 pub mod consensus;
 pub mod consumption;
 pub mod counts;
+pub mod dispatch;
 pub mod duties;
 pub mod formation;
 pub mod history;
@@ -25,6 +27,7 @@ pub mod queues;
 pub mod reports;
 pub mod services;
 pub mod soft;
+pub mod standing;
 pub mod status;
 pub mod tidying;
 pub mod traces;

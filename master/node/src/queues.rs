@@ -4,7 +4,7 @@ use crate::audit::By;
 use crate::cluster::{Cluster, rejected};
 use firesteel_common::queues::{is_name, without_root};
 use firesteel_master_core::{
-    ClusterState, Command, Ledger, QUEUES_LEVEL, QueueRefusal, Rejection, WHOLE_SHARE,
+    ClusterState, Command, Ledger, Outcome, QUEUES_LEVEL, QueueRefusal, Rejection, WHOLE_SHARE, apply,
 };
 use firesteel_proto::v1;
 use std::collections::BTreeMap;
@@ -47,15 +47,23 @@ pub async fn set(
     name: &str,
     settings: &BTreeMap<String, String>,
 ) -> Result<(), Status> {
-    let command = |name: String| {
-        let replaces = Box::new(cluster.state().queue(&name).clone());
-        let mut spec = replaces.clone();
-        for (key, value) in settings {
-            spec.set(key, value).map_err(|error| Status::invalid_argument(error.to_string()))?;
-        }
-        Ok(Command::PutQueue { name, spec, replaces })
+    let command = |name| {
+        put(&cluster.state(), name, settings.iter().map(|(key, value)| (key.as_str(), value.as_str())))
     };
     by.does(cluster.audit(), "set queue", name, change(cluster, name, command)).await
+}
+
+fn put<'a>(
+    state: &ClusterState,
+    name: String,
+    settings: impl IntoIterator<Item = (&'a str, &'a str)>,
+) -> Result<Command, Status> {
+    let replaces = Box::new(state.queue(&name).clone());
+    let mut spec = replaces.clone();
+    for (key, value) in settings {
+        spec.set(key, value).map_err(|error| Status::invalid_argument(error.to_string()))?;
+    }
+    Ok(Command::PutQueue { name, spec, replaces })
 }
 
 pub async fn remove(cluster: &Cluster, by: &By, name: &str) -> Result<(), Status> {
@@ -77,19 +85,62 @@ async fn change(
         return Err(refused(&QueueRefusal::InvalidName));
     }
     cluster.read_barrier().await?;
-    check_level(cluster).await?;
+    check_level(cluster, "queues").await?;
     cluster.change(command(without_root(name).to_owned())?).await?.map(drop).map_err(|why| rejected(&why))
 }
 
-pub(crate) async fn check_level(cluster: &Cluster) -> Result<(), Status> {
+/// The queues of a file: each line is a name and its settings, as `submit queues set` takes them.
+///
+/// # Errors
+/// The number of a line, and what is wrong with it.
+pub fn parse_file(text: &str) -> Result<Vec<Command>, (usize, String)> {
+    let (mut state, mut commands) = (ClusterState::default(), Vec::new());
+    for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines()) {
+        let mut words = line.split('#').next().unwrap_or_default().split_whitespace();
+        let Some(name) = words.next().map(without_root) else { continue };
+        let settings = words
+            .map(|word| word.split_once('=').ok_or_else(|| (number, format!("{word:?} is not KEY=VALUE"))));
+        let command = put(&state, name.to_owned(), settings.collect::<Result<Vec<_>, _>>()?)
+            .map_err(|why| (number, why.message().to_owned()))?;
+        if let Outcome::Rejected(why) = apply(&mut state, 0, command.clone()) {
+            return Err((number, why.to_string()));
+        }
+        commands.push(command);
+    }
+    Ok(commands)
+}
+
+/// Makes the queues of the file once this master leads, unless the cluster has some: what was changed at run time is newer.
+pub async fn seed(cluster: Cluster, commands: Vec<Command>) {
+    let mut published = cluster.published();
+    let seeding = async {
+        while !commands.is_empty() {
+            let now = published.borrow_and_update().clone();
+            if now.leader && now.state.has_queues() {
+                return tracing::info!(
+                    "--queues-file is passed over: the cluster has queues; submit queues set changes them"
+                );
+            }
+            let may = now.leader && now.state.feature_level() >= QUEUES_LEVEL;
+            if (may && cluster.propose(commands.clone()).await.is_ok()) || published.changed().await.is_err()
+            {
+                return;
+            }
+        }
+    };
+    cluster.stopping().run_until_cancelled(seeding).await;
+    // A duty that ends is taken for a fault.
+    cluster.stopping().cancelled().await;
+}
+
+/// `what` is a plural.
+pub(crate) async fn check_level(cluster: &Cluster, what: &str) -> Result<(), Status> {
     crate::actions::wait_for_level(cluster).await;
     match cluster.state().feature_level() {
         QUEUES_LEVEL.. => Ok(()),
-        current => Err(rejected(&Rejection::LevelTooLow {
-            what: "queues".to_owned(),
-            needed: QUEUES_LEVEL,
-            current,
-        })),
+        current => {
+            Err(rejected(&Rejection::LevelTooLow { what: what.to_owned(), needed: QUEUES_LEVEL, current }))
+        }
     }
 }
 

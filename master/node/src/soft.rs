@@ -5,6 +5,7 @@
 use crate::consumption::Consumption;
 use crate::counts::Counts;
 use firesteel_common::{ApplicationId, ProcessId, WorkerId};
+use firesteel_master_core::Traffic;
 use firesteel_proto::v1;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -51,6 +52,8 @@ struct DriverEntry {
     pub attached: u32,
     /// When the last stream ended; `None` while one is open or none ever was.
     gone_since: Option<Instant>,
+    /// With how often a driver had been started when it was told.
+    traffic: Option<(u32, Traffic)>,
     progress: watch::Sender<Option<Arc<v1::Progress>>>,
 }
 
@@ -241,6 +244,14 @@ impl Soft {
         self.lock().driver(id).progress.send_replace(Some(Arc::new(progress)));
     }
 
+    pub fn set_traffic(&self, id: &ApplicationId, driver_starts: u32, traffic: Traffic) {
+        self.lock().driver(id).traffic = Some((driver_starts, traffic));
+    }
+
+    pub fn traffic(&self, id: &ApplicationId) -> Option<(u32, Traffic)> {
+        self.lock().drivers.get(id)?.traffic
+    }
+
     /// The application's progress now and as it changes.
     pub fn progress(&self, id: &ApplicationId) -> ProgressReceiver {
         self.lock().driver(id).progress.subscribe()
@@ -292,6 +303,7 @@ impl Inner {
             consumption: Arc::default(),
             attached: 0,
             gone_since: None,
+            traffic: None,
             progress: watch::Sender::new(None),
         })
     }

@@ -5,7 +5,9 @@ use firesteel_common::{
     ApplicationId, ApplicationSpec, ApplicationState, ExecutorId, ProcessId, names_a_secret, redacted,
     redacted_value,
 };
-use firesteel_master_core::{Application, ClusterState, ELASTIC_LEVEL, shuffle_workers};
+use firesteel_master_core::{
+    Application, ClusterState, ELASTIC_LEVEL, Explanation, Reasons, shuffle_workers,
+};
 use firesteel_proto::{channel, v1};
 use std::sync::Arc;
 
@@ -15,10 +17,19 @@ pub fn application_status(
     state: &Arc<ClusterState>,
     app: &Application,
 ) -> v1::ApplicationStatus {
+    status_with(cluster, state, app, |reasons| reasons.summary(&app.id))
+}
+
+fn status_with(
+    cluster: &Cluster,
+    state: &Arc<ClusterState>,
+    app: &Application,
+    explain: impl FnOnce(&Reasons<'_>) -> Option<Explanation>,
+) -> v1::ApplicationStatus {
     let mut message = app.message.clone();
     let mut queue_position = 0;
     if !app.state.is_final()
-        && let Some(explanation) = cluster.explanations(state).get(&app.id)
+        && let Some(explanation) = explain(cluster.explanations(state).reasons())
     {
         queue_position = explanation.queue_position.unwrap_or(0);
         // Of one that runs: why it has fewer executors than it wants.
@@ -56,12 +67,14 @@ pub fn application_status(
     }
 }
 
-/// Adds what processes that have ended have taken; of an ended application once its record is loaded.
-pub fn with_consumption(
+/// For whoever asks about one: with the whole reason why it waits, and with what processes that have ended have taken (of an ended
+/// application once its record is loaded).
+pub fn detailed_status(
     cluster: &Cluster,
+    state: &Arc<ClusterState>,
     app: &Application,
-    mut status: v1::ApplicationStatus,
 ) -> v1::ApplicationStatus {
+    let mut status = status_with(cluster, state, app, |reasons| reasons.explain(&app.id));
     let taken = cluster.history().consumption(app).unwrap_or_else(|| cluster.soft().consumption(&app.id));
     let of = |process: &str| taken.processes.get(process).copied();
     status.driver_usage = status.driver_usage.or(of(&status.driver));
@@ -141,6 +154,7 @@ pub fn executors(state: &ClusterState, app: &Application) -> Vec<v1::ExecutorInf
             granted_ms: executor.granted_ms,
             ended_ms: executor.ended_ms.unwrap_or(0),
             message: executor.message.clone(),
+            has_notice: executor.is_live() && executor.notice.is_some(),
             usage: None,
         })
         .collect()
@@ -158,7 +172,7 @@ pub fn driver_update(cluster: &Cluster, state: &Arc<ClusterState>, id: &Applicat
     let stop = app.state.is_final();
     let waiting_reason = match stop || app.missing_executors() == 0 {
         true => String::new(),
-        false => cluster.explanations(state).get(id).map(|e| e.text.clone()).unwrap_or_default(),
+        false => cluster.explanations(state).reasons().summary(id).map(|e| e.text).unwrap_or_default(),
     };
     let stop_reason = match (stop, app.message.is_empty()) {
         (false, _) => String::new(),
@@ -186,6 +200,7 @@ fn shuffle_hosts(state: &ClusterState, app: &Application) -> Vec<v1::ShuffleHost
         .map(|worker| v1::ShuffleHost {
             worker_id: worker.id.to_string(),
             address: channel::authority(&worker.host, worker.port),
+            is_draining: worker.draining,
         })
         .collect()
 }

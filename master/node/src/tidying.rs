@@ -34,7 +34,7 @@ pub async fn run(cluster: Cluster) {
             Some(at) if at <= Instant::now() => {
                 if seen.as_ref().is_none_or(|old| !Arc::ptr_eq(old, &now.state)) {
                     let state = &now.state;
-                    if seen.as_ref().is_none_or(|old| has_forgotten(old, state)) {
+                    if seen.as_ref().is_none_or(|old| state.has_forgotten_since(old)) {
                         cluster
                             .soft()
                             .retain(|id| state.application(id).is_some(), |id| state.worker(id).is_some());
@@ -67,11 +67,6 @@ pub async fn run(cluster: Cluster) {
     }
 }
 
-fn has_forgotten(old: &ClusterState, new: &ClusterState) -> bool {
-    old.forgotten_applications() != new.forgotten_applications()
-        || old.workers().any(|worker| new.worker(&worker.id).is_none())
-}
-
 /// When artifacts are looked through.
 #[derive(Debug, Default)]
 pub struct Sweeps {
@@ -87,10 +82,10 @@ impl Sweeps {
     }
 }
 
-/// What somebody may still ask for. Scripts and programs are only launched while their application is active; its record is read
+/// What somebody may still ask for. Scripts and programs are only launched while their application is active or standing; its record is read
 /// afterwards.
 pub fn needed(state: &ClusterState) -> BTreeSet<String> {
-    let running = state.active().flat_map(|app| app.spec.artifacts());
+    let running = state.launchable_artifacts();
     let records = state.applications().filter_map(|app| app.record.as_ref()).map(|record| &*record.sha256);
     running.chain(records).map(str::to_owned).collect()
 }

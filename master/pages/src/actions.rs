@@ -109,7 +109,7 @@ impl Question<'_> {
 }
 
 /// All that stands between someone and an act, in the order in which it matters to them.
-fn before(view: &View, access: Access, path: &str) -> Result<(), Refusal> {
+pub fn before(view: &View, access: Access, path: &str) -> Result<(), Refusal> {
     must_be_able_to(view, access)?;
     must_lead(view, path)
 }
@@ -181,7 +181,7 @@ fn ask_about_worker(view: &View, id: &str, draining: bool) -> Answer {
             "Drain this worker?",
             html! {
                 (named)
-                p { "Nothing new is placed on it. What runs there goes on; when nothing is left that anybody needs, the worker leaves." }
+                p { "Nothing new is placed on it. Executors finish their tasks and move to other workers; when nothing is left that anybody needs, the worker leaves." }
                 @if !worker.live.is_empty() { p { (worker.live.len()) " processes run there now." } }
             },
             "Drain it",

@@ -73,8 +73,11 @@ fn heading(view: &View, app: &Application) -> Markup {
     }
 }
 
+/// The text above the list counts all workers.
+const OBSTACLES_SHOWN: usize = 200;
+
 fn why(view: &View, app: &Application) -> Markup {
-    let explanation = view.why().get(&app.id).filter(|_| !app.state.is_final());
+    let explanation = view.why().explain(&app.id).filter(|_| !app.state.is_final());
     html! {
         @if let Some(why) = explanation {
             section.card.why-panel {
@@ -83,7 +86,7 @@ fn why(view: &View, app: &Application) -> Markup {
                 @if !why.workers.is_empty() {
                     details id="why-workers" {
                         summary { "Worker by worker" }
-                        ul.plain { @for (worker, obstacle) in &why.workers {
+                        ul.plain { @for (worker, obstacle) in why.workers.iter().take(OBSTACLES_SHOWN) {
                             li { a href=(format!("/worker/{worker}")) { (worker) } ": " (obstacle_text(obstacle)) }
                         } }
                     }
@@ -110,7 +113,11 @@ fn obstacle_text(obstacle: &Obstacle) -> String {
         Obstacle::TooFewAtOnce => "no room for all executors that start at the same time".to_owned(),
         Obstacle::NoRoomForDriver => "no room for the driver at the same time".to_owned(),
         Obstacle::HeldFor(other) => format!("held for {other}, which comes first"),
-        Obstacle::Held => "the application is held".to_owned(),
+        Obstacle::LacksLabels => "lacks the labels".to_owned(),
+        Obstacle::LacksResource(name) => format!("has too little of {name} free"),
+        Obstacle::KeptApart(other) => format!("runs {other}, which it stays apart from"),
+        Obstacle::HasEnough => "has as many of its executors as one worker may".to_owned(),
+        Obstacle::Held => "the application is held, or not yet due".to_owned(),
         Obstacle::Limited => "has room, but the queue is at its limit".to_owned(),
         Obstacle::Fits => "fits".to_owned(),
     }

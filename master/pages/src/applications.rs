@@ -149,7 +149,7 @@ fn row(view: &View, app: &Application) -> Markup {
 
 /// The state with what there is to say about it.
 fn state(view: &View, app: &Application) -> Markup {
-    let why = view.why().get(&app.id);
+    let why = view.why().summary(&app.id);
     html! {
         (application_state(app.state))
         @if let Some(position) = why.and_then(|w| w.queue_position) { span.position { " #" (position) } }
@@ -164,7 +164,7 @@ fn progress(view: &View, app: &Application) -> Markup {
         progress.as_ref().and_then(|p| p.jobs.iter().rev().find(|job| job.state() == TaskState::Running));
     html! {
         @if let Some(job) = job.filter(|_| app.state == ApplicationState::Running) { (job_progress(job, view.now_ms, true)) }
-        @if let Some(why) = view.why().get(&app.id) { p.why { (why.text) } }
+        @if let Some(why) = view.why().summary(&app.id) { p.why { (why.text) } }
         @else if !app.message.is_empty() { p.why.brief { (first_line(&app.message)) } }
     }
 }

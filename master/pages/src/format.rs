@@ -1,6 +1,6 @@
 //! Numbers and times as people and as machines read them.
 
-pub use firesteel_common::words::{bytes, count, plural};
+pub use firesteel_common::words::{bytes, count, plural, utc_time};
 use maud::{Markup, html};
 
 const MONTHS: [&str; 12] =
@@ -31,12 +31,6 @@ fn utc(ms: u64) -> Utc {
         minute: seconds / 60 % 60,
         second: seconds % 60,
     }
-}
-
-/// `2026-11-21 01:07:21 UTC`
-pub fn utc_time(ms: u64) -> String {
-    let Utc { year, month, day, hour, minute, second, .. } = utc(ms);
-    format!("{year:04}-{month:02}-{day:02} {hour:02}:{minute:02}:{second:02} UTC")
 }
 
 /// `Sat Nov 21 01:07:21 UTC 2026`, as Java's `Date` prints it and Spark's JSON carries it.

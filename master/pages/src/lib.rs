@@ -26,12 +26,13 @@ mod masters;
 mod metrics;
 mod overview;
 pub mod panics;
+mod queue_form;
 mod queues;
 mod run;
 pub mod security;
 mod stage;
 mod task;
-pub mod usage;
+mod usage;
 mod work;
 mod workers;
 
@@ -46,7 +47,7 @@ use axum::http::{Method, StatusCode};
 use axum::response::{Html, IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use firesteel_common::{ApplicationId, MasterUrl};
-use firesteel_master_core::{Application, waiting};
+use firesteel_master_core::{Application, Reasons};
 use firesteel_master_node::access::{Access, Principal};
 use firesteel_master_node::audit::{Audit, By};
 use firesteel_master_node::cluster::{Cluster, Explanations, application_path, now_ms};
@@ -177,6 +178,7 @@ fn actions() -> Router<WebContext> {
         .route("/app/{id}/resume", post(actions::resume))
         .route("/worker/{id}/drain", get(actions::drain_page).merge(post(actions::drain)))
         .route("/worker/{id}/undrain", get(actions::undrain_page).merge(post(actions::undrain)))
+        .route("/queues/edit", get(queue_form::page).merge(post(queue_form::save)))
         .route("/sql", get(console::page).merge(post(console::submit)))
 }
 
@@ -262,11 +264,12 @@ impl View {
     }
 
     /// Why applications wait.
-    fn why(&self) -> &Explanations {
-        self.why.get_or_init(|| match &self.cluster {
+    fn why(&self) -> &Reasons<'_> {
+        let explanations = self.why.get_or_init(|| match &self.cluster {
             Some(cluster) => cluster.explanations(&self.published.state),
-            None => Arc::new(waiting(&self.published.state, self.now_ms)),
-        })
+            None => Arc::new(Explanations::of(self.published.state.clone(), self.now_ms)),
+        });
+        explanations.reasons()
     }
 
     /// Whether the reader has a name of their own here.

@@ -10,7 +10,7 @@ use super::{View, application_path};
 use axum::extract::{Path, Query};
 use axum::response::Response;
 use firesteel_common::{ExecutorId, ExecutorState, ProcessId, WorkerId};
-use firesteel_master_core::{Process, Worker, shuffle_tenants};
+use firesteel_master_core::{Process, Worker, shuffle_workers};
 use firesteel_master_node::access::Access;
 use maud::{Markup, html};
 use serde::Deserialize;
@@ -78,7 +78,7 @@ fn row(view: &View, worker: &Worker) -> Markup {
     html! {
         tr.gone[!worker.is_alive()] id=(worker.id) {
             (cell("Worker", html! { a href=(format!("/worker/{}", worker.id)) { code { (worker.id) } } }))
-            (cell("Host", html! { (worker.host) ":" (worker.port) }))
+            (cell("Host", html! { (worker.host) ":" (worker.port) @if !worker.equipment.is_empty() { div.quiet { (equipment(worker)) } } }))
             (cell("State", state(worker)))
             (cell("Cores", used_of(worker.used.cores.into(), capacity.cores.into())))
             (cell("Memory", memory_used_of(worker.used.memory_mib, capacity.memory_mib)))
@@ -86,6 +86,10 @@ fn row(view: &View, worker: &Worker) -> Markup {
             (number_cell("Last heartbeat", heartbeat(view, worker)))
         }
     }
+}
+
+fn equipment(worker: &Worker) -> String {
+    firesteel_proto::v1::Equipment::from(&worker.equipment).in_words()
 }
 
 fn state(worker: &Worker) -> Markup {
@@ -171,6 +175,7 @@ fn facts(view: &View, worker: &Worker) -> Markup {
             (fact("Address", html! { code { (worker.host) ":" (worker.port) } }))
             (fact("Registered", moment(worker.registered_ms, view.now_ms)))
             @if !worker.is_alive() { (fact("Gone", moment(worker.status_changed_ms, view.now_ms))) }
+            @if !worker.equipment.is_empty() { (fact("Labels and resources", equipment(worker))) }
             (fact("Version", worker.version.clone()))
             (fact("Draining", match (worker.draining, worker.live.len()) {
                 (false, _) => "no".to_owned(),
@@ -276,16 +281,15 @@ fn sandbox(view: &View, worker: &Worker) -> Markup {
 }
 
 fn map_outputs(view: &View, worker: &Worker) -> Markup {
-    let state = &view.published.state;
-    let tenants = match &view.cluster {
-        Some(cluster) => cluster.shuffle_tenants(state),
-        None => Arc::new(shuffle_tenants(state)),
-    };
-    let Some(kept) = tenants.get(&worker.id).filter(|kept| !kept.is_empty()) else { return html! {} };
+    let tenants: Vec<_> =
+        view.published.state.active().filter(|app| shuffle_workers(app).contains(&worker.id)).collect();
+    if tenants.is_empty() {
+        return html! {};
+    }
     html! {
         section {
             h2 { "Keeps map outputs of" }
-            ul.plain { @for id in kept.keys() { li { a href=(application_path(id)) { code { (id) } } } } }
+            ul.plain { @for app in tenants { li { a href=(application_path(&app.id)) { code { (app.id) } } } } }
         }
     }
 }

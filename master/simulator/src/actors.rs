@@ -254,6 +254,7 @@ impl World {
         let known = published.state.worker(&worker.id);
         if known.is_none_or(|w| w.incarnation != worker.incarnation || !w.is_alive()) {
             let command = Command::RegisterWorker {
+                equipment: Default::default(),
                 id: worker.id.clone(),
                 incarnation: worker.incarnation,
                 host: "h".into(),

@@ -59,7 +59,14 @@ fn work() -> Progress {
         statement: "SELECT 1;".into(),
         ..Default::default()
     };
-    Progress { jobs: vec![job], at_ms: 2_000, notices: vec![], cached: Vec::new(), console: None }
+    Progress {
+        jobs: vec![job],
+        at_ms: 2_000,
+        notices: vec![],
+        cached: Vec::new(),
+        console: None,
+        ..Default::default()
+    }
 }
 
 /// A master with a worker, on which an application runs that has told of its work.
@@ -373,6 +380,12 @@ async fn every_answer_is_as_the_document_says() {
         assert!(!rows.as_array().unwrap().is_empty(), "{by}");
     }
     ask("GET", "/usage?by=moon", "/usage", 400).await;
+    assert_eq!(ask("GET", "/usage?to=2001-01-01", "/usage", 200).await, json!([]));
+    ask("GET", "/usage?from=yesterday", "/usage", 400).await;
+    assert_eq!(ask("GET", "/queues", "/queues", 200).await[0]["name"], "default");
+    ask("GET", "/standing", "/standing", 200).await;
+    let demand = ask("GET", "/demand", "/demand", 200).await;
+    assert!(demand["wanted_cores"].as_u64() > Some(0) && demand["idle"] == json!([]), "{demand}");
     ask("POST", "/workers/worker-1/drain", "/workers/{id}/drain", 200).await;
     ask("POST", "/workers/worker-1/undrain", "/workers/{id}/undrain", 200).await;
     ask("POST", "/artifacts", "/artifacts", 201).await;

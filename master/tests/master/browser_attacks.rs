@@ -136,7 +136,14 @@ fn hostile_progress() -> v1::Progress {
         stages: vec![stage],
         ..Default::default()
     };
-    v1::Progress { jobs: vec![job], at_ms: 1000, notices: vec![text()], cached: Vec::new(), console: None }
+    v1::Progress {
+        jobs: vec![job],
+        at_ms: 1000,
+        notices: vec![text()],
+        cached: Vec::new(),
+        console: None,
+        ..Default::default()
+    }
 }
 
 #[tokio::test]

@@ -201,7 +201,14 @@ pub fn progress(now_ms: u64, statement: &str) -> Progress {
         stages,
         ..Default::default()
     };
-    Progress { jobs: vec![first, job], at_ms: now_ms, notices: vec![], cached: Vec::new(), console: None }
+    Progress {
+        jobs: vec![first, job],
+        at_ms: now_ms,
+        notices: vec![],
+        cached: Vec::new(),
+        console: None,
+        ..Default::default()
+    }
 }
 
 #[test]

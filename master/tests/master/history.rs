@@ -35,7 +35,14 @@ fn work() -> Progress {
         plan: "Scan: t".into(),
         ..Default::default()
     };
-    Progress { jobs: vec![job], at_ms: 30, notices: vec![], cached: Vec::new(), console: None }
+    Progress {
+        jobs: vec![job],
+        at_ms: 30,
+        notices: vec![],
+        cached: Vec::new(),
+        console: None,
+        ..Default::default()
+    }
 }
 
 /// An application that has run, told of its work, and ended.

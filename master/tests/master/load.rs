@@ -44,6 +44,7 @@ async fn live(channel: Channel, number: u32) -> String {
             notices: vec![],
             cached: Vec::new(),
             console: None,
+            ..Default::default()
         }),
     };
     DriversClient::new(channel).finish(request).await.unwrap();

@@ -100,6 +100,7 @@ fn extreme(n: u64, early: bool, on: bool) -> Progress {
         notices: vec![],
         cached: Vec::new(),
         console: None,
+        ..Default::default()
     }
 }
 

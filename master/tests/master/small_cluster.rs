@@ -40,6 +40,7 @@ impl SmallCluster {
     pub fn with_worker(at_ms: u64) -> Self {
         let mut cluster = Self::default();
         cluster.apply(Command::RegisterWorker {
+            equipment: Default::default(),
             id: worker(),
             incarnation: 1,
             host: "host-one".into(),

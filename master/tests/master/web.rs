@@ -96,6 +96,7 @@ impl Cluster {
     pub fn worker(&mut self, suffix: &str, cores: u32, memory_mib: u64) -> WorkerId {
         let id = WorkerId::new(self.now_ms, suffix);
         self.apply(Command::RegisterWorker {
+            equipment: Default::default(),
             id: id.clone(),
             incarnation: 1,
             host: format!("host-{suffix}"),
@@ -199,7 +200,14 @@ impl Cluster {
         let notices = vec![format!("out of reach {HOSTILE}")];
         self.soft.set_progress(
             id,
-            Progress { jobs: vec![job], at_ms: self.now_ms, notices, cached: Vec::new(), console: None },
+            Progress {
+                jobs: vec![job],
+                at_ms: self.now_ms,
+                notices,
+                cached: Vec::new(),
+                console: None,
+                ..Default::default()
+            },
         );
     }
 

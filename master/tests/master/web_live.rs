@@ -137,6 +137,7 @@ pub fn large() -> (Cluster, Vec<String>) {
         notices: vec![],
         cached: Vec::new(),
         console: None,
+        ..Default::default()
     };
     cluster.soft.set_progress(&ids[0], progress);
     let app = format!("/app/{}", ids[0]);

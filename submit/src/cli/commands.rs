@@ -42,6 +42,8 @@ pub enum UsageFormat {
     Json,
     /// For spreadsheets
     Csv,
+    /// With bytes and costs, too
+    WideCsv,
 }
 
 #[derive(Debug, Subcommand)]
@@ -121,13 +123,33 @@ pub enum Command {
         #[arg(required = true, value_name = "ID")]
         ids: Vec<String>,
     },
-    /// What was granted, for how long, to whom: core-seconds and GiB-seconds of the applications that the cluster remembers
+    /// What was granted, for how long, to whom: core-seconds, GiB-seconds, bytes and cost
     Usage {
         /// What it is broken down by
         #[arg(long, value_name = "WHAT", value_enum, default_value_t)]
         by: UsageByArg,
         #[arg(short, long, value_name = "FORMAT", value_enum, default_value_t)]
         output: UsageFormat,
+        /// The first day that counts, like 2026-11-01 (UTC)
+        #[arg(long, value_name = "DAY")]
+        from: Option<String>,
+        /// The last day that counts
+        #[arg(long, value_name = "DAY")]
+        to: Option<String>,
+    },
+    /// Show or change the price list by which `usage` works out costs
+    Prices {
+        /// currency, core-hour, gib-hour, shuffle-gib, storage-gib; KEY= takes one off the list
+        #[arg(value_name = "KEY=VALUE")]
+        settings: Vec<String>,
+    },
+    /// The applications that run again and again (--every)
+    #[command(disable_help_subcommand = true)]
+    Standing {
+        #[arg(short, long, value_name = "FORMAT", default_value = "table")]
+        output: ListFormat,
+        #[command(subcommand)]
+        action: Option<StandingCommand>,
     },
     /// The address of the cluster's web page, or of an application's
     Ui {
@@ -183,7 +205,7 @@ pub enum QueuesCommand {
     Set {
         name: String,
         /// weight, priority, guaranteed-cores, guaranteed-memory, max-cores, max-memory, user-max-cores, user-max-memory, max-running,
-        /// max-waiting, order (fifo or fair), placement (spread or pack), users; KEY= brings the default back
+        /// max-waiting, max-minutes, keep-days, keep-applications, order (fifo or fair), placement (spread or pack), users; KEY= brings the default back
         #[arg(value_name = "KEY=VALUE")]
         settings: Vec<String>,
     },
@@ -191,10 +213,21 @@ pub enum QueuesCommand {
     Remove { name: String },
 }
 
+/// What is done to a standing application. A run that has begun goes on.
+#[derive(Debug, Clone, Subcommand)]
+pub enum StandingCommand {
+    /// Start no more runs
+    Stop { name: String },
+    /// Go on with the next time that is due
+    Start { name: String },
+    /// Forget it
+    Remove { name: String },
+}
+
 /// What an operator does to a worker. It is named by its id, an unambiguous start or end of that, or its host.
 #[derive(Debug, Clone, Subcommand)]
 pub enum WorkersCommand {
-    /// Place nothing new on a worker, and let it leave once nothing runs there and nobody needs what it keeps
+    /// Move executors away from a worker, and let it leave once nothing runs there and nobody needs what it keeps
     Drain {
         worker: String,
         /// Give up waiting after this time, like 90s or 10m; the worker goes on draining
@@ -259,6 +292,8 @@ impl Command {
             Self::Hold { .. } => "hold",
             Self::Resume { .. } => "resume",
             Self::Usage { .. } => "usage",
+            Self::Prices { .. } => "prices",
+            Self::Standing { .. } => "standing",
             Self::Workers { .. } => "workers",
             Self::Queues { .. } => "queues",
             Self::Ui { .. } => "ui",

@@ -5,8 +5,8 @@ mod submission;
 mod values;
 
 pub use commands::{
-    Command, ConfigCommand, ListFormat, MastersCommand, QueuesCommand, UsageByArg, UsageFormat,
-    WorkersCommand,
+    Command, ConfigCommand, ListFormat, MastersCommand, QueuesCommand, StandingCommand, UsageByArg,
+    UsageFormat, WorkersCommand,
 };
 pub use submission::{DeployModeArg, ResultFormat, Submission};
 
@@ -33,7 +33,7 @@ submit's: 128 and the number of a signal that ended it. Where that is one of the
     name = "submit",
     version,
     after_help = EXIT_CODES,
-    override_usage = "submit [OPTIONS] SCRIPT.sql\n       submit [OPTIONS] -e \"SELECT …\" | - (standard input) | sql (a shell)\n       submit [OPTIONS] SCRIPT.py [ARGS]…\n       submit [OPTIONS] PROGRAM [ARGS]…\n       submit [OPTIONS] list | status ID | why ID | logs ID | result ID | wait ID… | kill ID… | hold ID… | resume ID…\n       submit [OPTIONS] usage | queues | workers | masters | ui [ID] | doctor | config list | config show | completion SHELL | man",
+    override_usage = "submit [OPTIONS] SCRIPT.sql\n       submit [OPTIONS] -e \"SELECT …\" | - (standard input) | sql (a shell)\n       submit [OPTIONS] SCRIPT.py [ARGS]…\n       submit [OPTIONS] PROGRAM [ARGS]…\n       submit [OPTIONS] list | status ID | why ID | logs ID | result ID | wait ID… | kill ID… | hold ID… | resume ID…\n       submit [OPTIONS] usage | prices | queues | standing | workers | masters | ui [ID]\n       submit [OPTIONS] doctor | config list | config show | completion SHELL | man",
     subcommand_help_heading = "Commands",
     disable_help_subcommand = true,
     args_override_self = true,

@@ -1,6 +1,6 @@
 //! What only a submission takes. The settings that have flags of their own are described where every setting is.
 
-use super::values::{parse_duration, parse_key};
+use super::values::{parse_duration, parse_key, parse_start};
 use clap::{Args, ValueEnum};
 use firesteel_common::MemorySize;
 use firesteel_common::settings::{
@@ -95,6 +95,15 @@ pub struct Submission {
     /// Kill the application when it has not ended in this time: 90s, 10m, 2h. The master sees to it, also with --detach
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub timeout: Option<Duration>,
+    /// Start no sooner than this (cluster mode): 02:30, "2026-12-24 18:00" (both by this machine's clock), 2026-12-24T18:00:00Z or +10m
+    #[arg(long, value_name = "TIME", value_parser = parse_start)]
+    pub at: Option<u64>,
+    /// Start when these applications have finished, and never if one of them does not (cluster mode)
+    #[arg(long, value_name = "ID,…", value_delimiter = ',')]
+    pub after: Vec<String>,
+    /// Have it run again and again under its --name (cluster mode): "30 2 * * 1-5" or @daily, in this machine's time zone
+    #[arg(long, value_name = "CRON", conflicts_with_all = ["at", "after", "idempotency_key"])]
+    pub every: Option<String>,
     /// How results are written to standard output; csv and json (an object per line) are the data alone [default: table]
     #[arg(short, long, value_name = "FORMAT")]
     pub output: Option<ResultFormat>,

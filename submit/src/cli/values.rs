@@ -1,35 +1,29 @@
 //! Values that have no type of their own.
 
-use std::time::Duration;
+use chrono::{DateTime, Local, NaiveDateTime, NaiveTime, TimeZone};
+pub use firesteel_common::parse_duration;
 
-/// `90s`, `10m`, `1h30m`, `500ms`; a bare number is seconds.
-pub fn parse_duration(text: &str) -> Result<Duration, String> {
-    let invalid = || "expected a time like 90s, 10m or 1h30m, greater than zero".to_owned();
-    let mut rest = text.trim();
-    let mut total = Duration::ZERO;
-    while !rest.is_empty() {
-        let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
-        let (number, after) = rest.split_at(digits);
-        let letters = after.bytes().take_while(u8::is_ascii_alphabetic).count();
-        let (unit, after) = after.split_at(letters);
-        let number: u64 = number.parse().map_err(|_| invalid())?;
-        let part = match unit {
-            "ms" => Some(Duration::from_millis(number)),
-            "" | "s" => Some(Duration::from_secs(number)),
-            "m" | "min" => number.checked_mul(60).map(Duration::from_secs),
-            "h" => number.checked_mul(3600).map(Duration::from_secs),
-            "d" => number.checked_mul(86_400).map(Duration::from_secs),
-            _ => None,
-        };
-        total = part.and_then(|part| total.checked_add(part)).ok_or_else(invalid)?;
-        rest = after;
+/// Milliseconds since 1970.
+pub fn parse_start(text: &str) -> Result<u64, String> {
+    let ms = start_after(text.trim(), &Local::now()).and_then(|ms| ms.try_into().ok());
+    ms.ok_or_else(|| "expected 02:30, \"2026-12-24 18:00\", 2026-12-24T18:00:00Z or +10m, and a time that this machine's clock shows".into())
+}
+
+fn start_after<Zone: TimeZone>(text: &str, now: &DateTime<Zone>) -> Option<i64> {
+    let local =
+        |time: NaiveDateTime| Some(now.timezone().from_local_datetime(&time).earliest()?.timestamp_millis());
+    if let Some(delay) = text.strip_prefix('+') {
+        return Some(now.timestamp_millis() + i64::try_from(parse_duration(delay).ok()?.as_millis()).ok()?);
     }
-    // A hundred years: beyond it, adding to a clock could overflow.
-    if total.is_zero() || total > Duration::from_secs(100 * 365 * 86_400) {
-        Err(invalid())
-    } else {
-        Ok(total)
+    if let Ok(time) = DateTime::parse_from_rfc3339(text) {
+        return Some(time.timestamp_millis());
     }
+    if let Ok(time) = text.parse::<NaiveTime>() {
+        let days = now.date_naive().iter_days().take(3);
+        return days.filter_map(|day| local(day.and_time(time))).find(|ms| *ms > now.timestamp_millis());
+    }
+    let (day, time) = text.split_once([' ', 'T']).unwrap_or((text, "00:00"));
+    local(NaiveDateTime::new(day.parse().ok()?, time.parse().ok()?))
 }
 
 /// The bound is the master's.
@@ -50,6 +44,26 @@ pub fn parse_executor(text: &str) -> Result<u32, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::time::Duration;
+
+    #[test]
+    fn a_start_is_the_next_time_that_the_clock_shows_it() {
+        let at = |text: &str| DateTime::parse_from_rfc3339(text).unwrap();
+        let now = at("2026-12-24T18:00:00+01:00");
+        for (text, start) in [
+            ("18:30", "2026-12-24T17:30:00Z"),
+            ("02:30", "2026-12-25T01:30:00Z"),
+            ("+10m", "2026-12-24T17:10:00Z"),
+            ("2027-01-02 03:04", "2027-01-02T02:04:00Z"),
+            ("2027-01-02", "2027-01-01T23:00:00Z"),
+            ("2027-01-02T03:04:05Z", "2027-01-02T03:04:05Z"),
+        ] {
+            assert_eq!(start_after(text, &now), Some(at(start).timestamp_millis()), "{text}");
+        }
+        for bad in ["", "25:00", "tomorrow", "2027-02-30 01:00", "+"] {
+            assert_eq!(start_after(bad, &now), None, "{bad}");
+        }
+    }
 
     #[test]
     fn a_key_is_neither_empty_nor_a_novel() {

@@ -10,6 +10,7 @@ mod manual;
 mod masters;
 mod queues;
 mod result;
+pub mod standing;
 mod status;
 mod usage;
 mod wait;
@@ -47,7 +48,11 @@ pub async fn run(command: Command, url: MasterUrl, security: Security, quiet: bo
         Command::Kill { ids, yes } => kill::run(&cluster, &ids, yes).await,
         Command::Hold { ids } => hold::run(&cluster, &ids, true).await,
         Command::Resume { ids } => hold::run(&cluster, &ids, false).await,
-        Command::Usage { by, output } => usage::run(&cluster, by, output).await,
+        Command::Usage { by, output, from, to } => {
+            usage::run(&cluster, by, [from, to].map(Option::unwrap_or_default), output).await
+        }
+        Command::Prices { settings } => usage::prices(&cluster, &settings).await,
+        Command::Standing { output, action } => standing::run(&cluster, action, output).await,
         Command::Queues { output, action } => queues::run(&cluster, action, output).await,
         Command::Ui { id } => ui(&cluster, id.as_deref()).await,
         Command::Doctor => doctor::run(&cluster, &url, &security).await,

@@ -9,8 +9,9 @@ use crate::master::Cluster;
 use crate::output::print;
 use crate::user;
 use firesteel_common::MemorySize;
-use firesteel_proto::v1::{ListQueuesRequest, QueueInfo, RemoveQueueRequest, Resources, SetQueueRequest};
-use serde_json::{Map, Value, json};
+use firesteel_proto::json;
+use firesteel_proto::v1::{ListQueuesRequest, QueueInfo, RemoveQueueRequest, SetQueueRequest};
+use serde_json::Value;
 
 /// A change shows the queues as it has left them.
 pub async fn run(
@@ -36,8 +37,8 @@ pub async fn run(
     let list = cluster.request(list).await.map_err(|error| error.failure("show the queues"))?.into_inner();
     let queues = list.queues.iter();
     print(&match format {
-        ListFormat::Json => format!("{:#}\n", queues.map(object).collect::<Value>()),
-        ListFormat::Jsonl => queues.map(|queue| format!("{}\n", object(queue))).collect(),
+        ListFormat::Json => format!("{:#}\n", queues.map(json::queue).collect::<Value>()),
+        ListFormat::Jsonl => queues.map(|queue| format!("{}\n", json::queue(queue))).collect(),
         ListFormat::Table | ListFormat::Wide => {
             let header = ["QUEUE", "SHARE", "CORES", "MEMORY", "RUNNING", "WAITING", "SETTINGS"];
             table(&header, &header[1..6], queues.map(row).collect())
@@ -47,7 +48,7 @@ pub async fn run(
     Ok(Exit::Success)
 }
 
-fn setting(word: &str) -> Result<(String, String), Failure> {
+pub(super) fn setting(word: &str) -> Result<(String, String), Failure> {
     let pair = word.split_once('=').map(|(key, value)| (key.to_owned(), value.to_owned()));
     pair.ok_or_else(|| {
         Failure::new(Exit::Usage, format!("{word:?} has no value")).hint("write KEY=VALUE, as in weight=2")
@@ -66,19 +67,4 @@ fn row(queue: &QueueInfo) -> Vec<String> {
         queue.waiting.to_string(),
         one_line(&settings.join(" ")),
     ]
-}
-
-fn object(queue: &QueueInfo) -> Value {
-    let amount = |used: Resources| json!({ "cores": used.cores, "memory_mib": used.memory_mib });
-    let by_user: Map<_, _> =
-        queue.used_by_user.iter().map(|(user, used)| (user.clone(), amount(*used))).collect();
-    json!({
-        "name": queue.name,
-        "settings": queue.settings,
-        "share": queue.share,
-        "used": amount(queue.used.unwrap_or_default()),
-        "used_by_user": by_user,
-        "running": queue.running,
-        "waiting": queue.waiting,
-    })
 }

@@ -173,7 +173,7 @@ pub fn status(worker: &WorkerInfo) -> &'static str {
 }
 
 fn render(workers: &[WorkerInfo], format: ListFormat, now_ms: u64) -> String {
-    const HEADER: [&str; 12] = [
+    const HEADER: [&str; 13] = [
         "ID",
         "ADDRESS",
         "STATUS",
@@ -186,6 +186,7 @@ fn render(workers: &[WorkerInfo], format: ListFormat, now_ms: u64) -> String {
         "VERSION",
         "REGISTERED",
         "PAGE",
+        "LABELS",
     ];
     const NUMBERS: [&str; 4] = ["CORES", "MEMORY", "PROCESSES", "CPU"];
     match format {
@@ -221,6 +222,7 @@ fn wide_row(worker: &WorkerInfo, now_ms: u64) -> Vec<String> {
     row.push(one_line(&worker.version));
     row.push(age(worker.registered_ms, now_ms));
     row.push(one_line(&worker.ui_url));
+    row.push(worker.equipment.as_ref().map(|equipment| one_line(&equipment.in_words())).unwrap_or_default());
     row
 }
 

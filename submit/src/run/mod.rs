@@ -74,6 +74,9 @@ impl Run {
         let live = !self.settings.spec.kind.writes_freely();
         let mut reporter = Reporter::new(self.quiet || self.settings.detach, live, self.started);
         self.preamble(&reporter);
+        if let Some(cron) = &self.settings.every {
+            return submission::stand(&self, cron).await;
+        }
         let mut interrupts = Interrupts::new()?;
         let ended = match self.settings.spec.deploy_mode {
             _ if matches!(self.application.work, crate::application::Work::Shell) => {
@@ -107,9 +110,12 @@ impl Run {
         }
     }
 
-    /// `None` when there is no limit.
+    /// `None` when there is no limit, or when only the master knows from when it counts.
     fn deadline(&self) -> Option<tokio::time::Instant> {
-        self.settings.timeout.map(|timeout| tokio::time::Instant::from_std(self.started) + timeout)
+        self.settings
+            .timeout
+            .filter(|_| !self.settings.spec.is_deferred())
+            .map(|timeout| tokio::time::Instant::from_std(self.started) + timeout)
     }
 
     fn timeout_failure(&self, id: &str, killed: Result<(), Failure>) -> Failure {

@@ -10,7 +10,9 @@ use crate::refusal::is_not_uploaded;
 use firesteel_common::{ApplicationKind, ApplicationSpec, DeployMode};
 use firesteel_proto::channel::CHUNK_BYTES;
 use firesteel_proto::masters::Leader;
-use firesteel_proto::v1::{ArtifactChunk, SubmitApplicationRequest, SubmitApplicationResponse};
+use firesteel_proto::v1::{
+    ArtifactChunk, PutStandingRequest, SubmitApplicationRequest, SubmitApplicationResponse,
+};
 use std::time::Duration;
 use tokio::io::AsyncReadExt;
 use tokio::sync::mpsc;
@@ -46,6 +48,33 @@ pub async fn submit(run: &Run, reporter: &Reporter) -> Result<SubmitApplicationR
         Ok(Err(status)) => Err(submission.failure(&status)),
         Err(_) => Err(unconfirmed(submission.sent, &last, &run.key)),
     }
+}
+
+/// Makes a standing application of it, which is safe to repeat, and shows when that runs.
+pub async fn stand(run: &Run, cron: &str) -> Result<Exit, Failure> {
+    let time_zone = crate::pyspark::time_zone().unwrap_or_else(|| "UTC".to_owned());
+    let put = async |leader| {
+        let (mut client, mut submission) = (master::client(&leader), Submission::new(run, 0));
+        submission.upload(&mut client).await?;
+        let spec = Some((&submission.spec()).into());
+        client
+            .put_standing(PutStandingRequest {
+                spec,
+                cron: cron.to_owned(),
+                time_zone: time_zone.clone(),
+                timeout_ms: timeout_ms(run),
+            })
+            .await
+    };
+    let doing = format!("submit {}", run.application.resource);
+    let mut all =
+        run.cluster.request(put).await.map_err(|error| error.failure(&doing))?.into_inner().standing;
+    all.retain(|one| one.name == run.settings.spec.name);
+    crate::commands::standing::show(&all, crate::cli::ListFormat::Table)
+}
+
+fn timeout_ms(run: &Run) -> u64 {
+    run.settings.timeout.map_or(0, |timeout| timeout.as_millis().try_into().unwrap_or(u64::MAX))
 }
 
 /// A client-mode application runs with the `submit` that handed it in first: a second driver would do everything twice.
@@ -109,29 +138,30 @@ impl<'a> Submission<'a> {
         spec
     }
 
+    async fn upload(&mut self, client: &mut Client) -> Result<(), Status> {
+        self.uploading = true;
+        while let Some(source) = self.sources.get(self.hashes.len()) {
+            let hash = upload(client, *source).await?;
+            self.hashes.push(hash);
+        }
+        self.uploading = false;
+        Ok(())
+    }
+
     /// Says everything to one master that it needs to hear.
     async fn attempt(&mut self, leader: &Leader) -> Result<SubmitApplicationResponse, Status> {
         let mut client = master::client(leader);
         let mut uploaded = false;
         loop {
-            self.uploading = true;
-            while let Some(source) = self.sources.get(self.hashes.len()) {
-                uploaded = true;
-                let hash = upload(&mut client, *source).await?;
-                self.hashes.push(hash);
-            }
-            self.uploading = false;
+            uploaded |= self.hashes.len() < self.sources.len();
+            self.upload(&mut client).await?;
             self.sent = true;
             let spec = self.spec();
             let request = SubmitApplicationRequest {
                 spec: Some((&spec).into()),
                 key: self.run.key.clone(),
                 ticket: self.ticket,
-                timeout_ms: self
-                    .run
-                    .settings
-                    .timeout
-                    .map_or(0, |timeout| timeout.as_millis().try_into().unwrap_or(u64::MAX)),
+                timeout_ms: timeout_ms(self.run),
             };
             match client.submit_application(request).await {
                 Ok(answer) => return Ok(answer.into_inner()),

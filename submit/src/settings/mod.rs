@@ -29,6 +29,8 @@ pub struct Settings {
     pub spec: ApplicationSpec,
     pub detach: bool,
     pub timeout: Option<Duration>,
+    /// The calendar of a standing application.
+    pub every: Option<String>,
     /// `spark.*` settings that mean nothing here.
     pub ignored: Vec<String>,
     /// Each setting that has a flag, as it was resolved.
@@ -86,8 +88,9 @@ pub fn resolve(
     };
     let Resolved { spec, master, security_dir, ignored, decided, travelling } =
         wanted.resolve().map_err(Failure::usage)?;
-    if flags.detach && spec.deploy_mode == DeployMode::Client {
-        return Err(Failure::usage("--detach needs --deploy-mode cluster")
+    let outliving = flags.detach.then_some("--detach").or(flags.every.as_ref().map(|_| "--every"));
+    if let Some(flag) = outliving.filter(|_| spec.deploy_mode == DeployMode::Client) {
+        return Err(Failure::usage(format!("{flag} needs --deploy-mode cluster"))
             .hint("in client mode the driver is a child of submit and ends with it"));
     }
     Ok(Settings {
@@ -96,6 +99,7 @@ pub fn resolve(
         spec,
         detach: flags.detach,
         timeout: flags.timeout,
+        every: flags.every.clone(),
         ignored,
         report: decided,
         travelling,
@@ -130,6 +134,8 @@ fn said_by(common: &Common, flags: &Submission) -> Vec<Property> {
     let travelling = [
         (&settings::PYTHON.about, "--python", &flags.python),
         (&settings::DIALECT.about, "--dialect", &flags.dialect),
+        (&settings::START_AT.about, "--at", &flags.at.map(|ms| ms.to_string())),
+        (&settings::START_AFTER.about, "--after", &Some(flags.after.join(",")).filter(|ids| !ids.is_empty())),
     ];
     let travelling = travelling.into_iter().filter_map(|(about, flag, value)| {
         Some(Property { origin: flag.to_owned(), ..property((about, value.clone()))? })

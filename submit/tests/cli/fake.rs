@@ -376,6 +376,21 @@ impl Client for State {
         self.answer(ResumeApplicationResponse { application_id: ID.into() }).await
     }
 
+    async fn put_standing(&self, _: Request<PutStandingRequest>) -> Result<Response<StandingList>, Status> {
+        Err(Status::unimplemented("as a master of 0.1.0"))
+    }
+
+    async fn change_standing(
+        &self,
+        _: Request<ChangeStandingRequest>,
+    ) -> Result<Response<StandingList>, Status> {
+        Err(Status::unimplemented("as a master of 0.1.0"))
+    }
+
+    async fn list_standing(&self, _: Request<ListStandingRequest>) -> Result<Response<StandingList>, Status> {
+        Err(Status::unimplemented("as a master of 0.1.0"))
+    }
+
     async fn get_usage(&self, request: Request<GetUsageRequest>) -> Answer<GetUsageResponse> {
         self.must_lead()?;
         let (key, name) = match request.into_inner().by() {
@@ -390,8 +405,9 @@ impl Client for State {
             applications: 2,
             core_seconds: 1.5,
             gib_seconds: 0.5,
+            ..Default::default()
         };
-        Ok(Response::new(GetUsageResponse { rows: vec![row] }))
+        Ok(Response::new(GetUsageResponse { rows: vec![row], knows_periods: false }))
     }
 
     async fn report_driver_end(
@@ -438,6 +454,10 @@ impl Client for State {
             cpu_percent: 12.5,
             memory_used_mib: 2048,
             sandbox: Some(Sandbox { label: "namespaces+cgroup".into(), ..Default::default() }),
+            equipment: Some(Equipment {
+                labels: [("zone".into(), "a".into())].into(),
+                resources: [("gpu".into(), Units { addresses: vec!["0".into()] })].into(),
+            }),
         };
         let dead = WorkerInfo {
             id: "worker-2".into(),

@@ -41,7 +41,7 @@ fn check(root: &Value, schema: &Value, value: &Value, at: &str) {
                 );
             }
             for (name, field) in fields {
-                let property = &schema["properties"][name];
+                let property = schema["properties"].get(name).unwrap_or(&schema["additionalProperties"]);
                 assert!(property.is_object(), "{at}: {name} is not in the schema");
                 check(root, property, field, &format!("{at}.{name}"));
             }
@@ -138,6 +138,7 @@ fn everything() -> ApplicationStatus {
             ended_ms: 2,
             message: "m".into(),
             usage,
+            has_notice: false,
         }],
         driver: "driver-0".into(),
         driver_silent: Some(true),
@@ -148,6 +149,7 @@ fn everything() -> ApplicationStatus {
             notices: vec![],
             cached: vec![Default::default()],
             console: None,
+            ..Default::default()
         }),
         ui_url: "http://h/".into(),
         queue_position: 1,

@@ -99,12 +99,17 @@ fn a_worker_killed_and_started_again_adopts_its_executors_and_nothing_of_the_que
 
 #[test]
 fn a_drained_worker_takes_nothing_new_and_leaves_when_nobody_needs_it() {
-    let mut cluster = Cluster::start(2, 2);
+    // The other worker has room for both executors and for one more.
+    let mut cluster = Cluster::start(2, 3);
     let expected = expected(&cluster);
     let signals = hold::signals(&cluster, "signals");
     let child = submit(&cluster, "long.sql", &query(&signals, false), &["--num-executors", "2"]);
-    hold::wait(&cluster, &signals, 1);
-    let drained = worker_id(&cluster, 0);
+    // The worker of a task that stands still: its executor cannot move before the task has ended.
+    let held = *hold::wait(&cluster, &signals, 1).first().unwrap();
+    let status = named_application(&cluster, "long.sql");
+    let holder = items(&status, "executors").find(|executor| executor["number"] == held).unwrap();
+    let index = usize::from(holder["worker"] != *worker_id(&cluster, 0));
+    let drained = worker_id(&cluster, index);
     let drain = Started::of(&mut cluster.submit(["workers", "drain", &drained]));
     let state = |wanted: &str| {
         wait_for(wanted, LIMIT, || {
@@ -120,7 +125,8 @@ fn a_drained_worker_takes_nothing_new_and_leaves_when_nobody_needs_it() {
         let status = named_application(&cluster, "long.sql");
         let all = status["executors"].as_array().unwrap();
         let seen = |e: &Value| e["usage"]["memory_bytes"].as_u64() > Some(0) && e["usage"]["cpu_ms"].is_u64();
-        if all.iter().all(seen) && status["driver_usage"]["memory_bytes"].is_u64() {
+        let mut running = all.iter().filter(|e| e["state"] == "RUNNING").peekable();
+        if running.peek().is_some() && running.all(seen) && status["driver_usage"]["memory_bytes"].is_u64() {
             Ok(())
         } else {
             Err(status.to_string())
@@ -132,7 +138,7 @@ fn a_drained_worker_takes_nothing_new_and_leaves_when_nobody_needs_it() {
     assert!(run.stderr.contains("has not left within 100 ms: it runs app-"), "{}", run.stderr);
 
     // Others go elsewhere, or wait.
-    let other = worker_id(&cluster, 1);
+    let other = worker_id(&cluster, 1 - index);
     let script = cluster.script("short.sql", "SELECT 1;\n");
     let flags = ["--deploy-mode", "cluster", "--detach", "--num-executors", "4"].map(std::ffi::OsStr::new);
     assert_eq!(cluster.run(flags.into_iter().chain([script.as_os_str()])).code, 0);
@@ -144,7 +150,7 @@ fn a_drained_worker_takes_nothing_new_and_leaves_when_nobody_needs_it() {
         if status["state"] == "FINISHED" { Ok(()) } else { Err(status.to_string()) }
     });
 
-    assert!(procs::resident_kib(cluster.workers[0].pid()).is_some(), "it lives");
+    assert!(procs::resident_kib(cluster.workers[index].pid()).is_some(), "it lives");
     hold::go(&signals);
     assert_eq!(finish(&cluster, child).stdout, expected);
     let run = drain.finish();
@@ -155,7 +161,7 @@ fn a_drained_worker_takes_nothing_new_and_leaves_when_nobody_needs_it() {
         run.stderr
     );
     state("LEFT");
-    let ended = cluster.workers[0].wait();
+    let ended = cluster.workers[index].wait();
     assert_eq!(ended.code(), Some(0), "{}", cluster.logs());
     let again: usize =
         stages(&named_application(&cluster, "long.sql")).filter(|stage| stage["again"] != 0).count();

@@ -86,11 +86,20 @@ fn enter(shell: &mut Terminal, keys: &str, answer: &str) {
 
 #[test]
 fn the_shell_keeps_its_tables_through_mistakes_cancels_and_idle_times() {
+    idle_shell(&["firesteel.shell.idleSeconds=1"]);
+}
+
+#[test]
+fn dynamic_allocation_shrinks_an_idle_session_to_nothing_and_keeps_its_tables() {
+    idle_shell(&["spark.dynamicAllocation.enabled=true", "spark.dynamicAllocation.executorIdleTimeout=1s"]);
+}
+
+fn idle_shell(settings: &[&str]) {
     let cluster = with_sales();
-    let mut shell = Terminal::start(at_home(
-        &cluster,
-        &["sql", "-c", "firesteel.shell.idleSeconds=1", "-c", "firesteel.test.functions=true"],
-    ));
+    let settings =
+        settings.iter().chain(&["firesteel.test.functions=true"]).flat_map(|setting| ["-c", setting]);
+    let mut shell =
+        Terminal::start(at_home(&cluster, &["sql"].into_iter().chain(settings).collect::<Vec<_>>()));
     shell.until("sql> ");
     enter(&mut shell, "CACHE TABLE kept AS SELECT * FROM 'sal\t';\r", "s\r\n");
     enter(&mut shell, "FROM kep;\r", "did you mean kept?");

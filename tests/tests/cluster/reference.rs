@@ -36,7 +36,7 @@ const FOREIGN: &str = "
 `datafusion.*` settings are [DataFusion's](https://datafusion.apache.org/user-guide/configs.html); `firesteel.store.NAME` is an option
 of the object store, such as `firesteel.store.aws_region`. A program may have settings of its own that begin with `firesteel.`.
 ";
-const SUBMIT_COMMANDS: [&str; 25] = [
+const SUBMIT_COMMANDS: [&str; 27] = [
     "list",
     "status",
     "why",
@@ -47,6 +47,8 @@ const SUBMIT_COMMANDS: [&str; 25] = [
     "hold",
     "resume",
     "usage",
+    "prices",
+    "standing",
     "queues",
     "queues set",
     "queues remove",

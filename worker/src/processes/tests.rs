@@ -15,6 +15,7 @@ fn assignment(epoch: u64, ids: &[ProcessId]) -> Assignment {
         spec: None,
         conf: BTreeMap::new(),
         grant_index: 7,
+        addresses: Default::default(),
         incarnation: 0,
         ends_with_lease: false,
     };

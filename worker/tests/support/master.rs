@@ -358,6 +358,7 @@ pub fn executor(number: u32, mode: &str) -> v1::Launch {
         spec: None,
         conf: [("mode".to_owned(), mode.to_owned())].into(),
         grant_index: 1,
+        units: Default::default(),
         ..Default::default()
     }
 }

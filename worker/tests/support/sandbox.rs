@@ -354,6 +354,7 @@ impl Fixture {
             seccomp: true,
             files: FileRules {
                 lent: Vec::new(),
+                devices: BTreeSet::new(),
                 work_dir: Some(path("w")),
                 own: vec![scratch_dir.clone(), path("w/shuffle/app-1")],
                 readable: vec![payload.clone()],

@@ -200,8 +200,7 @@ impl Session {
         let network = Network::start().map_err(ClientError::Network)?;
         let channels = ApplicationChannels::new(&launch.token, security, network.handle())?;
         let runtime = session::runtime(&settings, None, &launch.scratch_dir)?;
-        let backend =
-            ClusterBackend::new(&launch.application, &settings, channels, board.clone(), view.clone());
+        let backend = ClusterBackend::new(&launch.application, &settings, channels, attached);
         let (conf, jobs) = (launch.conf.clone(), AtomicU32::new(0));
         let shared = Arc::new(Shared { conf, board, view, jobs, runtime, _network: network });
         Self::begin(Arc::new(backend), shared, settings)

@@ -54,30 +54,50 @@ impl Attached {
         })
     }
 
+    /// Changes what the driver wants of executors. The wish is said whole, so it keeps what was released until that has ended.
+    pub(super) fn wish(&self, change: impl FnOnce(&mut ExecutorWish)) {
+        let live = self.live_executors();
+        self.link.wish.send_if_modified(|told| {
+            let before = told.clone().unwrap_or_default();
+            let mut wish = before.clone();
+            wish.released.retain(|number| live.contains(number));
+            change(&mut wish);
+            let is_news = wish != before;
+            if is_news {
+                *told = Some(wish);
+            }
+            is_news
+        });
+    }
+
+    fn live_executors(&self) -> Vec<u32> {
+        let view = self.view.borrow();
+        view.executors
+            .iter()
+            .flatten()
+            .filter(|executor| !executor.state.is_final())
+            .map(|executor| executor.number)
+            .collect()
+    }
+
     /// Returns the wish that brings as many back; `None` where the masters take none. Cached tables stay on the workers.
     pub fn give_executors_back(&self) -> Option<ExecutorWish> {
-        let view = self.view.borrow();
-        let live = view.executors.iter().flatten().filter(|executor| !executor.state.is_final());
-        let released: Vec<u32> = live.map(|executor| executor.number).collect();
+        let (released, view) = (self.live_executors(), self.view.borrow().clone());
         if !view.is_elastic || released.is_empty() {
             return None;
         }
-        self.link.wish.send_replace(Some(ExecutorWish {
-            maximum: Some(0),
-            minimum: None,
-            released: released.clone(),
-        }));
-        Some(ExecutorWish { maximum: Some(view.target), minimum: None, released })
+        self.wish(|wish| (wish.maximum, wish.released) = (Some(0), released.clone()));
+        Some(ExecutorWish { maximum: Some(view.target), released, ..ExecutorWish::default() })
     }
 
     /// Returns once no executor is in view that was given back.
-    pub async fn ask_for_executors(&self, wish: ExecutorWish) {
-        self.link.wish.send_replace(Some(wish.clone()));
+    pub async fn ask_for_executors(&self, asked: ExecutorWish) {
+        self.wish(|wish| wish.maximum = asked.maximum);
         let are_gone = |view: &MasterView| {
             view.executors
                 .iter()
                 .flatten()
-                .all(|executor| executor.state.is_final() || !wish.released.contains(&executor.number))
+                .all(|executor| executor.state.is_final() || !asked.released.contains(&executor.number))
         };
         let _ = self.view.clone().wait_for(are_gone).await;
     }

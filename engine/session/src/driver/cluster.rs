@@ -1,6 +1,5 @@
 //! Queries on the application's executors: which mode a query runs in, its plan, and its runs.
 
-use crate::driver::CLEAR_UP_TIMEOUT;
 use crate::driver::fleet::Fleet;
 use crate::driver::jobs::{Command, Jobs, Purpose};
 use crate::driver::kept::KeptOutputs;
@@ -9,9 +8,10 @@ use crate::driver::mode::{self, Choice};
 use crate::driver::planning::{Planned, planning_session};
 use crate::driver::prepare::{Room, choose, prepare, state_on};
 use crate::driver::progress::ProgressBoard;
-use crate::driver::reach::{Reach, news};
+use crate::driver::reach::{Reach, UnderWay, news};
 use crate::driver::runs::Query;
 use crate::driver::writes::Writes;
+use crate::driver::{Attached, CLEAR_UP_TIMEOUT};
 use crate::error_text::friendly;
 use crate::notices::Notices;
 use crate::session::backend::{Backend, Plans};
@@ -55,9 +55,9 @@ impl ClusterBackend {
         application: &ApplicationId,
         settings: &Settings,
         channels: ApplicationChannels,
-        board: ProgressBoard,
-        view: watch::Receiver<MasterView>,
+        attached: &Attached,
     ) -> Self {
+        let (board, view) = (attached.board.clone(), attached.view.clone());
         let patience = Duration::from_secs(settings.executor_wait_secs);
         let policy = Policy {
             task_attempts_max: settings.task_attempts_max,
@@ -70,7 +70,14 @@ impl ClusterBackend {
             application: application.clone(),
             writes: Arc::new(Writes::new(channels.clone(), reach.clone())),
             reach: reach.clone(),
-            jobs: Jobs::start(application.clone(), policy, channels.clone(), board.clone(), settings, reach),
+            jobs: Jobs::start(
+                application.clone(),
+                policy,
+                channels.clone(),
+                attached.clone(),
+                settings,
+                reach,
+            ),
             reader: OutputReader::new(application.clone(), channels.clone(), None),
             channels,
             board,
@@ -112,6 +119,13 @@ impl ClusterBackend {
 
     fn fleet(&self) -> MutexGuard<'_, Fleet> {
         self.reach.fleet()
+    }
+
+    /// An application that has given its executors back asks for new ones now.
+    fn begin_query(&self) -> UnderWay {
+        let under_way = self.reach.begin_query();
+        self.jobs.send(Command::Allocate);
+        under_way
     }
 
     pub fn writes(&self) -> &Arc<Writes> {
@@ -162,7 +176,7 @@ impl Backend for ClusterBackend {
         job: u32,
         outputs: &Outputs,
     ) -> Result<(), RunError> {
-        let killed = self.fleet().killed_so_far();
+        let (_under_way, killed) = (self.begin_query(), self.fleet().killed_so_far());
         // It is planned while the executors still start.
         let session = &ctx.state();
         let state = state_on(session, &self.reach.running())?;
@@ -221,7 +235,7 @@ impl Backend for ClusterBackend {
         job: u32,
         by_task: bool,
     ) -> Result<Option<String>, RunError> {
-        let killed = self.fleet().killed_so_far();
+        let (_under_way, killed) = (self.begin_query(), self.fleet().killed_so_far());
         let format = match by_task {
             true => DistributedMetricsFormat::PerTask,
             false => DistributedMetricsFormat::Aggregated,
@@ -254,7 +268,7 @@ impl Backend for ClusterBackend {
         }
         let choice = Choice::for_kept_rows();
         self.board.mode_chosen(job, choice.to_string());
-        let killed = self.fleet().killed_so_far();
+        let (_under_way, killed) = (self.begin_query(), self.fleet().killed_so_far());
         let (settings, outputs) = (&settings_of(session), &Outputs::nowhere());
         let query = Query { cluster: self, session, settings, query, job, outputs };
         let run = query.run_staged(&choice, Some(planned), Purpose::Keep).await;

@@ -18,6 +18,8 @@ pub struct Executor {
     pub resources: Resources,
     /// How it ended, in words.
     pub message: String,
+    /// The master wants it back.
+    pub has_notice: bool,
 }
 
 /// Whether a query may start now.
@@ -55,6 +57,12 @@ pub struct Fleet {
     /// Which build each of those is that have been heard of.
     builds: BTreeMap<u32, String>,
     had_executors: bool,
+    /// Given back, which the master may not have heard yet.
+    released: BTreeSet<u32>,
+    /// How many queries need each to stay, whether it runs a task or not.
+    pins: BTreeMap<u32, usize>,
+    /// Queries under way; `Some(0)` from the end of the last until the next look.
+    queries: Option<usize>,
     /// When the set of usable executors last became empty, or non-empty while others were starting.
     since: Instant,
     patience: Duration,
@@ -69,6 +77,9 @@ impl Fleet {
             missed: BTreeMap::new(),
             builds: BTreeMap::new(),
             had_executors: false,
+            released: BTreeSet::new(),
+            pins: BTreeMap::new(),
+            queries: None,
             since: now,
             patience,
         }
@@ -80,6 +91,7 @@ impl Fleet {
         self.executors = executors;
         self.missed.retain(|number, _| lists(&self.executors, *number));
         self.builds.retain(|number, _| lists(&self.executors, *number));
+        self.released.retain(|number| lists(&self.executors, *number));
         self.target = target;
         // Executors that were given back are not missed: the next query waits for new ones as the first did.
         self.had_executors &= target > 0;
@@ -90,7 +102,7 @@ impl Fleet {
     /// The executor does not answer. Whether that is news: it was in reach, and runs as far as the master knows.
     pub fn lost(&mut self, number: u32, now: Instant) -> bool {
         let before = self.running().count();
-        let is_news = lists(&self.executors, number) && !self.misses(number);
+        let is_news = self.live().any(|e| e.number == number) && !self.misses(number);
         if is_news {
             self.missed.insert(number, now);
         }
@@ -136,8 +148,8 @@ impl Fleet {
     }
 
     /// Those that run or are about to, as far as the master knows.
-    fn live(&self) -> impl Iterator<Item = &Executor> {
-        self.executors.iter().filter(|e| !e.state.is_final())
+    pub fn live(&self) -> impl Iterator<Item = &Executor> {
+        self.executors.iter().filter(|e| !e.state.is_final() && !self.released.contains(&e.number))
     }
 
     fn usable(&self) -> impl Iterator<Item = &Executor> {
@@ -147,6 +159,47 @@ impl Fleet {
     /// Executors that can take tasks.
     pub fn running(&self) -> impl Iterator<Item = &Executor> {
         self.usable().filter(|e| e.state == ExecutorState::Running && !e.address.is_empty())
+    }
+
+    /// Those that get new work: one with notice only for lack of others.
+    pub fn offered(&self) -> impl Iterator<Item = &Executor> {
+        let are_others = self.running().any(|e| !e.has_notice);
+        self.running().filter(move |e| !(e.has_notice && are_others))
+    }
+
+    /// They are not used again.
+    pub fn release(&mut self, numbers: &[u32], now: Instant) {
+        let before = self.running().count();
+        self.released.extend(numbers);
+        self.missed.retain(|number, _| !numbers.contains(number));
+        self.note_change(before, now);
+        self.had_executors = self.had_executors && self.live().next().is_some();
+    }
+
+    /// Keeps them from being released; `false`, and nothing is pinned, if one has been.
+    pub fn pin(&mut self, numbers: &[u32]) -> bool {
+        let live: BTreeSet<u32> = self.live().map(|e| e.number).collect();
+        let are_there = numbers.iter().all(|number| live.contains(number));
+        numbers.iter().filter(|_| are_there).for_each(|number| *self.pins.entry(*number).or_default() += 1);
+        are_there
+    }
+
+    pub fn unpin(&mut self, numbers: &[u32]) {
+        for number in numbers {
+            self.pins.entry(*number).and_modify(|pins| *pins -= 1);
+        }
+    }
+
+    pub fn count_queries(&mut self, more: isize) {
+        self.queries = Some(self.queries.unwrap_or(0).saturating_add_signed(more));
+    }
+
+    /// Whether there has been a query since the last call, and which executors have been pinned.
+    pub fn take_activity(&mut self) -> (bool, BTreeSet<u32>) {
+        let activity = (self.queries.is_some(), self.pins.keys().copied().collect());
+        self.queries.take_if(|queries| *queries == 0);
+        self.pins.retain(|_, pins| *pins > 0);
+        activity
     }
 
     /// How many executors a plan made now should count on: those granted, or the target while none is.
@@ -162,10 +215,10 @@ impl Fleet {
     }
 
     pub fn readiness(&self, now: Instant) -> Readiness {
-        let running: Vec<Executor> = self.running().cloned().collect();
+        let running: Vec<Executor> = self.offered().cloned().collect();
         let waited = now.saturating_duration_since(self.since);
         if !running.is_empty() {
-            let starting = self.usable().count() - running.len();
+            let starting = self.usable().count() - self.running().count();
             return match STRAGGLER_PATIENCE.checked_sub(waited) {
                 Some(left) if starting > 0 && !left.is_zero() => Readiness::Wait(Some(left)),
                 _ => Readiness::Ready(running),

@@ -10,7 +10,7 @@ use firesteel_proto::v1;
 use firesteel_proto::v1::drivers_client::DriversClient;
 use firesteel_security::ApplicationSecurity;
 use prost::Message;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio_stream::wrappers::ReceiverStream;
@@ -31,6 +31,8 @@ pub struct MasterView {
     pub executors: Option<Vec<Executor>>,
     /// Where each worker serves map outputs.
     pub hosts: BTreeMap<String, String>,
+    /// Those of them that wait to be vacated.
+    pub draining: BTreeSet<String>,
     pub target: u32,
     /// The masters take executors back.
     pub is_elastic: bool,
@@ -279,13 +281,21 @@ fn read_update(update: v1::DriverUpdate) -> MasterView {
                 host: info.host,
                 resources: info.resources.map(Into::into).unwrap_or_default(),
                 message: info.message,
+                has_notice: info.has_notice,
             })
         })
+        .collect();
+    let draining = update
+        .shuffle_hosts
+        .iter()
+        .filter(|host| host.is_draining)
+        .map(|host| host.worker_id.clone())
         .collect();
     let hosts = update.shuffle_hosts.into_iter().map(|host| (host.worker_id, host.address)).collect();
     MasterView {
         executors: Some(executors),
         hosts,
+        draining,
         target: update.executor_target,
         is_elastic: update.elastic,
         waiting_reason: update.waiting_reason,

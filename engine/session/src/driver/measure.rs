@@ -38,7 +38,7 @@ impl Query<'_> {
         choice: Option<Choice>,
     ) -> Result<Option<String>, RunError> {
         let cluster = self.cluster;
-        let executors = cluster.reach.ready().await?;
+        let (executors, _pin) = cluster.reach.pinned().await?;
         let state = state_on(self.session, &executors)?;
         let planned = Planned::of(&state, self.query).await?;
         if planned.is_local()? {

@@ -1,5 +1,6 @@
 //! The driver: plans a script's statements, runs them on the application's executors, writes the results.
 
+pub mod allocator;
 mod attached;
 pub mod cluster;
 mod commit;
@@ -194,7 +195,7 @@ pub fn run_sql(
 }
 
 async fn run_statements(launch: &DriverLaunch, sql: String, attached: Attached) -> Result<(), DriverError> {
-    let Attached { security, board, view, .. } = attached.clone();
+    let Attached { security, view, .. } = attached.clone();
     let mut settings = Settings::parse(&launch.conf)?;
     if launch.is_shell && !launch.conf.contains_key(firesteel_common::settings::RESULT_BUFFER.about.name) {
         settings.result_buffer_bytes = 0;
@@ -203,8 +204,8 @@ async fn run_statements(launch: &DriverLaunch, sql: String, attached: Attached) 
     let network = Network::start().map_err(DriverError::Network)?;
     let channels = ApplicationChannels::new(&launch.token, security, network.handle())?;
     let runtime = session::runtime(&settings, None, &launch.scratch_dir)?;
-    let interrupted = interruption(view.clone());
-    let backend = Arc::new(ClusterBackend::new(&launch.application, &settings, channels, board, view));
+    let interrupted = interruption(view);
+    let backend = Arc::new(ClusterBackend::new(&launch.application, &settings, channels, &attached));
     let ctx = backend.context(&settings, runtime)?;
     tokio::spawn(end_when_terminated(Arc::clone(backend.writes())));
     let session = Session::new(Arc::clone(&backend), ctx, settings.working_directory);

@@ -59,12 +59,19 @@ impl Choice {
         Self { mode: Mode::Staged, reason: "rows to be cached stay in files".to_owned() }
     }
 
+    /// Of `auto` with dynamic allocation: executors can only join a query that runs in stages.
+    pub fn for_growth(files: Files, cores: usize, backlog_timeout: std::time::Duration) -> Option<Self> {
+        let reason =
+            format!("auto: {} MiB of files take long enough for more executors to join", files.scanned >> 20);
+        (files.seconds(cores) > backlog_timeout.as_secs()).then_some(Self { mode: Mode::Staged, reason })
+    }
+
     /// `cores` is how many work at once, `memory` what their operators may use together, if that is known yet.
     pub fn of(mode: Mode, files: Files, cores: usize, memory: Option<u64>) -> Self {
         if mode != Mode::Auto {
             return Self { mode, reason: "firesteel.execution.mode says so".to_owned() };
         }
-        let seconds = files.scanned / (BYTES_PER_CORE_SECOND * cores.max(1) as u64);
+        let seconds = files.seconds(cores);
         let mib = files.scanned >> 20;
         match memory {
             Some(memory) if files.held.saturating_mul(EXPANSION) > memory => Self {
@@ -96,6 +103,10 @@ pub struct Files {
 }
 
 impl Files {
+    fn seconds(self, cores: usize) -> u64 {
+        self.scanned / (BYTES_PER_CORE_SECOND * cores.max(1) as u64)
+    }
+
     pub fn of(plan: &Arc<dyn ExecutionPlan>) -> Result<Self> {
         Ok(Self { scanned: scanned_bytes(plan)?, held: held_bytes(plan)? })
     }

@@ -87,7 +87,12 @@ pub fn choose(settings: &Settings, planned: &Planned, executors: &[Executor]) ->
     let memory = executors.iter().map(|e| operator_bytes(settings, e.resources.memory_mib)).sum();
     let files = mode::Files::of(&planned.plan)?;
     let memory = (!executors.is_empty()).then_some(memory);
-    Ok(Choice::of(settings.mode, files, Room::on(executors).slots, memory))
+    let (slots, may_grow) =
+        (Room::on(executors).slots, settings.allocation.filter(|rules| executors.len() < rules.max as usize));
+    let growing = may_grow
+        .filter(|_| settings.mode == Mode::Auto)
+        .and_then(|rules| Choice::for_growth(files, slots, rules.backlog_timeout));
+    Ok(growing.unwrap_or_else(|| Choice::of(settings.mode, files, slots, memory)))
 }
 
 /// Spreads a plan over the tasks that there is room for. `state` is the [session's](state_on).

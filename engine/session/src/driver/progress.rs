@@ -25,8 +25,8 @@ pub const TASKS_TOLD_MAX: usize = 10_000;
 const TASKS_TOLD_IN_ALL: usize = 30_000;
 const DESCRIPTION_CHARS_MAX: usize = 200;
 /// A longer statement or plan is told in its beginning only, and so much of all of them.
-const TEXT_BYTES_MAX: usize = 64 << 10;
-const TEXTS_BYTES_IN_ALL: usize = 1 << 20;
+pub const TEXT_BYTES_MAX: usize = 64 << 10;
+pub const TEXTS_BYTES_IN_ALL: usize = 1 << 20;
 /// A session may run any number of statements; the last so many are told.
 const SESSION_JOBS_TOLD_MAX: usize = 1000;
 
@@ -69,6 +69,7 @@ impl ProgressBoard {
         keep_small(&mut progress);
         let mut picture = progress.clone();
         picture.at_ms = now_ms();
+        progress.jobs.iter().for_each(|job| add_bytes(&mut picture, bytes_of(job)));
         picture.notices.extend(self.noticed.lock().unwrap_or_else(PoisonError::into_inner).iter().cloned());
         picture
     }
@@ -83,6 +84,16 @@ impl ProgressBoard {
             if let Some(job) = p.jobs.iter_mut().find(|job| job.id == id) {
                 f(job);
             }
+        });
+    }
+
+    /// For a change that ends a run of the job: its bytes go into the totals, which outlast its stages.
+    fn settle_job(&self, id: u32, f: impl FnOnce(&mut JobProgress)) {
+        self.change(|p| {
+            let Some(job) = p.jobs.iter_mut().find(|job| job.id == id) else { return };
+            let bytes = bytes_of(job);
+            f(job);
+            add_bytes(p, bytes);
         });
     }
 
@@ -146,7 +157,7 @@ impl ProgressBoard {
 
     /// A query (again) begins: its plan as `EXPLAIN` shows it, and its stages, all tasks pending.
     pub fn stages_planned(&self, id: u32, plan: &str, stages: &[StageShape], restarts: u32) {
-        self.change_job(id, |job| {
+        self.settle_job(id, |job| {
             (job.restarts, job.forecast) = (restarts, None);
             // A statement's text comes without them.
             job.plan = beginning(redacted(plan));
@@ -250,7 +261,7 @@ impl ProgressBoard {
     }
 
     pub fn job_ended(&self, id: u32, rows: u64, error: Option<&str>) {
-        self.change_job(id, |job| {
+        self.settle_job(id, |job| {
             let (done, open) = match error {
                 None => (TaskState::Succeeded, TaskState::Succeeded),
                 Some(_) => (TaskState::Failed, TaskState::Failed),
@@ -290,6 +301,19 @@ impl ProgressBoard {
     pub fn rows_so_far(&self, id: u32, rows: u64) {
         self.change_job(id, |job| job.rows = rows);
     }
+}
+
+/// What a job that runs has handed on and read.
+fn bytes_of(job: &JobProgress) -> (u64, u64) {
+    match job.ended_ms {
+        0 => (job.stages.iter().map(|stage| stage.output_bytes).sum(), job.scanned().bytes),
+        _ => (0, 0),
+    }
+}
+
+fn add_bytes(progress: &mut Progress, (shuffled, read): (u64, u64)) {
+    progress.shuffle_bytes += shuffled;
+    progress.storage_bytes += read;
 }
 
 fn log_end(job: &JobProgress) {
@@ -349,39 +373,5 @@ fn keep_small(progress: &mut Progress) {
                     .for_each(|work| work.operators.clear());
             }
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn shape(tasks: usize) -> StageShape {
-        StageShape { id: 1, tasks, description: "scan".into(), inputs: vec![] }
-    }
-
-    #[test]
-    fn old_jobs_give_up_their_tasks_but_not_their_numbers() {
-        let board = ProgressBoard::default();
-        let text = "x".repeat(TEXT_BYTES_MAX + 1);
-        board.plan_jobs((0..40).map(|_| text.as_str()));
-        for job in 0..40 {
-            board.stages_planned(job, "plan", &[shape(1000)], 0);
-            for task_number in 0..1000 {
-                let key = TaskKey { query_id: uuid::Uuid::nil(), stage_id: 1, task_number };
-                board.task_changed(job, key, TaskState::Running, Some(1));
-            }
-            if job < 39 {
-                board.job_ended(job, 1, None);
-            }
-        }
-        let picture = board.picture();
-        let told: Vec<usize> = picture.jobs.iter().map(|job| job.stages[0].tasks.len()).collect();
-        assert!(told[..10].iter().all(|n| *n == 0) && told[10..].iter().all(|n| *n == 1000), "{told:?}");
-        assert!(picture.jobs[..39].iter().all(|job| job.stages[0].succeeded == 1000));
-        assert_eq!(picture.jobs[39].stages[0].running, 1000);
-        let texts: usize = picture.jobs.iter().map(|job| job.statement.len()).sum();
-        assert!(texts <= TEXTS_BYTES_IN_ALL && picture.jobs[39].statement.len() == TEXT_BYTES_MAX);
-        assert!(picture.jobs[0].statement.is_empty() && !picture.jobs[0].description.is_empty());
     }
 }

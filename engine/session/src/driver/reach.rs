@@ -28,6 +28,24 @@ struct Shared {
     view: watch::Receiver<MasterView>,
 }
 
+/// While it lives, these executors are not given back.
+pub struct Pin(Reach, Vec<u32>);
+
+impl Drop for Pin {
+    fn drop(&mut self) {
+        self.0.fleet().unpin(&self.1);
+    }
+}
+
+/// While it lives, a query is under way.
+pub struct UnderWay(Reach);
+
+impl Drop for UnderWay {
+    fn drop(&mut self) {
+        self.0.fleet().count_queries(-1);
+    }
+}
+
 impl Reach {
     /// `patience`: how long a query waits for executors when all are gone.
     pub fn new(
@@ -143,6 +161,22 @@ impl Reach {
             };
             news(&mut view, wait).await;
         }
+    }
+
+    /// As [`Self::ready`], for a query that needs these very executors.
+    pub async fn pinned(&self) -> Result<(Vec<Executor>, Pin), RunError> {
+        loop {
+            let executors = self.ready().await?;
+            let numbers: Vec<u32> = executors.iter().map(|executor| executor.number).collect();
+            if self.fleet().pin(&numbers) {
+                return Ok((executors, Pin(self.clone(), numbers)));
+            }
+        }
+    }
+
+    pub fn begin_query(&self) -> UnderWay {
+        self.fleet().count_queries(1);
+        UnderWay(self.clone())
     }
 
     /// Ends when there have been no executors for too long.

@@ -50,7 +50,7 @@ impl Query<'_> {
         let cluster = self.cluster;
         let (mut restarts, mut known) = (0, Some(planned));
         loop {
-            let executors = cluster.reach.ready().await?;
+            let (executors, _pin) = cluster.reach.pinned().await?;
             let state = state_on(self.session, &executors)?;
             let planned = Planned::known_or_new(known.take(), &state, self.query).await?;
             let room = Room::on(&executors);
@@ -101,10 +101,12 @@ impl Query<'_> {
         let cluster = self.cluster;
         let (mut restarts, mut known) = (0, planned);
         loop {
-            let executors = cluster.reach.ready().await?;
+            let (executors, pin) = cluster.reach.pinned().await?;
             let state = state_on(self.session, &executors)?;
             let planned = Planned::known_or_new(known.take(), &state, self.query).await?;
             let mut run = prepare(state, &planned, choice.clone(), Room::on(&executors), purpose).await?;
+            // A local directory may be on the disk of these executors alone.
+            let _pin = Some(pin).filter(|_| run.directories.iter().any(write::Directory::is_local));
             let write = cluster.writes.open(run.state.runtime_env(), &run.directories);
             if !write.prepare(&executors).await? {
                 restarts = self.restart(restarts, NO_ANSWER.to_owned())?;

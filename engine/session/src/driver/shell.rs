@@ -3,7 +3,7 @@
 use super::{Attached, DriverError};
 use crate::output::ResultWriter;
 use firesteel_common::DriverLaunch;
-use firesteel_common::settings::SHELL_IDLE_SECONDS;
+use firesteel_common::settings::{DYNAMIC, SHELL_IDLE_SECONDS};
 use firesteel_common::shell::{Answer, Request, Tables};
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
@@ -52,6 +52,7 @@ pub async fn serve(
     let idle = Duration::from_secs(
         SHELL_IDLE_SECONDS.read(&launch.conf).map_err(crate::settings::InvalidSetting::from)?,
     );
+    let is_dynamic = DYNAMIC.read(&launch.conf) == Ok(true);
     let socket = Arc::new(File::from(io::stdin().as_fd().try_clone_to_owned().map_err(DriverError::Shell)?));
     let (mut requests, mut given_back) = (requests(), None);
     loop {
@@ -62,7 +63,7 @@ pub async fn serve(
                 Some(Request::Cancel) => continue,
                 None => return Ok(()),
             },
-            () = tokio::time::sleep(idle), if given_back.is_none() => {
+            () = tokio::time::sleep(idle), if given_back.is_none() && !is_dynamic => {
                 given_back = attached.give_executors_back();
                 continue;
             }

@@ -127,7 +127,6 @@ impl<S: StateMachine, L: LogStore, P: SnapshotStore, T: Transport> Node<S, L, P,
             snapshot: self.snapshot,
             peers,
             quorum,
-            hash: self.hash,
         };
         let rest_is_due = self.now.saturating_duration_since(self.contacts_published) >= CONTACTS_EVERY;
         let changed = self.members.send_if_modified(|old| {

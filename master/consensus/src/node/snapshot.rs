@@ -12,6 +12,8 @@ use std::time::Duration;
 
 /// After a snapshot that could not be written: a disk that is full is not written to again and again.
 const RETRY_PAUSE: Duration = Duration::from_secs(60);
+/// A larger snapshot is written again only when the log has grown by as much, so that an entry costs the same in a cluster of any size.
+const SMALL_BYTES: u64 = 4 << 20;
 /// Entries dropped per round while the log is being compacted: proposals must not wait for the whole of it.
 const COMPACT_STEP: u64 = 250;
 /// A live follower that is slow may hold up the truncation of the log to so many margins behind the snapshot.
@@ -31,9 +33,9 @@ impl<S: StateMachine, L: LogStore, P: SnapshotStore, T: Transport> Node<S, L, P,
         let due = match self.snapshot_retry {
             Some(at) => self.now >= at,
             None => {
-                wanted
-                    || entries >= self.policy.every_entries
-                    || self.bytes_since_snapshot >= self.policy.every_bytes
+                let is_long = entries >= self.policy.every_entries
+                    || self.bytes_since_snapshot >= self.policy.every_bytes;
+                wanted || (is_long && self.bytes_since_snapshot + SMALL_BYTES >= self.snapshot_bytes)
             }
         };
         let is_time = due || !self.snapshot_waiters.is_empty();
@@ -142,6 +144,7 @@ impl<S: StateMachine, L: LogStore, P: SnapshotStore, T: Transport> Node<S, L, P,
         let written_ms = self.raw.store().snapshots.written_ms(position).unwrap_or_default();
         self.snapshot = Some((position, written_ms));
         self.snapshot_index = position.index;
+        self.snapshot_bytes = self.raw.store().snapshots.bytes(position);
         self.snapshot_waiters.written(position);
     }
 }

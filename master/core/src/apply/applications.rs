@@ -3,14 +3,14 @@
 use super::processes::{
     DRIVER_RETRY_FIRST_MS, DRIVER_RETRY_MAX_MS, DRIVER_SETTLED_MS, end_processes, live_processes,
 };
-use super::{active, shorten};
+use super::{active, deferred, shorten};
 use crate::command::{Outcome, Rejection};
 use crate::history;
 use crate::state::{Application, BASE_LEVEL, ClusterState, ELASTIC_LEVEL, Hold};
 use firesteel_common::{
     ApplicationId, ApplicationSpec, ApplicationState, DeployMode, ExecutorState, ProcessEnd, Secret,
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Ended applications that are remembered.
@@ -29,7 +29,7 @@ pub(super) const APPLICATION_ENDED: &str = "the application has ended";
 /// what gives it away is its ticket, a committed log index from before its first attempt. The first attempt, if it was
 /// committed, has a higher index than that. So with a ticket above every forgotten index it was not forgotten, and being
 /// unknown it was never committed; with a lower one nobody can tell, and the submission is refused.
-pub(super) fn submit(
+pub(crate) fn submit(
     state: &mut ClusterState,
     index: u64,
     spec: ApplicationSpec,
@@ -65,8 +65,14 @@ pub(super) fn submit(
         return Err(Rejection::QueueFull(state.active.len()));
     }
     let queue = crate::queues::admit(state, &spec)?;
+    let (not_before_ms, after) = deferred::awaited(state, &spec)?;
     state.submitted_total += 1;
     let id = ApplicationId::new(at_ms, state.submitted_total);
+    for before in &after {
+        if let Some(before) = state.applications.get_mut(before) {
+            Arc::make_mut(before).followers.insert(id.clone());
+        }
+    }
     // A client-mode program that asks for nothing runs already.
     let waits = spec.deploy_mode == DeployMode::Cluster || spec.executor_target() > 0;
     let app = Application {
@@ -82,7 +88,7 @@ pub(super) fn submit(
         ended_ms: None,
         message: String::new(),
         drivers: BTreeMap::new(),
-        executors: BTreeMap::new(),
+        executors: Default::default(),
         next_executor: 0,
         failed_starts: 0,
         quick_ends: 0,
@@ -97,6 +103,11 @@ pub(super) fn submit(
         program_end: None,
         hold: None,
         record: None,
+        not_before_ms,
+        after,
+        followers: BTreeSet::new(),
+        metered: None,
+        preempts_until_ms: None,
         spent_before: BTreeMap::new(),
     };
     if !key.is_empty() {
@@ -144,7 +155,7 @@ pub(super) fn ask_for_executors(
     if executors > maximum {
         return Err(Rejection::TooManyExecutors { asked: executors, maximum });
     }
-    let target = executors.max(app.live_executor_count());
+    let target = executors.max(app.executors.staying());
     if let Some(app) = state.applications.get_mut(&id).map(Arc::make_mut) {
         app.executors_asked = Some(target);
         app.executors_min = minimum;
@@ -265,10 +276,26 @@ pub(super) fn end_application(
     processes: (ExecutorState, &str),
     at_ms: u64,
 ) {
-    let Some(app) = state.applications.get_mut(id) else { return };
-    if app.state.is_final() {
-        return;
+    // A list, not recursion: thousands may wait for each other in a row.
+    let mut doomed = end_one(state, id, outcome, message, processes, at_ms);
+    while let Some((follower, before)) = doomed.pop() {
+        let message = format!("it was to start after {before}, which has not finished well");
+        doomed.extend(end_one(state, &follower, ApplicationState::Killed, message, processes, at_ms));
     }
+}
+
+/// Returns those that have waited for it in vain, each with its id.
+fn end_one(
+    state: &mut ClusterState,
+    id: &ApplicationId,
+    outcome: ApplicationState,
+    message: String,
+    processes: (ExecutorState, &str),
+    at_ms: u64,
+) -> Vec<(ApplicationId, ApplicationId)> {
+    let Some(app) = state.applications.get_mut(id).filter(|app| !app.state.is_final()) else {
+        return Vec::new();
+    };
     let app = Arc::make_mut(app);
     app.state = outcome;
     app.ended_ms = Some(at_ms);
@@ -279,12 +306,14 @@ pub(super) fn end_application(
     let live = live_processes(app);
     end_processes(state, &live, ended, why, at_ms);
     state.active.remove(&sequence);
+    let doomed = deferred::release_followers(state, id, at_ms);
     state.finished_total += 1;
     state.finished.insert(state.finished_total, id.clone());
     while state.finished.len() > MAX_FINISHED_APPLICATIONS {
         let Some(oldest) = state.finished.keys().next().copied() else { break };
         history::forget_end(state, oldest);
     }
+    doomed.into_iter().map(|follower| (follower, id.clone())).collect()
 }
 
 pub(super) fn configure(

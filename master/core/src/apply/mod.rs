@@ -1,11 +1,15 @@
 //! The only place where the state changes: what each command does to workers, applications, their processes and the members.
 
 mod applications;
+mod deferred;
 mod members;
+mod notices;
 mod processes;
 mod workers;
 
+pub(crate) use applications::submit;
 pub use applications::{MAX_ACTIVE_APPLICATIONS, MAX_FINISHED_APPLICATIONS, MAX_KEY_BYTES};
+pub(crate) use deferred::limit;
 pub use members::{MAX_REMOVED_MEMBERS, feature_level_to_set};
 pub(crate) use processes::{DRIVER_RETRY_FIRST_MS, DRIVER_RETRY_MAX_MS, RETRY_MAX_MS};
 pub use processes::{MAX_ENDED_DRIVERS, MAX_ENDED_EXECUTORS, MAX_EXECUTOR_FAILURES};
@@ -13,7 +17,7 @@ pub use workers::MAX_GONE_WORKERS;
 
 use crate::command::{Command, Outcome, Rejection};
 use crate::state::{Application, ClusterState, Member, Worker};
-use crate::{history, queues};
+use crate::{history, queues, standing, usage};
 use firesteel_common::{ApplicationId, Resources, WorkerStatus};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -37,7 +41,18 @@ pub fn apply(state: &mut ClusterState, index: u64, command: Command) -> Outcome 
 
 fn try_apply(state: &mut ClusterState, index: u64, command: Command) -> Result<Outcome, Rejection> {
     match command {
-        Command::RegisterWorker { id, incarnation, host, port, capacity, version, ui_url, axes, at_ms } => {
+        Command::RegisterWorker {
+            id,
+            incarnation,
+            host,
+            port,
+            capacity,
+            version,
+            ui_url,
+            axes,
+            equipment,
+            at_ms,
+        } => {
             let worker = Worker {
                 id,
                 incarnation,
@@ -55,6 +70,8 @@ fn try_apply(state: &mut ClusterState, index: u64, command: Command) -> Result<O
                 axes,
                 launch_failure: None,
                 python: None,
+                equipment,
+                lent: Default::default(),
             };
             workers::register(state, worker)?;
         }
@@ -82,17 +99,28 @@ fn try_apply(state: &mut ClusterState, index: u64, command: Command) -> Result<O
             applications::configure(state, &application, change, at_ms)?;
         }
         Command::LimitApplication { application, timeout_ms, at_ms } => {
-            let app =
-                state.applications.get_mut(&application).ok_or(Rejection::NoSuchApplication(application))?;
-            std::sync::Arc::make_mut(app).time_limit.get_or_insert(crate::TimeLimit {
-                timeout_ms,
-                deadline_ms: at_ms.saturating_add(timeout_ms),
-            });
+            limit(state, application, timeout_ms, at_ms)?
         }
         Command::PutQueue { name, spec, replaces } => queues::put(state, &name, *spec, &replaces)?,
         Command::RemoveQueue { name } => queues::remove(state, &name)?,
-        Command::PreemptExecutor { application, number, for_queue, at_ms } => {
-            processes::preempt_executor(state, application, number, &for_queue, at_ms)?;
+        Command::GiveNotice { application, number, notice } => {
+            notices::give(state, application, number, notice)?
+        }
+        Command::EvictExecutor { application, number, at_ms } => {
+            notices::evict(state, application, number, at_ms)?
+        }
+        Command::VacateWorker { application, worker } => notices::vacate(state, &application, &worker)?,
+        Command::PutStanding { standing } => standing::put(state, *standing)?,
+        Command::SetStandingDue { name, due_ms } => standing::set_due(state, &name, due_ms)?,
+        Command::RemoveStanding { name } => standing::remove(state, &name)?,
+        Command::AdvanceStanding { name, due_ms, next_ms, token, at_ms } => {
+            standing::advance(state, index, &name, (due_ms, next_ms), token, at_ms)?;
+        }
+        Command::MeterApplication { application, driver_starts, traffic, at_ms } => {
+            usage::meter(state, application, driver_starts, traffic, at_ms)?;
+        }
+        Command::SetPrices { prices } => {
+            state.prices = Some(prices).filter(|prices| *prices != Default::default())
         }
         Command::SetWorkerPython { id, incarnation, python } => {
             if let Some(worker) =

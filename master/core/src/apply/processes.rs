@@ -4,8 +4,11 @@ use super::applications::{APPLICATION_ENDED, begin_running, driver_ended, end_ap
 use super::workers::note_launch_failure;
 use super::{active, shorten};
 use crate::command::Rejection;
-use crate::state::{Application, BASE_LEVEL, ClusterState, Process, Worker};
+use crate::process::Process;
+use crate::state::{Application, BASE_LEVEL, ClusterState, QUEUES_LEVEL, Worker};
 use crate::usage;
+use firesteel_common::placement::Addresses;
+use firesteel_common::settings::{DRIVER_RESOURCE, EXECUTOR_RESOURCE};
 use firesteel_common::{
     ApplicationId, ApplicationState, ExecutorId, ExecutorState, ProcessEnd, ProcessId, Resources, WorkerId,
 };
@@ -79,7 +82,8 @@ pub(super) fn grant_executor(
     grant(state, process, place, need, index, at_ms)
 }
 
-/// A driver gives an executor back: it ends in good order, and none comes in its place until the driver asks again.
+/// A driver gives an executor back: it ends in good order, and none comes in its place until the driver asks again, unless it had
+/// notice.
 pub(super) fn release_executor(
     state: &mut ClusterState,
     application: ApplicationId,
@@ -89,7 +93,10 @@ pub(super) fn release_executor(
     let app = active(state, &application)?;
     let target = app.executor_target().saturating_sub(1);
     let id = ProcessId::Executor(ExecutorId { application: application.clone(), number });
-    check_live(state, &id)?;
+    if let Some(why) = check_live(state, &id)?.notice.as_ref().map(|notice| notice.in_words()) {
+        end_processes(state, [&id], ExecutorState::Exited, &why, at_ms);
+        return Ok(());
+    }
     if let Some(app) = state.applications.get_mut(&application) {
         Arc::make_mut(app).executors_asked = Some(target);
     }
@@ -97,34 +104,11 @@ pub(super) fn release_executor(
     Ok(())
 }
 
-pub(super) fn preempt_executor(
-    state: &mut ClusterState,
-    application: ApplicationId,
-    number: u32,
-    for_queue: &str,
-    at_ms: u64,
-) -> Result<(), Rejection> {
-    // Another executor may have ended since the scheduler looked.
-    if crate::scheduler::spare(active(state, &application)?) == 0 {
-        return Err(Rejection::NothingToSpare(application));
-    }
-    let id = ProcessId::Executor(ExecutorId { application, number });
-    check_live(state, &id)?;
-    end_processes(
-        state,
-        [&id],
-        ExecutorState::Killed,
-        &format!("was preempted for the guarantee of queue {for_queue}"),
-        at_ms,
-    );
-    Ok(())
-}
-
 fn check_number(expected: u32, given: u32) -> Result<(), Rejection> {
     if expected == given { Ok(()) } else { Err(Rejection::WrongNumber { expected, given }) }
 }
 
-fn check_live<'a>(state: &'a ClusterState, id: &ProcessId) -> Result<&'a Process, Rejection> {
+pub(super) fn check_live<'a>(state: &'a ClusterState, id: &ProcessId) -> Result<&'a Process, Rejection> {
     let process = state.process(id).ok_or_else(|| Rejection::NoSuchProcess(id.clone()))?;
     if process.is_live() {
         Ok(process)
@@ -159,7 +143,20 @@ fn grant(
         Some(used) if host.capacity.fits(used) => used,
         _ => return Err(Rejection::DoesNotFit { worker, free: host.free(), need }),
     };
+    let setting =
+        if matches!(process, ProcessId::Driver { .. }) { &DRIVER_RESOURCE } else { &EXECUTOR_RESOURCE };
+    let mut addresses = Addresses::new();
+    for (name, amount) in app.spec.amounts(setting).filter(|_| state.feature_level >= QUEUES_LEVEL) {
+        let free: BTreeSet<String> = host.free_addresses(name).take(amount).cloned().collect();
+        if free.len() < amount {
+            return Err(Rejection::LacksResource { worker, resource: name.to_owned() });
+        }
+        addresses.insert(name.to_owned(), free);
+    }
     let host = Arc::make_mut(host);
+    for (name, taken) in &addresses {
+        host.lent.entry(name.clone()).or_default().extend(taken.iter().cloned());
+    }
     host.used = used;
     host.live.insert(process.clone());
     let app = Arc::make_mut(app);
@@ -174,6 +171,9 @@ fn grant(
         ended_ms: None,
         address: String::new(),
         message: String::new(),
+        addresses,
+        notice: None,
+        is_vacated: false,
     });
     match process {
         ProcessId::Driver { attempt, .. } => {
@@ -191,12 +191,17 @@ fn grant(
     Ok(())
 }
 
-fn process_mut<'a>(app: &'a mut Application, id: &ProcessId) -> Option<&'a mut Process> {
-    let process = match id {
-        ProcessId::Driver { attempt, .. } => app.drivers.get_mut(attempt),
-        ProcessId::Executor(executor) => app.executors.get_mut(&executor.number),
-    };
-    process.map(Arc::make_mut)
+/// Returns the process as it is then.
+fn change_process<'a>(
+    app: &'a mut Application,
+    id: &ProcessId,
+    change: impl FnOnce(&mut Process),
+) -> Option<&'a Arc<Process>> {
+    match id {
+        ProcessId::Driver { attempt, .. } => app.drivers.get_mut(attempt).map(Arc::make_mut).map(change),
+        ProcessId::Executor(executor) => app.executors.change(executor.number, change),
+    }?;
+    app.process(id)
 }
 
 /// Launching → running.
@@ -216,15 +221,16 @@ pub(super) fn started(
         if matches!(id, ProcessId::Executor(_)) {
             app.failed_starts = 0;
         }
-        if let Some(process) = process_mut(app, id) {
+        let start = |process: &mut Process| {
             process.state = ExecutorState::Running;
             process.started_ms = Some(at_ms);
             process.address = shorten(address);
-            if let Some(worker) =
+        };
+        if let Some(process) = change_process(app, id, start)
+            && let Some(worker) =
                 state.workers.get_mut(&process.worker).filter(|w| w.launch_failure.is_some())
-            {
-                Arc::make_mut(worker).launch_failure = None;
-            }
+        {
+            Arc::make_mut(worker).launch_failure = None;
         }
     }
     Ok(())
@@ -335,14 +341,20 @@ pub(super) fn end_processes<'a>(
 
 fn end_process(state: &mut ClusterState, id: &ProcessId, ended: ExecutorState, message: &str, at_ms: u64) {
     let Some(app) = state.applications.get_mut(id.application()) else { return };
-    let Some(process) = process_mut(Arc::make_mut(app), id) else { return };
-    process.state = ended;
-    process.ended_ms = Some(at_ms);
-    process.message = message.to_owned();
+    let end = |process: &mut Process| {
+        process.state = ended;
+        process.ended_ms = Some(at_ms);
+        process.message = message.to_owned();
+    };
+    let Some(process) = change_process(Arc::make_mut(app), id, end) else { return };
     if let Some(worker) = state.workers.get_mut(&process.worker) {
         let worker = Arc::make_mut(worker);
         if worker.live.remove(id) {
             worker.used = worker.used.saturating_sub(process.resources);
+            worker.lent.retain(|name, lent| {
+                lent.retain(|address| process.addresses.get(name).is_none_or(|own| !own.contains(address)));
+                !lent.is_empty()
+            });
         }
     }
 }
@@ -357,9 +369,9 @@ fn forget_ended(state: &mut ClusterState, id: &ApplicationId, at_ms: u64) {
     for _ in MAX_ENDED_DRIVERS..ended {
         forgotten.extend(app.drivers.pop_first().map(|(_, driver)| driver));
     }
-    let ended: Vec<u32> =
-        app.executors.iter().filter(|(_, e)| !e.is_live()).map(|(number, _)| *number).collect();
-    for number in ended.iter().take(ended.len().saturating_sub(MAX_ENDED_EXECUTORS)) {
+    let excess = (app.executors.len() - app.executors.live() as usize).saturating_sub(MAX_ENDED_EXECUTORS);
+    let ended = app.executors.iter().filter(|(_, e)| !e.is_live()).map(|(number, _)| *number);
+    for number in ended.take(excess).collect::<Vec<_>>() {
         forgotten.extend(app.executors.remove(number));
     }
     if keeps_account {

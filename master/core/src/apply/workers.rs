@@ -24,6 +24,7 @@ pub(super) fn register(state: &mut ClusterState, mut new: Worker) -> Result<(), 
             // The same life: what it runs goes on, and it has been here since it first registered.
             new.used = old.used;
             new.live = old.live.clone();
+            new.lent = old.lent.clone();
             // One that said goodbye, drained or not, begins anew.
             new.draining = old.draining && old.status != WorkerStatus::Left;
             new.python = old.python.clone();

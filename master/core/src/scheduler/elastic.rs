@@ -26,10 +26,12 @@ impl Step {
     /// `None` if the application has all that it can use.
     pub fn next(app: &Application) -> Option<Self> {
         let driver = app.needs_driver().then_some(app.spec.driver);
-        let ExecutorRange { min, max } = app.executor_range();
-        let live = app.live_executor_count();
+        if driver.is_none() && app.missing_executors() == 0 {
+            return None;
+        }
+        let (min, live) = (app.executor_range().min, app.executors.live());
         let is_start = driver.is_some() || live < min;
-        (is_start || live < max).then(|| Self {
+        Some(Self {
             driver,
             executors: if is_start { min.saturating_sub(live) } else { 1 },
             executor: app.spec.executor,
@@ -38,12 +40,12 @@ impl Step {
     }
 
     pub fn total(&self) -> Resources {
-        let Resources { cores, memory_mib } = self.executor;
-        let executors = Resources::new(
-            cores.saturating_mul(self.executors),
-            memory_mib.saturating_mul(self.executors.into()),
-        );
-        Resources::total(self.driver.into_iter().chain([executors]))
+        Resources::total(self.driver.into_iter().chain([self.executor.times(self.executors)]))
+    }
+
+    /// The step that follows any other.
+    pub fn one_more(&self) -> Self {
+        Self { driver: None, executors: 1, executor: self.executor, is_start: false }
     }
 
     /// What a place is looked for first: an executor, or the driver of an application that needs none for its start.

@@ -39,16 +39,16 @@ pub struct Ledger<'a> {
 impl<'a> Ledger<'a> {
     pub fn of(state: &'a ClusterState) -> Self {
         let mut ledger = Self::empty(state);
-        for app in state.active() {
-            let has_started = app.has_started();
-            ledger.each(app, |account| {
-                *if has_started { &mut account.running } else { &mut account.waiting } += 1
-            });
-            if has_started {
-                ledger.add(app, app.held());
-            }
-        }
+        state.active().for_each(|app| ledger.enter(app));
         ledger
+    }
+
+    pub(super) fn enter(&mut self, app: &'a Application) {
+        let has_started = app.has_started();
+        self.each(app, |account| *if has_started { &mut account.running } else { &mut account.waiting } += 1);
+        if has_started {
+            self.add(app, app.held());
+        }
     }
 
     pub(super) fn empty(state: &'a ClusterState) -> Self {

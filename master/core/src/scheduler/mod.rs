@@ -8,50 +8,56 @@
 //! |---|---|
 //! | queues take turns by guarantee, priority and weighted share; within one, applications by submission or by share | [`queue`] |
 //! | no grant takes a queue or a user beyond a limit | [`ledger`] |
-//! | a queue below its guarantee takes executors from those beyond theirs | [`preemption`] |
-//! | an application that somebody holds keeps its place, gets nothing and holds nobody | [`queue`] |
+//! | a queue below its guarantee takes executors from those beyond theirs, after a notice | [`preemption`] |
+//! | executors on a worker that is being drained get notice, too | [`notices`] |
+//! | an application that somebody holds, or that waits for a time or for others, keeps its place, gets nothing and holds nobody | [`queue`] |
 //! | an application starts with its driver and its least number of executors at the same time, or not at all: two that each held a part could wait for each other | [`elastic`] |
 //! | after that it gets one executor after the other up to the most it can use; what it cannot get now is free for those behind it | [`elastic`] |
-//! | one that lacks room for its start holds everything behind it, else small applications would starve a large one; one that idle workers could not hold either, or whose next driver is put off, holds nobody | [`queue`] |
+//! | one that lacks room for its start holds everything behind it, else small applications would starve a large one; one that idle workers could not hold either, or whose next driver is put off, holds nobody; one that asks for labels or custom resources holds only the workers that have them | [`queue`] |
 //! | failures put off the next executor and the next driver, and workers that could not launch something are avoided | [`setbacks`] |
-//! | a process goes only where there is room for it | [`fit`] |
-//! | of those workers it goes to the one with the most free cores, or the fewest if its queue packs | [`rank`] |
+//! | a process goes only where there is room for it, and what else its application asks for | [`terms`] |
+//! | of those workers it goes to the one with the most free cores, or the fewest if its queue packs | [`rooms`] |
 
+mod demand;
 mod elastic;
-mod fit;
 mod ledger;
+mod notices;
 mod preemption;
 mod preview;
 mod queue;
-mod rank;
+mod rooms;
 mod setbacks;
+mod terms;
 mod why;
 
+pub use demand::{Demand, Shape};
 pub use elastic::ExecutorRange;
 pub use ledger::{Account, Ledger, Limit, WHOLE_SHARE};
+pub use preemption::NOTICE_MS;
 pub(crate) use preemption::spare;
 pub use preview::{Preview, preview};
 pub(crate) use why::first_line;
-pub use why::{Explanation, Obstacle, waiting};
+pub use why::{Explanation, Obstacle, Reasons, waiting};
 
 use crate::command::Command;
+use crate::process::Notice;
 use crate::state::{Application, ClusterState};
 use elastic::Step;
 use firesteel_common::queues::lineage;
 use firesteel_common::{ApplicationId, Resources};
-use fit::{Rooms, Terms};
-use preemption::Victim;
+use preemption::Preemptions;
 use queue::{Claim, Lines, Reservations, Served};
-use rank::executors_by_worker;
+use rooms::Rooms;
 use setbacks::Setbacks;
+use terms::Terms;
 
-/// A round's grants are one batch in the log; what is left comes with the next round.
+/// A round's grants are one batch in the log; what is left comes with the next round. A gang is never cut.
 pub const MAX_GRANTS_PER_ROUND: usize = 1000;
 
 /// What the scheduler decides about a state at a time.
 #[derive(Debug)]
 pub struct Round<'a> {
-    /// What the leader shall propose: preemptions, if any, then grants. Nothing when all is placed that can be.
+    /// What the leader shall propose: grants, notices and evictions. Nothing when all is placed that can be.
     pub grants: Vec<Command>,
     /// Everybody who could use more and is granted nothing now, in the order of the queue. A round that is full of grants leaves out
     /// those that it has not come to.
@@ -62,8 +68,9 @@ pub struct Round<'a> {
     rooms: Rooms<'a>,
     setbacks: Setbacks<'a>,
     ledger: Ledger<'a>,
-    /// Leaves and amounts for which there are not enough victims: the search is too long to repeat for each application.
-    preempted_in_vain: Vec<(&'a str, Resources)>,
+    preemptions: Preemptions<'a>,
+    reservations: Reservations<'a>,
+    now_ms: u64,
 }
 
 /// The rule by which an application was passed over.
@@ -71,6 +78,12 @@ pub struct Round<'a> {
 pub enum Reason<'a> {
     /// Somebody holds the application.
     Held,
+    /// It is to start when that one has finished.
+    After(&'a ApplicationId),
+    /// It is to start at this time.
+    NotBefore { at_ms: u64 },
+    /// Executors of other queues have notice, and their room is kept for it.
+    Preempting,
     /// That one is ahead in the queue, and has no room for its start yet.
     Behind(&'a ApplicationId),
     /// Its driver has ended and the next is not started before this time.
@@ -93,37 +106,41 @@ pub fn schedule(state: &ClusterState, now_ms: u64) -> Round<'_> {
         look_again_ms: None,
         rooms: Rooms::of(state),
         setbacks: Setbacks::of(state, now_ms),
-        // One line without limits needs no accounts.
-        ledger: if state.has_queues() { Ledger::of(state) } else { Ledger::empty(state) },
-        preempted_in_vain: Vec::new(),
+        ledger: Ledger::empty(state),
+        preemptions: Preemptions::default(),
+        reservations: Reservations::default(),
+        now_ms,
     };
-    let (mut lines, mut reservations) = (Lines::default(), Reservations::default());
+    round.give_notice_of_drains();
+    let mut lines = Lines::new(now_ms);
     for app in state.active() {
+        // One line without limits needs no accounts.
+        if state.has_queues() {
+            round.ledger.enter(app);
+        }
+        round.rooms.note_group(app);
+        round.follow_notices(app);
         match Step::next(app) {
             Some(step) => lines.push(Claim { app, step, held: app.held(), served: None }, &round.ledger),
             None if app.is_held() => round.passed_over.push((app, Reason::Held)),
             None => {}
         }
     }
-    while let Some(mut claim) = lines.pop(&round.ledger).filter(|_| !round.is_over()) {
-        let outcome = match reservations.holder(&claim, &round.ledger) {
-            _ if claim.app.is_held() => Err(Reason::Held),
-            Some(first) => Err(Reason::Behind(first)),
-            None => round.serve(&mut claim, now_ms),
-        };
-        match outcome {
-            Ok(()) if claim.served.as_ref().is_some_and(|served| !served.numbers.is_empty()) => {
-                lines.push(claim, &round.ledger)
-            }
+    while let Some(mut claim) = lines.pop(&round.ledger).filter(|_| round.grants.len() < MAX_GRANTS_PER_ROUND)
+    {
+        let holder = || round.reservations.holder(&claim, &round.ledger).map(Reason::Behind);
+        let hindrance = deferral(claim.app, now_ms).or_else(holder);
+        match hindrance.map_or_else(|| round.serve(&mut claim), Err) {
+            Ok(()) if claim.missing() > 0 => lines.push(claim, &round.ledger),
             Ok(()) => {}
             Err(reason) => {
                 round.pass_over(&claim, reason);
                 // The rest of a line that is held needs no turns.
-                if reservations.note(&claim, reason, &round.ledger) {
+                if round.reservations.note(&claim, reason, &round.ledger) {
                     while let Some(next) = lines.pop_of(claim.app.queue()) {
                         round.pass_over(
                             &next,
-                            if next.app.is_held() { Reason::Held } else { Reason::Behind(&claim.app.id) },
+                            deferral(next.app, now_ms).unwrap_or(Reason::Behind(&claim.app.id)),
                         );
                     }
                 }
@@ -133,125 +150,130 @@ pub fn schedule(state: &ClusterState, now_ms: u64) -> Round<'_> {
     round
 }
 
-impl<'a> Round<'a> {
-    /// A preemption is a round of its own, with the grants that it is for: the claims do not know what it has taken.
-    fn is_over(&self) -> bool {
-        self.grants.len() >= MAX_GRANTS_PER_ROUND
-            || matches!(self.grants.first(), Some(Command::PreemptExecutor { .. }))
-    }
+/// Why the application does not take its turn yet.
+fn deferral(app: &Application, now_ms: u64) -> Option<Reason<'_>> {
+    // A clock that steps back does not stop what has begun.
+    let at_ms = app.not_before_ms.filter(|at_ms| *at_ms > now_ms && app.drivers.is_empty());
+    let time = at_ms.map(|at_ms| Reason::NotBefore { at_ms });
+    app.is_held().then_some(Reason::Held).or(app.after.first().map(Reason::After)).or(time)
+}
 
+impl<'a> Round<'a> {
     fn pass_over(&mut self, claim: &Claim<'a>, reason: Reason<'a>) {
+        if let Reason::NotBefore { at_ms } = reason {
+            self.look_again(at_ms);
+        }
         if claim.served.is_none() {
             self.passed_over.push((claim.app, reason));
         }
     }
 
     /// Grants the claim's step; its next one is one more executor.
-    fn serve(&mut self, claim: &mut Claim<'a>, now_ms: u64) -> Result<(), Reason<'a>> {
+    fn serve(&mut self, claim: &mut Claim<'a>) -> Result<(), Reason<'a>> {
         let app = claim.app;
-        match claim.served {
-            Some(_) => self.check_limits(claim)?,
+        match &claim.served {
+            Some(served) => self.check_room(claim, &served.terms)?,
             None => {
-                let terms = self.admit(claim, now_ms)?;
+                let mut terms = self.admit(claim)?;
+                terms.count_executors();
                 if claim.is_new() {
                     self.ledger.start(app);
                 }
                 let numbers = app.next_executor..app.next_executor.saturating_add(app.missing_executors());
-                claim.served = Some(Box::new(Served { terms, own: executors_by_worker(app), numbers }));
+                claim.served = Some(Box::new(Served { terms, numbers }));
             }
         }
-        self.grant(claim, now_ms).ok_or(Reason::NoRoom)?;
+        self.grant(claim).ok_or(Reason::NoRoom)?;
         self.ledger.add(app, claim.step.total());
         claim.held = Resources::total([claim.held, claim.step.total()]);
-        claim.step = Step { driver: None, executors: 1, is_start: false, ..claim.step };
+        claim.step = claim.step.one_more();
         Ok(())
     }
 
-    fn check_limits(&self, claim: &Claim<'a>) -> Result<(), Reason<'a>> {
-        let limit = self.ledger.limit(claim.app, claim.step.total(), claim.is_new());
-        limit.map_or(Ok(()), |(queue, limit)| Err(Reason::Limited { queue, limit }))
-    }
-
     /// Where the claim's first step of this round may go, once nothing speaks against it.
-    fn admit(&mut self, claim: &Claim<'a>, now_ms: u64) -> Result<Terms<'a>, Reason<'a>> {
+    fn admit(&mut self, claim: &Claim<'a>) -> Result<Terms<'a>, Reason<'a>> {
         let (app, step) = (claim.app, &claim.step);
-        if let Some(until_ms) = setbacks::next_driver_ms(app, now_ms) {
+        if let Some(until_ms) = setbacks::next_driver_ms(app, self.now_ms) {
             self.look_again(until_ms);
             return Err(Reason::DriverPutOff { until_ms });
         }
         let mut terms = Terms::of(app, step, &self.rooms, &self.setbacks);
         terms.packs = self.ledger.state.queue(app.queue()).packs;
+        terms.yields_to = self.reservations.reservers(claim, &self.ledger);
         if let Some(until_ms) = terms.end_ms() {
             self.look_again(until_ms);
         }
         if step.is_start && !self.rooms.could_hold(step, &terms) {
             return Err(Reason::TooLarge);
         }
-        let fits = self
-            .check_limits(claim)
-            .and_then(|()| self.rooms.hold(step, &terms).then_some(()).ok_or(Reason::NoRoom));
-        let victims = match fits {
-            Ok(()) => Vec::new(),
-            Err(reason) => self.victims(claim, &terms, reason).ok_or(reason)?,
-        };
-        if let Some(until_ms) = setbacks::next_executor_ms(app, now_ms) {
+        if let Err(reason) = self.check_room(claim, &terms) {
+            if reason == Reason::NoRoom && step.is_start && terms.is_selective() {
+                self.rooms.reserve(step, &terms);
+                self.reservations.selective.push(terms);
+            }
+            return Err(reason);
+        }
+        if let Some(until_ms) = setbacks::next_executor_ms(app, self.now_ms) {
             self.look_again(until_ms);
             return Err(Reason::ExecutorPutOff { until_ms });
-        }
-        for Victim { app: giver, number, process } in victims {
-            self.rooms.release(process);
-            self.ledger.subtract(giver, process.resources);
-            self.grants.push(Command::PreemptExecutor {
-                application: giver.id.clone(),
-                number,
-                for_queue: app.queue().to_owned(),
-                at_ms: now_ms,
-            });
         }
         Ok(terms)
     }
 
-    fn victims(
-        &mut self,
-        claim: &Claim<'a>,
-        terms: &Terms<'a>,
-        reason: Reason<'a>,
-    ) -> Option<Vec<Victim<'a>>> {
-        let (leaf, need) = (claim.app.queue(), claim.step.total());
+    /// Whether the limits and the workers allow the step now. If not, and a guarantee covers it, room is made.
+    fn check_room(&mut self, claim: &Claim<'a>, terms: &Terms<'a>) -> Result<(), Reason<'a>> {
+        let (app, more) = (claim.app, claim.step.total());
+        let reason = match self.ledger.limit(app, more, claim.is_new()) {
+            Some((queue, limit)) => Reason::Limited { queue, limit },
+            None if self.rooms.hold(&claim.step, terms) => return Ok(()),
+            None => Reason::NoRoom,
+        };
         let may_help = matches!(reason, Reason::NoRoom | Reason::Limited { limit: Limit::Max, .. })
-            && lineage(leaf).any(|queue| self.ledger.guarantees(queue, need));
-        if !may_help || !self.grants.is_empty() || self.preempted_in_vain.contains(&(leaf, need)) {
-            return None;
+            && lineage(app.queue()).any(|queue| self.ledger.guarantees(queue, more));
+        if !may_help {
+            return Err(reason);
         }
-        let victims = preemption::victims(claim, terms, &self.rooms, &self.ledger);
-        self.preempted_in_vain.extend(victims.is_none().then_some((leaf, need)));
-        victims
+        let victims =
+            self.preemptions.make_room(claim, terms, &mut self.rooms, &mut self.ledger).ok_or(reason)?;
+        let notice = Notice::Preemption {
+            for_application: app.id.clone(),
+            for_queue: app.queue().to_owned(),
+            until_ms: self.now_ms.saturating_add(NOTICE_MS),
+        };
+        for victim in victims {
+            self.grants.push(Command::GiveNotice {
+                application: victim.app.id.clone(),
+                number: victim.number,
+                notice: notice.clone(),
+            });
+        }
+        Err(Reason::Preempting)
     }
 
-    fn grant(&mut self, claim: &mut Claim<'a>, now_ms: u64) -> Option<()> {
-        let (app, step) = (claim.app, &claim.step);
-        let Served { terms, own, numbers } = claim.served.as_deref_mut()?;
+    fn grant(&mut self, claim: &mut Claim<'a>) -> Option<()> {
+        let (app, step, at_ms) = (claim.app, &claim.step, self.now_ms);
+        let Served { terms, numbers } = claim.served.as_deref_mut()?;
         if let Some(driver) = step.driver {
-            let worker = self.rooms.take(self.rooms.best_for_driver(driver, step, terms)?, driver);
+            let place = self.rooms.best_for_driver(driver, step, terms)?;
+            let worker = self.rooms.take(place, driver, &terms.driver_amounts, terms);
             self.grants.push(Command::GrantDriver {
                 application: app.id.clone(),
                 attempt: app.driver_starts(),
                 worker: worker.id.clone(),
                 incarnation: worker.incarnation,
-                at_ms: now_ms,
+                at_ms,
             });
         }
-        for number in numbers
-            .take((step.executors as usize).min(MAX_GRANTS_PER_ROUND.saturating_sub(self.grants.len())))
-        {
-            let worker = self.rooms.take(self.rooms.best(step.executor, terms, own)?, step.executor);
-            *own.entry(&worker.id).or_default() += 1;
+        for number in numbers.take(step.executors as usize) {
+            let place = self.rooms.best_for_executor(step.executor, terms)?;
+            let worker = self.rooms.take(place, step.executor, &terms.executor_amounts, terms);
+            *terms.executors.entry(&worker.id).or_default() += 1;
             self.grants.push(Command::GrantExecutor {
                 application: app.id.clone(),
                 number,
                 worker: worker.id.clone(),
                 incarnation: worker.incarnation,
-                at_ms: now_ms,
+                at_ms,
             });
         }
         Some(())

@@ -3,9 +3,10 @@
 use crate::apply::apply;
 use crate::command::{Command, Outcome, Rejection};
 use crate::scheduler::elastic::Step;
-use crate::scheduler::fit::{Rooms, Terms};
+use crate::scheduler::rooms::Rooms;
 use crate::scheduler::setbacks::Setbacks;
-use crate::scheduler::{schedule, waiting};
+use crate::scheduler::terms::Terms;
+use crate::scheduler::{Reasons, schedule};
 use crate::state::{Application, ClusterState};
 use firesteel_common::{ApplicationSpec, Secret, WorkerId};
 use std::collections::BTreeMap;
@@ -53,7 +54,7 @@ pub fn preview(state: &ClusterState, spec: ApplicationSpec, now_ms: u64) -> Resu
     for (_, executor) in app.live_executors() {
         *preview.executors.entry(executor.worker.clone()).or_default() += 1;
     }
-    if let Some(explanation) = waiting(&state, now_ms).remove(&id) {
+    if let Some(explanation) = Reasons::of(&state, now_ms).explain(&id) {
         preview.queue_position = explanation.queue_position;
         preview.waiting = explanation.text;
     }

@@ -62,6 +62,6 @@ pub(super) fn next_executor_ms(app: &Application, now_ms: u64) -> Option<u64> {
 
 /// The end of a delay of at most `max_ms` that has not run out. One that would last much longer was set by a leader whose
 /// clock was ahead: nobody shall wait for the difference.
-fn pending(end_ms: u64, now_ms: u64, max_ms: u64) -> Option<u64> {
+pub(super) fn pending(end_ms: u64, now_ms: u64, max_ms: u64) -> Option<u64> {
     (end_ms > now_ms && end_ms - now_ms <= 2 * max_ms).then_some(end_ms)
 }

@@ -154,6 +154,7 @@ pub fn any_command(random: &mut Random, run: &mut Run, at_ms: u64) -> Option<Com
             // Mostly the same life again; sometimes a new one.
             let incarnation = known(&id) + u64::from(random.below(6) == 0);
             Command::RegisterWorker {
+                equipment: Default::default(),
                 id,
                 incarnation,
                 host: "h".into(),

@@ -2,6 +2,9 @@
 //! gives the same state.
 
 mod commands;
+mod lab;
+mod life;
+mod placement;
 mod queues;
 mod reasons;
 
@@ -10,8 +13,8 @@ use firesteel_common::{
     ApplicationId, ApplicationKind, ApplicationSpec, ExecutorCount, ExecutorId, ProcessId, Secret,
 };
 use firesteel_master_core::{
-    ClusterState, Command, FEATURE_LEVEL, MAX_FINISHED_APPLICATIONS, Outcome, Rejection, apply, desired,
-    invariants, schedule,
+    ClusterState, Command, FEATURE_LEVEL, MAX_FINISHED_APPLICATIONS, Outcome, Rejection, ShuffleTenants,
+    apply, changes, desired, invariants, schedule, shuffle_tenants,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,6 +29,8 @@ struct Run {
     outcomes: [usize; 3],
     /// Why applications were passed over, and what kept them from workers.
     reasons: BTreeSet<String>,
+    /// Kept up to date by [`changes`] alone.
+    tenants: ShuffleTenants,
 }
 
 impl Run {
@@ -57,6 +62,7 @@ impl Run {
         if let Err(broken) = invariants::check(&self.state) {
             panic!("seed {seed}, command {index} {:?}: {broken}", self.log.last());
         }
+        self.check_changes(seed, &before);
         if spares_supervised {
             // A program's exit code is its result.
             let spared = |app: &&std::sync::Arc<firesteel_master_core::Application>| {
@@ -89,13 +95,39 @@ impl Run {
         outcome
     }
 
+    /// A worker that is not woken has nothing new to hear.
+    fn check_changes(&mut self, seed: u64, before: &ClusterState) {
+        let had = self.tenants.clone();
+        let changes = changes(before, &self.state, &mut self.tenants);
+        assert_eq!(self.tenants, shuffle_tenants(&self.state), "seed {seed}");
+        for worker in self
+            .state
+            .workers()
+            .filter(|worker| !changes.concern_all && !changes.workers.contains(&worker.id))
+        {
+            let (old, new) = (
+                (desired(before, &worker.id), had.get(&worker.id)),
+                (desired(&self.state, &worker.id), self.tenants.get(&worker.id)),
+            );
+            assert_eq!(old, new, "seed {seed}: {:?}", self.log.last());
+        }
+    }
+
     /// What the scheduler says is taken up in full, and then it has nothing more to say.
     fn schedule(&mut self, seed: u64, now_ms: u64) {
         let grants = schedule(&self.state, now_ms).grants;
-        for command in grants {
-            let text = format!("{command:?}");
-            let outcome = self.apply(seed, command);
-            assert_eq!(outcome, Outcome::Ok, "seed {seed}: the scheduler's own plan: {text}");
+        // An executor is replaced in the round after its notice.
+        let rounds =
+            1 + usize::from(grants.iter().any(|command| matches!(command, Command::GiveNotice { .. })));
+        for _ in 0..rounds {
+            for command in schedule(&self.state, now_ms).grants {
+                let text = format!("{command:?}");
+                assert_eq!(
+                    self.apply(seed, command),
+                    Outcome::Ok,
+                    "seed {seed}: the scheduler's own plan: {text}"
+                );
+            }
         }
         assert_eq!(schedule(&self.state, now_ms).grants, [], "seed {seed}: a second look");
     }
@@ -111,6 +143,7 @@ fn run(seed: u64, commands: usize) -> Run {
         by_key: BTreeMap::new(),
         outcomes: [0; 3],
         reasons: BTreeSet::new(),
+        tenants: ShuffleTenants::new(),
     };
     let mut true_ms = 1_795_247_100_000;
     let mut now_ms = true_ms;

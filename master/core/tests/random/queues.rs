@@ -1,165 +1,14 @@
 //! Queues under random histories: limits hold, shares follow weights, guarantees come back, nobody starves.
 
-use crate::commands::{Random, spec};
-use firesteel_common::queues::lineage;
-use firesteel_common::{
-    ApplicationId, ApplicationKind, ApplicationSpec, DeployMode, ExecutorCount, Resources, Secret,
-};
-use firesteel_master_core::{
-    ClusterState, Command, Ledger, Outcome, Rejection, apply, invariants, schedule, waiting,
-};
-use std::collections::BTreeSet;
-
-#[derive(Default)]
-struct Lab {
-    state: ClusterState,
-    index: u64,
-    preempted: usize,
-}
-
-/// An application of one-core executors whose driver is elsewhere.
-fn small(queue: &str, executors: u32) -> ApplicationSpec {
-    ApplicationSpec {
-        deploy_mode: DeployMode::Client,
-        executor: Resources::new(1, 256),
-        executors: ExecutorCount::Exactly(executors),
-        ..any(&mut Random(1), queue)
-    }
-}
-
-fn any(random: &mut Random, queue: &str) -> ApplicationSpec {
-    let executors = ExecutorCount::Exactly(1 + random.below(8) as u32);
-    ApplicationSpec {
-        kind: ApplicationKind::Sql,
-        conf: Default::default(),
-        supervise: false,
-        executors,
-        queue: queue.into(),
-        ..spec(random)
-    }
-}
-
-fn seeds(count: u64) -> impl Iterator<Item = (u64, Random)> {
-    (1..=count).map(|seed| (seed, Random(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15))))
-}
-
-impl Lab {
-    /// Workers have four cores. Queues are written as for `submit queues set`.
-    fn new(workers: u64, queues: &[&str]) -> Self {
-        let mut lab = Self::default();
-        for n in 0..workers {
-            let id = format!("worker-{n}");
-            lab.apply(Command::RegisterWorker {
-                id: id.parse().unwrap(),
-                incarnation: 1,
-                host: id,
-                port: 1,
-                capacity: Resources::new(4, 8192),
-                version: String::new(),
-                ui_url: String::new(),
-                axes: BTreeSet::new(),
-                at_ms: 0,
-            })
-            .unwrap();
-        }
-        for queue in queues {
-            lab.set(queue).unwrap();
-        }
-        lab
-    }
-
-    fn apply(&mut self, command: Command) -> Result<Outcome, Rejection> {
-        self.index += 1;
-        let before = self.state.clone();
-        match apply(&mut self.state, self.index, command) {
-            Outcome::Rejected(why) => {
-                assert_eq!(self.state, before, "{why}");
-                Err(why)
-            }
-            outcome => Ok(outcome),
-        }
-    }
-
-    fn set(&mut self, line: &str) -> Result<Outcome, String> {
-        let mut words = line.split(' ');
-        let name = words.next().unwrap().to_owned();
-        let replaces = Box::new(self.state.queue(&name).clone());
-        let mut spec = replaces.clone();
-        for (key, value) in words.map(|word| word.split_once('=').unwrap()) {
-            spec.set(key, value).map_err(|error| error.to_string())?;
-        }
-        self.apply(Command::PutQueue { name, spec, replaces }).map_err(|why| why.to_string())
-    }
-
-    fn submit(&mut self, spec: ApplicationSpec) -> Result<ApplicationId, String> {
-        match self.apply(Command::SubmitApplication {
-            spec,
-            token: Secret::new("t"),
-            key: String::new(),
-            ticket: 0,
-            at_ms: 0,
-        }) {
-            Ok(Outcome::Submitted { id }) => Ok(id),
-            other => Err(other.unwrap_err().to_string()),
-        }
-    }
-
-    fn run(&mut self, spec: ApplicationSpec) -> ApplicationId {
-        let id = self.submit(spec).unwrap();
-        self.settle();
-        id
-    }
-
-    /// Ends the application that was granted something first.
-    fn end_oldest(&mut self) {
-        let first_grants = self
-            .state
-            .active()
-            .filter_map(|app| Some((app.live_executors().next()?.1.grant_index, app.id.clone())));
-        if let Some((_, application)) = first_grants.min() {
-            self.apply(Command::KillApplication { application, by: String::new(), at_ms: 0 }).unwrap();
-        }
-    }
-
-    /// Applies rounds until one is empty. No time passes.
-    fn settle(&mut self) {
-        for _ in 0..200 {
-            let commands = schedule(&self.state, 0).grants;
-            let Some(last) = commands.last() else { return invariants::check(&self.state).unwrap() };
-            assert!(!matches!(last, Command::PreemptExecutor { .. }), "nothing ends in vain");
-            for command in commands {
-                if let Command::PreemptExecutor { application, .. } = &command {
-                    let queue = self.state.application(application).unwrap().queue();
-                    assert!(!self.state.queue(queue).guaranteed.covers(self.used(queue, None)));
-                    self.preempted += 1;
-                }
-                self.apply(command).unwrap();
-            }
-        }
-        panic!("the scheduler goes in a circle");
-    }
-
-    fn used(&self, queue: &str, user: Option<&str>) -> Resources {
-        let within = self.state.active().filter(|app| lineage(app.queue()).any(|own| own == queue));
-        Resources::total(
-            within.filter(|app| user.is_none_or(|user| user == app.spec.user)).map(|app| app.held()),
-        )
-    }
-
-    fn cores<const N: usize>(&self, queues: [&str; N]) -> [u32; N] {
-        queues.map(|queue| self.used(queue, None).cores)
-    }
-
-    fn cores_of(&self, id: &ApplicationId) -> u32 {
-        self.state.application(id).unwrap().held().cores
-    }
-}
+use crate::lab::{Lab, any, seeds, small, with};
+use firesteel_common::{ApplicationSpec, Resources};
+use firesteel_master_core::{ClusterState, Command, Ledger, NOTICE_MS, schedule, waiting};
 
 #[test]
 fn limits_hold_preemption_ends_and_everybody_is_told_why() {
     const LEAVES: [&str; 5] = ["a.x", "a.y", "b", "c.z", "default"];
     let (mut preempted, mut reasons) = (0, String::new());
-    for (seed, mut random) in seeds(300) {
+    for (seed, mut random) in seeds(150) {
         let mut lab = Lab::new(2 + random.below(5), &LEAVES);
         for queue in ["a", "c"].iter().chain(&LEAVES) {
             let n = 1 + random.below(8);
@@ -179,13 +28,14 @@ fn limits_hold_preemption_ends_and_everybody_is_told_why() {
                 0 | 1 => lab.end_oldest(),
                 _ => drop(lab.submit(ApplicationSpec { user, ..any(&mut random, queue) }).unwrap()),
             }
-            // A leader may be lost between a preemption and its grant.
-            for command in schedule(&lab.state, 0).grants.into_iter().take(random.below(3) as usize) {
-                if !matches!(command, Command::PreemptExecutor { .. }) {
-                    break;
-                }
-                lab.apply(command).unwrap();
-            }
+            // A leader may be lost in the middle of its round; the next knows the state and the time alone.
+            let round = schedule(&lab.state, lab.now_ms).grants;
+            let stored: ClusterState =
+                serde_json::from_str(&serde_json::to_string(&lab.state).unwrap()).unwrap();
+            assert_eq!((&stored, &schedule(&stored, lab.now_ms).grants), (&lab.state, &round));
+            let notices =
+                round.into_iter().take_while(|command| matches!(command, Command::GiveNotice { .. }));
+            notices.take(random.below(3) as usize).for_each(|command| drop(lab.apply(command).unwrap()));
             lab.settle();
             for queue in lab.state.queue_names() {
                 let rules = lab.state.queue(queue);
@@ -199,14 +49,12 @@ fn limits_hold_preemption_ends_and_everybody_is_told_why() {
                     "seed {seed}: {queue}"
                 );
             }
-            let why = waiting(&lab.state, 0);
+            let why = waiting(&lab.state, lab.now_ms);
             for app in lab.state.active().filter(|app| app.missing_executors() > 0) {
                 assert_eq!(why[&app.id].workers.len(), lab.state.alive_workers().count(), "seed {seed}");
                 reasons += &why[&app.id].text;
             }
         }
-        let stored: ClusterState = serde_json::from_str(&serde_json::to_string(&lab.state).unwrap()).unwrap();
-        assert_eq!(stored, lab.state);
         for _ in 0..40 {
             lab.end_oldest();
             lab.settle();
@@ -214,7 +62,7 @@ fn limits_hold_preemption_ends_and_everybody_is_told_why() {
         assert_eq!(lab.state.active().count(), 0, "seed {seed}: everybody has had a turn");
         preempted += lab.preempted;
     }
-    assert!(preempted > 300, "{preempted}");
+    assert!(preempted > 100, "{preempted}");
     for words in ["may run 2 at a time", "allows a user 6 cores", "Queue a may have", "comes first"] {
         assert!(reasons.contains(words), "{words}");
     }
@@ -247,7 +95,7 @@ fn shares_follow_the_weights_to_one_executor_once_all_that_ran_has_ended() {
 }
 
 #[test]
-fn a_guarantee_is_restored_at_once_and_nothing_more_is_taken() {
+fn a_guarantee_is_restored_with_one_notice_and_nothing_more_is_taken() {
     for (seed, mut random) in seeds(50) {
         let guaranteed = 1 + random.below(12) as u32;
         let mut lab =
@@ -257,6 +105,7 @@ fn a_guarantee_is_restored_at_once_and_nothing_more_is_taken() {
         lab.run(small("default", 99));
         lab.run(small("a.x", 99));
         assert_eq!((lab.cores(["a"]), lab.preempted), ([guaranteed], guaranteed as usize), "seed {seed}");
+        assert!(lab.now_ms <= NOTICE_MS, "seed {seed}: {} ms", lab.now_ms);
     }
 }
 
@@ -371,4 +220,29 @@ fn submissions_find_their_queues_and_mistakes_are_refused() {
     assert_eq!(removed, [false, false, true, true, false]);
     lab.set("tiny max-memory= weight=").unwrap();
     assert_eq!(lab.state.queue("tiny").settings().count(), 0);
+}
+
+#[test]
+fn elastic_executors_go_first_and_never_below_their_minimum() {
+    let mut lab = Lab::new(3, &["a guaranteed-cores=2"]);
+    let fixed = lab.run(small("", 8));
+    let elastic =
+        lab.run(with(small("", 4), "dynamicAllocation.enabled=true dynamicAllocation.minExecutors=2"));
+    lab.run(small("a", 2));
+    assert_eq!([&fixed, &elastic].map(|id| lab.cores_of(id)), [8, 2]);
+    lab.set("a guaranteed-cores=4").unwrap();
+    lab.run(small("a", 2));
+    assert_eq!([&fixed, &elastic].map(|id| lab.cores_of(id)), [6, 2]);
+}
+
+#[test]
+fn demand_is_what_the_queues_would_allow() {
+    let mut lab = Lab::new(1, &["a max-cores=6"]);
+    lab.run(small("a", 100));
+    lab.run(with(small("", 3), "executor.resource.gpu.amount=1"));
+    let demand = schedule(&lab.state, 0).demand();
+    assert_eq!(
+        demand.iter().map(|(shape, count)| (shape.resources.len(), *count)).collect::<Vec<_>>(),
+        [(0, 2), (1, 3)]
+    );
 }

@@ -28,7 +28,7 @@ pub fn check(seed: u64, state: &ClusterState, now_ms: u64, seen: &mut BTreeSet<S
         assert!(explanation.text.ends_with('.'), "{context}: {}", explanation.text);
         assert_eq!(app.is_held(), *reason == Reason::Held, "{context}");
         let range = app.executor_range();
-        let starts = app.needs_driver() || (app.live_executors().count() as u32) < range.min;
+        let starts = app.needs_driver() || (app.executors.live() < range.min && app.missing_executors() > 0);
         match reason {
             Reason::Held => {}
             Reason::Behind(other) => assert_eq!(first, Some(*other), "{context}"),
@@ -44,7 +44,9 @@ pub fn check(seed: u64, state: &ClusterState, now_ms: u64, seen: &mut BTreeSet<S
                 assert_eq!(helps, *reason == Reason::NoRoom, "{context}: the end of all others");
             }
             Reason::TooLarge => panic!("{context}: it runs"),
-            Reason::Limited { .. } => panic!("{context}: there are no queues"),
+            Reason::Limited { .. } | Reason::Preempting | Reason::After(_) | Reason::NotBefore { .. } => {
+                panic!("{context}: nobody asked for that")
+            }
             Reason::NoRoom => {}
         }
         assert_eq!(
@@ -86,6 +88,10 @@ fn check_workers(
             Obstacle::NoRoomForDriver => has_room && app.needs_driver(),
             Obstacle::HeldFor(other) => has_room && reason == Reason::Behind(other),
             Obstacle::Limited => matches!(reason, Reason::Limited { .. }),
+            Obstacle::LacksLabels
+            | Obstacle::LacksResource(_)
+            | Obstacle::KeptApart(_)
+            | Obstacle::HasEnough => false,
             Obstacle::Held => app.is_held(),
             Obstacle::Fits => {
                 has_room && matches!(reason, Reason::DriverPutOff { .. } | Reason::ExecutorPutOff { .. })

@@ -5,9 +5,9 @@ use firesteel_common::{
     OutputFormat, ProcessEnd, ProcessId, Program, REQUIRE_AXES, Resources, Secret, WorkerId, WorkerStatus,
 };
 use firesteel_master_core::{
-    Application, ClusterState, Command, HistoryBounds, Member, Outcome, Process, Round, UsageBy, UsageRow,
-    apply, desired, feature_level_to_set, history_excess, invariants, is_drained, preview, schedule, usage,
-    waiting,
+    ALL_DAYS, Application, ClusterState, Command, HistoryBounds, Member, Outcome, Process, Round, UsageBy,
+    UsageRow, apply, desired, feature_level_to_set, history_excess, invariants, is_drained, preview,
+    schedule, usage, waiting,
 };
 use std::fmt::Write;
 
@@ -77,6 +77,7 @@ impl Teller {
         match words.as_slice() {
             ["register", id, cores, memory, rest @ ..] => {
                 let command = Command::RegisterWorker {
+                    equipment: Default::default(),
                     id: worker(id),
                     incarnation: option(rest, "inc").map_or(1, |v| v.parse().expect("a number")),
                     host: "127.0.0.1".into(),
@@ -206,7 +207,7 @@ impl Teller {
                     "application" => UsageBy::Application,
                     _ => UsageBy::Day,
                 };
-                for row in usage(&self.state, by, self.now_ms) {
+                for row in usage(&self.state, by, &ALL_DAYS, self.now_ms) {
                     let UsageRow { key, name, applications, spent } = row;
                     let (cores, gib) = (spent.core_seconds(), spent.gib_seconds());
                     let _ = writeln!(self.out, "{key} {name} ({applications}): {cores} core-s, {gib} GiB-s");
@@ -384,9 +385,19 @@ fn short(command: &Command) -> String {
         }
         Command::PutQueue { name, .. } => format!("set queue {name}"),
         Command::RemoveQueue { name } => format!("remove queue {name}"),
-        Command::PreemptExecutor { application, number, .. } => {
-            format!("preempt {application}/executor-{number}")
+        Command::GiveNotice { application, number, .. } => {
+            format!("notice to {application}/executor-{number}")
         }
+        Command::EvictExecutor { application, number, .. } => {
+            format!("evict {application}/executor-{number}")
+        }
+        Command::VacateWorker { application, worker } => format!("{application} vacates {worker}"),
+        Command::PutStanding { .. }
+        | Command::SetStandingDue { .. }
+        | Command::RemoveStanding { .. }
+        | Command::AdvanceStanding { .. }
+        | Command::MeterApplication { .. }
+        | Command::SetPrices { .. } => format!("{command:?}"),
         Command::LimitApplication { application, timeout_ms, .. } => {
             format!("{application} has {timeout_ms} ms")
         }

@@ -532,7 +532,10 @@ pub fn read(lines: &[u8]) -> Result<(Progress, Consumption), HistoryError> {
     let mut jobs: Vec<_> = jobs.into_values().collect();
     jobs.sort_by_key(|(place, _)| *place);
     let jobs = jobs.into_iter().map(|(_, job)| job).collect();
-    Ok((Progress { jobs, at_ms: picture_ms, notices, console, cached: Vec::new() }, consumption))
+    Ok((
+        Progress { jobs, at_ms: picture_ms, notices, console, cached: Vec::new(), ..Default::default() },
+        consumption,
+    ))
 }
 
 fn job_progress(line: JobLine) -> JobProgress {

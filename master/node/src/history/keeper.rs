@@ -95,8 +95,8 @@ impl Overdue {
         now_ms: u64,
         now: Instant,
     ) -> Vec<ApplicationId> {
-        let of_any_age = HistoryBounds { age_ms: u64::MAX, ..bounds };
-        let mut excess = history_excess(state, of_any_age, now_ms);
+        // Nothing has an age at the beginning of time.
+        let mut excess = history_excess(state, bounds, 0);
         let too_much: BTreeSet<_> = excess.iter().cloned().collect();
         let too_old = history_excess(state, bounds, now_ms).into_iter().filter(|id| !too_much.contains(id));
         self.0 = too_old.map(|id| (id.clone(), self.0.get(&id).copied().unwrap_or(now))).collect();

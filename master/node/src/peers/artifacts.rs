@@ -151,7 +151,7 @@ pub async fn keep_complete(cluster: Cluster) {
     let mut present = std::collections::BTreeSet::new();
     loop {
         let state = published.borrow_and_update().state.clone();
-        let needed = state.active().flat_map(|app| app.spec.artifacts());
+        let needed = state.launchable_artifacts();
         let records = state.finished().filter_map(|app| app.record.as_ref()).map(|record| &*record.sha256);
         let wanted: std::collections::BTreeSet<&str> = needed.chain(records).collect();
         present.retain(|hash: &String| wanted.contains(hash.as_str()));

@@ -30,7 +30,7 @@ pub enum Need {
 }
 
 /// What each method takes; one that is not here takes no call.
-pub const NEEDS: [(&str, Need); 29] = [
+pub const NEEDS: [(&str, Need); 34] = [
     ("Client/UploadArtifact", Need::User(Access::Operate)),
     ("Client/SubmitApplication", Need::User(Access::Operate)),
     ("Client/WatchApplication", Need::User(Access::View)),
@@ -43,6 +43,9 @@ pub const NEEDS: [(&str, Need); 29] = [
     ("Client/ListWorkers", Need::User(Access::View)),
     ("Client/PreviewApplication", Need::User(Access::View)),
     ("Client/ReadLog", Need::User(Access::View)),
+    ("Client/PutStanding", Need::User(Access::Operate)),
+    ("Client/ChangeStanding", Need::User(Access::Operate)),
+    ("Client/ListStanding", Need::User(Access::View)),
     ("Masters/WhoLeads", Need::Nothing),
     ("Masters/ListMembers", Need::User(Access::View)),
     ("Masters/AddVoter", Need::User(Access::Admin)),
@@ -55,6 +58,8 @@ pub const NEEDS: [(&str, Need); 29] = [
     ("Fleet/ListQueues", Need::User(Access::View)),
     ("Fleet/SetQueue", Need::User(Access::Admin)),
     ("Fleet/RemoveQueue", Need::User(Access::Admin)),
+    ("Fleet/GetPrices", Need::User(Access::View)),
+    ("Fleet/SetPrices", Need::User(Access::Admin)),
     ("Workers/Attach", Need::Worker),
     ("Workers/GetArtifact", Need::Worker),
     ("Drivers/Attach", Need::Application),

@@ -1,14 +1,14 @@
 //! What `submit` asks for.
 
 use super::{Answers, fleet, gone, logs, stream};
-use crate::actions;
 use crate::artifacts::ArtifactError;
 use crate::audit::By;
 use crate::cluster::{Cluster, find, now_ms, rejected, status};
 use crate::peers::artifacts::replicate;
 use crate::status::application_status;
+use crate::{actions, billing, standing};
 use firesteel_common::{ApplicationId, DeployMode};
-use firesteel_master_core::{Command, Rejection, UsageBy, preview, usage};
+use firesteel_master_core::{Command, Rejection, UsageBy, preview};
 use firesteel_proto::{convert, v1};
 use std::sync::Arc;
 use std::time::Duration;
@@ -135,7 +135,8 @@ impl v1::client_server::Client for ClientService {
         &self,
         request: Request<v1::GetUsageRequest>,
     ) -> Result<Response<v1::GetUsageResponse>, Status> {
-        let by = match request.into_inner().by() {
+        let request = request.into_inner();
+        let by = match request.by() {
             v1::UsageBy::Unspecified => return Err(convert::InvalidMessage::Missing("by").into()),
             v1::UsageBy::User => UsageBy::User,
             v1::UsageBy::Application => UsageBy::Application,
@@ -143,14 +144,38 @@ impl v1::client_server::Client for ClientService {
             v1::UsageBy::Queue => UsageBy::Queue,
         };
         self.cluster.read_barrier().await?;
-        let rows = usage(&self.cluster.state(), by, now_ms()).into_iter().map(|row| v1::UsageRow {
-            key: row.key,
-            name: row.name,
-            applications: row.applications,
-            core_seconds: row.spent.core_seconds(),
-            gib_seconds: row.spent.gib_seconds(),
-        });
-        Ok(Response::new(v1::GetUsageResponse { rows: rows.collect() }))
+        let rows = billing::account(
+            &self.cluster.state(),
+            by,
+            &billing::period(&request.from, &request.to)?,
+            now_ms(),
+        );
+        Ok(Response::new(v1::GetUsageResponse { rows, knows_periods: true }))
+    }
+
+    async fn put_standing(
+        &self,
+        request: Request<v1::PutStandingRequest>,
+    ) -> Result<Response<v1::StandingList>, Status> {
+        standing::put(&self.cluster, By::of(&request), request.into_inner()).await?;
+        Ok(Response::new(standing::list(&self.cluster.state())))
+    }
+
+    async fn change_standing(
+        &self,
+        request: Request<v1::ChangeStandingRequest>,
+    ) -> Result<Response<v1::StandingList>, Status> {
+        let (by, request) = (By::of(&request), request.into_inner());
+        standing::change(&self.cluster, &by.called(&request.user), &request.name, request.change()).await?;
+        Ok(Response::new(standing::list(&self.cluster.state())))
+    }
+
+    async fn list_standing(
+        &self,
+        _: Request<v1::ListStandingRequest>,
+    ) -> Result<Response<v1::StandingList>, Status> {
+        self.cluster.read_barrier().await?;
+        Ok(Response::new(standing::list(&self.cluster.state())))
     }
 
     async fn report_driver_end(
@@ -192,7 +217,7 @@ impl v1::client_server::Client for ClientService {
     ) -> Result<Response<v1::ListWorkersResponse>, Status> {
         self.cluster.read_barrier().await?;
         let state = self.cluster.state();
-        let workers = state.workers().map(|worker| fleet::info(&self.cluster, &state, worker)).collect();
+        let workers = state.workers().map(|worker| fleet::info(&self.cluster, worker)).collect();
         Ok(Response::new(v1::ListWorkersResponse { workers, now_ms: now_ms() }))
     }
 
@@ -265,8 +290,7 @@ async fn watch(
                 Err(error) => progress_error = error.to_string(),
             }
         }
-        let status =
-            crate::status::with_consumption(&cluster, app, application_status(&cluster, &now.state, app));
+        let status = crate::status::detailed_status(&cluster, &now.state, app);
         let status = v1::ApplicationStatus { progress_error, ..status };
         let is_told = last.as_ref().is_some_and(|(told, told_progress)| {
             *told == status

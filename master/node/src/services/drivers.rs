@@ -5,18 +5,24 @@ use super::{Answers, first_message, gone, progress, stream};
 use crate::audit::By;
 use crate::cluster::{Cluster, now_ms, rejected};
 use crate::status::driver_update;
+use crate::{actions, billing};
 use firesteel_common::ApplicationId;
-use firesteel_master_core::{Application, Command, ELASTIC_LEVEL, Outcome, Rejection};
+use firesteel_master_core::{
+    Application, ClusterState, Command, ELASTIC_LEVEL, Outcome, QUEUES_LEVEL, Rejection, Traffic,
+    shuffle_workers,
+};
 use firesteel_proto::{convert, v1};
 use prost::Message;
 use std::collections::BTreeSet;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 use tonic::{Request, Response, Status, Streaming};
 use v1::driver_message::Kind;
 
 /// A larger picture of a job is not kept: a thousand of them would fill the master's memory.
 const MAX_PROGRESS_BYTES: usize = 8 << 20;
+/// Why an application waits depends on all others, so it is looked at by the clock.
+const REASON_LOOK: Duration = Duration::from_secs(1);
 
 pub struct DriversService {
     cluster: Cluster,
@@ -61,6 +67,7 @@ impl v1::drivers_server::Drivers for DriversService {
         let app = self.cluster.authorised(&by, "Drivers/Tell", &state, (&id, request.token.as_str()))?;
         if let Some(progress) = request.progress {
             keep(&self.cluster, &id, progress);
+            propose(&self.cluster, billing::meter(&self.cluster, app).into_iter().collect()).await?;
         }
         let spec = app
             .spec
@@ -68,6 +75,7 @@ impl v1::drivers_server::Drivers for DriversService {
             .map_err(|error| Status::invalid_argument(error.to_string()))?;
         if spec != *app.spec {
             firesteel_master_core::check_pyspark_level(&state).map_err(|why| rejected(&why))?;
+            actions::check_scheduling_level(&self.cluster, &spec).await?;
             let firesteel_common::ApplicationSpec { name, executor, executors, conf, .. } = spec;
             let command = Command::ConfigureApplication {
                 application: id.clone(),
@@ -95,7 +103,7 @@ impl v1::drivers_server::Drivers for DriversService {
         let id = convert::application_id(&request.application_id)?;
         self.cluster.read_barrier().await?;
         let proof = (&id, request.token.as_str());
-        self.cluster.authorised(&by, "Drivers/Finish", &self.cluster.state(), proof)?;
+        let app = self.cluster.authorised(&by, "Drivers/Finish", &self.cluster.state(), proof)?.clone();
         // Before the end is committed: whoever sees the end sees the last picture, too.
         if let Some(progress) = request.progress {
             keep(&self.cluster, &id, progress);
@@ -106,7 +114,10 @@ impl v1::drivers_server::Drivers for DriversService {
             message: request.message,
             at_ms: now_ms(),
         };
-        match self.cluster.change(command).await? {
+        // Both are in one write, and the bill comes first.
+        let meter = propose(&self.cluster, billing::meter(&self.cluster, &app).into_iter().collect());
+        let (metered, finished) = tokio::join!(biased; meter, self.cluster.change(command));
+        match metered.and(finished)? {
             Ok(_) => {
                 tracing::info!(application = %id, success = request.success, "finished");
                 Ok(Response::new(v1::FinishResponse {}))
@@ -130,15 +141,26 @@ fn executor_commands(app: &Application, wish: &v1::ExecutorWish, at_ms: u64) -> 
         |&number: &u32| Command::ReleaseExecutor { application: application.clone(), number, at_ms };
     let mut commands: Vec<Command> = released.iter().map(release).collect();
     if let Some(executors) = wish.maximum {
-        let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
-        let left = count(app.live_executors().count() - released.len());
-        let target = app.executor_target().saturating_sub(count(released.len()));
+        // One that has notice counts no more.
+        let fewer = released.iter().filter(|number| app.executors[*number].notice.is_none()).count() as u32;
+        let (left, target) = (app.executors.staying() - fewer, app.executor_target().saturating_sub(fewer));
         if executors.max(left) != target || wish.minimum != app.executors_min {
             let (application, minimum) = (application.clone(), wish.minimum);
             commands.push(Command::AskForExecutors { application, executors, minimum, at_ms });
         }
     }
     commands
+}
+
+fn vacate_commands(state: &ClusterState, app: &Application, vacated: &[String]) -> Vec<Command> {
+    if vacated.is_empty() || state.feature_level() < QUEUES_LEVEL {
+        return Vec::new();
+    }
+    let vacated: BTreeSet<&str> = vacated.iter().map(String::as_str).collect();
+    let workers = shuffle_workers(app).into_iter().filter(|worker| vacated.contains(worker.as_str()));
+    workers
+        .map(|worker| Command::VacateWorker { application: app.id.clone(), worker: worker.clone() })
+        .collect()
 }
 
 async fn propose(cluster: &Cluster, commands: Vec<Command>) -> Result<(), Status> {
@@ -148,7 +170,9 @@ async fn propose(cluster: &Cluster, commands: Vec<Command>) -> Result<(), Status
     for (_, outcome) in cluster.propose(commands).await.map_err(|error| cluster.propose_status(error))? {
         match outcome {
             // Something has ended meanwhile. The driver learns of that by an update.
-            Outcome::Rejected(Rejection::ApplicationEnded { .. } | Rejection::ProcessState { .. }) => {}
+            Outcome::Rejected(
+                Rejection::ApplicationEnded { .. } | Rejection::ProcessState { .. } | Rejection::Outdated,
+            ) => {}
             Outcome::Rejected(why) => return Err(rejected(&why)),
             _ => {}
         }
@@ -197,12 +221,13 @@ async fn serve(
 
 fn keep(cluster: &Cluster, id: &ApplicationId, mut progress: v1::Progress) {
     // What has ended has had its last picture: history is not written again, and its token stays known to its processes.
-    if cluster.state().application(id).is_none_or(|app| app.state.is_final()) {
-        return;
-    }
+    let state = cluster.state();
+    let Some(app) = state.application(id).filter(|app| !app.state.is_final()) else { return };
     let bytes = progress.encoded_len();
+    progress::bound(&mut progress, now_ms());
+    let traffic = Traffic { shuffle_bytes: progress.shuffle_bytes, storage_bytes: progress.storage_bytes };
+    cluster.soft().set_traffic(id, app.driver_starts(), traffic);
     if bytes <= MAX_PROGRESS_BYTES {
-        progress::bound(&mut progress, now_ms());
         cluster.soft().set_progress(id, progress);
     } else {
         tracing::warn!(application = %id, bytes, "a progress report is too large to keep");
@@ -231,7 +256,11 @@ async fn hear(
                     ));
                 }
                 if let Some(app) = state.application(id) {
-                    propose(cluster, executor_commands(app, &wish, now_ms())).await?;
+                    let commands = [
+                        executor_commands(app, &wish, now_ms()),
+                        vacate_commands(&state, app, &wish.vacated),
+                    ];
+                    propose(cluster, commands.concat()).await?;
                 }
             }
             Some(Kind::Hello(_)) => return Err(Status::invalid_argument("hello is said once")),
@@ -247,13 +276,16 @@ async fn tell(
     id: &ApplicationId,
     sender: mpsc::Sender<Result<v1::DriverUpdate, Status>>,
 ) -> Result<(), Status> {
-    let mut published = cluster.published();
+    let mut bell = cluster.dispatch().driver_bell(id);
     let mut last = None;
     loop {
-        let now = published.borrow_and_update().clone();
+        bell.mark_unchanged();
+        let now = cluster.dispatch().published();
         cluster.leads(&now)?;
         let update = driver_update(cluster, &now.state, id);
-        let stop = update.stop;
+        let (stop, waits) =
+            (update.stop, now.state.application(id).is_some_and(|app| app.missing_executors() > 0));
+        drop(now);
         if last.as_ref() != Some(&update) {
             last = Some(update.clone());
             sender.send(Ok(update)).await.map_err(gone)?;
@@ -261,6 +293,9 @@ async fn tell(
         if stop {
             return Ok(());
         }
-        published.changed().await.map_err(|_| stopping())?;
+        tokio::select! {
+            changed = bell.changed() => changed.map_err(|_| stopping())?,
+            () = tokio::time::sleep(REASON_LOOK), if waits => {}
+        }
     }
 }

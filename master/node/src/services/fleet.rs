@@ -2,10 +2,9 @@
 
 use crate::audit::By;
 use crate::cluster::Cluster;
-use crate::{actions, queues};
-use firesteel_master_core::{ClusterState, Worker};
+use crate::{actions, billing, queues};
+use firesteel_master_core::Worker;
 use firesteel_proto::v1;
-use std::sync::Arc;
 use std::time::Instant;
 use tonic::{Request, Response, Status};
 
@@ -58,6 +57,20 @@ impl v1::fleet_server::Fleet for FleetService {
         Ok(Response::new(v1::RemoveQueueResponse {}))
     }
 
+    async fn get_prices(&self, _: Request<v1::GetPricesRequest>) -> Result<Response<v1::PriceList>, Status> {
+        self.cluster.read_barrier().await?;
+        Ok(Response::new(billing::prices(&self.cluster.state())))
+    }
+
+    async fn set_prices(
+        &self,
+        request: Request<v1::SetPricesRequest>,
+    ) -> Result<Response<v1::PriceList>, Status> {
+        let (by, request) = (By::of(&request), request.into_inner());
+        billing::set_prices(&self.cluster, &by.called(&request.user), &request.prices).await?;
+        Ok(Response::new(billing::prices(&self.cluster.state())))
+    }
+
     async fn get_handover(
         &self,
         request: Request<v1::GetHandoverRequest>,
@@ -80,10 +93,9 @@ impl v1::fleet_server::Fleet for FleetService {
 }
 
 /// How a worker stands.
-pub fn info(cluster: &Cluster, state: &Arc<ClusterState>, worker: &Worker) -> v1::WorkerInfo {
+pub fn info(cluster: &Cluster, worker: &Worker) -> v1::WorkerInfo {
     let signs = cluster.soft().worker(&worker.id).filter(|signs| signs.incarnation == worker.incarnation);
     let usage = signs.map(|signs| signs.usage).unwrap_or_default();
-    let tenants = cluster.shuffle_tenants(state);
     v1::WorkerInfo {
         id: worker.id.to_string(),
         status: v1::WorkerStatus::from(worker.status).into(),
@@ -95,12 +107,14 @@ pub fn info(cluster: &Cluster, state: &Arc<ClusterState>, worker: &Worker) -> v1
         capacity: Some(worker.capacity.into()),
         used: Some(worker.used.into()),
         processes: worker.live.iter().map(ToString::to_string).collect(),
-        shuffle_applications: tenants
-            .get(&worker.id)
-            .into_iter()
-            .flat_map(|t| t.keys())
+        shuffle_applications: cluster
+            .dispatch()
+            .of_worker(&worker.id)
+            .1
+            .keys()
             .map(ToString::to_string)
             .collect(),
+        equipment: (!worker.equipment.is_empty()).then(|| (&worker.equipment).into()),
         registered_ms: worker.registered_ms,
         status_changed_ms: worker.status_changed_ms,
         heartbeat_age_ms: signs

@@ -16,7 +16,8 @@ const TABLES_MAX: usize = 1000;
 /// Cuts times and counts to what can be. Fields are named one by one, so that a new one is not forgotten.
 pub fn bound(progress: &mut Progress, now_ms: u64) {
     let latest_ms = now_ms.saturating_add(AHEAD_MAX_MS);
-    let Progress { jobs, at_ms, notices, cached, console } = progress;
+    let Progress { jobs, at_ms, notices, cached, console, shuffle_bytes, storage_bytes } = progress;
+    cut(COUNT_MAX, [shuffle_bytes, storage_bytes]);
     cut(latest_ms, [at_ms]);
     notices.truncate(NOTICES_MAX);
     cached.truncate(TABLES_MAX);

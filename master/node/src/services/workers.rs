@@ -6,13 +6,13 @@ use crate::cluster::{Cluster, now_ms, rejected, status};
 use crate::peers::artifacts::obtain;
 use crate::reports::reconcile;
 use crate::soft::{Usage, WorkerSession};
+use firesteel_common::placement::Equipment;
 use firesteel_common::{
     AXES, ApplicationId, ApplicationSpec, ProcessId, Resources, Secret, WorkerId, WorkerStatus, is_host,
 };
-use firesteel_master_core::{ClusterState, Command, Launch, desired, is_drained};
+use firesteel_master_core::{ClusterState, Command, Launch, QUEUES_LEVEL, desired, is_drained};
 use firesteel_proto::{convert, v1};
-use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::Arc;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use tokio::sync::{mpsc, watch};
@@ -78,11 +78,15 @@ impl v1::workers_server::Workers for WorkersService {
         no_rival(&self.cluster, &worker).await?;
         let (id, incarnation) = (worker.id.clone(), worker.incarnation);
         // Before the registration is committed: the leader must not call it dead in between.
-        let session = Attached::new(&self.cluster, &id, incarnation);
-        if let Some(sandbox) = worker.sandbox.take() {
+        let sandbox = worker.sandbox.take();
+        let session = Attached::new(&self.cluster, worker);
+        if let Some(sandbox) = sandbox {
             self.cluster.soft().set_sandbox(&session.session, sandbox);
         }
-        self.cluster.change(worker.command()).await?.map_err(|why| rejected(&why))?;
+        self.cluster
+            .change(session.registration.command(&self.cluster.state()))
+            .await?
+            .map_err(|why| rejected(&why))?;
         tracing::info!(worker = %id, incarnation, "registered");
         let cluster = self.cluster.clone();
         Ok(Response::new(stream(&self.cluster, |sender| serve(cluster, session, inbound, sender))))
@@ -118,6 +122,7 @@ pub struct Registration {
     sandbox: Option<v1::Sandbox>,
     /// The axes that are at their best.
     axes: BTreeSet<String>,
+    equipment: Equipment,
 }
 
 impl Registration {
@@ -155,6 +160,7 @@ impl Registration {
         let axes = axes.map(|axis| axis.axis.clone()).filter(|axis| AXES.contains(&axis.as_str())).collect();
         Ok(Self {
             axes,
+            equipment: convert::equipment(wire.equipment.unwrap_or_default())?,
             id,
             incarnation: wire.incarnation,
             host: wire.host,
@@ -166,18 +172,32 @@ impl Registration {
         })
     }
 
-    fn command(self) -> Command {
+    fn command(&self, state: &ClusterState) -> Command {
         Command::RegisterWorker {
-            axes: self.axes,
-            id: self.id,
+            axes: self.axes.clone(),
+            equipment: if state.feature_level() >= QUEUES_LEVEL {
+                self.equipment.clone()
+            } else {
+                Equipment::default()
+            },
+            id: self.id.clone(),
             incarnation: self.incarnation,
-            host: self.host,
+            host: self.host.clone(),
             port: self.port,
             capacity: self.capacity,
-            version: self.version,
-            ui_url: self.ui_url,
+            version: self.version.clone(),
+            ui_url: self.ui_url.clone(),
             at_ms: now_ms(),
         }
+    }
+
+    /// The equipment that had to be left out before the cluster's feature level rose.
+    fn supplement(&self, state: &ClusterState) -> Option<Command> {
+        let known = state
+            .worker(&self.id)
+            .filter(|known| known.is_alive() && known.incarnation == self.incarnation)?;
+        (state.feature_level() >= QUEUES_LEVEL && known.equipment != self.equipment)
+            .then(|| self.command(state))
     }
 }
 
@@ -216,17 +236,17 @@ async fn no_rival(cluster: &Cluster, worker: &Registration) -> Result<(), Status
 /// While it lives, the worker counts as attached.
 struct Attached {
     cluster: Cluster,
-    id: WorkerId,
-    incarnation: u64,
+    registration: Registration,
     session: WorkerSession,
     /// The number of the newest report taken.
     heard: watch::Sender<u64>,
 }
 
 impl Attached {
-    fn new(cluster: &Cluster, id: &WorkerId, incarnation: u64) -> Self {
-        let session = cluster.soft().attach_worker(id, incarnation, Instant::now());
-        Self { cluster: cluster.clone(), id: id.clone(), incarnation, session, heard: watch::Sender::new(0) }
+    fn new(cluster: &Cluster, registration: Registration) -> Self {
+        let session =
+            cluster.soft().attach_worker(&registration.id, registration.incarnation, Instant::now());
+        Self { cluster: cluster.clone(), registration, session, heard: watch::Sender::new(0) }
     }
 }
 
@@ -242,14 +262,15 @@ async fn serve(
     inbound: Streaming<v1::WorkerMessage>,
     sender: mpsc::Sender<Result<v1::Assignment, Status>>,
 ) -> Result<(), Status> {
+    let id = &worker.registration.id;
     let end = tokio::select! {
         () = worker.session.replaced.cancelled() => Err(Status::aborted("the worker has attached anew")),
         end = hear(&cluster, &worker, inbound) => end,
-        end = tell(&cluster, &worker.id, worker.heard.subscribe(), sender) => end,
+        end = tell(&cluster, id, worker.heard.subscribe(), sender) => end,
     };
     match &end {
-        Ok(()) => tracing::info!(worker = %worker.id, "left"),
-        Err(error) => tracing::info!(worker = %worker.id, reason = error.message(), "detached"),
+        Ok(()) => tracing::info!(worker = %id, "left"),
+        Err(error) => tracing::info!(worker = %id, reason = error.message(), "detached"),
     }
     end
 }
@@ -260,6 +281,7 @@ async fn hear(
     worker: &Attached,
     mut inbound: Streaming<v1::WorkerMessage>,
 ) -> Result<(), Status> {
+    let (id, incarnation) = (&worker.registration.id, worker.registration.incarnation);
     while let Some(message) = inbound.message().await? {
         match message.kind {
             Some(Kind::Report(report)) => {
@@ -277,27 +299,25 @@ async fn hear(
                     worker.heard.send_replace(report.sequence);
                 }
                 let state = cluster.state();
-                let mut commands =
-                    reconcile(&state, &worker.id, worker.incarnation, report.processes, now_ms())?;
+                let mut commands = reconcile(&state, id, incarnation, report.processes, now_ms())?;
                 commands.extend(
-                    report.python.and_then(|told| {
-                        crate::reports::python(&state, &worker.id, worker.incarnation, &told)
-                    }),
+                    report.python.and_then(|told| crate::reports::python(&state, id, incarnation, &told)),
                 );
+                commands.extend(worker.registration.supplement(&state));
                 let outcomes = cluster.propose(commands).await.map_err(|e| cluster.propose_status(e))?;
                 for (index, outcome) in outcomes {
-                    tracing::debug!(worker = %worker.id, index, ?outcome, "a report");
+                    tracing::debug!(worker = %id, index, ?outcome, "a report");
                 }
             }
             Some(Kind::Leave(_)) => {
                 let command = Command::SetWorkerStatus {
-                    id: worker.id.clone(),
-                    incarnation: worker.incarnation,
+                    id: id.clone(),
+                    incarnation,
                     status: WorkerStatus::Left,
                     at_ms: now_ms(),
                 };
                 if let Err(why) = cluster.change(command).await? {
-                    tracing::debug!(worker = %worker.id, %why, "a goodbye");
+                    tracing::debug!(worker = %id, %why, "a goodbye");
                 }
                 return Ok(());
             }
@@ -322,7 +342,7 @@ async fn tell(
     mut heard: watch::Receiver<u64>,
     sender: mpsc::Sender<Result<v1::Assignment, Status>>,
 ) -> Result<(), Status> {
-    let mut published = cluster.published();
+    let mut bell = cluster.dispatch().worker_bell(id);
     let heartbeat = cluster.timing().heartbeat;
     let millis = |duration: Duration| u32::try_from(duration.as_millis()).unwrap_or(u32::MAX);
     let mut told_heard = 0;
@@ -330,7 +350,8 @@ async fn tell(
     beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut last = None;
     loop {
-        let now = published.borrow_and_update().clone();
+        bell.mark_unchanged();
+        let (now, tenants) = cluster.dispatch().of_worker(id);
         cluster.leads(&now)?;
         if cluster.members().borrow().voters.len() > 1 && !cluster.surely_leads() {
             // Cut off or held up: the worker shall look for the leader elsewhere while its lease lasts.
@@ -341,7 +362,7 @@ async fn tell(
             draining,
             is_drained(&now.state, id) && !crate::history::outputs::are_awaited(&now.state, id, now_ms()),
         );
-        let wanted = (now.epoch, desired(&now.state, id), tenants(cluster, &now.state, id), orders);
+        let wanted = (now.epoch, desired(&now.state, id), tenants, orders);
         let changed = last.as_ref() != Some(&wanted);
         if changed {
             told_heard = *heard.borrow_and_update();
@@ -360,8 +381,10 @@ async fn tell(
             sender.send(Ok(assignment)).await.map_err(gone)?;
             beat.reset();
         }
+        // Ten thousand streams would keep as many old states alive.
+        drop(now);
         tokio::select! {
-            changed = published.changed() => changed.map_err(|_| stopping())?,
+            changed = bell.changed() => changed.map_err(|_| stopping())?,
             _ = beat.tick() => last = None,
             // The first report gives the lease without which some processes do not start; later ones can wait for the beat.
             changed = heard.changed(), if told_heard == 0 => {
@@ -370,11 +393,6 @@ async fn tell(
             }
         }
     }
-}
-
-/// Whose map outputs the worker shall keep.
-fn tenants(cluster: &Cluster, state: &Arc<ClusterState>, id: &WorkerId) -> BTreeMap<ApplicationId, Secret> {
-    cluster.shuffle_tenants(state).get(id).cloned().unwrap_or_default()
 }
 
 fn tenant((id, token): (&ApplicationId, &Secret)) -> v1::ShuffleTenant {
@@ -392,5 +410,6 @@ fn launch(launch: &Launch) -> v1::Launch {
         grant_index: launch.grant_index,
         incarnation: launch.incarnation,
         ends_with_lease: launch.ends_with_lease,
+        units: convert::units(&launch.addresses),
     }
 }

@@ -10,15 +10,15 @@ use axum::response::Response;
 use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
 use firesteel_common::{ApplicationState, Resources};
-use firesteel_master_core::{UsageBy, usage};
+use firesteel_master_core::UsageBy;
 use firesteel_master_node::access::Access;
 use firesteel_master_node::actions;
 use firesteel_master_node::audit::By;
 use firesteel_master_node::cluster::{Cluster, find, now_ms};
 use firesteel_master_node::services::{UPLOAD_IDLE, worker_info};
-use firesteel_master_node::status::{application_status, with_consumption};
-use firesteel_master_node::{membership, peers};
-use firesteel_proto::{json as shape, v1};
+use firesteel_master_node::status::{application_status, detailed_status};
+use firesteel_master_node::{billing, membership, peers, queues, standing};
+use firesteel_proto::json as shape;
 use futures::StreamExt;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -44,6 +44,9 @@ pub fn routes() -> Router<WebContext> {
         .route("/applications/{id}/hold", post(hold))
         .route("/applications/{id}/resume", post(resume))
         .route("/usage", get(account))
+        .route("/queues", get(list_queues))
+        .route("/standing", get(list_standing))
+        .route("/demand", get(demand))
         // The store has its own limit.
         .route("/artifacts", post(upload).layer(DefaultBodyLimit::disable()))
         .fallback(unknown_path)
@@ -124,14 +127,14 @@ async fn masters(State(context): State<WebContext>) -> Answer {
 async fn workers(State(context): State<WebContext>) -> Answer {
     let cluster = cluster(&context)?;
     let state = cluster.state();
-    Ok(Json(state.workers().map(|worker| shape::worker(&worker_info(cluster, &state, worker))).collect()))
+    Ok(Json(state.workers().map(|worker| shape::worker(&worker_info(cluster, worker))).collect()))
 }
 
 async fn worker(State(context): State<WebContext>, Path(id): Path<String>) -> Answer {
     let cluster = cluster(&context)?;
     let state = cluster.state();
     let worker = actions::find_worker(&state, &id)?;
-    Ok(Json(shape::worker(&worker_info(cluster, &state, worker))))
+    Ok(Json(shape::worker(&worker_info(cluster, worker))))
 }
 
 #[derive(Deserialize)]
@@ -165,7 +168,7 @@ async fn application(State(context): State<WebContext>, Path(id): Path<String>) 
     let cluster = cluster(&context)?;
     let view = View::of(&context);
     let app = find(&view.published.state, &id)?;
-    let mut status = with_consumption(cluster, app, application_status(cluster, &view.published.state, app));
+    let mut status = detailed_status(cluster, &view.published.state, app);
     status.progress = view.progress(&app.id).as_deref().cloned();
     status.progress_error = view.progress_error(&app.id).map(|error| error.to_string()).unwrap_or_default();
     Ok(Json(shape::application(&status)))
@@ -229,6 +232,10 @@ async fn resume(
 #[derive(Deserialize)]
 struct AccountBy {
     by: Option<String>,
+    #[serde(default)]
+    from: String,
+    #[serde(default)]
+    to: String,
 }
 
 async fn account(State(context): State<WebContext>, Query(query): Query<AccountBy>) -> Answer {
@@ -242,16 +249,38 @@ async fn account(State(context): State<WebContext>, Query(query): Query<AccountB
             return Err(ApiError::bad_request(message, "by=user, by=application, by=queue or by=day"));
         }
     };
-    let rows = usage(&View::of(&context).published.state, by, now_ms()).into_iter().map(|row| {
-        shape::usage_row(&v1::UsageRow {
-            key: row.key,
-            name: row.name,
-            applications: row.applications,
-            core_seconds: row.spent.core_seconds(),
-            gib_seconds: row.spent.gib_seconds(),
-        })
+    let rows = billing::account(
+        &View::of(&context).published.state,
+        by,
+        &billing::period(&query.from, &query.to)?,
+        now_ms(),
+    );
+    Ok(Json(rows.iter().map(shape::usage_row).collect()))
+}
+
+async fn list_queues(view: View) -> Json<Value> {
+    Json(queues::list(&view.published.state).queues.iter().map(shape::queue).collect())
+}
+
+async fn list_standing(view: View) -> Json<Value> {
+    Json(standing::list(&view.published.state).standing.iter().map(shape::standing).collect())
+}
+
+/// For an autoscaler: what more workers would be used for, and which ones nobody would miss.
+async fn demand(State(context): State<WebContext>, view: View) -> Answer {
+    let (demand, dispatch) = (view.why().round().demand(), cluster(&context)?.dispatch());
+    let wanted = demand.iter().map(|(shape, count)| {
+        json!({"count": count, "cores": shape.cores, "memory_mib": shape.memory_mib, "labels": shape.labels, "resources": shape.resources})
     });
-    Ok(Json(rows.collect()))
+    let idle = view.published.state.workers().filter(|worker| {
+        worker.takes_work() && worker.live.is_empty() && dispatch.of_worker(&worker.id).1.is_empty()
+    });
+    Ok(Json(json!({
+        "wanted": wanted.collect::<Value>(),
+        "wanted_cores": demand.iter().map(|(shape, count)| u64::from(shape.cores) * count).sum::<u64>(),
+        "wanted_memory_mib": demand.iter().map(|(shape, count)| shape.memory_mib.saturating_mul(*count)).fold(0, u64::saturating_add),
+        "idle": idle.map(|worker| json!({"id": worker.id, "host": worker.host})).collect::<Value>(),
+    })))
 }
 
 /// The body is the file, whatever it is.

@@ -3,7 +3,6 @@
 use super::rows::{self, is_number};
 use crate::actions::failure;
 use crate::live::Slots;
-use crate::usage::csv_field;
 use crate::{Answer, View, logs};
 use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use axum::Extension;
@@ -11,6 +10,7 @@ use axum::body::Body;
 use axum::extract::Path;
 use axum::http::header;
 use axum::response::IntoResponse;
+use firesteel_proto::csv::field as csv_field;
 use firesteel_proto::progress::statement_number;
 use firesteel_proto::v1::ColumnDescription;
 use maud::html;

@@ -126,7 +126,7 @@ fn course(view: &View, app: &Application, progress: &Progress) -> Markup {
     let is_over = app.state.is_final();
     let begun: Vec<_> = progress.jobs.iter().filter(|job| job.started_ms > 0).collect();
     html! {
-        @if let Some(why) = view.why().get(&app.id).filter(|_| !is_over) { section.card.why-panel { h2 { "Why it waits" } p { (why.text) } } }
+        @if let Some(why) = view.why().explain(&app.id).filter(|_| !is_over) { section.card.why-panel { h2 { "Why it waits" } p { (why.text) } } }
         @if !app.message.is_empty() { (ending(app, progress)) }
         @for notice in &progress.notices { p.notice { (notice) } }
         @if !begun.is_empty() {

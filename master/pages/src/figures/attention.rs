@@ -1,10 +1,9 @@
 //! What an operator can act on. A failed application is its user's affair.
 
 use firesteel_common::WorkerStatus;
-use firesteel_master_core::{ClusterState, Explanation, Obstacle};
+use firesteel_master_core::{ClusterState, Reason, Reasons};
 use firesteel_master_node::consensus::MembersView;
 use firesteel_master_node::membership::alive;
-use std::collections::BTreeMap;
 use std::time::Instant;
 
 /// What has ended longer ago is history.
@@ -23,7 +22,7 @@ pub struct Item {
 
 pub fn attention(
     state: &ClusterState,
-    why: &BTreeMap<firesteel_common::ApplicationId, Explanation>,
+    why: &Reasons<'_>,
     members: &MembersView,
     now: Instant,
     now_ms: u64,
@@ -58,14 +57,9 @@ pub fn attention(
     }
     for app in state.active() {
         let href = format!("/app/{}", app.id);
-        if let Some(why) = why.get(&app.id) {
-            let never = !why.workers.is_empty()
-                && why.workers.values().all(|o| {
-                    matches!(o, Obstacle::TooSmall { .. } | Obstacle::LacksIsolation | Obstacle::LacksPython)
-                });
-            if never {
-                note(true, format!("{} can run on none of the workers", app.id), href.clone());
-            }
+        if why.reason(&app.id) == Some(Reason::TooLarge) && state.workers().any(|worker| worker.takes_work())
+        {
+            note(true, format!("{} can run on none of the workers", app.id), href.clone());
         }
         if app.quick_ends >= QUICK_ENDS_MIN {
             note(
@@ -77,6 +71,15 @@ pub fn attention(
         if app.driver_failures > 0 {
             note(false, format!("the driver of {} has been started again", app.id), href);
         }
+    }
+    for standing in
+        state.standing().filter(|standing| standing.due_ms.is_some() && !standing.missed.is_empty())
+    {
+        note(
+            false,
+            format!("{} has missed a run: {}", standing.spec.name, standing.missed),
+            "/queues".into(),
+        );
     }
     items.sort_by_key(|item| !item.urgent);
     items

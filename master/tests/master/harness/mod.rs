@@ -412,7 +412,8 @@ impl FakeDriver {
 
     /// Says how many executors it can use, and which it gives back.
     pub async fn wish(&self, maximum: Option<u32>, released: &[u32]) {
-        let wish = v1::ExecutorWish { maximum, minimum: None, released: released.to_vec() };
+        let wish =
+            v1::ExecutorWish { maximum, minimum: None, released: released.to_vec(), vacated: Vec::new() };
         self.say(v1::driver_message::Kind::Executors(wish)).await;
     }
 
@@ -488,6 +489,7 @@ impl FakeWorker {
             ui_url: String::new(),
             sandbox,
             epoch: 0,
+            equipment: None,
         };
         Self::register(master, register).await
     }

@@ -90,6 +90,7 @@ fn work(tasks: u32) -> Progress {
         notices: vec!["out of reach".into()],
         cached: Vec::new(),
         console: None,
+        ..Default::default()
     }
 }
 

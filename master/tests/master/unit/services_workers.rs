@@ -23,6 +23,7 @@ fn wire() -> v1::RegisterWorker {
         ui_url: "http://127.0.0.1:8081".into(),
         sandbox: None,
         epoch: 0,
+        equipment: None,
     }
 }
 

@@ -21,6 +21,7 @@ impl Told {
     fn new() -> Self {
         let mut told = Self { state: Arc::default(), index: 0, now_ms: 1_795_247_100_000 };
         told.after(|at_ms| Command::RegisterWorker {
+            equipment: Default::default(),
             id: worker(),
             incarnation: 1,
             host: "h".into(),

@@ -2,11 +2,11 @@ use crate::small_cluster::{SmallCluster, spec};
 use firesteel_common::{ExecutorId, ExecutorState, ProcessEnd, ProcessId, Resources, WorkerStatus};
 use firesteel_master::consensus::MembersView;
 use firesteel_master::web::figures::attention::*;
-use firesteel_master_core::{ClusterState, Command, Outcome, apply, waiting};
+use firesteel_master_core::{ClusterState, Command, Outcome, Reasons, apply};
 use std::time::Instant;
 
 fn items(state: &ClusterState, now_ms: u64) -> Vec<Item> {
-    attention(state, &waiting(state, now_ms), &MembersView::default(), Instant::now(), now_ms)
+    attention(state, &Reasons::of(state, now_ms), &MembersView::default(), Instant::now(), now_ms)
 }
 
 #[test]
@@ -14,6 +14,7 @@ fn lost_workers_are_urgent_for_an_hour_and_drained_ones_are_not() {
     let mut state = ClusterState::default();
     for (n, name) in ["worker-1", "worker-2"].into_iter().enumerate() {
         let register = Command::RegisterWorker {
+            equipment: Default::default(),
             id: name.parse().unwrap(),
             incarnation: 1,
             host: "h".into(),

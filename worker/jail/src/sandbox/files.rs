@@ -24,6 +24,8 @@ pub struct FileRules {
     pub own: Vec<PathBuf>,
     /// Readable although it is in the worker's directory: unpacked archives.
     pub lent: Vec<PathBuf>,
+    /// Of the custom resources that it was granted: files below /dev, without links.
+    pub devices: BTreeSet<PathBuf>,
     /// The program, and whatever else has to be readable.
     pub readable: Vec<PathBuf>,
     /// Never writable, unless a data directory is inside: where the worker's own programs are, and what else is started by others.
@@ -285,7 +287,7 @@ impl FileRules {
         }
         let devices = DEVICES.iter().chain(PRIVATE_DEVICES.iter().filter(|_| mounted)).map(PathBuf::from);
         let tmp = Some(PathBuf::from("/tmp")).filter(|_| mounted && self.private_tmp());
-        let own = self.own.iter().cloned();
+        let own = self.own.iter().chain(&self.devices).cloned();
         grants.write.extend(devices.chain(tmp).chain(own).filter_map(|path| (look.real)(&path)));
         grants.read.extend(self.readable.iter().chain(&self.lent).filter_map(|path| (look.real)(path)));
         grants.read.extend(grants.write.iter().cloned());
@@ -396,6 +398,7 @@ mod tests {
     fn rules(data_dirs: Option<&[&str]>) -> FileRules {
         FileRules {
             lent: Vec::new(),
+            devices: BTreeSet::new(),
             work_dir: Some("/home/worker/w".into()),
             own: vec!["/home/worker/w/work/app-1/executor-1".into()],
             readable: vec!["/home/worker/bin/engine".into(), "/home/gone/ca.pem".into()],

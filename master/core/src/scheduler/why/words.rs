@@ -45,6 +45,27 @@ pub(super) fn counts(workers: &BTreeMap<WorkerId, Obstacle>) -> String {
     if bare > 0 {
         parts.push(many(bare, "lacks PySpark", "lack PySpark"));
     }
+    let unlabelled = count(|o| *o == Obstacle::LacksLabels);
+    if unlabelled > 0 {
+        parts.push(many(unlabelled, "lacks the labels", "lack the labels"));
+    }
+    let mut lacking: BTreeMap<&str, usize> = BTreeMap::new();
+    for obstacle in workers.values() {
+        if let Obstacle::LacksResource(name) = obstacle {
+            *lacking.entry(name).or_default() += 1;
+        }
+    }
+    parts.extend(lacking.into_iter().map(|(name, n)| format!("{} {name}", many(n, "lacks", "lack"))));
+    if let Some(id) =
+        workers.values().find_map(|o| if let Obstacle::KeptApart(id) = o { Some(id) } else { None })
+    {
+        let n = count(|o| matches!(o, Obstacle::KeptApart(_)));
+        parts.push(format!("{} an application that it stays apart from ({id})", many(n, "runs", "run")));
+    }
+    let enough = count(|o| *o == Obstacle::HasEnough);
+    if enough > 0 {
+        parts.push(format!("{} as many of its executors as one may have", many(enough, "has", "have")));
+    }
     let lax = count(|o| *o == Obstacle::LacksIsolation);
     if lax > 0 {
         parts.push(many(lax, "does not isolate as demanded", "do not isolate as demanded"));

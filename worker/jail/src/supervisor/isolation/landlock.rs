@@ -67,7 +67,8 @@ fn build(
     }
     // Writable paths are readable, too.
     let read = grants.read.difference(&grants.write).map(|path| (path, AccessFs::from_read(NEWEST)));
-    for (path, access) in read.chain(grants.write.iter().map(|path| (path, write))) {
+    let devices = sandbox.files.devices.iter().map(|path| (path, AccessFs::IoctlDev.into()));
+    for (path, access) in read.chain(grants.write.iter().map(|path| (path, write)).chain(devices)) {
         if let Some((fd, access)) = open(path, access) {
             ruleset = ruleset.add_rule(PathBeneath::new(fd, access))?;
         }

@@ -67,7 +67,7 @@ pub fn isolate(plan: &Plan<'_>) -> Result<(), String> {
         make_own_dir(&tmp, plan.run_as)?;
         kept.push((PathBuf::from("/tmp"), copy(&tmp)?));
     }
-    let devices = copy_devices()?;
+    let devices = copy_devices(&plan.rules.devices)?;
     // Each path is looked up once: mounts move no links, and what they cover is left out below.
     let known = RefCell::new(HashMap::new());
     let real = |path: &Path| -> Option<PathBuf> {
@@ -94,15 +94,7 @@ pub fn isolate(plan: &Plan<'_>) -> Result<(), String> {
     let covered = plan.rules.covered(look);
     if let Some(covered) = &covered {
         tmpfs(covered, quiet, "mode=0755,size=1m,nr_inodes=1k")?;
-        // A payload of any user has to get through these directories.
-        let mask = rustix::process::umask(Mode::WGRP | Mode::WOTH);
-        let made = kept.iter().filter(|(path, _)| path.starts_with(covered)).try_for_each(|(path, _)| {
-            std::fs::create_dir_all(path).map_err(|error| {
-                format!("cannot make {} in the picture: {}", path.display(), in_words(&error))
-            })
-        });
-        rustix::process::umask(mask);
-        made?;
+        kept.iter().filter(|(path, _)| path.starts_with(covered)).try_for_each(|(path, _)| make_way(path))?;
     }
     for (path, tree) in kept {
         err("mount", &path, move_mount(&tree, &path))?;
@@ -119,13 +111,22 @@ pub fn isolate(plan: &Plan<'_>) -> Result<(), String> {
     err("enter", plan.scratch, rustix::process::chdir(plan.scratch))
 }
 
+/// Makes directories that a payload of any user gets through.
+fn make_way(path: &Path) -> Result<(), String> {
+    let mask = rustix::process::umask(Mode::WGRP | Mode::WOTH);
+    let made = std::fs::create_dir_all(path);
+    rustix::process::umask(mask);
+    made.map_err(|error| format!("cannot make {} in the picture: {}", path.display(), in_words(&error)))
+}
+
 /// Makes a mount point of its own of a place, with all that is mounted below.
 fn bind(path: &Path) -> Result<(), String> {
     err("bind", path, mount(Some(path), path, None, libc::MS_BIND | libc::MS_REC, None))
 }
 
-fn copy_devices() -> Result<Vec<(PathBuf, OwnedFd)>, String> {
-    let devices = DEVICES.iter().map(PathBuf::from).filter(|path| path.exists());
+fn copy_devices(granted: &BTreeSet<PathBuf>) -> Result<Vec<(PathBuf, OwnedFd)>, String> {
+    let devices: BTreeSet<_> = DEVICES.iter().map(PathBuf::from).chain(granted.iter().cloned()).collect();
+    let devices = devices.into_iter().filter(|path| path.exists());
     devices.map(|path| copy(&path).map(|tree| (path, tree))).collect()
 }
 
@@ -133,8 +134,13 @@ fn copy_devices() -> Result<Vec<(PathBuf, OwnedFd)>, String> {
 fn private_devices(devices: Vec<(PathBuf, OwnedFd)>, shm_bytes: u64) -> Result<(), String> {
     let (dev, shm, pts) = (Path::new("/dev"), Path::new("/dev/shm"), Path::new("/dev/pts"));
     let has_terminals = pts.is_dir();
-    tmpfs(dev, libc::MS_NOSUID | libc::MS_NOEXEC, "mode=0755,size=64k,nr_inodes=64")?;
+    tmpfs(
+        dev,
+        libc::MS_NOSUID | libc::MS_NOEXEC,
+        &format!("mode=0755,size=64k,nr_inodes={}", 64 + 4 * devices.len()),
+    )?;
     for (path, tree) in devices {
+        make_way(path.parent().unwrap_or(dev))?;
         let flags = OFlags::CREATE | OFlags::WRONLY | OFlags::CLOEXEC;
         drop(err("make", &path, rustix::fs::open(&path, flags, Mode::empty()))?);
         err("mount", &path, move_mount(&tree, &path))?;

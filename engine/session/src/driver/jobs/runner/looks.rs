@@ -160,7 +160,11 @@ impl Runner {
 
     pub(super) fn executor_up(&mut self, executor: &Executor) {
         let worker = WorkerKey::from(executor.worker.as_str());
-        let slots = executor.resources.cores.max(1);
+        let slots = if self.allocating.retiring.contains(&executor.number) {
+            0
+        } else {
+            executor.resources.cores.max(1)
+        };
         self.tell(Event::ExecutorUp { executor: ExecutorId(executor.number), worker, slots });
     }
 }

@@ -1,5 +1,6 @@
 //! Carries out what the scheduler decides. One task owns it; everything else talks to it in messages.
 
+mod allocation;
 mod job;
 mod launches;
 mod looks;
@@ -7,6 +8,7 @@ mod outputs;
 
 pub use job::Job;
 
+use crate::driver::Attached;
 use crate::driver::fleet::Executor;
 use crate::driver::jobs::attempts::Outcome;
 use crate::driver::jobs::graph::Graph;
@@ -19,6 +21,7 @@ use crate::driver::reach::Reach;
 use crate::settings::{Compression, Settings};
 use crate::sql::script::summary;
 use crate::transport::ApplicationChannels;
+use allocation::Allocating;
 use firesteel_common::ApplicationId;
 use firesteel_engine_core::{
     Action, AttemptId, Event, ExecutorId, Failure, JobId, JobSpec, Policy, Scheduler, TaskId,
@@ -74,6 +77,8 @@ pub enum Command {
     Fleet {
         hosts: BTreeMap<String, String>,
     },
+    /// A query has begun, which may need executors.
+    Allocate,
     /// Which statement a job belongs to, for progress.
     Watch {
         job: JobId,
@@ -108,7 +113,7 @@ impl Jobs {
         application: ApplicationId,
         policy: Policy,
         channels: ApplicationChannels,
-        board: ProgressBoard,
+        attached: Attached,
         settings: &Settings,
         reach: Reach,
     ) -> Self {
@@ -118,7 +123,8 @@ impl Jobs {
             scheduler: Scheduler::new(policy),
             epoch: Instant::now(),
             channels,
-            board,
+            board: attached.board.clone(),
+            allocating: Allocating::new(attached, settings.allocation),
             inline_bytes_max: settings.inline_bytes_max,
             jobs: HashMap::new(),
             executors: BTreeMap::new(),
@@ -149,6 +155,7 @@ impl Jobs {
 struct Runner {
     application: ApplicationId,
     scheduler: Scheduler,
+    allocating: Allocating,
     epoch: Instant,
     channels: ApplicationChannels,
     board: ProgressBoard,
@@ -175,6 +182,8 @@ impl Runner {
     async fn run(mut self, mut inbox: mpsc::UnboundedReceiver<Command>) {
         let mut pictures = tokio::time::interval(PICTURE_INTERVAL);
         pictures.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut looks = tokio::time::interval(allocation::LOOK);
+        looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             let wakeup = self.scheduler.next_wakeup().map(|at| self.epoch + at);
             let tick = async {
@@ -189,6 +198,7 @@ impl Runner {
                     None => return,
                 },
                 () = tick => self.tell(Event::Tick),
+                _ = looks.tick(), if self.allocating.is_pending => self.allocate(),
                 _ = pictures.tick(), if self.jobs.values().any(|job| job.changed) => self.take_pictures(),
             }
         }
@@ -208,7 +218,10 @@ impl Runner {
             Command::Keep { job, kept } => {
                 let _ = kept.send(self.keep(job));
             }
-            Command::Forget { query } => self.forget(query),
+            Command::Forget { query } => {
+                self.allocating.kept_on.remove(&query);
+                self.forget(query);
+            }
             Command::Watch { job, statement } => {
                 let placeholder =
                     || Job::new(Graph::default(), HashMap::new(), watch::Sender::new(News::default()));
@@ -218,6 +231,7 @@ impl Runner {
                 self.show(job);
                 self.tell(Event::Release { job });
                 self.jobs.remove(&job);
+                self.allocating.ran_on.remove(&job);
                 if let Some(done) = done {
                     let _ = done.send(());
                 }
@@ -229,7 +243,11 @@ impl Runner {
             Command::ResultLost { attempt, message, is_there } => {
                 self.look_at_host(Unread { attempt, message, reader: Reader::Driver(is_there) });
             }
-            Command::Fleet { hosts } => self.fleet(hosts),
+            Command::Fleet { hosts } => {
+                self.fleet(hosts);
+                self.allocate();
+            }
+            Command::Allocate => self.allocate(),
             Command::Ended { attempt, executor, outcome } => self.ended(attempt, executor, outcome),
             Command::Probed { executor, alive } => {
                 let waiting = self.probes.remove(&executor).unwrap_or_default();
@@ -266,6 +284,9 @@ impl Runner {
     fn act(&mut self, action: Action) {
         match action {
             Action::Launch { attempt, executor, hints } => {
+                if let Some(executor) = self.executors.get(&executor.0) {
+                    self.allocating.note_launch(attempt.task.job, executor);
+                }
                 self.launch(attempt, executor, hints);
             }
             Action::Cancel { attempt, why, .. } => {

@@ -74,6 +74,9 @@ impl Runner {
             }
         }
         job.not_kept = Some(not_kept);
+        self.allocating
+            .kept_on
+            .insert(job.graph.query, kept.iter().map(|output| output.worker.clone()).collect());
         Some(kept)
     }
 

@@ -1,0 +1,123 @@
+//! Gives executors back and asks for more. The runner does it, because it alone launches tasks: what it finds idle stays so.
+
+use super::Runner;
+use crate::driver::Attached;
+use crate::driver::allocator::{Allocator, Load};
+use crate::driver::fleet::Executor;
+use firesteel_common::ExecutorState;
+use firesteel_common::allocation::Allocation;
+use firesteel_engine_core::{Event, ExecutorId, JobId};
+use std::collections::{BTreeSet, HashMap};
+use std::time::{Duration, Instant};
+
+pub(super) const LOOK: Duration = Duration::from_millis(50);
+
+pub(super) struct Allocating {
+    attached: Attached,
+    rules: Option<Allocation>,
+    /// Made when the master has said how many the application was submitted for.
+    allocator: Option<Allocator>,
+    /// Something may have to be given back, or asked for, as time passes.
+    pub is_pending: bool,
+    /// Executors with notice that get no new tasks.
+    pub retiring: BTreeSet<u32>,
+    /// Executors that were given a task since the last look.
+    launched: BTreeSet<u32>,
+    /// The workers that may have outputs of each job, and of each cached table.
+    pub ran_on: HashMap<JobId, BTreeSet<String>>,
+    pub kept_on: HashMap<u128, BTreeSet<String>>,
+}
+
+impl Allocating {
+    pub fn new(attached: Attached, rules: Option<Allocation>) -> Self {
+        let (retiring, launched, ran_on, kept_on) = Default::default();
+        Self { attached, rules, allocator: None, is_pending: false, retiring, launched, ran_on, kept_on }
+    }
+
+    pub fn note_launch(&mut self, job: JobId, executor: &Executor) {
+        self.launched.insert(executor.number);
+        self.ran_on.entry(job).or_default().insert(executor.worker.clone());
+    }
+
+    /// The workers that are being drained and have nothing that is needed.
+    fn vacated(&self) -> Vec<String> {
+        let view = self.attached.view.borrow();
+        let is_needed = |worker: &String| {
+            view.executors
+                .iter()
+                .flatten()
+                .any(|executor| executor.worker == *worker && !executor.state.is_final())
+                || self.ran_on.values().chain(self.kept_on.values()).any(|workers| workers.contains(worker))
+        };
+        view.draining.iter().filter(|worker| !is_needed(worker)).cloned().collect()
+    }
+}
+
+impl Runner {
+    pub(super) fn allocate(&mut self) {
+        let (is_elastic, target, has_drains) = {
+            let view = self.allocating.attached.view.borrow();
+            (view.is_elastic, view.target, !view.draining.is_empty())
+        };
+        if !is_elastic {
+            return;
+        }
+        self.retire();
+        let (running, waiting) = self.scheduler.running_and_waiting();
+        let (now, own) = (Instant::now(), &mut self.allocating);
+        // No query pins an executor between the look and the release.
+        let mut fleet = self.reach.fleet();
+        let (has_queries, mut used) = fleet.take_activity();
+        used.append(&mut own.launched);
+        let is_busy = |number: u32| used.contains(&number) || self.scheduler.is_busy(ExecutorId(number));
+        let mut released: Vec<u32> =
+            own.retiring.iter().copied().filter(|number| !is_busy(*number)).collect();
+        let mut has_more_than_least = false;
+        if let Some(rules) = own.rules {
+            let slots = fleet.live().map(|executor| executor.resources.cores).max().unwrap_or(1).max(1);
+            let needed = (running + waiting).div_ceil(slots.into()).try_into().unwrap_or(u32::MAX);
+            let staying = fleet.live().filter(|executor| !executor.has_notice);
+            let executors =
+                staying.map(|e| (e.number, is_busy(e.number) || e.state != ExecutorState::Running)).collect();
+            let allocator = own.allocator.get_or_insert_with(|| Allocator::new(rules, target, now));
+            released.extend(allocator.look(&Load { has_queries, waiting, needed, executors }, now));
+            if allocator.wanted() == 0 {
+                released.extend(
+                    fleet.live().filter(|executor| executor.has_notice).map(|executor| executor.number),
+                );
+            }
+            has_more_than_least = has_queries || allocator.wanted() > rules.min;
+        }
+        fleet.release(&released, now);
+        drop(fleet);
+        own.is_pending = has_more_than_least || has_drains || !own.retiring.is_empty();
+        let (wanted, vacated) = (own.allocator.as_ref().map(Allocator::wanted), own.vacated());
+        own.attached.wish(|wish| {
+            wish.maximum = wanted.or(wish.maximum);
+            wish.released.extend(&released);
+            wish.vacated = vacated;
+        });
+        for number in released {
+            self.executors.remove(&number);
+            self.tell(Event::ExecutorLost {
+                executor: ExecutorId(number),
+                reason: "it was given back".to_owned(),
+            });
+        }
+    }
+
+    /// Takes the slots from executors with notice while others run, and gives them back when none does.
+    fn retire(&mut self) {
+        let retiring: BTreeSet<u32> = {
+            let fleet = self.reach.fleet();
+            let offered: BTreeSet<u32> = fleet.offered().map(|executor| executor.number).collect();
+            fleet.live().filter(|e| e.has_notice && !offered.contains(&e.number)).map(|e| e.number).collect()
+        };
+        let before = std::mem::replace(&mut self.allocating.retiring, retiring.clone());
+        for number in before.symmetric_difference(&retiring) {
+            if let Some(executor) = self.executors.get(number).cloned() {
+                self.executor_up(&executor);
+            }
+        }
+    }
+}
