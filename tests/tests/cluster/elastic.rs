@@ -1,12 +1,12 @@
-//! An application that needs less for a while: it gives back an executor that idles, another runs on it, and later it gets a new one.
-//! The driver is this test.
+//! Applications whose executors come and go with their work.
 
 use firesteel_proto::channel::Channel;
 use firesteel_proto::v1::driver_message::Kind;
 use firesteel_proto::v1::{self, client_client::ClientClient, drivers_client::DriversClient};
 use firesteel_tests::cluster::{Cluster, Started, executor_number};
+use firesteel_tests::hold;
 use firesteel_tests::procs::wait_for;
-use firesteel_tests::status::{named_application, status};
+use firesteel_tests::status::{ask, items, named_application, stages, status};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -14,6 +14,7 @@ use tokio_stream::wrappers::ReceiverStream;
 
 const LIMIT: Duration = Duration::from_secs(60);
 
+/// The test itself as a driver.
 struct Driver {
     application: v1::SubmitApplicationResponse,
     messages: mpsc::Sender<v1::DriverMessage>,
@@ -117,4 +118,95 @@ fn an_executor_that_is_given_back_serves_another_application() {
     runtime.block_on(driver.has(&[0, 2]));
     runtime.block_on(driver.finish());
     cluster.assert_clean();
+}
+
+/// Many map tasks that stand still by the first signals, then one reduce task that does by the second.
+fn two_waves(cluster: &Cluster, flags: &str) -> (Started, [std::path::PathBuf; 2]) {
+    let table = cluster.script("ones.csv", &format!("v\n{}", "1\n".repeat(60_000)));
+    let signals = ["map", "reduce"].map(|name| hold::signals(cluster, name));
+    let [table, map, reduce] = [&table, &signals[0], &signals[1]].map(|path| path.display());
+    let sql = format!(
+        "SELECT test_hold(n, 60000, '{reduce}') AS n FROM (SELECT v, count(*) AS n FROM '{table}' WHERE test_hold(v, 1, '{map}') > 0 GROUP BY v)"
+    );
+    let mut submit = cluster.submit(flags.split(' ').chain(["--name", "waves", "-o", "csv"]));
+    for setting in
+        ["test.functions=true", "staged.bytesPerTask=10k", "execution.mode=staged", "shuffle.inlineSize=0"]
+    {
+        submit.args(["--conf", &format!("firesteel.{setting}")]);
+    }
+    (Started::of(submit.args(["-e", &sql])), signals)
+}
+
+fn finish_without_a_repetition(cluster: &Cluster, waves: Started) -> serde_json::Value {
+    let run = waves.finish();
+    assert_eq!((run.code, &*run.stdout), (0, "n\n60000\n"), "{}", run.stderr);
+    let status = named_application(cluster, "waves");
+    assert!(stages(&status).count() >= 2 && stages(&status).all(|stage| stage["again"] == 0), "{status}");
+    status
+}
+
+#[test]
+fn a_bursty_application_grows_and_shrinks_computes_nothing_twice_and_is_billed() {
+    let cluster = Cluster::start(3, 1);
+    assert_eq!(cluster.run(["prices", "currency=EUR", "core-hour=3600"]).code, 0);
+    let flags = "-c spark.dynamicAllocation.enabled=true -c spark.dynamicAllocation.schedulerBacklogTimeout=100ms -c spark.dynamicAllocation.executorIdleTimeout=1s";
+    let (waves, [map, reduce]) = two_waves(&cluster, flags);
+    hold::wait(&cluster, &map, 3);
+    wait_for("a demand for more", LIMIT, || {
+        let demand = cluster.get(&cluster.ui(), "/api/firesteel/v1/demand")?;
+        if demand.contains("\"count\":") { Ok(()) } else { Err(demand) }
+    });
+    hold::go(&map);
+    hold::wait(&cluster, &reduce, 1);
+    wait_for("one executor left", LIMIT, || {
+        let status = named_application(&cluster, "waves");
+        let live = items(&status, "executors").filter(|executor| executor["ended_ms"].is_null()).count();
+        if live == 1 && status["executor_target"] == 1 { Ok(()) } else { Err(status.to_string()) }
+    });
+    hold::go(&reduce);
+    let status = finish_without_a_repetition(&cluster, waves);
+    let ms = |executor: &serde_json::Value| {
+        executor["ended_ms"].as_f64().unwrap() - executor["granted_ms"].as_f64().unwrap()
+    };
+    let (held, bill) =
+        (items(&status, "executors").map(ms).sum::<f64>() / 1000.0, &ask(&cluster, &["usage"])[0]);
+    assert!(
+        ["core_seconds", "cost"].iter().all(|key| (bill[key].as_f64().unwrap() - held).abs() < 1e-6),
+        "{held} {bill}"
+    );
+    assert!(
+        bill["shuffle_bytes"].as_u64() > Some(0) && bill["storage_bytes"].as_u64() >= Some(120_000),
+        "{bill}"
+    );
+    assert_eq!(ask(&cluster, &["usage", "--to", "2001-01-01"]), serde_json::json!([]));
+    cluster.assert_clean();
+}
+
+#[test]
+fn a_drain_moves_executors_away_while_the_query_runs() {
+    let mut cluster = Cluster::start(1, 2);
+    let (waves, [map, reduce]) = two_waves(&cluster, "--num-executors 2");
+    hold::wait(&cluster, &map, 2);
+    cluster.add_worker();
+    assert_eq!(
+        cluster.run(["workers", "drain", &cluster.workers[0].ready_text("worker_id"), "--detach"]).code,
+        0
+    );
+    let count = |wanted: usize, of: &dyn Fn(&serde_json::Value) -> bool| {
+        wait_for("executors that have moved", LIMIT, || {
+            let status = named_application(&cluster, "waves");
+            if items(&status, "executors").filter(|executor| of(executor)).count() >= wanted {
+                Ok(())
+            } else {
+                Err(status.to_string())
+            }
+        })
+    };
+    count(4, &|executor| executor["state"] == "RUNNING");
+    hold::go(&map);
+    // The driver may have heard of the others too late for the task that stands still.
+    count(1, &|executor| executor["message"] == "has left its worker, which is being drained");
+    hold::go(&reduce);
+    finish_without_a_repetition(&cluster, waves);
+    assert_eq!(cluster.workers[0].wait().code(), Some(0));
 }

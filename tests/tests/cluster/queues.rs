@@ -2,7 +2,16 @@
 
 use firesteel_tests::cluster::{Cluster, Started};
 use firesteel_tests::hold;
+use firesteel_tests::procs::wait_for;
 use firesteel_tests::status::{ask, items, named_application};
+use std::os::unix::fs::PermissionsExt;
+use std::time::Duration;
+
+fn program(cluster: &Cluster, name: &str, text: &str) -> String {
+    let path = cluster.script(name, &format!("#!/bin/sh\n{text}\n"));
+    std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
+    path.display().to_string()
+}
 
 #[test]
 fn a_guarantee_is_taken_from_a_query_that_floods_the_cluster_and_both_get_their_rows() {
@@ -77,4 +86,91 @@ fn queues_outlive_the_master_and_their_refusals_reach_the_terminal() {
         let run = cluster.run(command.split(' '));
         assert!(run.code == code && run.stderr.contains(words), "{command}: {} {}", run.code, run.stderr);
     }
+}
+
+#[test]
+fn a_file_makes_the_first_queues_and_the_page_changes_them() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, "etl weight=2\n").unwrap();
+    let mut cluster =
+        Cluster::start_replicated_with(1, 0, 1, &["--queues-file", file.path().to_str().unwrap()]);
+    let etl = |cluster: &Cluster| ask(cluster, &["queues"])[1]["settings"].clone();
+    wait_for("the file's queue", Duration::from_secs(60), || {
+        if etl(&cluster)["weight"] == "2" { Ok(()) } else { Err(cluster.logs()) }
+    });
+    assert!(
+        cluster.get(&cluster.ui(), "/queues/edit?name=etl").unwrap().contains("name=\"weight\" value=\"2\"")
+    );
+    let refused = cluster.send_form(&cluster.ui(), "/queues/edit", "name=etl&weight=%3Cb%3E").unwrap();
+    assert!(refused.contains("from 1 to 1000") && refused.contains("value=\"&lt;b&gt;\""), "{refused}");
+    cluster.send_form(&cluster.ui(), "/queues/edit", "name=etl&weight=&max-cores=3").unwrap();
+    cluster.restart_master();
+    assert_eq!(etl(&cluster), serde_json::json!({"max-cores": "3"}));
+    cluster.send_form(&cluster.ui(), "/queues/edit", "name=etl&remove=").unwrap();
+    assert!(etl(&cluster).is_null());
+}
+
+#[test]
+fn a_program_gets_its_labels_and_its_unit_of_a_custom_resource() {
+    let mut cluster = Cluster::start(1, 1);
+    let discovery = program(&cluster, "gpus.sh", r#"echo '{"name": "gpu", "addresses": ["7"]}'"#);
+    cluster.worker_args =
+        ["--label", "zone=a,ssd", "--resource", &format!("gpu={discovery}")].map(str::to_owned).to_vec();
+    cluster.add_worker();
+    let job = program(&cluster, "job.sh", "echo \"gpu $FIRESTEEL_RESOURCE_GPU\"");
+    let run = |more: &str| cluster.run(more.split(' ').chain(["--deploy-mode", "cluster", &job]));
+    assert_eq!(run("-c spark.driver.resource.gpu.amount=1").stdout, "gpu 7\n");
+    assert_eq!(run("-c firesteel.placement.labels=zone=a,ssd").stdout, "gpu \n");
+    assert_eq!(
+        named_application(&cluster, "job.sh")["driver_worker"],
+        *cluster.workers[1].ready_text("worker_id")
+    );
+    for (setting, words) in [
+        ("firesteel.placement.labels=zone=b", "No worker has the labels zone=b"),
+        ("spark.driver.resource.gpu.amount=2", "No worker has 2 gpu"),
+    ] {
+        let run = run(&format!("--dry-run -c {setting}"));
+        assert!(format!("{}{}", run.stdout, run.stderr).contains(words), "{run:?}");
+    }
+    assert!(cluster.run(["workers", "-o", "wide"]).stdout.contains("ssd zone=a gpu×1"));
+}
+
+#[test]
+fn applications_start_at_a_time_after_each_other_and_again_and_again() {
+    let mut cluster = Cluster::start(1, 1);
+    let job = program(&cluster, "job.sh", "true");
+    let submit = |more: &[&str]| cluster.run(more.iter().chain(&["--deploy-mode", "cluster", &job]));
+    let late = submit(&["--detach", "--at", "+1h"]).stdout;
+    let doomed = submit(&["--detach", "--after", late.trim()]).stdout;
+    assert!(cluster.run(["why", late.trim()]).stdout.contains("Starts at 20"));
+    assert_eq!(cluster.run(["kill", late.trim()]).code, 0);
+    assert_eq!(cluster.run(["wait", doomed.trim()]).code, 5);
+    let first = submit(&["--detach", "--name", "first", "--at", "+1s"]).stdout;
+    assert_eq!(submit(&["--name", "second", "--after", first.trim()]).code, 0);
+    let [first, second] = ["first", "second"].map(|name| named_application(&cluster, name));
+    assert!(
+        first["ended_ms"].as_u64().unwrap() <= second["started_ms"].as_u64().unwrap(),
+        "{first} {second}"
+    );
+
+    let refused = submit(&["--every", "61 * * * *"]);
+    assert!(refused.code == 2 && refused.stderr.contains("minute, hour, day"), "{refused:?}");
+    let made = submit(&["--name", "tick", "--every", "* * * * * *"]);
+    assert!(made.code == 0 && made.stdout.contains("tick"), "{made:?}");
+    cluster.restart_master();
+    let runs = |list: serde_json::Value| {
+        list.as_array()
+            .unwrap()
+            .iter()
+            .filter(|app| app["name"] == "tick" && app["state"] == "FINISHED")
+            .count()
+    };
+    wait_for("two runs", Duration::from_secs(60), || {
+        if runs(ask(&cluster, &["list"])) >= 2 { Ok(()) } else { Err(cluster.logs()) }
+    });
+    assert!(cluster.run(["standing", "stop", "tock"]).stderr.contains("did you mean tick?"));
+    assert!(cluster.run(["standing", "stop", "tick"]).stdout.contains("stopped"));
+    assert!(cluster.get(&cluster.ui(), "/queues").unwrap().contains("Standing applications"));
+    assert_eq!(cluster.run(["standing", "remove", "tick"]).code, 0);
+    assert_eq!(ask(&cluster, &["standing"]), serde_json::json!([]));
 }
