@@ -1,12 +1,14 @@
 //! The benchmark: the cluster beside one DataFusion process on the same cores, in one run, as ratios.
 
 mod csv;
+mod elastic;
 mod frames;
 mod growth;
 mod latency;
 mod launches;
 mod masters;
 mod queries;
+mod scheduler;
 mod status;
 mod tasks;
 
@@ -63,6 +65,9 @@ struct Args {
     /// Seconds per line of the write measurement.
     #[arg(long, default_value_t = 5)]
     write_seconds: u64,
+    /// Numbers of synthetic workers for the scheduler.
+    #[arg(long, value_delimiter = ',', default_values_t = [100, 1000, 10_000])]
+    fleets: Vec<u32>,
     /// Only these queries, such as 1,6,11.
     #[arg(long, value_delimiter = ',')]
     queries: Vec<u32>,
@@ -96,6 +101,10 @@ enum Part {
     Failover,
     /// Replicated submissions per second beside the disk's fdatasync.
     Writes,
+    /// The scheduler with up to 10,000 workers and a million waiting executors: alone, and in three masters.
+    Scheduler,
+    /// Dynamic allocation, its bill, and a guarantee against a flood.
+    Elastic,
     /// A launch through the whole sandbox beside a bare fork and exec.
     Launches,
     /// Masters killed, stopped and cut off under a stream of submissions, with an audit (takes long).
@@ -115,6 +124,8 @@ impl std::fmt::Display for Part {
             Self::Growth => "growth",
             Self::Failover => "failover",
             Self::Writes => "writes",
+            Self::Scheduler => "scheduler",
+            Self::Elastic => "elastic",
             Self::Launches => "launches",
             Self::Chaos => "chaos",
         })
@@ -135,6 +146,8 @@ fn main() {
             Part::Growth => growth::run(),
             Part::Failover => masters::failover(args.failover_rounds),
             Part::Writes => masters::writes(args.write_seconds),
+            Part::Scheduler => scheduler::run(&args.fleets),
+            Part::Elastic => elastic::run(),
             Part::Launches => launches::run(args.launch_rounds),
             Part::Chaos => masters::chaos(args.chaos_rounds),
         }
