@@ -73,7 +73,7 @@ fn waiting(view: &View) -> Markup {
                     tbody {
                         @for (app, why) in line.iter().take(WAITING_SHOWN).filter_map(|app| Some((app, why.summary(&app.id)?))) {
                             tr {
-                                (cell("Application", html! { a href=(application_path(&app.id)) { code { (app.id) } } div.name { (app.spec.name) " of " (app.spec.user) } }))
+                                (cell("Application", html! { a href=(application_path(&app.id)) { code { (app.id) } } div.name { (app.spec.name) " · " (app.spec.user) } }))
                                 (cell("Why", &why.text))
                             }
                         }
@@ -93,7 +93,7 @@ fn standing(view: &View) -> Markup {
                 table {
                     (head("Standing applications", &["Name", "Every", "Next run", "Last run"]))
                     tbody { @for one in &all { tr {
-                        (cell("Name", html! { span.name { strong { (one.name) } " of " (one.user) } }))
+                        (cell("Name", html! { span.name { strong { (one.name) } " · " (one.user) } }))
                         (cell("Every", html! { code { (one.cron) } " " span.quiet { (one.time_zone) } }))
                         (cell("Next run", if one.due_ms == 0 { "stopped".to_owned() } else { utc_time(one.due_ms) }))
                         (cell("Last run", html! {
