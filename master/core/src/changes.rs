@@ -1,6 +1,6 @@
 //! Whom a change of the state concerns, so that a commit wakes those workers and drivers, and not ten thousand.
 
-use crate::desired::{ShuffleTenants, shuffle_workers};
+use crate::desired::{ShuffleTenants, shuffle_changes};
 use crate::state::{Application, ClusterState, Worker};
 use firesteel_common::{ApplicationId, WorkerId};
 use std::cmp::Ordering;
@@ -21,11 +21,9 @@ pub fn changes(old: &ClusterState, new: &ClusterState, tenants: &mut ShuffleTena
     let mut changes = Changes { concern_all, ..Changes::default() };
     for (id, before, after) in differences(&old.applications, &new.applications) {
         changes.applications.insert(id.clone());
-        let (had, has) =
-            (before.map(shuffle_workers).unwrap_or_default(), after.map(shuffle_workers).unwrap_or_default());
-        for &worker in had.symmetric_difference(&has) {
+        for (worker, is_tenant) in shuffle_changes(before, after) {
             let own = tenants.entry(worker.clone()).or_default();
-            match after.filter(|_| has.contains(worker)) {
+            match after.filter(|_| is_tenant) {
                 Some(app) => own.insert(id.clone(), app.token.clone()),
                 None => own.remove(id),
             };

@@ -1,5 +1,7 @@
 //! What a worker shall run, and whose map outputs it shall keep.
 
+use crate::changes::differences;
+use crate::process::Process;
 use crate::state::{Application, ClusterState};
 use firesteel_common::{ApplicationId, ApplicationSpec, ProcessId, Resources, Secret, WorkerId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -77,11 +79,46 @@ pub fn shuffle_tenants(state: &ClusterState) -> ShuffleTenants {
 /// Of very many executors that have ended the oldest are forgotten ([`crate::MAX_ENDED_EXECUTORS`]), and so may be a worker
 /// that ran none since: then its outputs are as lost as they are with the worker.
 pub fn shuffle_workers(app: &Application) -> BTreeSet<&WorkerId> {
-    let since = match (app.state.is_final(), app.is_cluster_mode()) {
+    let since = outputs_since(app);
+    app.executors.values().filter(|e| may_have_outputs(e, since)).map(|e| &e.worker).collect()
+}
+
+/// The workers that have joined (`true`) or left an application's [`shuffle_workers`]; those that have stayed in or out may be named, too.
+pub(crate) fn shuffle_changes<'a>(
+    before: Option<&'a Application>,
+    after: Option<&'a Application>,
+) -> Vec<(&'a WorkerId, bool)> {
+    let Some((before, after)) = before.zip(after).filter(|(a, b)| outputs_since(a) == outputs_since(b))
+    else {
+        let [had, has] = [before, after].map(|app| app.map(shuffle_workers).unwrap_or_default());
+        return had.symmetric_difference(&has).map(|&worker| (worker, has.contains(worker))).collect();
+    };
+    // A grant or a start must not cost a set of all executors.
+    let since = outputs_since(after);
+    let mut has = None;
+    let mut changes = Vec::new();
+    for (_, old, new) in differences(&before.executors, &after.executors) {
+        match [old, new].map(|executor| executor.filter(|executor| may_have_outputs(executor, since))) {
+            [None, Some(new)] => changes.push((&new.worker, true)),
+            [Some(old), None] => {
+                let stays = has.get_or_insert_with(|| shuffle_workers(after)).contains(&old.worker);
+                changes.push((&old.worker, stays));
+            }
+            _ => {}
+        }
+    }
+    changes
+}
+
+/// The log index after which an executor must have been granted for its outputs to be of use; `None` if none are.
+fn outputs_since(app: &Application) -> Option<u64> {
+    match (app.state.is_final(), app.is_cluster_mode()) {
         (true, _) => None,
         (false, false) => Some(0),
         (false, true) => app.live_driver().map(|(_, driver)| driver.grant_index),
-    };
-    let Some(since) = since else { return BTreeSet::new() };
-    app.executors.values().filter(|e| e.grant_index > since && !e.is_vacated).map(|e| &e.worker).collect()
+    }
+}
+
+fn may_have_outputs(executor: &Process, since: Option<u64>) -> bool {
+    since.is_some_and(|since| executor.grant_index > since) && !executor.is_vacated
 }

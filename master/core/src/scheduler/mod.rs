@@ -52,7 +52,8 @@ use setbacks::Setbacks;
 use terms::Terms;
 
 /// A round's grants are one batch in the log; what is left comes with the next round. A gang is never cut.
-pub const MAX_GRANTS_PER_ROUND: usize = 1000;
+/// Every batch copies the applications that it touches, so larger ones are cheaper; but Raft sends no heartbeat while it applies one.
+pub const MAX_GRANTS_PER_ROUND: usize = 4000;
 
 /// What the scheduler decides about a state at a time.
 #[derive(Debug)]

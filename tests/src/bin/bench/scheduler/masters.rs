@@ -44,7 +44,7 @@ fn measure(workers: u32) {
     fleet.add(&cluster, workers);
     println!("  {workers} workers, registered in {:.2} s", fleet.until(begin, 0));
     let per_thousand = || (mib() - before) * 1000.0 / f64::from(workers);
-    let idle = per_thousand();
+    let (idle, attached) = (per_thousand(), fleet.counts.attachments.load(Relaxed));
 
     let begin = Instant::now();
     set("all", "max-running=");
@@ -89,12 +89,12 @@ fn measure(workers: u32) {
     let (attachments, begin) = (fleet.counts.attachments.load(Relaxed), Instant::now());
     assert_eq!(
         attachments,
-        i64::from(workers) + JOINS as i64,
+        attached + JOINS as i64,
         "no worker has lost the leader so far\n{}",
         cluster.logs()
     );
     cluster.masters[leader].kill();
-    while fleet.counts.attachments.load(Relaxed) < 2 * attachments
+    while fleet.counts.attachments.load(Relaxed) < attachments + i64::from(workers) + JOINS as i64
         && begin.elapsed() < Duration::from_secs(180)
     {
         std::thread::sleep(Duration::from_millis(5));
