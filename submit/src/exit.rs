@@ -59,7 +59,9 @@ pub fn warn(message: &str, hint: &str) {
     let mut stderr = anstream::stderr();
     // A closed standard error cannot be told anything.
     drop(writeln!(stderr, "{yellow}warning:{yellow:#} {}", display::lines(message)));
-    drop(writeln!(stderr, "{cyan}hint:{cyan:#} {}", display::lines(hint)));
+    if !hint.is_empty() {
+        drop(writeln!(stderr, "{cyan}hint:{cyan:#} {}", display::lines(hint)));
+    }
 }
 
 /// The end of a command that did not succeed: what to print on standard error, and the exit code.

@@ -49,7 +49,7 @@ fn form(view: &View, name: &str, settings: &Fields, error: Option<&Status>) -> R
         h1 { (title) }
         @if let Some(error) = error { section.card.bad { (error_text(error)) } }
         form.card.queue method="post" action=(PATH) {
-            label { code { "name" } input name="name" value=(name) required readonly[exists]; span { "etl.nightly is within etl" } }
+            label { code { "name" } input name="name" value=(name) required readonly[exists]; span { "a dot puts it within another queue, as in etl.nightly" } }
             @for (key, expected) in QueueSpec::keys() {
                 label { code { (key) } input name=(key) value=[settings.get(key)]; span { (expected) } }
             }
