@@ -4,6 +4,7 @@ mod support;
 
 use firesteel_common::{ProcessEnd, ProcessId, Resources, Secret};
 use firesteel_proto::masters::Masters;
+use firesteel_tests::cluster::binary;
 use firesteel_worker::launcher::{Context, Launcher, Stop};
 use firesteel_worker::probe::Isolation;
 use firesteel_worker::processes::{Event, Launch};
@@ -53,10 +54,7 @@ impl Fixture {
         let mut context = Context {
             worker: "worker-1".parse().unwrap(),
             workdir,
-            programs: Arc::new(Programs::open(
-                Path::new(env!("CARGO_BIN_EXE_firesteel-supervisor")),
-                &bench.engine(),
-            )),
+            programs: Arc::new(Programs::open(&binary("firesteel-supervisor"), &bench.engine())),
             host: "127.0.0.1".into(),
             executor_ports: None,
             python: tokio::sync::watch::channel(None).1,

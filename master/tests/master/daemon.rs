@@ -1,13 +1,14 @@
 //! The real binary: how it starts, what it says, how it ends.
 
 use firesteel_master::consensus::{Bootstrap, Consensus, Settings, Storage};
+use firesteel_tests::cluster::binary;
 use std::io::{BufRead, BufReader, Read};
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 fn command(data_dir: &Path, arguments: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_firesteel-master"));
+    let mut command = Command::new(binary("firesteel-master"));
     command
         .env_clear()
         .args(["--webui-port", "0", "--raft-port", "0", "--data-dir"])

@@ -1,5 +1,6 @@
 //! The real `submit` as a child, with a deadline on everything.
 
+use firesteel_tests::cluster::binary;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -85,7 +86,7 @@ pub struct Program {
 }
 
 pub fn command(args: &[&dyn AsRef<OsStr>]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_submit"));
+    let mut command = Command::new(binary("submit"));
     command
         .args(args.iter().map(|arg| arg.as_ref()))
         .env_remove("FIRESTEEL_MASTER")

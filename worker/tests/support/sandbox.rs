@@ -2,6 +2,7 @@
 
 use super::LIMIT;
 use firesteel_common::Secret;
+use firesteel_tests::cluster::binary;
 use firesteel_worker::sandbox::cgroup::{Controller, Group, Home, Membership};
 use firesteel_worker::sandbox::excess::Excess;
 use firesteel_worker::sandbox::facts::{Facts, Outcome};
@@ -215,8 +216,7 @@ pub fn levels() -> &'static [Level] {
 }
 
 pub fn payload() -> PathBuf {
-    let supervisor = Path::new(env!("CARGO_BIN_EXE_firesteel-supervisor"));
-    let path = supervisor.with_file_name("examples").join("hostile");
+    let path = binary("firesteel-supervisor").with_file_name("examples").join("hostile");
     assert!(
         path.exists(),
         "no {}: run cargo test without --test, or cargo build --example hostile",
@@ -336,7 +336,7 @@ impl Fixture {
             copy(&program, &there);
             there
         };
-        let supervisor = open_to_others(env!("CARGO_BIN_EXE_firesteel-supervisor").into());
+        let supervisor = open_to_others(binary("firesteel-supervisor"));
         let payload = open_to_others(payload());
         let argv =
             std::iter::once(payload.display().to_string()).chain(what.iter().map(|word| (*word).to_owned()));

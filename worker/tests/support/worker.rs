@@ -2,6 +2,7 @@
 
 use super::eventually;
 use super::master::Master;
+use firesteel_tests::cluster::binary;
 use firesteel_worker::boottime;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
@@ -92,7 +93,7 @@ impl Bench {
     }
 
     pub fn command(&self, url: &str) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_firesteel-worker"));
+        let mut command = Command::new(binary("firesteel-worker"));
         command
             .args([url, "--cores", "4", "--memory", "4g", "--webui-port", "0", "--work-dir"])
             .arg(self.path("w"))

@@ -8,6 +8,7 @@ use firesteel_proto::v1;
 use firesteel_proto::v1::ExecutorState::{Failed, Running};
 use firesteel_proto::v1::process_end::Kind;
 use firesteel_proto::v1::worker_logs_client::WorkerLogsClient;
+use firesteel_tests::cluster::binary;
 use firesteel_worker::records::RecordDir;
 use firesteel_worker::supervisor::spec::Report;
 use rustix::process::Signal;
@@ -134,7 +135,7 @@ fn zombies(worker: &Worker) -> Vec<u32> {
 fn held(worker: &Worker, bench: &Bench) -> [usize; 3] {
     let descriptors = std::fs::read_dir(format!("/proc/{}/fd", worker.pid())).unwrap().flatten();
     let paths: Vec<_> = descriptors.filter_map(|entry| std::fs::read_link(entry.path()).ok()).collect();
-    let supervisor = std::path::PathBuf::from(env!("CARGO_BIN_EXE_firesteel-supervisor"));
+    let supervisor = binary("firesteel-supervisor");
     [bench.path("w/lock"), bench.engine(), supervisor].map(|file| {
         let file = file.canonicalize().unwrap();
         paths.iter().filter(|path| **path == file).count()
@@ -145,7 +146,7 @@ fn held(worker: &Worker, bench: &Bench) -> [usize; 3] {
 async fn a_worker_that_restarts_itself_loses_nothing_and_may_come_back_as_another_version() {
     let (master, bench) = (Master::start().await, Bench::new());
     let program = bench.path("worker");
-    symlink(env!("CARGO_BIN_EXE_firesteel-worker"), &program).unwrap();
+    symlink(binary("firesteel-worker"), &program).unwrap();
     let mut command = bench.command(&master.url());
     command.args(["--adopt-within", "60s"]).arg0(&program);
     let mut worker = Worker::start(command, bench.path("ready"));
@@ -165,7 +166,7 @@ async fn a_worker_that_restarts_itself_loses_nothing_and_may_come_back_as_anothe
     pids.push(master.state("executor-3", Running).await.pid);
 
     let text = bench.path("text");
-    let real = env!("CARGO_BIN_EXE_firesteel-worker");
+    let real = binary("firesteel-worker").display().to_string();
     std::fs::write(&text, format!("#!/bin/sh\necho another version >&2\nexec {real} \"$@\"\n")).unwrap();
     std::fs::set_permissions(&text, std::fs::Permissions::from_mode(0o755)).unwrap();
     copy(&text, &program);

@@ -3,6 +3,7 @@
 use crate::support::sandbox::copy;
 use crate::support::{eventually, is_alive, kill, pids, written};
 use firesteel_common::Secret;
+use firesteel_tests::cluster::binary;
 use firesteel_worker::supervisor::spec::{End, Report, Spec, command};
 use rustix::process::Signal;
 use std::collections::BTreeMap;
@@ -52,7 +53,7 @@ impl Fixture {
     }
 
     pub fn start(&self) -> Supervisor {
-        self.start_by(Command::new(env!("CARGO_BIN_EXE_firesteel-supervisor")))
+        self.start_by(Command::new(binary("firesteel-supervisor")))
     }
 
     fn start_by(&self, command: Command) -> Supervisor {
@@ -228,7 +229,7 @@ fn an_executor_says_where_it_listens() {
 #[test]
 fn commands_that_come_with_the_orders_are_obeyed() {
     let fixture = Fixture::new("exec sleep 1000");
-    let mut supervisor = Supervisor::spawn(Command::new(env!("CARGO_BIN_EXE_firesteel-supervisor")));
+    let mut supervisor = Supervisor::spawn(Command::new(binary("firesteel-supervisor")));
     let mut orders = orders(&fixture.spec);
     orders.push(command::KILL);
     supervisor.write(&orders);
@@ -312,7 +313,7 @@ fn cleaning_up_follows_no_link() {
 #[test]
 fn the_environment_is_exactly_what_was_ordered() {
     let fixture = Fixture::with_argv(["/usr/bin/env"]);
-    let mut command = Command::new(env!("CARGO_BIN_EXE_firesteel-supervisor"));
+    let mut command = Command::new(binary("firesteel-supervisor"));
     command.env("AWS_SECRET_ACCESS_KEY", "leaked").env("LD_LIBRARY_PATH", "/leaked");
     let mut supervisor = fixture.start_by(command);
     supervisor.started();
@@ -329,7 +330,7 @@ fn careless_starter() -> Command {
     let mut command = Command::new("/bin/sh");
     command
         .args(["-c", "trap '' TERM INT HUP QUIT; exec 3</dev/null 5</etc/passwd 9</dev/null; exec \"$0\""]);
-    command.arg(env!("CARGO_BIN_EXE_firesteel-supervisor"));
+    command.arg(binary("firesteel-supervisor"));
     command
 }
 
@@ -440,7 +441,7 @@ fn children_of(parent: &str) -> Vec<u32> {
 #[test]
 fn incomplete_or_broken_orders_start_nothing() {
     let fixture = Fixture::new("exec sleep 1000");
-    let command = || Command::new(env!("CARGO_BIN_EXE_firesteel-supervisor"));
+    let command = || Command::new(binary("firesteel-supervisor"));
     let all = orders(&fixture.spec);
     let mut supervisor = Supervisor::spawn(command());
     supervisor.write(&all[..all.len() - 1]);

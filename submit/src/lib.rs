@@ -33,7 +33,7 @@ use std::time::Instant;
 /// In the home directory: settings for every submission of this user.
 const DEFAULTS_FILE: &str = ".firesteel/defaults.conf";
 
-fn main() -> ExitCode {
+pub fn main() -> ExitCode {
     let started = Instant::now();
     let cli = match cli::parse(std::env::args_os()) {
         Ok(cli) => cli,
