@@ -1,18 +1,26 @@
 # Shared by the scripts beside it; sourced, not run.
 # Settings come from the environment and from conf/firesteel-env.sh:
-#   FIRESTEEL_BIN_DIR      where the programs are                  [bin in a package, else target/release, built when absent]
+#   FIRESTEEL_BIN_DIR      where the programs are                  [bin in a package or wheel, else target/release, built when absent]
 #   FIRESTEEL_RUN_DIR      pid files of what the scripts started   [~/.firesteel/run/HOST]
 #   FIRESTEEL_LOG_DIR      logs                                    [~/.firesteel/logs/HOST]
 #   FIRESTEEL_WORKER_DIR   one directory per worker is made here   [~/.firesteel/work/HOST]
 #                          (applications see none of these three: keep no tables there)
-#   FIRESTEEL_CONF_DIR     where firesteel-env.sh is               [conf]
+#   FIRESTEEL_CONF_DIR     where firesteel-env.sh is               [conf; of a wheel PREFIX/etc/firesteel]
 #   FIRESTEEL_START_TIMEOUT, FIRESTEEL_STOP_TIMEOUT  seconds       [30, 45: a driver has 30 to end]
 # shellcheck shell=bash
 
 # With it, cd may print where it goes.
 unset CDPATH
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
-conf_dir=${FIRESTEEL_CONF_DIR:-$root/conf}
+# Where pip has installed the wheel, if its launcher has started this script. Messages name scripts as they are typed.
+prefix=${FIRESTEEL_PREFIX:-}
+typed=scripts/
+conf_dir=$root/conf
+if [ -n "$prefix" ]; then
+    typed=""
+    conf_dir=$prefix/etc/firesteel
+fi
+conf_dir=${FIRESTEEL_CONF_DIR:-$conf_dir}
 if [ -f "$conf_dir/firesteel-env.sh" ]; then
     set -a
     # shellcheck source=/dev/null
@@ -36,7 +44,8 @@ absolute() {
 
 # The comment at the top of a script is its help.
 print_help() {
-    sed -n '2,/^[^#]/{/^#/s/^# \{0,1\}//p}' "$0"
+    sed -n '2,/^[^#]/{/^#/s/^# \{0,1\}//p}' "$0" |
+        if [ -n "$prefix" ]; then sed "s|scripts/||g; s|target/release/||g; s|^conf/|PREFIX/etc/firesteel/|"; else cat; fi
 }
 
 [ -n "${HOME:-}" ] || fail "HOME is not set" "set it, or FIRESTEEL_RUN_DIR, FIRESTEEL_LOG_DIR and FIRESTEEL_WORKER_DIR and HOME=/nonexistent"
@@ -50,13 +59,15 @@ worker_dir=${FIRESTEEL_WORKER_DIR:-$state_dir/work/$host}
 masters_dir=$state_dir/masters
 start_timeout=${FIRESTEEL_START_TIMEOUT:-30}
 stop_timeout=${FIRESTEEL_STOP_TIMEOUT:-45}
-# In a package (scripts/package.sh) they are there, and nothing can be built.
-if [ -z "${FIRESTEEL_BIN_DIR:-}" ] && [ -d "$root/bin" ]; then
-    FIRESTEEL_BIN_DIR=$root/bin
+# In a package (scripts/package.sh) and a wheel they are there, and nothing can be built.
+if [ -z "${FIRESTEEL_BIN_DIR:-}" ] && [ -d "${prefix:-$root}/bin" ]; then
+    FIRESTEEL_BIN_DIR=${prefix:-$root}/bin
 fi
 # Cargo takes a relative one from where it is run, which is the root here.
 target_dir=$(absolute "${CARGO_TARGET_DIR:-target}" "$root")
 bin_dir=$(absolute "${FIRESTEEL_BIN_DIR:-$target_dir/release}" "$PWD")
+submit=$bin_dir/submit
+[ ! "$(command -v submit)" -ef "$submit" ] || submit=submit
 
 make_private_dir() {
     (umask 077 && mkdir -p "$1") || fail "cannot create the directory $1"
@@ -68,13 +79,17 @@ require_toolchain() {
     command -v cc >/dev/null || fail "there is no C compiler (cc)" "install one, for instance: apt-get install build-essential"
 }
 
+build() {
+    require_toolchain
+    echo "building (25 to 45 minutes the first time on two cores) ..." >&2
+    (cd "$root" && cargo build --release --workspace --locked) || fail "the build failed"
+}
+
 # Builds all programs unless the named one is there.
 ensure_built() {
     [ ! -x "$bin_dir/$1" ] || return 0
     [ -z "${FIRESTEEL_BIN_DIR:-}" ] || fail "there is no $1 in $bin_dir" "FIRESTEEL_BIN_DIR names the directory of the programs"
-    require_toolchain
-    echo "building (25 to 45 minutes the first time on two cores) ..." >&2
-    (cd "$root" && cargo build --release --workspace --locked) || fail "the build failed"
+    build
     [ -x "$bin_dir/$1" ] || fail "the build made no $bin_dir/$1"
 }
 

@@ -1,22 +1,58 @@
 #!/usr/bin/env bash
-# Puts PySpark's client into the build directory, for the tests to submit scripts with: the newest and the oldest version that Firesteel
-# serves. It comes from the configured Python registry, is under the Apache licence and needs no Java.
+# Puts PySpark into the build directory, for the tests to submit scripts with: an environment with the newest client, and the client of
+# each release that Firesteel serves. All comes from the configured Python registry, is under the Apache licence and needs no Java.
 #
-# usage: scripts/get-pyspark.sh     quiet when it is there already
+# usage: scripts/get-pyspark.sh                    quiet when it is there already
+#        scripts/get-pyspark.sh --all              also the full PySpark of each release, 2 GB
+#        scripts/get-pyspark.sh pyspark==4.1.0 …   also these versions of pyspark or pyspark-client
 set -eu
 cd "$(dirname "$0")/.."
-case "${1:-}" in -h | --help) sed -n '2,5s/^# \{0,1\}//p' "$0" && exit 0 ;; esac
 newest=4.3.0
 oldest=4.0.0
+releases="$oldest 4.1.3 4.2.1 $newest"
 # Where tests/src/pyspark.rs looks for it.
 dir="${CARGO_TARGET_DIR:-target}/pyspark"
 
 fail() { echo "get-pyspark: $*" >&2 && exit 1; }
 
-[ "$(cat "$dir/versions" 2>/dev/null)" != "$newest $oldest" ] || exit 0
-echo "get-pyspark: pyspark-client $newest and $oldest"
-rm -rf "$dir"
-python3 -m venv "$dir" || fail "Python cannot make a virtual environment"
-timeout 600 "$dir/bin/pip" install --quiet "pyspark-client==$newest" "pandas<3" || fail "it could not be installed"
-timeout 600 "$dir/bin/pip" install --quiet --no-deps --target "$dir/oldest" "pyspark-client==$oldest" || fail "$oldest could not be installed"
-echo "$newest $oldest" >"$dir/versions"
+wanted=()
+for version in $releases; do wanted+=("pyspark-client==$version"); done
+for argument in "$@"; do
+    case "$argument" in
+        -h | --help) sed -n '2,7s/^# \{0,1\}//p' "$0" && exit 0 ;;
+        --all) for version in $releases; do wanted+=("pyspark==$version"); done ;;
+        pyspark==4.* | pyspark-client==4.*) wanted+=("$argument") ;;
+        *) fail "unexpected argument $argument" ;;
+    esac
+done
+
+pip() { timeout 900 "$dir/bin/python" -m pip --quiet --disable-pip-version-check "$@"; }
+
+# fill DIRECTORY PIP_ARGUMENT...: the last argument of pip is the directory, which appears whole or not at all.
+fill() {
+    local to=$1
+    shift
+    [ ! -d "$to" ] || return 0
+    echo "get-pyspark: ${to##*/}"
+    rm -rf "$dir/unfinished"
+    pip "$@" "$dir/unfinished" || fail "${to##*/} could not be installed"
+    mkdir -p "${to%/*}"
+    mv "$dir/unfinished" "$to"
+}
+
+if [ "$(cat "$dir/versions" 2>/dev/null)" != "$newest $oldest" ]; then
+    echo "get-pyspark: an environment with pyspark-client $newest"
+    rm -rf "$dir"
+    python3 -m venv "$dir" || fail "Python cannot make a virtual environment"
+    pip install "pyspark-client==$newest" "pandas<3" || fail "it could not be installed"
+    echo "$newest $oldest" >"$dir/versions"
+fi
+# A release is put before the environment's own on the path, and uses its pandas, pyarrow and gRPC. The full PySpark brings only py4j.
+for package in "${wanted[@]}"; do
+    alone=()
+    [ "${package%%==*}" = pyspark ] || alone=(--no-deps)
+    fill "$dir/releases/${package/==/-}" install --no-compile ${alone[@]+"${alone[@]}"} "$package" --target
+done
+[ -e "$dir/oldest" ] || ln -s "releases/pyspark-client-$oldest" "$dir/oldest"
+# The test of the wheel makes it without a registry.
+fill "$dir/hatchling" download "hatchling>=1.27,<2" --dest

@@ -60,7 +60,7 @@ fi
 
 if pid=$(live_pid "$daemon"); then
     fail "a master is already running: $(ready_field "$daemon" master) (pid $pid)" \
-        "scripts/stop-master.sh${name:+ --name $name} stops it; --name OTHER starts another one on this machine" 1
+        "${typed}stop-master.sh${name:+ --name $name} stops it; --name OTHER starts another one on this machine" 1
 fi
 ensure_built firesteel-master
 make_private_dir "$run_dir"
@@ -78,8 +78,8 @@ if [ "$(ready_field "$daemon" forming)" = true ]; then
 else
     security=${security_dir:+ --security-dir DIR/worker}
     case "$url" in
-        *//127.* | *//localhost:*) echo "next     scripts/start-worker.sh $url$security" ;;
-        *) echo "next     scripts/start-worker.sh $url --host NAME${security:- --insecure-bind}    on each machine, with its own name" ;;
+        *//127.* | *//localhost:*) echo "next     ${typed}start-worker.sh $url$security" ;;
+        *) echo "next     ${typed}start-worker.sh $url --host NAME${security:- --insecure-bind}    on each machine, with its own name" ;;
     esac
 fi
-echo "stop     scripts/stop-master.sh${name:+ --name $name}"
+echo "stop     ${typed}stop-master.sh${name:+ --name $name}"

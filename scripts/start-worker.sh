@@ -42,12 +42,12 @@ for argument in ${arguments[@]+"${arguments[@]}"}; do
 done
 if [ -z "$has_url" ]; then
     url=$(ready_field master master)
-    fail "no master given" "scripts/start-worker.sh ${url:-firesteel://HOST:7077}" 2
+    fail "no master given" "${typed}start-worker.sh ${url:-firesteel://HOST:7077}" 2
 fi
 
 if pid=$(live_pid "worker-$name"); then
     fail "worker $name is already running (pid $pid)" \
-        "scripts/stop-worker.sh --name $name stops it; --name OTHER starts another one on this machine"
+        "${typed}stop-worker.sh --name $name stops it; --name OTHER starts another one on this machine"
 fi
 ensure_built firesteel-worker
 ensure_built firesteel-engine
@@ -63,5 +63,5 @@ start_daemon "worker-$name" firesteel-worker ${arguments[@]+"${arguments[@]}"} -
 echo "worker   $(ready_field "worker-$name" worker_id)"
 echo "web page $(ready_field "worker-$name" ui)"
 echo "logs     $log_dir/worker-$name.log"
-echo "next     $bin_dir/submit --master $has_url sql"
-echo "stop     scripts/stop-worker.sh --name $name"
+echo "next     $submit --master $has_url sql"
+echo "stop     ${typed}stop-worker.sh --name $name"

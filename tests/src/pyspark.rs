@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Where this is set, a missing client fails the tests.
-const REQUIRED: &str = "FIRESTEEL_REQUIRE_PYTHON";
+pub const REQUIRED: &str = "FIRESTEEL_REQUIRE_PYTHON";
 
 /// Where `scripts/get-pyspark.sh` puts it: beside `release`.
 pub fn environment() -> PathBuf {
@@ -18,18 +18,26 @@ pub fn file(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("pyspark").join(name)
 }
 
+/// A part of the [`environment`]. `None`, and a word about it, where that is not installed.
+pub fn installed(part: &str) -> Option<PathBuf> {
+    let path = environment().join(part);
+    if !path.exists() {
+        not_tested(&format!("there is no {} (run scripts/get-pyspark.sh)", path.display()), REQUIRED);
+    }
+    path.exists().then_some(path)
+}
+
+/// Fails where the variable `required` is set.
+pub fn not_tested(why: &str, required: &str) {
+    let text = format!("NOT TESTED: PySpark: {why}");
+    assert!(std::env::var_os(required).is_none_or(|value| value.is_empty()), "{text}");
+    // Past the test harness, which keeps the output of tests that pass.
+    let _ = writeln!(std::io::stderr(), "{text}");
+}
+
 /// The cluster with so many more workers, which have the client. `None`, and a word about it, where that is not installed.
 pub fn with_workers(mut cluster: Cluster, workers: usize) -> Option<Cluster> {
-    if !environment().join("versions").exists() {
-        let text = format!(
-            "NOT TESTED: PySpark: its client is not at {} (run scripts/get-pyspark.sh)",
-            environment().display()
-        );
-        assert!(std::env::var_os(REQUIRED).is_none_or(|value| value.is_empty()), "{text}");
-        // Past the test harness, which keeps the output of tests that pass.
-        let _ = writeln!(std::io::stderr(), "{text}");
-        return None;
-    }
+    installed("versions")?;
     cluster.worker_args.push(format!("--python={}/bin/python", environment().display()));
     for _ in 0..workers {
         cluster.add_worker();

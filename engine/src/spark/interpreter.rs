@@ -63,7 +63,7 @@ pub fn command(launch: &PythonLaunch, own: &Path) -> io::Result<Command> {
 fn interpreter(launch: &PythonLaunch, own: &Path) -> io::Result<OsString> {
     let usual = launch.worker.as_ref().and_then(|worker| worker.python.clone());
     let Some(named) = launch.application.conf.get(PYTHON.about.name) else {
-        return Ok(usual.map_or_else(|| "python3".into(), PathBuf::into_os_string));
+        return Ok(usual.or_else(installed_with).map_or_else(|| "python3".into(), PathBuf::into_os_string));
     };
     let in_archive = launch.application.scratch_dir.join(named);
     Ok(match (in_archive.exists(), in_archive.is_symlink()) {
@@ -71,6 +71,13 @@ fn interpreter(launch: &PythonLaunch, own: &Path) -> io::Result<OsString> {
         (false, true) => refitted(&in_archive, usual, &own.join("environment"))?.into(),
         _ => named.into(),
     })
+}
+
+/// The Python of the virtual environment that the wheel is installed in, as `uv tool` and pipx have one, unless the user is in another.
+fn installed_with() -> Option<PathBuf> {
+    let is_active = ["VIRTUAL_ENV", "CONDA_PREFIX"].into_iter().any(|name| env::var_os(name).is_some());
+    let python = env::current_exe().ok()?.with_file_name("python3");
+    (!is_active && python.parent()?.with_file_name("pyvenv.cfg").exists()).then_some(python)
 }
 
 /// A virtual environment links to the Python of the machine that has made it. This makes one with its packages and a Python from here.

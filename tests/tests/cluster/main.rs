@@ -28,3 +28,4 @@ mod tables;
 mod tpcds;
 mod tpch;
 mod travel;
+mod wheel;

@@ -1,0 +1,103 @@
+//! The wheel, made of the programs that the tests have built, as somebody uses it who has no checkout.
+
+use firesteel_tests::cluster::{Run, binary};
+use firesteel_tests::procs;
+use firesteel_tests::pyspark::{environment, installed, printed};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use tempfile::TempDir;
+
+const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+const PACKAGES: &str = "import site; print(site.getsitepackages()[0], end='')";
+
+/// A home directory with the virtual environment `env`. What was started there is stopped with it.
+struct Home(TempDir);
+
+impl Home {
+    fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    /// A program in this home, from a shell in which the environment is not active.
+    fn command(&self, program: &str) -> Command {
+        let mut command = Command::new(self.path(program));
+        command.env_clear().env("HOME", self.0.path()).env("PATH", "/usr/bin:/bin");
+        command.current_dir(self.path("project"));
+        command
+    }
+
+    /// The test asks no registry: the environment sees the libraries that `scripts/get-pyspark.sh` has installed.
+    fn with(wheel: &Path) -> Self {
+        let home = Self(tempfile::tempdir().unwrap());
+        std::fs::create_dir(home.path("project")).unwrap();
+        let python = || Command::new(environment().join("bin/python"));
+        printed(python().args(["-m", "venv", "--without-pip"]).arg(home.path("env")));
+        let packages = printed(home.command("env/bin/python").args(["-c", PACKAGES]));
+        let libraries = printed(python().args(["-c", PACKAGES]));
+        std::fs::write(Path::new(&packages).join("libraries.pth"), libraries).unwrap();
+        let mut pip = home.command("env/bin/python");
+        printed(pip.args(["-m", "pip", "install", "--no-index", &format!("{}[spark]", wheel.display())]));
+        home
+    }
+}
+
+impl Drop for Home {
+    fn drop(&mut self) {
+        drop(self.command("env/bin/stop-all.sh").output());
+    }
+}
+
+fn make_wheel(hatchling: &Path, to: &Path) -> PathBuf {
+    let mut make = Command::new(Path::new(REPOSITORY).join("scripts/make-wheel.sh"));
+    make.arg(to).env("PATH", format!("{}/bin:/usr/bin:/bin", environment().display()));
+    make.env("FIRESTEEL_BIN_DIR", binary("submit").parent().unwrap());
+    printed(make.env("PIP_NO_INDEX", "1").env("PIP_FIND_LINKS", hatchling)).trim().into()
+}
+
+fn script_of_the_readme() -> String {
+    let readme = std::fs::read_to_string(Path::new(REPOSITORY).join("README.md")).unwrap();
+    readme.split_once("```python\n").unwrap().1.split_once("```").unwrap().0.to_owned()
+}
+
+#[test]
+fn the_wheel_starts_a_cluster_runs_scripts_and_stops() {
+    let Some(hatchling) = installed("hatchling") else { return };
+    let wheels = tempfile::tempdir().unwrap();
+    let wheel = make_wheel(&hatchling, wheels.path());
+    let name = concat!("/firesteel-", env!("CARGO_PKG_VERSION"), "-py3-none-");
+    assert!(wheel.to_str().unwrap().contains(name), "{wheel:?}");
+    let home = Home::with(&wheel);
+    let modules = "import firesteel, importlib.metadata as m; \
+                   print(*sorted({f.parts[0] for f in m.files('firesteel') if f.suffix == '.py'}))";
+    assert_eq!(printed(home.command("env/bin/python").args(["-c", modules])), "firesteel\n");
+
+    // As uv and pipx offer a command.
+    std::os::unix::fs::symlink(home.path("env/bin/start-all.sh"), home.path("start")).unwrap();
+    let start = |arguments: &[&str]| {
+        let mut command = home.command("start");
+        let ports = ["PORT", "WEBUI_PORT", "RAFT_PORT"].map(|port| (format!("FIRESTEEL_MASTER_{port}"), "0"));
+        Run::of(command.envs(ports).args(arguments).output().unwrap())
+    };
+    let mistyped = start(&["--cores=many"]);
+    assert!(mistyped.code == 1 && mistyped.stderr.contains("many"), "{mistyped:?}");
+    assert_eq!(procs::under(home.0.path()), []);
+    let started = start(&["--cores=2", "--memory=4g", "--port=0", "--webui-port=0"]);
+    assert!(started.code == 0 && started.stdout.ends_with("stop     stop-all.sh\n"), "{started:?}");
+    assert_eq!(start(&[]).stdout, started.stdout, "what runs is used");
+    let master = started.stdout.split_whitespace().nth(1).unwrap();
+
+    let write = |name: &str, text: &str| std::fs::write(home.path("project").join(name), text).unwrap();
+    write("orders.csv", "region,amount\nnorth,150\nsouth,50\nnorth,250\n");
+    for (script, expected) in [(script_of_the_readme(), "| north|        400|\n+--")] {
+        write("job.py", &script);
+        for mode in ["client", "cluster"] {
+            let mut submit = home.command("env/bin/submit");
+            let found = printed(submit.args(["--master", master, "--deploy-mode", mode, "job.py"]));
+            assert!(found.contains(expected), "{mode}: {found}");
+        }
+    }
+
+    let stopped = printed(&mut home.command("env/bin/stop-all.sh"));
+    assert!(stopped.contains("stopped worker-1") && stopped.contains("stopped master"), "{stopped}");
+    assert_eq!(procs::under(home.0.path()), []);
+}
