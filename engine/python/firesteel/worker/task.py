@@ -1,0 +1,98 @@
+"""A worker's life: learns functions, runs them, and ends with the first that fails."""
+
+from __future__ import annotations
+
+import functools
+import json
+import os
+import re
+import traceback
+from typing import Any
+
+import pyspark
+from pyspark.taskcontext import TaskContext
+
+from firesteel.worker import channel, plain, sources, surroundings, tables, vectorized
+from firesteel.worker.call import Call, Runner
+
+# `pool.rs` forgets the same ones.
+FUNCTIONS_KEPT = 32
+# An error's text is cut at 7 KiB on its way.
+TRACEBACK_CHARS_MAX = 4000
+# One batch in, one out: the answer waits for the end of its run, which follows at once.
+IN_STEP = (100, 101, 200, 250)
+# Their frames tell a user nothing.
+LIBRARIES = (os.path.dirname(__file__) + os.sep, os.path.dirname(pyspark.__file__) + os.sep, "<frozen ")
+
+
+def serve(line: channel.Channel) -> None:
+    surroundings.begin()
+    functions: dict[int, tuple[Call, Runner]] = {}
+    new: tuple[dict[str, Any], bytes] | None = None
+    try:
+        while True:
+            kind, content = line.receive()
+            if kind == channel.DEFINE:
+                new = json.loads(content), bytes(line.receive()[1])
+                continue
+            run = json.loads(content)
+            # Unpickling runs the user's code, too.
+            _enter(run, None)
+            if new is not None:
+                if len(functions) == FUNCTIONS_KEPT:
+                    del functions[next(iter(functions))]
+                surroundings.prepare(new[0]["environment"])
+                call, new = Call.of(*new), None
+                functions[run["key"]] = call, _runner(call)
+            _run(line, run, *functions[run["key"]])
+            surroundings.flush()
+            line.send(channel.END)
+    except BaseException as error:  # noqa: BLE001
+        surroundings.flush()
+        line.send(channel.RAISED, json.dumps({"cause": _cause(error), "traceback": _traceback(error)}).encode())
+
+
+def _run(line: channel.Channel, run: dict[str, Any], call: Call, runner: Runner) -> None:
+    answer = functools.partial(line.send_batch, at_once=call.eval_type not in IN_STEP)
+    for partition, batches in line.groups():
+        if partition is not None:
+            _enter(run, partition)
+        runner(batches, answer)
+
+
+def _runner(call: Call) -> Runner:
+    if call.eval_type == 100:
+        return plain.runner(call)
+    return (tables.RUNNERS | sources.RUNNERS).get(call.eval_type, vectorized.runner)(call)
+
+
+def _enter(run: dict[str, Any], partition: int | None) -> None:
+    """What `TaskContext.get()` answers. A task of a query that runs in stages is called QUERY.STAGE.TASK.ATTEMPT."""
+    numbers = re.search(r"(\d+)\D(\d+)\D(\d+)$", run["task"] or "")
+    stage, _, attempt = map(int, numbers.groups()) if numbers else (0, 0, 0)
+    partition = run["partition"] if partition is None else partition
+    context = object.__new__(TaskContext)
+    vars(context).update(_stageId=stage, _partitionId=partition, _attemptNumber=attempt, _cpus=1, _cpuAmount=1)
+    vars(context).update(_taskAttemptId=(stage << 8 | attempt) << 32 | partition, _resources={}, _localProperties={})
+    TaskContext._taskContext = context
+
+
+def _cause(error: BaseException) -> str:
+    """Whether another try may end otherwise. PySpark wraps some errors in its own."""
+    for found in (error, error.__cause__ or error.__context__):
+        if isinstance(found, MemoryError):
+            return "memory"
+        if isinstance(found, OSError):
+            return "world"
+    return "function"
+
+
+def _traceback(error: BaseException) -> str:
+    """Without the frames before the user's own, where there are any."""
+    trace = error.__traceback__
+    while trace is not None and trace.tb_frame.f_code.co_filename.startswith(LIBRARIES):
+        trace = trace.tb_next
+    text = "".join(traceback.format_exception(type(error), error, trace))
+    half = TRACEBACK_CHARS_MAX // 2
+    text = text if len(text) <= 2 * half else f"{text[:half]}\n  …\n{text[-half:]}"
+    return text.encode(errors="replace").decode()

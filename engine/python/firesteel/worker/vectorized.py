@@ -1,0 +1,125 @@
+"""Functions over Arrow and pandas: the engine's batches in the shapes that PySpark expects for each kind."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Callable, Iterator
+
+import pyarrow as pa
+import pyarrow.compute as pc
+
+from firesteel.worker import values
+from firesteel.worker.call import Call, Runner, column
+from firesteel.worker.releases import Answer, pipeline
+
+Batches = Iterator[pa.RecordBatch]
+SCALAR = (101, 200, 204, 250, 251)
+MAP = (205, 207)
+AGGREGATE = (202, 217, 252, 254)
+COGROUP = (206, 210)
+# Groups that PySpark expects as one column of structs.
+WRAPPED = (209, 215)
+WINDOW_OF = {202: 203, 252: 253}
+
+
+def runner(call: Call) -> Runner:
+    if call.eval_type in SCALAR:
+        run = pipeline(call, call.eval_type, *call.offsets())
+        return lambda batches, answer: run([batches], answer)
+    if call.eval_type in AGGREGATE:
+        return _window(call) if call.how["is_window"] else _aggregate(call)
+    if call.eval_type in MAP:
+        run = pipeline(call, call.eval_type, [0], {})
+        return lambda batches, answer: run([map(_wrapped, batches)], _unwrapping(call, answer))
+    return _cogroup(call) if call.eval_type in COGROUP else _group(call)
+
+
+def _wrapped(batch: pa.RecordBatch) -> pa.RecordBatch:
+    return column(batch.to_struct_array() if batch.num_columns else pa.array([{}] * batch.num_rows, pa.struct([])))
+
+
+def _unwrapping(call: Call, answer: Answer) -> Answer:
+    """Nobody has looked at the types that `mapInArrow` gives: a cast that loses something is refused."""
+    wanted = [values.arrow_type(field.dataType) for field in call.makes] if call.eval_type == 207 else []
+
+    def unwrap(batch: pa.RecordBatch) -> None:
+        columns = batch.column(0).flatten()
+        if len(columns) == len(wanted):
+            columns = [c if c.type == to or pa.types.is_nested(to) else c.cast(to) for c, to in zip(columns, wanted)]
+        if columns:
+            answer(pa.RecordBatch.from_arrays(columns, [str(at) for at in range(len(columns))]))
+
+    return unwrap
+
+
+def _keys_and_values(keys: int, width: int) -> list[int]:
+    """The offsets of a group's columns, each list behind its length."""
+    return [1 + width, keys, *range(width)]
+
+
+def _group(call: Call) -> Runner:
+    run = pipeline(call, call.eval_type, _keys_and_values(call.how["keys"], len(call.sends)), {})
+    shape: Callable[[Batches], Batches] = (lambda rows: map(_wrapped, rows)) if call.eval_type in WRAPPED else iter
+
+    def group(batches: Batches, answer: Answer) -> None:
+        if (first := next(batches, None)) is not None:
+            run([shape(itertools.chain([first], batches))], _unwrapping(call, answer))
+
+    return group
+
+
+def _cogroup(call: Call) -> Runner:
+    """The columns are the side, the keys, and a struct for each side."""
+    keys = call.how["keys"]
+    offsets = [_keys_and_values(keys, keys + len(side.dataType)) for side in call.sends.fields[-2:]]
+    run = pipeline(call, call.eval_type, offsets[0] + offsets[1], {})
+
+    def of_side(batch: pa.RecordBatch, side: int) -> pa.RecordBatch:
+        batch = batch.filter(pc.equal(batch.column(0), side))
+        rows = batch.column(1 + keys + side)
+        names = batch.schema.names[1 : 1 + keys] + [field.name for field in rows.type]
+        return pa.RecordBatch.from_arrays(batch.columns[1 : 1 + keys] + rows.flatten(), names)
+
+    def group(batches: Batches, answer: Answer) -> None:
+        if both := list(batches):
+            run([[of_side(batch, side) for batch in both] for side in (0, 1)], _unwrapping(call, answer))
+
+    return group
+
+
+def _aggregate(call: Call) -> Runner:
+    """Each row is a group: a list of structs of the arguments."""
+    run = pipeline(call, call.eval_type, *call.offsets())
+
+    def aggregate(batches: Batches, answer: Answer) -> None:
+        for batch in batches:
+            lists = batch.column(0)
+            rows, borders = pa.RecordBatch.from_struct_array(lists.values), lists.offsets.to_pylist()
+            results: list[pa.RecordBatch] = []
+            for begin, end in itertools.pairwise(borders):
+                run([[rows.slice(begin, end - begin)]], results.append)
+            answer(column(pa.concat_arrays([result.column(0) for result in results])))
+
+    return aggregate
+
+
+def _window(call: Call) -> Runner:
+    """The first two columns count the rows from the frame's first on, and up to its last; or are -1 for all rows."""
+    if call.eval_type not in WINDOW_OF:
+        raise TypeError(f"`{call.name}` takes an iterator, which a window cannot give it")
+    plain, named = call.offsets(2)
+    whole = pipeline(call, WINDOW_OF[call.eval_type], plain, named, "unbounded")
+    framed = pipeline(call, WINDOW_OF[call.eval_type], [0, 1, *plain], named, "bounded")
+
+    def partition(batches: Batches, answer: Answer) -> None:
+        if not (parts := list(batches)):
+            return
+        table = pa.Table.from_batches(parts)
+        if table.column(0)[0].as_py() < 0:
+            whole([parts], answer)
+            return
+        begin = pc.subtract(table.num_rows, table.column(0))
+        table = table.set_column(0, "_0", begin).set_column(1, "_1", pc.max_element_wise(begin, table.column(1)))
+        framed([table.to_batches()], answer)
+
+    return partition
