@@ -15,6 +15,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "firesteel/v1/shuffle.proto",
         "firesteel/v1/tasks.proto",
         "firesteel/v1/filters.proto",
+        "firesteel/v1/parcels.proto",
         "firesteel/v1/plan.proto",
     ];
     for file in files {

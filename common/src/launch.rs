@@ -156,6 +156,9 @@ pub struct ExecutorLaunch {
     /// A private directory that is removed when the process has ended.
     pub scratch_dir: PathBuf,
     pub shuffle: ShuffleLaunch,
+    /// The worker's Python, and the version of its PySpark, which may be empty.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub python: Option<(PathBuf, String)>,
     /// Where the cluster has security: everything of the application speaks TLS then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub authorities: Option<Authorities>,

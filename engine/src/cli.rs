@@ -135,11 +135,8 @@ fn run(command: Command) -> Result<u8, Box<dyn std::error::Error>> {
             let launch: ExecutorLaunch = launch::document(launch_fd)?;
             log_to_stderr("info");
             let threads = launch.cores.max(1) as usize;
-            runtime(threads)?.block_on(executor::run(
-                launch,
-                ready,
-                std::sync::Arc::new(spark::for_tasks),
-            ))?;
+            let (front_ends, shelf) = spark::for_executor(&launch);
+            runtime(threads)?.block_on(executor::run(launch, ready, front_ends, shelf))?;
             Ok(0)
         }
         Command::Local { script, cores, output, conf, timings } => {

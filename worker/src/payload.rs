@@ -29,7 +29,7 @@ pub struct Payload {
 /// Fetches what has to be in the scratch directory. The error is in words for the user.
 pub async fn prepare(context: &Context, launch: &Launch, scratch: &Path) -> Result<Payload, String> {
     match (&launch.id, &launch.spec) {
-        (ProcessId::Executor(executor), _) => self::executor(context, launch, executor, scratch),
+        (ProcessId::Executor(executor), _) => self::executor(context, launch, executor, scratch).await,
         (ProcessId::Driver { application, .. }, Some(spec)) => match spec.program() {
             Some(program) => self::program(context, launch, application, spec, program, scratch).await,
             None => script(context, launch, application, spec, scratch).await,
@@ -42,13 +42,15 @@ pub async fn prepare(context: &Context, launch: &Launch, scratch: &Path) -> Resu
 }
 
 /// The engine, as an executor.
-fn executor(
+async fn executor(
     context: &Context,
     launch: &Launch,
     executor: &ExecutorId,
     scratch: &Path,
 ) -> Result<Payload, String> {
+    let python = context.python().await;
     let document = document(&ExecutorLaunch {
+        python: python.executable.map(|executable| (executable, python.versions.pyspark)),
         executor: executor.clone(),
         token: launch.token.clone(),
         host: context.host.clone(),

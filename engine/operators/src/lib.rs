@@ -12,16 +12,18 @@ mod planner;
 mod projected;
 mod publish;
 mod range;
+mod unread;
 mod write;
 
 pub use codec::OperatorCodec;
 pub use fence::fence;
 pub use in_turn::{InOrder, UnionsInTurn};
 pub use numbers::{NumberRowsExec, ROW_BITS, number_rows};
-pub use planner::{PlansItself, added_columns, physical_planner};
+pub use planner::{PlansItself, added_columns, is_worth_tasks, physical_planner};
 pub use projected::projected;
 pub use publish::{IF_EMPTY, PUBLICATION, Publication, Replaced};
 pub use range::{Range, range_tasks};
+pub use unread::UnreadSteps;
 pub use write::{Arrangement, Place, Spread, WriteExec, Writer};
 
 use datafusion::execution::TaskContext;
@@ -36,3 +38,6 @@ pub fn among_tasks(partition: usize, partitions: usize, context: &Arc<TaskContex
 
 /// The metric by which a scan of text says how far it is in its files.
 pub const BYTES_READ: &str = "bytes_read";
+
+/// The name of the operator that runs a user's own code, of which nobody knows whether it gives the same rows twice.
+pub const USER_CODE: &str = "PythonExec";

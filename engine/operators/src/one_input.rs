@@ -7,7 +7,7 @@ macro_rules! one_input {
     ($name:literal) => {
         $crate::one_input!($name, true);
     };
-    ($name:literal, $keeps_order:literal) => {
+    ($name:expr, $keeps_order:literal) => {
         fn name(&self) -> &str {
             $name
         }

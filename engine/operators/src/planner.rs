@@ -41,6 +41,21 @@ pub trait PlansItself: fmt::Debug + Send + Sync + 'static {
         false
     }
 
+    /// Whether its first rows are the same with only the first rows of its input.
+    fn lets_limit_pass(&self) -> bool {
+        self.keeps_rows()
+    }
+
+    /// Whether it need not run where nobody reads what it makes.
+    fn is_needless_unread(&self) -> bool {
+        false
+    }
+
+    /// Whether the query is worth several tasks for its sake, however little it reads.
+    fn is_worth_tasks(&self) -> bool {
+        false
+    }
+
     fn operator(&self, input: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>>;
 
     fn above(self, input: LogicalPlan) -> Result<LogicalPlan>
@@ -58,9 +73,16 @@ pub fn physical_planner() -> DefaultPhysicalPlanner {
 
 /// The columns that a step adds to the rows of its input; `None` for any other node.
 pub fn added_columns(plan: &LogicalPlan) -> Option<Vec<FieldRef>> {
+    step_of(plan).filter(|step| step.keeps_rows()).map(PlansItself::makes)
+}
+
+pub fn is_worth_tasks(node: &LogicalPlan) -> bool {
+    step_of(node).is_some_and(PlansItself::is_worth_tasks)
+}
+
+pub(crate) fn step_of(plan: &LogicalPlan) -> Option<&dyn PlansItself> {
     let LogicalPlan::Extension(Extension { node }) = plan else { return None };
-    let Step { step, .. } = node.as_any().downcast_ref()?;
-    step.keeps_rows().then(|| step.makes())
+    Some(node.as_any().downcast_ref::<Step>()?.step.as_ref())
 }
 
 #[derive(Debug)]
@@ -141,7 +163,7 @@ impl UserDefinedLogicalNodeCore for Step {
     }
 
     fn supports_limit_pushdown(&self) -> bool {
-        self.step.keeps_rows()
+        self.step.lets_limit_pass()
     }
 }
 

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
+import json
 import os
 import signal
 import sys
@@ -14,6 +16,7 @@ from urllib.parse import urlparse
 import pyspark
 from pyspark.sql.connect.client.core import DefaultChannelBuilder, SparkConnectClient
 from pyspark.sql.session import SparkSession
+from pyspark.version import __version__
 
 DRIVER = os.environ["FIRESTEEL_DRIVER"]
 HERE = os.environ["SPARK_REMOTE"]
@@ -39,6 +42,7 @@ def install() -> None:
 
     SparkConnectClient._execute_plan_request_with_metadata = request
     _allow_deep_plans()
+    _describe_script()
     sys.excepthook = functools.partial(_failed, sys.excepthook)
     # A shell starts its background jobs with SIGINT ignored, and the driver ends a script by it.
     if signal.getsignal(signal.SIGINT) == signal.SIG_IGN:
@@ -46,6 +50,20 @@ def install() -> None:
             signal.signal(signal.SIGINT, signal.default_int_handler)
         except ValueError:
             pass  # Only the main thread may.
+
+
+def _describe_script() -> None:
+    """Tells the driver what functions are to find in executors."""
+    own = [sys.path[0], *os.environ.get("PYTHONPATH", "").split(os.pathsep)]
+    script = {
+        "executable": sys.executable,
+        "pyspark": os.path.dirname(pyspark.__file__),
+        "version": __version__,
+        "paths": [os.path.abspath(path) for path in own],
+    }
+    # The script's own processes import PySpark, too.
+    with contextlib.suppress(FileExistsError), open(os.path.join(DRIVER, "script.json"), "x", encoding="utf-8") as file:
+        json.dump(script, file)
 
 
 def _allow_deep_plans() -> None:

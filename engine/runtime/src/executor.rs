@@ -5,6 +5,7 @@ use crate::filters::{FilterHub, FilterService};
 use crate::memory::free_ended;
 use crate::metering::{Meters, TASK_HEADER};
 use crate::network::{AnswerHere, Network};
+use crate::parcels::Shelf;
 use crate::session::{self, FrontEnds, option_header};
 use crate::settings::{InvalidSetting, Settings};
 use crate::shuffle::OutputReader;
@@ -21,6 +22,7 @@ use datafusion_distributed::{
 use firesteel_common::{ExecutorLaunch, PortRange};
 use firesteel_proto::channel::MAX_HEADER_BYTES;
 use firesteel_proto::v1::filters_server::FiltersServer;
+use firesteel_proto::v1::parcels_server::ParcelsServer;
 use firesteel_proto::v1::tasks_server::TasksServer;
 use firesteel_security::{ApplicationSecurity, TlsError};
 use std::fs::File;
@@ -100,14 +102,16 @@ pub fn run(
     launch: ExecutorLaunch,
     ready: Option<File>,
     front_ends: FrontEnds,
+    shelf: Shelf,
 ) -> futures::future::LocalBoxFuture<'static, Result<(), ExecutorError>> {
-    Box::pin(serve_tasks(launch, ready, front_ends))
+    Box::pin(serve_tasks(launch, ready, front_ends, shelf))
 }
 
 async fn serve_tasks(
     launch: ExecutorLaunch,
     ready: Option<File>,
     front_ends: FrontEnds,
+    shelf: Shelf,
 ) -> Result<(), ExecutorError> {
     let settings = Settings::parse(&launch.conf)?;
     let memory = session::operator_bytes(&settings, launch.memory_mib);
@@ -152,6 +156,7 @@ async fn serve_tasks(
         .max_decoding_message_size(usize::MAX)
         .max_encoding_message_size(usize::MAX);
     let filters = InterceptedService::new(filters, RequireToken::new(launch.token.clone()));
+    let parcels = InterceptedService::new(ParcelsServer::new(shelf), RequireToken::new(launch.token.clone()));
     let service =
         InterceptedService::new(worker.into_worker_server(), RequireToken::new(launch.token.clone()));
 
@@ -175,6 +180,7 @@ async fn serve_tasks(
             .add_service(service)
             .add_service(tasks)
             .add_service(filters)
+            .add_service(parcels)
             .serve_with_incoming(firesteel_proto::channel::incoming(listener, tls.as_ref()))
             .await
             .map_err(io::Error::other)

@@ -14,6 +14,7 @@ pub mod metering;
 pub mod network;
 pub mod notices;
 pub mod panics;
+pub mod parcels;
 pub mod plans;
 pub mod repeatable;
 pub mod session;

@@ -49,6 +49,7 @@ fn has_the_same_rows(plan: &Arc<dyn ExecutionPlan>, beyond: TreeNodeRecursion) -
             || node.is::<GlobalLimitExec>()
             || node.is::<LocalLimitExec>()
             || node.is::<firesteel_operators::NumberRowsExec>()
+            || node.name() == firesteel_operators::USER_CODE
             || node.is::<WindowAggExec>()
             || node.is::<BoundedWindowAggExec>()
             || node.downcast_ref::<AggregateExec>().is_some_and(aggregates_by_order);

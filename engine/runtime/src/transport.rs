@@ -1,5 +1,6 @@
 //! Channels between the processes of one application: every call carries the application's token.
 
+use crate::parcels::Outbox;
 use datafusion::common::exec_datafusion_err;
 use datafusion::error::{DataFusionError, Result};
 use datafusion_distributed::grpc::{BoxCloneSyncChannel, create_worker_client};
@@ -23,6 +24,8 @@ pub struct ApplicationChannels {
     /// Where connections live.
     network: Handle,
     channels: Arc<Mutex<HashMap<String, tonic::transport::Channel>>>,
+    /// What executors get before their tasks.
+    pub outbox: Arc<Outbox>,
 }
 
 /// The token cannot be sent as a header.
@@ -39,7 +42,7 @@ impl ApplicationChannels {
         let mut authorization =
             HeaderValue::from_str(&format!("Bearer {}", token.expose())).map_err(|_| InvalidToken)?;
         authorization.set_sensitive(true);
-        Ok(Self { authorization, security, network, channels: Arc::default() })
+        Ok(Self { authorization, security, network, channels: Arc::default(), outbox: Arc::default() })
     }
 
     /// The channel to an executor at `HOST:PORT`; a failed connection is not remembered.

@@ -1,5 +1,6 @@
 //! What Spark's clients ask runs on an application's executors.
 
+use super::environment::Surroundings;
 use super::private_files;
 use crate::client;
 use crate::driver::Attached;
@@ -7,20 +8,24 @@ use crate::driver::progress::ProgressBoard;
 use crate::sql::cache::CachedTable;
 use datafusion::catalog::TableProvider;
 use datafusion::error::{DataFusionError, Result};
-use datafusion::execution::SendableRecordBatchStream;
+use datafusion::execution::{SendableRecordBatchStream, SessionState, SessionStateBuilder};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::prelude::SessionContext;
 use datafusion_distributed::DistributedExt;
 use firesteel_common::settings::{self, Reader};
-use firesteel_common::{ProgramLaunch, pyspark};
+use firesteel_common::{Program, ProgramLaunch, pyspark};
 use firesteel_spark_connect::protocol::execute_plan_response::ExecutionProgress;
 use firesteel_spark_connect::protocol::execute_plan_response::execution_progress::StageInfo;
-use firesteel_spark_connect::{Cache, Engine, EngineSession, Explained, Query};
-use futures::TryStreamExt;
+use firesteel_spark_connect::{Artifact, Cache, Engine, EngineSession, Explained, Query};
+use firesteel_spark_python::{Environment, PythonCodec, python_tasks};
 use futures::future::BoxFuture;
+use futures::{StreamExt, TryStreamExt, stream};
 use std::collections::BTreeMap;
+use std::future::ready;
+use std::io::Write;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::OnceCell;
 
 type Settings = BTreeMap<String, String>;
@@ -33,11 +38,18 @@ pub struct Executors {
     initial: Settings,
     /// Begins with the first client's session, whose settings shape the application.
     first: OnceCell<client::Session>,
+    surroundings: Arc<Surroundings>,
 }
 
 impl Executors {
     pub fn new(launch: ProgramLaunch, attached: Attached, initial: Settings) -> Self {
-        Self { launch, attached, initial, first: OnceCell::new() }
+        let surroundings = Arc::new(Surroundings::new(&launch, None));
+        Self { launch, attached, initial, first: OnceCell::new(), surroundings }
+    }
+
+    /// Functions find the files that were sent along with the script.
+    pub fn with_files_of(self, program: &Program) -> Self {
+        Self { surroundings: Arc::new(Surroundings::new(&self.launch, Some(program))), ..self }
     }
 
     /// Removes what cancelled writes have left.
@@ -95,20 +107,34 @@ impl Engine for Executors {
             let first = self.first.get_or_try_init(|| self.begin(&said)).await?;
             said.retain(|key, _| is_of_engine(key) && !settings::is_of_application(key));
             let spread = first.new_session(&said).map_err(configuration)?;
-            spread
-                .context()
-                .state_ref()
-                .write()
-                .config_mut()
-                .set_distributed_user_codec(firesteel_spark_files::FilesCodec);
+            with_sparks_operators(&mut spread.context().state_ref().write());
             Ok(Arc::new(OnExecutors {
                 in_order: Arc::new(spread.in_order()),
                 spread: Arc::new(spread),
                 board: self.attached.board.clone(),
                 private: self.launch.scratch_dir.clone(),
+                surroundings: Arc::clone(&self.surroundings),
+                has_python: AtomicBool::new(false),
             }) as _)
         })
     }
+}
+
+fn with_sparks_operators(state: &mut SessionState) {
+    let builder = SessionStateBuilder::new_from_existing(state.clone())
+        .with_session_id(state.session_id().to_owned())
+        .with_optimizer_rule(Arc::new(firesteel_operators::UnreadSteps))
+        .with_distributed_user_codec(firesteel_spark_files::FilesCodec)
+        .with_distributed_user_codec(PythonCodec)
+        .with_distributed_desired_task_count_handler(python_tasks);
+    *state = builder.build();
+}
+
+/// People who come from `local[*]` expect `foreach(print)` to show something.
+async fn show_printed(session: &client::Session) {
+    let text = session.printed().await;
+    // A closed standard error is no reason for a query to fail.
+    let _ = std::io::stderr().write_all(&text);
 }
 
 struct OnExecutors {
@@ -117,6 +143,9 @@ struct OnExecutors {
     board: ProgressBoard,
     /// The driver's own directory, which executors do not see.
     private: PathBuf,
+    surroundings: Arc<Surroundings>,
+    /// Whether a function may have printed something.
+    has_python: AtomicBool,
 }
 
 impl OnExecutors {
@@ -137,12 +166,29 @@ impl EngineSession for OnExecutors {
     fn run(&self, query: Query, label: &str) -> BoxFuture<'static, Result<SendableRecordBatchStream>> {
         let session = Arc::clone(self.session(&query));
         let (label, private) = (firesteel_common::redacted(label).into_owned(), self.private.clone());
+        let printer = self.has_python.load(Ordering::Relaxed).then(|| Arc::clone(&session));
+        let show = move || {
+            let printer = printer.clone();
+            async move {
+                if let Some(session) = printer {
+                    show_printed(&session).await;
+                }
+            }
+        };
         Box::pin(async move {
             let plan = private_files::carried(query.plan, &private)?;
-            let rows = session.query_as(plan, &label).await.map_err(external)?;
-            Ok(Box::pin(RecordBatchStreamAdapter::new(Arc::clone(rows.schema()), rows.map_err(external)))
-                as _)
+            let rows = session.query_as(plan, &label).await;
+            show().await;
+            let rows = rows.map_err(external)?;
+            let (schema, end) =
+                (Arc::clone(rows.schema()), stream::once(show()).filter_map(|()| ready(None)));
+            Ok(Box::pin(RecordBatchStreamAdapter::new(schema, rows.map_err(external).chain(end))) as _)
         })
+    }
+
+    fn environment(&self, artifacts: &[Artifact]) -> Result<Environment> {
+        self.has_python.store(true, Ordering::Relaxed);
+        Ok(self.surroundings.environment(&self.spread, artifacts)?)
     }
 
     fn progress(&self, label: &str) -> ExecutionProgress {

@@ -3,29 +3,15 @@
 use firesteel_common::PythonLaunch;
 use firesteel_common::settings::{PYTHON, TIME_ZONE, WORKING_DIRECTORY};
 use std::ffi::OsString;
-use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 use tokio::process::Command;
-
-macro_rules! package {
-    ($($file:literal),*) => { &[$(($file, include_str!(concat!("../../python/", $file)))),*] };
-}
-
-/// Our Python comes out of this program, so nothing has to be installed for it, and versions cannot differ.
-const PACKAGE: &[(&str, &str)] = package![
-    "findspark.py",
-    "pyspark/__init__.py",
-    "firesteel/__init__.py",
-    "firesteel/client.py",
-    "firesteel/context.py"
-];
 
 /// `own` is a directory that the script knows nothing of.
 pub fn command(launch: &PythonLaunch, own: &Path) -> io::Result<Command> {
     let (conf, scratch) = (&launch.application.conf, &launch.application.scratch_dir);
     let site = own.join("site");
-    for (name, text) in PACKAGE {
+    for (name, text) in super::PACKAGE {
         let path = site.join(name);
         path.parent().map_or(Ok(()), fs::create_dir_all)?;
         fs::write(path, text)?;
@@ -68,7 +54,9 @@ fn interpreter(launch: &PythonLaunch, own: &Path) -> io::Result<OsString> {
     let in_archive = launch.application.scratch_dir.join(named);
     Ok(match (in_archive.exists(), in_archive.is_symlink()) {
         (true, _) if named.contains('/') => in_archive.into(),
-        (false, true) => refitted(&in_archive, usual, &own.join("environment"))?.into(),
+        (false, true) => {
+            firesteel_spark_python::fitted(&in_archive, usual.as_deref(), &own.join("environment"))?.into()
+        }
         _ => named.into(),
     })
 }
@@ -78,33 +66,4 @@ fn installed_with() -> Option<PathBuf> {
     let is_active = ["VIRTUAL_ENV", "CONDA_PREFIX"].into_iter().any(|name| env::var_os(name).is_some());
     let python = env::current_exe().ok()?.with_file_name("python3");
     (!is_active && python.parent()?.with_file_name("pyvenv.cfg").exists()).then_some(python)
-}
-
-/// A virtual environment links to the Python of the machine that has made it. This makes one with its packages and a Python from here.
-fn refitted(python: &Path, usual: Option<PathBuf>, new: &Path) -> io::Result<PathBuf> {
-    let lib = python.ancestors().nth(2).unwrap_or(python).join("lib");
-    let mut versions =
-        fs::read_dir(&lib)?.flatten().map(|entry| entry.file_name().to_string_lossy().into_owned());
-    let wanted = versions.find(|name| name.starts_with("python3")).unwrap_or_else(|| "python3".to_owned());
-    let beside = usual.and_then(|usual| Some(usual.canonicalize().ok()?.parent()?.to_owned()));
-    let path = env::var_os("PATH").unwrap_or_default();
-    let found = beside
-        .into_iter()
-        .chain(env::split_paths(&path))
-        .find_map(|directory| directory.join(&wanted).canonicalize().ok());
-    let found = found.ok_or_else(|| {
-        io::Error::other(format!("the environment was made with {wanted}, which this machine lacks"))
-    })?;
-    fs::create_dir_all(new.join("bin"))?;
-    fs::write(
-        new.join("pyvenv.cfg"),
-        format!(
-            "home = {}\ninclude-system-site-packages = false\n",
-            found.parent().unwrap_or(&found).display()
-        ),
-    )?;
-    for name in ["lib", "lib64"] {
-        symlink(&lib, new.join(name))?;
-    }
-    symlink(found, new.join("bin/python")).map(|()| new.join("bin/python"))
 }

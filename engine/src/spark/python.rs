@@ -24,7 +24,7 @@ const REPORT_PATIENCE: Duration = Duration::from_secs(2);
 
 /// Returns the script's exit code. Has to run on a thread that lives as long as the process: Python's death signal follows it.
 pub async fn run(launch: PythonLaunch) -> Result<u8, Box<dyn Error>> {
-    let own = launch.application.scratch_dir.join(".firesteel");
+    let own = launch.application.scratch_dir.join(super::environment::OWN);
     fs::create_dir(&own)?;
     let listener = listen(&own)?;
     // The script could read the application's token in /proc otherwise.
@@ -37,7 +37,8 @@ pub async fn run(launch: PythonLaunch) -> Result<u8, Box<dyn Error>> {
     let attached = Attached::to_master(&launch.application, None)?;
     let mut settings = super::initial_settings(&launch.application);
     settings.extend(launch.submitted);
-    let executors = Arc::new(Executors::new(launch.application, attached.clone(), settings.clone()));
+    let executors = Executors::new(launch.application, attached.clone(), settings.clone());
+    let executors = Arc::new(executors.with_files_of(&launch.program));
     let (stop, stopped) = tokio::sync::oneshot::channel::<()>();
     let connections = UnixListenerStream::new(listener);
     tokio::spawn(firesteel_spark_connect::serve(

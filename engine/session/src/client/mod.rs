@@ -271,6 +271,16 @@ impl Session {
         Self { session: self.session.in_order(), changes: Mutex::default(), settings, shared }
     }
 
+    #[doc(hidden)]
+    pub fn bring(&self, parcel: firesteel_runtime::parcels::Parcel) {
+        self.session.backend.bring(parcel);
+    }
+
+    #[doc(hidden)]
+    pub fn printed(&self) -> BoxFuture<'_, Vec<u8>> {
+        Box::pin(self.session.backend.printed())
+    }
+
     /// Removes what cancelled queries have written, as far as there is time. For a program that is about to end.
     pub fn clear_up(&self) -> BoxFuture<'_, ()> {
         Box::pin(self.session.backend.clear_up(&self.session.ctx))

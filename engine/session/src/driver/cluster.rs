@@ -8,7 +8,7 @@ use crate::driver::mode::{self, Choice};
 use crate::driver::planning::{Planned, planning_session};
 use crate::driver::prepare::{Room, choose, prepare, state_on};
 use crate::driver::progress::ProgressBoard;
-use crate::driver::reach::{Reach, UnderWay, news};
+use crate::driver::reach::{ANSWER_TIMEOUT, Reach, UnderWay, news};
 use crate::driver::runs::Query;
 use crate::driver::writes::Writes;
 use crate::driver::{Attached, CLEAR_UP_TIMEOUT};
@@ -31,6 +31,7 @@ use datafusion::prelude::SessionContext;
 use datafusion_distributed::DistributedMetricsFormat;
 use firesteel_common::ApplicationId;
 use firesteel_engine_core::{Policy, Speculation};
+use firesteel_runtime::parcels::{Outbox, Parcel};
 use std::collections::BTreeSet;
 use std::sync::{Arc, MutexGuard};
 use std::time::{Duration, Instant};
@@ -126,6 +127,22 @@ impl ClusterBackend {
         let under_way = self.reach.begin_query();
         self.jobs.send(Command::Allocate);
         under_way
+    }
+
+    /// Executors have it before they begin another task.
+    pub fn bring(&self, parcel: Parcel) {
+        self.channels.outbox.add(parcel);
+    }
+
+    /// What tasks have printed since the last call.
+    pub async fn printed(&self) -> Vec<u8> {
+        let executors = self.reach.running();
+        let asked = executors.iter().map(|executor| async {
+            let answer =
+                tokio::time::timeout(ANSWER_TIMEOUT, Outbox::printed(&self.channels, &executor.address));
+            answer.await.unwrap_or_default()
+        });
+        futures::future::join_all(asked).await.concat()
     }
 
     pub fn writes(&self) -> &Arc<Writes> {

@@ -112,6 +112,7 @@ impl ChannelResolver for TrackedChannels {
                 self.channels.forget(&address);
             }
         })?;
+        self.channels.outbox.deliver(&self.channels, &address_of(url)?).await?;
         Ok(Box::new(TrackedChannel {
             inner,
             executor,

@@ -11,12 +11,19 @@ const BYTES_MAX: usize = 1 << 30;
 
 type Files = BTreeMap<String, Arc<Vec<u8>>>;
 
+/// A path such as `pyfiles/helpers.py`, and the content.
+pub type Artifact = (String, Arc<Vec<u8>>);
+
 #[derive(Debug, Default)]
 pub struct Artifacts(Mutex<Files>);
 
 impl Artifacts {
     pub fn get(&self, name: &str) -> Option<Arc<Vec<u8>>> {
         self.files().get(name).cloned()
+    }
+
+    pub fn all(&self) -> Vec<Artifact> {
+        self.files().clone().into_iter().collect()
     }
 
     pub fn copy(&self, from: &Self) {

@@ -3,13 +3,11 @@
 use crate::convert::invalid;
 use crate::faults::internal;
 use arrow::array::{Array, ArrayRef, RecordBatch, RecordBatchOptions};
-use arrow::datatypes::{
-    DataType as ArrowType, Field as ArrowField, Fields, IntervalUnit, Schema, SchemaRef, TimeUnit,
-};
+use arrow::datatypes::{DataType as ArrowType, Field as ArrowField, Fields, Schema, SchemaRef};
 use arrow::ipc::reader::StreamReader;
 use arrow::ipc::writer::StreamWriter;
-use firesteel_spark_tree::{Condition, DataType, Field};
-use std::collections::BTreeMap;
+use firesteel_spark_functions::wire_type;
+use firesteel_spark_tree::{Condition, Field};
 use std::sync::Arc;
 
 /// A batch is cut until it is about this large.
@@ -90,72 +88,6 @@ pub fn fit(column: &ArrayRef, to: &ArrowType) -> datafusion::error::Result<Array
 
 fn wire_field(name: &str, field: &Field, zone: &str) -> ArrowField {
     ArrowField::new(name, wire_type(&field.data_type, zone), field.nullable)
-}
-
-/// What clients take: never views, instants with the session's zone.
-fn wire_type(data_type: &DataType, zone: &str) -> ArrowType {
-    let item = |name: &str, data_type: &DataType, nullable: bool| {
-        Arc::new(ArrowField::new(name, wire_type(data_type, zone), nullable))
-    };
-    match data_type {
-        DataType::Null => ArrowType::Null,
-        DataType::Boolean => ArrowType::Boolean,
-        DataType::Byte => ArrowType::Int8,
-        DataType::Short => ArrowType::Int16,
-        DataType::Integer => ArrowType::Int32,
-        DataType::Long => ArrowType::Int64,
-        DataType::Float => ArrowType::Float32,
-        DataType::Double => ArrowType::Float64,
-        DataType::Decimal { precision, scale } => ArrowType::Decimal128(*precision, *scale),
-        DataType::String | DataType::Char(_) | DataType::VarChar(_) => ArrowType::Utf8,
-        DataType::Binary => ArrowType::Binary,
-        DataType::Date => ArrowType::Date32,
-        DataType::Time { .. } => ArrowType::Time64(TimeUnit::Nanosecond),
-        DataType::Timestamp => ArrowType::Timestamp(TimeUnit::Microsecond, Some(zone.into())),
-        DataType::TimestampNtz => ArrowType::Timestamp(TimeUnit::Microsecond, None),
-        DataType::YearMonthInterval { .. } => ArrowType::Interval(IntervalUnit::YearMonth),
-        DataType::DayTimeInterval { .. } => ArrowType::Duration(TimeUnit::Microsecond),
-        DataType::CalendarInterval => ArrowType::Interval(IntervalUnit::MonthDayNano),
-        // Arrays may hold NULLs where no row looks; the schema beside them says what rows have.
-        DataType::Array { element, .. } => ArrowType::List(item("element", element, true)),
-        DataType::Map { key, value, .. } => {
-            let entries = vec![item("key", key, false), item("value", value, true)];
-            ArrowType::Map(
-                Arc::new(ArrowField::new("entries", ArrowType::Struct(entries.into()), false)),
-                false,
-            )
-        }
-        DataType::Struct(fields) => {
-            let names = distinct(fields);
-            let fields = fields.iter().zip(&names).map(|(field, name)| item(name, &field.data_type, true));
-            ArrowType::Struct(fields.collect())
-        }
-        DataType::Variant => {
-            let part = |name| ArrowField::new(name, ArrowType::Binary, false);
-            let mark = [("variant".to_owned(), "true".to_owned())];
-            ArrowType::Struct(vec![part("value"), part("metadata").with_metadata(mark.into())].into())
-        }
-    }
-}
-
-/// Fields that share a name inside a struct are numbered: clients undo it.
-fn distinct(fields: &[Field]) -> Vec<String> {
-    let mut all = BTreeMap::<&str, usize>::new();
-    for field in fields {
-        *all.entry(&field.name).or_default() += 1;
-    }
-    let mut seen = BTreeMap::<&str, usize>::new();
-    fields
-        .iter()
-        .map(|field| {
-            let number = seen.entry(&field.name).or_default();
-            *number += 1;
-            match all.get(field.name.as_str()) {
-                Some(2..) => format!("{}_{}", field.name, *number - 1),
-                _ => field.name.clone(),
-            }
-        })
-        .collect()
 }
 
 /// The batches of an Arrow stream that came from a client.

@@ -2,7 +2,7 @@
 
 use crate::batches::Encoder;
 use crate::catalog::Kept;
-use crate::convert::{Reader, plan_id};
+use crate::convert::{self, Reader, plan_id};
 use crate::operation::Answering;
 use crate::planner::Planner;
 use crate::protocol::command::CommandType;
@@ -12,6 +12,7 @@ use crate::protocol::{
     self as wire, CachedRemoteRelation, CheckpointCommandResult, GetResourcesCommandResult,
 };
 use crate::remembered::{MEMORY_AND_DISK, Subject};
+use crate::session::Registered;
 use crate::statements::Output;
 use firesteel_spark_tree::{Condition, DataType, Node, Relation, Statement};
 use prost::Message;
@@ -40,13 +41,22 @@ pub fn execute(
             planner.session.forget(&command.relation.unwrap_or_default().relation_id);
             Ok(())
         }
+        CommandType::RegisterFunction(function) => {
+            planner.session.register(Registered::Function, convert::python_function(&function)?);
+            Ok(())
+        }
+        CommandType::RegisterTableFunction(function) => {
+            planner.session.register(Registered::Table, convert::python_table_function(&function)?);
+            Ok(())
+        }
+        CommandType::RegisterDataSource(source) => {
+            planner.session.register(Registered::Source, Arc::new(crate::python_sources::of_wire(source)?));
+            Ok(())
+        }
         CommandType::GetResourcesCommand(_) => {
             answers.send(ResponseType::GetResourcesCommandResult(GetResourcesCommandResult::default()))
         }
         other => Err(Condition::unsupported(match other {
-            CommandType::RegisterFunction(_) => "spark.udf.register",
-            CommandType::RegisterTableFunction(_) => "spark.udtf.register",
-            CommandType::RegisterDataSource(_) => "spark.dataSource.register",
             CommandType::MergeIntoTableCommand(_) => "mergeInto",
             CommandType::MlCommand(_) => "pyspark.ml",
             CommandType::PipelineCommand(_) => "pyspark.pipelines",

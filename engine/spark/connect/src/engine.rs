@@ -6,6 +6,7 @@ use datafusion::error::DataFusionError;
 use datafusion::execution::SendableRecordBatchStream;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::SessionContext;
+use firesteel_spark_python::Environment;
 use futures::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -49,6 +50,9 @@ pub trait EngineSession: Send + Sync {
         query: Query,
         label: &str,
     ) -> BoxFuture<'static, Result<SendableRecordBatchStream, DataFusionError>>;
+
+    /// What Python functions find in executors, with these files of the client among it. It may write them to disk.
+    fn environment(&self, artifacts: &[crate::Artifact]) -> Result<Environment, DataFusionError>;
 
     /// How far the running jobs with this label are.
     fn progress(&self, label: &str) -> ExecutionProgress;

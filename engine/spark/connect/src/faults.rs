@@ -41,7 +41,7 @@ struct ErrorInfo {
 /// The status of a failed call. `id` is what the client fetches the whole condition by.
 pub fn status(condition: &Condition, id: &str) -> Status {
     let classes = classes(condition);
-    let message = shortened(&condition.to_string());
+    let message = shortened(&text(condition));
     let mut metadata = BTreeMap::from([
         ("classes".to_owned(), json(classes.as_slice().into())),
         ("errorClass".to_owned(), condition.name.clone()),
@@ -65,6 +65,11 @@ pub fn status(condition: &Condition, id: &str) -> Status {
     Status::with_details(Code::Internal, message, rich.encode_to_vec().into())
 }
 
+/// A traceback stands as it is: the client puts its own words before it.
+fn text(condition: &Condition) -> String {
+    if condition.class == Some(PYTHON) { condition.message.clone() } else { condition.to_string() }
+}
+
 fn json(value: serde_json::Value) -> String {
     value.to_string()
 }
@@ -81,7 +86,7 @@ fn shortened(message: &str) -> String {
 pub fn details(condition: &Condition) -> Error {
     Error {
         error_type_hierarchy: classes(condition).into_iter().map(str::to_owned).collect(),
-        message: condition.to_string(),
+        message: text(condition),
         cause_idx: None,
         spark_throwable: Some(SparkThrowable {
             error_class: Some(condition.name.clone()),
@@ -95,6 +100,7 @@ pub fn details(condition: &Condition) -> Error {
 const ANALYSIS: &str = "org.apache.spark.sql.AnalysisException";
 const PARSE: &str = "org.apache.spark.sql.catalyst.parser.ParseException";
 const INVALID_PLAN: &str = "org.apache.spark.sql.connect.common.InvalidPlanInput";
+const PYTHON: &str = "org.apache.spark.api.python.PythonException";
 const RUNTIME: &str = "org.apache.spark.SparkRuntimeException";
 const SPARK: &str = "org.apache.spark.SparkException";
 const ARITHMETIC: &str = "java.lang.ArithmeticException";
@@ -176,6 +182,9 @@ pub fn internal(message: impl Into<String>) -> Condition {
 /// A fault of a row as Spark names it; others are the engine's own, with its sentence.
 pub fn of_engine(error: &datafusion::error::DataFusionError) -> Condition {
     let text = error.message().into_owned();
+    if let Some(traceback) = firesteel_spark_python::raised_in(&text) {
+        return Condition::new("PYTHON_EXCEPTION", "38000", traceback).raised_as(PYTHON);
+    }
     Condition::found_in(&text).unwrap_or_else(|| match error {
         datafusion::error::DataFusionError::Configuration(_) => {
             Condition::new("INVALID_CONF_VALUE", "22022", text)

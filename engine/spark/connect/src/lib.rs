@@ -15,6 +15,7 @@ mod observed;
 mod operation;
 mod planner;
 pub mod protocol;
+mod python_sources;
 mod remembered;
 mod script;
 mod service;
@@ -25,6 +26,7 @@ mod statements;
 mod tables;
 mod writes;
 
+pub use artifacts::Artifact;
 pub use engine::{Cache, Engine, EngineSession, Explained, Query};
 pub use script::{Batches, ScriptFault, ScriptSession};
 

@@ -11,12 +11,17 @@ use datafusion::logical_expr::LogicalPlan;
 use firesteel_spark_files::{Files, Scan};
 use firesteel_spark_functions as functions;
 use firesteel_spark_plans::Resolved;
+use firesteel_spark_python::Environment;
 use firesteel_spark_tree::{Condition, DataType, Options, Relation};
 use futures::TryStreamExt;
 use futures::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
+
+/// How the settings begin that PySpark reads when it converts a function's values.
+const OF_CONVERSIONS: [&str; 3] =
+    ["spark.sql.execution.", "spark.sql.legacy.execution.", "spark.sql.session.timeZone"];
 
 pub struct Planner<'a> {
     pub session: &'a Session,
@@ -98,6 +103,20 @@ impl<'a> Planner<'a> {
 
     pub fn setting(&self, key: &str) -> Option<&str> {
         self.settings.get(key).map(String::as_str)
+    }
+
+    /// What Python functions find around them.
+    pub fn environment(&self) -> Result<Environment, Condition> {
+        let artifacts = self.session.artifacts.all();
+        let mut environment = self.engine.environment(&artifacts).map_err(|error| of_engine(&error))?;
+        for (key, value) in &self.settings {
+            if let Some(name) = key.strip_prefix("spark.executorEnv.") {
+                environment.variables.insert(name.to_owned(), value.clone());
+            } else if OF_CONVERSIONS.iter().any(|begin| key.starts_with(begin)) {
+                environment.settings.insert(key.clone(), value.clone());
+            }
+        }
+        Ok(environment)
     }
 
     /// A relative path starts where the application was submitted, wherever its driver runs.

@@ -8,7 +8,7 @@ use crate::operation::{Identity, Operation};
 use crate::remembered::{Remembered, Subject};
 use crate::settings::Settings;
 use datafusion::error::DataFusionError;
-use firesteel_spark_tree::Condition;
+use firesteel_spark_tree::{Condition, PythonFunction};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -32,6 +32,14 @@ pub struct Session {
     remembered: Mutex<Remembered>,
 }
 
+/// What a session has in Python. Each kind has names of its own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Registered {
+    Function,
+    Table,
+    Source,
+}
+
 #[derive(Default)]
 struct State {
     settings: Settings,
@@ -42,6 +50,8 @@ struct State {
     operations: BTreeMap<String, Arc<Operation>>,
     /// Checkpoints and the queries of `spark.sql`, by their ids.
     kept: BTreeMap<String, Kept>,
+    /// By their names in lower case.
+    python: BTreeMap<(Registered, String), Arc<PythonFunction>>,
     faults: VecDeque<(String, Condition)>,
     used: Option<Instant>,
 }
@@ -69,6 +79,7 @@ impl Session {
             to.views = from.views.clone();
             to.database = from.database.clone();
             to.kept = from.kept.clone();
+            to.python = from.python.clone();
         }
         copy.artifacts.copy(&self.artifacts);
         copy
@@ -118,6 +129,25 @@ impl Session {
     pub fn drop_view(&self, name: &str) -> bool {
         let dropped = self.state().views.remove(&name.to_lowercase());
         dropped.inspect(|view| self.remembered().unpersist(&view.subject())).is_some()
+    }
+
+    pub fn register(&self, kind: Registered, function: Arc<PythonFunction>) {
+        self.state().python.insert((kind, function.name.to_lowercase()), function);
+    }
+
+    pub fn registered(&self, kind: Registered, name: &str) -> Option<Arc<PythonFunction>> {
+        self.state().python.get(&(kind, name.to_lowercase())).cloned()
+    }
+
+    /// The names of the functions that it has registered.
+    pub fn functions(&self) -> Vec<String> {
+        let state = self.state();
+        state
+            .python
+            .keys()
+            .filter(|(kind, _)| *kind != Registered::Source)
+            .map(|(_, name)| name.clone())
+            .collect()
     }
 
     pub fn database(&self) -> String {

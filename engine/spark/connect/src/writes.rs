@@ -12,6 +12,10 @@ use firesteel_spark_tree::{
 impl Planner<'_> {
     /// Runs a write to its end.
     pub fn save(&self, write: Write) -> Result<(), Condition> {
+        let format = write.format.as_deref().unwrap_or_default();
+        if let Some(source) = self.session.registered(crate::session::Registered::Source, format) {
+            return self.write_to_python(&source, write);
+        }
         match write.target.clone() {
             WriteTarget::None if write.format.as_deref() == Some("noop") => self.save_files(&write),
             WriteTarget::None => match write.options.get("path") {

@@ -23,6 +23,7 @@ mod time;
 mod types;
 mod udf;
 mod variant;
+mod wire;
 
 pub use build::{
     Position, arrays_zip, evaluate, extract, field, is_cast, known_value, seed_position, update_field,
@@ -35,6 +36,7 @@ pub use lambdas::{higher_order, lambda_parameters, lambda_variable};
 pub use literal::literal;
 pub use lookup::{defaults, helper};
 pub use types::{arrow_type, spark_type};
+pub use wire::wire_type;
 
 use aggregates::Aggregation;
 use datafusion::logical_expr::expr::Sort;

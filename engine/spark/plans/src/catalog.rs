@@ -4,7 +4,8 @@ use crate::Rows;
 use arrow::record_batch::RecordBatch;
 use datafusion::datasource::{MemTable, provider_as_source};
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
-use firesteel_spark_tree::{Condition, Field, Relation};
+use firesteel_spark_python::Environment;
+use firesteel_spark_tree::{Condition, Expression, Field, PythonFunction, Relation};
 use std::sync::Arc;
 
 /// The session's side of a resolver. Its calls may block: a query is resolved on a thread of its own.
@@ -17,6 +18,15 @@ pub trait Catalog {
 
     /// The rows of the client's DataFrame with this number: as they are, or [read from a cache](Rows::cached).
     fn cached(&self, plan_id: i64, rows: Rows) -> Result<Rows, Condition>;
+
+    /// A Python function that the session has registered. Those that give tables have names of their own.
+    fn function(&self, name: &str, gives_table: bool) -> Option<Arc<PythonFunction>>;
+
+    /// What Python functions find around them.
+    fn environment(&self) -> Result<Environment, Condition>;
+
+    /// An expression in SQL, which a table function has named.
+    fn parse(&self, text: &str) -> Result<Expression, Condition>;
 }
 
 #[derive(Debug, Clone)]

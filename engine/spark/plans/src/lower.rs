@@ -86,6 +86,7 @@ impl Resolver<'_> {
             let pairs = self.windows(rows, windows)?;
             exprs = replaced(exprs, &pairs)?;
         }
+        let exprs = self.lower_python(rows, exprs)?;
         rows.shallow(exprs)
     }
 

@@ -19,6 +19,8 @@ pub fn is_small(plan: &LogicalPlan) -> bool {
     let _ = plan.apply_with_subqueries(|node| {
         if let LogicalPlan::TableScan(scan) = node {
             sum = sum.saturating_add(bytes(scan).unwrap_or(usize::MAX));
+        } else if firesteel_operators::is_worth_tasks(node) {
+            sum = usize::MAX;
         }
         Ok(if sum > SMALL_BYTES { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
     });

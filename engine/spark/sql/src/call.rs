@@ -1,7 +1,9 @@
 //! Calls of functions, and those that are written with words between their arguments.
 
 use firesteel_spark_tree::tokens::Kind;
-use firesteel_spark_tree::{CastMode, Condition, Expression, Literal, SubqueryKind};
+use firesteel_spark_tree::{
+    CastMode, Condition, Expression, Literal, Node, Options, SubqueryKind, TableArgument,
+};
 
 use crate::parser::Parser;
 use crate::primary::text;
@@ -186,9 +188,38 @@ impl Parser<'_> {
         if matches!(self.token().kind, Kind::Word | Kind::Quoted) && self.sees_at(1, "=>") {
             let name = self.name()?;
             self.expect("=>")?;
-            return Ok(Expression::NamedArgument { name, value: Box::new(self.expression()?) });
+            return Ok(Expression::NamedArgument { name, value: Box::new(self.table_or_expression()?) });
         }
-        self.expression()
+        self.table_or_expression()
+    }
+
+    /// `TABLE(t) PARTITION BY (a, b) ORDER BY c`, `TABLE(SELECT …) WITH SINGLE PARTITION`
+    fn table_or_expression(&mut self) -> Result<Expression> {
+        if !self.sees_all(&["TABLE", "("]) {
+            return self.expression();
+        }
+        let is_query = self.sees_query_at(2);
+        self.advance();
+        let relation = Box::new(self.in_brackets(|p| match is_query {
+            true => p.nested(Self::query),
+            false => Ok(Node::Table { name: p.qualified_name()?, options: Options::new() }.into()),
+        })?);
+        let mut how = TableArgument {
+            is_one_partition: self.take_all(&["WITH", "SINGLE", "PARTITION"]),
+            ..TableArgument::default()
+        };
+        if self.take_all(&["PARTITION", "BY"]) || self.take_all(&["DISTRIBUTE", "BY"]) {
+            how.partition_by = self.one_or_bracketed(Self::expression)?;
+        }
+        if self.take_all(&["ORDER", "BY"]) || self.take_all(&["SORT", "BY"]) {
+            how.order_by = self.one_or_bracketed(Self::sort_order)?;
+        }
+        Ok(Expression::Subquery { relation, kind: SubqueryKind::Table(how) })
+    }
+
+    /// A comma outside of brackets begins the next argument.
+    fn one_or_bracketed<T>(&mut self, item: fn(&mut Self) -> Result<T>) -> Result<Vec<T>> {
+        if self.sees("(") { self.in_brackets(|p| p.items(item)) } else { Ok(vec![item(self)?]) }
     }
 
     /// `WITHIN GROUP (…) FILTER (WHERE …) IGNORE NULLS OVER (…)`

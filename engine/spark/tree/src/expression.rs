@@ -1,6 +1,7 @@
 //! Expressions.
 
-use crate::{DataType, Literal, Relation};
+use crate::{DataType, Literal, PythonFunction, Relation};
+use std::sync::Arc;
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum Expression {
@@ -34,6 +35,10 @@ pub enum Expression {
         ignore_nulls: Option<bool>,
         /// `WITHIN GROUP (ORDER BY …)`.
         within_group: Vec<SortOrder>,
+    },
+    Python {
+        function: Arc<PythonFunction>,
+        arguments: Vec<Expression>,
     },
     /// `name => value`.
     NamedArgument {
@@ -117,6 +122,16 @@ pub enum SubqueryKind {
     Exists,
     /// `(a, b) IN (SELECT …)`.
     In(Vec<Expression>),
+    /// `f(TABLE(t) PARTITION BY k)`.
+    Table(TableArgument),
+}
+
+/// How a table function is to get the rows of a table.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct TableArgument {
+    pub is_one_partition: bool,
+    pub partition_by: Vec<Expression>,
+    pub order_by: Vec<SortOrder>,
 }
 
 #[derive(Debug, Clone, PartialEq)]

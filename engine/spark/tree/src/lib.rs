@@ -10,6 +10,7 @@ mod ddl;
 mod expression;
 mod json;
 mod literal;
+mod python;
 mod relation;
 mod spelling;
 mod statement;
@@ -18,8 +19,11 @@ pub mod tokens;
 
 pub use condition::Condition;
 pub use data_type::{DataType, Field, IntervalUnit};
-pub use expression::{CastMode, Expression, Frame, FrameBound, FrameUnit, SortOrder, SubqueryKind};
+pub use expression::{
+    CastMode, Expression, Frame, FrameBound, FrameUnit, SortOrder, SubqueryKind, TableArgument,
+};
 pub use literal::Literal;
+pub use python::{PythonFunction, PythonKind};
 pub use relation::{
     CommonTable, Generator, GroupKind, JoinCondition, JoinKind, Node, Options, Pivot, Relation, Sampling,
     SetOperator, Unpivot,

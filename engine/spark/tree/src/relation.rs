@@ -1,8 +1,9 @@
 //! Relations: what a DataFrame or a query is.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use crate::{DataType, Expression, Literal, SortOrder};
+use crate::{DataType, Expression, Literal, PythonFunction, SortOrder};
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct Relation {
@@ -56,6 +57,10 @@ pub enum Node {
     /// `FROM explode(…)`, `spark.tvf.…`.
     TableFunction {
         name: String,
+        arguments: Vec<Expression>,
+    },
+    PythonTable {
+        function: Arc<PythonFunction>,
         arguments: Vec<Expression>,
     },
 
@@ -186,8 +191,21 @@ pub enum Node {
         schema: Option<DataType>,
         options: Options,
     },
+    /// `mapInPandas` and its kin; with keys, `applyInPandas` and its kin.
+    PythonMap {
+        input: Input,
+        function: Arc<PythonFunction>,
+        keys: Option<Vec<Expression>>,
+    },
 
     // Several inputs
+    PythonCogroup {
+        left: Input,
+        left_keys: Vec<Expression>,
+        right: Input,
+        right_keys: Vec<Expression>,
+        function: Arc<PythonFunction>,
+    },
     Join {
         left: Input,
         right: Input,
@@ -313,6 +331,7 @@ impl Node {
             | Self::Transpose { input, .. }
             | Self::Observe { input, .. }
             | Self::Parse { input, .. }
+            | Self::PythonMap { input, .. }
             | Self::With { input, .. }
             | Self::ShowString { input, .. }
             | Self::HtmlString { input, .. }

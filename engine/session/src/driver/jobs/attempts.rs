@@ -40,6 +40,9 @@ pub async fn run(channels: ApplicationChannels, address: String, order: Order) -
         Ok(channel) => channel,
         Err(error) => return Outcome::Unknown(crate::error_text::friendly(&error)),
     };
+    if let Err(error) = channels.outbox.deliver(&channels, &address).await {
+        return Outcome::Unknown(crate::error_text::friendly(&error));
+    }
     if let Some(filters) = filters {
         filters.deliver(&channels, &address).await;
     }

@@ -149,15 +149,11 @@ pub fn answer(planner: &Planner<'_>, question: &str, arguments: &Arguments) -> R
             let name = name(arguments)?;
             alter::drop_partition(planner, &name, &*table(planner, &name)?, arguments).map(|()| one())?
         }
-        "list_functions" => functions(
-            firesteel_spark_functions::names()
-                .into_iter()
-                .filter(|name| matches(name))
-                .map(str::to_owned)
-                .collect(),
-        ),
+        "list_functions" => {
+            functions(function_names(session, "").into_iter().filter(|name| matches(name)).collect())
+        }
         "get_function" => match last(wanted("function")?) {
-            name if firesteel_spark_functions::kind(&name).is_some() => functions(vec![name]),
+            name if is_function(session, &name) => functions(vec![name]),
             name => return Err(firesteel_spark_functions::unresolved(&name)),
         },
         "is_cached" => {
@@ -183,17 +179,12 @@ pub fn answer(planner: &Planner<'_>, question: &str, arguments: &Arguments) -> R
             one().text("partition", planner.partitions(&name(arguments)?)?)
         }
         "show_functions" => {
-            let is_wanted = |name: &&str| {
-                matches(name) && !argument("scope").is_some_and(|scope| scope.eq_ignore_ascii_case("user"))
-            };
-            one().text(
-                "function",
-                firesteel_spark_functions::names().into_iter().filter(is_wanted).map(str::to_owned),
-            )
+            let names = function_names(session, argument("scope").unwrap_or_default());
+            one().text("function", names.into_iter().filter(|name| matches(name)))
         }
         "function_exists" => {
             let name = last(wanted("function")?);
-            yes_or_no(firesteel_spark_functions::kind(&name).is_some())
+            yes_or_no(is_function(session, &name))
         }
         "get_table_properties" | "show_tblproperties" => {
             table(planner, &name(arguments)?)?;
@@ -250,6 +241,17 @@ fn listed(tables: &[Arc<Table>]) -> Answer {
 }
 
 /// All are built in, which Spark calls temporary.
+/// `scope` is `USER`, `SYSTEM`, or anything else for all.
+fn function_names(session: &crate::session::Session, scope: &str) -> Vec<String> {
+    let own = firesteel_spark_functions::names().into_iter().filter(|_| !scope.eq_ignore_ascii_case("user"));
+    let registered = session.functions().into_iter().filter(|_| !scope.eq_ignore_ascii_case("system"));
+    own.map(str::to_owned).chain(registered).collect()
+}
+
+fn is_function(session: &crate::session::Session, name: &str) -> bool {
+    firesteel_spark_functions::kind(name).is_some() || session.functions().contains(&name.to_lowercase())
+}
+
 fn functions(names: Vec<String>) -> Answer {
     let nothing = vec![None; names.len()];
     Answer::default()

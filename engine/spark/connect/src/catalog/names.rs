@@ -5,12 +5,14 @@ use crate::batches;
 use crate::faults::of_engine;
 use crate::planner::Planner;
 use crate::remembered::Subject;
+use crate::session::Registered;
 use arrow::array::RecordBatch;
 use arrow::datatypes::{Field as ArrowField, Schema};
 use datafusion::logical_expr::LogicalPlan;
 use firesteel_spark_functions::{arrow_type, spark_type};
 use firesteel_spark_plans::{self as plans, Catalog, Resolved, Source, in_memory};
-use firesteel_spark_tree::{Condition, DataType, Field, Node, Options, Relation};
+use firesteel_spark_python::Environment;
+use firesteel_spark_tree::{Condition, DataType, Expression, Field, Node, Options, PythonFunction, Relation};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -69,6 +71,11 @@ impl Catalog for Names<'_> {
         let planner = self.planner;
         let rows = match &relation.node {
             Node::Table { name, options } => return self.table(name, options),
+            Node::Files { format: Some(format), schema, options, paths }
+                if let Some(source) = planner.session.registered(Registered::Source, format) =>
+            {
+                self.resolve(&planner.read_from_python(&source, schema.as_ref(), options, paths)?)?.rows
+            }
             Node::Files { format, schema, options, paths } => {
                 if let Some(rows) = planner.session.remembered().read(relation) {
                     return Ok(Source { rows, name: Vec::new() });
@@ -99,6 +106,20 @@ impl Catalog for Names<'_> {
 
     fn cached(&self, plan_id: i64, rows: plans::Rows) -> Result<plans::Rows, Condition> {
         self.planner.cached(&Subject::DataFrame(plan_id), rows)
+    }
+
+    fn function(&self, name: &str, gives_table: bool) -> Option<Arc<PythonFunction>> {
+        self.planner
+            .session
+            .registered(if gives_table { Registered::Table } else { Registered::Function }, name)
+    }
+
+    fn environment(&self) -> Result<Environment, Condition> {
+        self.planner.environment()
+    }
+
+    fn parse(&self, text: &str) -> Result<Expression, Condition> {
+        firesteel_spark_sql::parse_expression(text)
     }
 }
 

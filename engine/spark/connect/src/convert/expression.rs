@@ -8,6 +8,7 @@ use crate::protocol::expression::window::window_frame::{FrameType, frame_boundar
 use firesteel_spark_sql::{parse_data_type, parse_expression, parse_name};
 use firesteel_spark_tree::{
     CastMode, Condition, Expression, Frame, FrameBound, FrameUnit, Relation, SortOrder, SubqueryKind,
+    TableArgument,
 };
 use prost::bytes::Bytes;
 
@@ -97,12 +98,7 @@ impl Reader<'_> {
                 value: Box::new(self.expression(&argument.value)?),
             },
             ExprType::SubqueryExpression(subquery) => self.subquery(&subquery)?,
-            ExprType::CommonInlineUserDefinedFunction(function) => {
-                return Err(Condition::unsupported(format!(
-                    "the function `{}` in Python, Java or Scala (pyspark.sql.functions has over 500 that run here)",
-                    function.function_name
-                )));
-            }
+            ExprType::CommonInlineUserDefinedFunction(call) => self.python_call(&call)?,
             ExprType::MergeAction(_) => return Err(Condition::unsupported("MERGE")),
             ExprType::TypedAggregateExpression(_) => {
                 return Err(Condition::unsupported("an aggregate in Scala"));
@@ -193,7 +189,14 @@ impl Reader<'_> {
             SubqueryType::Scalar => SubqueryKind::Scalar,
             SubqueryType::Exists => SubqueryKind::Exists,
             SubqueryType::In => SubqueryKind::In(self.expressions(&subquery.in_subquery_values)?),
-            SubqueryType::TableArg => return Err(Condition::unsupported("a table as an argument")),
+            SubqueryType::TableArg => {
+                let how = subquery.table_arg_options.clone().unwrap_or_default();
+                SubqueryKind::Table(TableArgument {
+                    is_one_partition: how.with_single_partition == Some(true),
+                    partition_by: self.expressions(&how.partition_spec)?,
+                    order_by: self.orders(&how.order_spec)?,
+                })
+            }
             SubqueryType::Unknown => return Err(missing("SubqueryExpression.subquery_type")),
         };
         Ok(Expression::Subquery { relation: Box::new(relation), kind })

@@ -6,12 +6,15 @@ mod catalog;
 mod data_type;
 mod expression;
 mod literal;
+mod python;
 mod relation;
 mod sources;
 mod statement;
 
 pub use data_type::{schema_to_wire, to_wire, tree_type};
+pub use python::{python_function, python_table_function};
 pub use relation::plan_id;
+pub use sources::schema;
 
 use crate::protocol as wire;
 use firesteel_spark_tree::{Condition, Relation, Statement};

@@ -27,7 +27,10 @@ impl Reader<'_> {
                 arguments: self.expressions(&function.arguments)?,
             },
             RelType::Catalog(catalog) => super::catalog::question(catalog)?,
-            other => return self.statistics(other),
+            other => match self.python_node(other)? {
+                Ok(node) => node,
+                Err(other) => return self.statistics(other),
+            },
         };
         Ok(node.into())
     }
@@ -199,12 +202,7 @@ pub fn schema(text: &str) -> Result<DataType, Condition> {
 
 fn refused(kind: &RelType) -> Condition {
     Condition::unsupported(match kind {
-        RelType::MapPartitions(_) => "mapInPandas and mapInArrow",
-        RelType::GroupMap(_) => "applyInPandas (agg with the functions of pyspark.sql.functions is)",
-        RelType::CoGroupMap(_) => "cogroup (join is)",
         RelType::ApplyInPandasWithState(_) => "applyInPandasWithState",
-        RelType::CommonInlineUserDefinedTableFunction(_) => "a table function in Python",
-        RelType::CommonInlineUserDefinedDataSource(_) => "a data source in Python",
         RelType::AsOfJoin(_) => "an as-of join",
         RelType::NearestByJoin(_) => "a join of nearest rows",
         RelType::Zip(_) => "zip",

@@ -19,6 +19,13 @@ impl Resolver<'_> {
         over: Option<Over>,
         names: Names<'_>,
     ) -> Result<Value> {
+        if let Some((function, arguments)) = self.python_called(call, false) {
+            if matches!(call, Expression::Function { distinct, filter, .. } if *distinct || filter.is_some())
+            {
+                return Err(super::python::misplaced(&function.name, "with DISTINCT or FILTER"));
+            }
+            return self.python_call(&function, arguments, over, names);
+        }
         let Expression::Function { name, arguments, distinct, filter, ignore_nulls, within_group } = call
         else {
             return Err(not_for_windows("this expression"));
@@ -101,7 +108,7 @@ impl Resolver<'_> {
         Ok(Value::new(value, shown))
     }
 
-    fn arguments(&mut self, arguments: &[Expression], names: Names<'_>) -> Result<Vec<Value>> {
+    pub(super) fn arguments(&mut self, arguments: &[Expression], names: Names<'_>) -> Result<Vec<Value>> {
         let mut values = Vec::with_capacity(arguments.len());
         for argument in arguments {
             match argument {
@@ -188,6 +195,11 @@ impl Resolver<'_> {
         outer: bool,
         names: Names<'_>,
     ) -> Result<Option<Vec<Value>>> {
+        if let Some((function, arguments)) = self.python_called(expression, true)
+            && self.python_called(expression, false).is_none()
+        {
+            return self.python_generator(&function, arguments, outer, names).map(Some);
+        }
         match expression {
             Expression::Alias { child, names: aliases, .. } => {
                 self.generated(child, outer, names)?.map(|values| Self::aliased(values, aliases)).transpose()
@@ -265,7 +277,7 @@ fn field_names(values: &[Value], unnamed: impl Fn(usize) -> String) -> Vec<Strin
     values.iter().enumerate().map(name).collect()
 }
 
-fn not_for_windows(what: &str) -> Fault {
+pub(super) fn not_for_windows(what: &str) -> Fault {
     let message = format!("{what} is neither an aggregate nor a window function, so it takes no OVER");
     Fault::new("UNSUPPORTED_EXPR_FOR_WINDOW", "42P20", message)
 }

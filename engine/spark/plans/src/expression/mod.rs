@@ -3,6 +3,7 @@
 mod calls;
 mod columns;
 mod names;
+pub mod python;
 mod subqueries;
 mod windows;
 
@@ -188,7 +189,9 @@ impl Resolver<'_> {
             }
             Expression::Column { parts, plan_id } => self.column(parts, *plan_id, names)?,
             Expression::LambdaVariable(name) => self.column(std::slice::from_ref(name), None, names)?,
-            Expression::Function { .. } => self.function(expression, None, names)?,
+            Expression::Function { .. } | Expression::Python { .. } => {
+                self.function(expression, None, names)?
+            }
             Expression::Window { function, partition_by, order_by, frame } => {
                 self.window(function, partition_by, order_by, frame.as_ref(), names)?
             }

@@ -52,6 +52,14 @@ impl Resolver<'_> {
         };
         let outer = outer.iter().filter_map(name).collect::<Vec<_>>().join(", ");
         Ok(match kind {
+            SubqueryKind::Table(_) => {
+                let message = "only a table function in Python takes a table as an argument";
+                return Err(Fault::new(
+                    "UNSUPPORTED_SUBQUERY_EXPRESSION_CATEGORY.UNSUPPORTED_TABLE_ARGUMENT",
+                    "0A000",
+                    message,
+                ));
+            }
             SubqueryKind::Exists => {
                 Value::new(sure(exists(rows.output(&[])?), DataType::Boolean), format!("exists({outer})"))
             }

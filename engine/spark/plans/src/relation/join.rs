@@ -10,7 +10,7 @@ use datafusion::common::NullEquality;
 use datafusion::logical_expr::utils::conjunction;
 use datafusion::logical_expr::{Expr, Join, JoinConstraint, JoinType, LogicalPlan, lit};
 use firesteel_spark_functions::{self as functions, Kind, Position};
-use firesteel_spark_tree::{Expression, Generator, JoinCondition, JoinKind, Node, Relation};
+use firesteel_spark_tree::{Expression, Generator, JoinCondition, JoinKind, Node, Relation, SubqueryKind};
 use std::sync::Arc;
 
 impl Resolver<'_> {
@@ -24,7 +24,7 @@ impl Resolver<'_> {
     ) -> Result<Rows> {
         let is_data_frame = left.plan_id.is_some();
         let mut left = self.relation(left)?;
-        if let Some(generator) = as_generator(right, kind, condition).filter(|_| lateral) {
+        if let Some(generator) = as_generator(self, right, kind, condition).filter(|_| lateral) {
             let mut rows = self.lateral_view(left, &generator)?;
             if let JoinCondition::On(condition) = condition {
                 let condition = self.condition(condition, Names::of(&rows.scope))?;
@@ -34,7 +34,7 @@ impl Resolver<'_> {
         }
         // A selection from a generator is one from the lateral view.
         if let Node::Project { input, expressions } = &right.node
-            && let Some(generator) = as_generator(input, kind, condition)
+            && let Some(generator) = as_generator(self, input, kind, condition)
                 .filter(|generator| lateral && !generator.outer && *condition == JoinCondition::None)
         {
             let (outer, mut items) = (left.scope.columns.len(), super::columns::all_of(&left));
@@ -124,6 +124,14 @@ impl Resolver<'_> {
             JoinKind::LeftSemi => JoinType::LeftSemi,
             JoinKind::LeftAnti => JoinType::LeftAnti,
         };
+        let (filter, later) = match filter {
+            Some(filter) => self.python_in_join([&mut left, &mut right], filter)?,
+            None => (None, None),
+        };
+        if later.is_some() && join_type != JoinType::Inner {
+            let message = "a Python function of both sides can stand in the condition of an inner join only";
+            return Err(Fault::new("UNSUPPORTED_FEATURE.PYTHON_UDF_IN_ON_CLAUSE", "0A000", message));
+        }
         let filter = filter.or_else(|| (join_type != JoinType::Inner).then(|| lit(true)));
         let sides = (Arc::new(left.plan), Arc::new(right.plan));
         let join = Join::try_new(
@@ -138,7 +146,8 @@ impl Resolver<'_> {
         )?;
         let scope = if matches!(kind, JoinKind::LeftSemi | JoinKind::LeftAnti) { left.scope } else { both };
         let depths = left.depths.into_iter().chain(right.depths).collect();
-        let rows = Rows { scope, depths, ..Rows::new(LogicalPlan::Join(join), Vec::new()) };
+        let mut rows = Rows { scope, depths, ..Rows::new(LogicalPlan::Join(join), Vec::new()) };
+        later.map_or(Ok(()), |later| self.filter(&mut rows, later))?;
         if pairs.is_empty() { Ok(rows) } else { self.merge_keys(rows, &pairs, kind) }
     }
 
@@ -201,30 +210,47 @@ impl Resolver<'_> {
 }
 
 /// `LATERAL explode(a) t(x)` is a lateral view.
-fn as_generator(right: &Relation, kind: JoinKind, condition: &JoinCondition) -> Option<Generator> {
+fn as_generator(
+    resolver: &Resolver<'_>,
+    right: &Relation,
+    kind: JoinKind,
+    condition: &JoinCondition,
+) -> Option<Generator> {
     let always = JoinCondition::On(Expression::Literal(firesteel_spark_tree::Literal::Boolean(true)));
     let outer = match (kind, condition) {
         (JoinKind::Inner | JoinKind::Cross, JoinCondition::None | JoinCondition::On(_)) => false,
         (JoinKind::Left, _) if *condition == JoinCondition::None || *condition == always => true,
         _ => return None,
     };
+    let of_rows = |function, arguments: &[Expression]| {
+        let is_table =
+            |argument: &_| matches!(argument, Expression::Subquery { kind: SubqueryKind::Table(_), .. });
+        (!arguments.iter().any(is_table)).then(|| Generator {
+            function,
+            outer,
+            table: None,
+            columns: Vec::new(),
+        })
+    };
     match &right.node {
         Node::Alias { input, name, columns } => {
-            let inner = as_generator(input, kind, condition)?;
+            let inner = as_generator(resolver, input, kind, condition)?;
             let columns = if columns.is_empty() { inner.columns } else { columns.clone() };
             Some(Generator { table: name.last().cloned(), columns, ..inner })
         }
         Node::ToDf { input, columns } => {
-            Some(Generator { columns: columns.clone(), ..as_generator(input, kind, condition)? })
+            Some(Generator { columns: columns.clone(), ..as_generator(resolver, input, kind, condition)? })
         }
-        Node::TableFunction { name, arguments } if functions::kind(name) == Some(Kind::Generator) => {
-            Some(Generator {
-                function: Expression::call(name, arguments.clone()),
-                outer,
-                table: None,
-                columns: Vec::new(),
-            })
+        Node::TableFunction { name, arguments }
+            if functions::kind(name) == Some(Kind::Generator)
+                || resolver.catalog.function(name, true).is_some() =>
+        {
+            of_rows(Expression::call(name, arguments.clone()), arguments)
         }
+        Node::PythonTable { function, arguments } => of_rows(
+            Expression::Python { function: Arc::clone(function), arguments: arguments.clone() },
+            arguments,
+        ),
         _ => None,
     }
 }

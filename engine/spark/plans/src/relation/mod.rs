@@ -5,6 +5,8 @@ mod group;
 mod join;
 mod layout;
 mod missing;
+mod python;
+mod python_tables;
 mod recursive;
 mod reshape;
 mod sample;
@@ -36,6 +38,9 @@ impl Resolver<'_> {
                 let (left, right) =
                     if *by_name { self.by_names(sides.0, sides.1, *allow_missing)? } else { sides };
                 self.set_operation(left, right, *operator, *all)
+            }
+            Node::PythonCogroup { left, left_keys, right, right_keys, function } => {
+                self.python_cogroup([(left, left_keys), (right, right_keys)], function)
             }
             Node::With { tables, input } => self.with(tables, input),
             node => match node.input() {
@@ -73,6 +78,7 @@ impl Resolver<'_> {
             Node::ToSchema { schema, .. } => self.fit_schema(rows, schema),
             Node::Generate { generator, .. } => self.lateral_view(rows, generator),
             Node::Parse { format, schema, options, .. } => self.parse(rows, format, schema.as_ref(), options),
+            Node::PythonMap { function, keys, .. } => self.python_map(rows, function, keys.as_deref()),
             Node::Hint { name, parameters, .. } => self.hint(rows, name, parameters),
             Node::Repartition { partitions, shuffle: false, .. } => Ok(Self::coalesce(rows, *partitions)),
             Node::Repartition { partitions, .. } => self.repartition(rows, &[], Some(*partitions)),

@@ -28,7 +28,13 @@ impl Resolver<'_> {
             Node::Range { start, end, step, partitions } => {
                 return self.range(*start, *end, *step, *partitions);
             }
-            Node::TableFunction { name, arguments } => return self.table_function(name, arguments),
+            Node::PythonTable { function, arguments } => return self.python_table(function, arguments),
+            Node::TableFunction { name, arguments } => {
+                return match self.catalog.function(name, true) {
+                    Some(function) => self.python_table(&function, arguments),
+                    None => self.table_function(name, arguments),
+                };
+            }
             Node::Table { name, .. } if name.len() == 1 => {
                 self.common.iter().rfind(|(known, _)| same_name(known, &name[0], self.session))
             }

@@ -1,0 +1,307 @@
+//! The operators that call Python: for values, for partitions, for groups.
+
+use super::columns::all_of;
+use crate::expression::python::{PythonCall, is_python};
+use crate::expression::{Names, Value, int, null};
+use crate::faults::{Fault, Result, illegal};
+use crate::lower::{has, parts, replaced};
+use crate::resolve::Resolver;
+use crate::rows::{Dealing, Key, Layout, Rows};
+use crate::scope::{Column, by_id, new_id};
+use crate::size::is_small;
+use datafusion::logical_expr::{Expr, ExprSchemable};
+use firesteel_operators::PlansItself;
+use firesteel_spark_functions::spark_type;
+use firesteel_spark_python::{self as python, Flow, Meeting, Sorted, Work};
+use firesteel_spark_tree::{DataType, Expression, PythonFunction, PythonKind, Relation, SetOperator};
+use serde_json::json;
+use std::sync::Arc;
+
+/// Which rows one call of a function gets.
+pub enum Calls {
+    /// Those of a partition, as the script knows it.
+    Partitions,
+    /// Those with equal values in these columns; all, without any.
+    Groups(Vec<String>),
+}
+
+/// The `side` of a cogroup's row, then the keys, then the row of either side.
+const COGROUP_KEYS_AT: usize = 1;
+
+fn sorted(keys: &[Key]) -> impl Iterator<Item = Sorted> {
+    keys.iter().map(|key| Sorted {
+        id: key.id.clone(),
+        descending: key.descending,
+        nulls_first: key.nulls_first,
+    })
+}
+
+fn ascending(ids: &[String]) -> Vec<Key> {
+    ids.iter().cloned().map(Key::ascending).collect()
+}
+
+fn sent(id: String, name: impl Into<String>, data_type: DataType) -> python::Column {
+    python::Column { id, name: name.into(), data_type, nullable: true }
+}
+
+/// Columns of the plan, each once, and for each a new id.
+fn key_columns(rows: &Rows, ids: &[String]) -> Result<Vec<python::Column>> {
+    let new = ids.iter().enumerate().filter(|(at, id)| !ids[..*at].contains(id));
+    new.map(|(_, id)| Ok(sent(id.clone(), new_id(id), spark_type(&by_id(id).get_type(rows.plan.schema())?)?)))
+        .collect()
+}
+
+/// Has each of the script's partitions come to one of the engine's.
+fn deal_partitions(rows: &mut Rows, partition: &str) -> Result<Meeting> {
+    let ticket = new_id("ticket");
+    rows.step(|plan| python::deal(plan, Some((partition.to_owned(), ticket.clone()))))?;
+    Ok(Meeting::By(vec![ticket]))
+}
+
+impl Resolver<'_> {
+    fn work(&self, function: &PythonFunction, call: serde_json::Value, flow: Flow) -> Result<Work> {
+        Ok(Work {
+            name: function.name.clone(),
+            command: Arc::clone(&function.command),
+            python_version: function.python_version.clone(),
+            call: json!({"eval_type": function.eval_type, "notes": function.notes, "how": call}),
+            environment: self.catalog.environment()?,
+            sends: Vec::new(),
+            makes: Vec::new(),
+            flow,
+            meeting: Meeting::None,
+            order: Vec::new(),
+            keys: Vec::new(),
+            key_is_partition: false,
+            is_pure: false,
+        })
+    }
+
+    /// Puts columns where Python functions stand, the innermost first.
+    pub(crate) fn lower_python(&self, rows: &mut Rows, mut exprs: Vec<Expr>) -> Result<Vec<Expr>> {
+        while let Some(part) = parts(&exprs, is_python).into_iter().next() {
+            let Some((call, arguments)) = PythonCall::of(&part) else { break };
+            let ids = self.ids(rows, arguments.to_vec())?;
+            let column = by_id(&self.python_column(rows, call, ids)?);
+            exprs = replaced(exprs, &[(part, column)])?;
+        }
+        Ok(exprs)
+    }
+
+    fn python_column(&self, rows: &mut Rows, call: &PythonCall, ids: Vec<String>) -> Result<String> {
+        let function = &call.function;
+        let flow = match (function.kind(), call.window_keys) {
+            (Some(PythonKind::Scalar | PythonKind::Aggregate), None) => Flow::Batches,
+            _ => Flow::Rows,
+        };
+        let how =
+            json!({"keywords": call.keywords, "is_window": call.window_keys.is_some(), "is_lateral": true});
+        let mut work = self.work(function, how, flow)?;
+        let mut first = 0;
+        if let Some(keys) = call.window_keys {
+            first = keys + 1;
+            work.keys = key_columns(rows, &ids[..keys])?;
+            work.meeting = if keys == 0 { Meeting::All } else { Meeting::By(ids[..keys].to_vec()) };
+            work.order = sorted(&ascending(&ids[..first])).collect();
+            if rows.order.is_empty() && is_small(&rows.plan) {
+                self.order_by(rows, ascending(&ids[..first]))?;
+            }
+        } else {
+            work.is_pure = function.is_deterministic && function.kind() != Some(PythonKind::Table);
+            let is_dealt = matches!(rows.layout, Some(Layout { count: Some(2..), ref by }) if !matches!(by, Dealing::Merged));
+            // `repartition(8)` of few rows says that the function is slow.
+            if is_dealt && is_small(&rows.plan) && self.outer.is_empty() {
+                let partition = self.partition_id(rows)?;
+                let partition = self.id(rows, partition)?;
+                if rows.order.is_empty() {
+                    (rows.order, rows.is_sorted_within) =
+                        (ascending(&[partition.clone(), rows.number()?]), true);
+                }
+                work.meeting = deal_partitions(rows, &partition)?;
+                work.order = sorted(&rows.order).collect();
+                (work.keys, work.key_is_partition) = (key_columns(rows, &[partition])?, true);
+            } else if function.kind() == Some(PythonKind::Table) && !rows.order.is_empty() {
+                // It may remember rows.
+                work.order = sorted(&rows.order).collect();
+            }
+        }
+        let arguments = ids.into_iter().zip(call.types.clone()).skip(first).enumerate();
+        work.sends = arguments.map(|(at, (id, data_type))| sent(id, format!("_{at}"), data_type)).collect();
+        let id = new_id(&function.name);
+        work.makes = vec![sent(id.clone(), "_0", call.returns.clone())];
+        rows.step(|plan| work.above(plan))?;
+        Ok(id)
+    }
+
+    /// `mapInPandas` without keys, `applyInPandas` with them.
+    pub(super) fn python_map(
+        &mut self,
+        mut rows: Rows,
+        function: &PythonFunction,
+        keys: Option<&[Expression]>,
+    ) -> Result<Rows> {
+        let columns = all_of(&rows);
+        let Some(keys) = keys else {
+            return self.python_rows(rows, function, json!({}), columns, Calls::Partitions);
+        };
+        let keys = self.group_keys(keys, &rows)?;
+        let (how, ids) = (json!({"keys": keys.len()}), self.ids(&mut rows, exprs_of(&keys))?);
+        let keys = keys.into_iter().zip(&ids).map(|(mut key, id)| {
+            key.typed.expr = by_id(id);
+            key
+        });
+        self.python_rows(rows, function, how, keys.chain(columns).collect(), Calls::Groups(ids))
+    }
+
+    fn group_keys(&mut self, keys: &[Expression], rows: &Rows) -> Result<Vec<Value>> {
+        let (columns, names) = (all_of(rows), Names::of(&rows.scope));
+        keys.iter().map(|key| self.key(key, &columns, names)).collect()
+    }
+
+    /// Both sides become one relation, in which each row has a struct for its own side and NULL for the other.
+    pub(super) fn python_cogroup(
+        &mut self,
+        sides: [(&Relation, &[Expression]); 2],
+        function: &PythonFunction,
+    ) -> Result<Rows> {
+        let count = sides[0].1.len();
+        if sides[1].1.len() != count {
+            return Err(illegal(format!(
+                "a cogroup has {count} keys on one side and {} on the other",
+                sides[1].1.len()
+            )));
+        }
+        let mut resolved = Vec::new();
+        for (relation, keys) in sides {
+            let rows = self.relation(relation)?;
+            let (keys, columns) = (self.group_keys(keys, &rows)?, all_of(&rows));
+            let row = self.structure(columns.iter().map(|column| (column.name(), column.typed.clone())))?;
+            resolved.push((rows, keys, row));
+        }
+        let types: Vec<DataType> = resolved.iter().map(|(_, _, row)| row.data_type.clone()).collect();
+        let mut tagged = Vec::new();
+        for (side, (mut rows, keys, row)) in resolved.into_iter().enumerate() {
+            let mut items = vec![Value::named(int(side as i32), "side")];
+            items.extend(keys.iter().map(|key| Value::named(key.typed.clone(), key.name())));
+            for (at, data_type) in types.iter().enumerate() {
+                items.push(Value::named(if at == side { row.clone() } else { null(data_type)? }, "row"));
+            }
+            let place = crate::expression::sure(self.row_id(&mut rows)?, DataType::Long);
+            items.push(Value::named(place, "place"));
+            rows.shuffled();
+            tagged.push(self.project(rows, items)?);
+        }
+        let (Some(right), Some(left)) = (tagged.pop(), tagged.pop()) else {
+            return Err(illegal("a cogroup has two sides"));
+        };
+        let mut rows = self.set_operation(left, right, SetOperator::Union, true)?;
+        let (mut columns, ids) = (all_of(&rows), rows.scope.columns.iter().map(|column| column.id.clone()));
+        let ids: Vec<String> = ids.collect();
+        rows.order = ascending(&[ids[0].clone(), ids[ids.len() - 1].clone()]);
+        columns.pop();
+        let keys = ids[COGROUP_KEYS_AT..COGROUP_KEYS_AT + count].to_vec();
+        self.python_rows(rows, function, json!({"keys": count}), columns, Calls::Groups(keys))
+    }
+
+    /// The rows that a function gives for `values`. They come in the order of `rows`, within each call.
+    pub(super) fn python_rows(
+        &self,
+        mut rows: Rows,
+        function: &PythonFunction,
+        how: serde_json::Value,
+        values: Vec<Value>,
+        calls: Calls,
+    ) -> Result<Rows> {
+        let Some(DataType::Struct(fields)) = function.returns.clone().map(DataType::without_lengths) else {
+            let message = format!("`{}` gives rows, so its schema has to be a struct", function.name);
+            return Err(Fault::new("DATATYPE_MISMATCH.UNEXPECTED_RETURN_TYPE", "42K09", message));
+        };
+        let mut work = self.work(function, how, Flow::Groups)?;
+        let ids = self.ids(&mut rows, exprs_of(&values))?;
+        let sends = ids
+            .into_iter()
+            .zip(&values)
+            .map(|(id, value)| sent(id, value.name(), value.typed.data_type.clone()));
+        work.sends = sends.collect();
+        let columns: Vec<Arc<Column>> =
+            fields.into_iter().map(|field| Arc::new(Column::new(field))).collect();
+        let made = |column: &Arc<Column>| python::Column {
+            nullable: column.nullable,
+            ..sent(column.id.clone(), &column.name, column.data_type.clone())
+        };
+        work.makes = columns.iter().map(made).collect();
+
+        let (was_small, is_sorted) = (is_small(&rows.plan), !rows.order.is_empty() && !rows.is_sorted_within);
+        let layout = rows.layout.clone().filter(|_| matches!(calls, Calls::Partitions));
+        let keys = match (calls, &layout) {
+            (Calls::Groups(keys), _) => Some(keys),
+            (_, Some(Layout { count: Some(1), .. })) => Some(Vec::new()),
+            (_, None | Some(Layout { by: Dealing::Merged, .. })) => is_sorted.then(Vec::new),
+            (_, Some(_)) => {
+                work.key_is_partition = true;
+                let partition = self.partition_id(&mut rows)?;
+                Some(vec![self.id(&mut rows, partition)?])
+            }
+        };
+        let mut order = std::mem::take(&mut rows.order);
+        if let Some(keys) = keys.as_deref().filter(|keys| !keys.is_empty()) {
+            // Rows that tie stay as they came.
+            order.push(Key::ascending(rows.number()?));
+            order.retain(|key| !keys.contains(&key.id));
+            order.splice(..0, ascending(keys));
+            work.keys = key_columns(&rows, keys)?;
+        }
+        work.order = sorted(&order).collect();
+        work.meeting = match keys {
+            None => Meeting::None,
+            Some(keys) if keys.is_empty() => Meeting::All,
+            Some(keys) if work.key_is_partition => deal_partitions(&mut rows, &keys[0])?,
+            Some(keys) => rows.step(|plan| python::deal(plan, None)).map(|()| Meeting::By(keys))?,
+        };
+        let carried: Vec<String> = work.keys.iter().map(|key| key.name.clone()).collect();
+        let (by_partition, is_one) = (work.key_is_partition, work.meeting == Meeting::All);
+        let mut rows = Rows::new(work.above(rows.plan)?, columns);
+        // The order shows in what is collected; for many groups it is not worth a sort.
+        if by_partition || (is_one && is_sorted) || (was_small && !carried.is_empty()) {
+            rows.order = ascending(&[&carried[..], &[rows.number()?]].concat());
+            rows.is_sorted_within = !is_one;
+        }
+        rows.layout = match layout {
+            Some(Layout { count, .. }) if by_partition => {
+                Some(Layout { count, by: Dealing::Column(carried.concat()) })
+            }
+            layout => layout.map(|layout| Layout { by: Dealing::Merged, ..layout }),
+        };
+        Ok(rows)
+    }
+
+    /// A join's condition without Python, and what is left to filter by afterwards. Calls that need one side only are made there.
+    pub(super) fn python_in_join(
+        &self,
+        sides: [&mut Rows; 2],
+        mut condition: Expr,
+    ) -> Result<(Option<Expr>, Option<Expr>)> {
+        use datafusion::logical_expr::utils::{conjunction, split_conjunction_owned};
+        if !has(&condition, is_python) {
+            return Ok((Some(condition), None));
+        }
+        for side in sides {
+            let schema = Arc::clone(side.plan.schema());
+            let is_own = |part: &Expr| {
+                is_python(part) && part.column_refs().iter().all(|column| schema.has_column(column))
+            };
+            for call in parts([&condition], is_own) {
+                let column = by_id(&self.id(side, call.clone())?);
+                condition = replaced(vec![condition], &[(call, column)])?.pop().unwrap_or_default();
+            }
+        }
+        let is_later = |part: &Expr| has(part, is_python);
+        let (later, now): (Vec<_>, Vec<_>) =
+            split_conjunction_owned(condition).into_iter().partition(is_later);
+        Ok((conjunction(now), conjunction(later)))
+    }
+}
+
+fn exprs_of(values: &[Value]) -> Vec<Expr> {
+    values.iter().map(|value| value.typed.expr.clone()).collect()
+}

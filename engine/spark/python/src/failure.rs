@@ -1,0 +1,71 @@
+//! How a function fails, as errors whose types tell the scheduler whether to try again.
+
+use arrow::error::ArrowError;
+use datafusion::error::DataFusionError;
+use serde::Deserialize;
+
+/// Stands before a traceback. On its way through executors an error becomes text.
+const RAISED: &str = "a Python function has failed:\n";
+
+/// What the client is to show as a `PythonException`.
+pub fn raised_in(text: &str) -> Option<&str> {
+    Some(text.split_once(RAISED)?.1)
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Cause {
+    /// The same rows would fail again.
+    Function,
+    /// A file, a connection, a timeout.
+    World,
+    Memory,
+}
+
+#[derive(Deserialize)]
+struct Raised {
+    cause: Cause,
+    traceback: String,
+}
+
+pub(crate) fn raised(frame: &[u8]) -> DataFusionError {
+    match serde_json::from_slice(frame) {
+        Ok(Raised { cause: Cause::Function, traceback }) => wrong(&traceback),
+        Ok(Raised { cause: Cause::World, traceback }) => {
+            DataFusionError::Execution(format!("{RAISED}{traceback}"))
+        }
+        Ok(Raised { cause: Cause::Memory, traceback }) => {
+            DataFusionError::ResourcesExhausted(format!("{RAISED}{traceback}"))
+        }
+        Err(error) => DataFusionError::External(Box::new(error)),
+    }
+}
+
+/// A failure that no second try mends.
+pub(crate) fn wrong(what: &str) -> DataFusionError {
+    ArrowError::ComputeError(format!("{RAISED}{what}")).into()
+}
+
+/// How a process has ended, as the fork server tells it.
+#[derive(Debug, Clone, Deserialize)]
+pub(crate) struct End {
+    pub pid: i32,
+    /// `died of signal 11 (SIGSEGV)`
+    pub how: String,
+    /// Where it was, if `faulthandler` came to say it.
+    pub stack: String,
+}
+
+pub(crate) fn died(function: &str, end: Option<&End>) -> DataFusionError {
+    let (how, stack) = end.map_or(("is gone", ""), |end| (&end.how, &end.stack));
+    DataFusionError::Execution(format!("the Python process of `{function}` {how}\n{stack}"))
+}
+
+pub(crate) fn too_large(function: &str, bytes: u64, limit: u64) -> DataFusionError {
+    DataFusionError::ResourcesExhausted(format!(
+        "the Python process of `{function}` was ended with {} MiB, because its executor has {} MiB for everything\n\
+         hint: raise --executor-memory, or have the function hold less: smaller groups, nothing kept from call to call",
+        bytes >> 20,
+        limit >> 20
+    ))
+}

@@ -1,0 +1,21 @@
+//! Python functions in queries: the operator that calls them, and the processes in which they run. See the README.
+
+mod channel;
+mod codec;
+mod deal;
+mod exchange;
+mod exec;
+mod failure;
+mod fork_server;
+mod interpreter;
+mod memory;
+mod pool;
+mod work;
+
+pub use codec::PythonCodec;
+pub use deal::deal;
+pub use exec::python_tasks;
+pub use failure::raised_in;
+pub use interpreter::{Host, fitted};
+pub use pool::Pool;
+pub use work::{Column, Environment, Flow, Meeting, Sorted, Work};

@@ -1,0 +1,123 @@
+//! What a script's functions are to find in executors: its Python, its PySpark, and the files that it was given or has added.
+
+use crate::client;
+use firesteel_common::settings::{PYTHON, TIME_ZONE, WORKING_DIRECTORY};
+use firesteel_common::{Program, ProgramLaunch};
+use firesteel_runtime::panics::lock;
+use firesteel_runtime::parcels::Parcel;
+use firesteel_spark_connect::Artifact;
+use firesteel_spark_python::Environment;
+use serde::Deserialize;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, Weak};
+use std::{fs, io};
+
+/// The driver's directory below its scratch directory. A script knows nothing of it.
+pub const OWN: &str = ".firesteel";
+/// Executors need neither a JVM nor what talks to one.
+const NOT_OF_PYSPARK: &[&str] = &["jars", "core", "bin", "sbin", "data", "examples", "licenses", "python"];
+
+/// What the parcel of a PySpark is called.
+pub fn pyspark_parcel(version: &str) -> String {
+    format!("pyspark-{}", version.replace('/', ""))
+}
+
+/// What our package writes down when the script imports PySpark.
+#[derive(Deserialize)]
+struct Script {
+    executable: PathBuf,
+    pyspark: PathBuf,
+    version: String,
+    paths: Vec<PathBuf>,
+}
+
+pub struct Surroundings {
+    launch: ProgramLaunch,
+    /// The submission's files: their names beside the script, and whether they are packages.
+    files: Vec<(String, bool)>,
+    /// Tells this driver's parcels from those of one that ran before it.
+    prefix: String,
+    /// The artifacts that are parcels already.
+    kept: Mutex<Vec<Weak<Vec<u8>>>>,
+}
+
+impl Surroundings {
+    pub fn new(launch: &ProgramLaunch, program: Option<&Program>) -> Self {
+        let files = program.into_iter().flat_map(|program| {
+            program.files.iter().map(|file| {
+                let is_package =
+                    program.pyspark.as_ref().is_some_and(|script| script.py_files.contains(&file.name));
+                (program.unpacked_as(file).unwrap_or(&file.name).clone(), is_package)
+            })
+        });
+        let prefix = uuid::Uuid::new_v4().simple().to_string();
+        Self { launch: launch.clone(), files: files.collect(), prefix, kept: Mutex::default() }
+    }
+
+    /// Has `session` bring the files to executors.
+    pub fn environment(&self, session: &client::Session, artifacts: &[Artifact]) -> io::Result<Environment> {
+        let (conf, scratch) = (&self.launch.conf, &self.launch.scratch_dir);
+        let mut environment = Environment::default();
+        environment.interpreters.extend(conf.get(PYTHON.about.name).map(PathBuf::from));
+        environment
+            .variables
+            .extend(conf.get(TIME_ZONE.about.name).map(|zone| ("TZ".to_owned(), zone.clone())));
+        if self.files.iter().all(|(_, is_package)| *is_package) {
+            environment.directory = conf.get(WORKING_DIRECTORY.about.name).map(PathBuf::from);
+        }
+        let script = fs::read(scratch.join(OWN).join("script.json")).ok();
+        if let Some(script) = script.and_then(|text| serde_json::from_slice::<Script>(&text).ok()) {
+            let name = pyspark_parcel(&script.version);
+            session.bring(Parcel { name: name.clone(), path: script.pyspark, without: NOT_OF_PYSPARK });
+            environment.pyspark = Some((script.version, name));
+            // It has the script's packages, on the machines that have it.
+            let at =
+                environment.interpreters.iter().take_while(|named| named.components().count() > 1).count();
+            environment.interpreters.insert(at, script.executable);
+            environment.paths = script.paths.into_iter().filter(|path| !path.starts_with(scratch)).collect();
+        }
+        let mut add = |name: &str, is_package: bool, parcel: String, path: PathBuf| {
+            session.bring(Parcel { name: parcel.clone(), path, without: &[] });
+            environment.files.insert(name.to_owned(), parcel);
+            environment.includes.extend((is_package && !name.ends_with(".py")).then(|| name.to_owned()));
+        };
+        for (at, (name, is_package)) in self.files.iter().enumerate() {
+            add(name, *is_package, format!("{}-file-{at}", self.prefix), scratch.join(name));
+        }
+        for (path, content) in artifacts {
+            let Some((kind @ ("files" | "pyfiles" | "archives"), name)) = path.split_once('/') else {
+                continue;
+            };
+            let (parcel, path) = self.keep(content, kind == "archives")?;
+            let name = if kind == "archives" { name.rsplit('#').next().unwrap_or(name) } else { name };
+            add(name, kind == "pyfiles", parcel, path);
+        }
+        Ok(environment)
+    }
+
+    /// An artifact as a file, or unpacked: its parcel's name, and its path.
+    fn keep(&self, content: &Arc<Vec<u8>>, is_archive: bool) -> io::Result<(String, PathBuf)> {
+        let mut kept = lock(&self.kept);
+        let at = kept.iter().position(|known| known.as_ptr() == Arc::as_ptr(content));
+        let name = format!("{}-added-{}", self.prefix, at.unwrap_or(kept.len()));
+        let directory = self.launch.scratch_dir.join(OWN).join("parcels");
+        let path = directory.join(&name);
+        if at.is_none() {
+            fs::create_dir_all(&directory)?;
+            write(content, &path, is_archive)?;
+            kept.push(Arc::downgrade(content));
+        }
+        Ok((name, path))
+    }
+}
+
+fn write(content: &[u8], path: &Path, is_archive: bool) -> io::Result<()> {
+    if !is_archive {
+        return fs::write(path, content);
+    }
+    let packed = path.with_extension("packed");
+    // An earlier try may have left a part.
+    let _ = fs::remove_dir_all(path);
+    fs::write(&packed, content)?;
+    firesteel_archives::unpack(&packed, path, u64::MAX).and(fs::remove_file(packed))
+}
