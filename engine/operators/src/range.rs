@@ -10,6 +10,7 @@ use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::logical_expr::{Expr, TableType};
 use datafusion::physical_expr::EquivalenceProperties;
+use datafusion::physical_plan::coop::cooperative;
 use datafusion::physical_plan::execution_plan::{Boundedness, EmissionType};
 use datafusion::physical_plan::metrics::{BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
@@ -159,6 +160,10 @@ impl ExecutionPlan for RangeExec {
             let options = RecordBatchOptions::new().with_row_count(Some(count as usize));
             Ok(RecordBatch::try_new_with_options(Arc::clone(&schema), Vec::from_iter(column), &options)?)
         });
-        Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), futures::stream::iter(batches))))
+        // Its batches are always ready: a task that never yields cannot be cancelled.
+        Ok(Box::pin(cooperative(RecordBatchStreamAdapter::new(
+            self.schema(),
+            futures::stream::iter(batches),
+        ))))
     }
 }
