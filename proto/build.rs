@@ -12,6 +12,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "firesteel/v1/driver.proto",
         "firesteel/v1/masters.proto",
         "firesteel/v1/peers.proto",
+        "firesteel/v1/sessions.proto",
         "firesteel/v1/shuffle.proto",
         "firesteel/v1/tasks.proto",
         "firesteel/v1/filters.proto",

@@ -2,7 +2,7 @@
 # Starts a Firesteel master on this machine, waits until it answers, and prints its URL.
 #
 # usage: scripts/start-master.sh [--name NAME] [--host HOST] [--port PORT] [--webui-port PORT] [--raft-port PORT]
-#                                [--data-dir DIR] [--join HOST:RAFT_PORT,...] [--bootstrap-expect N] ...
+#                                [--connect-port PORT] [--data-dir DIR] [--join HOST:RAFT_PORT,...] [--bootstrap-expect N] ...
 #
 # Without more it is a cluster's only master. Three masters survive the loss of one; on each of three machines:
 #   scripts/start-master.sh --host H1 --join H1,H2,H3 --bootstrap-expect 3        (and --host H2 and H3)
@@ -72,6 +72,8 @@ start_daemon "$daemon" firesteel-master ${arguments[@]+"${arguments[@]}"}
 url=$(ready_field "$daemon" master)
 echo "master   $url"
 echo "web page $(ready_field "$daemon" ui)"
+connect=$(ready_field "$daemon" connect)
+[ -z "$connect" ] || echo "notebook $connect"
 echo "logs     $log_dir/$daemon.log"
 if [ "$(ready_field "$daemon" forming)" = true ]; then
     echo "waits    for the other masters; its log says for which"

@@ -52,6 +52,11 @@ impl ApplicationSpec {
             let max = settings::DYNAMIC_MAX.read(&self.conf)?.min(target.max(1));
             self.conf.insert(settings::DYNAMIC_MAX.about.name.to_owned(), max.to_string());
         }
+        if self.kind.is_interactive() && self.is_elastic() && !is_total {
+            // It begins without executors, so what it was submitted for is what a query asks for first.
+            let initial = target.min(settings::DYNAMIC_MAX.read(&self.conf)?);
+            self.conf.entry(settings::DYNAMIC_INITIAL.about.name.to_owned()).or_insert(initial.to_string());
+        }
         let count = match Allocation::of(&self.conf)? {
             Some(Allocation { initial, max, .. }) if is_said && !is_total => target.clamp(initial, max),
             Some(allocation) => allocation.initial,

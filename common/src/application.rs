@@ -48,10 +48,19 @@ impl ApplicationKind {
         matches!(self, Self::Program(Program { pyspark: Some(_), .. }))
     }
 
+    /// Whether it is PySpark without a script.
+    pub const fn is_interactive(&self) -> bool {
+        matches!(
+            self,
+            Self::Program(Program { pyspark: Some(crate::PySpark { is_interactive: true, .. }), .. })
+        )
+    }
+
     /// What runs, in sentences: "the driver was killed by …".
     pub const fn subject(&self) -> &'static str {
         match self {
             Self::Sql => "driver",
+            Self::Program(_) if self.is_interactive() => "session",
             Self::Program(_) if self.is_pyspark() => "script",
             Self::Program(_) => "program",
         }

@@ -22,6 +22,7 @@ pub mod queues;
 mod redaction;
 mod resources;
 mod secret;
+pub mod sessions;
 pub mod settings;
 pub mod shell;
 pub mod shuffle;

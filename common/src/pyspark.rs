@@ -12,6 +12,9 @@ pub struct PySpark {
     pub py_files: Vec<String>,
     /// Each with the name of the directory that it becomes.
     pub archives: BTreeMap<String, String>,
+    /// Somebody types, and there is no script: `submit shell`, or in cluster mode a session at a master's port. Of feature level 9.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_interactive: bool,
 }
 
 /// The Python of a worker. Versions are empty for what it lacks.

@@ -6,6 +6,7 @@ use firesteel_common::{DEFAULT_MASTER_PORT, InvalidProperty, MasterUrl, properti
 use firesteel_master_core::{Command, HistoryBounds, MAX_FINISHED_APPLICATIONS};
 use firesteel_master_node::cluster::Timing;
 use firesteel_master_node::formation::{DEFAULT_RAFT_PORT, Plan};
+use firesteel_master_node::sessions;
 use firesteel_proto::channel;
 use firesteel_telemetry::log::Format;
 use firesteel_telemetry::traces::Endpoint;
@@ -60,6 +61,9 @@ pub struct Flags {
     /// The port of the web page; 0 = any free port [default: 8080] [env: FIRESTEEL_MASTER_WEBUI_PORT]
     #[arg(long, value_name = "PORT")]
     pub webui_port: Option<String>,
+    /// The port for notebooks (Spark Connect); 0 = any free port, none = no port [default: 15002, or a free one where that is taken or --port is 0] [env: FIRESTEEL_MASTER_CONNECT_PORT]
+    #[arg(long, value_name = "PORT")]
+    pub connect_port: Option<String>,
     /// Where the master keeps its state [default: ~/.local/state/firesteel/master] [env: FIRESTEEL_MASTER_DATA_DIR]
     #[arg(long, value_name = "DIR")]
     pub data_dir: Option<String>,
@@ -124,6 +128,8 @@ pub struct Config {
     pub force_new_cluster: bool,
     /// 0 = any free port.
     pub webui_port: u16,
+    /// For Spark Connect, in the order in which they are tried; 0 = any free port. Empty: it is not served.
+    pub connect_ports: Vec<u16>,
     pub data_dir: PathBuf,
     pub timing: Timing,
     /// What stays of ended applications, as long as this master leads.
@@ -202,6 +208,7 @@ const PROPERTIES: &[&str] = &[
     "join",
     "bootstrap-expect",
     "webui-port",
+    "connect-port",
     "data-dir",
     "worker-timeout-ms",
     "driver-timeout-ms",
@@ -403,13 +410,22 @@ pub fn resolve(flags: Flags, environment: impl Fn(&str) -> Option<String>) -> Re
         Some(setting) => Some(setting.parse("a port (0 to 65535)")?),
         None => None,
     };
+    let client_port = port("port", flags.port, "FIRESTEEL_MASTER_PORT", DEFAULT_MASTER_PORT)?;
+    let connect_ports = match pick("connect-port", flags.connect_port, &["FIRESTEEL_MASTER_CONNECT_PORT"]) {
+        Some(setting) if setting.value == "none" => Vec::new(),
+        Some(setting) => vec![setting.parse("a port (0 to 65535), or none")?],
+        None if client_port == 0 => vec![0],
+        // Nobody has asked for it, so another program on it does not keep the master from starting.
+        None => vec![sessions::DEFAULT_PORT, 0],
+    };
     let queues = pick("queues-file", flags.queues_file, &["FIRESTEEL_MASTER_QUEUES_FILE"]);
     Ok(Config {
         queues: queues.map(|file| read_queues(&file.value)).transpose()?.unwrap_or_default(),
         raft_port,
         plan: Plan { join, expect, non_voter: flags.non_voter },
         force_new_cluster: flags.force_new_cluster,
-        port: port("port", flags.port, "FIRESTEEL_MASTER_PORT", DEFAULT_MASTER_PORT)?,
+        port: client_port,
+        connect_ports,
         webui_port: port("webui-port", flags.webui_port, "FIRESTEEL_MASTER_WEBUI_PORT", DEFAULT_WEBUI_PORT)?,
         host,
         data_dir,

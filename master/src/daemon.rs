@@ -1,7 +1,7 @@
 //! Puts the parts together: state, ports, services, and an orderly end.
 
 use crate::config::{Config, ConfigError, check_reach};
-use crate::listen::{bind, bind_raft, local_port, raft_ports};
+use crate::listen::{bind, bind_first, local_port, raft_ports};
 use firesteel_common::MasterUrl;
 use firesteel_master_node::artifacts::{ArtifactError, Artifacts};
 use firesteel_master_node::audit::Audit;
@@ -10,7 +10,7 @@ use firesteel_master_node::consensus::{self, Bootstrap, Consensus, FatalError, O
 use firesteel_master_node::formation::{self, Beginning, FormationError};
 use firesteel_master_node::peers::addresses::{AddressBook, AddressFile, Addresses};
 use firesteel_master_node::peers::service::{Presence, Running};
-use firesteel_master_node::{duties, services};
+use firesteel_master_node::{duties, services, sessions};
 use firesteel_master_pages as web;
 use firesteel_master_pages::{AllowedHosts, Door, Environment, WebContext};
 use firesteel_security::{Caller, MasterSecurity, SecurityError};
@@ -74,6 +74,8 @@ impl DaemonError {
 pub struct Daemon {
     cluster: Cluster,
     own: Addresses,
+    /// `sc://HOST:PORT`, if it serves notebooks.
+    connect_url: Option<String>,
     consensus: Consensus,
     thread: tokio::task::JoinHandle<Result<(), FatalError>>,
     servers: tokio::task::JoinSet<Result<(), DaemonError>>,
@@ -112,7 +114,13 @@ impl Daemon {
             let others = known.iter().filter(|(id, _)| **id != member.raft_id);
             check_reach(&config.host, others.map(|(_, addresses)| addresses.raft.as_str()))?;
         }
-        let raft = bind_raft(config, &raft_ports(config, member.map(|m| m.raft_id), &known)).await?;
+        let raft =
+            bind_first(&config.host, &raft_ports(config, member.map(|m| m.raft_id), &known), "--raft-port")
+                .await?;
+        let connect = match config.connect_ports.as_slice() {
+            [] => None,
+            ports => Some(bind_first(&config.host, ports, "--connect-port").await?),
+        };
         let host = advertised_host(&config.host);
         let authority = |port| firesteel_proto::channel::authority(&host, port);
         let own = Addresses {
@@ -121,6 +129,8 @@ impl Daemon {
             ui_url: format!("{scheme}://{}", authority(web_port)),
         };
         let ui_url = own.ui_url.clone();
+        let connect_url =
+            connect.as_ref().map(local_port).transpose()?.map(|port| format!("sc://{}", authority(port)));
         if config.force_new_cluster {
             let identity = storage.force_new_cluster()?;
             formation::write_founders(&config.data_dir, &[])?;
@@ -153,7 +163,7 @@ impl Daemon {
             None => {
                 if let Some(path) = config.ready_file.as_deref().filter(|_| !config.plan.join.is_empty()) {
                     // Whoever has started this one may go on to start the others.
-                    write_ready_file(path, &ready_document(&own, raft_id, true))?;
+                    write_ready_file(path, &ready_document(&own, connect_url.as_deref(), raft_id, true))?;
                 }
                 let begun = formation::begin(&config.plan, &presence, to_masters.as_ref(), |what| {
                     tracing::info!("{what}")
@@ -217,7 +227,13 @@ impl Daemon {
             audit,
             certificate: security.as_ref().map(|security| security.certificate.clone()),
             started_ms,
-            environment: Arc::new(Environment { settings: config.shown() }),
+            environment: Arc::new(Environment {
+                settings: config
+                    .shown()
+                    .into_iter()
+                    .chain(connect_url.clone().map(|url| ("connect-port", url)))
+                    .collect(),
+            }),
             stopping: stopping.clone(),
         });
         let router = services::router(cluster.clone());
@@ -228,6 +244,14 @@ impl Daemon {
                 .await
                 .map_err(|e| DaemonError::Server(e.to_string()))
         });
+        if let Some(connect) = connect {
+            let (router, stop) = (sessions::router(cluster.clone()), stopping.clone());
+            let connect = firesteel_proto::channel::incoming(connect, client_tls).letting_plain_in();
+            servers.spawn(async move {
+                let served = router.serve_with_incoming_shutdown(connect, stop.cancelled_owned());
+                served.await.map_err(|e| DaemonError::Server(e.to_string()))
+            });
+        }
         let (stop, web) =
             (stopping.clone(), firesteel_proto::channel::incoming(web_listener, web_tls).without_idle());
         servers.spawn(async move {
@@ -236,7 +260,7 @@ impl Daemon {
                 .await
                 .map_err(|e| DaemonError::Server(e.to_string()))
         });
-        Ok(Self { cluster, own, consensus, thread, servers, tasks, stopping })
+        Ok(Self { cluster, own, connect_url, consensus, thread, servers, tasks, stopping })
     }
 
     /// What the services work on.
@@ -331,11 +355,14 @@ pub async fn run(config: Config) -> Result<(), DaemonError> {
     };
     let (master, ui) = (daemon.cluster.master_url().to_string(), daemon.cluster.ui_url().to_owned());
     if let Some(path) = &config.ready_file {
-        write_ready_file(path, &ready_document(&daemon.own, daemon.cluster.member_id(), false))?;
+        write_ready_file(
+            path,
+            &ready_document(&daemon.own, daemon.connect_url.as_deref(), daemon.cluster.member_id(), false),
+        )?;
     }
     // Whoever started us may have closed standard output: that is no reason to stop.
     let _ = writeln!(io::stdout(), "master {master} ready, web UI {ui}");
-    tracing::info!(master, ui, data_dir = %config.data_dir.display(), "ready");
+    tracing::info!(master, ui, connect = daemon.connect_url, data_dir = %config.data_dir.display(), "ready");
     daemon
         .run(Box::pin(async {
             tokio::select! {
@@ -355,10 +382,11 @@ fn advertised_host(host: &str) -> String {
 }
 
 /// `forming`: its ports are taken, but it still waits for other masters.
-fn ready_document(own: &Addresses, raft_id: u64, forming: bool) -> String {
+fn ready_document(own: &Addresses, connect_url: Option<&str>, raft_id: u64, forming: bool) -> String {
     serde_json::json!({
         "master": format!("firesteel://{}", own.client),
         "ui": own.ui_url,
+        "connect": connect_url.unwrap_or_default(),
         "raft": own.raft,
         "member": format!("{raft_id:x}"),
         "forming": forming,

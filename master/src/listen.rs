@@ -13,6 +13,7 @@ pub async fn bind(host: &str, port: u16, flag: &'static str) -> Result<TcpListen
     let what = match flag {
         "--port" => "gRPC",
         "--raft-port" => "other masters",
+        "--connect-port" => "Spark Connect",
         _ => "web UI",
     };
     let listener = TcpListener::bind((host, port)).await.map_err(|error| {
@@ -22,6 +23,9 @@ pub async fn bind(host: &str, port: u16, flag: &'static str) -> Result<TcpListen
             }
             (io::ErrorKind::AddrInUse, "--raft-port") => {
                 "another program has this port, perhaps another master: give --raft-port another one, or 0 for any"
+            }
+            (io::ErrorKind::AddrInUse, "--connect-port") => {
+                "another program has this port, perhaps another master: give --connect-port another one, 0 for any, or none"
             }
             (io::ErrorKind::AddrInUse, _) => {
                 "another program has this port: give --webui-port another one, or 0 for any"
@@ -70,17 +74,14 @@ pub fn raft_ports(config: &Config, me: Option<u64>, known: &BTreeMap<u64, Addres
 }
 
 /// Listens on the first of `ports` that is free.
-pub async fn bind_raft(config: &Config, ports: &[u16]) -> Result<TcpListener, DaemonError> {
+pub async fn bind_first(host: &str, ports: &[u16], flag: &'static str) -> Result<TcpListener, DaemonError> {
     let mut refused = None;
     for port in ports {
-        match bind(&config.host, *port, "--raft-port").await {
+        match bind(host, *port, flag).await {
             Ok(listener) => {
                 if refused.is_some() {
                     let port = local_port(&listener)?;
-                    tracing::info!(
-                        port,
-                        "the port for other masters, {DEFAULT_RAFT_PORT}, is taken: using another one"
-                    );
+                    tracing::info!(port, "{}, the default of {flag}, is taken: using another one", ports[0]);
                 }
                 return Ok(listener);
             }
@@ -88,7 +89,7 @@ pub async fn bind_raft(config: &Config, ports: &[u16]) -> Result<TcpListener, Da
             Err(error) => refused = refused.or(Some(error)),
         }
     }
-    Err(refused.unwrap_or_else(|| DaemonError::Server("there is no port for other masters".to_owned())))
+    Err(refused.unwrap_or_else(|| DaemonError::Server(format!("there is no port for {flag}"))))
 }
 
 pub fn local_port(listener: &TcpListener) -> Result<u16, DaemonError> {

@@ -5,7 +5,7 @@ use firesteel_security::{ClientTls, Listener, Refusal, ServerTls, refusal};
 use hyper_util::rt::TokioIo;
 use std::net::IpAddr;
 use std::time::Duration;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::net::{TcpListener, TcpStream};
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::service::Interceptor;
@@ -25,6 +25,7 @@ pub const MAX_HEADER_BYTES: u32 = 4 << 20;
 pub const MAX_ARTIFACT_BYTES: u64 = 512 << 20;
 /// Files and snapshots travel in pieces of this size.
 pub const CHUNK_BYTES: usize = 256 << 10;
+const CALL_WINDOW_BYTES: u32 = 2 << 20;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// A peer that answers no ping for interval + timeout is gone, also when its machine vanished without a word.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
@@ -144,6 +145,18 @@ pub async fn connect_transport(
     tls: Option<&ClientTls>,
 ) -> Result<tonic::transport::Channel, ConnectError> {
     connect_endpoint(endpoint(address)?, address, tls).await
+}
+
+/// Speaks gRPC over a connection that is there already, and ends with it. A call that nobody reads fills only its own window.
+pub async fn connect_over(connection: DuplexStream) -> Result<tonic::transport::Channel, ConnectError> {
+    let mut connection = Some(TokioIo::new(connection));
+    let once = tower::service_fn(move |_: http::Uri| {
+        std::future::ready(connection.take().ok_or(std::io::Error::from(std::io::ErrorKind::NotConnected)))
+    });
+    let endpoint = Endpoint::from_static("http://localhost")
+        .initial_stream_window_size(CALL_WINDOW_BYTES)
+        .initial_connection_window_size(256 * CALL_WINDOW_BYTES);
+    endpoint.connect_with_connector(once).await.map_err(|error| unreachable("the tunnel's end", &error))
 }
 
 async fn connect_endpoint(

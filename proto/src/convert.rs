@@ -214,7 +214,9 @@ pub fn application_spec(wire: Option<v1::ApplicationSpec>) -> Result<Application
         kind: application_kind(wire.program),
     };
     if spec.deploy_mode == DeployMode::Cluster {
-        sha256(&spec.artifact)?;
+        if !(spec.is_session() && spec.artifact.is_empty()) {
+            sha256(&spec.artifact)?;
+        }
         for file in spec.program().into_iter().flat_map(|program| &program.files) {
             sha256(&file.sha256)?;
         }
@@ -230,9 +232,9 @@ pub fn application_kind(wire: Option<v1::Program>) -> ApplicationKind {
 
 fn program(wire: v1::Program) -> Program {
     let file = |file: v1::ShippedFile| ShippedFile { name: file.name, sha256: file.sha256 };
-    let pyspark = wire
-        .pyspark
-        .map(|v1::PySpark { py_files, archives }| firesteel_common::PySpark { py_files, archives });
+    let pyspark = wire.pyspark.map(|v1::PySpark { py_files, archives, is_interactive }| {
+        firesteel_common::PySpark { py_files, archives, is_interactive }
+    });
     Program {
         pyspark,
         name: wire.name,
@@ -248,10 +250,11 @@ impl From<&Program> for v1::Program {
         Self {
             name: program.name.clone(),
             arguments: program.arguments.clone(),
-            pyspark: program
-                .pyspark
-                .clone()
-                .map(|script| v1::PySpark { py_files: script.py_files, archives: script.archives }),
+            pyspark: program.pyspark.clone().map(|script| v1::PySpark {
+                py_files: script.py_files,
+                archives: script.archives,
+                is_interactive: script.is_interactive,
+            }),
             files: program.files.iter().map(file).collect(),
         }
     }

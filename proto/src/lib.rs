@@ -8,6 +8,7 @@ pub mod json;
 pub mod masters;
 pub mod progress;
 pub mod refusal;
+pub mod tunnel;
 
 /// Generated from `proto/firesteel/v1/*.proto`.
 pub mod v1 {

@@ -118,6 +118,7 @@ struct MasterPorts {
     client: u16,
     ui: u16,
     raft: u16,
+    connect: u16,
 }
 
 /// Masters and workers.
@@ -275,7 +276,12 @@ impl Cluster {
         let index = self.masters.len();
         let join = self.masters.first().map(|first| first.ready_text("raft"));
         let ports = match self.lab {
-            None => MasterPorts { client: self.take_port(), ui: self.take_port(), raft: self.take_port() },
+            None => MasterPorts {
+                client: self.take_port(),
+                ui: self.take_port(),
+                raft: self.take_port(),
+                connect: self.take_port(),
+            },
             // It has a network namespace to itself.
             Some(_) => MasterPorts::default(),
         };
@@ -335,7 +341,7 @@ impl Cluster {
             }
         };
         command.args(["--port", &ports.client.to_string(), "--webui-port", &ports.ui.to_string()]);
-        command.args(["--raft-port", &ports.raft.to_string()]);
+        command.args(["--raft-port", &ports.raft.to_string(), "--connect-port", &ports.connect.to_string()]);
         command.arg("--data-dir").arg(self.master_dir(index));
         if let Some(join) = join {
             command.args(["--join", join]);
@@ -392,6 +398,7 @@ impl Cluster {
             client: port(old.ready_text("master")),
             ui: port(old.ready_text("ui")),
             raft: port(old.ready_text("raft")),
+            connect: port(old.ready_text("connect")),
         };
         self.masters[index] = self.launch_master(index, &ports, None, more);
     }

@@ -17,6 +17,7 @@ use crate::records;
 use crate::restart::{self, HangUps};
 use crate::retention;
 use crate::sandbox::axis::{Axis, Mode, State};
+use crate::sessions::SessionService;
 use crate::shuffle::Limits;
 use crate::shuffle::service::{Bounds, REQUEST_BYTES_MAX, STREAMS_PER_CONNECTION_MAX, ShuffleService};
 use crate::shuffle::store::Store;
@@ -32,6 +33,7 @@ use firesteel_proto::channel::{self, Credentials, authority};
 use firesteel_proto::masters::Masters;
 use firesteel_proto::v1;
 use firesteel_proto::v1::worker_logs_server::WorkerLogsServer;
+use firesteel_proto::v1::worker_sessions_server::WorkerSessionsServer;
 use firesteel_security::{Caller, SecurityError, WorkerSecurity};
 use firesteel_telemetry::traces::{Service, Traces};
 use std::collections::BTreeSet;
@@ -224,12 +226,15 @@ pub async fn run(config: Config) -> Result<(), DaemonError> {
     let (link_in, link) = watch::channel(Link::Down { reason: None });
     let logs = LogService { root: logs_root, snapshots: handle.snapshots() };
     let logs = WorkerLogsServer::new(logs).max_decoding_message_size(REQUEST_BYTES_MAX);
+    let sessions =
+        WorkerSessionsServer::new(SessionService { workdir: workdir.clone(), snapshots: handle.snapshots() });
     let needs_certificate = security.is_some();
     let masters_only = move |request: Request<()>| logs_caller(needs_certificate, request);
     let mut service = tokio::spawn(
         channel::server()
             .max_concurrent_streams(STREAMS_PER_CONNECTION_MAX)
             .add_service(InterceptedService::new(logs, masters_only))
+            .add_service(InterceptedService::new(sessions, masters_only))
             .add_service(shuffle.clone().server())
             .serve_with_incoming(channel::incoming(service, security.as_ref().map(|own| &own.port))),
     );
@@ -439,14 +444,14 @@ impl Signals {
     }
 }
 
-/// Logs are for masters alone, where those can be told from others: they know who may read them.
+/// Logs and sessions are for masters alone, where those can be told from others: they know who may reach them.
 fn logs_caller(needs_certificate: bool, request: Request<()>) -> Result<Request<()>, Status> {
     let certified = request.extensions().get::<Caller>().is_some_and(|caller| caller.certified);
     if certified || !needs_certificate {
         return Ok(request);
     }
     Err(Status::unauthenticated(
-        "only masters may read logs here\nhint: ask a master for them: submit logs ID",
+        "only masters may read logs here, or reach sessions\nhint: ask a master for them: submit logs ID",
     ))
 }
 

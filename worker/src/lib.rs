@@ -17,6 +17,7 @@
 //! | [`probe`], [`python`], [`equipment`] | what this machine offers: isolation by [`firesteel_jail`], a Python, labels and custom resources |
 //! | [`agent`] | the connection to the masters |
 //! | [`log_files`], [`logs`], [`retention`] | the files of a log, reading them, and how long they stay |
+//! | [`sessions`] | the way from masters to the socket of a notebook's driver |
 //! | [`shuffle`] | map outputs: their directories, who may read them, how |
 //! | [`usage`], [`meter`] | how busy the machine is, and what each process takes |
 //! | [`web`] | the worker's own page |
@@ -46,6 +47,7 @@ pub mod programs;
 pub mod python;
 pub mod restart;
 pub mod retention;
+pub mod sessions;
 pub mod shuffle;
 pub mod usage;
 pub mod web;

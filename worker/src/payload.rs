@@ -107,7 +107,9 @@ async fn program(
     scratch: &Path,
 ) -> Result<Payload, String> {
     let path = scratch.join(&program.name);
-    fetch(context, &spec.artifact, &path).await?;
+    if !spec.is_session() {
+        fetch(context, &spec.artifact, &path).await?;
+    }
     let mut archives = Vec::new();
     for file in &program.files {
         match program.unpacked_as(file) {

@@ -21,6 +21,8 @@ use tokio::time::{Instant, Sleep, sleep, timeout};
 
 /// A peer that does not get through its handshake by then is let go.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The first byte of a client that speaks TLS.
+const TLS_HANDSHAKE: u8 = 0x16;
 /// Beyond these an old one makes room.
 const HANDSHAKES_MAX: usize = 256;
 /// A page's connection over which nothing has gone for so long is closed. Live pages hear something every few seconds.
@@ -36,12 +38,14 @@ pub struct Caller {
     pub address: SocketAddr,
     /// It has shown a certificate of the authority that the port asks for.
     pub certified: bool,
+    pub is_encrypted: bool,
 }
 
 /// Accepts connections; a stream for gRPC servers, a listener for web servers.
 pub struct Listener {
     tcp: TcpListener,
     tls: Option<ServerTls>,
+    lets_plain_in: bool,
     handshakes: JoinSet<Result<Socket, (SocketAddr, io::Error)>>,
     /// Those, oldest first.
     begun: VecDeque<Handshake>,
@@ -64,6 +68,7 @@ impl Listener {
         Self {
             tcp,
             tls,
+            lets_plain_in: false,
             handshakes: JoinSet::new(),
             begun: VecDeque::new(),
             open: Open::for_this_process(),
@@ -78,6 +83,12 @@ impl Listener {
     #[must_use]
     pub fn without_idle(self) -> Self {
         Self { idle: Some(IDLE_TIMEOUT), ..self }
+    }
+
+    /// Takes callers without TLS, too, so that the service can tell them what they lack. It has to look at [`Caller::is_encrypted`].
+    #[must_use]
+    pub fn letting_plain_in(self) -> Self {
+        Self { lets_plain_in: true, ..self }
     }
 
     pub async fn accept(&mut self) -> (Socket, SocketAddr) {
@@ -119,21 +130,27 @@ impl Listener {
             };
             // Without it, Nagle and delayed acknowledgements hold small answers back for 40 ms.
             let _ = tcp.set_nodelay(true);
+            let plain = Caller { address, certified: false, is_encrypted: false };
             let Some(tls) = &self.tls else {
-                let caller = Caller { address, certified: false };
-                return Poll::Ready(Socket::new(Io::Plain(tcp), caller, self.idle, place));
+                return Poll::Ready(Socket::new(Io::Plain(tcp), plain, self.idle, place));
             };
-            let (acceptor, idle) = (tls.acceptor(), self.idle);
+            let (acceptor, idle, lets_plain_in) = (tls.acceptor(), self.idle, self.lets_plain_in);
             if self.begun.len() >= HANDSHAKES_MAX {
                 self.make_room();
             }
-            let abort = self.handshakes.spawn(async move {
-                let done = timeout(HANDSHAKE_TIMEOUT, acceptor.accept(tcp)).await;
-                let done = done.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
-                let tls = done.map_err(|error| (address, error))?;
+            let handshake = async move {
+                let mut first = [0];
+                if lets_plain_in && tcp.peek(&mut first).await? > 0 && first != [TLS_HANDSHAKE] {
+                    return Ok(Socket::new(Io::Plain(tcp), plain, idle, place));
+                }
+                let tls = acceptor.accept(tcp).await?;
                 let certified = tls.get_ref().1.peer_certificates().is_some_and(|chain| !chain.is_empty());
-                let caller = Caller { address, certified };
+                let caller = Caller { address, certified, is_encrypted: true };
                 Ok(Socket::new(Io::Tls(Box::new(tls)), caller, idle, place))
+            };
+            let abort = self.handshakes.spawn(async move {
+                let done = timeout(HANDSHAKE_TIMEOUT, handshake).await;
+                done.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())).map_err(|error| (address, error))
             });
             self.begun.push_back(Handshake { task: abort.id(), from: address.ip(), abort });
         }

@@ -140,6 +140,10 @@ table! {
         SHELL_IDLE_SECONDS: u64 = Type { words: "a whole number of seconds from 1", example: "600", read: |text| within(text, 1..=1 << 30) },
             Engine, "firesteel.shell.idleSeconds", "60",
             "submit sql gives its executors back after so long without a statement";
+        SESSION_TIMEOUT: Duration = TIME, Engine, "firesteel.session.timeout", "1h",
+            "a notebook's session ends after so long without a call";
+        SESSION_WAIT: Duration = TIME, Engine, "firesteel.session.waitTimeout", "2min",
+            "how long a notebook's session waits for room for its driver, and each of its queries for an executor";
         DYNAMIC: bool = FLAG, Engine, "firesteel.dynamicAllocation.enabled", "false",
             "executors follow the work; this and the next five may also begin with spark.";
         DYNAMIC_MIN: u32 = COUNT, Engine, "firesteel.dynamicAllocation.minExecutors", "0",

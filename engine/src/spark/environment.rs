@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex, Weak};
 use std::{fs, io};
 
 /// The driver's directory below its scratch directory. A script knows nothing of it.
-pub const OWN: &str = ".firesteel";
+pub const OWN: &str = firesteel_common::sessions::SOCKET[0];
 /// Executors need neither a JVM nor what talks to one.
 const NOT_OF_PYSPARK: &[&str] = &["jars", "core", "bin", "sbin", "data", "examples", "licenses", "python"];
 

@@ -4,7 +4,6 @@ use super::environment::Surroundings;
 use super::private_files;
 use crate::client;
 use crate::driver::Attached;
-use crate::driver::progress::ProgressBoard;
 use crate::sql::cache::CachedTable;
 use datafusion::catalog::TableProvider;
 use datafusion::error::{DataFusionError, Result};
@@ -15,7 +14,6 @@ use datafusion_distributed::DistributedExt;
 use firesteel_common::settings::{self, Reader};
 use firesteel_common::{Program, ProgramLaunch, pyspark};
 use firesteel_spark_connect::protocol::execute_plan_response::ExecutionProgress;
-use firesteel_spark_connect::protocol::execute_plan_response::execution_progress::StageInfo;
 use firesteel_spark_connect::{Artifact, Cache, Engine, EngineSession, Explained, Query};
 use firesteel_spark_python::{Environment, PythonCodec, python_tasks};
 use futures::future::BoxFuture;
@@ -111,7 +109,7 @@ impl Engine for Executors {
             Ok(Arc::new(OnExecutors {
                 in_order: Arc::new(spread.in_order()),
                 spread: Arc::new(spread),
-                board: self.attached.board.clone(),
+                attached: self.attached.clone(),
                 private: self.launch.scratch_dir.clone(),
                 surroundings: Arc::clone(&self.surroundings),
                 has_python: AtomicBool::new(false),
@@ -140,7 +138,7 @@ async fn show_printed(session: &client::Session) {
 struct OnExecutors {
     spread: Arc<client::Session>,
     in_order: Arc<client::Session>,
-    board: ProgressBoard,
+    attached: Attached,
     /// The driver's own directory, which executors do not see.
     private: PathBuf,
     surroundings: Arc<Surroundings>,
@@ -192,20 +190,7 @@ impl EngineSession for OnExecutors {
     }
 
     fn progress(&self, label: &str) -> ExecutionProgress {
-        let jobs =
-            self.board.picture().jobs.into_iter().filter(|job| job.ended_ms == 0 && job.statement == label);
-        let mut progress = ExecutionProgress::default();
-        for stage in jobs.flat_map(|job| job.stages) {
-            progress.num_inflight_tasks += i64::from(stage.running);
-            progress.stages.push(StageInfo {
-                stage_id: stage.id.into(),
-                num_tasks: stage.task_count.into(),
-                num_completed_tasks: stage.succeeded.into(),
-                input_bytes_read: firesteel_proto::progress::scanned(&stage.work).bytes as i64,
-                done: stage.succeeded == stage.task_count,
-            });
-        }
-        progress
+        super::progress::of(&self.attached, label)
     }
 
     fn explain(&self, query: Query) -> BoxFuture<'_, Result<Explained>> {

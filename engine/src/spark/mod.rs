@@ -4,7 +4,9 @@ mod environment;
 mod executors;
 mod interpreter;
 mod private_files;
+mod progress;
 pub mod python;
+mod session;
 pub mod sql;
 
 use datafusion::execution::SessionStateBuilder;

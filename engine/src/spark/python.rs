@@ -14,6 +14,7 @@ use std::time::Duration;
 use std::{fs, io};
 use tokio::net::UnixListener;
 use tokio::process::{Child, Command};
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::timeout;
 use tokio_stream::wrappers::UnixListenerStream;
 
@@ -24,14 +25,21 @@ const REPORT_PATIENCE: Duration = Duration::from_secs(2);
 
 /// Returns the script's exit code. Has to run on a thread that lives as long as the process: Python's death signal follows it.
 pub async fn run(launch: PythonLaunch) -> Result<u8, Box<dyn Error>> {
+    let is_interactive = launch.program.pyspark.as_ref().is_some_and(|script| script.is_interactive);
+    if is_interactive && launch.worker.is_some() {
+        return super::session::run(launch).await;
+    }
+    // Ctrl-C reaches a shell's whole group, and is meant for Python.
+    let _ignored = is_interactive.then(|| signal(SignalKind::interrupt())).transpose()?;
     let own = launch.application.scratch_dir.join(super::environment::OWN);
     fs::create_dir(&own)?;
-    let listener = listen(&own)?;
+    let listener = listen(&own, "connect")?;
     // The script could read the application's token in /proc otherwise.
     process::set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
     let mut python = start(
         super::interpreter::command(&launch, &own)
             .map_err(|error| format!("cannot prepare Python: {error}"))?,
+        is_interactive,
     )?;
 
     let attached = Attached::to_master(&launch.application, None)?;
@@ -44,14 +52,17 @@ pub async fn run(launch: PythonLaunch) -> Result<u8, Box<dyn Error>> {
     tokio::spawn(firesteel_spark_connect::serve(
         Box::pin(connections),
         Arc::clone(&executors) as _,
-        settings,
+        Arc::new(firesteel_spark_connect::Sessions::new(settings)),
         Box::pin(async { drop(stopped.await) }),
     ));
 
     let status = tokio::select! {
-        status = python.wait() => status?,
-        _ = interruption(attached.view.clone()) => interrupt(&mut python).await?,
-    };
+           status = python.wait() => status?,
+           _ = interruption(attached.view.clone()) => match is_interactive {
+    true => hang_up(&mut python).await?,
+    false => interrupt(&mut python).await?,
+    },
+       };
     drop(stop);
     executors.clear_up().await;
     // Our package leaves the last line of a traceback there.
@@ -63,12 +74,12 @@ pub async fn run(launch: PythonLaunch) -> Result<u8, Box<dyn Error>> {
 }
 
 /// The path of a socket has 107 bytes at most, so it leads through a descriptor.
-fn listen(directory: &Path) -> io::Result<UnixListener> {
+pub(super) fn listen(directory: &Path, name: &str) -> io::Result<UnixListener> {
     let directory = fs::File::open(directory)?;
-    UnixListener::bind(format!("/proc/self/fd/{}/connect", directory.as_raw_fd()))
+    UnixListener::bind(format!("/proc/self/fd/{}/{name}", directory.as_raw_fd()))
 }
 
-fn start(mut command: Command) -> Result<Child, String> {
+fn start(mut command: Command, is_shell: bool) -> Result<Child, String> {
     let parent = process::getpid();
     // SAFETY: between fork and exec only async-signal-safe system calls are made, and nothing is allocated.
     unsafe {
@@ -78,8 +89,11 @@ fn start(mut command: Command) -> Result<Child, String> {
             if process::getppid() == Some(parent) { Ok(()) } else { Err(io::ErrorKind::BrokenPipe.into()) }
         });
     }
-    // A group of its own: the driver's SIGTERM would end it without a word.
-    command.process_group(0).kill_on_drop(true).spawn().map_err(|error| {
+    // A group of its own: the driver's SIGTERM would end it without a word. A shell has to stay in the terminal's.
+    if !is_shell {
+        command.process_group(0);
+    }
+    command.kill_on_drop(true).spawn().map_err(|error| {
         let program = command.as_std().get_program().to_string_lossy();
         format!("cannot start {program}: {error}\nhint: --python names the Python that has PySpark")
     })
@@ -92,6 +106,17 @@ async fn interrupt(python: &mut Child) -> io::Result<ExitStatus> {
         let _ = process::kill_process_group(group, Signal::INT);
         let _ = timeout(GRACE, python.wait()).await;
         let _ = process::kill_process_group(group, Signal::KILL);
+    }
+    python.wait().await
+}
+
+/// Ends a shell, which takes an interrupt for the end of one line. Jupyter ends its kernels upon this signal.
+async fn hang_up(python: &mut Child) -> io::Result<ExitStatus> {
+    if let Some(id) = python.id().and_then(|id| Pid::from_raw(id as i32)) {
+        let _ = process::kill_process(id, Signal::TERM);
+        if timeout(GRACE, python.wait()).await.is_err() {
+            python.start_kill()?;
+        }
     }
     python.wait().await
 }

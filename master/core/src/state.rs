@@ -20,7 +20,7 @@ use std::sync::Arc;
 /// During a rolling upgrade masters of two builds run side by side, and each must be able to apply whatever is committed.
 /// So a command of a newer level may only be proposed once [`ClusterState::feature_level`] says so, and the state says so
 /// once every member's build knows that level ([`crate::feature_level_to_set`]).
-pub const FEATURE_LEVEL: u32 = 8;
+pub const FEATURE_LEVEL: u32 = 9;
 /// What 0.1.0 knows, the oldest build whose data are read and which may run beside this one. A cluster is below it only until its first
 /// masters have said what they know; what a log has from that moment must come out the same again.
 pub const BASE_LEVEL: u32 = 4;
@@ -33,6 +33,8 @@ pub const TIME_LIMIT_LEVEL: u32 = 7;
 
 /// From this level on there are queues, notices, labels, custom resources, deferred and standing applications, and a lasting bill.
 pub const QUEUES_LEVEL: u32 = 8;
+/// From this level on there are notebooks' sessions and PySpark's shell.
+pub const SESSIONS_LEVEL: u32 = 9;
 
 /// The replicated state. Cloning copies pointers; it serialises the same on every master.
 ///

@@ -8,7 +8,8 @@ use crate::services::artifact_status;
 use firesteel_common::settings::WORKING_DIRECTORY;
 use firesteel_common::{ApplicationSpec, DeployMode, Secret, with_hint};
 use firesteel_master_core::{
-    ClusterState, Command, MAX_ACTIVE_APPLICATIONS, Outcome, Rejection, Worker, feature_level_to_set,
+    ClusterState, Command, MAX_ACTIVE_APPLICATIONS, Outcome, Rejection, SESSIONS_LEVEL, Worker,
+    feature_level_to_set,
 };
 use firesteel_proto::refusal::refused;
 use firesteel_proto::v1::Reason;
@@ -131,6 +132,14 @@ pub(crate) async fn check_launchable(cluster: &Cluster, spec: &ApplicationSpec) 
         wait_for_level(cluster).await;
         let checked = firesteel_master_core::check_pyspark_level(&cluster.state());
         checked.map_err(|why| not_submitted(cluster, &why))?;
+    }
+    if let (true, current @ ..SESSIONS_LEVEL) = (spec.kind.is_interactive(), cluster.state().feature_level())
+    {
+        let what = "notebooks and shells".to_owned();
+        return Err(not_submitted(
+            cluster,
+            &Rejection::LevelTooLow { what, needed: SESSIONS_LEVEL, current },
+        ));
     }
     if spec.deploy_mode == DeployMode::Cluster {
         for artifact in spec.artifacts() {

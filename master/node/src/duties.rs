@@ -3,7 +3,9 @@
 use crate::cluster::Cluster;
 use crate::formation::Plan;
 use crate::peers::addresses::Addresses;
-use crate::{billing, dispatch, history, leader, membership, peers, queues, standing, tidying, traces};
+use crate::{
+    billing, dispatch, history, leader, membership, peers, queues, sessions, standing, tidying, traces,
+};
 use firesteel_master_core::{Command, HistoryBounds};
 use firesteel_telemetry::traces::{Sending, Traces};
 use tokio::task::JoinSet;
@@ -23,6 +25,7 @@ pub fn start(
     tasks.spawn(leader::run(cluster.clone()));
     tasks.spawn(dispatch::run(cluster.clone()));
     tasks.spawn(standing::run(cluster.clone()));
+    tasks.spawn(sessions::leader::run(cluster.clone()));
     tasks.spawn(billing::run(cluster.clone()));
     tasks.spawn(queues::seed(cluster.clone(), first_queues));
     tasks.spawn(tidying::run(cluster.clone()));

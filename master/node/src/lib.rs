@@ -26,6 +26,7 @@ pub mod peers;
 pub mod queues;
 pub mod reports;
 pub mod services;
+pub mod sessions;
 pub mod soft;
 pub mod standing;
 pub mod status;

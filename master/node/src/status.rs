@@ -187,6 +187,7 @@ pub fn driver_update(cluster: &Cluster, state: &Arc<ClusterState>, id: &Applicat
         stop_reason,
         shuffle_hosts: shuffle_hosts(state, app),
         elastic: state.feature_level() >= ELASTIC_LEVEL,
+        ui_url: cluster.application_url(id),
     }
 }
 

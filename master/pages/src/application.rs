@@ -132,6 +132,7 @@ fn facts(view: &View, app: &Application) -> Markup {
             (fact("User", html! { span.name { (spec.user) } }))
             @if !app.queue.is_empty() { (fact("Queue", html! { a href="/queues" { (app.queue) } })) }
             @match spec.program() {
+                Some(_) if spec.kind.is_interactive() => (fact("PySpark session", html! { code { (spec.resource) } })),
                 Some(program) => (fact(if spec.kind.is_pyspark() { "PySpark script" } else { "Program" }, html! { code { (program.name) } })),
                 None => (fact("Script", html! { code { (spec.resource) } })),
             }
@@ -378,7 +379,7 @@ fn submission(view: &View, app: &Application) -> Markup {
     html! {
         section {
             h2 { "Submission" }
-            (command(&submit_command(&view.master_url, &spec)))
+            @if !app.spec.is_session() { (command(&submit_command(&view.master_url, &spec))) }
             @if conf.is_empty() { p.note { "No setting was changed." } }
             @else {
                 table {

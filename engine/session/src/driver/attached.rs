@@ -102,6 +102,11 @@ impl Attached {
         let _ = self.view.clone().wait_for(are_gone).await;
     }
 
+    /// Ends the application in good order, with a word on why.
+    pub fn finish<'a>(&'a self, message: &'a str) -> BoxFuture<'a, Result<(), LinkError>> {
+        Box::pin(self.link.finish(true, message, MASTER_PATIENCE))
+    }
+
     /// Returns once a master has the picture of the jobs as they are now.
     pub fn report(&self) -> BoxFuture<'_, Result<(), LinkError>> {
         Box::pin(async { self.link.tell(BTreeMap::new(), MASTER_PATIENCE).await.map(drop) })

@@ -37,6 +37,8 @@ pub struct MasterView {
     /// The masters take executors back.
     pub is_elastic: bool,
     pub waiting_reason: String,
+    /// The application's page; empty from masters that do not say.
+    pub ui_url: String,
     /// The application has ended in the master's eyes: why.
     pub stop: Option<String>,
 }
@@ -299,6 +301,7 @@ fn read_update(update: v1::DriverUpdate) -> MasterView {
         target: update.executor_target,
         is_elastic: update.elastic,
         waiting_reason: update.waiting_reason,
+        ui_url: update.ui_url,
         stop: update.stop.then_some(update.stop_reason),
     }
 }

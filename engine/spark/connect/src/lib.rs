@@ -29,11 +29,11 @@ mod writes;
 pub use artifacts::Artifact;
 pub use engine::{Cache, Engine, EngineSession, Explained, Query};
 pub use script::{Batches, ScriptFault, ScriptSession};
+pub use sessions::Sessions;
 
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use protocol::spark_connect_service_server::SparkConnectServiceServer;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::net::UnixStream;
 
@@ -43,17 +43,15 @@ const MESSAGE_MAX: usize = 128 << 20;
 /// Serves clients until told to stop; then what still runs is cancelled.
 ///
 /// `listener` gives the connections. Who may connect is decided there.
-/// `settings` are those that each session begins with, as `spark.sql.session.timeZone`.
 ///
 /// # Errors
 /// When the listener fails.
 pub fn serve(
     listener: BoxStream<'static, std::io::Result<UnixStream>>,
     engine: Arc<dyn Engine>,
-    settings: BTreeMap<String, String>,
+    sessions: Arc<Sessions>,
     stop: BoxFuture<'static, ()>,
 ) -> BoxFuture<'static, Result<(), tonic::transport::Error>> {
-    let sessions = Arc::new(sessions::Sessions::new(settings));
     let service = service::Service { engine, sessions: Arc::clone(&sessions) };
     let service = SparkConnectServiceServer::new(service)
         .max_decoding_message_size(MESSAGE_MAX)

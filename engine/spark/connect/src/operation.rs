@@ -84,6 +84,12 @@ impl Operation {
         self.cancelled.send_replace(true);
     }
 
+    /// Cancels it, and its client hears this instead.
+    pub fn fail(&self, condition: Condition) {
+        self.end(State::Failed(condition));
+        self.cancel();
+    }
+
     pub fn state(&self) -> State {
         self.log().state.clone()
     }

@@ -98,7 +98,9 @@ impl Planner<'_> {
             WriteTarget::Path(path) => vec![path],
             WriteTarget::None => Vec::new(),
             _ => {
-                return Err(Condition::unsupported("a table whose data source is in Python").instead("save()"));
+                return Err(
+                    Condition::unsupported("a table whose data source is in Python").instead("save()")
+                );
             }
         };
         if !matches!(write.mode, SaveMode::Append | SaveMode::Overwrite) {

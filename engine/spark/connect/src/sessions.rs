@@ -1,6 +1,7 @@
 //! All sessions of a server: who is known, who is gone.
 
 use crate::catalog::Shared;
+use crate::operation::{Operation, State};
 use crate::session::{Session, invalid_handle};
 use firesteel_spark_tree::Condition;
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,9 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A session ends when nobody has asked it for anything for so long.
-const IDLE_MAX: Duration = Duration::from_secs(3_600);
-/// How often sessions and operations are looked over.
+/// How often operations are looked over.
 const ROUND: Duration = Duration::from_secs(30);
 
 pub struct Sessions {
@@ -18,17 +17,52 @@ pub struct Sessions {
     shared: Arc<Shared>,
     /// What each session begins with: the settings that the application was submitted with.
     initial: BTreeMap<String, String>,
+    clone_id: Option<fn(u128, u128) -> u128>,
 }
 
 #[derive(Default)]
 struct Known {
     open: BTreeMap<String, Arc<Session>>,
     closed: BTreeSet<String>,
+    have_begun: bool,
 }
 
 impl Sessions {
+    /// `initial`: the settings that each session begins with, as `spark.sql.session.timeZone`.
     pub fn new(initial: BTreeMap<String, String>) -> Self {
-        Self { known: Mutex::default(), shared: Arc::default(), initial }
+        Self { known: Mutex::default(), shared: Arc::default(), initial, clone_id: None }
+    }
+
+    /// For a server that is found by its sessions' ids: `clone_id` makes a clone's of its parent's and a random one, and clients name none.
+    #[must_use]
+    pub fn naming_clones(self, clone_id: fn(u128, u128) -> u128) -> Self {
+        Self { clone_id: Some(clone_id), ..self }
+    }
+
+    /// How long none of them has been asked for anything; `None` while none is open.
+    pub fn idle(&self) -> Option<Duration> {
+        self.open().iter().map(|session| session.idle(Instant::now())).min()
+    }
+
+    pub fn have_begun(&self) -> bool {
+        self.known().have_begun
+    }
+
+    pub fn are_running(&self) -> bool {
+        self.running().next().is_some()
+    }
+
+    pub fn fail_running(&self, condition: &Condition) {
+        self.running().for_each(|operation| operation.fail(condition.clone()));
+    }
+
+    fn running(&self) -> impl Iterator<Item = Arc<Operation>> {
+        let operations = self.open().into_iter().flat_map(|session| session.operations());
+        operations.filter(|operation| operation.state() == State::Running)
+    }
+
+    fn open(&self) -> Vec<Arc<Session>> {
+        self.known().open.values().cloned().collect()
     }
 
     fn known(&self) -> MutexGuard<'_, Known> {
@@ -36,7 +70,7 @@ impl Sessions {
     }
 
     /// The client's session, which begins with its first call. `seen` is the server's side of it that the client knows.
-    pub fn get(&self, id: &str, user: &str, seen: Option<&str>) -> Result<Arc<Session>, Condition> {
+    pub(crate) fn get(&self, id: &str, user: &str, seen: Option<&str>) -> Result<Arc<Session>, Condition> {
         if uuid::Uuid::try_parse(id).is_err() {
             return Err(invalid_handle("FORMAT", id, "a session's id has to be a UUID"));
         }
@@ -48,23 +82,25 @@ impl Sessions {
                 "the session has ended: SparkSession.builder.getOrCreate() begins another",
             ));
         }
-        let session = known
-            .open
-            .entry(id.to_owned())
-            .or_insert_with(|| Arc::new(Session::new(id, user, Arc::clone(&self.shared), &self.initial)));
-        if seen.is_some_and(|seen| !seen.is_empty() && seen != session.server_id) {
+        let own = known.open.get(id).map(|session| session.server_id.as_str());
+        if seen.is_some_and(|seen| !seen.is_empty() && Some(seen) != own) {
             return Err(invalid_handle(
                 "SESSION_CHANGED",
                 id,
                 "the server has begun anew: views and settings are gone",
             ));
         }
+        known.have_begun = true;
+        let session = known
+            .open
+            .entry(id.to_owned())
+            .or_insert_with(|| Arc::new(Session::new(id, user, Arc::clone(&self.shared), &self.initial)));
         session.touch();
         Ok(Arc::clone(session))
     }
 
     /// A session that has to be there.
-    pub fn find(&self, id: &str) -> Result<Arc<Session>, Condition> {
+    pub(crate) fn find(&self, id: &str) -> Result<Arc<Session>, Condition> {
         let known = self.known();
         match known.open.get(id) {
             Some(session) => {
@@ -78,8 +114,19 @@ impl Sessions {
         }
     }
 
-    pub fn copy(&self, session: &Session, id: Option<String>) -> Result<Arc<Session>, Condition> {
-        let id = id.unwrap_or_else(|| uuid::Uuid::new_v4().to_string());
+    pub(crate) fn copy(&self, session: &Session, id: Option<String>) -> Result<Arc<Session>, Condition> {
+        let (parent, random) = (uuid::Uuid::try_parse(&session.id).unwrap_or_default(), uuid::Uuid::new_v4());
+        let id = match (id, self.clone_id) {
+            (Some(id), Some(_)) => {
+                return Err(invalid_handle(
+                    "FORMAT",
+                    &id,
+                    "the server names clones here: call cloneSession() without an id",
+                ));
+            }
+            (None, Some(name)) => uuid::Uuid::from_u128(name(parent.as_u128(), random.as_u128())).to_string(),
+            (id, None) => id.unwrap_or_else(|| random.to_string()),
+        };
         if uuid::Uuid::try_parse(&id).is_err() {
             return Err(invalid_handle("FORMAT", &id, "a session's id has to be a UUID"));
         }
@@ -97,7 +144,7 @@ impl Sessions {
         Ok(copy)
     }
 
-    pub fn release(&self, id: &str, may_come_back: bool) -> Option<Arc<Session>> {
+    pub(crate) fn release(&self, id: &str, may_come_back: bool) -> Option<Arc<Session>> {
         let mut known = self.known();
         let session = known.open.remove(id);
         if !may_come_back {
@@ -113,21 +160,14 @@ impl Sessions {
     }
 
     /// Drops what its clients have left.
-    pub async fn look_after(&self) {
+    pub(crate) async fn look_after(&self) {
         loop {
             tokio::time::sleep(ROUND).await;
-            let now = Instant::now();
-            let open: Vec<_> = self.known().open.values().cloned().collect();
-            for session in open {
-                session.drop_abandoned(now);
-                if session.idle(now) > IDLE_MAX {
-                    self.release(&session.id, false);
-                }
-            }
+            self.open().iter().for_each(|session| session.drop_abandoned(Instant::now()));
         }
     }
 
-    pub fn end_all(&self) {
+    pub(crate) fn end_all(&self) {
         let open: Vec<_> = self.known().open.keys().cloned().collect();
         for id in open {
             self.release(&id, false);

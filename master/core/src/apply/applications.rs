@@ -73,8 +73,11 @@ pub(crate) fn submit(
             Arc::make_mut(before).followers.insert(id.clone());
         }
     }
+    // Whoever types asks for executors with the first query.
+    let executors_asked = (spec.kind.is_interactive() && spec.is_elastic()).then_some(0);
     // A client-mode program that asks for nothing runs already.
-    let waits = spec.deploy_mode == DeployMode::Cluster || spec.executor_target() > 0;
+    let waits =
+        spec.deploy_mode == DeployMode::Cluster || executors_asked.unwrap_or(spec.executor_target()) > 0;
     let app = Application {
         id: id.clone(),
         sequence: state.submitted_total,
@@ -95,7 +98,7 @@ pub(crate) fn submit(
         retry_at_ms: 0,
         driver_failures: 0,
         driver_retry_at_ms: 0,
-        executors_asked: None,
+        executors_asked,
         executors_min: None,
         submitted_spec: None,
         time_limit: None,

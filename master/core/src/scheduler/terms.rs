@@ -44,7 +44,7 @@ fn count(room: Resources, need: Resources) -> u64 {
 pub(super) struct Terms<'a> {
     pub app: &'a Application,
     axes: Vec<&'a str>,
-    /// The driver of a PySpark script is to be placed.
+    /// The driver of a PySpark script is to be placed, or a process of a session.
     needs_python: bool,
     pub selector: &'a str,
     pub group: &'a str,
@@ -69,7 +69,7 @@ impl<'a> Terms<'a> {
         let mut terms = Self {
             app,
             axes: spec.required_axes().collect(),
-            needs_python: step.driver.is_some() && spec.kind.is_pyspark(),
+            needs_python: wants_python(app, step, rooms),
             selector: spec.said(&LABELS),
             group: spec.said(&APART),
             per_worker: spec.said(&PER_WORKER).parse().ok(),
@@ -218,6 +218,17 @@ impl<'a> Terms<'a> {
         let by_cores = driver.cores.div_ceil(executor.cores.max(1)).into();
         let by_units = self.driver_amounts.iter().map(|(_, amount)| *amount as u64);
         by_units.fold(driver.memory_mib.div_ceil(executor.memory_mib.max(1)).max(by_cores), u64::max)
+    }
+}
+
+/// A session's functions run with its executors' PySpark. Its DataFrames need none, so it does not wait where no worker has any.
+fn wants_python(app: &Application, step: &Step, rooms: &Rooms<'_>) -> bool {
+    let serves = |room: &Room<'_>| {
+        room.worker.takes_work() && room.worker.python.as_ref().is_some_and(|python| python.serves(&app.spec))
+    };
+    match app.spec.is_session() {
+        true => rooms.all.iter().any(serves),
+        false => step.driver.is_some() && app.spec.kind.is_pyspark(),
     }
 }
 

@@ -52,7 +52,10 @@ pub async fn replicate(cluster: &Cluster, sha256: &str, bytes: u64) -> Result<()
     Ok(())
 }
 
-async fn client(cluster: &Cluster, id: u64) -> Result<PeersClient<tonic::transport::Channel>, Status> {
+pub(crate) async fn client(
+    cluster: &Cluster,
+    id: u64,
+) -> Result<PeersClient<tonic::transport::Channel>, Status> {
     let address = cluster.addresses().get(id).map(|a| a.raft);
     let address =
         address.ok_or_else(|| Status::unavailable(format!("the address of member {id:x} is not known")))?;

@@ -10,3 +10,5 @@ pub mod network;
 pub mod removal;
 pub mod service;
 pub mod wire;
+
+pub(crate) use artifacts::client;

@@ -262,6 +262,15 @@ impl Peers for PeersService {
         Ok(Response::new(v1::PutArtifactResponse {}))
     }
 
+    async fn find_session(
+        &self,
+        request: Request<v1::FindSessionRequest>,
+    ) -> Result<Response<v1::FindSessionResponse>, Status> {
+        let request = request.into_inner();
+        let cluster = &self.same_cluster(&request.cluster_id)?.cluster;
+        Ok(Response::new(crate::sessions::leader::find_for_peer(cluster, request).await?))
+    }
+
     type GetArtifactStream = Answers<v1::ArtifactChunk>;
 
     async fn get_artifact(

@@ -74,6 +74,9 @@ const PROOF_TIMEOUT: Duration = Duration::from_secs(10);
 pub const PACKAGE: &str = "/firesteel.v1.";
 
 pub fn need(path: &str) -> Option<Need> {
+    if path.starts_with(crate::sessions::SERVICE) {
+        return Some(Need::User(Access::Operate));
+    }
     let method = path.strip_prefix(PACKAGE)?;
     NEEDS.iter().find(|(name, _)| *name == method).map(|(_, need)| *need)
 }
@@ -232,7 +235,7 @@ pub fn method(request: &Request) -> &str {
 }
 
 /// The end of an answer of which the beginning is on its way.
-fn trailers(status: &Status) -> LastWord {
+pub(crate) fn trailers(status: &Status) -> LastWord {
     let mut headers = HeaderMap::new();
     status.add_header(&mut headers).map_err(axum::Error::new)?;
     Ok(Frame::trailers(headers))

@@ -35,7 +35,7 @@ const MAX_SPEC_BYTES: usize = 4 << 20;
 /// Requests that are some words.
 const MAX_WORDS_BYTES: usize = 64 << 10;
 /// On one connection. Who wants more at a time opens another, or waits.
-const STREAMS_PER_CONNECTION_MAX: u32 = 256;
+pub(crate) const STREAMS_PER_CONNECTION_MAX: u32 = 256;
 
 /// A server stream fed by a task.
 pub type Answers<T> = ReceiverStream<Result<T, Status>>;

@@ -1,0 +1,110 @@
+//! What a master reads of a call: whose it is, and for a session's first what its application shall be.
+
+use super::head::{self, Head};
+use super::{SERVICE, unary};
+use crate::access::Principal;
+use crate::audit::By;
+use axum::body::Body;
+use axum::extract::Request;
+use axum::response::Response;
+use firesteel_common::settings::Property;
+use firesteel_common::{ApplicationSpec, sessions};
+use firesteel_proto::v1::session_config_call::Operation;
+use firesteel_proto::v1::{SessionCall, SessionConfigCall};
+use firesteel_security::Caller;
+use http::request::Parts;
+use tonic::Status;
+use uuid::Uuid;
+
+/// Only these begin a session. The others are about what one has done.
+const BEGINNING: [&str; 6] =
+    ["Config", "ExecutePlan", "AnalyzePlan", "AddArtifacts", "ArtifactStatus", "CloneSession"];
+/// PySpark asks for these by itself, before its first plan and after each error, and shows nobody what goes wrong with that.
+const ASIDES: [&str; 2] =
+    ["spark.connect.session.planCompression.threshold", "spark.sql.connect.serverStacktrace.enabled"];
+
+/// What the call does with settings, if anything.
+fn config(path: &str, head: &Head) -> Operation {
+    let config = path.ends_with("/Config").then(|| head.fields::<SessionConfigCall>());
+    config.and_then(|config| config.operation).unwrap_or_default()
+}
+
+pub fn is_aside(path: &str, head: &Head) -> bool {
+    let keys = config(path, head).get.unwrap_or_default().keys;
+    keys.first().is_some_and(|key| ASIDES.contains(&key.as_str()))
+}
+
+pub struct Call {
+    pub session: Uuid,
+    pub by: By,
+    /// As the client spells it.
+    session_id: String,
+    parts: Parts,
+    head: Head,
+}
+
+impl Call {
+    /// A plan may be a hundred times as long as what is held of it.
+    pub async fn read(request: Request) -> Result<(Self, Body), Status> {
+        let (head, request) = head::read(request, ApplicationSpec::MAX_CONF_BYTES).await?;
+        let (parts, body) = request.into_parts();
+        let SessionCall { session_id, user } = head.fields();
+        let session = Uuid::try_parse(&session_id).map_err(|_| {
+            Status::invalid_argument("[INVALID_HANDLE.FORMAT] a session's id has to be a UUID")
+        })?;
+        let by = By {
+            principal: parts.extensions.get::<Principal>().cloned().unwrap_or_else(Principal::nobody),
+            peer: parts.extensions.get::<Caller>().map(|caller| caller.address),
+        };
+        let by = by.called(&user.unwrap_or_default().id);
+        Ok((Self { session, by, session_id, parts, head }, body))
+    }
+
+    fn method(&self) -> &str {
+        self.parts.uri.path().trim_start_matches(SERVICE)
+    }
+
+    pub fn is_release(&self) -> bool {
+        self.method() == "ReleaseSession"
+    }
+
+    /// The application that this call starts if its session is unknown. An aside starts none: it also follows a session's refusal.
+    pub fn specification(&self) -> Result<Option<ApplicationSpec>, Status> {
+        let path = self.parts.uri.path();
+        if !BEGINNING.contains(&self.method())
+            || is_aside(path, &self.head)
+            || sessions::clone_key_end(self.session.as_u128()).is_some()
+        {
+            return Ok(None);
+        }
+        let builder = config(path, &self.head).set.unwrap_or_default().pairs;
+        let builder = builder.iter().map(|(key, value)| Property::of(key, value)).collect();
+        let address = self.parts.headers.iter().filter_map(|(name, value)| {
+            sessions::parameter(name.as_str(), &String::from_utf8_lossy(value.as_bytes())).transpose()
+        });
+        let specified = || {
+            let address = address.collect::<Result<_, _>>()?;
+            sessions::specification(&self.session.to_string(), self.by.name(), builder, address)
+        };
+        specified().map(Some).map_err(|why| Status::invalid_argument(why.to_string()))
+    }
+
+    /// What has ended, or never began, can be stopped without a complaint.
+    pub fn without_session(&self, why: Status) -> Result<Response, Status> {
+        match self.is_release() {
+            true => Ok(unary(&SessionCall { session_id: self.session_id.clone(), user: None })),
+            false => Err(why),
+        }
+    }
+
+    /// The call for the driver. A driver is a payload: it does not get the user's token.
+    pub fn into_request(self, body: Body) -> http::Request<tonic::body::Body> {
+        let mut request = http::Request::new(tonic::body::Body::new(body));
+        (*request.method_mut(), *request.uri_mut()) = (self.parts.method, self.parts.uri);
+        *request.version_mut() = self.parts.version;
+        for name in [http::header::CONTENT_TYPE, http::header::TE] {
+            request.headers_mut().extend(self.parts.headers.get(&name).map(|value| (name, value.clone())));
+        }
+        request
+    }
+}
