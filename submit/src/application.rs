@@ -66,6 +66,7 @@ impl Application {
     pub fn names_s3(&self) -> bool {
         let text = match &self.work {
             Work::Script { text } => text.to_ascii_lowercase(),
+            Work::Program { .. } if self.kind().is_interactive() => return true,
             Work::Program { program, .. } if program.pyspark.is_some() => {
                 beginning(&self.path).unwrap_or_default() + &program.arguments.concat()
             }
@@ -91,6 +92,10 @@ impl Application {
         if matches!((&self.work, mode), (Work::Shell, DeployMode::Cluster)) {
             return Err(Failure::usage("the shell runs in client mode")
                 .hint("submit --deploy-mode cluster -e \"SELECT …\" runs a statement under a worker"));
+        }
+        if self.kind().is_interactive() && mode == DeployMode::Cluster {
+            return Err(Failure::usage("the shell runs in client mode")
+                .hint("SparkSession.builder.remote(\"sc://MASTER:15002\") has its driver under a worker"));
         }
         let Work::Program { not_here, .. } = &self.work else { return Ok(()) };
         match (mode, not_here) {
@@ -120,6 +125,9 @@ impl Application {
 
 /// What the command line names.
 pub fn of(flags: &crate::cli::Submission) -> Result<Application, Failure> {
+    if flags.python_shell {
+        return python_shell(flags);
+    }
     if let Some(application) = crate::inline::of(flags)? {
         return Ok(application);
     }
@@ -144,6 +152,20 @@ pub fn of(flags: &crate::cli::Submission) -> Result<Application, Failure> {
             .hint("--files sends files of any kind along with a program")),
         None => load(&flags.words, &flags.files),
     }
+}
+
+/// `submit shell`: a module of our package takes the place of the script.
+fn python_shell(flags: &crate::cli::Submission) -> Result<Application, Failure> {
+    if !flags.words.is_empty() || flags.execute.is_some() {
+        return Err(Failure::usage("the shell takes no script and no arguments").hint(
+            "submit SCRIPT.py runs a script; PYSPARK_DRIVER_PYTHON_OPTS has arguments for the shell's Python",
+        ));
+    }
+    let (files, script) = pyspark::shipped(flags)?;
+    let script = firesteel_common::PySpark { is_interactive: true, ..script };
+    let program = described(Path::new("shell"), &[], &files, Some(script))?;
+    let work = Work::Program { program, files, not_here: None };
+    Ok(Application { path: "-mfiresteel.shell".into(), resource: "shell".to_owned(), work })
 }
 
 /// As much of a file as a script may have, whatever its encoding.

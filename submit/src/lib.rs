@@ -103,7 +103,7 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
     {
         submission.dialect = Some("spark".to_owned());
     }
-    if matches!(application.work, application::Work::Shell) {
+    if matches!(application.work, application::Work::Shell) || submission.python_shell {
         // A default of cluster mode is meant for scripts.
         submission.deploy_mode.get_or_insert(cli::DeployModeArg::Client);
     }

@@ -3,7 +3,7 @@
 use crate::cli::Submission;
 use crate::exit::Failure;
 use firesteel_common::settings::{self, Property};
-use firesteel_common::{DeployMode, PySpark};
+use firesteel_common::{ApplicationSpec, DeployMode, PySpark};
 use std::path::{Path, PathBuf};
 
 /// Whether a `.py` file is one. In 0.1.0 an executable one was a program, and one that has nothing to do with Spark still is.
@@ -51,9 +51,10 @@ pub fn time_zone() -> Option<String> {
 }
 
 /// What this machine says where nobody else has: its time zone, and the Python of Spark's variables.
-pub fn surroundings(mode: DeployMode) -> Vec<Property> {
+/// The shell itself looks at `PYSPARK_DRIVER_PYTHON`, which may be Jupyter.
+pub fn surroundings(spec: &ApplicationSpec) -> Vec<Property> {
     let python = variable("PYSPARK_DRIVER_PYTHON")
-        .filter(|_| mode == DeployMode::Client)
+        .filter(|_| spec.deploy_mode == DeployMode::Client && !spec.kind.is_interactive())
         .or_else(|| variable("PYSPARK_PYTHON"));
     let said = [(settings::PYTHON.about.name, python), (settings::TIME_ZONE.about.name, time_zone())];
     said.into_iter().filter_map(|(key, value)| Some(Property::of(key, &value?))).collect()

@@ -33,3 +33,10 @@ def become_pyspark() -> None:
 
     context.install(module)
     client.install()
+
+
+def load_ipython_extension(ipython: object) -> None:
+    """`%load_ext firesteel`"""
+    from firesteel import notebook
+
+    notebook.load_ipython_extension(ipython)

@@ -33,7 +33,7 @@ submit's: 128 and the number of a signal that ended it. Where that is one of the
     name = "submit",
     version,
     after_help = EXIT_CODES,
-    override_usage = "submit [OPTIONS] SCRIPT.sql\n       submit [OPTIONS] -e \"SELECT …\" | - (standard input) | sql (a shell)\n       submit [OPTIONS] SCRIPT.py [ARGS]…\n       submit [OPTIONS] PROGRAM [ARGS]…\n       submit [OPTIONS] list | status ID | why ID | logs ID | result ID | wait ID… | kill ID… | hold ID… | resume ID…\n       submit [OPTIONS] usage | prices | queues | standing | workers | masters | ui [ID]\n       submit [OPTIONS] doctor | config list | config show | completion SHELL | man",
+    override_usage = "submit [OPTIONS] SCRIPT.sql\n       submit [OPTIONS] -e \"SELECT …\" | - (standard input) | sql (a shell)\n       submit [OPTIONS] SCRIPT.py [ARGS]… | shell (PySpark's)\n       submit [OPTIONS] PROGRAM [ARGS]…\n       submit [OPTIONS] list | status ID | why ID | logs ID | result ID | wait ID… | kill ID… | hold ID… | resume ID…\n       submit [OPTIONS] usage | prices | queues | standing | workers | masters | ui [ID]\n       submit [OPTIONS] doctor | config list | config show | completion SHELL | man",
     subcommand_help_heading = "Commands",
     disable_help_subcommand = true,
     args_override_self = true,
@@ -93,12 +93,15 @@ pub fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Erro
     let command = Cli::command().color(clap_color(&args));
     let matches = command.clone().try_get_matches_from(&args)?;
     let mut cli = Cli::from_arg_matches(&matches)?;
-    // The shell takes a submission's options, also behind its name. A program called `sql` is still submitted.
+    // The shells take a submission's options, also behind their names. A program of such a name is still submitted.
     let words = &cli.submission.words;
-    if words.first().is_some_and(|word| word == "sql") && !std::path::Path::new("sql").is_file() {
+    if let Some(name @ ("sql" | "shell")) = words.first().and_then(|word| word.to_str())
+        && !std::path::Path::new(name).is_file()
+    {
+        let is_sql = name == "sql";
         args.remove(args.len() - words.len());
         cli = parse(args)?;
-        cli.submission.shell = true;
+        (cli.submission.shell, cli.submission.python_shell) = (is_sql, !is_sql);
         return Ok(cli);
     }
     if let Some(sub) = cli.command.as_ref().filter(|sub| !matches!(sub, Command::Config { .. })) {

@@ -39,6 +39,9 @@ pub struct Submission {
     /// `submit sql`
     #[arg(skip)]
     pub shell: bool,
+    /// `submit shell`
+    #[arg(skip)]
+    pub python_shell: bool,
 
     /// Files that are sent along with a program or a PySpark script and lie in its working directory; may be repeated
     #[arg(long, value_name = "FILE,…", value_delimiter = ',')]

@@ -7,11 +7,12 @@ use super::{
     report_sight, sleep_until,
 };
 use crate::exit::{Exit, Failure};
-use crate::master::{client as client_of, watch};
+use crate::master::{Sight, client as client_of, watch};
 use crate::output::{Output, Reporter, Stream, stdout_reader_is_gone};
 use crate::progress::is_final;
 use firesteel_common::ProcessEnd;
 use firesteel_proto::v1::{ApplicationState, ApplicationStatus, DriverHello, ReportDriverEndRequest};
+use rustix::termios;
 use std::io::IsTerminal;
 use std::time::Duration;
 use tokio::io::AsyncReadExt;
@@ -23,6 +24,8 @@ use tokio::task::JoinHandle;
 const CONFIRM_PATIENCE: Duration = Duration::from_secs(10);
 
 pub async fn run(run: &Run, reporter: &mut Reporter, interrupts: &mut Interrupts) -> Result<Exit, Failure> {
+    let terminal =
+        termios::tcgetattr(std::io::stdin()).ok().filter(|_| run.settings.spec.kind.is_interactive());
     let (driver, result) = match run.settings.spec.kind.reports_result() {
         true => run_script(run, reporter, interrupts).await,
         false => run_program(run, reporter, interrupts).await,
@@ -30,6 +33,10 @@ pub async fn run(run: &Run, reporter: &mut Reporter, interrupts: &mut Interrupts
     // However it ended: no process stays.
     if let Some(mut driver) = driver {
         driver.kill().await;
+    }
+    // A shell that was killed at its prompt has left the terminal without echo.
+    if let Some(modes) = terminal.filter(|_| result.is_err()) {
+        let _ = termios::tcsetattr(std::io::stdin(), termios::OptionalActions::Now, &modes);
     }
     reporter.clear();
     result
@@ -73,6 +80,7 @@ async fn run_program(
         Ok(submitted) => submitted,
         Err(failure) => return (None, Err(failure)),
     };
+    interrupts.ignores_interrupt = run.settings.spec.kind.is_interactive();
     let mut driver = match Driver::spawn_program(run, &submitted.id, submitted.token.clone()) {
         Ok(driver) => driver,
         Err(failure) => {
@@ -196,6 +204,8 @@ async fn wait(
     while status.is_none() || copying.is_some() {
         tokio::select! {
             sight = sights.recv(), if status.is_none() => match sight {
+                // Lines about executors and statements would land in the middle of what is typed.
+                Some(Sight::Status(seen)) if run.settings.spec.kind.is_interactive() => status = Some(seen).filter(|seen| is_final(seen)),
                 Some(sight) => status = report_sight(sight, reporter)?.filter(|status| is_final(status)),
                 None => return Err(Failure::new(Exit::Unreachable, "the master stopped telling about the application").into()),
             },

@@ -50,7 +50,7 @@ impl Driver {
             .stdin(stdin)
             .stdout(if capture_stdout { Stdio::piped() } else { Stdio::inherit() })
             .stderr(if run.verbose { Stdio::inherit() } else { Stdio::piped() });
-        let child = start(command, &read)
+        let child = start(command, &read, false)
             .map_err(|error| local(&format!("cannot start the driver {}", engine.display()), &error))?;
         Ok(Self::of(child, Some(write), scratch))
     }
@@ -103,7 +103,7 @@ impl Driver {
             .stdin(Stdio::null())
             .stdout(Stdio::inherit())
             .stderr(Stdio::inherit());
-        let child = start(command, &document)
+        let child = start(command, &document, false)
             .map_err(|error| local(&format!("cannot execute {}", path.display()), &error))?;
         Ok(Self::of(child, None, scratch))
     }
@@ -120,7 +120,8 @@ impl Driver {
         command
             .args(["python", "--launch-fd", &document.as_raw_fd().to_string(), "--"])
             .arg(crate::display::one_line(run.application.file_name()));
-        let child = start(command, &document).map_err(|error| local("cannot start the driver", &error))?;
+        let child = start(command, &document, run.settings.spec.kind.is_interactive())
+            .map_err(|error| local("cannot start the driver", &error))?;
         Ok(Self::of(child, None, scratch))
     }
 
@@ -210,11 +211,12 @@ impl Driver {
         drop(self.child.kill().await);
     }
 
-    /// To the driver and what it may have started: it leads a process group of its own.
+    /// To the driver and what it may have started: it leads a process group of its own, unless it is a shell's.
     fn signal(&self, signal: Signal) {
         if let Some(group) = self.group() {
             // An error says that it has ended by itself.
-            let _ = rustix::process::kill_process_group(group, signal);
+            let _ = rustix::process::kill_process_group(group, signal)
+                .or_else(|_| rustix::process::kill_process(group, signal));
         }
     }
 
@@ -237,7 +239,7 @@ impl Driver {
 
 /// Starts `command` with `inherited` left open in it. Must be called on the main thread, as the death signal follows the
 /// thread.
-fn start(mut command: Command, inherited: &OwnedFd) -> io::Result<Child> {
+fn start(mut command: Command, inherited: &OwnedFd, shares_terminal: bool) -> io::Result<Child> {
     command.kill_on_drop(true);
     let parent = rustix::process::getpid();
     let inherited = inherited.as_raw_fd();
@@ -246,7 +248,9 @@ fn start(mut command: Command, inherited: &OwnedFd) -> io::Result<Child> {
     unsafe {
         command.pre_exec(move || {
             // Its own session: Ctrl-C reaches submit alone, which then ends the driver in order.
-            rustix::process::setsid()?;
+            if !shares_terminal {
+                rustix::process::setsid()?;
+            }
             rustix::process::set_parent_process_death_signal(Some(Signal::KILL))?;
             // submit may have died before the line above took effect.
             if rustix::process::getppid() != Some(parent) {

@@ -53,7 +53,7 @@ impl Run {
             spec.conf.insert(WORKING_DIRECTORY.about.name.into(), directory.into());
         }
         if spec.kind.is_pyspark() || spec.conf.contains_key(firesteel_common::settings::DIALECT.about.name) {
-            for Property { key, value, .. } in crate::pyspark::surroundings(spec.deploy_mode) {
+            for Property { key, value, .. } in crate::pyspark::surroundings(spec) {
                 spec.conf.entry(key).or_insert(value);
             }
         }
@@ -212,6 +212,8 @@ fn report_sight(sight: Sight, reporter: &mut Reporter) -> Result<Option<Box<Appl
 
 /// The signals by which people and systems ask `submit` to go.
 struct Interrupts {
+    /// Ctrl-C is meant for a shell that has the terminal.
+    ignores_interrupt: bool,
     interrupt: Signal,
     terminate: Signal,
     hangup: Signal,
@@ -225,6 +227,7 @@ impl Interrupts {
             })
         };
         Ok(Self {
+            ignores_interrupt: false,
             interrupt: listen(SignalKind::interrupt())?,
             terminate: listen(SignalKind::terminate())?,
             hangup: listen(SignalKind::hangup())?,
@@ -233,7 +236,7 @@ impl Interrupts {
 
     async fn recv(&mut self) {
         tokio::select! {
-            _ = self.interrupt.recv() => {}
+            _ = self.interrupt.recv(), if !self.ignores_interrupt => {}
             _ = self.terminate.recv() => {}
             _ = self.hangup.recv() => {}
         }

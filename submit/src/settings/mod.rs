@@ -75,6 +75,7 @@ pub fn resolve(
     let (file, environment, defaults) = (&sources.file, &sources.environment, &sources.defaults);
     let mut layers = vec![said_by(common, flags), conf, file.clone(), environment.clone(), defaults.clone()];
     layers.push(aws::unless_said(&sources.aws, &layers));
+    layers.extend(kind.is_interactive().then(firesteel_common::sessions::interactive_defaults));
     let wanted = Wanted {
         kind,
         resource: resource.to_owned(),
