@@ -9,6 +9,7 @@ pub mod csv;
 pub mod history;
 pub mod hold;
 pub mod judge;
+pub mod kernel;
 pub mod matrix;
 pub mod netns;
 pub mod port;

@@ -9,6 +9,7 @@ mod files;
 mod filters;
 mod judge;
 mod masters;
+mod notebooks;
 mod operate;
 mod outlive;
 mod programs;
