@@ -8,12 +8,14 @@ import shutil
 import sys
 import time
 from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
 
 ROWS = 20
 RESULT = "_sqldf"
 BAR_CELLS = 20
+TITLE_CHARACTERS = 1000
 # Our fields of the message ExecutionProgress, which PySpark's client does not know.
 PAGE, PERMILLE, WAITING_REASON = 1001, 1002, 1003
 # A semicolon counts outside of these.
@@ -25,16 +27,30 @@ def load_ipython_extension(ipython: Any) -> None:
     def sql(line: str, cell: str | None = None) -> Table | None:
         """%%sql [NAME] [--limit ROWS], or %sql STATEMENT: runs Spark's SQL. The last DataFrame is NAME, or _sqldf."""
         name, rows = (RESULT, ROWS) if cell is None else _options(line)
-        frame = None
-        for statement in statements(line if cell is None else cell):
-            frame = _session(ipython.user_ns).sql(statement)
-        if frame is None:
+        texts = list(statements(line if cell is None else cell))
+        if not texts:
             raise _usage("there is no statement")
+        session = _session(ipython.user_ns)
+        for text in texts:
+            with _titled(session, text):
+                frame = session.sql(text)
         ipython.user_ns[name] = frame
-        return Table.of(frame, rows) if frame.columns else None
+        with _titled(session, texts[-1]):
+            return Table.of(frame, rows) if frame.columns else None
 
     ipython.register_magic_function(sql, "line_cell")
     show_progress(in_page=hasattr(ipython, "kernel"))
+
+
+@contextmanager
+def _titled(session: Any, statement: str) -> Iterator[None]:
+    """Names the jobs on the pages after the statement. A tag has no commas."""
+    tag = "firesteel.caller:" + " ".join(statement.split())[:TITLE_CHARACTERS].replace(",", ";")
+    session.addTag(tag)
+    try:
+        yield
+    finally:
+        session.removeTag(tag)
 
 
 def _usage(message: str) -> Exception:
@@ -135,7 +151,9 @@ class Report:
     def words(self) -> str:
         if self.waiting_reason:
             return f"waits for an executor: {self.waiting_reason}"
-        return f"{self.permille // 10} % · {self.done} of {self.tasks} tasks" if self.tasks else "starting"
+        # The tasks of a pipelined query all end together.
+        tasks = f"{self.done} of {self.tasks} tasks" if self.done else f"{self.tasks} task{'s' * (self.tasks > 1)}"
+        return f"{self.permille // 10} % · {tasks}" if self.tasks else "starting"
 
 
 class Bar:
