@@ -15,6 +15,8 @@ use std::time::Duration;
 
 const LIMIT: Duration = Duration::from_secs(60);
 const COUNT: &str = "print(spark.range(10).count())";
+/// What refusals tell the user to do.
+const STOP: &str = "SparkSession.getActiveSession().stop()";
 const SOON_IDLE: &str = "spark.dynamicallocation.executoridletimeout=1s";
 
 /// A cell that makes `spark`. `settings`: calls of the builder.
@@ -158,9 +160,14 @@ print(spark.range(10**6).groupBy(F.col('id') % 1000).count().agg(F.sum('count'))
     viewer.assert_raises(&join, &["takes somebody who may operate"]);
     let mut nobody = Kernel::start(&cluster, None);
     nobody.assert_raises(&join, &["a token is needed", "SPARK_CONNECT_AUTHENTICATE_TOKEN"]);
+    stranger.run(STOP);
+    viewer.run(STOP);
     let in_clear = connect(&cluster, other, "", "").replace("127.0.0.1", "localhost") + COUNT;
     stranger.assert_raises(&in_clear, &["the token came without TLS", "use_ssl=true"]);
-    viewer.assert_raises(&(connect(&cluster, other, "token=wrong", "") + COUNT), &["token"]);
+    viewer.assert_raises(
+        &(connect(&cluster, other, "token=wrong", "") + COUNT),
+        &["ask the cluster's operator for a new one"],
+    );
     assert_eq!(ask(&cluster, &["list"]).as_array().map(Vec::len), Some(1));
     let audit = std::fs::read_to_string(cluster.master_dir(other).join("audit.jsonl")).unwrap();
     assert!(audit.contains("not one of admin") && audit.contains("a token is needed"), "{audit}");
@@ -176,7 +183,9 @@ fn a_client_hears_why_it_has_no_session_and_gets_another() {
         ("", ".config('spark.executor.memory', 'much')", &["spark.executor.memory", "much"]),
         (&format!("{brief};driver_memory=9g"), "", &["is over: it has not started within 1 s", "9 GiB"]),
     ] {
-        kernel.assert_raises(&(connect(&cluster, 0, parameters, builder) + COUNT), words);
+        kernel
+            .assert_raises(&(connect(&cluster, 0, parameters, builder) + COUNT), &[words, &[STOP]].concat());
+        assert_eq!(kernel.run(STOP), "");
     }
     assert_eq!(ask(&cluster, &["list"]).as_array().map(Vec::len), Some(1), "what is mistyped starts nothing");
 
@@ -196,7 +205,8 @@ fn a_client_hears_why_it_has_no_session_and_gets_another() {
     );
     until_state(&cluster, "brief", "FINISHED");
     kernel.assert_raises(COUNT, &["is over: it was idle for 1 s (firesteel.session.timeout)"]);
-    assert_eq!(kernel.run(&format!("{}; spark.stop()", another("last"))), "10");
+    let again = format!("{STOP}\n{}; print(SparkSession.active() is spark); spark.stop()", another("last"));
+    assert_eq!(kernel.run(&again), "10\nTrue");
     cluster.assert_clean();
 }
 
@@ -221,6 +231,9 @@ SELECT * FROM v ORDER BY id;''')
 print(table, '<td>&lt;b&gt;;</td>' in table._repr_html_(), few.count())"#;
     let table = "id  s     n\n0   <b>;  NULL\n1   <b>;  NULL\n(the first 2 rows; --limit shows more) True 5";
     assert_eq!(kernel.run(cell), table);
+    until(&cluster, "magic", "a job of that name", |status| {
+        status["jobs"].to_string().contains("FROM v ORDER BY id")
+    });
 
     signal_executors(&cluster, Signal::STOP);
     let _ = std::fs::remove_file(cluster.dir().join("shown"));
@@ -256,7 +269,7 @@ fn the_shell_has_a_session_takes_ctrl_c_for_one_line_and_gives_its_executors_bac
     terminal.press(
         "spark.range(10**15).agg(F.max('id')).show() if (F := __import__('pyspark').sql.functions) else 0\n",
     );
-    terminal.until(" tasks");
+    terminal.until(" % · ");
     terminal.press("\x03");
     terminal.until("KeyboardInterrupt");
     terminal.until(">>> ");

@@ -9,7 +9,6 @@ use axum::extract::Request;
 use axum::response::Response;
 use firesteel_common::settings::Property;
 use firesteel_common::{ApplicationSpec, sessions};
-use firesteel_proto::v1::session_config_call::Operation;
 use firesteel_proto::v1::{SessionCall, SessionConfigCall};
 use firesteel_security::Caller;
 use http::request::Parts;
@@ -19,20 +18,6 @@ use uuid::Uuid;
 /// Only these begin a session. The others are about what one has done.
 const BEGINNING: [&str; 6] =
     ["Config", "ExecutePlan", "AnalyzePlan", "AddArtifacts", "ArtifactStatus", "CloneSession"];
-/// PySpark asks for these by itself, before its first plan and after each error, and shows nobody what goes wrong with that.
-const ASIDES: [&str; 2] =
-    ["spark.connect.session.planCompression.threshold", "spark.sql.connect.serverStacktrace.enabled"];
-
-/// What the call does with settings, if anything.
-fn config(path: &str, head: &Head) -> Operation {
-    let config = path.ends_with("/Config").then(|| head.fields::<SessionConfigCall>());
-    config.and_then(|config| config.operation).unwrap_or_default()
-}
-
-pub fn is_aside(path: &str, head: &Head) -> bool {
-    let keys = config(path, head).get.unwrap_or_default().keys;
-    keys.first().is_some_and(|key| ASIDES.contains(&key.as_str()))
-}
 
 pub struct Call {
     pub session: Uuid,
@@ -44,9 +29,8 @@ pub struct Call {
 }
 
 impl Call {
-    /// A plan may be a hundred times as long as what is held of it.
     pub async fn read(request: Request) -> Result<(Self, Body), Status> {
-        let (head, request) = head::read(request, ApplicationSpec::MAX_CONF_BYTES).await?;
+        let (head, request) = head::read(request).await?;
         let (parts, body) = request.into_parts();
         let SessionCall { session_id, user } = head.fields();
         let session = Uuid::try_parse(&session_id).map_err(|_| {
@@ -68,16 +52,13 @@ impl Call {
         self.method() == "ReleaseSession"
     }
 
-    /// The application that this call starts if its session is unknown. An aside starts none: it also follows a session's refusal.
+    /// The application that this call starts if its session is unknown.
     pub fn specification(&self) -> Result<Option<ApplicationSpec>, Status> {
-        let path = self.parts.uri.path();
-        if !BEGINNING.contains(&self.method())
-            || is_aside(path, &self.head)
-            || sessions::clone_key_end(self.session.as_u128()).is_some()
-        {
+        if !BEGINNING.contains(&self.method()) || sessions::clone_key_end(self.session.as_u128()).is_some() {
             return Ok(None);
         }
-        let builder = config(path, &self.head).set.unwrap_or_default().pairs;
+        let config = (self.method() == "Config").then(|| self.head.fields::<SessionConfigCall>());
+        let builder = config.and_then(|config| config.operation?.set).unwrap_or_default().pairs;
         let builder = builder.iter().map(|(key, value)| Property::of(key, value)).collect();
         let address = self.parts.headers.iter().filter_map(|(name, value)| {
             sessions::parameter(name.as_str(), &String::from_utf8_lossy(value.as_bytes())).transpose()

@@ -8,18 +8,20 @@ use prost::encoding::{DecodeContext, decode_key, skip_field};
 use std::time::Duration;
 use tonic::Status;
 
+/// So much of the first message is held; a plan may be a hundred times as long.
+const HEAD_BYTES: usize = firesteel_common::ApplicationSpec::MAX_CONF_BYTES;
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Before each message: whether it is compressed, and its length.
 const PREFIX_BYTES: usize = 5;
 
 pub struct Head(Bytes);
 
-/// Reads the first message, or `most` bytes of it; returns the call as it came, too.
-pub async fn read(request: Request, most: usize) -> Result<(Head, Request), Status> {
+/// Returns the call as it came, too.
+pub async fn read(request: Request) -> Result<(Head, Request), Status> {
     let (parts, body) = request.into_parts();
     let mut rest = body.into_data_stream();
     let late = |_| Status::deadline_exceeded("the call's first message has not come");
-    let head = tokio::time::timeout(TIMEOUT, first_bytes(&mut rest, most)).await.map_err(late)??;
+    let head = tokio::time::timeout(TIMEOUT, first_bytes(&mut rest)).await.map_err(late)??;
     if head.first() != Some(&0) {
         return Err(Status::unimplemented("compressed calls are not understood here"));
     }
@@ -27,9 +29,9 @@ pub async fn read(request: Request, most: usize) -> Result<(Head, Request), Stat
     Ok((Head(head), Request::from_parts(parts, body)))
 }
 
-async fn first_bytes(body: &mut BodyDataStream, most: usize) -> Result<Bytes, Status> {
+async fn first_bytes(body: &mut BodyDataStream) -> Result<Bytes, Status> {
     let mut head = Vec::new();
-    while announced(&head).is_none_or(|length| head.len() - PREFIX_BYTES < length.min(most)) {
+    while announced(&head).is_none_or(|length| head.len() - PREFIX_BYTES < length.min(HEAD_BYTES)) {
         let piece = body.try_next().await.map_err(|error| Status::cancelled(error.to_string()))?;
         head.extend(piece.ok_or_else(|| Status::invalid_argument("the call ends within its first message"))?);
     }

@@ -16,7 +16,7 @@ use crate::services::STREAMS_PER_CONNECTION_MAX;
 use crate::services::admission::{self, Gate};
 use axum::body::Body;
 use axum::extract::{Request, State};
-use axum::middleware::{Next, from_fn, from_fn_with_state};
+use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
 use call::Call;
 use firesteel_common::{ExecutorState, ProcessId, sessions};
@@ -34,8 +34,6 @@ use uuid::Uuid;
 pub const DEFAULT_PORT: u16 = 15_002;
 /// The paths of its calls begin so.
 pub const SERVICE: &str = "/spark.connect.SparkConnectService/";
-/// So much of a call is waited for before its token is looked at.
-const UNPROVEN_BYTES: usize = 1 << 10;
 /// Python's gRPC takes seconds to answer a ping while it waits for nothing.
 const KEEP_ALIVE: Duration = Duration::from_secs(60);
 
@@ -51,26 +49,12 @@ pub fn router(cluster: Cluster) -> Router {
         .route(&format!("{SERVICE}{{method}}"), axum::routing::post(answer))
         .route_layer(from_fn_with_state(Gate::new(&cluster), admission::admit))
         .route_layer(from_fn_with_state(cluster.clone(), guard))
-        .route_layer(from_fn(spare_asides))
         .with_state(Relay { cluster, tunnels: Tunnels::default() });
     channel::server()
         .http2_keepalive_interval(Some(KEEP_ALIVE))
         .http2_keepalive_timeout(Some(KEEP_ALIVE))
         .max_concurrent_streams(STREAMS_PER_CONNECTION_MAX)
         .add_routes(Routes::from(routes))
-}
-
-/// A refusal that makes the client forget its session has to be one that the user reads, so an aside gets it without its class.
-async fn spare_asides(request: Request, next: Next) -> Response {
-    let (is_aside, request) = match head::read(request, UNPROVEN_BYTES).await {
-        Ok((head, request)) => (call::is_aside(request.uri().path(), &head), request),
-        Err(status) => return status.into_http(),
-    };
-    let mut response = next.run(request).await;
-    if is_aside {
-        response.headers_mut().remove(Status::GRPC_STATUS_DETAILS);
-    }
-    response
 }
 
 /// Refuses in the client's terms. A client without a token speaks no TLS, and would take a failed handshake for a master that restarts:
