@@ -29,10 +29,8 @@ def become_pyspark() -> None:
     os.environ["SPARK_CONNECT_MODE_ENABLED"] = "1"
     spec.loader.exec_module(module)
 
-    from firesteel import client, context
-
-    context.install(module)
-    client.install()
+    importlib.import_module("firesteel.rdd")
+    importlib.import_module("firesteel.client").install()
 
 
 def load_ipython_extension(ipython: object) -> None:

@@ -1,53 +1,110 @@
-"""`SparkContext` as scripts with DataFrames use it. The thin client has none, because Spark's lives in a JVM."""
+"""`SparkContext`. The thin client has none, because Spark's lives in a JVM. Executors import this too, so it needs no gRPC."""
 
 from __future__ import annotations
 
 import getpass
 import os
+import re
 import sys
-from types import ModuleType
-from typing import Any, ClassVar
+import threading
+import time
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import TYPE_CHECKING, Any, ClassVar, NoReturn
 
 from pyspark.conf import SparkConf
-from pyspark.sql.connect.session import SparkSession as RemoteSession
+from pyspark.errors import PySparkRuntimeError
 from pyspark.sql.session import SparkSession
+from pyspark.taskcontext import TaskContext
 
+from firesteel.rdd import accumulators, jobs, lineage, listed, missing, reading, sent_files
+from firesteel.rdd.api import RDD
+from firesteel.rdd.broadcast import Broadcast
 
-class SparkFiles:
-    """The files of `--files`, `--py-files` and `--archives`."""
-
-    @classmethod
-    def get(cls, filename: str) -> str:
-        return os.path.join(cls.getRootDirectory(), filename)
-
-    @classmethod
-    def getRootDirectory(cls) -> str:
-        return os.environ["FIRESTEEL_FILES"]
+BUDGET_BYTES_MAX = 512 << 20
+JOB_DESCRIPTION, JOB_GROUP = "spark.job.description", "spark.jobGroup.id"
 
 
 class SparkContext:
-    _active_spark_context: ClassVar[SparkContext | None] = None
-    # PySpark's own modules look whether there is one.
+    # PySpark's own modules take a context that they find here for one with a JVM.
+    _active_spark_context: ClassVar[None] = None
     _jvm: ClassVar[None] = None
     _gateway: ClassVar[None] = None
 
-    def __init__(
-        self, master: str | None = None, appName: str | None = None, *_: Any, conf: Any = None, **__: Any
-    ) -> None:
-        builder = SparkSession.builder.config(map=dict(conf.getAll()) if conf else {})
-        self._session = (builder.appName(appName) if appName else builder).getOrCreate()
-        vars(self._session)["_context"] = self
+    _session: Any
+
+    def __new__(  # noqa: PYI034
+        cls,
+        master: str | None = None,
+        appName: str | None = None,
+        sparkHome: str | None = None,
+        pyFiles: Iterable[str] | None = None,
+        environment: dict[str, str] | None = None,
+        batchSize: int = 0,
+        serializer: Any = None,
+        conf: Any = None,
+        *_: Any,
+        **__: Any,
+    ) -> SparkContext:
+        """The context of the session that runs, or of a new one."""
+        if TaskContext.get() is not None:
+            _refuse_in_executor()
+        from pyspark.sql.connect.session import SparkSession as Remote
+
+        options = dict(conf.getAll()) if conf else {}
+        options.update({f"spark.executorEnv.{name}": value for name, value in (environment or {}).items()})
+        options.update({"spark.app.name": appName} if appName else {})
+        # The submission says where a script runs; a notebook may name a cluster here.
+        master = master or options.get("spark.master")
+        options.pop("spark.master", None)
+        if master and master.startswith("sc://"):
+            options["spark.remote"] = master
+        is_begun = Remote.getActiveSession() or Remote._get_default_session()
+        context = cls._of((Remote if is_begun else SparkSession).builder.config(map=options).getOrCreate())
+        for path in pyFiles or ():
+            context.addPyFile(path)
+        return context
 
     @classmethod
     def getOrCreate(cls, conf: Any = None) -> SparkContext:
-        session = RemoteSession.getActiveSession()
-        return cls(conf=conf) if session is None else cls._of(session)
+        return cls(conf=conf)
 
     @classmethod
     def _of(cls, session: Any) -> SparkContext:
-        context: SparkContext = vars(session).setdefault("_context", cls.__new__(cls))
-        context._session = session
-        return context
+        if "_context" not in vars(session):
+            context = session._context = object.__new__(cls)
+            context._begin(session)
+        found: SparkContext = session._context
+        return found
+
+    def _begin(self, session: Any) -> None:
+        self._session, self.startTime = session, int(time.time() * 1000)
+        self.listFiles: list[str] = []
+        self.listArchives: list[str] = []
+        self._checkpoint_directory: str | None = None
+        self._properties = threading.local()
+        self._under_frames: list[lineage.Node] = []
+
+    def stop(self) -> None:
+        self._session.stop()
+
+    def __enter__(self) -> SparkContext:  # noqa: PYI034
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.stop()
+
+    def __repr__(self) -> str:
+        return f"<SparkContext master={self.master} appName={self.appName}>"
+
+    def __reduce__(self) -> NoReturn:
+        _refuse_in_executor()
+
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> NoReturn:
+            raise missing.attribute("SparkContext", name)
+
+    # Settings
 
     def _setting(self, key: str) -> str:
         return str(self._session.conf.get(key))
@@ -56,13 +113,29 @@ class SparkContext:
     applicationId = property(lambda self: self._setting("spark.app.id"))
     master = property(lambda self: self._setting("spark.master"))
     version = property(lambda self: self._session.version)
+    resources = property(lambda self: {})
     pythonVer = f"{sys.version_info.major}.{sys.version_info.minor}"
-    uiWebUrl = None
+    pythonExec = sys.executable
+    sparkHome = uiWebUrl = None
+
+    def _parallelism_set(self) -> int | None:
+        return int(self._session.conf.get("spark.default.parallelism", None) or 0) or None
 
     @property
     def defaultParallelism(self) -> int:
         cores = int(self._setting("spark.executor.cores")) * int(self._setting("spark.executor.instances"))
-        return int(self._session.conf.get("spark.default.parallelism", str(max(cores, 2))))
+        return self._parallelism_set() or max(cores, 2)
+
+    @property
+    def defaultMinPartitions(self) -> int:
+        return min(self.defaultParallelism, 2)
+
+    def _memory_budget(self) -> int:
+        """What one step of a shuffle may hold. A task has two such steps, and shares its executor with the engine."""
+        if said := self._session.conf.get("spark.python.worker.memory", None):
+            return _bytes(said)
+        share = _bytes(self._setting("spark.executor.memory")) // int(self._setting("spark.executor.cores"))
+        return min(share // 6, BUDGET_BYTES_MAX)
 
     def getConf(self) -> Any:
         return SparkConf(loadDefaults=False).setAll(list(self._session.conf.getAll.items()))
@@ -76,59 +149,128 @@ class SparkContext:
         """The driver writes only warnings beside the script's output, at any level."""
 
     def setCheckpointDir(self, dirName: str) -> None:
-        """Checkpoints stay on the workers' disks, and need no directory."""
+        """Checkpoints stay on the workers' disks, and nothing is written here."""
+        self._checkpoint_directory = dirName
+
+    def getCheckpointDir(self) -> str | None:
+        return self._checkpoint_directory
+
+    # RDDs
+
+    def parallelize(self, c: Iterable[Any], numSlices: int | None = None) -> RDD:
+        return RDD(self, listed.node_of(c, self.defaultParallelism if numSlices is None else int(numSlices)))
+
+    def range(self, start: int, end: int | None = None, step: int = 1, numSlices: int | None = None) -> RDD:
+        return self.parallelize(range(0, start, step) if end is None else range(start, end, step), numSlices)
+
+    def emptyRDD(self) -> RDD:
+        return RDD(self, lineage.Made(list))
+
+    def union(self, rdds: Sequence[RDD]) -> RDD:
+        nodes, partitioners = [rdd._node for rdd in rdds], [rdd.partitioner for rdd in rdds]
+        if rdds and partitioners[0] is not None and partitioners.count(partitioners[0]) == len(rdds):
+            return RDD(self, lineage.Aligned(*nodes), partitioners[0])
+        return RDD(self, lineage.Union(*nodes))
+
+    def textFile(self, name: str, minPartitions: int | None = None, use_unicode: bool = True) -> RDD:
+        return reading.text_file(self, name, minPartitions or self.defaultMinPartitions, use_unicode)
+
+    def wholeTextFiles(self, path: str, minPartitions: int | None = None, use_unicode: bool = True) -> RDD:
+        return reading.whole_text_files(self, path, minPartitions or self.defaultMinPartitions, use_unicode)
+
+    def binaryFiles(self, path: str, minPartitions: int | None = None) -> RDD:
+        return reading.binary_files(self, path, minPartitions or self.defaultMinPartitions)
+
+    def binaryRecords(self, path: str, recordLength: int) -> RDD:
+        return reading.binary_records(self, path, recordLength)
+
+    def pickleFile(self, name: str, minPartitions: int | None = None) -> RDD:
+        return reading.pickle_file(self, name)
+
+    def runJob(
+        self,
+        rdd: RDD,
+        partitionFunc: Callable[[Iterator[Any]], Iterable[Any]],
+        partitions: Sequence[int] | None = None,
+        allowLocal: bool = False,
+    ) -> list[Any]:
+        if partitions is not None and not all(0 <= p < rdd.getNumPartitions() for p in partitions):
+            raise ValueError(f"the RDD has {rdd.getNumPartitions()} partitions, and not all of {list(partitions)}")
+        return jobs.collect(self._session, rdd.mapPartitions(partitionFunc)._node, partitions)
+
+    # What functions share
+
+    def broadcast(self, value: Any) -> Broadcast:
+        return Broadcast._send(self._session, value)
+
+    def accumulator(self, value: Any, accum_param: Any = None) -> accumulators.Accumulator:
+        return accumulators.create(value, accum_param)
+
+    def addFile(self, path: str, recursive: bool = False) -> None:
+        sent_files.add_file(self._session, path, recursive)
+        self.listFiles.append(sent_files.address_of(os.fspath(path)))
+
+    def addPyFile(self, path: str) -> None:
+        sent_files.add_py_file(self._session, path)
+        self.listFiles.append(sent_files.address_of(os.fspath(path)))
+
+    def addArchive(self, path: str) -> None:
+        sent_files.add_archive(self._session, os.fspath(path))
+        self.listArchives.append(sent_files.address_of(os.fspath(path)))
+
+    # Jobs
+
+    def setLocalProperty(self, key: str, value: str | None) -> None:
+        vars(self._properties)[key] = value
+        if key == JOB_DESCRIPTION:
+            self._session.client.job_description = value
+
+    def getLocalProperty(self, key: str) -> str | None:
+        return vars(self._properties).get(key)
 
     def setJobDescription(self, value: str | None) -> None:
-        self._session.client.job_description = value
+        self.setLocalProperty(JOB_DESCRIPTION, value)
 
     def setJobGroup(self, groupId: str, description: str, interruptOnCancel: bool = False) -> None:
-        self._session.clearTags()
+        if (before := self.getLocalProperty(JOB_GROUP)) in self.getJobTags():
+            self._session.removeTag(before)
         self._session.addTag(groupId)
+        self.setLocalProperty(JOB_GROUP, groupId)
         self.setJobDescription(description)
 
+    def setInterruptOnCancel(self, interruptOnCancel: bool) -> None:
+        """The functions of a cancelled job are always ended."""
+
+    def addJobTag(self, tag: str) -> None:
+        self._session.addTag(tag)
+
+    def removeJobTag(self, tag: str) -> None:
+        self._session.removeTag(tag)
+
+    def getJobTags(self) -> set[str]:
+        return set(self._session.getTags())
+
+    def clearJobTags(self) -> None:
+        self._session.clearTags()
+
+    def cancelJobsWithTag(self, tag: str) -> None:
+        self._session.interruptTag(tag)
+
     def cancelJobGroup(self, groupId: str) -> None:
-        self._session.interruptTag(groupId)
+        self.cancelJobsWithTag(groupId)
 
     def cancelAllJobs(self) -> None:
         self._session.interruptAll()
 
-    def addFile(self, path: str, recursive: bool = False) -> None:
-        path = os.path.realpath(path.removeprefix("file://"))
-        link = SparkFiles.get(os.path.basename(path))
-        os.stat(path)
-        if not os.path.exists(link):
-            os.symlink(path, link)
 
-    def addPyFile(self, path: str) -> None:
-        self.addFile(path)
-        sys.path.insert(1, SparkFiles.get("" if path.endswith(".py") else os.path.basename(path)))
-
-    def stop(self) -> None:
-        self._session.stop()
-
-    def __enter__(self) -> SparkContext:  # noqa: PYI034
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.stop()
-
-    def __getattr__(self, name: str) -> Any:
-        if name.startswith("_j"):
-            raise AttributeError(
-                f"there is no JVM here, and so no {name}; settings go into SparkSession.builder.config"
-            )
-        raise AttributeError(f"SparkContext.{name} is not offered here; spark.read and createDataFrame make DataFrames")
+def _refuse_in_executor() -> NoReturn:
+    raise PySparkRuntimeError(errorClass="CONTEXT_ONLY_VALID_ON_DRIVER", messageParameters={})
 
 
-def _session_of(cls: type, sparkContext: SparkContext, *_: Any, **__: Any) -> Any:
-    return sparkContext._session
-
-
-def install(pyspark: ModuleType) -> None:
-    vars(pyspark).update(SparkContext=SparkContext, SparkFiles=SparkFiles)
-    for name in ("context", "files"):
-        sys.modules[f"pyspark.{name}"] = vars(pyspark)[name] = sys.modules[__name__]
-    RemoteSession.sparkContext = property(SparkContext._of)
-    # `SparkSession(sc)` and `SQLContext(sc)` give the session that the context has begun.
-    for old in (SparkSession, sys.modules["pyspark.sql"].SQLContext):
-        old.__new__ = _session_of
+def _bytes(size: str) -> int:
+    """`512m`, `4g`; a bare number means MiB."""
+    found = re.fullmatch(r"([\d.]+) *([kmgt]?)(i?b)?", size.strip().lower())
+    if found is None:
+        raise ValueError(f"{size!r} is no size of memory, such as 512m")
+    unit = found[2] or ("b" if found[3] else "m")
+    return int(float(found[1]) * 1024 ** "bkmgt".index(unit))

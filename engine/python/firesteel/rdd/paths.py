@@ -1,0 +1,83 @@
+"""Which files a path means. An executor looks, because a notebook's machine need not see the disk that tasks read."""
+
+from __future__ import annotations
+
+import errno
+import glob
+import os
+import re
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+if TYPE_CHECKING:
+    from firesteel.context import SparkContext
+
+BRACES = re.compile(r"\{([^{}]*)\}")
+
+
+class File(NamedTuple):
+    path: str
+    size: int
+
+
+def split(paths: str) -> list[str]:
+    """Commas separate paths, except within braces."""
+    return re.split(r",(?![^{]*\})", os.fspath(paths))
+
+
+def is_in_store(path: str) -> bool:
+    return "://" in os.fspath(path).removeprefix("file://")
+
+
+def absolute(ctx: SparkContext, path: str) -> str:
+    """Relative paths start where those of DataFrames do."""
+    start = ctx._session.conf.get("firesteel.submit.workingDirectory", None) or os.getcwd()
+    return os.path.abspath(os.path.join(start, re.sub(r"^file:/*(?=/)|^file:", "", os.fspath(path))))
+
+
+def in_executor(ctx: SparkContext, work: Callable[[], Any]) -> Any:
+    """What `work` returns there. Its OSError is raised here as it is, so that the script can catch it."""
+
+    def attempt(_: object) -> Any:
+        try:
+            return work()
+        except OSError as error:
+            return error
+
+    (result,) = ctx.range(1, numSlices=1).map(attempt).collect()
+    if isinstance(result, OSError):
+        raise result
+    return result
+
+
+def listed(ctx: SparkContext, paths: str) -> list[File]:
+    patterns = [absolute(ctx, path) for path in split(paths)]
+    files: list[File] = in_executor(ctx, lambda: [file for pattern in patterns for file in _files(pattern)])
+    return files
+
+
+def _files(pattern: str) -> list[File]:
+    found = {path for plain in _without_braces(pattern) for path in glob.glob(plain.replace("[^", "[!"))}
+    paths = [pattern] if os.path.exists(pattern) else sorted(filter(_is_data, found))
+    if not paths:
+        raise FileNotFoundError(errno.ENOENT, "Input path does not exist on the executors' machine", pattern)
+    files = []
+    for path in paths:
+        names = sorted(filter(_is_data, os.listdir(path))) if os.path.isdir(path) else None
+        for file in [path] if names is None else [os.path.join(path, name) for name in names]:
+            if os.path.isdir(file):
+                raise IsADirectoryError(errno.EISDIR, "Not a file (DIRECTORY/*/* means those one level down)", file)
+            files.append(File(file, os.path.getsize(file)))
+    return files
+
+
+def _without_braces(pattern: str) -> list[str]:
+    found = BRACES.search(pattern)
+    if found is None:
+        return [pattern]
+    choices = (pattern[: found.start()] + choice + pattern[found.end() :] for choice in found[1].split(","))
+    return [plain for choice in choices for plain in _without_braces(choice)]
+
+
+def _is_data(path: str) -> bool:
+    return not os.path.basename(path).startswith(("_", "."))
