@@ -18,6 +18,7 @@ mod pyspark;
 mod pyspark_life;
 mod questions;
 mod queues;
+mod rdd;
 mod reference;
 mod rows;
 mod said;
