@@ -97,6 +97,7 @@ class Shuffled(Stored):
 
 def prepare(session: Any, node: Node) -> None:
     """Computes what the node needs and is to be kept, parents first. Loops make lineages too deep for recursion."""
+    Node.release()
     waiting, seen = [(node, False)], set()
     while waiting:
         node, has_parents = waiting.pop()

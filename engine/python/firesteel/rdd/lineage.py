@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import bisect
+import contextlib
 import itertools
 import threading
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from pyspark.serializers import CloudPickleSerializer
 
@@ -21,13 +22,35 @@ _ids = itertools.count()
 
 
 class Node:
+    # A kept DataFrame calls the driver when it is freed. Deep within the freeing of a long lineage that crashes protobuf,
+    # and within a collection it may meet any lock. So the frames are held here, and `release` frees them.
+    _frames: ClassVar[dict[int, Any]] = {}
+    _freed: ClassVar[list[int]] = []
+
     def __init__(self, *parents: Node) -> None:
         self.parents, self.id = parents, next(_ids)
         self.is_cached = False
-        # Once it is computed, and if it is to be kept: a DataFrame of `pieces.SCHEMA` on the workers' disks.
-        self.kept: Any = None
         self.lock = threading.Lock()
         self._count: int | None = None
+
+    def __del__(self) -> None:
+        if self.id in self._frames:
+            self._freed.append(self.id)
+
+    @classmethod
+    def release(cls) -> None:
+        with contextlib.suppress(IndexError):
+            while True:
+                del cls._frames[cls._freed.pop()]
+
+    @property
+    def kept(self) -> Any:
+        """Once it is computed, and if it is to be kept: a DataFrame of `pieces.SCHEMA` on the workers' disks."""
+        return self._frames.get(self.id)
+
+    @kept.setter
+    def kept(self, frame: Any) -> None:
+        self._frames[self.id] = frame
 
     @property
     def count(self) -> int:

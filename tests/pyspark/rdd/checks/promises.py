@@ -60,6 +60,13 @@ with ThreadPoolExecutor(3) as threads:
     shared = numbers.repartition(3).cache()
     assert list(threads.map(lambda by: shared.map(lambda n: n * by).sum(), range(3))) == [0, 4950, 9900]
 
+# A lineage that is deeper than Python frees at once.
+deep = sc.parallelize([(1, 0)], 1)
+for _ in range(40):
+    deep = deep.join(deep, 1).map(lambda pair: (1, pair[1][0] + 1))
+assert deep.collect() == [(1, 40)]
+del deep
+
 
 def sleep_in_a_group():
     sc.setJobGroup("sleepers", "sleeps")
