@@ -1,12 +1,27 @@
 """What a PySpark script needs to run here as it stands. The driver puts this package on the script's path."""
 
-import importlib
+import importlib.util
 import os
 import re
 import sys
 from importlib.machinery import PathFinder
 
 OLDEST_PYSPARK = 4
+
+
+def _keep_from_jvm() -> None:
+    """The full PySpark would start a JVM. After this it behaves as the thin client does, if its `__init__` has not yet run."""
+    vars(importlib.import_module("pyspark.util"))["_is_remote_only"] = True
+
+
+def import_thin_pyspark() -> None:
+    """Imports PySpark in an executor as the script has it, even where the worker's Python has the full one."""
+    spec = importlib.util.find_spec("pyspark")
+    if spec is None or spec.loader is None:
+        raise ModuleNotFoundError("there is no PySpark", name="pyspark")
+    module = sys.modules["pyspark"] = importlib.util.module_from_spec(spec)
+    _keep_from_jvm()
+    spec.loader.exec_module(module)
 
 
 def become_pyspark() -> None:
@@ -24,8 +39,7 @@ def become_pyspark() -> None:
     if int(re.split(r"\D", version)[0]) < OLDEST_PYSPARK:
         hint = f"{sys.executable} -m pip install --upgrade pyspark[connect], {other}"
         raise ImportError(f"{sys.executable} has PySpark {version}, and 4.0 or later is needed\nhint: {hint}")
-    # The full PySpark would start a JVM. With this it behaves as the thin client does.
-    vars(importlib.import_module("pyspark.util"))["_is_remote_only"] = True
+    _keep_from_jvm()
     os.environ["SPARK_CONNECT_MODE_ENABLED"] = "1"
     spec.loader.exec_module(module)
 

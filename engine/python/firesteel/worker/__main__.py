@@ -18,6 +18,8 @@ import sys
 import tempfile
 from typing import IO, Any, NoReturn
 
+from firesteel import import_thin_pyspark
+
 STACK_BYTES_MAX = 2000
 
 
@@ -39,8 +41,10 @@ def _refusal(python_version: str, pyspark_version: str | None) -> str | None:
     if here != python_version:
         return f"it is Python {here}"
     try:
-        for name in ("pyarrow", "pandas", "pyspark", "firesteel.worker.task"):
-            importlib.import_module(name)
+        importlib.import_module("pyarrow")
+        importlib.import_module("pandas")
+        import_thin_pyspark()
+        importlib.import_module("firesteel.worker.task")
     except ImportError as error:
         return f"it lacks {error.name}" if isinstance(error, ModuleNotFoundError) else str(error)
     found = sys.modules["pyspark"].__version__

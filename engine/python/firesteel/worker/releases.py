@@ -14,10 +14,18 @@ from typing import Any
 
 import pyarrow as pa
 from pyspark.sql.pandas.serializers import ArrowStreamSerializer
+from pyspark.version import __version__
 
 from firesteel.worker.call import Call
 
 worker = importlib.import_module("pyspark.worker")
+
+RELEASE = tuple(int(part) for part in __version__.split(".")[:2])
+NO, YES = b"\0", b"\1"
+# Kinds of functions, by the numbers of PySpark's `PythonEvalType`.
+PLAIN_OVER_ARROW = 101
+NAMES_ARGUMENTS = (101, 200, 202, 203, 204, 250, 251, 252, 253)
+GROUP_IS_A_BATCH_IN_4_0 = (201, 202, 203, 209)
 
 Answer = Callable[[pa.RecordBatch], None]
 # Takes the batches of each of the function's inputs.
@@ -56,14 +64,24 @@ def pipeline(
     call: Call, eval_type: int, plain: list[int], named: dict[str, int], window: str | None = None
 ) -> Pipeline:
     """`plain` and `named` are the columns of the arguments; `window` is `bounded` or `unbounded`."""
-    settings = call.settings | ({"window_bound_types": window} if window else {})
-    function, _, reader, writer = _read_udfs(call, eval_type, plain, named, settings)
+    # 4.0 has the second name.
+    bounds = {"window_bound_types": window, "pandas_window_bound_types": window} if window else {}
+    read = _read_udfs if RELEASE >= (4, 3) else _read_udfs_from_bytes
+    function, _, reader, writer = read(call, eval_type, plain, named, call.settings | bounds)
+    is_one_batch = RELEASE == (4, 0) and eval_type in GROUP_IS_A_BATCH_IN_4_0
 
     def run(inputs: list[Iterable[pa.RecordBatch]], answer: Answer) -> None:
-        streams = _Streams(inputs, answer)
+        streams = _Streams([[_joined(inputs[0])]] if is_one_batch else inputs, answer)
         writer.dump_stream(function(0, reader.load_stream(streams)), streams)
 
     return run
+
+
+def _joined(batches: Iterable[pa.RecordBatch]) -> pa.RecordBatch:
+    """Fails where a column is too large for one array: parts would be taken for groups."""
+    table = pa.Table.from_batches(list(batches))
+    columns = [pa.concat_arrays(column.chunks) for column in table.columns]
+    return pa.RecordBatch.from_arrays(columns, schema=table.schema)
 
 
 def _read_udfs(call: Call, eval_type: int, plain: list[int], named: dict[str, int], settings: dict[str, str]) -> Any:
@@ -72,3 +90,39 @@ def _read_udfs(call: Call, eval_type: int, plain: list[int], named: dict[str, in
     function = UDFInfo(udfs=[memoryview(call.command)], args=plain, kwargs=named, result_id=0)
     of_call = worker.EvalConf({"input_type": call.sends.json()})
     return worker.read_udfs(worker.pickleSer, [function], eval_type, worker.RunnerConf(settings), of_call)
+
+
+def _read_udfs_from_bytes(
+    call: Call, eval_type: int, plain: list[int], named: dict[str, int], settings: dict[str, str]
+) -> Any:
+    """Before 4.3 PySpark reads the description of a call as the JVM writes it."""
+    may_name = RELEASE == (4, 2) or eval_type in NAMES_ARGUMENTS
+    arguments = [_number(at) + (NO if may_name else b"") for at in plain]
+    arguments += [_number(at) + YES + _text(name) for name, at in named.items()]
+    # One function, which is a chain of one.
+    functions = _number(1) + _counted(arguments) + _counted([_number(len(call.command)) + call.command])
+    if RELEASE == (4, 2):
+        of_call = worker.EvalConf(io.BytesIO(_settings({"input_type": call.sends.json()})))
+        of_session = worker.RunnerConf(io.BytesIO(_settings(settings)))
+        result_id = bytes(8)
+        return worker.read_udfs(worker.pickleSer, io.BytesIO(functions + result_id), eval_type, of_session, of_call)
+    input_types = _text(call.sends.json()) if RELEASE == (4, 1) and eval_type == PLAIN_OVER_ARROW else b""
+    is_profiled = NO
+    header = _settings(settings) + input_types + is_profiled + functions
+    return worker.read_udfs(worker.pickleSer, io.BytesIO(header), eval_type)
+
+
+def _number(number: int) -> bytes:
+    return struct.pack("!i", number)
+
+
+def _text(text: str) -> bytes:
+    return _number(len(content := text.encode())) + content
+
+
+def _counted(items: list[bytes]) -> bytes:
+    return _number(len(items)) + b"".join(items)
+
+
+def _settings(settings: dict[str, str]) -> bytes:
+    return _counted([_text(key) + _text(value) for key, value in settings.items()])

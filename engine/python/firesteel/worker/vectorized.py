@@ -119,7 +119,9 @@ def _window(call: Call) -> Runner:
             whole([parts], answer)
             return
         begin = pc.subtract(table.num_rows, table.column(0))
-        table = table.set_column(0, "_0", begin).set_column(1, "_1", pc.max_element_wise(begin, table.column(1)))
+        for at, border in enumerate([begin, pc.max_element_wise(begin, table.column(1))]):
+            # PySpark 4.1 takes no other type.
+            table = table.set_column(at, f"_{at}", border.cast(pa.int32()))
         framed([table.to_batches()], answer)
 
     return partition
