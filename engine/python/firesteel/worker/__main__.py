@@ -45,6 +45,8 @@ def _refusal(python_version: str, pyspark_version: str | None) -> str | None:
         importlib.import_module("pandas")
         import_thin_pyspark()
         importlib.import_module("firesteel.worker.task")
+        # A function may import `SparkFiles`.
+        importlib.import_module("firesteel.rdd")
     except ImportError as error:
         return f"it lacks {error.name}" if isinstance(error, ModuleNotFoundError) else str(error)
     found = sys.modules["pyspark"].__version__
