@@ -16,6 +16,7 @@ mod programs;
 mod progress;
 mod pyspark;
 mod pyspark_life;
+mod pyspark_releases;
 mod questions;
 mod queues;
 mod rdd;

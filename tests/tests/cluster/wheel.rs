@@ -9,6 +9,11 @@ use tempfile::TempDir;
 
 const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 const PACKAGES: &str = "import site; print(site.getsitepackages()[0], end='')";
+const SQUARES: &str = r#"from pyspark import SparkContext
+sc = SparkContext(appName="CoreExample")
+squared = sc.parallelize([1, 2, 3, 4, 5]).map(lambda x: x * x)
+print(squared.collect())
+"#;
 
 /// A home directory with the virtual environment `env`. What was started there is stopped with it.
 struct Home(TempDir);
@@ -88,8 +93,10 @@ fn the_wheel_starts_a_cluster_runs_scripts_and_stops() {
 
     let write = |name: &str, text: &str| std::fs::write(home.path("project").join(name), text).unwrap();
     write("orders.csv", "region,amount\nnorth,150\nsouth,50\nnorth,250\n");
-    for (script, expected) in [(script_of_the_readme(), "| north|        400|\n+--")] {
-        write("job.py", &script);
+    for (script, expected) in
+        [(&*script_of_the_readme(), "| north|        400|\n+--"), (SQUARES, "[1, 4, 9, 16, 25]\n")]
+    {
+        write("job.py", script);
         for mode in ["client", "cluster"] {
             let mut submit = home.command("env/bin/submit");
             let found = printed(submit.args(["--master", master, "--deploy-mode", mode, "job.py"]));

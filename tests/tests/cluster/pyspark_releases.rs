@@ -1,0 +1,66 @@
+//! Each release of PySpark, as the thin client and in full, against the same programs.
+
+use firesteel_tests::cluster::Cluster;
+use firesteel_tests::pyspark::{REQUIRED, environment, file, not_tested, printed, submit, with_workers};
+use std::path::PathBuf;
+
+/// Where this is set, a missing full PySpark fails the tests.
+const FULL_REQUIRED: &str = "FIRESTEEL_REQUIRE_FULL_PYSPARK";
+
+/// The patches of a release that `scripts/get-pyspark.sh` has installed.
+fn patches(package: &str, release: &str) -> Vec<PathBuf> {
+    let all = std::fs::read_dir(environment().join("releases")).into_iter().flatten().flatten();
+    all.filter(|entry| entry.file_name().to_string_lossy().starts_with(&format!("{package}-{release}.")))
+        .map(|entry| entry.path())
+        .collect()
+}
+
+/// What Spark has printed, without the lines that begin with a later release.
+fn answers(name: &str, release: &str) -> String {
+    let all = std::fs::read_to_string(file(&format!("{name}.txt"))).unwrap();
+    all.split_inclusive('\n').filter(|line| !(line.starts_with("4.") && &line[..3] > release)).collect()
+}
+
+fn assert_served(package: &str, release: &str) {
+    let patches = patches(package, release);
+    if patches.is_empty() {
+        let (flag, required) = if package == "pyspark" { (" --all", FULL_REQUIRED) } else { ("", REQUIRED) };
+        return not_tested(&format!("{package} {release} (run scripts/get-pyspark.sh{flag})"), required);
+    }
+    let Some(cluster) = with_workers(Cluster::start(0, 1), 2) else { return };
+    let version = cluster.script("version.py", "import pyspark\nprint(pyspark.__version__)");
+    for patch in patches {
+        let run = |script: &PathBuf| {
+            let directory = tempfile::tempdir_in(cluster.dir()).unwrap();
+            printed(submit(&cluster, &[], script).arg(directory.path()).env("PYTHONPATH", &patch))
+        };
+        assert!(
+            patch.ends_with(format!("{package}-{}", run(&version).trim())),
+            "another than {patch:?} runs"
+        );
+        for name in ["orders", "releases/functions", "releases/rdds"] {
+            assert_eq!(run(&file(&format!("{name}.py"))), answers(name, release), "{name} with {patch:?}");
+        }
+    }
+    cluster.assert_clean();
+}
+
+macro_rules! matrix {
+    ($($test:ident: $package:literal $release:literal,)*) => {
+        $(#[test]
+        fn $test() {
+            assert_served($package, $release);
+        })*
+    };
+}
+
+matrix! {
+    thin_4_0: "pyspark-client" "4.0",
+    thin_4_1: "pyspark-client" "4.1",
+    thin_4_2: "pyspark-client" "4.2",
+    thin_4_3: "pyspark-client" "4.3",
+    full_4_0: "pyspark" "4.0",
+    full_4_1: "pyspark" "4.1",
+    full_4_2: "pyspark" "4.2",
+    full_4_3: "pyspark" "4.3",
+}
