@@ -30,6 +30,8 @@ fi
 
 echo "master   $url"
 echo "web page $(ready_field master ui)"
+connect=$(ready_field master connect)
+[ -z "$connect" ] || echo "notebook $connect"
 echo "logs     $log_dir"
 echo "next     $submit --master $url job.py"
 echo "stop     ${typed}stop-all.sh"
