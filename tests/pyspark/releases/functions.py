@@ -2,6 +2,7 @@
 
 import datetime
 import decimal
+import os
 from collections.abc import Iterator
 
 import pandas as pd
@@ -43,7 +44,7 @@ def plain():
 @kind("4.0")
 def types():
     schema = "struct<t:timestamp, d:date, n:decimal(5,2), l:array<int>, m:map<string,double>>"
-    value = (datetime.datetime(2026, 3, 1, 12, 30), datetime.date(2026, 3, 1), decimal.Decimal("1.50"), [1], {"x": 0.5})  # noqa: DTZ001
+    value = (datetime.datetime(2026, 3, 1, 12, 30), datetime.date(2026, 3, 1), decimal.Decimal("1.50"), [1], {"x": 0.5})
     rows = spark.createDataFrame([(value,)], f"s {schema}")
     return rows.select(*(F.udf(lambda s: s, schema, useArrow=arrow)("s") for arrow in (False, True)))
 
@@ -51,7 +52,14 @@ def types():
 @kind("4.0")
 def same_pyspark_in_tasks():
     version = pyspark.__version__
-    look = F.udf(lambda: pyspark.__version__ == version and TaskContext.get().partitionId() >= 0, "boolean")
+
+    @F.udf("boolean")
+    def look():
+        from pyspark import SparkFiles
+
+        files, task = SparkFiles.getRootDirectory(), TaskContext.get()
+        return pyspark.__version__ == version and os.path.isdir(files) and task.partitionId() >= 0
+
     return spark.range(1).select(look())
 
 
