@@ -49,8 +49,14 @@ pub async fn run(launch: PythonLaunch) -> Result<u8, Box<dyn Error>> {
     drop(stop);
     executors.clear_up().await;
     let _ = tokio::time::timeout(LINGER, serving).await;
-    attached.finish(&end?).await?;
-    Ok(0)
+    match end {
+        Ok(message) => Ok(attached.finish(true, &message).await.map(|()| 0)?),
+        Err(why) => {
+            // The client would read only an exit code. Masters that have ended the application themselves refuse this.
+            let _ = tokio::time::timeout(LINGER, attached.finish(false, "its worker has stopped")).await;
+            Err(why.into())
+        }
+    }
 }
 
 #[derive(Clone, Copy)]

@@ -175,7 +175,7 @@ print(spark.range(10**6).groupBy(F.col('id') % 1000).count().agg(F.sum('count'))
 
 #[test]
 fn a_client_hears_why_it_has_no_session_and_gets_another() {
-    let Some(cluster) = with_workers(Cluster::start(0, 1), 1) else { return };
+    let Some(mut cluster) = with_workers(Cluster::start(0, 1), 1) else { return };
     let mut kernel = Kernel::start(&cluster, Some("operate"));
     let brief = "firesteel.session.waittimeout=1s";
     for (parameters, builder, words) in [
@@ -205,8 +205,10 @@ fn a_client_hears_why_it_has_no_session_and_gets_another() {
     );
     until_state(&cluster, "brief", "FINISHED");
     kernel.assert_raises(COUNT, &["is over: it was idle for 1 s (firesteel.session.timeout)"]);
-    let again = format!("{STOP}\n{}; print(SparkSession.active() is spark); spark.stop()", another("last"));
+    let again = format!("{STOP}\n{}; print(SparkSession.active() is spark)", another("last"));
     assert_eq!(kernel.run(&again), "10\nTrue");
+    cluster.workers[0].stop();
+    kernel.assert_raises(COUNT, &["is over: its worker has stopped"]);
     cluster.assert_clean();
 }
 

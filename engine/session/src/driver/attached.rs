@@ -102,9 +102,9 @@ impl Attached {
         let _ = self.view.clone().wait_for(are_gone).await;
     }
 
-    /// Ends the application in good order, with a word on why.
-    pub fn finish<'a>(&'a self, message: &'a str) -> BoxFuture<'a, Result<(), LinkError>> {
-        Box::pin(self.link.finish(true, message, MASTER_PATIENCE))
+    /// Ends the application with a word on why.
+    pub fn finish<'a>(&'a self, success: bool, message: &'a str) -> BoxFuture<'a, Result<(), LinkError>> {
+        Box::pin(self.link.finish(success, message, MASTER_PATIENCE))
     }
 
     /// Returns once a master has the picture of the jobs as they are now.
