@@ -12,7 +12,7 @@ pub fn python_function(
     use wire::common_inline_user_defined_function::Function;
     let Some(Function::PythonUdf(python)) = &call.function else {
         let what = format!("the function `{}` in Java or Scala", call.function_name);
-        return Err(Condition::unsupported(what).instead("a function in Python"));
+        return Err(Condition::unsupported(what).instead("spark.udf.register for one in Python"));
     };
     let returns = python.output_type.as_ref().ok_or_else(|| missing("PythonUDF.output_type"))?;
     Ok(Arc::new(PythonFunction {

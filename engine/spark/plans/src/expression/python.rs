@@ -143,6 +143,15 @@ impl Resolver<'_> {
         Ok(Value::new(mark(function, values, keywords, returns, window_keys), format!("{name}{text}")))
     }
 
+    /// A key by which rows are sorted into groups. -0.0 would sort apart from 0.0.
+    pub(crate) fn python_key(&self, mut key: Value) -> Result<Value> {
+        if matches!(key.typed.data_type, DataType::Float | DataType::Double) {
+            let zero = self.cast(long(0), &key.typed.data_type)?;
+            (key.typed, key.column) = (self.call("+", [key.typed, zero])?, None);
+        }
+        Ok(key)
+    }
+
     /// What a window's function gets before its arguments: the keys; the row's place; and how many rows its partition has from the frame's
     /// first on, and up to its last, or -1 twice where the frame is the whole partition.
     fn window_places(&self, over: Over) -> Result<Vec<Typed>> {

@@ -153,9 +153,9 @@ impl Resolver<'_> {
         self.python_rows(rows, function, how, keys.chain(columns).collect(), Calls::Groups(ids))
     }
 
-    fn group_keys(&mut self, keys: &[Expression], rows: &Rows) -> Result<Vec<Value>> {
+    pub(super) fn group_keys(&mut self, keys: &[Expression], rows: &Rows) -> Result<Vec<Value>> {
         let (columns, names) = (all_of(rows), Names::of(&rows.scope));
-        keys.iter().map(|key| self.key(key, &columns, names)).collect()
+        keys.iter().map(|key| self.key(key, &columns, names).and_then(|key| self.python_key(key))).collect()
     }
 
     /// Both sides become one relation, in which each row has a struct for its own side and NULL for the other.

@@ -75,7 +75,7 @@ impl Resolver<'_> {
             let selected = selected.collect::<Result<Vec<_>>>()?;
             arguments.0[at] = self.row_of(&selected)?;
         }
-        let keys = self.values(&how.partition_by, Names::of(&rows.scope))?;
+        let keys = self.group_keys(&how.partition_by, &rows)?;
         let mut rows = if how.order_by.is_empty() { rows } else { self.sort(rows, &how.order_by, true)? };
         let keys = self.ids(&mut rows, keys.into_iter().map(|key| key.typed.expr).collect())?;
         let calls =
