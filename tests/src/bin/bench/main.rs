@@ -3,6 +3,7 @@
 mod csv;
 mod elastic;
 mod frames;
+mod functions;
 mod growth;
 mod latency;
 mod launches;
@@ -74,6 +75,9 @@ struct Args {
     /// Data to use instead of made data (DIR/TABLE/*.parquet).
     #[arg(long)]
     data: Option<PathBuf>,
+    /// A Python that has the full PySpark and finds Java, for `functions`.
+    #[arg(long)]
+    spark: Option<PathBuf>,
     /// Further `--conf KEY=VALUE` for the cluster's applications.
     #[arg(long)]
     conf: Vec<String>,
@@ -91,6 +95,8 @@ enum Part {
     Tpcds,
     /// TPC-H as PySpark's DataFrames beside the same as an SQL script, and the shortest script.
     Frames,
+    /// Python functions of three kinds and a word count through RDDs, beside Spark in local mode.
+    Functions,
     /// What a task costs besides its work.
     Tasks,
     /// A large CSV file beside DataFusion's own reader.
@@ -118,6 +124,7 @@ impl std::fmt::Display for Part {
             Self::Latency => "latency",
             Self::Tpch => "tpch",
             Self::Frames => "frames",
+            Self::Functions => "functions",
             Self::Tpcds => "tpcds",
             Self::Tasks => "tasks",
             Self::Csv => "csv",
@@ -140,6 +147,7 @@ fn main() {
             Part::Latency => latency::run(args.workers, args.cores, args.latency_rounds),
             Part::Tpch => queries::run(TPCH, &args),
             Part::Frames => frames::run(&args),
+            Part::Functions => functions::run(&args),
             Part::Tpcds => queries::run(TPCDS, &args),
             Part::Tasks => tasks::run(args.workers, args.cores),
             Part::Csv => csv::run(args.scale, args.rounds),
