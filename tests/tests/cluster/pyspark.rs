@@ -56,6 +56,18 @@ fn scripts_print_what_spark_prints_in_cluster_mode() {
 }
 
 #[test]
+fn functions_of_every_kind_give_what_they_give_on_spark() {
+    let Some(cluster) = cluster() else { return };
+    for flags in [&[][..], &["--deploy-mode", "cluster", STAGED[0], STAGED[1]]] {
+        for name in ["scalars", "groups", "tables"] {
+            let script = file(&format!("functions/{name}.py"));
+            assert_prints(&cluster, flags, &script, &[], &script.with_extension("txt"));
+        }
+    }
+    cluster.assert_clean();
+}
+
+#[test]
 fn the_oldest_client_is_served() {
     let Some(cluster) = cluster() else { return };
     for name in ["orders", "joins", "windows"] {
