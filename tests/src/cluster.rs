@@ -137,7 +137,7 @@ pub struct Cluster {
     /// Those of the masters: one that is down comes back on them.
     ports: Vec<Port>,
     lab: Option<Lab>,
-    /// Where the workers' programs are, if not where they were built.
+    /// Where the programs are, if not where they were built.
     programs: Option<PathBuf>,
     /// Certificates and tokens, where this cluster has security.
     security: Option<PathBuf>,
@@ -153,7 +153,13 @@ impl Cluster {
     }
 
     pub fn start_with(workers: usize, cores: u32, memory: &str) -> Self {
+        Self::start_from(None, workers, cores, memory)
+    }
+
+    /// As [`Cluster::start_with`], of the programs in this directory: those of another build.
+    pub fn start_from(programs: Option<&Path>, workers: usize, cores: u32, memory: &str) -> Self {
         let mut cluster = Self::empty(cores, memory, None);
+        cluster.programs = programs.map(Path::to_owned);
         cluster.add_master();
         for _ in 0..workers {
             cluster.add_worker();
@@ -299,10 +305,14 @@ impl Cluster {
         number
     }
 
+    fn program(&self, name: &str) -> PathBuf {
+        let moved = self.programs.as_ref().map(|dir| dir.join(name)).filter(|path| path.exists());
+        moved.unwrap_or_else(|| binary(name))
+    }
+
     /// A program that runs where the workers and `submit` run.
     fn command(&self, name: &str) -> Command {
-        let moved = self.programs.as_ref().map(|dir| dir.join(name)).filter(|path| path.exists());
-        let program = moved.unwrap_or_else(|| binary(name));
+        let program = self.program(name);
         match &self.lab {
             None => Command::new(program),
             Some(lab) => lab.command_in_hub(&program),
@@ -327,7 +337,7 @@ impl Cluster {
     }
 
     fn launch_master(&self, index: usize, ports: &MasterPorts, join: Option<&str>, more: &[&str]) -> Daemon {
-        let program = binary("firesteel-master");
+        let program = self.program("firesteel-master");
         let mut command = match &self.lab {
             None => {
                 let mut command = Command::new(program);

@@ -1,4 +1,7 @@
-"""TPC-H as DataFrames, for `bench frames`: prints each result as CSV, and last the milliseconds. Tables are joined in the texts' order."""
+"""TPC-H as DataFrames, for `bench frames`: prints each result as CSV, and last the milliseconds. Tables are joined in the texts' order.
+
+Arguments: the tables' directory, the URL at which it waits for its turns, the queries' numbers.
+"""
 
 import csv
 import json
@@ -6,6 +9,7 @@ import sys
 import time
 from datetime import date
 from decimal import Decimal
+from urllib.request import ProxyHandler, build_opener
 
 from pyspark.sql import SparkSession
 from pyspark.sql import functions as F
@@ -239,10 +243,13 @@ def q22():
 
 # As in the SQL script, tables are declared and executors run before the first query.
 assert all(table.columns for table in TABLES) and spark.range(1).toArrow()
-millis = []
-for number in sys.argv[2:]:
+millis, results, gate = [], [], build_opener(ProxyHandler({}))
+for turn, number in enumerate(sys.argv[3:]):
+    gate.open(f"{sys.argv[2]}/{turn}.csv").close()
     begin = time.perf_counter()
-    result = globals()[f"q{number}"]().toArrow()
+    results.append(globals()[f"q{number}"]().toArrow())
     millis.append(1000 * (time.perf_counter() - begin))
+gate.open(f"{sys.argv[2]}/{len(results)}.csv").close()
+for result in results:
     csv.writer(sys.stdout, lineterminator="\n").writerows([result.column_names, *zip(*result.to_pydict().values()), []])
 print(json.dumps(millis))

@@ -1,6 +1,7 @@
-//! TPC-H as DataFrames beside the same as an SQL script, in turns on one cluster; and the whole `submit` of the shortest script.
+//! TPC-H as DataFrames beside the same as an SQL script, query by query in turns; and the whole `submit` of the shortest script.
 
-use crate::queries::{WARM_UP, on_cluster, per_query};
+use crate::queries::{Comparison, Times, Workload, job_millis, print_table, submit};
+use crate::turns::{self, Gate};
 use crate::{Args, median};
 use firesteel_tests::cluster::Cluster;
 use firesteel_tests::suite::TPCH;
@@ -8,46 +9,45 @@ use firesteel_tests::{csv, pyspark};
 use std::time::Instant;
 
 pub fn run(args: &Args) {
-    let Some(cluster) = pyspark::with_workers(Cluster::start_with(0, args.cores, "16g"), args.workers) else {
+    let start = || pyspark::with_workers(Cluster::start_with(0, args.cores, "16g"), args.workers);
+    let Some((for_sql, cluster)) = start().and_then(|first| Some((first, start()?))) else {
         std::process::exit(1)
     };
-    let data = args.data.clone().unwrap_or_else(|| TPCH.data(args.scale));
-    let numbers: Vec<u32> =
-        if args.queries.is_empty() { TPCH.numbers().collect() } else { args.queries.clone() };
-    let all = TPCH.queries();
-    let texts: Vec<&str> = numbers.iter().map(|number| all[*number as usize - 1].as_str()).collect();
-    let statements: Vec<usize> = texts.iter().map(|text| text.split(';').count()).collect();
-    let setup = TPCH.tables(&data) + WARM_UP;
-    let script = cluster.script("queries.sql", &(setup.clone() + &texts.join(";\n")));
-    let arguments: Vec<String> =
-        [data.display().to_string()].into_iter().chain(numbers.iter().map(u32::to_string)).collect();
+    let workload = Workload::new(TPCH, args);
+    let gates = [&for_sql, &cluster].map(|cluster| Gate::open(cluster.dir()));
+    let script = workload.script(for_sql.dir(), &gates[0]);
     println!(
-        "== frames: TPC-H at scale {}, {} executors of {} cores, {} rounds, medians in ms",
+        "== frames: TPC-H at scale {}, {} executors of {} cores, {} rounds",
         args.scale, args.workers, args.cores, args.rounds
     );
-    let round = |_| {
-        let (sql, expected) = on_cluster(&cluster, args, "auto", &script, &[]);
-        let (jobs, found) =
-            on_cluster(&cluster, args, "auto", &pyspark::file("checks/tpch_frames.py"), &arguments);
-        for ((number, found), expected) in
-            numbers.iter().zip(found.split("\n\n")).zip(expected.split("\n\n").skip(1))
-        {
+    let [mut sql, mut jobs, mut in_python, mut sql_processor, mut processor] = <[Times; 5]>::default();
+    for round in 0..=args.rounds {
+        let [mut as_sql, mut as_frames] = [&for_sql, &cluster].map(|cluster| submit(cluster, args, "auto"));
+        as_sql.args(["-o", "csv"]).arg(&script);
+        as_frames.arg(pyspark::file("checks/tpch_frames.py")).arg(&workload.data).arg(&gates[1].url);
+        as_frames.args(workload.numbers.iter().map(u32::to_string));
+        let scripts = gates.iter().zip([as_sql, as_frames]).collect();
+        let [expected, found] = &turns::take(scripts, workload.numbers.len(), round)[..] else {
+            panic!("two scripts have run")
+        };
+        let results = found.run.stdout.split("\n\n").zip(expected.run.stdout.split("\n\n").skip(1));
+        for (number, (found, expected)) in workload.numbers.iter().zip(results) {
             assert!(are_alike(found, expected), "q{number} has other rows as a DataFrame");
         }
-        let in_python = serde_json::from_str(found.lines().last().unwrap_or_default()).expect("milliseconds");
-        [per_query(&sql[setup.matches(';').count()..], &statements), jobs[1..].to_vec(), in_python]
-    };
-    // The first round warms the page cache and is not counted.
-    let rounds: Vec<[Vec<f64>; 3]> = (0..=args.rounds).map(round).collect::<Vec<_>>().split_off(1);
-    let of = |query: usize| {
-        [0, 1, 2].map(|side| median(&mut rounds.iter().map(|round| round[side][query]).collect::<Vec<_>>()))
-    };
-    let line = |name: &str, [sql, job, python]: [f64; 3]| {
-        println!("  {name:<6} {sql:9.1} {job:9.1} {:7.2} {python:9.1} {:7.2}", job / sql, python / sql)
-    };
-    println!("  query        SQL    as job   ratio in Python   ratio");
-    numbers.iter().enumerate().for_each(|(at, number)| line(&format!("q{number}"), of(at)));
-    line("sum", [0, 1, 2].map(|side| (0..numbers.len()).map(|at| of(at)[side]).sum()));
+        sql.note(round, workload.per_query(&job_millis(&for_sql)));
+        jobs.note(round, job_millis(&cluster).split_off(1));
+        let last_line = found.run.stdout.lines().last().unwrap_or_default();
+        in_python.note(round, serde_json::from_str(last_line).expect("milliseconds"));
+        sql_processor.note(round, expected.processor_millis.clone());
+        processor.note(round, found.processor_millis.clone());
+    }
+    println!(
+        "  medians in ms: wall time of the jobs and as Python sees it; processor time, Python's included"
+    );
+    let comparisons =
+        [("job", &jobs, &sql), ("in Python", &in_python, &sql), ("processor", &processor, &sql_processor)]
+            .map(|(name, times, reference)| Comparison { name: name.to_owned(), times, reference });
+    print_table(&workload.numbers, "SQL", &comparisons);
 
     let ten = cluster.script(
         "ten.py",

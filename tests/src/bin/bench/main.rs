@@ -1,5 +1,6 @@
 //! The benchmark: the cluster beside one DataFusion process on the same cores, in one run, as ratios.
 
+mod clocks;
 mod csv;
 mod elastic;
 mod frames;
@@ -9,9 +10,11 @@ mod latency;
 mod launches;
 mod masters;
 mod queries;
+mod ratio;
 mod scheduler;
 mod status;
 mod tasks;
+mod turns;
 
 use clap::{Parser, ValueEnum};
 use firesteel_tests::cluster::Cluster;
@@ -48,7 +51,10 @@ struct Args {
     /// Modes of execution to measure side by side: pipelined, staged, auto.
     #[arg(long, value_delimiter = ',', default_values_t = MODES.map(str::to_owned))]
     mode: Vec<String>,
-    /// Rounds of the queries; the modes and the single process take turns.
+    /// A directory with the programs of another build, which tpch, tpcds and latency are compared with in turns.
+    #[arg(long, value_name = "DIR", value_parser = programs)]
+    beside: Option<PathBuf>,
+    /// Rounds of the queries; all that are compared take turns, query by query.
     #[arg(long, default_value_t = 3)]
     rounds: usize,
     /// Rounds of the latency measurement.
@@ -144,7 +150,7 @@ fn main() {
     for part in &args.parts {
         match part {
             Part::Daemons => daemons(),
-            Part::Latency => latency::run(args.workers, args.cores, args.latency_rounds),
+            Part::Latency => latency::run(&args),
             Part::Tpch => queries::run(TPCH, &args),
             Part::Frames => frames::run(&args),
             Part::Functions => functions::run(&args),
@@ -159,6 +165,17 @@ fn main() {
             Part::Launches => launches::run(args.launch_rounds),
             Part::Chaos => masters::chaos(args.chaos_rounds),
         }
+    }
+}
+
+/// A cluster would take this build's program for one that is missing.
+fn programs(dir: &str) -> Result<PathBuf, String> {
+    let dir = std::fs::canonicalize(dir).map_err(|error| error.to_string())?;
+    let names =
+        ["firesteel-master", "firesteel-worker", "firesteel-supervisor", "firesteel-engine", "submit"];
+    match names.into_iter().find(|name| !dir.join(name).is_file()) {
+        Some(name) => Err(format!("{name} is not there; name a build's target/release")),
+        None => Ok(dir),
     }
 }
 
