@@ -84,6 +84,29 @@ fn rows_that_cannot_match_are_dropped_by_the_scan() {
     cluster.assert_clean();
 }
 
+/// Nothing but the filter of the join above drops orders.
+#[test]
+fn keys_pass_on_through_a_join_whose_build_side_is_filtered() {
+    let cluster = Cluster::start(2, 1);
+    let query = join("true").replace(
+        "o_totalprice > 400000",
+        "o_orderkey IN (SELECT l_orderkey FROM lineitem WHERE l_extendedprice > 90000)",
+    );
+    let explained = query.replace("SELECT o_orderkey", "EXPLAIN SELECT o_orderkey");
+    for with in [PIPELINED, STAGED] {
+        let without = [&with[..], &["--conf", "firesteel.runtimeFilters=false"]].concat();
+        let rows = on_both(&cluster, &query, &without);
+        assert!(rows.lines().count() > 10, "{rows}");
+        let both = on_both(&cluster, &format!("{query}{explained}"), &with);
+        let plan = both.strip_prefix(&rows).unwrap_or_else(|| panic!("{}: {both}\nwithout: {rows}", with[1]));
+        for key in ["on [o_orderkey", "on [l_orderkey"] {
+            let is_filtered = |line: &str| line.contains("FilterRowsExec") && line.contains(key);
+            assert!(plan.lines().any(is_filtered), "{}: {plan}", with[1]);
+        }
+    }
+    cluster.assert_clean();
+}
+
 /// What a join with nothing could have taken is not even read.
 #[test]
 fn a_scan_that_nobody_can_want_reads_nothing() {

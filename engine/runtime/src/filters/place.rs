@@ -124,14 +124,25 @@ impl Survey {
         let Some((columns, types)) = build_keys(join) else { return Ok(None) };
         if self.run == Run::Together {
             let has_all_keys = *join.partition_mode() == PartitionMode::CollectLeft;
-            let pays = every_task && is_selective(join.left());
+            let pays = every_task && self.is_selective(join.left(), stage);
             return Ok(pays.then_some(Maker { stage, made_in: stage, columns, types, has_all_keys }));
         }
         let Some((input, columns)) = source(join.left(), columns) else { return Ok(None) };
         let Some(made_in) = stage_below(input) else { return Ok(None) };
         // The build side may be made again when it gets lost; the filter is not.
-        let pays = is_selective(input) && is_repeatable_throughout(input)?;
+        let pays = self.is_selective(input, stage) && is_repeatable_throughout(input)?;
         Ok(pays.then_some(Maker { stage, made_in, columns, types, has_all_keys: false }))
+    }
+
+    /// Whether fewer rows come out of an operator of this stage than its tables have. The filters of joins above it are known by now.
+    fn is_selective(&self, node: &Arc<dyn ExecutionPlan>, stage: usize) -> bool {
+        let is_used = |(id, columns): (u64, Vec<usize>)| {
+            self.makers.get(&id).is_some_and(|maker| maker.suits(stage, &types(&node.schema(), &columns)))
+        };
+        let below = stage_below(node).unwrap_or(stage);
+        drops_rows(node)
+            || scan_filters(node).into_iter().any(is_used)
+            || node.children().into_iter().any(|child| self.is_selective(child, below))
     }
 
     fn wanted(&self) -> Vec<PlacedFilter> {
@@ -319,15 +330,13 @@ fn stage_below(node: &Arc<dyn ExecutionPlan>) -> Option<usize> {
     node.as_network_boundary().map(|boundary| boundary.input_stage().num())
 }
 
-/// Whether fewer rows come out of it than its tables have.
-fn is_selective(node: &Arc<dyn ExecutionPlan>) -> bool {
+fn drops_rows(node: &Arc<dyn ExecutionPlan>) -> bool {
     let join = node.downcast_ref::<HashJoinExec>();
-    let drops_rows = node.is::<FilterExec>()
+    node.is::<FilterExec>()
         || node.fetch().is_some()
         || join.is_some_and(|join| {
             !matches!(join.join_type(), JoinType::Inner | JoinType::Left | JoinType::Right | JoinType::Full)
-        });
-    drops_rows || node.children().into_iter().any(is_selective)
+        })
 }
 
 /// The build side's key columns and their types, if keys are columns.
