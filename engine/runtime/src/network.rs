@@ -22,8 +22,8 @@ use tower::{Layer, Service};
 
 /// Frames of an answer that wait for the connection.
 const FRAMES_WAITING: usize = 2;
-/// Calls that ask whether the process is there: answered at once, however busy it is.
-const SIGNS_OF_LIFE: &str = "/GetWorkerInfo";
+/// Calls that ask whether the process is there, and how far it is: answered at once, however busy it is.
+const SIGNS_OF_LIFE: [&str; 2] = ["/GetWorkerInfo", "/Measure"];
 /// Calls whose answers are rows.
 const ROWS: &str = "/ExecuteTask";
 
@@ -103,7 +103,7 @@ where
         // The clone has not been asked whether it is ready; what was asked takes the call.
         let clone = self.inner.clone();
         let mut inner = std::mem::replace(&mut self.inner, clone);
-        if request.uri().path().ends_with(SIGNS_OF_LIFE) {
+        if SIGNS_OF_LIFE.iter().any(|call| request.uri().path().ends_with(call)) {
             return inner.call(request).boxed();
         }
         let panics = request.uri().path().ends_with(ROWS).then(Since::now);

@@ -129,6 +129,7 @@ pub mod option_header {
     use firesteel_proto::channel::MAX_HEADER_BYTES;
     use http::{HeaderMap, HeaderValue};
     use std::collections::BTreeMap;
+    use std::sync::LazyLock;
 
     const NAME: &str = "x-firesteel-options";
     /// Leaves room for other headers.
@@ -137,16 +138,17 @@ pub mod option_header {
     const OF_THE_MACHINE: [&str; 2] =
         ["datafusion.execution.target_partitions", "datafusion.execution.planning_concurrency"];
 
+    static DEFAULTS: LazyLock<BTreeMap<String, Option<String>>> =
+        LazyLock::new(|| ConfigOptions::new().entries().into_iter().map(|e| (e.key, e.value)).collect());
+
     /// The `datafusion.*` options that differ from their defaults.
     pub fn encode(options: &ConfigOptions) -> Result<HeaderMap> {
-        let defaults: BTreeMap<_, _> =
-            ConfigOptions::new().entries().into_iter().map(|e| (e.key, e.value)).collect();
         let mut text = url::form_urlencoded::Serializer::new(String::new());
         let mut longest = (0, String::new());
         for entry in options.entries() {
             let Some(value) = entry.value.as_deref() else { continue };
             if entry.key.starts_with("datafusion.")
-                && (defaults.get(&entry.key).and_then(Option::as_deref) != Some(value)
+                && (DEFAULTS.get(&entry.key).and_then(Option::as_deref) != Some(value)
                     || OF_THE_MACHINE.contains(&entry.key.as_str()))
             {
                 text.append_pair(&entry.key, value);

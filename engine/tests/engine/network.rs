@@ -65,6 +65,7 @@ async fn a_sign_of_life_does_not_wait_for_a_thread_that_is_held() {
     let mut others = service.clone();
     let mut other = tokio::spawn(others.call(request("/Worker/Other")));
     service.call(request("/Worker/GetWorkerInfo")).await.unwrap();
+    service.call(request("/Tasks/Measure")).await.unwrap();
     assert!(futures::poll!(&mut other).is_pending());
     release.send(()).unwrap();
     other.await.unwrap().unwrap();

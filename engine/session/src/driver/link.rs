@@ -19,7 +19,7 @@ use tonic::{Code, Status};
 /// Progress travels at most this often; the last picture always does.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 /// Large pictures travel less often: each is whole, and masters pass it on to whoever watches.
-const PROGRESS_BYTES_PER_SECOND: u32 = 4 << 20;
+const PROGRESS_BYTES_PER_SECOND: u32 = 1 << 20;
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
 const RECONNECT_MIN: Duration = Duration::from_millis(50);
 const RECONNECT_MAX: Duration = Duration::from_secs(2);
