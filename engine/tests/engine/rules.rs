@@ -61,6 +61,24 @@ async fn integers_do_not_wrap_around() {
 }
 
 #[tokio::test]
+async fn sums_of_decimals_with_fewer_digits_are_right_or_an_error() {
+    let sums = |digits: usize, rows: u32| {
+        let value = format!("CAST('{}' AS DECIMAL(37, 0))", "9".repeat(digits));
+        let of_rows =
+            format!("SELECT value % 2 AS k, CASE WHEN value >= 0 THEN {value} END AS x FROM range({rows})");
+        format!("SELECT k, CAST(sum(x) AS TEXT) FROM ({of_rows}) GROUP BY k")
+    };
+    let nine_times = format!("8{}1", "9".repeat(36));
+    check(&[
+        (&sums(3, 5), "0,2997 1,1998"),
+        (&sums(37, 18), &format!("0,{nine_times} 1,{nine_times}")),
+        // In 128 bits these would wrap around to a number of 38 digits.
+        (&sums(37, 70), "error: a sum does not fit"),
+    ])
+    .await;
+}
+
+#[tokio::test]
 async fn subqueries_in_conditions_have_three_answers() {
     check(&[
         ("SELECT a FROM p WHERE a > ANY (SELECT a FROM p)", "2 2 3 3 5"),

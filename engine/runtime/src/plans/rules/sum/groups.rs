@@ -40,7 +40,11 @@ impl GroupSums {
 
     /// Whether no sum can have left its type, with these values added.
     fn have_room(&mut self, values: &[ArrayRef]) -> bool {
-        let Some(values) = values.first().filter(|values| *values.data_type() == self.kind) else {
+        let is_alike = |values: &&ArrayRef| match (values.data_type(), &self.kind) {
+            (DataType::Decimal128(_, scale), DataType::Decimal128(_, own)) => scale == own,
+            (kind, own) => kind == own,
+        };
+        let Some(values) = values.first().filter(is_alike) else {
             return false;
         };
         self.bits = self.bits.max(bits(values));
