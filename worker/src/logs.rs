@@ -151,7 +151,7 @@ impl Reader {
                 }
             }
             if let Some(log) = &mut log {
-                if self.request.follow && watcher.is_none() {
+                if self.request.follow && live && watcher.is_none() {
                     watcher = Some(Watcher::new(&log.directory));
                 }
                 match self.send_from(log, offset).await {
@@ -255,6 +255,16 @@ impl Watcher {
         let mut buffer = [0u8; 4096];
         while rustix::io::read(ready.get_inner(), &mut buffer).is_ok_and(|n| n > 0) {}
         ready.clear_ready();
+    }
+}
+
+impl Drop for Watcher {
+    /// The kernel takes some 10 ms to close one. Neither the end of the log nor the other tasks of this thread shall wait for that.
+    fn drop(&mut self) {
+        if let (Some(fd), Ok(runtime)) = (self.0.take(), tokio::runtime::Handle::try_current()) {
+            let fd = fd.into_inner();
+            runtime.spawn_blocking(move || drop(fd));
+        }
     }
 }
 
