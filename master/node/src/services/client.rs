@@ -8,7 +8,7 @@ use crate::peers::artifacts::replicate;
 use crate::status::application_status;
 use crate::{actions, billing, standing};
 use firesteel_common::{ApplicationId, DeployMode};
-use firesteel_master_core::{Command, Rejection, UsageBy, preview};
+use firesteel_master_core::{ClusterState, Command, Rejection, UsageBy, preview};
 use firesteel_proto::{convert, v1};
 use std::sync::Arc;
 use std::time::Duration;
@@ -292,6 +292,8 @@ async fn watch(
         }
         let status = crate::status::detailed_status(&cluster, &now.state, app);
         let status = v1::ApplicationStatus { progress_error, ..status };
+        let driver_of = |state: &ClusterState| Some(state.application(&id)?.driver()?.0);
+        let driver = driver_of(&now.state);
         let is_told = last.as_ref().is_some_and(|(told, told_progress)| {
             *told == status
                 && told_progress.as_ref().map(Arc::as_ptr) == newest_progress.as_ref().map(Arc::as_ptr)
@@ -304,9 +306,10 @@ async fn watch(
         if app.state.is_final() {
             return Ok(());
         }
-        // An end is told at once.
-        let ended = ending.wait_for(|now| !now.leader || logs::ended(&now.state, &id));
-        let _ = tokio::time::timeout(LOOK, ended).await;
+        // An end is told at once, and so is a new driver: `submit` waits for it to copy its output.
+        let is_urgent = ending
+            .wait_for(|now| !now.leader || logs::ended(&now.state, &id) || driver_of(&now.state) != driver);
+        let _ = tokio::time::timeout(LOOK, is_urgent).await;
         tokio::select! {
             changed = published.changed() => changed.map_err(|_| stopping())?,
             changed = progress.changed() => if changed.is_err() {
