@@ -15,16 +15,24 @@ struct Known {
     /// By every name.
     entries: HashMap<&'static str, (&'static Entry, Signature)>,
     helpers: HashMap<&'static str, (&'static Entry, Signature)>,
-    /// By the name that executors know, without `spark_`.
-    functions: HashMap<&'static str, Arc<ScalarUDF>>,
 }
 
+/// By the name that executors know, without `spark_`. Apart from [`KNOWN`], which an executor's first task would wait for in vain.
+static FUNCTIONS: LazyLock<HashMap<&'static str, Arc<ScalarUDF>>> = LazyLock::new(|| {
+    let listed = TABLE.iter().chain(SKETCHES).chain(HELPERS).filter_map(|entry| {
+        let first = entry.names.split(' ').next().unwrap_or_default();
+        match entry.does {
+            Does::Rows(kernel) => Some((first, kernel, false)),
+            Does::Chance(kernel) => Some((first, kernel, true)),
+            Does::Build(_) | Does::Operator(_) => None,
+        }
+    });
+    let all = OWN.iter().map(|(name, kernel)| (*name, *kernel, false)).chain(listed);
+    all.map(|(name, kernel, volatile)| (name, Arc::new(Udf::new(name, kernel, volatile).into()))).collect()
+});
+
 static KNOWN: LazyLock<Known> = LazyLock::new(|| {
-    let mut known = Known { entries: HashMap::new(), helpers: HashMap::new(), functions: HashMap::new() };
-    let function = |name: &str, kernel, volatile| Arc::new(ScalarUDF::from(Udf::new(name, kernel, volatile)));
-    for (name, kernel) in OWN {
-        known.functions.insert(name, function(name, *kernel, false));
-    }
+    let mut known = Known { entries: HashMap::new(), helpers: HashMap::new() };
     for (entry, is_helper) in TABLE
         .iter()
         .chain(SKETCHES)
@@ -32,12 +40,6 @@ static KNOWN: LazyLock<Known> = LazyLock::new(|| {
         .chain(HELPERS.iter().map(|entry| (entry, true)))
     {
         let signature = Signature::parse(entry.signature);
-        let first = entry.names.split(' ').next().unwrap_or_default();
-        match entry.does {
-            Does::Rows(kernel) => known.functions.insert(first, function(first, kernel, false)),
-            Does::Chance(kernel) => known.functions.insert(first, function(first, kernel, true)),
-            Does::Build(_) | Does::Operator(_) => None,
-        };
         for name in entry.names.split(' ') {
             let names = if is_helper { &mut known.helpers } else { &mut known.entries };
             names.insert(name, (entry, signature.clone()));
@@ -65,12 +67,12 @@ fn is_refused(name: &str) -> bool {
 }
 
 pub(crate) fn functions() -> Vec<Arc<ScalarUDF>> {
-    KNOWN.functions.values().cloned().collect()
+    FUNCTIONS.values().cloned().collect()
 }
 
 /// A function that executors know as `spark_NAME`.
 pub(crate) fn own(name: &str) -> Result<Arc<ScalarUDF>, Condition> {
-    KNOWN.functions.get(name).cloned().ok_or_else(|| crate::unresolved(name))
+    FUNCTIONS.get(name).cloned().ok_or_else(|| crate::unresolved(name))
 }
 
 /// A call by the name that a user wrote, in lower case.
