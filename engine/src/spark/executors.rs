@@ -122,6 +122,7 @@ fn with_sparks_operators(state: &mut SessionState) {
     let builder = SessionStateBuilder::new_from_existing(state.clone())
         .with_session_id(state.session_id().to_owned())
         .with_optimizer_rule(Arc::new(firesteel_operators::UnreadSteps))
+        .with_optimizer_rule(Arc::new(firesteel_spark_files::KeysAsViews))
         .with_distributed_user_codec(firesteel_spark_files::FilesCodec)
         .with_distributed_user_codec(PythonCodec)
         .with_distributed_desired_task_count_handler(python_tasks);

@@ -23,7 +23,7 @@ mod write;
 
 pub use codec::FilesCodec;
 pub use place::directory;
-pub use scan::{Scan, check_names, files_of};
+pub use scan::{KeysAsViews, Scan, check_names, files_of};
 pub use warehouse::TableDescription;
 pub use write::{STATIC_PARTITION, Writing};
 

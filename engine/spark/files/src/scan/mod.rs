@@ -1,10 +1,12 @@
 //! From what the user says of files to a plan that reads them.
 
+mod keys;
 mod parquet;
 mod schemas;
 mod table;
 mod views;
 
+pub use keys::KeysAsViews;
 pub use parquet::ROW_METADATA;
 pub use schemas::{arrow, check_names, check_types, repeated};
 

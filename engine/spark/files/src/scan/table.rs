@@ -89,6 +89,14 @@ impl FilesTable {
         Self { found, content, table }
     }
 
+    /// The same table with a text column of its Parquet files as views; `None` for any other column.
+    pub(super) fn with_view(&self, name: &str) -> Option<Self> {
+        let (at, field) = self.table.file_schema().column_with_name(name)?;
+        let suits = matches!(self.content, Content::Parquet { .. }) && *field.data_type() == DataType::Utf8;
+        let (found, content) = (Arc::clone(&self.found), self.content.clone());
+        suits.then(|| Self { found, content, table: views::with_views(&self.table, &[at]) })
+    }
+
     fn directories(&self) -> &[FieldRef] {
         self.table.table_partition_cols().split_last().map_or(&[], |(_, directories)| directories)
     }

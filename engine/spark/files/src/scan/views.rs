@@ -40,16 +40,23 @@ pub fn compares_text(filter: &Expr, columns: &Schema) -> bool {
 /// The table with views for the columns that only the filter needs, and the projection with those at its end.
 pub fn widened(table: &TableSchema, projection: &[usize], filter: &Expr) -> (TableSchema, Vec<usize>) {
     let (named, mut read) = (filter.column_refs(), projection.to_vec());
-    let field = |(at, field): (usize, &FieldRef)| {
-        if projection.contains(&at) || !named.iter().any(|column| column.name == *field.name()) {
-            return Arc::clone(field);
-        }
-        read.push(at);
-        Arc::new(field.as_ref().clone().with_data_type(DataType::Utf8View))
+    let is_named =
+        |at: &usize| named.iter().any(|column| column.name == *table.file_schema().field(*at).name());
+    read.extend(
+        (0..table.file_schema().fields().len()).filter(|at| !projection.contains(at)).filter(is_named),
+    );
+    (with_views(table, &read[projection.len()..]), read)
+}
+
+/// The table with views for these columns of its files.
+pub fn with_views(table: &TableSchema, columns: &[usize]) -> TableSchema {
+    let field = |(at, field): (usize, &FieldRef)| match columns.contains(&at) {
+        true => Arc::new(field.as_ref().clone().with_data_type(DataType::Utf8View)),
+        false => Arc::clone(field),
     };
     let fields: Vec<FieldRef> = table.file_schema().fields().iter().enumerate().map(field).collect();
     let widened = TableSchema::builder(Arc::new(Schema::new(fields)));
-    (widened.with_table_partition_cols(table.table_partition_cols().clone()).build(), read)
+    widened.with_table_partition_cols(table.table_partition_cols().clone()).build()
 }
 
 /// The first columns of the rows that pass a filter which [compares text](compares_text).

@@ -1,0 +1,97 @@
+//! Text that a query only groups by. It stays [views](super::views) of Parquet's pages until the rows are grouped, so that one value is
+//! copied for each group instead of one for each row.
+
+use super::table::FilesTable;
+use arrow::datatypes::DataType;
+use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::common::{Column, DFSchema};
+use datafusion::datasource::{provider_as_source, source_as_provider};
+use datafusion::error::Result;
+use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, Projection, TableScan, cast};
+use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
+use std::any::Any;
+use std::sync::Arc;
+
+/// Follows each key of a grouping through projections and filters to its scan.
+#[derive(Debug)]
+pub struct KeysAsViews;
+
+impl OptimizerRule for KeysAsViews {
+    fn name(&self) -> &str {
+        "keys_as_views"
+    }
+
+    fn apply_order(&self) -> Option<ApplyOrder> {
+        Some(ApplyOrder::BottomUp)
+    }
+
+    fn rewrite(&self, plan: LogicalPlan, _: &dyn OptimizerConfig) -> Result<Transformed<LogicalPlan>> {
+        let LogicalPlan::Aggregate(grouping) = &plan else { return Ok(Transformed::no(plan)) };
+        let (mut input, mut views) = (None, Vec::new());
+        for (at, key) in grouping.group_expr.iter().enumerate() {
+            if let Some(column) = key.try_as_col()
+                && uses(grouping.group_expr.iter().chain(&grouping.aggr_expr), column) == 1
+                && let Some(changed) = with_view(input.as_ref().unwrap_or(&*grouping.input), column)?
+            {
+                input = Some(changed);
+                views.push(at);
+            }
+        }
+        let Some(input) = input else { return Ok(Transformed::no(plan)) };
+        let grouped =
+            Aggregate::try_new(Arc::new(input), grouping.group_expr.clone(), grouping.aggr_expr.clone())?;
+        let as_before = |(at, column): (usize, Column)| match views.contains(&at) {
+            true => cast(column.clone().into(), DataType::Utf8).alias_qualified(column.relation, column.name),
+            false => column.into(),
+        };
+        let columns = grouped.schema.columns().into_iter().enumerate().map(as_before).collect();
+        let grouped = Arc::new(LogicalPlan::Aggregate(grouped));
+        Ok(Transformed::yes(LogicalPlan::Projection(Projection::try_new(columns, grouped)?)))
+    }
+}
+
+/// How many of the expressions may look at the column. By its name alone, since a scan's filters are not always qualified.
+fn uses<'a>(exprs: impl IntoIterator<Item = &'a Expr>, column: &Column) -> usize {
+    let is_it = |part: &Expr| match part {
+        Expr::Column(other) => Ok(other.name == column.name),
+        // The columns that a subquery takes from its query are not among its parts.
+        Expr::ScalarSubquery(_) | Expr::InSubquery(_) | Expr::Exists(_) | Expr::SetComparison(_) => Ok(true),
+        _ => Ok(false),
+    };
+    exprs.into_iter().filter(|expr| expr.exists(is_it).unwrap_or(true)).count()
+}
+
+/// The same plan with this column as views, if it comes from Parquet files and nothing looks at it on its way.
+fn with_view(plan: &LogicalPlan, column: &Column) -> Result<Option<LogicalPlan>> {
+    let Some(at) = plan.schema().maybe_index_of_column(column) else { return Ok(None) };
+    let (input, source) = match plan {
+        LogicalPlan::TableScan(scan) if uses(&scan.filters, column) == 0 => return scan_with_view(scan, at),
+        LogicalPlan::Filter(filter) if uses([&filter.predicate], column) == 0 => {
+            (&filter.input, column.clone())
+        }
+        LogicalPlan::SubqueryAlias(named) => (&named.input, named.input.schema().qualified_field(at).into()),
+        LogicalPlan::Projection(projection) => match projection.expr[at].clone().unalias() {
+            Expr::Column(source) if uses(&projection.expr, &source) == 1 => (&projection.input, source),
+            _ => return Ok(None),
+        },
+        _ => return Ok(None),
+    };
+    with_view(input, &source)?.map(|input| plan.with_new_exprs(plan.expressions(), vec![input])).transpose()
+}
+
+fn scan_with_view(scan: &TableScan, at: usize) -> Result<Option<LogicalPlan>> {
+    let Ok(provider) = source_as_provider(&scan.source) else { return Ok(None) };
+    let schema = &scan.projected_schema;
+    let files = (provider.as_ref() as &dyn Any).downcast_ref::<FilesTable>();
+    let Some(table) = files.and_then(|files| files.with_view(schema.field(at).name())) else {
+        return Ok(None);
+    };
+    let mut fields: Vec<_> =
+        schema.iter().map(|(table, field)| (table.cloned(), Arc::clone(field))).collect();
+    fields[at].1 = Arc::new(schema.field(at).as_ref().clone().with_data_type(DataType::Utf8View));
+    Ok(Some(LogicalPlan::TableScan(TableScan {
+        source: provider_as_source(Arc::new(table)),
+        projected_schema: Arc::new(DFSchema::new_with_metadata(fields, schema.metadata().clone())?),
+        ..scan.clone()
+    })))
+}
