@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import importlib.util
+import itertools
 import json
 import os
 import signal
@@ -43,6 +45,7 @@ def install() -> None:
     SparkConnectClient._execute_plan_request_with_metadata = request
     _allow_deep_plans()
     _describe_script()
+    _spare_searches_for_ipython()
     sys.excepthook = functools.partial(_failed, sys.excepthook)
     # A shell starts its background jobs with SIGINT ignored, and the driver ends a script by it.
     if signal.getsignal(signal.SIGINT) == signal.SIG_IGN:
@@ -72,6 +75,24 @@ def _allow_deep_plans() -> None:
     allow = getattr(sys.modules.get("google._upb._message"), "SetAllowOversizeProtos", None)
     if allow is not None:
         allow(True)
+
+
+def _spare_searches_for_ipython() -> None:
+    """PySpark tries to import IPython for each operation on a column. Where there is none, that is half the time of building a plan."""
+    errors: Any = sys.modules.get("pyspark.errors.utils")
+    if not hasattr(errors, "_capture_call_site") or "IPython" in sys.modules or importlib.util.find_spec("IPython"):
+        return
+
+    def call_site(depth: int) -> str:
+        frames = traceback.walk_stack(sys._getframe(1))
+        own = (f"{frame.f_code.co_filename}:{line}" for frame, line in frames if not _is_library(frame))
+        return "\n".join(itertools.islice(own, depth))
+
+    errors._capture_call_site = call_site
+
+
+def _is_library(frame: FrameType) -> bool:
+    return frame.f_code.co_filename.startswith(LIBRARIES)
 
 
 def _is_here(address: str) -> bool:
@@ -109,7 +130,7 @@ def _caller(description: str | None) -> str:
     """`show at job.py:12`: the method that the script has called, and where."""
     frame: FrameType | None = sys._getframe()
     action = "query"
-    while frame is not None and frame.f_code.co_filename.startswith(LIBRARIES):
+    while frame is not None and _is_library(frame):
         action, frame = frame.f_code.co_name, frame.f_back
     place = "" if frame is None else f" at {os.path.basename(frame.f_code.co_filename)}:{frame.f_lineno}"
     # A tag has no commas.
