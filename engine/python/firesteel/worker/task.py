@@ -22,7 +22,11 @@ TRACEBACK_CHARS_MAX = 4000
 # One batch in, one out: the answer waits for the end of its run, which follows at once.
 IN_STEP = (100, 101, 200, 250)
 # Their frames tell a user nothing.
-LIBRARIES = (os.path.dirname(__file__) + os.sep, os.path.dirname(pyspark.__file__) + os.sep, "<frozen ")
+LIBRARIES = (
+    os.path.dirname(os.path.dirname(__file__)) + os.sep,
+    os.path.dirname(pyspark.__file__) + os.sep,
+    "<frozen ",
+)
 
 
 def serve(line: channel.Channel) -> None:
