@@ -351,7 +351,9 @@ impl Cluster {
             }
         };
         command.args(["--port", &ports.client.to_string(), "--webui-port", &ports.ui.to_string()]);
-        command.args(["--raft-port", &ports.raft.to_string(), "--connect-port", &ports.connect.to_string()]);
+        command.args(["--raft-port", &ports.raft.to_string()]);
+        // No flag, which the master of an older build would refuse.
+        command.env("FIRESTEEL_MASTER_CONNECT_PORT", ports.connect.to_string());
         command.arg("--data-dir").arg(self.master_dir(index));
         if let Some(join) = join {
             command.args(["--join", join]);
