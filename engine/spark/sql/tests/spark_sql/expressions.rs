@@ -100,6 +100,7 @@ pub fn expression(shown: &Expression) -> String {
         Expression::Subquery { kind, .. } => match kind {
             SubqueryKind::Scalar => "scalar-subquery []".into(),
             SubqueryKind::Exists => "exists []".into(),
+            SubqueryKind::Table(_) => "table-argument []".into(),
             SubqueryKind::In(values) if values.len() == 1 => format!("{} IN (list [])", list(values)),
             SubqueryKind::In(values) => {
                 let values: Vec<String> =
