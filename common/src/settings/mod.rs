@@ -3,11 +3,13 @@
 
 mod check;
 mod foreign;
+mod rules;
 mod table;
 mod values;
 
 pub use check::{InvalidSetting, Property, check, daemon};
 pub use foreign::{DATAFUSION, STORE, datafusion_options, is_store_option, store_options};
+pub use rules::{Rule, Rules};
 pub use table::*;
 pub use values::{Compression, ExecutionMode, SchedulerMode};
 

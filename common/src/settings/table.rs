@@ -1,5 +1,6 @@
 //! The table itself. A new setting is a line here and the place that reads it.
 
+use super::rules::{self, Rules};
 use super::values::*;
 use super::{About, AnySetting, Reader, Setting};
 use crate::placement::{is_selector, is_word};
@@ -82,6 +83,8 @@ table! {
             "how often a query starts again after losing an executor or another error that may pass";
         RUNTIME_FILTERS: bool = FLAG, Engine, "firesteel.runtimeFilters", "true",
             "let the keys of a query's joins drop rows of other stages' scans";
+        EXCLUDED_RULES: Rules = Type { words: rules::NAMES, example: "JoinOrder", read: Rules::parse }, Engine, "firesteel.optimizer.excludedRules", "none",
+            "rules that are switched off; SET changes it for the statements that follow";
         SCAN_BYTES: usize = BYTES, Engine, "firesteel.scan.bytesPerPartition", "the mode decides",
             "bytes of files per partition of a scan, in any mode";
         STAGED_BYTES: usize = BYTES, Engine, "firesteel.staged.bytesPerTask", "128m",

@@ -102,7 +102,10 @@ pub fn config(settings: &Settings, target_partitions: usize) -> Result<SessionCo
         .with_information_schema(true);
     config.set_extension(Arc::new(settings.clone()));
     let options = config.options_mut();
-    options.extensions.insert(StatementSettings { scheduler_pool: settings.scheduler_pool.clone() });
+    options.extensions.insert(StatementSettings {
+        scheduler_pool: settings.scheduler_pool.clone(),
+        excluded_rules: settings.excluded_rules,
+    });
     options.sql_parser.collect_spans = true;
     // Without one, TIMESTAMPTZ is a time of day anywhere, and instants are compared by their clocks.
     options.execution.time_zone = Some("UTC".to_owned());

@@ -15,7 +15,7 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-pub use firesteel_common::settings::{Compression, ExecutionMode as Mode};
+pub use firesteel_common::settings::{Compression, ExecutionMode as Mode, Rule, Rules};
 
 /// DataFusion plans wrong results for distributed execution when it plans with one partition.
 pub const MIN_TARGET_PARTITIONS: usize = 2;
@@ -46,6 +46,8 @@ pub struct Settings {
     pub speculation: bool,
     /// Whether join keys filter other stages' scans.
     pub runtime_filters: bool,
+    /// Rules that are off, for statements that say nothing else.
+    pub excluded_rules: Rules,
     /// Result bytes held back before the first row is shown; until then a query can start again unseen.
     pub result_buffer_bytes: u64,
     /// The largest result that a program may collect; `None` for any.
@@ -137,6 +139,7 @@ impl Settings {
             skew_bytes_min: table::SKEW_BYTES.read(conf)? as u64,
             speculation: table::SPECULATION.read(conf)?,
             runtime_filters: table::RUNTIME_FILTERS.read(conf)?,
+            excluded_rules: table::EXCLUDED_RULES.read(conf)?,
             result_buffer_bytes: table::RESULT_BUFFER.read(conf)?.bytes(),
             result_max: table::RESULT_MAX.read(conf)?,
             max_restarts: table::MAX_RESTARTS.read(conf)?,
@@ -187,6 +190,7 @@ pub fn check_set(key: &str, value: &str) -> Result<(), InvalidSetting> {
     };
     match names.into_iter().find(|name| name.eq_ignore_ascii_case(key)) {
         Some(SCHEDULER_POOL) => Ok(()),
+        Some(EXCLUDED_RULES) => Ok(table::check(&Property::of(EXCLUDED_RULES, value), false)?),
         Some(name) => fixed(name),
         None if key.starts_with(STORE) => fixed(key),
         None if key.starts_with("firesteel.") => Ok(table::check(&Property::of(key, value), false)?),
@@ -202,6 +206,15 @@ pub fn check_set(key: &str, value: &str) -> Result<(), InvalidSetting> {
 #[derive(Debug, Clone)]
 pub struct StatementSettings {
     pub scheduler_pool: String,
+    pub excluded_rules: Rules,
+}
+
+/// Whether statements that are planned with these options get the rule.
+pub fn is_on(rule: Rule, options: &ConfigOptions) -> bool {
+    !options
+        .extensions
+        .get::<StatementSettings>()
+        .is_some_and(|settings| settings.excluded_rules.contains(rule))
 }
 
 impl ConfigExtension for StatementSettings {
@@ -223,18 +236,31 @@ impl ExtensionOptions for StatementSettings {
 
     fn set(&mut self, key: &str, value: &str) -> Result<(), DataFusionError> {
         // The prefix has been taken off.
-        let set = check_set(&format!("firesteel.{key}"), value);
-        set.map_err(|error| DataFusionError::Configuration(error.to_string()))?;
-        value.clone_into(&mut self.scheduler_pool);
+        let key = format!("firesteel.{key}");
+        let refused = |error: InvalidSetting| DataFusionError::Configuration(error.to_string());
+        check_set(&key, value).map_err(refused)?;
+        if key.eq_ignore_ascii_case(EXCLUDED_RULES) {
+            let rules = table::EXCLUDED_RULES.value(&Property::of(EXCLUDED_RULES, value));
+            self.excluded_rules = rules.map_err(|error| refused(error.into()))?;
+        } else {
+            value.clone_into(&mut self.scheduler_pool);
+        }
         Ok(())
     }
 
     fn entries(&self) -> Vec<ConfigEntry> {
-        vec![ConfigEntry {
-            key: SCHEDULER_POOL.to_owned(),
-            value: Some(self.scheduler_pool.clone()),
-            description: "the pool of the statements that follow",
-        }]
+        vec![
+            ConfigEntry {
+                key: SCHEDULER_POOL.to_owned(),
+                value: Some(self.scheduler_pool.clone()),
+                description: "the pool of the statements that follow",
+            },
+            ConfigEntry {
+                key: EXCLUDED_RULES.to_ascii_lowercase(),
+                value: Some(self.excluded_rules.to_string()),
+                description: "the rules that are off for the statements that follow",
+            },
+        ]
     }
 }
 
@@ -247,6 +273,7 @@ fn is_store_option(name: &str) -> bool {
         || crate::store::options::is_own(name)
 }
 
+pub const EXCLUDED_RULES: &str = table::EXCLUDED_RULES.about.name;
 pub const SCHEDULER_POOL: &str = table::SCHEDULER_POOL.about.name;
 
 /// Said wherever somebody asks for fewer than [`MIN_TARGET_PARTITIONS`].

@@ -8,7 +8,7 @@ use crate::driver::mode::{self, Choice};
 use crate::driver::planning::{PIPELINED_SCAN_BYTES, Planned};
 use crate::filters::{self, Run};
 use crate::session::{operator_bytes, option_header, settings_of};
-use crate::settings::{Compression, MIN_TARGET_PARTITIONS, Mode, Settings};
+use crate::settings::{Compression, MIN_TARGET_PARTITIONS, Mode, Rule, Settings, is_on};
 use crate::sql::plan::{
     StageShape, keep_results_on_executors, keep_work_off_the_driver, merge_within_tasks, stages,
 };
@@ -131,13 +131,14 @@ pub async fn prepare(
         false => (merge_within_tasks(plan)?, Run::Together),
     };
     let scope = uuid::Uuid::new_v4().to_string();
-    let (plan, filters) = match settings.runtime_filters {
-        true => {
-            let placed = filters::place(plan, &scope, run)?;
-            (placed.plan, placed.filters)
-        }
-        false => (plan, Vec::new()),
-    };
+    let (plan, filters) =
+        match settings.runtime_filters && is_on(Rule::RuntimeFilters, state.config_options()) {
+            true => {
+                let placed = filters::place(plan, &scope, run)?;
+                (placed.plan, placed.filters)
+            }
+            false => (plan, Vec::new()),
+        };
     let mut graph = graph(&plan)?;
     graph.filter(&scope, &filters);
     // A task that is measured reports once what its operators did.

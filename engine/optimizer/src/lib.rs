@@ -1,0 +1,1 @@
+//! Rules over logical plans that make queries faster and change no result.
