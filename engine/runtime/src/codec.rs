@@ -3,8 +3,9 @@
 use crate::cached::CachedScanExec;
 use crate::carried::{CarrierExec, KnownExec, PackedExec};
 use crate::files::CarriedScan;
-use crate::filters::{CollectKeysExec, FilterRowsExec};
+use crate::filters::{CollectKeysExec, FilterRowsExec, SelectiveScanExec};
 use crate::plans::rules::unsure::UnsureExec;
+use crate::plans::tuned::TunedExec;
 use crate::tables::write::WritePartitionsExec;
 use arrow::datatypes::SchemaRef;
 use arrow::ipc::reader::StreamReader;
@@ -74,6 +75,8 @@ operators! {
     Known: KnownExec,
     Packed: PackedExec,
     RecursiveQuery: RecursiveQueryExec,
+    SelectiveScan: SelectiveScanExec,
+    Tuned: TunedExec,
     Unsure: UnsureExec,
     WorkTable: WorkTableExec,
     WritePartitions: WritePartitionsExec,

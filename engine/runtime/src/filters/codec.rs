@@ -1,6 +1,6 @@
 //! The operators of filters on the way to executors.
 
-use super::{CollectKeysExec, Collected, FilterRowsExec, RowFilter};
+use super::{CollectKeysExec, Collected, FilterRowsExec, RowFilter, SelectiveScanExec};
 use crate::codec::{Arrival, Converter, Travels, columns, indexes};
 use datafusion::error::Result;
 use datafusion::physical_plan::ExecutionPlan;
@@ -29,19 +29,35 @@ impl Travels for CollectKeysExec {
     }
 }
 
+fn sent(scope: &str, filters: &[RowFilter]) -> v1::FilterRows {
+    let filter = |f: &RowFilter| v1::RowFilter { filter: f.filter, keys: indexes(&f.columns) };
+    v1::FilterRows { scope: scope.to_owned(), filters: filters.iter().map(filter).collect() }
+}
+
+fn arrived(filters: Vec<v1::RowFilter>) -> Vec<RowFilter> {
+    filters.into_iter().map(|f| RowFilter { filter: f.filter, columns: columns(f.keys) }).collect()
+}
+
 impl Travels for FilterRowsExec {
     type Message = v1::FilterRows;
 
     fn message(&self, _: &Converter<'_>) -> Result<Self::Message> {
-        let filter = |f: &RowFilter| v1::RowFilter { filter: f.filter, keys: indexes(&f.columns) };
-        Ok(v1::FilterRows {
-            scope: self.scope().to_owned(),
-            filters: self.filters().iter().map(filter).collect(),
-        })
+        Ok(sent(self.scope(), self.filters()))
     }
 
     fn arrive(sent: Self::Message, at: &Arrival<'_>) -> Result<Arc<dyn ExecutionPlan>> {
-        let filter = |f: v1::RowFilter| RowFilter { filter: f.filter, columns: columns(f.keys) };
-        Ok(Arc::new(Self::try_new(at.input()?, sent.scope, sent.filters.into_iter().map(filter).collect())?))
+        Ok(Arc::new(Self::try_new(at.input()?, sent.scope, arrived(sent.filters))?))
+    }
+}
+
+impl Travels for SelectiveScanExec {
+    type Message = v1::FilterRows;
+
+    fn message(&self, _: &Converter<'_>) -> Result<Self::Message> {
+        Ok(sent(&self.scope, &self.filters))
+    }
+
+    fn arrive(sent: Self::Message, at: &Arrival<'_>) -> Result<Arc<dyn ExecutionPlan>> {
+        Ok(Arc::new(Self::new(at.input()?, sent.scope, arrived(sent.filters))))
     }
 }

@@ -13,6 +13,7 @@ mod hub;
 mod merge;
 mod place;
 mod rows;
+mod scan;
 mod service;
 
 pub use bloom::{Bloom, InvalidBloom};
@@ -21,4 +22,5 @@ pub use hub::FilterHub;
 pub use merge::{Keys, Merger, Part};
 pub use place::{Placed, PlacedFilter, Run, place};
 pub use rows::{FilterRowsExec, RowFilter};
+pub use scan::{SelectiveScanExec, with_selective_scans};
 pub use service::FilterService;

@@ -9,7 +9,7 @@
 
 use crate::filters::collect::Collected;
 use crate::filters::rows::RowFilter;
-use crate::filters::{CollectKeysExec, FilterRowsExec};
+use crate::filters::{CollectKeysExec, FilterRowsExec, SelectiveScanExec};
 use crate::repeatable::is_repeatable_throughout;
 use arrow::datatypes::{DataType, SchemaRef};
 use datafusion::datasource::physical_plan::FileScanConfig;
@@ -56,8 +56,8 @@ pub struct PlacedFilter {
     pub used_in: BTreeSet<usize>,
 }
 
-/// Adds filters to a plan; `scope` names this attempt at the query.
-pub fn place(plan: Arc<dyn ExecutionPlan>, scope: &str, run: Run) -> Result<Placed> {
+/// Adds filters to a plan; `scope` names this attempt at the query. `in_scans`: whether selective scans get them.
+pub fn place(plan: Arc<dyn ExecutionPlan>, scope: &str, run: Run, in_scans: bool) -> Result<Placed> {
     let mut survey = Survey { run, makers: BTreeMap::new(), users: Vec::new() };
     survey.visit(&plan, 0, true)?;
     let filters = survey.wanted();
@@ -65,7 +65,7 @@ pub fn place(plan: Arc<dyn ExecutionPlan>, scope: &str, run: Run) -> Result<Plac
         return Ok(Placed { plan, filters });
     }
     let wanted: BTreeSet<u64> = filters.iter().map(|filter| filter.filter).collect();
-    let placing = Placing { scope, run, makers: &survey.makers, wanted: &wanted };
+    let placing = Placing { scope, run, in_scans, makers: &survey.makers, wanted: &wanted };
     let (plan, waiting) = placing.rewrite(plan, 0)?;
     Ok(Placed { plan: placing.settle(plan, waiting)?, filters })
 }
@@ -167,6 +167,7 @@ impl Maker {
 struct Placing<'a> {
     scope: &'a str,
     run: Run,
+    in_scans: bool,
     makers: &'a BTreeMap<u64, Maker>,
     wanted: &'a BTreeSet<u64>,
 }
@@ -186,6 +187,14 @@ impl Placing<'_> {
             };
             let filters = scan_filters(&node).into_iter().filter_map(here).collect();
             return Ok((node, filters));
+        }
+        if let (true, [scan]) = (self.in_scans && node.is::<SelectiveScanExec>(), &node.children()[..]) {
+            // They are asked again above: the scan leaves some files to the library.
+            let (scan, filters) = self.rewrite(Arc::clone(scan), stage)?;
+            return Ok((
+                Arc::new(SelectiveScanExec::new(scan, self.scope.to_owned(), filters.clone())),
+                filters,
+            ));
         }
         let input = stage_below(&node);
         let below = input.unwrap_or(stage);
@@ -385,6 +394,9 @@ fn scan_filters(node: &Arc<dyn ExecutionPlan>) -> Vec<(u64, Vec<usize>)> {
 /// keeps the columns.
 fn above(node: &Arc<dyn ExecutionPlan>, position: usize, filters: &[RowFilter]) -> Option<Vec<RowFilter>> {
     let output = |input: usize| -> Option<usize> {
+        if node.is::<SelectiveScanExec>() {
+            return Some(input);
+        }
         if let Some(predicate) = node.downcast_ref::<FilterExec>() {
             return projected(predicate.projection().as_deref(), input);
         }

@@ -5,6 +5,7 @@ use crate::filters::{FilterHub, Keys};
 use arrow::array::{BooleanArray, RecordBatch};
 use arrow::buffer::{BooleanBuffer, NullBuffer};
 use arrow::compute::BatchCoalescer;
+use arrow::datatypes::Schema;
 use datafusion::common::internal_err;
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
@@ -30,6 +31,45 @@ const PASSING_MAX: f64 = 0.8;
 pub struct RowFilter {
     pub filter: u64,
     pub columns: Vec<usize>,
+}
+
+impl RowFilter {
+    pub(super) fn list(filters: &[Self], schema: &Schema, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (at, Self { filter, columns }) in filters.iter().enumerate() {
+            let keys: Vec<&str> = columns.iter().map(|c| schema.field(*c).name().as_str()).collect();
+            write!(f, "{} filter={filter} on [{}]", if at > 0 { "," } else { ":" }, keys.join(", "))?;
+        }
+        Ok(())
+    }
+}
+
+/// Waits for the filters; each comes with its columns.
+pub(super) async fn arrived(
+    hub: Option<Arc<FilterHub>>,
+    scope: &str,
+    filters: Vec<RowFilter>,
+) -> Vec<(Vec<usize>, Arc<Keys>)> {
+    let Some(hub) = &hub else { return Vec::new() };
+    join_all(
+        filters
+            .into_iter()
+            .map(|RowFilter { filter, columns }| async move { (columns, hub.wait(scope, filter).await) }),
+    )
+    .await
+}
+
+/// Which rows pass; nulls are left to the join.
+pub(super) fn passing(keys: &Keys, batch: &RecordBatch, columns: &[usize]) -> Result<BooleanBuffer> {
+    let Keys::Only(bloom) = keys else { return Ok(BooleanBuffer::new_set(batch.num_rows())) };
+    let mut hashes = Vec::new();
+    key_hashes(batch, columns, &mut hashes)?;
+    let mut passing = BooleanBuffer::collect_bool(hashes.len(), |row| bloom.contains(hashes[row]));
+    for column in columns {
+        if let Some(nulls) = batch.column(*column).logical_nulls().filter(|n| n.null_count() > 0) {
+            passing = &passing | &!nulls.inner();
+        }
+    }
+    Ok(passing)
 }
 
 /// Rows whose keys are in all filters, or are null.
@@ -72,20 +112,13 @@ struct Active {
 }
 
 impl Active {
-    /// Which rows pass; nulls are left to the join.
-    fn check(&mut self, batch: &RecordBatch, hashes: &mut Vec<u64>) -> Result<Option<BooleanBuffer>> {
-        let Keys::Only(bloom) = &*self.keys else { return Ok(None) };
-        if self.seen >= TRIAL_ROWS && self.passed as f64 > PASSING_MAX * self.seen as f64 {
+    fn check(&mut self, batch: &RecordBatch) -> Result<Option<BooleanBuffer>> {
+        let is_useless = self.seen >= TRIAL_ROWS && self.passed as f64 > PASSING_MAX * self.seen as f64;
+        if is_useless || *self.keys == Keys::Everything {
             return Ok(None);
         }
-        key_hashes(batch, &self.columns, hashes)?;
-        let mut passing = BooleanBuffer::collect_bool(hashes.len(), |row| bloom.contains(hashes[row]));
-        for column in &self.columns {
-            if let Some(nulls) = batch.column(*column).logical_nulls().filter(|n| n.null_count() > 0) {
-                passing = &passing | &!nulls.inner();
-            }
-        }
-        self.seen += hashes.len();
+        let passing = passing(&self.keys, batch, &self.columns)?;
+        self.seen += passing.len();
         self.passed += passing.count_set_bits();
         Ok(Some(passing))
     }
@@ -98,7 +131,6 @@ struct Filtering {
     active: Vec<Active>,
     coalescer: BatchCoalescer,
     ended: bool,
-    hashes: Vec<u64>,
     baseline: BaselineMetrics,
     dropped: Count,
     waited: Time,
@@ -109,11 +141,8 @@ impl Filtering {
         if let Some((hub, scope, filters)) = self.waiting.take() {
             let waited = self.waited.clone();
             let _timer = waited.timer();
-            let (hub, scope) = (&hub, scope.as_str());
-            let come = filters.into_iter().map(|RowFilter { filter, columns }| async move {
-                Active { columns, keys: hub.wait(scope, filter).await, seen: 0, passed: 0 }
-            });
-            self.active = join_all(come).await;
+            let come = arrived(Some(hub), &scope, filters).await.into_iter();
+            self.active = come.map(|(columns, keys)| Active { columns, keys, seen: 0, passed: 0 }).collect();
             if self.active.iter().any(|active| active.keys.has_none()) {
                 // No row of the join's other side: what is below need not even be read.
                 self.input = Box::pin(EmptyRecordBatchStream::new(self.input.schema()));
@@ -142,7 +171,7 @@ impl Filtering {
         let _timer = compute.timer();
         let mut passing: Option<BooleanBuffer> = None;
         for active in &mut self.active {
-            if let Some(more) = active.check(&batch, &mut self.hashes)? {
+            if let Some(more) = active.check(&batch)? {
                 passing = Some(match passing {
                     Some(passing) => &passing & &more,
                     None => more,
@@ -166,14 +195,8 @@ impl Filtering {
 
 impl DisplayAs for FilterRowsExec {
     fn fmt_as(&self, _t: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let schema = self.input.schema();
-        write!(f, "FilterRowsExec: ")?;
-        for (i, RowFilter { filter, columns }) in self.filters.iter().enumerate() {
-            let keys: Vec<&str> = columns.iter().map(|c| schema.field(*c).name().as_str()).collect();
-            let comma = if i > 0 { ", " } else { "" };
-            write!(f, "{comma}filter={filter} on [{}]", keys.join(", "))?;
-        }
-        Ok(())
+        f.write_str("FilterRowsExec")?;
+        RowFilter::list(&self.filters, &self.input.schema(), f)
     }
 }
 
@@ -194,7 +217,6 @@ impl ExecutionPlan for FilterRowsExec {
             coalescer: BatchCoalescer::new(self.schema(), batch_rows)
                 .with_biggest_coalesce_batch_size(Some(batch_rows / 2)),
             ended: false,
-            hashes: Vec::new(),
             baseline: BaselineMetrics::new(&self.metrics, partition),
             dropped: MetricBuilder::new(&self.metrics).counter("rows_dropped", partition),
             waited: MetricBuilder::new(&self.metrics).subset_time("filter_wait", partition),

@@ -5,4 +5,5 @@ pub mod limits;
 pub mod partitions;
 pub mod rules;
 pub mod scan;
+pub mod tuned;
 pub mod write;

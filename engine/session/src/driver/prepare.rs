@@ -21,6 +21,7 @@ use datafusion::physical_plan::{ExecutionPlan, Partitioning};
 use datafusion_distributed::{
     CompressionType, DesiredTaskCountEvent, DesiredTaskCountEventResponse, DistributedExt,
 };
+use firesteel_runtime::plans::tuned::tuned;
 use std::sync::Arc;
 
 /// What a query may count on.
@@ -130,15 +131,16 @@ pub async fn prepare(
         true => (plan, Run::ByStage),
         false => (merge_within_tasks(plan)?, Run::Together),
     };
+    let is_on = |rule| is_on(rule, state.config_options());
+    let plan = if is_on(Rule::SelectiveScan) { filters::with_selective_scans(plan)? } else { plan };
     let scope = uuid::Uuid::new_v4().to_string();
-    let (plan, filters) =
-        match settings.runtime_filters && is_on(Rule::RuntimeFilters, state.config_options()) {
-            true => {
-                let placed = filters::place(plan, &scope, run)?;
-                (placed.plan, placed.filters)
-            }
-            false => (plan, Vec::new()),
-        };
+    let (plan, filters) = match settings.runtime_filters && is_on(Rule::RuntimeFilters) {
+        true => {
+            let placed = filters::place(plan, &scope, run, is_on(Rule::KeysInScan))?;
+            (placed.plan, placed.filters)
+        }
+        false => (plan, Vec::new()),
+    };
     let mut graph = graph(&plan)?;
     graph.filter(&scope, &filters);
     // A task that is measured reports once what its operators did.
@@ -146,7 +148,7 @@ pub async fn prepare(
         graph.keep_whole();
     }
     let stages = stages(&plan)?;
-    let plan = folded(with_knowledge(plan)?)?;
+    let plan = folded(tuned(with_knowledge(plan)?, state.config_options())?)?;
     Ok(Prepared {
         choice,
         purpose,

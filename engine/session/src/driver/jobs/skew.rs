@@ -4,7 +4,7 @@
 //! other partitioning by key helps. But rows of the probe side need not come together: each task of several takes what a part
 //! of the producers have, and all of the build side.
 
-use crate::filters::FilterRowsExec;
+use crate::filters::{FilterRowsExec, SelectiveScanExec};
 use crate::repeatable::has_the_same_rows_each_time;
 use datafusion::logical_expr::JoinType;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
@@ -142,6 +142,7 @@ pub fn probe_side(top: &Arc<dyn ExecutionPlan>) -> Option<u32> {
             || node.is::<RepartitionExec>()
             || node.is::<CoalescePartitionsExec>()
             || node.is::<FilterRowsExec>()
+            || node.is::<SelectiveScanExec>()
         {
             if node.fetch().is_some() {
                 return None;

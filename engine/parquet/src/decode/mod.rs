@@ -1,0 +1,17 @@
+//! From the bytes of a column chunk to arrays. No I/O.
+
+mod column;
+mod hybrid;
+mod page;
+mod selection;
+pub mod snappy;
+mod values;
+
+pub use column::Column;
+pub use selection::Selection;
+
+use parquet::errors::ParquetError;
+
+fn corrupt(what: &str) -> ParquetError {
+    ParquetError::General(format!("the file is damaged: {what}"))
+}

@@ -1,0 +1,212 @@
+//! Which row groups need no look: by their statistics and Bloom filters, as DataFusion decides it.
+
+use arrow::datatypes::SchemaRef;
+use datafusion::config::ParquetOptions;
+use datafusion::datasource::listing::PartitionedFile;
+use datafusion::datasource::physical_plan::parquet::{
+    BloomFilterStatistics, PagePruningAccessPlanFilter, ParquetAccessPlan, RowGroupAccess,
+    RowGroupAccessPlanFilter,
+};
+use datafusion::datasource::physical_plan::{FileSource, ParquetFileMetrics, ParquetSource};
+use datafusion::error::Result;
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr_common::physical_expr::snapshot_generation;
+use datafusion::physical_optimizer::pruning::{PruningPredicate, PruningPredicateBuilder};
+use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
+use parquet::arrow::arrow_reader::ArrowReaderMetadata;
+use parquet::arrow::async_reader::AsyncFileReader;
+use parquet::arrow::{ParquetRecordBatchStreamBuilder, parquet_column};
+use parquet::file::metadata::{PageIndexPolicy, ParquetMetaDataReader};
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+pub type Input = Box<dyn AsyncFileReader>;
+
+/// Where the page index leaves less than one row in so many, the library reads: it fetches single pages, we whole chunks.
+const FEW_PAGES: usize = 8;
+
+pub struct Pruner {
+    predicate: Option<Arc<dyn PhysicalExpr>>,
+    /// Of the predicate's dynamic parts, when row groups were last looked at.
+    generation: u64,
+    table: SchemaRef,
+    options: ParquetOptions,
+    footer: ArrowReaderMetadata,
+}
+
+impl Pruner {
+    pub fn new(
+        predicate: Option<Arc<dyn PhysicalExpr>>,
+        source: &ParquetSource,
+        footer: &ArrowReaderMetadata,
+    ) -> Self {
+        Self {
+            generation: predicate.as_ref().map_or(0, snapshot_generation),
+            predicate,
+            table: Arc::clone(source.table_schema().file_schema()),
+            options: source.table_parquet_options().global.clone(),
+            footer: footer.clone(),
+        }
+    }
+
+    /// The row groups to read; `None` where single pages are worth fetching.
+    pub async fn groups(
+        &mut self,
+        file: &PartitionedFile,
+        input: &mut Input,
+        another: impl Fn() -> Result<Input>,
+        metrics: &ParquetFileMetrics,
+    ) -> Result<Option<VecDeque<usize>>> {
+        // The library counts again if it reads.
+        let counted = uncounted();
+        let all = self.footer.metadata().row_groups();
+        let mut groups = RowGroupAccessPlanFilter::new(ParquetAccessPlan::new_all(all.len()));
+        if let Some(range) = &file.range {
+            groups.prune_by_range(all, range);
+        }
+        let (of_range, pruning) = (groups.remaining_row_group_count(), self.pruning());
+        if let Some(pruning) = &pruning {
+            self.by_statistics(&mut groups, pruning, &counted);
+        }
+        let by_statistics = groups.remaining_row_group_count();
+        if let Some(pruning) = &pruning {
+            self.by_bloom_filters(&mut groups, pruning, another, &counted).await?;
+        }
+        let groups = groups.build();
+        let left = groups.row_group_indexes();
+        if pruning.is_some() && self.has_few_pages(groups, input, &counted).await? {
+            return Ok(None);
+        }
+        metrics.files_ranges_pruned_statistics.add_matched(1);
+        metrics.row_groups_pruned_statistics.add_pruned(of_range - by_statistics);
+        metrics.row_groups_pruned_statistics.add_matched(by_statistics);
+        metrics.row_groups_pruned_bloom_filter.add_pruned(by_statistics - left.len());
+        metrics.row_groups_pruned_bloom_filter.add_matched(left.len());
+        Ok(Some(left.into()))
+    }
+
+    /// A sort with a limit asks for less and less while the file is read.
+    pub fn again(&mut self, left: &mut VecDeque<usize>, metrics: &ParquetFileMetrics) {
+        let generation = self.predicate.as_ref().map_or(0, snapshot_generation);
+        if left.is_empty() || std::mem::replace(&mut self.generation, generation) == generation {
+            return;
+        }
+        let Some(pruning) = self.pruning() else { return };
+        let mut plan = ParquetAccessPlan::new_none(self.footer.metadata().num_row_groups());
+        left.iter().for_each(|group| plan.scan(*group));
+        let mut groups = RowGroupAccessPlanFilter::new(plan);
+        self.by_statistics(&mut groups, &pruning, &uncounted());
+        metrics.row_groups_pruned_dynamic_filter.add(left.len() - groups.remaining_row_group_count());
+        *left = groups.row_group_indexes().collect();
+    }
+
+    fn pruning(&self) -> Option<Arc<PruningPredicate>> {
+        let builder = PruningPredicateBuilder::new().with_file_schema(Arc::clone(&self.table));
+        builder.with_max_in_list_size(self.options.max_in_list_size).build(self.predicate.clone()?)
+    }
+
+    /// The file's columns, in its order, with the table's types.
+    fn file_schema(&self) -> SchemaRef {
+        let file = self.footer.schema();
+        let coerced = datafusion::datasource::physical_plan::parquet::apply_file_schema_type_coercions(
+            &self.table,
+            file,
+        );
+        coerced.map_or_else(|| Arc::clone(file), Arc::new)
+    }
+
+    fn by_statistics(
+        &self,
+        groups: &mut RowGroupAccessPlanFilter,
+        pruning: &PruningPredicate,
+        metrics: &ParquetFileMetrics,
+    ) {
+        if self.options.pruning {
+            let all = self.footer.metadata().row_groups();
+            groups.prune_by_statistics(
+                &self.file_schema(),
+                self.footer.parquet_schema(),
+                all,
+                pruning,
+                metrics,
+            );
+        }
+    }
+
+    async fn by_bloom_filters(
+        &self,
+        groups: &mut RowGroupAccessPlanFilter,
+        pruning: &PruningPredicate,
+        input: impl Fn() -> Result<Input>,
+        metrics: &ParquetFileMetrics,
+    ) -> Result<()> {
+        let (all, leaves) = (self.footer.metadata().row_groups(), self.footer.parquet_schema());
+        let leaf = |name: String| Some((parquet_column(leaves, self.footer.schema(), &name)?.0, name));
+        let mut columns: Vec<(usize, String)> =
+            pruning.literal_columns().into_iter().filter_map(leaf).collect();
+        columns
+            .retain(|(leaf, _)| all.iter().any(|group| group.column(*leaf).bloom_filter_offset().is_some()));
+        if columns.is_empty() || !self.options.bloom_filter_on_read {
+            return Ok(());
+        }
+        let mut file = ParquetRecordBatchStreamBuilder::new_with_metadata(input()?, self.footer.clone());
+        let mut filters = vec![BloomFilterStatistics::new(); all.len()];
+        for group in groups.row_group_indexes().collect::<Vec<_>>() {
+            for (leaf, name) in &columns {
+                // One that cannot be read prunes nothing.
+                if let Ok(Some(filter)) = file.get_row_group_column_bloom_filter(group, *leaf).await {
+                    let leaf = leaves.column(*leaf);
+                    filters[group].insert(name, filter, leaf.physical_type(), leaf.type_length());
+                }
+            }
+        }
+        groups.prune_by_bloom_filters(pruning, metrics, &filters);
+        Ok(())
+    }
+
+    async fn has_few_pages(
+        &self,
+        groups: ParquetAccessPlan,
+        input: &mut Input,
+        metrics: &ParquetFileMetrics,
+    ) -> Result<bool> {
+        let Some(predicate) = self.predicate.as_ref().filter(|_| self.options.enable_page_index) else {
+            return Ok(false);
+        };
+        let mut metadata = Arc::clone(self.footer.metadata());
+        let all = self.footer.metadata().row_groups();
+        let rows: usize = groups.row_group_index_iter().map(|group| all[group].num_rows() as usize).sum();
+        let has_index =
+            all.iter().flat_map(|group| group.columns()).any(|chunk| chunk.column_index_offset().is_some());
+        if rows == 0 || !has_index {
+            return Ok(false);
+        }
+        let pages = PagePruningAccessPlanFilter::new(predicate, Arc::clone(&self.table));
+        if pages.filter_number() == 0 {
+            return Ok(false);
+        }
+        if metadata.column_index().is_none() || metadata.offset_index().is_none() {
+            let reader = ParquetMetaDataReader::new_with_metadata(metadata.as_ref().clone());
+            let mut reader = reader.with_page_index_policy(PageIndexPolicy::Optional);
+            reader.load_page_index(input).await?;
+            metadata = Arc::new(reader.finish()?);
+        }
+        let left = pages.prune_plan_with_page_index(
+            groups,
+            &self.file_schema(),
+            self.footer.parquet_schema(),
+            &metadata,
+            metrics,
+        );
+        let left = left.inner().iter().zip(all).map(|(access, group)| match access {
+            RowGroupAccess::Skip => 0,
+            RowGroupAccess::Scan => group.num_rows() as usize,
+            RowGroupAccess::Selection(rows) => rows.row_count(),
+        });
+        Ok(left.sum::<usize>() < rows / FEW_PAGES)
+    }
+}
+
+fn uncounted() -> ParquetFileMetrics {
+    ParquetFileMetrics::new(0, "", &ExecutionPlanMetricsSet::new())
+}

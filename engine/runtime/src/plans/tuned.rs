@@ -1,0 +1,114 @@
+//! Says which operators an executor replaces by those of `engine/tuned`. The driver decides, so that `EXPLAIN` shows it.
+
+use crate::codec::{Arrival, Converter, Travels};
+use crate::settings::{Rule, is_on};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::config::ConfigOptions;
+use datafusion::error::Result;
+use datafusion::physical_expr::PhysicalExprRef;
+use datafusion::physical_plan::aggregates::AggregateExec;
+use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
+use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
+use firesteel_operators::{one_input, same_rows};
+use firesteel_proto::v1;
+use firesteel_tuned::aggregate::PartialAggregateExec;
+use firesteel_tuned::decimals::narrow;
+use std::fmt;
+use std::sync::Arc;
+
+/// Hands on the rows of the operator that is replaced.
+#[derive(Debug)]
+pub struct TunedExec {
+    input: Arc<dyn ExecutionPlan>,
+    how: v1::Tuned,
+    /// As planned: a stand-in may know less.
+    properties: Arc<PlanProperties>,
+}
+
+impl TunedExec {
+    fn above(&self, input: Arc<dyn ExecutionPlan>) -> Result<Self> {
+        Ok(Self { input, how: self.how, properties: Arc::clone(&self.properties) })
+    }
+
+    pub fn rules(&self) -> impl Iterator<Item = Rule> {
+        let all = [(Rule::FastAggregation, self.how.aggregation), (Rule::NarrowDecimals, self.how.decimals)];
+        all.into_iter().filter_map(|(rule, applies)| applies.then_some(rule))
+    }
+}
+
+pub fn tuned(plan: Arc<dyn ExecutionPlan>, options: &ConfigOptions) -> Result<Arc<dyn ExecutionPlan>> {
+    plan.transform_up(|node| {
+        let has_decimals = |exprs: Vec<PhysicalExprRef>| {
+            let schema = node.children()[0].schema();
+            is_on(Rule::NarrowDecimals, options)
+                && exprs.iter().any(|expr| matches!(narrow(expr, &schema), Ok(Some(_))))
+        };
+        let mut how = v1::Tuned::default();
+        if let Some(projection) = node.downcast_ref::<ProjectionExec>() {
+            how.decimals =
+                has_decimals(projection.expr().iter().map(|column| Arc::clone(&column.expr)).collect());
+        } else if let Some(aggregate) = node.downcast_ref::<AggregateExec>() {
+            how.aggregation =
+                is_on(Rule::FastAggregation, options) && PartialAggregateExec::can_replace(aggregate);
+            how.decimals = how.aggregation
+                && has_decimals(aggregate.aggr_expr().iter().flat_map(|call| call.expressions()).collect());
+        }
+        Ok(match how == v1::Tuned::default() {
+            true => Transformed::no(node),
+            false => Transformed::yes(Arc::new(TunedExec {
+                properties: Arc::clone(node.properties()),
+                input: node,
+                how,
+            }) as _),
+        })
+    })
+    .data()
+}
+
+fn stand_in(node: Arc<dyn ExecutionPlan>, how: v1::Tuned) -> Result<Arc<dyn ExecutionPlan>> {
+    if let Some(aggregate) =
+        node.downcast_ref().filter(|aggregate| PartialAggregateExec::can_replace(aggregate))
+    {
+        return Ok(Arc::new(PartialAggregateExec::new(aggregate, how.decimals)?));
+    }
+    let Some(projection) = node.downcast_ref::<ProjectionExec>() else { return Ok(node) };
+    let schema = projection.input().schema();
+    let column = |ProjectionExpr { expr, alias }: &ProjectionExpr| {
+        Ok(ProjectionExpr::new(narrow(expr, &schema)?.unwrap_or_else(|| Arc::clone(expr)), alias))
+    };
+    let columns = projection.expr().iter().map(column).collect::<Result<Vec<_>>>()?;
+    let narrowed = ProjectionExec::try_new(columns, Arc::clone(projection.input()))?;
+    Ok(if narrowed.schema() == node.schema() { Arc::new(narrowed) } else { node })
+}
+
+impl Travels for TunedExec {
+    type Message = v1::Tuned;
+
+    fn message(&self, _: &Converter<'_>) -> Result<Self::Message> {
+        Ok(self.how)
+    }
+
+    fn arrive(how: Self::Message, at: &Arrival<'_>) -> Result<Arc<dyn ExecutionPlan>> {
+        let planned = at.input()?;
+        Ok(Arc::new(Self {
+            properties: Arc::clone(planned.properties()),
+            input: stand_in(planned, how)?,
+            how,
+        }))
+    }
+}
+
+impl DisplayAs for TunedExec {
+    fn fmt_as(&self, _t: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "TunedExec: {}", self.rules().map(Rule::name).collect::<Vec<_>>().join(", "))
+    }
+}
+
+impl ExecutionPlan for TunedExec {
+    one_input!("TunedExec");
+    same_rows!();
+
+    fn properties(&self) -> &Arc<PlanProperties> {
+        &self.properties
+    }
+}

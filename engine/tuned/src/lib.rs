@@ -1,0 +1,5 @@
+//! Stand-ins for operators and expressions of DataFusion that give the same with less work. Executors put them into the plans that they
+//! receive (`engine/runtime/src/plans/tuned.rs`), so none of them is ever encoded.
+
+pub mod aggregate;
+pub mod decimals;
