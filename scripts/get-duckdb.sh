@@ -7,7 +7,7 @@ set -eu
 cd "$(dirname "$0")/.."
 case "${1:-}" in -h | --help) sed -n '2,5s/^# \{0,1\}//p' "$0" && exit 0 ;; esac
 version=2.0.1
-# Where tests/src/judge/duckdb.rs looks for it.
+# Where tests/src/duckdb.rs looks for it.
 dir="${CARGO_TARGET_DIR:-target}/duckdb"
 
 fail() { echo "get-duckdb: $*" >&2 && exit 1; }

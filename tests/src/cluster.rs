@@ -4,6 +4,7 @@
 use crate::netns::Lab;
 use crate::port::Port;
 use crate::procs::{self, wait_for};
+pub use crate::programs::binary;
 use crate::web;
 use firesteel_proto::channel::Credentials;
 use firesteel_proto::masters::{Leader, Masters};
@@ -19,18 +20,6 @@ use tempfile::TempDir;
 
 /// Generous: a loaded two-core CI machine runs several clusters at once.
 const LIMIT: Duration = Duration::from_secs(60);
-
-/// A binary of this workspace, which `cargo build --release --workspace` has put beside the tests.
-pub fn binary(name: &str) -> PathBuf {
-    let me = std::env::current_exe().expect("own path");
-    let mut dir = me.parent().expect("a directory").to_path_buf();
-    if dir.ends_with("deps") {
-        dir.pop();
-    }
-    let path = dir.join(name);
-    assert!(path.exists(), "{} is missing: run scripts/test.sh, which builds it first", path.display());
-    path
-}
 
 /// An example program of this workspace, which `cargo test --workspace` builds.
 pub fn example(name: &str) -> PathBuf {

@@ -1,5 +1,7 @@
 //! Results as sets of rows: floating point sums differ in the last digits with the order of addition.
 
+use std::collections::VecDeque;
+
 /// A CSV result: header and rows of cells.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Table {
@@ -63,6 +65,43 @@ pub fn difference_in_order(a: &Table, b: &Table) -> Option<String> {
     Some(format!("row {} of {}:\n{x:?}\n{y:?}\n", i + 1, a.rows.len()))
 }
 
+/// As [`difference`], whatever the columns are called. Where DuckDB has floating-point numbers (`floats`), ours may be decimals that are
+/// cut after their last digit: it divides decimals so.
+pub fn difference_from_duckdb(ours: &Table, theirs: &Table, floats: &[bool]) -> Option<String> {
+    if ours.header.len() != floats.len() || ours.rows.len() != theirs.rows.len() {
+        let size = |rows: usize, columns: usize| format!("{rows} rows of {columns} columns");
+        return Some(
+            size(ours.rows.len(), ours.header.len()) + " and " + &size(theirs.rows.len(), floats.len()),
+        );
+    }
+    let is_same = |((a, b), is_float): ((&String, &String), &bool)| match (a.parse::<f64>(), b.parse::<f64>())
+    {
+        (Ok(x), Ok(y)) if *is_float => {
+            let decimals = a.split_once('.').map_or(0, |(_, digits)| digits.len());
+            (x - y).abs() <= 0.1_f64.powi(decimals.max(QUOTIENT_DECIMALS) as i32).max(1e-9 * y.abs())
+        }
+        _ => without_last_zeros(a) == without_last_zeros(b),
+    };
+    // Rows mostly come in the same order, so the search ends at once.
+    let mut left: VecDeque<&Vec<String>> = theirs.rows.iter().collect();
+    for row in &ours.rows {
+        match left.iter().position(|other| row.iter().zip(*other).zip(floats).all(is_same)) {
+            Some(at) => left.remove(at),
+            None => return Some(format!("{row:?} is none of DuckDB's, which go on with {:?}", left[0])),
+        };
+    }
+    None
+}
+
+/// A quotient of decimals has at least so many digits after the point.
+const QUOTIENT_DECIMALS: usize = 4;
+
+/// `1.50` becomes `1.5`, and `2.00` becomes `2`. What is no decimal stays.
+pub fn without_last_zeros(cell: &str) -> &str {
+    let is_decimal = cell.contains('.') && cell.chars().all(|c| c.is_ascii_digit() || "-.".contains(c));
+    if is_decimal { cell.trim_end_matches('0').trim_end_matches('.') } else { cell }
+}
+
 /// Numbers are rounded for sorting, so that the last digits of sums do not reorder rows; others that differ stay apart.
 fn sort_key(cell: &str) -> String {
     match cell.parse::<f64>() {
@@ -104,6 +143,18 @@ mod tests {
         assert!(difference(&a, &parse("n,t\n2,x\n1,y\n")).is_some());
         assert!(difference(&a, &parse("n,t\n2,x\n")).is_some());
         assert!(difference(&a, &parse("m,t\n")).is_some());
+    }
+
+    #[test]
+    fn only_quotients_may_differ_from_duckdbs() {
+        let ours = parse("sum,avg\n1.50,0.333333\n20.00,2.000000\n");
+        let differs = |theirs| difference_from_duckdb(&ours, &parse(theirs), &[false, true]).is_some();
+        assert!(!differs("a,b\n20,2.0\n1.5,0.3333333333333333\n"));
+        assert!(differs("a,b\n20,2.0\n1.5,0.333335\n"));
+        assert!(differs("a,b\n20,2.0\n1.501,0.333333\n"));
+        assert!(differs("a,b\n2,2.0\n1.5,0.333333\n"));
+        assert!(differs("a,b\n20,2.0\n20,2.0\n"));
+        assert!(differs("a,b\n20,2.0\n"));
     }
 
     #[test]

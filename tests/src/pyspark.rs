@@ -1,6 +1,7 @@
 //! Clusters whose workers and submitter have PySpark's client.
 
-use crate::cluster::{Cluster, Run, binary};
+use crate::cluster::{Cluster, Run};
+use crate::programs::target_dir;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -10,7 +11,7 @@ pub const REQUIRED: &str = "FIRESTEEL_REQUIRE_PYTHON";
 
 /// Where `scripts/get-pyspark.sh` puts it: beside `release`.
 pub fn environment() -> PathBuf {
-    binary("submit").parent().expect("a directory").with_file_name("pyspark")
+    target_dir().join("pyspark")
 }
 
 /// A file below `tests/pyspark`.

@@ -1,6 +1,8 @@
-//! TPC-H and TPC-DS: data made by the engine, query texts read from the sources of `datafusion-distributed`.
+//! TPC-H and TPC-DS: data made by the engine, query texts read from the sources of `datafusion-distributed`. And a wide table.
 
 use crate::cluster::{Cluster, binary};
+use crate::programs::target_dir;
+use crate::wide;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -14,6 +16,7 @@ pub struct Suite {
 
 pub const TPCH: Suite = Suite { name: "tpch", queries: 22 };
 pub const TPCDS: Suite = Suite { name: "tpcds", queries: 99 };
+pub const WIDE: Suite = Suite { name: "wide", queries: 22 };
 
 /// Arguments of `submit`: many small map tasks, with the tests' functions, whose outputs are files, however small.
 pub const STAGED: &[&str] = &[
@@ -58,6 +61,9 @@ impl Suite {
 
     /// The text of each query, in order, without closing semicolons.
     pub fn queries(self) -> Vec<String> {
+        if self == WIDE {
+            return wide::queries();
+        }
         let dir = sources_of_datafusion_distributed().join("testdata").join(self.name).join("queries");
         let read = |number| {
             let path = dir.join(format!("q{number}.sql"));
@@ -83,15 +89,17 @@ impl Suite {
 
     /// Makes the data of a scale once per target directory and returns its place.
     pub fn data(self, scale: f64) -> PathBuf {
-        let engine = binary("firesteel-engine");
-        let base =
-            engine.parent().and_then(Path::parent).expect("binaries lie in target/release").join("test-data");
+        let base = target_dir().join("test-data");
         let dir = base.join(format!("{}-{scale}", self.name));
         std::fs::create_dir_all(&base).expect("the target directory is writable");
         // Tests run side by side: the first one makes the data, the others wait for it.
         let lock = std::fs::File::create(base.join("lock")).expect("lock file");
         rustix::fs::flock(&lock, rustix::fs::FlockOperation::LockExclusive).expect("flock");
-        let status = Command::new(engine)
+        if self == WIDE {
+            wide::write(&dir, scale);
+            return dir;
+        }
+        let status = Command::new(binary("firesteel-engine"))
             .args(["sample-data", "--benchmark", self.name, "--parts", "2", "--scale", &scale.to_string()])
             .arg(&dir)
             .stdout(std::process::Stdio::null())

@@ -93,10 +93,10 @@ impl Choices {
 /// SplitMix64 (Steele, Lea, Flood: Fast splittable pseudorandom number generators, 2014): the same numbers on every machine and
 /// with every version of anything.
 #[derive(Debug, Clone)]
-struct Random(u64);
+pub struct Random(pub u64);
 
 impl Random {
-    fn next(&mut self) -> u64 {
+    pub fn bits(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut z = self.0;
         z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -104,8 +104,8 @@ impl Random {
         z ^ (z >> 31)
     }
 
-    fn below(&mut self, count: u32) -> u32 {
-        ((u64::from(count) * (self.next() >> 32)) >> 32) as u32
+    pub fn below(&mut self, count: u32) -> u32 {
+        ((u64::from(count) * (self.bits() >> 32)) >> 32) as u32
     }
 }
 

@@ -79,7 +79,7 @@ pub fn essence(error: &str) -> String {
 /// Values as both engines would write them: decimals without zeros at the end, floats with their shortest digits.
 fn plain(table: &Table, types: &[Type]) -> Table {
     let cell = |(cell, kind): (&String, &Type)| match kind {
-        Type::Decimal if cell.contains('.') => cell.trim_end_matches('0').trim_end_matches('.').to_owned(),
+        Type::Decimal => csv::without_last_zeros(cell).to_owned(),
         Type::Double => cell.parse::<f64>().map_or_else(|_| cell.clone(), |number| format!("{number:?}")),
         _ => cell.clone(),
     };

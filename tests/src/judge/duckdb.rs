@@ -3,44 +3,24 @@
 use super::engine::{Engine, Question};
 use super::reduce::PLACE;
 use crate::csv::Table;
+use crate::duckdb;
 use crate::statements::Outcome;
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Write};
-use std::path::PathBuf;
-use std::process::{Child, ChildStdout, Command, Stdio};
-
-/// Set, it is a failure that DuckDB is missing.
-const REQUIRED: &str = "FIRESTEEL_REQUIRE_DUCKDB";
+use std::process::{Child, ChildStdout, Stdio};
 
 pub struct DuckDb {
     child: Child,
     answers: BufReader<ChildStdout>,
 }
 
-/// Where `scripts/get-duckdb.sh` puts it: beside `release`.
-fn packages() -> PathBuf {
-    let me = std::env::current_exe().expect("own path");
-    let programs = me.ancestors().skip(1).find(|dir| !dir.ends_with("deps")).expect("a directory");
-    programs.with_file_name("duckdb")
-}
-
 impl DuckDb {
     /// `None`, and a word about it, where it is not installed.
     pub fn start() -> Option<Self> {
-        let packages = packages();
-        if !packages.is_dir() {
-            let text = format!(
-                "NOT TESTED: whether DuckDB agrees: it is not at {} (run scripts/get-duckdb.sh)",
-                packages.display()
-            );
-            assert!(std::env::var_os(REQUIRED).is_none_or(|value| value.is_empty()), "{text}");
-            // Past the test harness, which keeps the output of tests that pass.
-            let _ = writeln!(std::io::stderr(), "{text}");
+        if !duckdb::is_there_for_tests() {
             return None;
         }
-        let mut child = Command::new("python3")
-            .args(["-c", include_str!("answers.py")])
-            .env("PYTHONPATH", packages)
+        let mut child = duckdb::python("answers.py")
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()

@@ -1,7 +1,9 @@
 //! TPC-H as DataFrames beside the same as an SQL script, query by query in turns; and the whole `submit` of the shortest script.
 
-use crate::queries::{Comparison, Times, Workload, job_millis, print_table, submit};
+use crate::side::{job_millis, submit};
+use crate::times::{Comparison, Times, print_table};
 use crate::turns::{self, Gate};
+use crate::workload::Workload;
 use crate::{Args, median};
 use firesteel_tests::cluster::Cluster;
 use firesteel_tests::suite::TPCH;
@@ -46,8 +48,8 @@ pub fn run(args: &Args) {
     );
     let comparisons =
         [("job", &jobs, &sql), ("in Python", &in_python, &sql), ("processor", &processor, &sql_processor)]
-            .map(|(name, times, reference)| Comparison { name: name.to_owned(), times, reference });
-    print_table(&workload.numbers, "SQL", &comparisons);
+            .map(|(name, times, reference)| Comparison { name, times, reference_name: "SQL", reference });
+    print_table(&workload.numbers, &comparisons);
 
     let ten = cluster.script(
         "ten.py",

@@ -2,6 +2,7 @@
 
 mod clocks;
 mod csv;
+mod duckdb;
 mod elastic;
 mod frames;
 mod functions;
@@ -12,15 +13,19 @@ mod masters;
 mod queries;
 mod ratio;
 mod scheduler;
+mod side;
 mod status;
 mod tasks;
+mod times;
 mod turns;
+mod workload;
 
 use clap::{Parser, ValueEnum};
 use firesteel_tests::cluster::Cluster;
 use firesteel_tests::matrix::MODES;
 use firesteel_tests::procs;
-use firesteel_tests::suite::{TPCDS, TPCH};
+use firesteel_tests::programs;
+use firesteel_tests::suite::{TPCDS, TPCH, WIDE};
 use std::path::PathBuf;
 
 /// Measures a fresh local cluster: TPC-H against one DataFusion process on the same number of cores, the latency of
@@ -33,7 +38,7 @@ struct Args {
     /// What to measure.
     #[arg(value_enum, default_values_t = [Part::Daemons, Part::Latency, Part::Tpch])]
     parts: Vec<Part>,
-    /// Scale factor of TPC-H and TPC-DS; the data is made once and kept under target/.
+    /// Scale factor of TPC-H, TPC-DS and the wide table; the data is made once and kept under target/.
     #[arg(long, default_value_t = 1.0)]
     scale: f64,
     /// Workers, each with one executor.
@@ -51,9 +56,15 @@ struct Args {
     /// Modes of execution to measure side by side: pipelined, staged, auto.
     #[arg(long, value_delimiter = ',', default_values_t = MODES.map(str::to_owned))]
     mode: Vec<String>,
-    /// A directory with the programs of another build, which tpch, tpcds and latency are compared with in turns.
-    #[arg(long, value_name = "DIR", value_parser = programs)]
+    /// A directory with the programs to measure, instead of those beside this one.
+    #[arg(long, value_name = "DIR", value_parser = programs::directory)]
+    programs: Option<PathBuf>,
+    /// A directory with the programs of another build, which tpch, tpcds, wide and latency are compared with in turns.
+    #[arg(long, value_name = "DIR", value_parser = programs::directory)]
     beside: Option<PathBuf>,
+    /// Compare tpch, tpcds and wide in turns with DuckDB, which gets the cores and memory of all executors.
+    #[arg(long)]
+    duckdb: bool,
     /// Rounds of the queries; all that are compared take turns, query by query.
     #[arg(long, default_value_t = 3)]
     rounds: usize,
@@ -89,6 +100,12 @@ struct Args {
     conf: Vec<String>,
 }
 
+impl Args {
+    fn all_cores(&self) -> usize {
+        self.workers * self.cores as usize
+    }
+}
+
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Part {
     /// Start time and idle memory of master and worker.
@@ -99,6 +116,8 @@ enum Part {
     Tpch,
     /// The 99 queries of TPC-DS.
     Tpcds,
+    /// 22 queries over one table of 100 columns: visits of web pages, two million at scale 1.
+    Wide,
     /// TPC-H as PySpark's DataFrames beside the same as an SQL script, and the shortest script.
     Frames,
     /// Python functions of three kinds and a word count through RDDs, beside Spark in local mode.
@@ -132,6 +151,7 @@ impl std::fmt::Display for Part {
             Self::Frames => "frames",
             Self::Functions => "functions",
             Self::Tpcds => "tpcds",
+            Self::Wide => "wide",
             Self::Tasks => "tasks",
             Self::Csv => "csv",
             Self::Growth => "growth",
@@ -147,6 +167,15 @@ impl std::fmt::Display for Part {
 
 fn main() {
     let args = Args::parse();
+    if let Some(dir) = &args.programs {
+        programs::take_from(dir);
+    }
+    if args.duckdb
+        && let Err(missing) = firesteel_tests::duckdb::installed()
+    {
+        eprintln!("error: {missing}");
+        std::process::exit(1);
+    }
     for part in &args.parts {
         match part {
             Part::Daemons => daemons(),
@@ -155,6 +184,7 @@ fn main() {
             Part::Frames => frames::run(&args),
             Part::Functions => functions::run(&args),
             Part::Tpcds => queries::run(TPCDS, &args),
+            Part::Wide => queries::run(WIDE, &args),
             Part::Tasks => tasks::run(args.workers, args.cores),
             Part::Csv => csv::run(args.scale, args.rounds),
             Part::Growth => growth::run(),
@@ -165,17 +195,6 @@ fn main() {
             Part::Launches => launches::run(args.launch_rounds),
             Part::Chaos => masters::chaos(args.chaos_rounds),
         }
-    }
-}
-
-/// A cluster would take this build's program for one that is missing.
-fn programs(dir: &str) -> Result<PathBuf, String> {
-    let dir = std::fs::canonicalize(dir).map_err(|error| error.to_string())?;
-    let names =
-        ["firesteel-master", "firesteel-worker", "firesteel-supervisor", "firesteel-engine", "submit"];
-    match names.into_iter().find(|name| !dir.join(name).is_file()) {
-        Some(name) => Err(format!("{name} is not there; name a build's target/release")),
-        None => Ok(dir),
     }
 }
 

@@ -6,24 +6,11 @@ or {"error": TEXT}. One process for thousands of questions: starting Python and 
 
 import json
 import sys
-from datetime import datetime
 
 import duckdb
+from cells import text
 
 Answer = dict[str, str | list[list[str | None]]]
-
-
-def text(value: object) -> str | None:
-    """The value as Firesteel writes it into a CSV file."""
-    match value:
-        case None:
-            return None
-        case bool():
-            return str(value).lower()
-        case datetime():
-            return value.replace(tzinfo=None).isoformat()
-        case _:
-            return str(value)
 
 
 def answer(connection: duckdb.DuckDBPyConnection, query: str) -> Answer:

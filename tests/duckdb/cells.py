@@ -1,0 +1,16 @@
+"""Values of DuckDB as text."""
+
+from datetime import datetime
+
+
+def text(value: object) -> str | None:
+    """The value as Firesteel writes it into a CSV file."""
+    match value:
+        case None:
+            return None
+        case bool():
+            return str(value).lower()
+        case datetime():
+            return value.replace(tzinfo=None).isoformat()
+        case _:
+            return str(value)

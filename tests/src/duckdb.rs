@@ -1,0 +1,37 @@
+//! DuckDB's Python package, where `scripts/get-duckdb.sh` puts it, and the scripts in `tests/duckdb` that use it.
+
+use crate::programs::target_dir;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// Set, it is a failure that DuckDB is missing.
+const REQUIRED: &str = "FIRESTEEL_REQUIRE_DUCKDB";
+
+fn packages() -> PathBuf {
+    target_dir().join("duckdb")
+}
+
+pub fn installed() -> Result<(), String> {
+    match packages() {
+        dir if dir.is_dir() => Ok(()),
+        dir => Err(format!("DuckDB is not at {} (run scripts/get-duckdb.sh)", dir.display())),
+    }
+}
+
+/// Says so where it is not.
+pub fn is_there_for_tests() -> bool {
+    let Err(missing) = installed() else { return true };
+    let text = format!("NOT TESTED: whether DuckDB agrees: {missing}");
+    assert!(std::env::var_os(REQUIRED).is_none_or(|value| value.is_empty()), "{text}");
+    // Past the test harness, which keeps the output of tests that pass.
+    let _ = writeln!(std::io::stderr(), "{text}");
+    false
+}
+
+pub fn python(script: &str) -> Command {
+    let mut command = Command::new("python3");
+    command.arg("-B").arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("duckdb").join(script));
+    command.env("PYTHONPATH", packages());
+    command
+}
