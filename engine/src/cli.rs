@@ -1,5 +1,6 @@
 //! The command line: what `firesteel-engine` was started as, and the runtime that it runs on.
 
+use crate::freed::FreedMemory;
 use crate::settings::Settings;
 use crate::{driver, executor, launch, local, sample_data, spark};
 use clap::{Parser, Subcommand};
@@ -94,11 +95,11 @@ fn key_value(text: &str) -> Result<(String, String), String> {
 
 /// The whole program. It is in the library because futures are compiled where they are polled: a `main` of the binary's own
 /// that polls them would compile them all a second time.
-pub fn main() -> ExitCode {
+pub fn main(freed: FreedMemory) -> ExitCode {
     let cli = Cli::parse();
     // The first thread has the stack that the shell allows.
     let main = std::thread::Builder::new().name("main".to_owned()).stack_size(STACK_BYTES);
-    let ended = main.spawn(|| run(cli.command).map_err(|error| error.to_string()));
+    let ended = main.spawn(move || run(cli.command, freed).map_err(|error| error.to_string()));
     match ended.map(std::thread::JoinHandle::join) {
         Ok(Ok(Ok(code))) => return ExitCode::from(code),
         Ok(Ok(Err(error))) => eprintln!("error: {error}"),
@@ -109,7 +110,7 @@ pub fn main() -> ExitCode {
     ExitCode::from(1)
 }
 
-fn run(command: Command) -> Result<u8, Box<dyn std::error::Error>> {
+fn run(command: Command, freed: FreedMemory) -> Result<u8, Box<dyn std::error::Error>> {
     match command {
         Command::Driver { launch_fd, .. } => {
             // Descriptors are taken over before anything else opens one.
@@ -135,6 +136,7 @@ fn run(command: Command) -> Result<u8, Box<dyn std::error::Error>> {
             let launch: ExecutorLaunch = launch::document(launch_fd)?;
             log_to_stderr("info");
             let threads = launch.cores.max(1) as usize;
+            freed.manage(launch.memory_mib);
             let (front_ends, shelf) = spark::for_executor(&launch);
             runtime(threads)?.block_on(executor::run(launch, ready, front_ends, shelf))?;
             Ok(0)

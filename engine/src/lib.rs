@@ -2,6 +2,7 @@
 //! executors.
 
 pub mod cli;
+pub mod freed;
 pub mod sample_data;
 pub mod spark;
 

@@ -1,0 +1,51 @@
+//! When an executor gives freed memory back to the system. The allocator would do so every second, and the kernel then spends a tenth of all
+//! queries' time on clearing the same pages again.
+
+use rustix::time::{ClockId, clock_gettime};
+use std::time::Duration;
+
+const LOOK: Duration = Duration::from_secs(1);
+/// An executor keeps what it has freed while it holds no more than one part in so many of its memory,
+const KEPT_DIVISOR: u64 = 3;
+/// and has worked within so many looks.
+const IDLE_LOOKS: u32 = 20;
+/// Less processor time between two looks is no work.
+const WORK_MIN: Duration = Duration::from_millis(20);
+
+/// What the program's allocator can be told.
+#[derive(Clone, Copy)]
+pub struct FreedMemory {
+    pub keep: fn(),
+    pub give_back: fn(),
+}
+
+impl FreedMemory {
+    /// For as long as the process lives. Where its size cannot be seen, the allocator decides.
+    pub fn manage(self, memory_mib: u64) {
+        if resident_mib().is_none() {
+            return;
+        }
+        let watch = move || {
+            (self.keep)();
+            let (mut worked, mut idle) = (Duration::ZERO, 0u32);
+            loop {
+                std::thread::sleep(LOOK);
+                let now = clock_gettime(ClockId::ProcessCPUTime).try_into().unwrap_or(worked);
+                idle = if now.saturating_sub(worked) < WORK_MIN { idle.saturating_add(1) } else { 0 };
+                worked = now;
+                if idle == IDLE_LOOKS || resident_mib().is_none_or(|mib| mib > memory_mib / KEPT_DIVISOR) {
+                    (self.give_back)();
+                }
+            }
+        };
+        if let Err(error) = std::thread::Builder::new().name("freed".to_owned()).spawn(watch) {
+            tracing::warn!("freed memory is left to the allocator: {error}");
+        }
+    }
+}
+
+fn resident_mib() -> Option<u64> {
+    let status = std::fs::read_to_string("/proc/self/status").ok()?;
+    let kib: u64 = status.split_once("VmRSS:")?.1.split_whitespace().next()?.parse().ok()?;
+    Some(kib >> 10)
+}
