@@ -1,6 +1,7 @@
 //! A column chunk, window after window. A window is loaded once, as a slot for each row; filters and arrays then take what they need.
 
 use super::Selection;
+use super::hybrid::SLACK;
 use super::page::{DataPage, Pages};
 use super::values::{self, Kind, NULL, Part, Values};
 use arrow::array::ArrayRef;
@@ -24,7 +25,7 @@ pub struct Column {
     slots: Vec<u32>,
     pieces: Vec<Piece>,
     has_nulls: bool,
-    levels: Vec<u32>,
+    dense: Vec<u32>,
 }
 
 /// Rows of the window that are of one page.
@@ -66,7 +67,7 @@ impl Column {
             slots: Vec::new(),
             pieces: Vec::new(),
             has_nulls: false,
-            levels: Vec::new(),
+            dense: Vec::new(),
         })
     }
 
@@ -77,7 +78,7 @@ impl Column {
         if self.window == window {
             return Ok(());
         }
-        self.slots.resize(window.len(), NULL);
+        self.slots.resize(window.len() + SLACK, NULL);
         self.pieces.clear();
         self.has_nulls = false;
         while self.position < window.end {
@@ -104,15 +105,16 @@ impl Column {
                 none => none.insert(self.pages.open()?),
             };
             while self.position < window.start {
-                let count = (window.start - self.position).min(self.slots.len());
-                page.skip(&mut self.slots[..count], &mut self.levels)?;
+                let count = (window.start - self.position).min(window.len());
+                page.read(&mut self.slots, count, &mut self.dense)?;
                 self.position += count;
             }
-            self.has_nulls |= page.read(&mut self.slots[rows.clone()], &mut self.levels)?;
+            self.has_nulls |= page.read(&mut self.slots[rows.start..], rows.len(), &mut self.dense)?;
             self.position += rows.len();
             self.pieces.push(Piece { rows, values: page.values().cloned() });
             self.page.take_if(|page| page.left == 0);
         }
+        self.slots.truncate(window.len());
         self.window = window;
         Ok(())
     }

@@ -1,104 +1,172 @@
-//! Parquet's mixture of repeated and bit-packed numbers, in which it writes dictionary codes and which values are NULL.
+//! Parquet's mixture of repeated and bit-packed numbers, in which it writes dictionary codes and which values are NULL. Runs are often
+//! a dozen numbers short, so they are written in whole blocks, beyond their ends.
 
 use super::corrupt;
+use arrow::buffer::BooleanBuffer;
 use bytes::Bytes;
-use parquet::errors::Result;
+use parquet::errors::{ParquetError, Result};
+use std::hint::select_unpredictable;
+
+/// So many numbers behind those that were asked for may be overwritten.
+pub const SLACK: usize = 32;
 
 pub struct Hybrid {
     data: Bytes,
-    /// Where the next run's header is.
-    header: usize,
     width: usize,
     run: Run,
-    /// Numbers that the run still has.
-    left: usize,
+    /// Unpacked with those before them, and not yet asked for.
+    spare: Vec<u32>,
 }
 
-enum Run {
-    Repeated(u32),
-    /// Where its bytes begin, and how many of its numbers have been passed.
-    Packed {
-        start: usize,
-        passed: usize,
-    },
+#[derive(Clone, Copy)]
+struct Run {
+    /// `None` for packed numbers.
+    value: Option<u32>,
+    /// Numbers that it still has.
+    left: usize,
+    /// Where its next packed number is, or else the next run.
+    at: usize,
+}
+
+impl Run {
+    #[inline]
+    fn at(data: &[u8], at: usize, width: usize) -> Option<Self> {
+        let (header, length) = varint(data.get(at..)?)?;
+        let (at, count) = (at + length, header as usize >> 1);
+        if header & 1 == 0 {
+            let bytes = data.get(at..at + width.div_ceil(8))?;
+            let value = bytes.iter().rev().fold(0, |value, byte| (value << 8) | u32::from(*byte));
+            return Some(Self { value: Some(value), left: count, at: at + bytes.len() });
+        }
+        // Writers may leave out the padding of the last run.
+        let there = data.len() - at;
+        Some(Self {
+            value: None,
+            left: if count * width <= there { count * 8 } else { there * 8 / width },
+            at,
+        })
+    }
+}
+
+fn too_few() -> ParquetError {
+    corrupt("a page has fewer values than it says")
 }
 
 impl Hybrid {
-    pub fn new(data: Bytes, width: u8) -> Result<Self> {
-        if width > 32 {
-            return Err(corrupt("codes of more than 32 bits"));
-        }
-        Ok(Self { data, header: 0, width: width.into(), run: Run::Repeated(0), left: 0 })
+    pub fn new(data: Bytes, width: u8) -> Self {
+        Self { data, width: width.into(), run: Run { value: None, left: 0, at: 0 }, spare: Vec::new() }
     }
 
     /// One bit after the other, without a header.
     pub fn bits(data: Bytes) -> Self {
-        let run = Run::Packed { start: 0, passed: 0 };
-        Self { header: data.len(), left: data.len() * 8, data, width: 1, run }
+        Self { run: Run { value: None, left: data.len() * 8, at: 0 }, ..Self::new(data, 1) }
     }
 
-    pub fn read(&mut self, mut out: &mut [u32]) -> Result<()> {
-        while !out.is_empty() {
-            let count = self.available()?.min(out.len());
-            let (now, later) = out.split_at_mut(count);
-            match self.run {
-                Run::Repeated(value) => now.fill(value),
-                Run::Packed { start, passed } => unpack(self.width, &self.data[start..], passed, now),
+    /// `out` has room for `count` numbers and [`SLACK`].
+    pub fn read(&mut self, out: &mut [u32], count: usize) -> Result<()> {
+        let spare = self.spare.len();
+        out[..spare].copy_from_slice(&self.spare);
+        macro_rules! by_width {
+            ($($bits:literal)*) => {
+                match self.width {
+                    $($bits => self.runs::<$bits>(out, spare, count).ok_or_else(too_few)?,)*
+                    _ => return Err(corrupt("codes of more than 32 bits")),
+                }
+            };
+        }
+        let end = by_width!(0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30 31 32);
+        self.spare.clear();
+        self.spare.extend_from_slice(&out[count..end]);
+        Ok(())
+    }
+
+    /// Says how many numbers there are then: up to seven more than `count`.
+    fn runs<const WIDTH: usize>(&mut self, out: &mut [u32], mut done: usize, count: usize) -> Option<usize> {
+        let (data, mut run) = (&self.data[..], self.run);
+        while done < count {
+            if run.left == 0 {
+                run = Run::at(data, run.at, WIDTH)?;
             }
-            self.pass(count);
-            out = later;
+            let mut taken = run.left.min(count - done);
+            if let Some(value) = run.value {
+                let (first, rest) = out[done..].as_chunks_mut::<SLACK>().0.split_first_mut()?;
+                *first = [value; SLACK];
+                rest.iter_mut()
+                    .take(taken.saturating_sub(1) / SLACK)
+                    .for_each(|block| *block = [value; SLACK]);
+            } else {
+                let groups = taken.div_ceil(8);
+                unpack::<WIDTH>(data.get(run.at..)?, out[done..].as_chunks_mut().0.get_mut(..groups)?);
+                (run.at, taken) = (run.at + groups * WIDTH, run.left.min(groups * 8));
+            }
+            (run.left, done) = (run.left - taken, done + taken);
         }
-        Ok(())
+        self.run = run;
+        Some(done)
     }
+}
 
-    pub fn skip(&mut self, mut count: usize) -> Result<()> {
-        while count > 0 {
-            let now = self.available()?.min(count);
-            self.pass(now);
-            count -= now;
-        }
-        Ok(())
+/// Eight numbers fill whole bytes, so all shifts are constants.
+#[inline]
+fn unpack<const WIDTH: usize>(data: &[u8], groups: &mut [[u32; 8]]) {
+    let eight = |bytes: &[u8; 40]| {
+        std::array::from_fn(|at| {
+            let word = bytes[at * WIDTH / 8..].first_chunk().map_or(0, |word| u64::from_le_bytes(*word));
+            ((word >> (at * WIDTH % 8)) & ((1 << WIDTH) - 1)) as u32
+        })
+    };
+    let (mut rest, mut padded) = (data, [0; 40]);
+    for group in groups {
+        let (bytes, next) = match rest.first_chunk() {
+            Some(bytes) => (bytes, &rest[WIDTH..]),
+            None => {
+                padded[..rest.len()].copy_from_slice(rest);
+                (&padded, rest.get(WIDTH..).unwrap_or_default())
+            }
+        };
+        (*group, rest) = (eight(bytes), next);
     }
+}
 
-    /// Skips so many numbers if one run says that all are `value`.
-    pub fn skip_repeated(&mut self, value: u32, count: usize) -> Result<bool> {
-        let all = self.available()? >= count && matches!(self.run, Run::Repeated(other) if other == value);
-        if all {
-            self.pass(count);
-        }
-        Ok(all)
+/// From the levels of a flat column: a set bit for each row without a value. `None` where there is none.
+pub fn nulls(levels: &[u8], rows: usize) -> Result<Option<BooleanBuffer>> {
+    if rows == 0 || Run::at(levels, 0, 1).is_some_and(|run| run.value == Some(1) && run.left >= rows) {
+        return Ok(None);
     }
-
-    fn pass(&mut self, count: usize) {
-        self.left -= count;
-        if let Run::Packed { passed, .. } = &mut self.run {
-            *passed += count;
+    let (mut words, mut at, mut row) = (vec![0u64; rows / 64 + 2], 0, 0);
+    let mut set = |row: usize, bits: u64| {
+        let both = u128::from(bits) << (row % 64);
+        words[row / 64] |= both as u64;
+        words[row / 64 + 1] |= (both >> 64) as u64;
+    };
+    while row < rows {
+        // A few packed bytes and a few values take turns where NULLs are scattered: both go the same way.
+        if let Some(word) =
+            levels.get(at..).and_then(<[u8]>::first_chunk).map(|word| u64::from_le_bytes(*word))
+            && (word & 0xf1 == 1) | (word & 0xff81 == 0x100)
+        {
+            let (count, is_packed) = (word as usize >> 1 & 0x3f, word & 1 == 1);
+            let packed = select_unpredictable(is_packed, count * 8, 0);
+            set(row, !word >> 8 & !(u64::MAX << packed));
+            (at, row) = (at + 1 + select_unpredictable(is_packed, count, 1), row + count.max(packed));
+            continue;
         }
-    }
-
-    #[inline]
-    fn available(&mut self) -> Result<usize> {
-        while self.left == 0 {
-            self.next_run().ok_or_else(|| corrupt("a page has fewer values than it says"))?;
+        let run = Run::at(levels, at, 1).ok_or_else(too_few)?;
+        let count = run.left.min(rows - row);
+        match run.value {
+            Some(1) => {}
+            Some(0) => (0..count)
+                .step_by(64)
+                .for_each(|first| set(row + first, u64::MAX >> (64 - (count - first).min(64)))),
+            Some(_) => return Err(corrupt("a flat column has levels of a nested one")),
+            None => levels[run.at..][..count.div_ceil(8)]
+                .iter()
+                .zip((row..).step_by(8))
+                .for_each(|(byte, row)| set(row, (!byte).into())),
         }
-        Ok(self.left)
+        (at, row) = (run.at + if run.value.is_none() { run.left / 8 } else { 0 }, row + count);
     }
-
-    fn next_run(&mut self) -> Option<()> {
-        let (header, length) = varint(self.data.get(self.header..)?)?;
-        let (start, count) = (self.header + length, header as usize >> 1);
-        if header & 1 == 1 {
-            // Writers may leave out the padding of the last run.
-            let bytes = (count * self.width).min(self.data.len() - start);
-            self.left = if bytes == count * self.width { count * 8 } else { bytes * 8 / self.width };
-            (self.run, self.header) = (Run::Packed { start, passed: 0 }, start + bytes);
-        } else {
-            let bytes = self.data.get(start..start + self.width.div_ceil(8))?;
-            let value = bytes.iter().rev().fold(0, |value, byte| (value << 8) | u32::from(*byte));
-            (self.run, self.left, self.header) = (Run::Repeated(value), count, start + bytes.len());
-        }
-        Some(())
-    }
+    Ok(Some(BooleanBuffer::new(words.into_iter().map(u64::to_le).collect(), 0, rows)))
 }
 
 /// A number of seven bits a byte, and its length.
@@ -112,46 +180,4 @@ pub fn varint(bytes: &[u8]) -> Option<(u32, usize)> {
         }
     }
     None
-}
-
-fn unpack(width: usize, data: &[u8], first: usize, out: &mut [u32]) {
-    let (head, rest) = out.split_at_mut((first.next_multiple_of(8) - first).min(out.len()));
-    let aligned = first + head.len();
-    one_by_one(width, data, first, head);
-    let groups = data.get(aligned / 8 * width..).unwrap_or_default();
-    macro_rules! by_width {
-        ($($bits:literal)*) => {
-            match width {
-                $($bits => in_eights::<$bits>(groups, rest),)*
-                _ => 0,
-            }
-        };
-    }
-    let done = by_width!(0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20);
-    one_by_one(width, data, aligned + done, &mut rest[done..]);
-}
-
-/// Eight numbers fill whole bytes, so all shifts are constants. Says how many numbers it has written.
-fn in_eights<const WIDTH: usize>(mut data: &[u8], out: &mut [u32]) -> usize {
-    let mut done = 0;
-    for eight in out.as_chunks_mut::<8>().0 {
-        let Some(bytes) = data.get(..WIDTH + 8) else { break };
-        for (at, number) in eight.iter_mut().enumerate() {
-            let word = bytes[at * WIDTH / 8..].first_chunk().map_or(0, |word| u32::from_le_bytes(*word));
-            *number = (word >> (at * WIDTH % 8)) & ((1 << WIDTH) - 1);
-        }
-        (data, done) = (&data[WIDTH..], done + 8);
-    }
-    done
-}
-
-fn one_by_one(width: usize, data: &[u8], first: usize, out: &mut [u32]) {
-    for (at, number) in (first..).zip(out) {
-        let bytes = data.get(at * width / 8..).unwrap_or_default();
-        let word = match bytes.first_chunk() {
-            Some(word) => u64::from_le_bytes(*word),
-            None => bytes.iter().rev().fold(0, |word, byte| (word << 8) | u64::from(*byte)),
-        };
-        *number = ((word >> (at * width % 8)) & ((1 << width) - 1)) as u32;
-    }
 }

@@ -1,8 +1,9 @@
 //! A chunk's pages. Each tells, row after row, where its values are; none is converted here.
 
-use super::hybrid::Hybrid;
+use super::hybrid::{self, Hybrid, SLACK};
 use super::values::{Kind, NULL, Values, length_at};
 use super::{corrupt, snappy};
+use arrow::buffer::BooleanBuffer;
 use bytes::{Buf, Bytes};
 use parquet::basic::{Compression, Encoding};
 use parquet::column::page::{Page, PageReader};
@@ -137,18 +138,18 @@ impl Pages {
         let cursor = match (encoding, self.kind) {
             (Encoding::PLAIN, Kind::Boolean) => Cursor::Codes(Hybrid::bits(bytes)),
             (Encoding::RLE, Kind::Boolean) if bytes.is_empty() => Cursor::Codes(Hybrid::bits(bytes)),
-            (Encoding::RLE, Kind::Boolean) => Cursor::Codes(Hybrid::new(counted(&mut bytes)?, 1)?),
+            (Encoding::RLE, Kind::Boolean) => Cursor::Codes(Hybrid::new(counted(&mut bytes)?, 1)),
             (Encoding::PLAIN, kind) => Cursor::Plain { values: Values::plain(bytes, kind), next: 0 },
             (Encoding::RLE_DICTIONARY | Encoding::PLAIN_DICTIONARY, _) => {
                 // A page of nothing but NULLs may be empty.
                 let width = bytes.try_get_u8().unwrap_or(0);
-                Cursor::Codes(Hybrid::new(bytes, width)?)
+                Cursor::Codes(Hybrid::new(bytes, width))
             }
             (other, _) => return Err(unlisted(other)),
         };
         Ok(DataPage {
             left: rows as usize,
-            levels: levels.map(|levels| Hybrid::new(levels, 1)).transpose()?,
+            nulls: levels.map(|levels| hybrid::nulls(&levels, rows as usize)).transpose()?.flatten(),
             cursor,
             codes: self.dictionary.as_ref().map_or(0, Values::len),
             kind: self.kind,
@@ -179,7 +180,8 @@ enum Cursor {
 pub struct DataPage {
     /// Rows that have not been passed.
     pub left: usize,
-    levels: Option<Hybrid>,
+    /// Of all its rows.
+    nulls: Option<BooleanBuffer>,
     cursor: Cursor,
     /// The size of the dictionary.
     codes: usize,
@@ -195,54 +197,40 @@ impl DataPage {
         }
     }
 
-    /// Writes the slots of the next rows, and says whether one is [`NULL`]. `levels` is room to work in.
-    pub fn read(&mut self, slots: &mut [u32], levels: &mut Vec<u32>) -> Result<bool> {
-        let present = self.present(slots.len(), levels)?;
-        self.read_present(&mut slots[..present])?;
-        if present == slots.len() {
-            return Ok(false);
+    /// Writes the slots of the next rows, and says whether one is [`NULL`]. `slots` has [`SLACK`] behind them; `dense` is room to work in.
+    pub fn read(&mut self, slots: &mut [u32], rows: usize, dense: &mut Vec<u32>) -> Result<bool> {
+        let nulls = self.nulls.as_ref().map(|all| all.slice(all.len() - self.left, rows));
+        self.left -= rows;
+        let missing = nulls.as_ref().map_or(0, BooleanBuffer::count_set_bits);
+        let Some(nulls) = nulls.filter(|_| missing > 0) else {
+            return self.read_present(slots, rows).map(|()| false);
+        };
+        dense.resize(dense.len().max(rows + SLACK), 0);
+        self.read_present(dense, rows - missing)?;
+        if missing > rows / 6 {
+            slots[..rows].fill(NULL);
+            (!&nulls).set_indices().zip(&*dense).for_each(|(row, slot)| slots[row] = *slot);
+            return Ok(true);
         }
-        // From the end, so that no value is overwritten before it has moved.
-        let mut from = present;
-        for (row, level) in levels[..slots.len()].iter().enumerate().rev() {
-            from = from.wrapping_sub(*level as usize);
-            slots[row] = slots[from] | level.wrapping_sub(1);
+        // What lies between two NULLs is copied in whole blocks; the next copy corrects what was too much.
+        let mut row = 0;
+        for (before, null) in nulls.set_indices().chain([rows]).enumerate() {
+            while row < null {
+                slots[row..][..SLACK].copy_from_slice(&dense[row - before..][..SLACK]);
+                row += SLACK;
+            }
+            (slots[null], row) = (NULL, null + 1);
         }
-        const { assert!(NULL == 0u32.wrapping_sub(1)) };
         Ok(true)
     }
 
-    /// Passes as many rows as `room` has.
-    pub fn skip(&mut self, room: &mut [u32], levels: &mut Vec<u32>) -> Result<()> {
-        let present = self.present(room.len(), levels)?;
+    fn read_present(&mut self, room: &mut [u32], count: usize) -> Result<()> {
+        if let Cursor::Codes(codes) = &mut self.cursor {
+            codes.read(room, count)?;
+        }
+        let slots = &mut room[..count];
         match &mut self.cursor {
-            Cursor::Codes(codes) => codes.skip(present),
-            Cursor::Plain { .. } => self.read_present(&mut room[..present]),
-        }
-    }
-
-    /// How many of the next rows have a value. Unless all have, `levels` gets 1 for those that have and 0 for the others.
-    fn present(&mut self, rows: usize, levels: &mut Vec<u32>) -> Result<usize> {
-        self.left -= rows;
-        let Some(defined) = &mut self.levels else { return Ok(rows) };
-        if defined.skip_repeated(1, rows)? {
-            return Ok(rows);
-        }
-        levels.resize(rows.max(levels.len()), 0);
-        defined.read(&mut levels[..rows])?;
-        match levels[..rows]
-            .iter()
-            .fold((0u32, 0), |(sum, bits), level| (sum.wrapping_add(*level), bits | level))
-        {
-            (present, 0 | 1) => Ok(present as usize),
-            _ => Err(corrupt("a flat column has levels of a nested one")),
-        }
-    }
-
-    fn read_present(&mut self, slots: &mut [u32]) -> Result<()> {
-        match &mut self.cursor {
-            Cursor::Codes(codes) => {
-                codes.read(slots)?;
+            Cursor::Codes(_) => {
                 let end = u32::try_from(self.codes).unwrap_or(NULL);
                 if slots.iter().fold(false, |beyond, code| beyond | (*code >= end)) {
                     return Err(corrupt("a code is not in the dictionary"));
