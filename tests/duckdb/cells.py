@@ -1,6 +1,7 @@
 """Values of DuckDB as text."""
 
 from datetime import datetime
+from decimal import Decimal
 
 
 def text(value: object) -> str | None:
@@ -12,5 +13,7 @@ def text(value: object) -> str | None:
             return str(value).lower()
         case datetime():
             return value.replace(tzinfo=None).isoformat()
+        case Decimal():
+            return f"{value:f}"
         case _:
             return str(value)

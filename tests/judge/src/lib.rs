@@ -7,6 +7,7 @@ mod aggregates;
 pub mod choices;
 mod expressions;
 mod joins;
+pub mod keyed;
 mod predicates;
 mod queries;
 mod relation;

@@ -1,6 +1,7 @@
 //! Queries of every shape, and the statement around them.
 
 use crate::choices::Choices;
+use crate::keyed;
 use crate::relation::{Generator, Named, Query};
 use crate::sql::{Sql, sql};
 use crate::tables::Table;
@@ -10,16 +11,25 @@ use crate::writes::Write;
 /// A query whose rows, as a set, have one right answer.
 #[derive(Debug, Clone)]
 pub struct Statement {
-    with: Sql,
-    query: Sql,
+    /// Statements that come first, for Firesteel alone.
+    pub(crate) settings: String,
+    pub(crate) with: Sql,
+    pub(crate) query: Sql,
     pub columns: Vec<Type>,
+    /// Whether an overflow is part of the right answer: no plan can leave out the rows that have one.
+    pub must_fail_alike: bool,
     /// By all columns, if the order counts.
-    order: Option<String>,
+    pub(crate) order: Option<String>,
     /// Whether the rows go through files first. DuckDB, which is asked what is right, does without.
-    write: Option<Write>,
+    pub(crate) write: Option<Write>,
 }
 
 impl Statement {
+    pub(crate) fn of(query: Sql, columns: Vec<Type>) -> Self {
+        let (settings, with) = (String::new(), "".into());
+        Self { settings, with, query, columns, must_fail_alike: false, order: None, write: None }
+    }
+
     /// Its text; what it writes lies below `place`.
     pub fn text(&self, place: &str) -> Sql {
         let without_empty = self.write.as_ref().is_some_and(Write::loses_empty_texts);
@@ -36,7 +46,12 @@ impl Statement {
                 write.statements(&query, &self.columns, place) + &whole("", "written")
             }
         };
-        Sql::differing(firesteel, direct(&self.with.duckdb, &self.query.duckdb))
+        Sql::differing(self.settings.clone() + &firesteel, direct(&self.with.duckdb, &self.query.duckdb))
+    }
+
+    /// The statement whose result is this one's plan, and which writes nothing.
+    pub fn explained(&self) -> Self {
+        Self { settings: self.settings.clone() + "EXPLAIN ", write: None, ..self.clone() }
     }
 
     pub fn is_ordered(&self) -> bool {
@@ -46,14 +61,15 @@ impl Statement {
 
 /// A statement over these tables.
 pub fn statement(choices: Choices, tables: &[Table]) -> (Statement, Choices) {
+    if tables.iter().any(|table| table.layout.is_some()) {
+        return keyed::statement(choices, tables);
+    }
     let mut generator = Generator::new(choices, tables);
     if generator.copies > 1 {
         // Nested queries may have columns of few values, and joins by them millions of rows.
         let query = generator.query(0, None);
         let query = generator.digest(&query);
-        let statement =
-            Statement { with: "".into(), query: query.sql, columns: query.columns, order: None, write: None };
-        return (statement, generator.choices);
+        return (Statement::of(query.sql, query.columns), generator.choices);
     }
     while generator.named.len() < 2 && generator.choices.chance(15) {
         let begin = generator.choices.begin();
@@ -63,14 +79,14 @@ pub fn statement(choices: Choices, tables: &[Table]) -> (Statement, Choices) {
         generator.choices.end(begin);
     }
     let query = generator.query(2, None);
-    let order = generator.choices.chance(40).then(|| generator.order(query.columns.len()));
+    let order = generator.choices.chance(40).then(|| order(&mut generator.choices, query.columns.len()));
     let one = |named: &Named| sql("{} AS ({})", &[named.name.as_str().into(), named.query.sql.clone()]);
     let with = match generator.named.as_slice() {
         [] => "".into(),
         named => sql("WITH {} ", &[Sql::join(&named.iter().map(one).collect::<Vec<_>>(), ", ")]),
     };
     let write = generator.choices.chance(10).then(|| Write::choose(&mut generator.choices, &query.columns));
-    (Statement { with, query: query.sql, columns: query.columns, order, write }, generator.choices)
+    (Statement { with, order, write, ..Statement::of(query.sql, query.columns) }, generator.choices)
 }
 
 impl Generator<'_> {
@@ -85,7 +101,7 @@ impl Generator<'_> {
         };
         // The order is total: rows that are equal in all columns cannot be told apart.
         if self.choices.chance(12) {
-            let order = self.order(query.columns.len());
+            let order = order(&mut self.choices, query.columns.len());
             let limits = [(5, Some(13)), (5, Some(5)), (2, Some(2)), (2, Some(1)), (1, Some(0)), (1, None)];
             let limit = self.choices.weighted(&limits);
             let offset = if self.choices.chance(25) { " OFFSET 2" } else { "" };
@@ -121,13 +137,6 @@ impl Generator<'_> {
             key: None,
             rows: 1,
         }
-    }
-
-    /// ` ORDER BY` all columns, each in a direction of its own.
-    pub fn order(&mut self, columns: usize) -> String {
-        let directions = ["ASC NULLS LAST", "DESC NULLS FIRST", "ASC NULLS FIRST", "DESC NULLS LAST"];
-        let column = |i| format!("{} {}", i + 1, self.choices.pick(&directions));
-        format!(" ORDER BY {}", (0..columns).map(column).collect::<Vec<_>>().join(", "))
     }
 
     /// ` WHERE …`, mostly.
@@ -211,6 +220,13 @@ impl Generator<'_> {
         }
         types
     }
+}
+
+/// ` ORDER BY` all columns, each in a direction of its own.
+pub fn order(choices: &mut Choices, columns: usize) -> String {
+    let directions = ["ASC NULLS LAST", "DESC NULLS FIRST", "ASC NULLS FIRST", "DESC NULLS LAST"];
+    let column = |i| format!("{} {}", i + 1, choices.pick(&directions));
+    format!(" ORDER BY {}", (0..columns).map(column).collect::<Vec<_>>().join(", "))
 }
 
 /// A SELECT list, its columns called `c0`, `c1`, …

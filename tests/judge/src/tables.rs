@@ -1,6 +1,7 @@
 //! Random tables, and the files that hold them.
 
 use crate::choices::Choices;
+use crate::keyed::layout::Layout;
 use crate::types::{TYPES, Type};
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -11,7 +12,7 @@ pub type Row = Vec<Option<String>>;
 #[derive(Debug, Clone, PartialEq)]
 pub struct Table {
     pub name: String,
-    /// The first one is `id`: never NULL, never the same twice.
+    /// The first one is `id`: in a small table never NULL, never the same twice.
     pub columns: Vec<(&'static str, Type)>,
     pub rows: Vec<Row>,
     pub format: Format,
@@ -25,6 +26,8 @@ pub struct Table {
     pub is_sorted: bool,
     /// Every row is there so many times, with other numbers and texts.
     pub copies: u32,
+    /// Of a keyed table.
+    pub layout: Option<Layout>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,6 +43,8 @@ pub enum Source {
     Text(String),
     /// A query of Firesteel's whose result it is.
     Query(String),
+    /// To be stored as the table's layout says.
+    Rows(Vec<Row>),
 }
 
 /// A column's name says its type: tables that are joined have many names in common.
@@ -111,6 +116,7 @@ fn table(choices: &mut Choices, number: usize, rows_max: u32, copies: u32) -> Ta
         is_partitioned,
         is_sorted,
         copies,
+        layout: None,
     }
 }
 
@@ -142,6 +148,7 @@ impl Table {
             let (rows, after) = rest.split_at((*count).min(rest.len()));
             rest = after;
             let (extension, source) = match self.format {
+                Format::Parquet if self.layout.is_some() => ("parquet", Source::Rows(rows.to_vec())),
                 Format::Parquet => ("parquet", Source::Query(self.selection(rows))),
                 Format::Csv => ("csv", Source::Text(self.csv(rows))),
                 Format::Json => ("json", Source::Text(self.json(rows))),
@@ -237,8 +244,14 @@ impl Table {
         self.columns.iter().map(column).collect::<Vec<_>>().join(", ")
     }
 
-    /// DuckDB's statements that make the same table, of the values and not of the files.
-    pub fn duckdb(&self) -> Vec<String> {
+    /// DuckDB's statements that make the same table: a small one of its values, a keyed one of the files below `directory`.
+    pub fn duckdb(&self, directory: &str) -> Vec<String> {
+        if self.layout.is_some() {
+            return vec![format!(
+                "CREATE OR REPLACE TABLE {0} AS FROM '{directory}/{0}/*.parquet'",
+                self.name
+            )];
+        }
         let mut statements = vec![format!("CREATE OR REPLACE TABLE {} ({})", self.name, self.declaration())];
         if !self.rows.is_empty() {
             statements.push(format!("INSERT INTO {} {}", self.name, self.selection(&self.rows)));
@@ -261,7 +274,7 @@ mod tests {
                 if table.format == Format::Csv {
                     let texts = table.files().into_iter().map(|(_, source)| match source {
                         Source::Text(text) => text.lines().count() - 1,
-                        Source::Query(query) => panic!("{query}"),
+                        other => panic!("{other:?}"),
                     });
                     assert_eq!(texts.sum::<usize>(), table.rows.len());
                 }

@@ -40,6 +40,14 @@ impl Verdict {
 
 pub fn verdict(question: &Question<'_>, tested: &Outcome, right: &Outcome) -> Verdict {
     match (tested, right) {
+        (Ok(_), Err(error)) if question.statement.must_fail_alike && is_overflow(error) => {
+            Verdict::Different(Difference { kind: Kind::Rows, text: format!("rows instead of {error}") })
+        }
+        (Err(tested), Err(right))
+            if question.statement.must_fail_alike && is_overflow(tested) && is_overflow(right) =>
+        {
+            Verdict::Same(1)
+        }
         (_, Err(error)) => Verdict::Nothing(essence(error)),
         (Err(error), Ok(_)) if is_refusal(error) => Verdict::Nothing(essence(error)),
         (Err(error), Ok(_)) => {
@@ -56,6 +64,11 @@ pub fn verdict(question: &Question<'_>, tested: &Outcome, right: &Outcome) -> Ve
             }
         }
     }
+}
+
+/// Of a decimal's 128 bits. DuckDB's errors read otherwise, and come at 38 digits already.
+pub fn is_overflow(error: &str) -> bool {
+    error.contains("Arithmetic overflow")
 }
 
 /// Says that something cannot be done, not that something has gone wrong. A hint alone says neither.
@@ -76,12 +89,13 @@ pub fn essence(error: &str) -> String {
     words.take(12).collect::<Vec<_>>().join(" ")
 }
 
-/// Values as both engines would write them: decimals without zeros at the end, floats with their shortest digits.
+/// Values as both engines would write them: decimals without zeros at the end, floats with their shortest digits. Quotes keep
+/// long numbers from being compared as floats are, by their first digits.
 fn plain(table: &Table, types: &[Type]) -> Table {
     let cell = |(cell, kind): (&String, &Type)| match kind {
-        Type::Decimal => csv::without_last_zeros(cell).to_owned(),
+        Type::Decimal => format!("'{}'", csv::without_last_zeros(cell)),
         Type::Double => cell.parse::<f64>().map_or_else(|_| cell.clone(), |number| format!("{number:?}")),
-        _ => cell.clone(),
+        _ => format!("'{cell}'"),
     };
     let row = |row: &Vec<String>| row.iter().zip(types).map(cell).collect();
     Table { header: table.header.clone(), rows: table.rows.iter().map(row).collect() }
@@ -114,5 +128,8 @@ mod tests {
             plain(&table(["1.5", "2.0", "1.5"]), &types)
         );
         assert_ne!(plain(&table(["10", "", ""]), &types), plain(&table(["1", "", ""]), &types));
+        let [a, b] = ["1234567890123456789.01", "1234567890123456789.02"]
+            .map(|long| plain(&table([long, "", ""]), &types));
+        assert!(csv::difference(&a, &b).is_some());
     }
 }

@@ -54,7 +54,7 @@ impl Engine for DuckDb {
     fn answer(&mut self, questions: &[Question<'_>]) -> Vec<Outcome> {
         let mut outcomes = Vec::new();
         for same in questions.chunk_by(|a, b| std::ptr::eq(a.world, b.world)) {
-            let tables: Vec<String> = same[0].world.tables.iter().flat_map(|table| table.duckdb()).collect();
+            let tables = same[0].world.duckdb();
             let queries: Vec<String> =
                 same.iter().map(|question| question.statement.text(PLACE).duckdb).collect();
             let answers = self.ask(&tables, &queries);

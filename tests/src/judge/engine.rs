@@ -1,9 +1,11 @@
 //! Who answers: one process, or a cluster in one of its modes.
 
 use super::kills::run_amid_kills;
+use super::rules;
 use super::world::World;
 use crate::cluster::{Cluster, Run, binary};
 use crate::statements::{Outcome, run_all};
+use firesteel_common::settings::{Rule, Rules};
 use firesteel_judge::Statement;
 use firesteel_judge::choices::Choices;
 use std::cell::RefCell;
@@ -16,6 +18,8 @@ use std::process::Command;
 pub struct Question<'a> {
     pub world: &'a World,
     pub statement: &'a Statement,
+    /// For whoever is tested.
+    pub rules_off: Rules,
 }
 
 pub trait Engine {
@@ -24,11 +28,19 @@ pub trait Engine {
     fn command(&self) -> String;
     /// An outcome for each question.
     fn answer(&mut self, questions: &[Question<'_>]) -> Vec<Outcome>;
+    /// Those that are off when it answers.
+    fn rules_off(&self, question: &Question<'_>) -> Rules {
+        question.rules_off
+    }
 }
 
-/// DataFusion in one process: what a cluster has to agree with.
+/// DataFusion in one process.
 #[derive(Debug)]
-pub struct OneProcess;
+pub enum OneProcess {
+    /// With all rules off: what the others have to agree with.
+    Reference,
+    WithRules,
+}
 
 impl OneProcess {
     pub fn run(script: &Path) -> Run {
@@ -39,7 +51,10 @@ impl OneProcess {
 
 impl Engine for OneProcess {
     fn name(&self) -> String {
-        "one process".to_owned()
+        match self {
+            Self::Reference => "reference".to_owned(),
+            Self::WithRules => "one process".to_owned(),
+        }
     }
 
     fn command(&self) -> String {
@@ -47,7 +62,14 @@ impl Engine for OneProcess {
     }
 
     fn answer(&mut self, questions: &[Question<'_>]) -> Vec<Outcome> {
-        ask(questions, Self::run)
+        ask(questions, |question| self.rules_off(question), Self::run)
+    }
+
+    fn rules_off(&self, question: &Question<'_>) -> Rules {
+        match self {
+            Self::Reference => Rule::ALL.iter().copied().collect(),
+            Self::WithRules => question.rules_off,
+        }
     }
 }
 
@@ -96,26 +118,33 @@ impl Engine for Distributed<'_> {
 
     fn answer(&mut self, questions: &[Question<'_>]) -> Vec<Outcome> {
         let (cluster, flags, kills) = (self.cluster, &self.flags, &mut self.kills);
-        ask(questions, |script| {
-            let flags = ["-q", "-o", "csv"].into_iter().chain(flags.iter().map(String::as_str));
-            let mut command = cluster.borrow().submit(flags.map(OsStr::new).chain([script.as_os_str()]));
-            match kills.as_mut() {
-                Some(kills) => run_amid_kills(&mut cluster.borrow_mut(), &mut command, kills),
-                None => Run::of(command.output().expect("submit runs")),
-            }
-        })
+        ask(
+            questions,
+            |question| question.rules_off,
+            |script| {
+                let flags = ["-q", "-o", "csv"].into_iter().chain(flags.iter().map(String::as_str));
+                let mut command = cluster.borrow().submit(flags.map(OsStr::new).chain([script.as_os_str()]));
+                match kills.as_mut() {
+                    Some(kills) => run_amid_kills(&mut cluster.borrow_mut(), &mut command, kills),
+                    None => Run::of(command.output().expect("submit runs")),
+                }
+            },
+        )
     }
 }
 
 /// All questions as one script, as long as none fails.
-fn ask(questions: &[Question<'_>], run: impl FnMut(&Path) -> Run) -> Vec<Outcome> {
+fn ask(
+    questions: &[Question<'_>],
+    rules_off: impl Fn(&Question<'_>) -> Rules,
+    run: impl FnMut(&Path) -> Run,
+) -> Vec<Outcome> {
     let dir = tempfile::tempdir().expect("temporary directory");
     let Some(first) = questions.first() else { return Vec::new() };
     let place = |index| dir.path().join(format!("written-{index}")).display().to_string();
-    let texts = questions
-        .iter()
-        .enumerate()
-        .map(|(index, question)| question.statement.text(&place(index)).firesteel);
+    let texts = questions.iter().enumerate().map(|(index, question)| {
+        rules::set(rules_off(question)) + &question.statement.text(&place(index)).firesteel
+    });
     if questions.iter().all(|question| std::ptr::eq(question.world, first.world)) {
         return run_all(dir.path(), &first.world.declarations(), &texts.collect::<Vec<_>>(), run);
     }

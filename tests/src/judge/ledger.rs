@@ -68,6 +68,9 @@ pub struct Seed {
     pub counts: BTreeMap<String, Count>,
     /// The kinds of errors that there should not have been.
     pub errors: BTreeSet<String>,
+    /// How many statements' plans each rule has changed.
+    #[serde(default)]
+    pub changed: BTreeMap<String, u64>,
     /// Differences, each as small as it gets, with all that is needed to see it again.
     #[serde(skip)]
     pub findings: Vec<String>,
@@ -111,6 +114,10 @@ impl Ledger {
         self.seeds.values().flat_map(|seed| seed.errors.iter().cloned()).collect()
     }
 
+    pub fn changed_by(&self, rule: &str) -> u64 {
+        self.seeds.values().filter_map(|seed| seed.changed.get(rule)).sum()
+    }
+
     /// Of everybody who was tested.
     pub fn totals(&self) -> BTreeMap<String, Count> {
         let mut totals: BTreeMap<String, Count> = BTreeMap::new();
@@ -135,7 +142,7 @@ mod tests {
                 count.add(&verdict);
             }
             let counts = BTreeMap::from([("staged".to_owned(), count)]);
-            Seed { seed, numbers: 0..3, counts, errors: ["lost".to_owned()].into(), findings: vec![] }
+            Seed { seed, numbers: 0..3, counts, errors: ["lost".to_owned()].into(), ..Seed::default() }
         };
         let mut ledger = Ledger::open(dir.path()).unwrap();
         ledger.add(seed(4)).unwrap();

@@ -6,5 +6,7 @@ pub mod engine;
 mod kills;
 pub mod ledger;
 pub mod reduce;
+pub mod rules;
+mod stored;
 pub mod trial;
 pub mod world;

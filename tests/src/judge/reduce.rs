@@ -2,7 +2,8 @@
 
 use super::compare::{Difference, verdict};
 use super::engine::{Engine, Question};
-use super::world::{self, World};
+use super::world::{self, Tables, World};
+use firesteel_common::settings::{Rule, Rules};
 use firesteel_judge::choices::Choices;
 use firesteel_judge::shrink::simpler;
 use firesteel_judge::tables::{Format, Table};
@@ -20,6 +21,7 @@ pub const PLACE: &str = "written";
 pub struct Case {
     pub choices: Vec<u32>,
     pub statement: Statement,
+    pub rules_off: Rules,
     pub difference: Difference,
 }
 
@@ -28,7 +30,12 @@ pub struct Case {
 pub struct Options {
     /// Statements with one of these texts are left out: what is known to differ hides what is not.
     pub without: Vec<String>,
-    /// How many times larger tables are than usual: for memory to be short there has to be something in it.
+    pub tables: Tables,
+    /// For all statements, instead of others for each.
+    pub rules_off: Option<Rules>,
+    /// Whether `EXPLAIN` is asked which rules change each statement's plan.
+    pub counts_rules: bool,
+    /// How many times larger small tables are than usual: for memory to be short there has to be something in it.
     pub copies: u32,
     /// How long to make a statement smaller, and then its tables.
     pub shrink: Duration,
@@ -79,8 +86,10 @@ impl Pair<'_> {
                 if begin.elapsed() > self.options.shrink {
                     break;
                 }
-                let questions: Vec<Question<'_>> =
-                    candidates.iter().map(|(_, statement)| Question { world, statement }).collect();
+                let questions: Vec<Question<'_>> = candidates
+                    .iter()
+                    .map(|(_, statement)| Question { world, statement, rules_off: case.rules_off })
+                    .collect();
                 let found = self.differences(&questions).into_iter().zip(candidates);
                 let same = found.filter_map(|(difference, candidate)| Some((difference?, candidate)));
                 better = same
@@ -91,9 +100,28 @@ impl Pair<'_> {
                 }
             }
             let Some((difference, (choices, statement))) = better else { break };
-            case = Case { choices: choices.clone(), statement: statement.clone(), difference };
+            case = Case { choices: choices.clone(), statement: statement.clone(), difference, ..case };
         }
         case
+    }
+
+    /// With as many rules off as can be: those that stay on make the difference.
+    pub fn fewer_rules(&mut self, world: &World, case: &mut Case) {
+        let begin = Instant::now();
+        // All at once first: most differences are not the rules'.
+        for more in [Rule::ALL].into_iter().chain(Rule::ALL.chunks(1)) {
+            let is_off = |rule: &Rule| more.contains(rule) || case.rules_off.contains(*rule);
+            let rules_off: Rules = Rule::ALL.iter().copied().filter(is_off).collect();
+            if rules_off == case.rules_off || begin.elapsed() >= self.options.shrink {
+                continue;
+            }
+            let found = self.differences(&[Question { world, statement: &case.statement, rules_off }]);
+            if let Some(difference) =
+                found.into_iter().flatten().find(|found| found.kind == case.difference.kind)
+            {
+                (case.rules_off, case.difference) = (rules_off, difference);
+            }
+        }
     }
 
     /// Tables with fewer rows, in fewer files, about which the engines still differ. They lie in `dir`.
@@ -109,13 +137,14 @@ impl Pair<'_> {
             }
             let worlds: Vec<World> = smaller(&best.tables)
                 .into_iter()
-                .take(AT_ONCE)
                 .enumerate()
                 .map(|(number, tables)| World { tables, dir: tried.path().join(format!("{round}-{number}")) })
                 .collect();
             world::write(&worlds);
-            let questions: Vec<Question<'_>> =
-                worlds.iter().map(|world| Question { world, statement: &case.statement }).collect();
+            let questions: Vec<Question<'_>> = worlds
+                .iter()
+                .map(|world| Question { world, statement: &case.statement, rules_off: case.rules_off })
+                .collect();
             let found = self.differences(&questions);
             let same = |found: &Option<Difference>| {
                 found.as_ref().is_some_and(|difference| difference.kind == case.difference.kind)
@@ -132,10 +161,13 @@ impl Pair<'_> {
     }
 }
 
-/// The tables with one of them made smaller, the boldest first.
+/// The tables with one of them made smaller, the boldest first, as many as are tried at once.
 fn smaller(tables: &[Table]) -> Vec<Vec<Table>> {
     let mut all: Vec<Vec<Table>> = Vec::new();
     let mut add = |index: usize, change: &dyn Fn(&mut Table)| {
+        if all.len() == AT_ONCE {
+            return;
+        }
         let mut changed = tables.to_vec();
         change(&mut changed[index]);
         if changed != tables {

@@ -1,38 +1,41 @@
 //! A seed: its tables, its statements, and what comes of them.
 
-use super::compare::{Difference, Kind, Verdict, essence, verdict};
+use super::compare::{Difference, Kind, Verdict, essence, is_overflow, verdict};
 use super::duckdb::DuckDb;
-use super::engine::{Distributed, Engine, OneProcess, Question};
+use super::engine::{Engine, OneProcess, Question};
 use super::ledger::{Count, Seed};
 use super::reduce::{Case, Options, Pair};
+use super::rules;
 use super::world::World;
 use crate::statements::Outcome;
+use firesteel_common::settings::Rules;
 use firesteel_judge::choices::Choices;
 use firesteel_judge::{Statement, statement};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::ops::Range;
 use std::path::Path;
 
 /// Who answers the same questions.
 pub struct Panel<'c> {
-    pub one_process: OneProcess,
+    pub reference: OneProcess,
     pub others: Vec<Other<'c>>,
     pub options: Options,
 }
 
-/// Who is compared with one process.
+/// Who is compared with the reference.
 pub enum Other<'c> {
-    /// It is right about one process.
+    /// It is right about the reference.
     Right(DuckDb),
-    /// One process is right about it.
-    Tested(Distributed<'c>),
+    /// The reference is right about it.
+    Tested(Box<dyn Engine + 'c>),
 }
 
 struct Tried {
     number: u64,
     statement: Statement,
     choices: Vec<u32>,
+    rules_off: Rules,
 }
 
 /// The choices of a statement: the same for everybody who asks for this seed and number.
@@ -50,23 +53,33 @@ impl Panel<'_> {
     /// errors that are `known`.
     pub fn try_seed(&mut self, seed: u64, numbers: Range<u64>, known: &BTreeSet<String>, dir: &Path) -> Seed {
         let place = tempfile::tempdir().expect("temporary directory");
-        let world = World::of(seed, self.options.copies, place.path());
+        let world = World::of(seed, self.options.tables, self.options.copies, place.path());
         let tried = numbers.clone().map(|number| {
             let (statement, choices) = statement(choices(seed, number), &world.tables);
-            Tried { number, statement, choices: choices.taken().0 }
+            let rules_off = self.options.rules_off.unwrap_or_else(|| rules::off(seed, number));
+            Tried { number, statement, choices: choices.taken().0, rules_off }
         });
         let tried: Vec<Tried> = tried.filter(|tried| self.options.takes(&tried.statement)).collect();
-        let questions: Vec<Question<'_>> =
-            tried.iter().map(|tried| Question { world: &world, statement: &tried.statement }).collect();
+        let questions: Vec<Question<'_>> = tried
+            .iter()
+            .map(|tried| Question { world: &world, statement: &tried.statement, rules_off: tried.rules_off })
+            .collect();
 
         let mut result = Seed { seed, numbers, ..Seed::default() };
         let mut different: Vec<(usize, &Tried, Difference)> = Vec::new();
-        for (other, verdicts) in self.verdicts(&questions).into_iter().enumerate() {
+        let verdicts = self.verdicts(&questions);
+        result.changed = self.changed_plans(&questions, &verdicts);
+        for (other, verdicts) in verdicts.into_iter().enumerate() {
             let (name, mut count) = (self.pair(other).tested.name(), Count::default());
-            for (tried, verdict) in tried.iter().zip(verdicts) {
+            for ((tried, question), verdict) in tried.iter().zip(&questions).zip(verdicts) {
                 count.add(&verdict);
                 if let Some(difference) = verdict.difference() {
-                    println!("seed {seed}, statement {}, {name}: {:?}", tried.number, difference.kind);
+                    let (number, rules_off) =
+                        (tried.number, rules::text(self.pair(other).tested.rules_off(question)));
+                    println!(
+                        "seed {seed}, statement {number}, {name}, rules off: {rules_off}: {:?}",
+                        difference.kind
+                    );
                     different.push((other, tried, difference));
                 }
             }
@@ -81,7 +94,7 @@ impl Panel<'_> {
             };
             if is_new {
                 let (statement, choices) = (tried.statement.clone(), tried.choices.clone());
-                let case = Case { choices, statement, difference };
+                let case = Case { choices, statement, rules_off: tried.rules_off, difference };
                 let script = self.pair(other).explain(seed, tried.number, case, &world, dir);
                 result.findings.push(script);
             }
@@ -91,8 +104,11 @@ impl Panel<'_> {
 
     /// Has everybody answer once: a verdict on each question, for each of the others.
     fn verdicts(&mut self, questions: &[Question<'_>]) -> Vec<Vec<Verdict>> {
-        let known = self.one_process.answer(questions);
-        let answered = questions.iter().zip(&known).filter(|(_, known)| known.is_ok());
+        let known = self.reference.answer(questions);
+        let is_asked = |question: &Question<'_>, known: &Outcome| {
+            known.as_ref().err().is_none_or(|error| question.statement.must_fail_alike && is_overflow(error))
+        };
+        let answered = questions.iter().zip(&known).filter(|(question, known)| is_asked(question, known));
         let asked: Vec<Question<'_>> = answered.map(|(question, _)| *question).collect();
         let mut verdicts = Vec::new();
         for other in &mut self.others {
@@ -108,10 +124,8 @@ impl Panel<'_> {
                 Other::Tested(mode) => {
                     let mut answers = mode.answer(&asked).into_iter();
                     let one = |(question, right): (&Question<'_>, &Outcome)| match right {
-                        Ok(_) => {
-                            verdict(question, &answers.next().expect("an answer to each question"), right)
-                        }
-                        Err(error) => Verdict::Nothing(essence(error)),
+                        Err(error) if !is_asked(question, right) => Verdict::Nothing(essence(error)),
+                        _ => verdict(question, &answers.next().expect("an answer to each question"), right),
                     };
                     pairs.map(one).collect()
                 }
@@ -120,11 +134,27 @@ impl Panel<'_> {
         verdicts
     }
 
+    /// For how many statements each rule has changed the plan, of those that the last who is tested has got right.
+    fn changed_plans(
+        &mut self,
+        questions: &[Question<'_>],
+        verdicts: &[Vec<Verdict>],
+    ) -> BTreeMap<String, u64> {
+        match (self.others.last_mut(), verdicts.last()) {
+            (Some(Other::Tested(tested)), Some(verdicts)) if self.options.counts_rules => {
+                let right =
+                    questions.iter().zip(verdicts).filter(|(_, verdict)| matches!(verdict, Verdict::Same(_)));
+                rules::count(tested.as_mut(), right.map(|(question, _)| *question))
+            }
+            _ => BTreeMap::new(),
+        }
+    }
+
     fn pair(&mut self, other: usize) -> Pair<'_> {
         let options = &self.options;
         match &mut self.others[other] {
-            Other::Right(duckdb) => Pair { tested: &mut self.one_process, right: duckdb, options },
-            Other::Tested(mode) => Pair { tested: mode, right: &mut self.one_process, options },
+            Other::Right(duckdb) => Pair { tested: &mut self.reference, right: duckdb, options },
+            Other::Tested(mode) => Pair { tested: mode.as_mut(), right: &mut self.reference, options },
         }
     }
 }
@@ -135,6 +165,7 @@ impl Pair<'_> {
         let (tested, right) = (self.tested.name(), self.right.name());
         let dir = dir.join(format!("found-{seed}-{number}-{}", tested.replace(' ', "-")));
         case = self.smaller_statement(world, case);
+        self.fewer_rules(world, &mut case);
         let world = self.smaller_tables(world, &mut case, &dir);
         let text = case.statement.text(&dir.join("written").display().to_string());
         let mut script = format!("-- seed {seed}, statement {number}: {tested} differs from {right}:\n");
@@ -143,11 +174,10 @@ impl Pair<'_> {
         }
         let _ = writeln!(script, "-- {}", self.tested.command());
         script += &world.declarations();
-        let _ = writeln!(script, "{};", text.firesteel);
+        let question = Question { world: &world, statement: &case.statement, rules_off: case.rules_off };
+        let _ = writeln!(script, "{}{};", rules::set(self.tested.rules_off(&question)), text.firesteel);
         let _ = writeln!(script, "-- the same for DuckDB:");
-        for statement in
-            world.tables.iter().flat_map(firesteel_judge::tables::Table::duckdb).chain([text.duckdb])
-        {
+        for statement in world.duckdb().into_iter().chain([text.duckdb]) {
             let _ = writeln!(script, "--   {statement};");
         }
         std::fs::create_dir_all(&dir).expect("a directory");

@@ -1,12 +1,17 @@
-//! `judge`: random statements on real executors, compared with one process, and one process with DuckDB.
+//! `judge`: random statements on real executors, compared with one process without rules, and that with DuckDB.
 
-use clap::{CommandFactory, Parser, ValueEnum};
+use clap::builder::ArgPredicate;
+use clap::{Parser, ValueEnum};
+use firesteel_common::settings::{Rule, Rules};
 use firesteel_tests::cluster::Cluster;
 use firesteel_tests::judge::duckdb::DuckDb;
 use firesteel_tests::judge::engine::{Distributed, OneProcess};
 use firesteel_tests::judge::ledger::Ledger;
 use firesteel_tests::judge::reduce::Options;
+use firesteel_tests::judge::rules;
 use firesteel_tests::judge::trial::{Other, Panel};
+use firesteel_tests::judge::world::Tables;
+use firesteel_tests::programs;
 use std::cell::RefCell;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -14,7 +19,8 @@ use std::time::{Duration, Instant};
 
 /// Runs random statements over random tables and compares their rows. Each seed is another set of tables.
 ///
-/// One process answers each statement once; all modes are compared with it.
+/// The reference, one process with all of the optimizer's own rules off, answers each statement once; all modes are compared with it.
+/// Of eight statements, they run four with all rules, two without one, one with only one, and one with none.
 #[derive(Parser)]
 #[command(name = "judge", version)]
 struct Flags {
@@ -36,13 +42,25 @@ struct Flags {
     /// How the statements run that are tested: several with commas between them.
     #[arg(long, value_enum, value_delimiter = ',', default_value = "auto")]
     mode: Vec<Mode>,
-    /// Who is right. With `duckdb`, it is right about one process, which is right about the other modes.
+    /// Who is right. With `duckdb`, it is right about the reference, which is right about the modes.
     #[arg(long, value_enum, default_value_t = Right::OneProcess)]
     against: Right,
     /// Kill executors and workers at random moments while the modes run.
     #[arg(long)]
     kill: bool,
-    /// Make tables so many times larger (4000, say), for executors whose memory is short.
+    /// Which tables the seeds make.
+    #[arg(long, value_enum, default_value_t = Tables::Both, default_value_if("copies", ArgPredicate::IsPresent, "small"))]
+    tables: Tables,
+    /// Run all statements without these rules: none, all, or names with commas between them.
+    #[arg(long, value_name = "RULES", value_parser = rules::parse)]
+    rules_off: Option<Rules>,
+    /// Do not ask EXPLAIN how many statements' plans each rule changes.
+    #[arg(long)]
+    no_rule_counts: bool,
+    /// A directory with the programs to test, instead of those beside this one.
+    #[arg(long, value_name = "DIR", value_parser = programs::directory)]
+    programs: Option<PathBuf>,
+    /// Make small tables so many times larger (4000, say), for executors whose memory is short.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     copies: u32,
     /// A further setting of the tested executors, as KEY=VALUE.
@@ -84,9 +102,8 @@ impl Mode {
 fn main() -> ExitCode {
     let flags = Flags::parse();
     let modes: Vec<&str> = flags.mode.iter().filter_map(|mode| mode.setting()).collect();
-    if modes.is_empty() && flags.against == Right::OneProcess {
-        let text = "one process cannot be compared with itself: add --against duckdb, or another mode";
-        Flags::command().error(clap::error::ErrorKind::ArgumentConflict, text).exit();
+    if let Some(dir) = &flags.programs {
+        programs::take_from(dir);
     }
     let temporary = tempfile::tempdir().expect("temporary directory");
     let dir = flags.dir.as_deref().unwrap_or(temporary.path());
@@ -105,13 +122,22 @@ fn main() -> ExitCode {
             None => return ExitCode::FAILURE,
         }
     }
+    if flags.mode.contains(&Mode::OneProcess) {
+        others.push(Other::Tested(Box::new(OneProcess::WithRules)));
+    }
     for (cluster, mode) in cluster.iter().flat_map(|cluster| modes.iter().map(move |mode| (cluster, mode))) {
         let mode = Distributed::new(cluster, mode, &flags.conf);
-        others.push(Other::Tested(if flags.kill { mode.with_kills(flags.seed) } else { mode }));
+        others.push(Other::Tested(Box::new(if flags.kill { mode.with_kills(flags.seed) } else { mode })));
     }
-    let options =
-        Options { without: flags.without, copies: flags.copies, shrink: Duration::from_secs(flags.shrink) };
-    let mut panel = Panel { one_process: OneProcess, others, options };
+    let options = Options {
+        without: flags.without,
+        tables: flags.tables,
+        rules_off: flags.rules_off,
+        counts_rules: !flags.no_rule_counts,
+        copies: flags.copies,
+        shrink: Duration::from_secs(flags.shrink),
+    };
+    let mut panel = Panel { reference: OneProcess::Reference, others, options };
     let (tested, numbers) = (panel.tested(), flags.first..flags.first + flags.statements);
     let (begin, mut is_right) = (Instant::now(), true);
     for seed in flags.seed..flags.seed + flags.seeds {
@@ -132,6 +158,13 @@ fn main() -> ExitCode {
         for (why, times) in &count.nothing {
             println!("{name}, not compared: {times} × {why}");
         }
+    }
+    if !flags.no_rule_counts {
+        let counts: Vec<_> = Rule::ALL
+            .iter()
+            .map(|rule| format!("{} {}", rule.name(), ledger.changed_by(rule.name())))
+            .collect();
+        println!("plans that EXPLAIN says a rule has changed: {}", counts.join(", "));
     }
     if is_right { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
