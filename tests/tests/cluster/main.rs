@@ -7,6 +7,7 @@ mod elastic;
 mod failures;
 mod files;
 mod filters;
+mod flow;
 mod functions;
 mod judge;
 mod masters;
