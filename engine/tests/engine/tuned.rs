@@ -1,0 +1,151 @@
+//! Stand-ins, with the operators and expressions that they stand in for as judges.
+
+use crate::parquet::chance;
+use arrow::array::{ArrayRef, Decimal128Array, Int64Array, RecordBatch, StringViewArray};
+use arrow::compute::concat_batches;
+use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::datasource::MemTable;
+use datafusion::execution::runtime_env::RuntimeEnvBuilder;
+use datafusion::logical_expr::Operator;
+use datafusion::physical_expr::PhysicalExprRef;
+use datafusion::physical_expr::expressions::{BinaryExpr, col, lit};
+use datafusion::physical_plan::aggregates::AggregateExec;
+use datafusion::physical_plan::{ExecutionPlan, collect};
+use datafusion::prelude::{SessionConfig, SessionContext};
+use datafusion::scalar::ScalarValue;
+use firesteel_tuned::aggregate::PartialAggregateExec;
+use firesteel_tuned::decimals::narrow;
+use std::sync::Arc;
+
+const ROWS: usize = 6000;
+
+fn context() -> SessionContext {
+    let mut next = chance(5);
+    let mut numbers = |value: &mut dyn FnMut(usize, u64) -> Option<i64>| -> ArrayRef {
+        Arc::new((0..ROWS).map(|row| value(row, next(1 << 30))).collect::<Int64Array>())
+    };
+    // NULLs and long texts come late, when the table of keys has been laid out without them.
+    let text = |row: usize| {
+        (row < 2000 || !row.is_multiple_of(7))
+            .then(|| format!("{}{}", row % 5, if row > 4000 { " is a long text" } else { "" }))
+    };
+    let table = RecordBatch::try_from_iter([
+        ("few", numbers(&mut |row, any| (row < 900 || any % 9 > 0).then_some(any as i64 % 4 - 1))),
+        ("many", numbers(&mut |_, any| Some(any as i64 % 400))),
+        ("sorted", numbers(&mut |row, _| Some(row as i64 / 4))),
+        ("scattered", numbers(&mut |_, any| Some(any as i64))),
+        ("text", Arc::new((0..ROWS).map(text).collect::<StringViewArray>())),
+    ]);
+    let table = table.unwrap();
+    let batches: Vec<_> = (0..ROWS).step_by(250).map(|first| table.slice(first, 250)).collect();
+    let config = SessionConfig::new().with_target_partitions(2).with_batch_size(250);
+    let context = SessionContext::new_with_config(
+        config.set_usize("datafusion.execution.skip_partial_aggregation_probe_rows_threshold", 1500),
+    );
+    context
+        .register_table("t", Arc::new(MemTable::try_new(table.schema(), vec![batches, Vec::new()]).unwrap()))
+        .unwrap();
+    context
+}
+
+/// The plan with our operator, and that.
+async fn replaced(context: &SessionContext, query: &str) -> [Arc<dyn ExecutionPlan>; 2] {
+    let (plan, mut ours) = (context.sql(query).await.unwrap().create_physical_plan().await.unwrap(), None);
+    let plan = plan.transform_up(|node| {
+        match node.downcast_ref::<AggregateExec>().filter(|it| PartialAggregateExec::can_replace(it)) {
+            Some(aggregate) => Ok(Transformed::yes(Arc::clone(
+                ours.insert(Arc::new(PartialAggregateExec::new(aggregate, true)?) as Arc<dyn ExecutionPlan>),
+            ))),
+            None => Ok(Transformed::no(node)),
+        }
+    });
+    [plan.unwrap().data, ours.expect("a partial aggregate")]
+}
+
+#[tokio::test]
+async fn groups_are_the_same_whatever_the_effort() {
+    let context = context();
+    for (keys, rows_out) in [
+        ("few", 5..12),
+        ("many", 400..401),
+        ("sorted", 1500..1530),
+        ("scattered", ROWS..ROWS + 1),
+        ("text", 11..20),
+        ("CAST(few AS TINYINT), CAST(many % 3 AS SMALLINT), CAST(-few AS DECIMAL(30, 2)), text", 100..400),
+        ("CAST(many AS DOUBLE), few > 0", 800..1200),
+    ] {
+        let all =
+            "count(*), sum(CAST(many AS DECIMAL(9, 2)) * 3), min(text), avg(few) FILTER (WHERE many > 9)";
+        let query = format!("SELECT {keys}, {all} FROM t GROUP BY {keys} ORDER BY {keys}");
+        let [plan, ours] = replaced(&context, &query).await;
+        let schema = plan.schema();
+        let found = concat_batches(&schema, &collect(plan, context.task_ctx()).await.unwrap()).unwrap();
+        let expected = context.sql(&query).await.unwrap().collect().await.unwrap();
+        assert_eq!(found, concat_batches(&schema, &expected).unwrap(), "{keys}");
+        let rows = ours.metrics().unwrap().output_rows().unwrap();
+        assert!(rows_out.contains(&rows), "{keys}: {rows}");
+    }
+}
+
+#[tokio::test]
+async fn without_memory_groups_are_handed_on_early() {
+    let [_, ours] = replaced(&context(), "SELECT many, count(*) FROM t GROUP BY many").await;
+    let runtime = RuntimeEnvBuilder::new().with_memory_limit(1000, 1.0).build_arc().unwrap();
+    let batches = collect(
+        ours,
+        SessionContext::new_with_config_rt(SessionConfig::new(), Arc::clone(&runtime)).task_ctx(),
+    )
+    .await
+    .unwrap();
+    let counts = batches
+        .iter()
+        .flat_map(|batch| batch.column(1).as_any().downcast_ref::<Int64Array>().unwrap().values().to_vec());
+    assert_eq!(counts.sum::<i64>(), ROWS as i64);
+    assert_eq!((batches.len(), runtime.memory_pool.reserved()), (ROWS / 250, 0));
+}
+
+#[test]
+fn decimals_give_the_same_values_and_errors_at_all_widths() {
+    let edges =
+        [0, 1, -7, i64::MAX.into(), i64::MIN.into(), 1 << 63, -(1 << 63) - 1, 1 << 64, 10i128.pow(38) - 1];
+    for (left, right) in edges.into_iter().flat_map(|left| edges.map(|right| (left, right))) {
+        for scales in [(2, 2), (0, 18), (5, 1), (19, 0)] {
+            let column = |value, scale| -> ArrayRef {
+                Arc::new(
+                    Decimal128Array::from(vec![Some(3), None, Some(value)])
+                        .with_precision_and_scale(38, scale)
+                        .unwrap(),
+                )
+            };
+            let batch =
+                RecordBatch::try_from_iter([("a", column(left, scales.0)), ("b", column(right, scales.1))])
+                    .unwrap();
+            let [a, b] = ["a", "b"].map(|name| col(name, batch.schema_ref()).unwrap());
+            let constant = |value, scale| lit(ScalarValue::Decimal128(value, 38, scale));
+            let sides = [
+                (&a, &b),
+                (&constant(Some(left), scales.0), &b),
+                (&a, &constant(Some(right), scales.1)),
+                (&a, &constant(None, scales.1)),
+            ];
+            for operator in [Operator::Plus, Operator::Minus, Operator::Multiply] {
+                for (one, other) in sides {
+                    let plain: PhysicalExprRef =
+                        Arc::new(BinaryExpr::new(Arc::clone(one), operator, Arc::clone(other)));
+                    let ours = narrow(&plain, batch.schema_ref()).unwrap();
+                    assert!(ours.is_some() || scales.0 == 19, "{plain}");
+                    let result = |expr: &PhysicalExprRef| {
+                        expr.evaluate(&batch)
+                            .and_then(|value| value.into_array(3))
+                            .map_err(|error| error.to_string())
+                    };
+                    assert_eq!(
+                        result(ours.as_ref().unwrap_or(&plain)),
+                        result(&plain),
+                        "{plain} of {left} and {right}"
+                    );
+                }
+            }
+        }
+    }
+}
