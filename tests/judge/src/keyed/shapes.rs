@@ -2,6 +2,7 @@
 
 use super::from::{Column, Generator, Joined};
 use super::measures::{decimal, widened};
+use super::tables::REFERENCES;
 use crate::choices::Choices;
 use crate::queries::{Statement, named, order};
 use crate::sql::{Sql, sql};
@@ -17,7 +18,7 @@ pub(crate) fn statement(choices: Choices, tables: &[Table]) -> (Statement, Choic
     let mut generator = Generator { choices, tables, aliases: 0 };
     let settings = settings(&mut generator.choices);
     let mut statement =
-        match generator.choices.weighted(&[(22, 0), (18, 1), (30, 2), (13, 3), (13, 4), (4, 5)]) {
+        match generator.choices.weighted(&[(19, 0), (15, 1), (20, 2), (15, 3), (12, 4), (16, 5), (3, 6)]) {
             0 => generator.scan(),
             1 => {
                 let joined = generator.joined(TABLES_MAX);
@@ -25,10 +26,11 @@ pub(crate) fn statement(choices: Choices, tables: &[Table]) -> (Statement, Choic
             }
             2 => {
                 let joined = generator.joined(TABLES_MAX);
-                generator.groups(&joined, Vec::new(), Vec::new())
+                generator.groups(&joined)
             }
             3 => generator.beside_its_grouping(),
             4 => generator.twice(),
+            5 => generator.by_parent(),
             _ => generator.beyond_limits(),
         };
     if !statement.must_fail_alike && generator.choices.chance(15) {
@@ -78,8 +80,9 @@ impl<'t> Generator<'t> {
         select(items, joined.sql())
     }
 
-    /// Grouped by `keys` and more: keys of joins, other columns of a key's table, or any.
-    fn groups(&mut self, joined: &Joined<'t>, mut keys: Vec<Column<'t>>, mut measures: Items) -> Statement {
+    /// Grouped by keys of joins, other columns of a key's table, or any.
+    fn groups(&mut self, joined: &Joined<'t>) -> Statement {
+        let mut keys: Vec<Column> = Vec::new();
         while keys.len() < 4 && self.choices.chance(if keys.is_empty() { 88 } else { 45 }) {
             let key = match (self.choices.chance(60), keys.last()) {
                 (true, None) => Some(self.key(&joined.columns)),
@@ -95,8 +98,19 @@ impl<'t> Generator<'t> {
         let of_all = self.choices.chance(25);
         let measured: Vec<Column> =
             joined.columns.iter().filter(|column| of_all || column.alias == alias).cloned().collect();
+        self.grouped(joined, &keys, Vec::new(), &measured)
+    }
+
+    /// With `measures`, and more of the `measured` columns.
+    fn grouped(
+        &mut self,
+        joined: &Joined<'t>,
+        keys: &[Column],
+        mut measures: Items,
+        measured: &[Column<'t>],
+    ) -> Statement {
         while measures.is_empty() || (measures.len() < 4 && self.choices.chance(50)) {
-            measures.push(self.measure(&measured));
+            measures.push(self.measure(measured));
         }
         let mut rest = joined.sql();
         if !keys.is_empty() {
@@ -106,9 +120,37 @@ impl<'t> Generator<'t> {
             );
         }
         if self.choices.chance(12) {
-            rest = sql("{} HAVING {} > 1", &[rest, self.counting(&measured)]);
+            rest = sql("{} HAVING {} > 1", &[rest, self.counting(measured)]);
         }
         select(keys.iter().map(shown).chain(measures).collect(), rest)
+    }
+
+    /// The table that a column refers to, if it does.
+    fn parent(&mut self, reference: &Column) -> Option<Joined<'t>> {
+        REFERENCES.iter().position(|name| *name == reference.name).map(|number| self.table(number))
+    }
+
+    /// Figures of a table's rows, by columns of the table that they refer to, or of the one beyond: many rows have one partner.
+    fn by_parent(&mut self) -> Statement {
+        let mut joined = self.some_table();
+        self.filter(&mut joined, 15);
+        let (measured, mut last) = (joined.columns.clone(), joined.columns.clone());
+        for percent in [100, 30] {
+            let reference = self.column(&last, |column| REFERENCES.contains(&column.name));
+            let Some(reference) = reference.filter(|_| percent == 100 || self.choices.chance(percent)) else {
+                break;
+            };
+            let Some(mut parent) = self.parent(&reference) else { break };
+            self.filter(&mut parent, 20);
+            let kind = self.choices.weighted(&[(10, "INNER"), (4, "LEFT"), (4, "RIGHT"), (1, "FULL")]);
+            let parts = [joined.from, kind.into(), parent.from, reference.sql(), parent.columns[0].sql()];
+            joined.from = sql("{} {} JOIN {} ON {} = {}", &parts);
+            joined.conditions.extend(parent.conditions);
+            last = parent.columns;
+        }
+        let mut keys = vec![last[0].clone(), self.one_of(&last[1..])];
+        keys.retain(|_| !self.choices.chance(30));
+        self.grouped(&joined, &keys, Vec::new(), &measured)
     }
 
     /// A table whose rows are chosen by a grouping of itself, or meet their group's figure. Both may differ a little, in a filter or
@@ -125,10 +167,7 @@ impl<'t> Generator<'t> {
             sql(self.choices.pick(&["{} > 2", "{} % 3 = 1", "{} < 40"]), std::slice::from_ref(&figure));
         let grouped = sql("{} GROUP BY {} HAVING {}", &[inner.sql(), key.sql(), having]);
         let (mut chosen, mut keys) = (key.clone(), vec![key.clone()]);
-        let parent =
-            (0..self.tables.len()).find(|number| key.name.strip_prefix('k') == Some(&number.to_string()));
-        if let Some(parent) = parent.filter(|_| self.choices.chance(60)) {
-            let mut parent = self.table(parent);
+        if let Some(mut parent) = self.parent(&key).filter(|_| self.choices.chance(60)) {
             self.filter(&mut parent, 25);
             chosen = parent.columns[0].clone();
             keys = vec![chosen.clone(), self.one_of(&parent.columns[1..])];
@@ -136,7 +175,7 @@ impl<'t> Generator<'t> {
             table.conditions.push(sql("{} = {}", &[chosen.sql(), key.sql()]));
             table.conditions.extend(parent.conditions);
         }
-        if self.choices.chance(40) {
+        if self.choices.chance(30) {
             table.from =
                 sql("{}, (SELECT {} AS k, {} AS n {}) g", &[table.from, key.sql(), figure.clone(), grouped]);
             table.conditions.push(sql("g.k = {}", &[chosen.sql()]));
@@ -146,9 +185,9 @@ impl<'t> Generator<'t> {
         } else {
             table.conditions.push(sql("{} IN (SELECT {} {})", &[chosen.sql(), key.sql(), grouped]));
         }
-        match self.choices.weighted(&[(6, 0), (2, 1), (2, 2)]) {
-            0 => self.groups(&table, keys, vec![(figure, Type::Int)]),
-            1 => self.groups(&table, Vec::new(), Vec::new()),
+        match self.choices.weighted(&[(7, 0), (2, 1), (1, 2)]) {
+            0 => self.grouped(&table, &keys, vec![(figure, Type::Int)], &table.columns),
+            1 => self.groups(&table),
             _ => self.rows(&table, 4),
         }
     }
