@@ -16,6 +16,9 @@ pub const MODES: [&str; 3] = ["pipelined", "staged", "auto"];
 pub const SPREAD: [&str; 4] =
     ["--conf", "firesteel.scan.bytesPerPartition=32k", "--conf", "firesteel.staged.maxTasks=5"];
 
+/// The expected rows owe nothing to the rules that make queries faster.
+const AS_WRITTEN: [&str; 2] = ["--conf", "firesteel.optimizer.excludedRules=all"];
+
 /// One query as it is run.
 struct Query {
     number: u32,
@@ -40,7 +43,12 @@ impl Matrix {
         let local = |script: &Path| {
             let mut command = Command::new(binary("firesteel-engine"));
             Run::of(
-                command.args(["local", "--cores", "2", "-o", "csv"]).arg(script).output().expect("it runs"),
+                command
+                    .args(["local", "--cores", "2", "-o", "csv"])
+                    .args(AS_WRITTEN)
+                    .arg(script)
+                    .output()
+                    .expect("it runs"),
             )
         };
         let texts: Vec<String> = suite

@@ -8,6 +8,7 @@ use crate::session::rows::{Output, Outputs};
 use crate::session::{self, Session};
 use crate::settings::Settings;
 use crate::sql::cache::{Kept, KeptResult};
+use crate::sql::optimized::{Sharing, after_shared, logical_text, optimized, with_rule_names};
 use crate::sql::rules::with_rules;
 use crate::sql::run::{RunError, run_script, show_plan};
 use crate::sql::script;
@@ -17,11 +18,13 @@ use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
 use datafusion::datasource::MemTable;
 use datafusion::error::DataFusionError;
-use datafusion::execution::SessionStateBuilder;
+use datafusion::execution::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::LogicalPlan;
-use datafusion::physical_plan::{collect_partitioned, execute_stream};
+use datafusion::physical_plan::{ExecutionPlan, collect_partitioned, execute_stream};
+use datafusion::physical_planner::PhysicalPlanner;
 use datafusion::prelude::SessionContext;
 use firesteel_common::OutputFormat;
+use firesteel_operators::physical_planner;
 use futures::TryStreamExt;
 use std::io;
 use std::path::PathBuf;
@@ -48,6 +51,17 @@ struct LocalBackend {
 /// It is all in this process: nothing gets lost.
 impl KeptResult for MemTable {}
 
+/// The plan of a query whose shared parts have been computed.
+async fn ready(state: &SessionState, query: &LogicalPlan) -> Result<Arc<dyn ExecutionPlan>, DataFusionError> {
+    let improved = optimized(state, query, Sharing::On).await?;
+    for part in &improved.shared {
+        let plan = physical_planner().create_physical_plan(&part.plan, state).await?;
+        let (schema, rows) = (plan.schema(), collect_partitioned(plan, state.task_ctx()).await?);
+        part.rows.are(Arc::new(MemTable::try_new(schema, rows)?));
+    }
+    physical_planner().create_physical_plan(&improved.plan, state).await
+}
+
 impl Backend for LocalBackend {
     async fn query(
         &self,
@@ -57,7 +71,7 @@ impl Backend for LocalBackend {
         outputs: &Outputs,
     ) -> Result<(), RunError> {
         let state = ctx.state();
-        let plan = state.create_physical_plan(query).await?;
+        let plan = ready(&state, query).await?;
         let schema = plan.schema();
         let mut batches = execute_stream(plan, state.task_ctx())?;
         while let Some(batch) = batches.try_next().await? {
@@ -74,9 +88,16 @@ impl Backend for LocalBackend {
 
     async fn explain(&self, ctx: &SessionContext, query: &LogicalPlan) -> Result<Plans, RunError> {
         let state = ctx.state();
-        let logical = state.optimize(query)?;
-        let physical = state.query_planner().create_physical_plan(&logical, &state).await?;
-        Ok(Plans { logical: logical.display_indent().to_string(), physical: show_plan(physical.as_ref()) })
+        let improved = optimized(&state, query, Sharing::On).await?;
+        let mut parts = Vec::new();
+        for part in &improved.shared {
+            let plan = physical_planner().create_physical_plan(&part.plan, &state).await?;
+            parts.push(show_plan(plan.as_ref()));
+            part.rows.are(Arc::new(MemTable::try_new(plan.schema(), vec![Vec::new()])?));
+        }
+        let plan = physical_planner().create_physical_plan(&improved.plan, &state).await?;
+        let plan = with_rule_names(show_plan(plan.as_ref()), &improved.rules);
+        Ok(Plans { logical: logical_text(&improved), physical: after_shared(&improved.shared, parts, &plan) })
     }
 
     async fn keep(
@@ -88,7 +109,7 @@ impl Backend for LocalBackend {
         _job: u32,
     ) -> Result<Kept, RunError> {
         let state = ctx.state();
-        let plan = state.create_physical_plan(query).await?;
+        let plan = ready(&state, query).await?;
         let mut partitions = collect_partitioned(plan, state.task_ctx()).await?;
         let (mut rows, mut bytes) = (0, 0);
         for batch in partitions.iter_mut().flatten() {

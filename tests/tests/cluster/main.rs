@@ -13,6 +13,7 @@ mod judge;
 mod masters;
 mod notebooks;
 mod operate;
+mod optimizer;
 mod outlive;
 mod programs;
 mod progress;

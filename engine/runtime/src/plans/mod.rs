@@ -2,6 +2,7 @@
 
 mod codec;
 pub mod limits;
+pub mod optimized;
 pub mod partitions;
 pub mod rules;
 pub mod scan;

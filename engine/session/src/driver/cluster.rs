@@ -1,7 +1,7 @@
 //! Queries on the application's executors: which mode a query runs in, its plan, and its runs.
 
 use crate::driver::fleet::Fleet;
-use crate::driver::jobs::{Command, Jobs, Purpose};
+use crate::driver::jobs::{Command, Jobs, KeptOutput, Purpose};
 use crate::driver::kept::KeptOutputs;
 use crate::driver::link::MasterView;
 use crate::driver::mode::{self, Choice};
@@ -19,12 +19,14 @@ use crate::session::rows::Outputs;
 use crate::session::settings_of;
 use crate::settings::{Mode, Settings};
 use crate::shuffle::OutputReader;
-use crate::sql::cache::{CacheError, Kept};
+use crate::sql::cache::{CacheError, Kept, KeptResult};
+use crate::sql::optimized::{Improved, Sharing, after_shared, logical_text, optimized};
 use crate::sql::run::{RunError, show_plan};
 use crate::transport::ApplicationChannels;
 use arrow::datatypes::SchemaRef;
 use datafusion::common::internal_datafusion_err;
 use datafusion::error::Result as DfResult;
+use datafusion::execution::SessionState;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::SessionContext;
@@ -185,21 +187,10 @@ impl ClusterBackend {
     }
 }
 
-impl Backend for ClusterBackend {
-    async fn query(
-        &self,
-        ctx: &SessionContext,
-        query: &LogicalPlan,
-        job: u32,
-        outputs: &Outputs,
-    ) -> Result<(), RunError> {
-        let (_under_way, killed) = (self.begin_query(), self.fleet().killed_so_far());
-        // It is planned while the executors still start.
-        let session = &ctx.state();
-        let state = state_on(session, &self.reach.running())?;
-        let planned = Planned::of(&state, query).await?;
-        let settings = &settings_of(session);
-        let query = Query { cluster: self, session, settings, query, job, outputs };
+impl ClusterBackend {
+    /// In the mode that suits it.
+    async fn deliver(&self, query: Query<'_>, state: SessionState, planned: Planned) -> Result<(), RunError> {
+        let Query { settings, job, outputs, .. } = query;
         if planned.is_local()? {
             return query.run_here(state, planned).await;
         }
@@ -207,10 +198,9 @@ impl Backend for ClusterBackend {
         let choice = choose(settings, &planned, &self.reach.ready().await?)?;
         self.board.mode_chosen(job, choice.to_string());
         if choice.mode == Mode::Staged {
-            let run = query.run_staged(&choice, Some(planned), Purpose::Deliver).await;
-            return self.with_killings(&killed, run.map(drop)).await;
+            return query.run_staged(&choice, Some(planned), Purpose::Deliver).await.map(drop);
         }
-        let outcome = match query.run_pipelined(&choice, planned).await {
+        match query.run_pipelined(&choice, planned).await {
             Err(RunError::DataFusion(error))
                 if settings.mode == Mode::Auto
                     && !outputs.have_begun()
@@ -225,24 +215,113 @@ impl Backend for ClusterBackend {
                 query.run_staged(&choice, None, Purpose::Deliver).await.map(drop)
             }
             outcome => outcome,
+        }
+    }
+
+    /// The shared parts first, whose rows are added to `kept`, and then the rest.
+    async fn deliver_shared(
+        &self,
+        query: Query<'_>,
+        state: &SessionState,
+        improved: &Improved,
+        kept: &mut Vec<Arc<KeptOutputs>>,
+    ) -> Result<(), RunError> {
+        let query = Query { optimized_by: Some(&improved.rules), ..query };
+        for part in &improved.shared {
+            let making = Query { query: &part.plan, outputs: &Outputs::nowhere(), ..query };
+            let planned = making.planned(None, state).await?;
+            let (schema, choice) = (planned.plan.schema(), Choice::for_shared_rows());
+            self.board.mode_chosen(query.job, choice.to_string());
+            let outputs = making.run_staged(&choice, Some(planned), Purpose::Keep).await?;
+            let rows = Arc::new(self.kept(&part.rows.name, schema, outputs));
+            part.rows.are(Arc::clone(&rows) as _);
+            kept.push(rows);
+        }
+        let rest = Query { query: &improved.plan, ..query };
+        self.deliver(rest, state.clone(), rest.planned(None, state).await?).await
+    }
+
+    fn kept(&self, table: &str, schema: SchemaRef, outputs: Vec<KeptOutput>) -> KeptOutputs {
+        let (application, channels) = (self.application.clone(), self.channels.clone());
+        KeptOutputs::new(table, schema, outputs, application, channels, self.view.clone(), self.jobs.clone())
+    }
+
+    /// The stages of a plan as they would run, in this mode or the one that suits it.
+    async fn shown(
+        &self,
+        state: &SessionState,
+        planned: &Planned,
+        choice: Option<Choice>,
+    ) -> Result<String, RunError> {
+        if planned.is_local()? {
+            return Ok(show_plan(planned.plan.as_ref()));
+        }
+        let executors = self.reach.running();
+        let (choice, purpose) = match choice {
+            Some(choice) => (choice, Purpose::Keep),
+            None => (choose(&settings_of(state), planned, &executors)?, Purpose::Deliver),
         };
+        // Those that are still to come count, too.
+        let (tasks, here) = (self.fleet().planned(), Room::on(&executors));
+        let room = Room { executors: tasks, slots: here.slots.max(tasks) };
+        let run = prepare(state.clone(), planned, choice, room, purpose).await?;
+        Ok(format!("mode: {}\n{}", run.choice, run.shown()))
+    }
+}
+
+/// Whether a query has failed because rows that were kept for it are gone with their worker.
+async fn has_lost_rows(kept: &[Arc<KeptOutputs>], error: &RunError) -> bool {
+    for rows in kept.iter().filter(|_| error.may_be_a_lost_table()) {
+        if rows.is_lost() || rows.look_after(&error.to_string()).await {
+            return true;
+        }
+    }
+    false
+}
+
+impl Backend for ClusterBackend {
+    async fn query(
+        &self,
+        ctx: &SessionContext,
+        query: &LogicalPlan,
+        job: u32,
+        outputs: &Outputs,
+    ) -> Result<(), RunError> {
+        let (_under_way, killed) = (self.begin_query(), self.fleet().killed_so_far());
+        // It is planned while the executors still start.
+        let session = &ctx.state();
+        let state = state_on(session, &self.reach.running())?;
+        let improved = optimized(&state, query, Sharing::On).await?;
+        let settings = &settings_of(session);
+        let query = Query { cluster: self, session, settings, query, optimized_by: None, job, outputs };
+        let planned = if improved.shared.is_empty() {
+            Planned::of_optimized(&state, improved.plan, improved.rules).await?
+        } else {
+            let mut kept = Vec::new();
+            match Box::pin(self.deliver_shared(query, &state, &improved, &mut kept)).await {
+                Err(error) if !outputs.have_begun() && has_lost_rows(&kept, &error).await => {
+                    tracing::warn!("shared rows were lost, so the query runs again without sharing: {error}");
+                    query.planned(None, &state).await?
+                }
+                outcome => return self.with_killings(&killed, outcome).await,
+            }
+        };
+        let outcome = self.deliver(query, state, planned).await;
         self.with_killings(&killed, outcome).await
     }
 
     async fn explain(&self, ctx: &SessionContext, query: &LogicalPlan) -> Result<Plans, RunError> {
-        let executors = self.reach.running();
-        let state = state_on(&ctx.state(), &executors)?;
-        let planned = Planned::of(&state, query).await?;
-        let logical = planned.query.display_indent().to_string();
-        if planned.is_local()? {
-            return Ok(Plans { logical, physical: show_plan(planned.plan.as_ref()) });
+        let state = state_on(&ctx.state(), &self.reach.running())?;
+        let improved = optimized(&state, query, Sharing::On).await?;
+        let (logical, mut parts) = (logical_text(&improved), Vec::new());
+        for part in &improved.shared {
+            let planned = Planned::of_optimized(&state, part.plan.clone(), Vec::new()).await?;
+            parts.push(self.shown(&state, &planned, Some(Choice::for_shared_rows())).await?);
+            part.rows.are(Arc::new(self.kept(&part.rows.name, planned.plan.schema(), Vec::new())));
         }
-        let choice = choose(&settings_of(&state), &planned, &executors)?;
-        // Those that are still to come count, too.
-        let (tasks, here) = (self.fleet().planned(), Room::on(&executors));
-        let room = Room { executors: tasks, slots: here.slots.max(tasks) };
-        let run = prepare(state, &planned, choice, room, Purpose::Deliver).await?;
-        Ok(Plans { logical, physical: format!("mode: {}\n{}", run.choice, run.shown()) })
+        let planned = Planned::of_optimized(&state, improved.plan, improved.rules).await?;
+        let physical = after_shared(&improved.shared, parts, &self.shown(&state, &planned, None).await?);
+        Ok(Plans { logical, physical })
     }
 
     async fn analyze(
@@ -259,7 +338,7 @@ impl Backend for ClusterBackend {
         };
         let (session, outputs) = (&ctx.state(), &Outputs::nowhere());
         let settings = &settings_of(session);
-        let query = Query { cluster: self, session, settings, query, job, outputs };
+        let query = Query { cluster: self, session, settings, query, optimized_by: None, job, outputs };
         let measured = query.measure(format).await;
         self.with_killings(&killed, measured.map(Some)).await
     }
@@ -287,13 +366,10 @@ impl Backend for ClusterBackend {
         self.board.mode_chosen(job, choice.to_string());
         let (_under_way, killed) = (self.begin_query(), self.fleet().killed_so_far());
         let (settings, outputs) = (&settings_of(session), &Outputs::nowhere());
-        let query = Query { cluster: self, session, settings, query, job, outputs };
+        let query = Query { cluster: self, session, settings, query, optimized_by: None, job, outputs };
         let run = query.run_staged(&choice, Some(planned), Purpose::Keep).await;
         let outputs = self.with_killings(&killed, run).await?;
-        let (application, channels) = (self.application.clone(), self.channels.clone());
-        let (view, jobs) = (self.view.clone(), self.jobs.clone());
-        let kept = KeptOutputs::new(table, schema, outputs, application, channels, view, jobs)
-            .listed_on(&self.board);
+        let kept = self.kept(table, schema, outputs).listed_on(&self.board);
         let (rows, bytes) = (kept.rows(), kept.bytes());
         Ok(Kept { result: Arc::new(kept), rows, bytes })
     }

@@ -59,6 +59,13 @@ impl Choice {
         Self { mode: Mode::Staged, reason: "rows to be cached stay in files".to_owned() }
     }
 
+    pub fn for_shared_rows() -> Self {
+        Self {
+            mode: Mode::Staged,
+            reason: "rows that the query reads several times stay in files".to_owned(),
+        }
+    }
+
     /// Of `auto` with dynamic allocation: executors can only join a query that runs in stages.
     pub fn for_growth(files: Files, cores: usize, backlog_timeout: std::time::Duration) -> Option<Self> {
         let reason =

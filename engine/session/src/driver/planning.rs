@@ -3,7 +3,8 @@
 
 use crate::panics::lock;
 use crate::session::{self, with_extensions, with_rules};
-use crate::settings::{MIN_TARGET_PARTITIONS, Settings};
+use crate::settings::{MIN_TARGET_PARTITIONS, Rule, Settings};
+use crate::sql::optimized::{Improved, Sharing, optimized};
 use crate::sql::statement::with_planners;
 use crate::sql::{partitions, plan, scan};
 use crate::tables;
@@ -31,6 +32,8 @@ pub struct Planned {
     /// Optimized.
     pub query: LogicalPlan,
     pub plan: Arc<dyn ExecutionPlan>,
+    /// Those that have changed it.
+    pub rules: Vec<Rule>,
     /// What a task works on at once.
     partitions: usize,
     tasks_max: usize,
@@ -38,23 +41,19 @@ pub struct Planned {
 
 impl Planned {
     pub async fn of(state: &SessionState, query: &LogicalPlan) -> Result<Self> {
-        let tasks_max =
-            if is_recursive(query)? || state.config().target_partitions() == 1 { 1 } else { usize::MAX };
-        let query = state.optimize(query)?;
-        let plan = physical_planner().create_physical_plan(&query, state).await?;
-        Ok(Self { query, plan, partitions: state.config().target_partitions(), tasks_max })
+        let Improved { plan, rules, .. } = optimized(state, query, Sharing::Off).await?;
+        Self::of_optimized(state, plan, rules).await
     }
 
-    /// The plan for `state`: the one that is `known`, if it was made for as many cores.
-    pub async fn known_or_new(
-        known: Option<Self>,
-        state: &SessionState,
-        query: &LogicalPlan,
-    ) -> Result<Self> {
-        match known {
-            Some(planned) if planned.partitions == state.config().target_partitions() => Ok(planned),
-            _ => Self::of(state, query).await,
-        }
+    pub async fn of_optimized(state: &SessionState, query: LogicalPlan, rules: Vec<Rule>) -> Result<Self> {
+        let tasks_max =
+            if is_recursive(&query)? || state.config().target_partitions() == 1 { 1 } else { usize::MAX };
+        let plan = physical_planner().create_physical_plan(&query, state).await?;
+        Ok(Self { query, plan, rules, partitions: state.config().target_partitions(), tasks_max })
+    }
+
+    pub fn is_for(&self, state: &SessionState) -> bool {
+        self.partitions == state.config().target_partitions()
     }
 
     /// Whether it reads nothing but the driver's own catalog, where it runs.

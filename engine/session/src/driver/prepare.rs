@@ -9,6 +9,7 @@ use crate::driver::planning::{PIPELINED_SCAN_BYTES, Planned};
 use crate::filters::{self, Run};
 use crate::session::{operator_bytes, option_header, settings_of};
 use crate::settings::{Compression, MIN_TARGET_PARTITIONS, Mode, Rule, Settings, is_on};
+use crate::sql::optimized::with_rule_names;
 use crate::sql::plan::{
     StageShape, keep_results_on_executors, keep_work_off_the_driver, merge_within_tasks, stages,
 };
@@ -51,11 +52,13 @@ pub struct Prepared {
     /// Run-time filters, which the driver hands on where all stages run at once.
     pub has_filters: bool,
     pub directories: Vec<Directory>,
+    /// Those that have changed the plan.
+    pub rules: Vec<Rule>,
 }
 
 impl Prepared {
     pub fn shown(&self) -> String {
-        show_plan(self.plan.as_ref())
+        with_rule_names(show_plan(self.plan.as_ref()), &self.rules)
     }
 }
 
@@ -158,6 +161,7 @@ pub async fn prepare(
         graph,
         has_filters: !filters.is_empty(),
         directories,
+        rules: planned.rules.clone(),
     })
 }
 

@@ -14,7 +14,7 @@ use crate::error_text::friendly;
 use crate::find_error::find_error;
 use crate::panics::Since;
 use crate::session::rows::{Output, Outputs};
-use crate::settings::{Mode, Settings, StatementSettings};
+use crate::settings::{Mode, Rule, Settings, StatementSettings};
 use crate::shuffle::{ShuffleError, find_shuffle_error};
 use crate::sql::run::RunError;
 use crate::sql::write::{self, Staged};
@@ -40,11 +40,22 @@ pub struct Query<'a> {
     pub session: &'a SessionState,
     pub settings: &'a Settings,
     pub query: &'a LogicalPlan,
+    /// The rules that have changed `query`, if it is optimized already.
+    pub optimized_by: Option<&'a [Rule]>,
     pub job: u32,
     pub outputs: &'a Outputs,
 }
 
 impl Query<'_> {
+    /// The plan for `state`: the one that is `known`, if it was made for as many cores.
+    pub async fn planned(self, known: Option<Planned>, state: &SessionState) -> DfResult<Planned> {
+        match (known.filter(|planned| planned.is_for(state)), self.optimized_by) {
+            (Some(planned), _) => Ok(planned),
+            (None, Some(rules)) => Planned::of_optimized(state, self.query.clone(), rules.to_vec()).await,
+            (None, None) => Planned::of(state, self.query).await,
+        }
+    }
+
     /// With all stages at once.
     pub async fn run_pipelined(self, choice: &Choice, planned: Planned) -> Result<(), RunError> {
         let cluster = self.cluster;
@@ -52,7 +63,7 @@ impl Query<'_> {
         loop {
             let (executors, _pin) = cluster.reach.pinned().await?;
             let state = state_on(self.session, &executors)?;
-            let planned = Planned::known_or_new(known.take(), &state, self.query).await?;
+            let planned = self.planned(known.take(), &state).await?;
             let room = Room::on(&executors);
             let mut run = prepare(state, &planned, choice.clone(), room, Purpose::Deliver).await?;
             let _filters = cluster.exchange_filters(&run, &executors).await;
@@ -103,7 +114,7 @@ impl Query<'_> {
         loop {
             let (executors, pin) = cluster.reach.pinned().await?;
             let state = state_on(self.session, &executors)?;
-            let planned = Planned::known_or_new(known.take(), &state, self.query).await?;
+            let planned = self.planned(known.take(), &state).await?;
             let mut run = prepare(state, &planned, choice.clone(), Room::on(&executors), purpose).await?;
             // A local directory may be on the disk of these executors alone.
             let _pin = Some(pin).filter(|_| run.directories.iter().any(write::Directory::is_local));

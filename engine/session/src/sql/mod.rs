@@ -11,4 +11,4 @@ mod secrets;
 pub(crate) mod set;
 pub mod statement;
 
-pub use firesteel_runtime::plans::{limits, partitions, rules, scan, write};
+pub use firesteel_runtime::plans::{limits, optimized, partitions, rules, scan, write};

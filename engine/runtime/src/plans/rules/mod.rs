@@ -47,7 +47,7 @@ pub fn with_rules(mut builder: SessionStateBuilder) -> SessionStateBuilder {
     // Before all others, which would take long.
     builder.analyzer().get_or_insert_default().rules.insert(0, Arc::new(balanced::BalancedConditions));
     let builder = withheld::with_rules_withheld(columns_first::with_columns_first(builder));
-    before_exchanges(builder, Arc::new(unsure::KnowLess))
+    before_exchanges(firesteel_optimizer::with_settled_sides(builder), Arc::new(unsure::KnowLess))
         .with_analyzer_rule(Arc::new(own_aggregates::OwnAggregates))
         .with_analyzer_rule(Arc::new(set_operations::CountedSets))
         .with_analyzer_rule(Arc::new(subqueries::lateral::LateralJoins))

@@ -1,0 +1,165 @@
+//! Which side of each join is built, and whether it is broadcast. DataFusion would choose by estimates of its own, which know little above
+//! the first join. So a join that is settled stands in the plan as another operator until DataFusion has chosen for the rest.
+
+use crate::cost::{Costs, Sides};
+use crate::estimate::Estimates;
+use datafusion::common::config::ConfigOptions;
+use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::error::Result;
+use datafusion::execution::{SendableRecordBatchStream, SessionStateBuilder, TaskContext};
+use datafusion::logical_expr::LogicalPlan;
+use datafusion::physical_optimizer::PhysicalOptimizerRule;
+use datafusion::physical_plan::joins::{CrossJoinExec, HashJoinExec, NestedLoopJoinExec, PartitionMode};
+use datafusion::physical_plan::projection::ProjectionExec;
+use datafusion::physical_plan::{
+    ChildStats, ChildrenPropertiesMode, DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties,
+    ReplaceChildrenOptions, Statistics, StatisticsArgs,
+};
+use firesteel_operators::{PlansItself, no_expressions};
+use std::fmt;
+use std::sync::Arc;
+
+type Plan = Arc<dyn ExecutionPlan>;
+
+/// Puts a step above each join that has an estimate.
+pub fn settle(plan: LogicalPlan, costs: Costs) -> Result<Transformed<LogicalPlan>> {
+    let mut estimates = Estimates::new(costs);
+    plan.transform_up(|node| {
+        let settled =
+            estimates.leave(&node).and_then(|estimate| Some((estimate.join?.sides, estimate.size.rows)));
+        let node = node.map_subqueries(|subquery| settle(subquery, costs))?;
+        // `NOT IN` runs in one way only.
+        let is_fixed = matches!(&node.data, LogicalPlan::Join(join) if join.null_aware);
+        let Some((sides, rows)) = settled.filter(|_| !is_fixed) else { return Ok(node) };
+        let name = format!(
+            "Estimate: rows={rows:.0}, build={}, {}",
+            if sides.builds_left { "left" } else { "right" },
+            if sides.is_broadcast { "broadcast" } else { "shuffled" }
+        );
+        Settled { name, sides }.above(node.data).map(Transformed::yes)
+    })
+}
+
+#[derive(Debug)]
+struct Settled {
+    name: String,
+    sides: Sides,
+}
+
+impl PlansItself for Settled {
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn operator(&self, input: Plan) -> Result<Plan> {
+        // Keys that are computed are taken off above the join.
+        if input.is::<ProjectionExec>() {
+            return Ok(input.map_children(|join| self.operator(join).map(Transformed::yes))?.data);
+        }
+        Ok(Arc::new(SettledJoinExec { join: input, sides: self.sides }))
+    }
+}
+
+/// For a builder that has DataFusion's rules.
+pub fn with_settled_sides(mut builder: SessionStateBuilder) -> SessionStateBuilder {
+    let rules = &mut builder.physical_optimizers().get_or_insert_default().rules;
+    let at = rules.iter().position(|rule| rule.name() == "join_selection").map_or(0, |at| at + 1);
+    rules.insert(at, Arc::new(SettledSides));
+    builder
+}
+
+#[derive(Debug)]
+struct SettledSides;
+
+impl PhysicalOptimizerRule for SettledSides {
+    fn optimize(&self, plan: Plan, _config: &ConfigOptions) -> Result<Plan> {
+        let plan = plan.transform_up(|node| match node.downcast_ref::<SettledJoinExec>() {
+            Some(settled) => settled.as_settled().map(Transformed::yes),
+            None => Ok(Transformed::no(node)),
+        })?;
+        Ok(plan.data)
+    }
+
+    fn name(&self) -> &str {
+        "settled_sides"
+    }
+
+    fn schema_check(&self) -> bool {
+        true
+    }
+}
+
+#[derive(Debug)]
+struct SettledJoinExec {
+    join: Plan,
+    sides: Sides,
+}
+
+impl SettledJoinExec {
+    fn as_settled(&self) -> Result<Plan> {
+        let swaps = !self.sides.builds_left;
+        if let Some(join) = self.join.downcast_ref::<HashJoinExec>() {
+            let mode = match (*join.partition_mode(), self.sides.is_broadcast) {
+                (PartitionMode::Auto, true) => PartitionMode::CollectLeft,
+                (PartitionMode::Auto, false) => PartitionMode::Partitioned,
+                // The session's options leave no choice.
+                (mode, _) => mode,
+            };
+            return match swaps {
+                true => join.swap_inputs(mode),
+                false => Ok(Arc::new(join.builder().with_partition_mode(mode).build()?)),
+            };
+        }
+        match (self.join.downcast_ref::<NestedLoopJoinExec>(), self.join.downcast_ref::<CrossJoinExec>()) {
+            (Some(join), _) if swaps => join.swap_inputs(),
+            (_, Some(join)) if swaps => join.swap_inputs(),
+            _ => Ok(Arc::clone(&self.join)),
+        }
+    }
+}
+
+impl DisplayAs for SettledJoinExec {
+    fn fmt_as(&self, format: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.join.fmt_as(format, f)
+    }
+}
+
+impl ExecutionPlan for SettledJoinExec {
+    no_expressions!();
+
+    fn name(&self) -> &str {
+        "SettledJoinExec"
+    }
+
+    fn properties(&self) -> &Arc<PlanProperties> {
+        self.join.properties()
+    }
+
+    fn children(&self) -> Vec<&Plan> {
+        self.join.children()
+    }
+
+    fn with_new_children(self: Arc<Self>, children: Vec<Plan>) -> Result<Plan> {
+        let options = ReplaceChildrenOptions::new(ChildrenPropertiesMode::Recompute);
+        Ok(Arc::new(Self {
+            join: Arc::clone(&self.join).replace_children(children, options)?,
+            sides: self.sides,
+        }))
+    }
+
+    fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
+        self.join.execute(partition, context)
+    }
+
+    fn child_stats_requests(&self, partition: Option<usize>) -> Vec<ChildStats> {
+        self.join.child_stats_requests(partition)
+    }
+
+    fn statistics_from_inputs(
+        &self,
+        inputs: &[Arc<Statistics>],
+        args: &StatisticsArgs,
+    ) -> Result<Arc<Statistics>> {
+        self.join.statistics_from_inputs(inputs, args)
+    }
+}

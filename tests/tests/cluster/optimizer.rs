@@ -1,0 +1,319 @@
+//! The rules of `engine/optimizer`: they apply where they should, and each statement has the rows that it has without them.
+
+use firesteel_tests::cluster::{Cluster, Started, binary};
+use firesteel_tests::hold;
+use std::path::Path;
+use std::process::Command;
+
+/// Keys have NULLs, duplicates, and values without a partner. `sale` 0 fails whatever divides by its `qty`, and has no shop.
+const TABLES: [(&str, &str); 5] = [
+    (
+        "sale",
+        "SELECT value AS id, CAST(nullif(value % 53, 52) AS INT) AS item, CAST(CASE WHEN value = 0 THEN 99 ELSE nullif(value % 11, 10) END AS INT) AS shop,
+            CAST(CASE WHEN value % 53 = 7 THEN NULL WHEN value = 0 THEN 0 ELSE value % 9 + 1 END AS INT) AS qty,
+            CAST((value % 997 - 600) / 7.0 AS DECIMAL(7, 2)) AS price, value / 10.0 AS weight,
+            CASE WHEN value % 53 = 51 THEN 9000000000000000000 ELSE 1 END AS huge FROM range(6000)",
+    ),
+    ("item", "SELECT CAST(value % 50 AS INT) AS item, 'kind ' || (value % 4) AS kind, CAST(value % 5 AS INT) AS maker FROM range(60)"),
+    ("shop", "SELECT value AS shop, 'town ' || nullif(value % 3, 2) AS town, CAST(value % 5 AS INT) AS maker FROM range(9)"),
+    ("maker", "SELECT CAST(value AS INT) AS maker, 'maker ' || value AS name FROM range(4)"),
+    ("refund", "SELECT nullif(value * 3, 9) AS id, value % 4 AS reason FROM range(1500)"),
+];
+
+/// A statement, and rules that have to change its plan or, with `!`, must not.
+const CASES: &[(&str, &str)] = &[
+    (
+        "JoinOrder",
+        "SELECT a.id, b.id, name FROM sale a, sale b, item i, maker m WHERE a.item = b.item AND b.item = i.item AND i.maker = m.maker AND name = 'maker 1' AND a.id < 60 AND b.id > 5900",
+    ),
+    (
+        "JoinOrder",
+        "SELECT * FROM sale s JOIN item i ON s.item = i.item JOIN shop h ON s.shop = h.shop AND h.maker = i.maker WHERE id < 300",
+    ),
+    (
+        "JoinOrder",
+        "SELECT s.id, name FROM sale s LEFT JOIN refund r ON s.id = r.id AND reason <> s.qty, maker m WHERE r.reason = m.maker AND name = 'maker 2'",
+    ),
+    // Two columns of one table are equal through another.
+    (
+        "JoinOrder",
+        "SELECT id, kind FROM sale s, item i, maker m WHERE s.qty = m.maker AND i.maker = m.maker AND s.shop = i.maker AND id < 500",
+    ),
+    (
+        "JoinOrder",
+        "SELECT s.id, reason, kind FROM sale s LEFT JOIN refund r ON s.id = r.id AND reason > 1 JOIN item i ON s.item = i.item WHERE i.item < 2 AND (reason IS NULL OR reason = i.maker + 2)",
+    ),
+    (
+        "JoinOrder",
+        "SELECT s.id, name, town FROM sale s LEFT JOIN shop h ON s.shop = h.shop LEFT JOIN maker m ON h.maker = m.maker JOIN item i ON coalesce(m.maker, 1) = i.item WHERE id < 100",
+    ),
+    (
+        "JoinOrder",
+        "SELECT id FROM sale s JOIN shop h ON s.shop = h.shop JOIN item i ON s.item = i.item AND i.maker / s.qty = 0 WHERE i.item = 0",
+    ),
+    (
+        "JoinOrder",
+        "SELECT id FROM sale s JOIN shop h ON s.shop = h.shop JOIN maker m ON m.maker = 9 / s.qty WHERE id < 50 AND name = 'maker 3'",
+    ),
+    (
+        "JoinOrder",
+        "SELECT id, name FROM sale s JOIN item i ON s.item IS NOT DISTINCT FROM nullif(i.item, 3) FULL JOIN maker m ON i.maker = m.maker WHERE coalesce(id, 0) < 110",
+    ),
+    (
+        "JoinOrder",
+        "SELECT count(*) FROM sale s, item i, maker m WHERE s.item = i.item AND i.maker = m.maker AND name = 'nobody'",
+    ),
+    (
+        "JoinOrder",
+        "SELECT count(*) FROM sale a, item b, item c, item d, item e, maker f, maker g, maker h, maker i, shop j, shop k, refund l WHERE a.item = b.item AND b.maker = c.item AND c.maker = d.item AND d.maker = e.item AND e.maker = f.maker AND b.maker = g.maker AND c.maker = h.maker AND a.shop = j.shop AND j.maker = i.maker AND j.maker = k.shop AND a.id = l.id",
+    ),
+    (
+        "SemiJoinPlacement",
+        "SELECT id, kind FROM sale s, item i WHERE s.item = i.item AND id < 200 AND i.maker IN (SELECT maker FROM maker WHERE name = 'maker 2')",
+    ),
+    (
+        "SemiJoinPlacement",
+        "SELECT id, kind FROM sale s, item i WHERE s.item = i.item AND id < 900 AND NOT EXISTS (SELECT 1 FROM shop h WHERE h.maker = i.maker AND h.shop <> i.item)",
+    ),
+    (
+        "SemiJoinPlacement",
+        "SELECT s.id FROM sale s, item i WHERE s.item = i.item AND i.item NOT IN (SELECT id FROM refund)",
+    ),
+    (
+        "EagerAggregation",
+        "SELECT kind, count(*), count(qty), sum(qty), sum(price), avg(price), avg(qty), min(price), max(id), arrow_typeof(sum(price)), arrow_typeof(avg(price)) FROM sale s JOIN item i ON s.item = i.item GROUP BY kind",
+    ),
+    (
+        "EagerAggregation",
+        "SELECT i.item, kind, sum(price * qty), avg(price), count(qty) FROM sale s JOIN item i ON s.item = i.item GROUP BY ROLLUP (kind, i.item)",
+    ),
+    (
+        "EagerAggregation",
+        "SELECT count(*), sum(qty), avg(qty) FROM sale s JOIN item i ON s.item = i.item + 100",
+    ),
+    (
+        "EagerAggregation",
+        "SELECT i.item, count(id), sum(qty) FROM item i LEFT JOIN sale s ON s.item = i.item + 10 GROUP BY i.item",
+    ),
+    (
+        "EagerAggregation",
+        "SELECT i.maker, sum(CASE WHEN kind = 'kind 1' THEN price END), sum(CASE WHEN i.item = 7 THEN qty ELSE 0 END) FROM sale s JOIN item i ON s.item = i.item GROUP BY i.maker",
+    ),
+    (
+        "EagerAggregation",
+        "SELECT i.maker, sum(qty), max(kind), min(s.item) FROM sale s JOIN item i ON s.item = i.item GROUP BY i.maker",
+    ),
+    // A row without a partner counts.
+    (
+        "",
+        "SELECT i.item, count(*), sum(coalesce(qty, 1)) FROM item i LEFT JOIN sale s ON s.item = i.item + 10 GROUP BY i.item",
+    ),
+    (
+        "!EagerAggregation",
+        "SELECT kind, round(sum(weight)) > 0 FROM sale s JOIN item i ON s.item = i.item GROUP BY kind",
+    ),
+    ("!EagerAggregation", "SELECT kind, sum(huge) FROM sale s JOIN item i ON s.item = i.item GROUP BY kind"),
+    (
+        "!EagerAggregation",
+        "SELECT town, sum(100 / qty) FROM sale s JOIN shop h ON s.shop = h.shop GROUP BY town",
+    ),
+    (
+        "!EagerAggregation",
+        "SELECT kind, count(*) > 0, min(qty + random()) > 0 FROM sale s JOIN item i ON s.item = i.item GROUP BY kind",
+    ),
+    (
+        "GroupOnce",
+        "SELECT kind, i.item, sum(qty), count(*) FROM item i, sale s WHERE i.item = s.item AND i.item IN (SELECT item FROM sale GROUP BY item HAVING sum(qty) > 565) GROUP BY kind, i.item",
+    ),
+    (
+        "GroupOnce",
+        "SELECT item, max(qty) FROM sale WHERE item IN (SELECT item FROM sale GROUP BY item HAVING count(*) < 114) GROUP BY item",
+    ),
+    (
+        "!GroupOnce",
+        "SELECT item, sum(qty) FROM sale WHERE id > 3000 AND item IN (SELECT item FROM sale GROUP BY item HAVING sum(qty) > 565) GROUP BY item",
+    ),
+    (
+        "!GroupOnce",
+        "SELECT i.item, sum(qty) FROM item i, sale s WHERE i.item = s.item AND i.maker IN (SELECT item FROM sale GROUP BY item HAVING sum(qty) > 565) GROUP BY i.item",
+    ),
+    (
+        "CommonSubplans",
+        "WITH w AS (SELECT item, sum(price) AS p FROM sale GROUP BY item) SELECT item, p FROM w, (SELECT avg(p) AS mean FROM w) WHERE p > mean",
+    ),
+    (
+        "CommonSubplans",
+        "WITH w AS (SELECT item, shop, count(*) AS n FROM sale GROUP BY item, shop), v AS (SELECT a.item, max(b.n) AS n FROM w a JOIN w b ON a.shop = b.item GROUP BY a.item) SELECT * FROM v UNION ALL SELECT * FROM v",
+    ),
+    (
+        "CommonSubplans",
+        "WITH w AS (SELECT item, sum(qty) AS q FROM sale WHERE id % 2 <> id % 2 + 1 GROUP BY item HAVING sum(qty) < 0) SELECT count(*) FROM w a FULL JOIN w b ON a.item = b.q",
+    ),
+    (
+        "!CommonSubplans",
+        "SELECT shop, sum(qty) FROM sale GROUP BY shop UNION ALL SELECT shop, sum(item) FROM sale GROUP BY shop",
+    ),
+    (
+        "!CommonSubplans",
+        "WITH w AS (SELECT item, max(qty + random()) AS r FROM sale GROUP BY item) SELECT count(*) FROM w a JOIN w b ON a.item = b.item WHERE a.r = b.r",
+    ),
+];
+
+const RULES: [&str; 5] =
+    ["JoinOrder", "SemiJoinPlacement", "EagerAggregation", "GroupOnce", "CommonSubplans"];
+/// No work is too little to be shared.
+const SMALL: &str = "SET datafusion.optimizer.repartition_file_min_size = 1;\n";
+
+fn local(dir: &Path, sql: &str) -> String {
+    let script = dir.join("local.sql");
+    std::fs::write(&script, sql).unwrap();
+    let mut command = Command::new(binary("firesteel-engine"));
+    let output = command.args(["local", "--cores", "2", "-o", "csv"]).arg(script).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).unwrap()
+}
+
+/// Writes the tables, and returns the statements that declare them.
+fn tables(dir: &Path) -> String {
+    let path = |name: &str| dir.join(format!("{name}.parquet")).display().to_string();
+    local(dir, &TABLES.map(|(name, rows)| format!("COPY ({rows}) TO '{}';\n", path(name))).concat());
+    let declare =
+        |(name, _)| format!("CREATE EXTERNAL TABLE {name} STORED AS PARQUET LOCATION '{}';\n", path(name));
+    TABLES.map(declare).concat() + SMALL
+}
+
+fn without(rules: &str) -> String {
+    format!("SET firesteel.optimizer.excludedRules = '{rules}';\n")
+}
+
+fn all_cases(before_each: &str) -> String {
+    CASES.iter().map(|(_, sql)| format!("SELECT 'next' AS case_;\n{before_each}{sql};\n")).collect()
+}
+
+fn results(output: &str) -> Vec<&str> {
+    let results: Vec<&str> = output.split("case_\nnext\n").skip(1).collect();
+    assert_eq!(results.len(), CASES.len(), "{output}");
+    results
+}
+
+fn assert_same_rows(actual: &str, expected: &str, what: &str) {
+    for ((actual, expected), (_, sql)) in results(actual).into_iter().zip(results(expected)).zip(CASES) {
+        let [actual, expected] = [actual, expected].map(|text| {
+            let mut lines: Vec<&str> = text.lines().collect();
+            lines.sort_unstable();
+            lines
+        });
+        assert_eq!(actual, expected, "{what}: {sql}");
+    }
+}
+
+fn rules_of(plan: &str) -> &str {
+    plan.lines().find_map(|line| line.strip_prefix("rules: ")).unwrap_or_default()
+}
+
+#[test]
+fn explain_names_the_rules_that_applied_and_none_that_is_off() {
+    let dir = tempfile::tempdir().unwrap();
+    let tables = tables(dir.path());
+    let explained = |before: &str| local(dir.path(), &format!("{tables}{before}{}", all_cases("EXPLAIN ")));
+    let output = explained("");
+    let wrong =
+        results(&output).into_iter().zip(CASES).filter(|(plan, (rule, _))| match rule.strip_prefix('!') {
+            Some(rule) => rules_of(plan).contains(rule),
+            None => !rules_of(plan).contains(rule),
+        });
+    let wrong: Vec<_> = wrong.map(|(plan, (rule, sql))| format!("{rule}: {sql}\n{plan}")).collect();
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    let output = explained(&without(&RULES.join(",")));
+    assert!(
+        results(&output).into_iter().all(|plan| RULES.iter().all(|rule| !rules_of(plan).contains(rule))),
+        "{output}"
+    );
+}
+
+#[test]
+fn rows_are_the_same_with_all_rules_with_each_alone_and_with_none() {
+    let dir = tempfile::tempdir().unwrap();
+    let tables = tables(dir.path());
+    let rows = |off: &str| local(dir.path(), &format!("{tables}{}{}", without(off), all_cases("")));
+    let expected = rows("all");
+    assert_same_rows(&rows("none"), &expected, "all rules");
+    // Semi joins move only with the others.
+    for on in RULES.into_iter().filter(|rule| *rule != "SemiJoinPlacement") {
+        let others: Vec<_> = RULES.into_iter().filter(|rule| *rule != on).collect();
+        assert_same_rows(&rows(&others.join(",")), &expected, on);
+    }
+}
+
+#[test]
+fn rows_are_the_same_on_executors_in_both_modes() {
+    let cluster = Cluster::start(2, 1);
+    let tables = tables(cluster.dir());
+    let expected = local(cluster.dir(), &format!("{tables}{}{}", without("all"), all_cases("")));
+    let script = cluster.script("cases.sql", &format!("{tables}{}", all_cases("")));
+    for mode in ["pipelined", "staged"] {
+        let conf = format!("firesteel.execution.mode={mode}");
+        let flags = ["-o", "csv", "--conf", &conf, "--conf", "firesteel.scan.bytesPerPartition=16k"];
+        let run = Started::of(cluster.submit(flags).arg(&script)).finish();
+        assert_eq!(run.code, 0, "{}", run.stderr);
+        assert_same_rows(&run.stdout, &expected, mode);
+    }
+    cluster.assert_clean();
+}
+
+/// The tables of a plan from top to bottom: a join's build side comes first.
+fn scans(plan: &str) -> Vec<&str> {
+    let files = plan.lines().filter_map(|line| line.split_once(".parquet"));
+    files.filter_map(|(path, _)| path.rsplit('/').next()).collect()
+}
+
+#[test]
+fn few_rows_are_built_and_broadcast_and_without_statistics_the_order_is_the_texts() {
+    let dir = tempfile::tempdir().unwrap();
+    let tables = tables(dir.path());
+    let join = |makers: &str| {
+        format!(
+            "EXPLAIN SELECT id FROM sale s, item i, {makers} m WHERE s.item = i.item AND i.maker = m.maker AND name = 'maker 1';"
+        )
+    };
+    let plan = local(dir.path(), &format!("{tables}{}", join("maker")));
+    assert_eq!(scans(&plan), ["maker", "item", "sale"], "{plan}");
+    assert_eq!(plan.matches("mode=CollectLeft").count(), 2, "{plan}");
+    let text = dir.path().join("makers.csv");
+    std::fs::write(&text, "maker,name\n1,maker 1\n").unwrap();
+    let declare = format!(
+        "CREATE EXTERNAL TABLE text (maker INT, name TEXT) STORED AS CSV LOCATION '{}';",
+        text.display()
+    );
+    let plan = local(dir.path(), &format!("{tables}{declare}{}", join("text")));
+    let order: Vec<_> =
+        plan.lines().filter_map(|line| line.split_once("TableScan: ")?.1.split(' ').next()).collect();
+    assert_eq!(order, ["sale", "item", "text"], "{plan}");
+}
+
+#[test]
+fn a_query_outlives_the_workers_that_kept_its_shared_rows() {
+    let mut cluster = Cluster::start(2, 1);
+    let (tables, signals) = (tables(cluster.dir()), tempfile::tempdir().unwrap());
+    // The rest of the query stands still in the build side of its join, before it reads the shared rows.
+    let query = |one: &str| {
+        format!(
+            "{tables}WITH w AS (SELECT item, count(*) AS n FROM sale GROUP BY item)
+             SELECT sum(n) AS n FROM (SELECT {one} AS k FROM (VALUES (1)) AS one(k)) JOIN (SELECT * FROM w UNION ALL SELECT * FROM w) ON n > k;"
+        )
+    };
+    let script =
+        cluster.script("held.sql", &query(&format!("test_hold(k, 1, '{}')", signals.path().display())));
+    let flags = ["-o", "csv", "--num-executors", "1", "--conf", "firesteel.test.functions=true"];
+    let started = Started::of(cluster.submit(flags).arg(&script));
+    hold::wait(&cluster, signals.path(), 1);
+    let has_rows = |worker: &usize| {
+        cluster.worker_dir(*worker).join("shuffle").read_dir().is_ok_and(|mut found| found.next().is_some())
+    };
+    let lost = (0..2).find(has_rows).expect("the shared rows are in files");
+    cluster.workers[lost].kill();
+    std::fs::remove_dir_all(cluster.worker_dir(lost).join("shuffle")).unwrap();
+    hold::go(signals.path());
+    let run = started.finish();
+    assert_eq!((run.code, run.stdout.as_str()), (0, "n\n12000\n"), "{}", run.stderr);
+}
