@@ -1,4 +1,4 @@
-//! How many rows leave a statement's scans and joins. Unlike times, these numbers are the same on every machine.
+//! How many rows leave a statement's scans and joins. Unlike times, these numbers hardly depend on the machine.
 
 use crate::cluster::Cluster;
 use firesteel_proto::v1::client_client::ClientClient;
