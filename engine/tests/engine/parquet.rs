@@ -148,7 +148,6 @@ fn a_damaged_chunk_is_an_error_or_valid_arrays() {
     let (table, mut next, mut errors) = (table().slice(900, 300), chance(3), 0);
     for file in layouts()
         .into_iter()
-        .take(4)
         .map(|layout| written(&table, layout.set_statistics_enabled(EnabledStatistics::None)))
     {
         let footer = Arc::clone(ParquetRecordBatchReaderBuilder::try_new(file.clone()).unwrap().metadata());

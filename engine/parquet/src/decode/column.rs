@@ -1,9 +1,9 @@
 //! A column chunk, window after window. A window is loaded once, as a slot for each row; filters and arrays then take what they need.
 
-use super::Selection;
 use super::hybrid::SLACK;
 use super::page::{DataPage, Pages};
 use super::values::{self, Kind, NULL, Part, Values};
+use super::{Selection, corrupt};
 use arrow::array::ArrayRef;
 use arrow::buffer::{BooleanBuffer, NullBuffer};
 use arrow::datatypes::DataType;
@@ -18,6 +18,7 @@ pub struct Column {
     kind: Kind,
     data_type: DataType,
     page: Option<DataPage>,
+    rows: usize,
     /// Rows of the chunk that have been passed.
     position: usize,
     window: Range<usize>,
@@ -62,6 +63,7 @@ impl Column {
             kind,
             data_type: data_type.clone(),
             page: None,
+            rows: column.num_values().try_into()?,
             position: 0,
             window: 0..0,
             slots: Vec::new(),
@@ -87,6 +89,9 @@ impl Column {
                 None => self.pages.peek()?,
             };
             let end = self.position + left;
+            if end > self.rows {
+                return Err(corrupt("a page has more rows than its column"));
+            }
             let rows =
                 self.position.saturating_sub(window.start)..end.min(window.end).saturating_sub(window.start);
             let is_wanted = selection.within(&rows).map_or(rows.len(), <[u32]>::len) > 0;

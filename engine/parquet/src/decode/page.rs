@@ -58,8 +58,11 @@ fn counted(bytes: &mut Bytes) -> Result<Bytes> {
 }
 
 pub struct Pages {
-    reader: SerializedPageReader<Chunk>,
-    /// The library is told that such pages are not compressed: see [`snappy`].
+    /// Has been told that nothing is compressed, so a look at a page costs nothing.
+    raw: SerializedPageReader<Chunk>,
+    /// Follows it, for codecs other than [`snappy`].
+    decompressing: Option<SerializedPageReader<Chunk>>,
+    next: Option<Page>,
     is_snappy: bool,
     has_levels: bool,
     kind: Kind,
@@ -69,11 +72,14 @@ pub struct Pages {
 impl Pages {
     pub fn new(bytes: Bytes, column: &ColumnChunkMetaData, kind: Kind) -> Result<Self> {
         let is_snappy = column.compression() == Compression::SNAPPY;
-        let told = if is_snappy { Compression::UNCOMPRESSED } else { column.compression() };
-        let told = column.clone().into_builder().set_compression(told).build()?;
+        let raw = column.clone().into_builder().set_compression(Compression::UNCOMPRESSED).build()?;
         let chunk = Arc::new(Chunk { start: column.byte_range().0, bytes });
+        let reader = |column| SerializedPageReader::new(Arc::clone(&chunk), column, 0, None);
+        let is_ours = is_snappy || column.compression() == Compression::UNCOMPRESSED;
         Ok(Self {
-            reader: SerializedPageReader::new(chunk, &told, 0, None)?,
+            raw: reader(&raw)?,
+            decompressing: (!is_ours).then(|| reader(column)).transpose()?,
+            next: None,
             is_snappy,
             has_levels: column.column_descr().max_def_level() > 0,
             kind,
@@ -84,16 +90,19 @@ impl Pages {
     /// The rows of the next data page.
     pub fn peek(&mut self) -> Result<usize> {
         loop {
-            let page = self.reader.peek_next_page()?.ok_or_else(|| corrupt("a column lacks rows"))?;
-            if !page.is_dict {
-                return page.num_levels.ok_or_else(|| corrupt("a page does not count its values"));
+            if self.next.is_none() {
+                self.next = self.raw.get_next_page()?;
+            }
+            let page = self.next.as_ref().ok_or_else(|| corrupt("a column lacks rows"))?;
+            if page.is_data_page() {
+                return Ok(page.num_values() as usize);
             }
             let Some(Page::DictionaryPage {
                 buf,
                 num_values,
                 encoding: Encoding::PLAIN | Encoding::PLAIN_DICTIONARY,
                 ..
-            }) = self.reader.get_next_page()?
+            }) = self.take()?
             else {
                 return Err(corrupt("a dictionary is not plain"));
             };
@@ -104,12 +113,22 @@ impl Pages {
         }
     }
 
+    /// The page that [`Self::peek`] has looked at.
     pub fn skip(&mut self) -> Result<()> {
-        self.reader.skip_next_page()
+        self.next = None;
+        let Some(reader) = &mut self.decompressing else { return Ok(()) };
+        // Only after a look does it know that the page is one of data. It would panic at a header that `raw` has refused.
+        reader.peek_next_page()?;
+        reader.skip_next_page()
+    }
+
+    fn take(&mut self) -> Result<Option<Page>> {
+        let raw = self.next.take();
+        self.decompressing.as_mut().map_or(Ok(raw), PageReader::get_next_page)
     }
 
     pub fn open(&mut self) -> Result<DataPage> {
-        let (rows, levels, encoding, mut bytes) = match self.reader.get_next_page()? {
+        let (rows, levels, encoding, mut bytes) = match self.take()? {
             Some(Page::DataPage { buf, num_values, encoding, def_level_encoding, .. }) => {
                 let mut bytes = self.plain(buf)?;
                 let levels = match (self.has_levels, def_level_encoding) {
