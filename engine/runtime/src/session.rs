@@ -113,6 +113,9 @@ pub fn config(settings: &Settings, target_partitions: usize) -> Result<SessionCo
     options.optimizer.enable_aggregate_dynamic_filter_pushdown = false;
     // `a IS TRUE` is never NULL to the logical planner, and may be to the physical one, which would refuse to group by it.
     options.execution.skip_physical_aggregate_schema_check = true;
+    // A join looks whole numbers up in an array, without hashing, where that has a megabyte or twenty slots a key.
+    options.execution.perfect_hash_join_small_build_threshold = 1 << 18;
+    options.execution.perfect_hash_join_min_key_density = 0.05;
     for (key, value) in &settings.datafusion {
         options.set(key, value)?;
     }
