@@ -75,9 +75,21 @@ fn rows_that_cannot_match_are_dropped_by_the_scan() {
 
         let plan = on_both(&cluster, &analyzed, &with);
         assert!(plan.contains("CollectKeysExec") && plan.contains("FilterRowsExec"), "{mode}: {plan}");
-        // Of 60,175 lines nearly all.
-        let dropped = measured(&plan, "rows_dropped=");
-        assert!(dropped.iter().sum::<f64>() > 50.0 && plan.contains(" K, filter_wait="), "{mode}: {plan}");
+        // Of 60,175 lines nearly all, in thousands: by the reader, and without it above the scan.
+        let dropped = |plan: &str, label| {
+            let lines = plan.lines().filter(|line| line.contains(label) && !line.contains("DataSourceExec"));
+            lines
+                .flat_map(|line| measured(line, label))
+                .any(|rows| rows > 50.0 && plan.contains(&format!("{label}{rows:.2} K")))
+        };
+        assert!(
+            dropped(&plan, "pushdown_rows_pruned=") && !dropped(&plan, "rows_dropped="),
+            "{mode}: {plan}"
+        );
+        assert!(plan.contains("SelectiveScanExec: filter=") && plan.contains("KeysInScan"), "{mode}: {plan}");
+        let late = format!("SET firesteel.optimizer.excludedRules = 'KeysInScan'; {analyzed}");
+        let plan = on_both(&cluster, &late, &with);
+        assert!(dropped(&plan, "rows_dropped=") && !plan.contains("KeysInScan"), "{mode}: {plan}");
         let plan = on_both(&cluster, &analyzed, &without);
         assert!(!plan.contains("FilterRowsExec"), "{mode}: {plan}");
     }

@@ -93,6 +93,8 @@ impl Survey {
     /// `every_task`: whether all tasks of the stage run this operator.
     fn visit(&mut self, node: &Arc<dyn ExecutionPlan>, stage: usize, every_task: bool) -> Result<()> {
         if let Some(join) = node.downcast_ref::<HashJoinExec>() {
+            // The build side may be thinned by filters of its own joins.
+            self.visit(join.left(), stage, every_task)?;
             for filter in join.dynamic_expressions_produced() {
                 if let Some(id) = filter.expression_id()
                     && let Some(maker) = self.maker(join, stage, every_task)?
@@ -100,6 +102,7 @@ impl Survey {
                     self.makers.insert(id, maker);
                 }
             }
+            return self.visit(join.right(), stage, every_task);
         }
         for (id, columns) in scan_filters(node) {
             let types = types(&node.schema(), &columns);
@@ -134,7 +137,7 @@ impl Survey {
         Ok(pays.then_some(Maker { stage, made_in, columns, types, has_all_keys: false }))
     }
 
-    /// Whether fewer rows come out of an operator of this stage than its tables have. The filters of joins above it are known by now.
+    /// Whether fewer rows come out of an operator of this stage than its tables have. The filters of joins above and within it are known by now.
     fn is_selective(&self, node: &Arc<dyn ExecutionPlan>, stage: usize) -> bool {
         let is_used = |(id, columns): (u64, Vec<usize>)| {
             self.makers.get(&id).is_some_and(|maker| maker.suits(stage, &types(&node.schema(), &columns)))

@@ -6,7 +6,7 @@ use crate::driver::fleet::Executor;
 use crate::driver::jobs::{Graph, Purpose, graph};
 use crate::driver::mode::{self, Choice};
 use crate::driver::planning::{PIPELINED_SCAN_BYTES, Planned};
-use crate::filters::{self, Run};
+use crate::filters::{self, CollectKeysExec, Run, SelectiveScanExec};
 use crate::session::{operator_bytes, option_header, settings_of};
 use crate::settings::{Compression, MIN_TARGET_PARTITIONS, Mode, Rule, Settings, is_on};
 use crate::sql::optimized::with_rule_names;
@@ -15,6 +15,7 @@ use crate::sql::plan::{
 };
 use crate::sql::run::show_plan;
 use crate::sql::write::{self, Directory, Staged};
+use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
 use datafusion::execution::SessionState;
 use datafusion::physical_plan::repartition::RepartitionExec;
@@ -22,7 +23,7 @@ use datafusion::physical_plan::{ExecutionPlan, Partitioning};
 use datafusion_distributed::{
     CompressionType, DesiredTaskCountEvent, DesiredTaskCountEventResponse, DistributedExt,
 };
-use firesteel_runtime::plans::tuned::tuned;
+use firesteel_runtime::plans::tuned::{TunedExec, tuned};
 use std::sync::Arc;
 
 /// What a query may count on.
@@ -152,6 +153,7 @@ pub async fn prepare(
     }
     let stages = stages(&plan)?;
     let plan = folded(tuned(with_knowledge(plan)?, state.config_options())?)?;
+    let rules = with_physical_rules(&planned.rules, &plan)?;
     Ok(Prepared {
         choice,
         purpose,
@@ -161,8 +163,22 @@ pub async fn prepare(
         graph,
         has_filters: !filters.is_empty(),
         directories,
-        rules: planned.rules.clone(),
+        rules,
     })
+}
+
+fn with_physical_rules(logical: &[Rule], plan: &Arc<dyn ExecutionPlan>) -> Result<Vec<Rule>> {
+    let mut rules = logical.to_vec();
+    plan.apply(|node| {
+        if let Some(scan) = node.downcast_ref::<SelectiveScanExec>() {
+            rules.push(Rule::SelectiveScan);
+            rules.extend(scan.filters.first().map(|_| Rule::KeysInScan));
+        }
+        rules.extend(node.is::<CollectKeysExec>().then_some(Rule::RuntimeFilters));
+        rules.extend(node.downcast_ref::<TunedExec>().into_iter().flat_map(TunedExec::rules));
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    Ok(Rule::ALL.iter().copied().filter(|rule| rules.contains(rule)).collect())
 }
 
 /// How many tasks a stage of `plan` may have when it runs in stages: what its input is worth, and at least one per slot. Sets how much
