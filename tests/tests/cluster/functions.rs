@@ -122,6 +122,12 @@ print(there(lambda: 'and then it goes on'))";
 }
 
 #[test]
+fn batches_that_travel_together_keep_their_rows() {
+    let Some(cluster) = cluster() else { return };
+    assert_eq!(printed(&mut submit(&cluster, &[], &file("checks/rounds.py"))), "all rows are there\n");
+}
+
+#[test]
 fn both_zeros_are_one_group_and_a_left_lateral_join_keeps_its_rows() {
     let Some(cluster) = cluster() else { return };
     let text = "from pyspark.sql import Window

@@ -121,6 +121,7 @@ def _work(connection: socket.socket, stack: IO[bytes], inherited: list[Any]) -> 
             score.write("1000")
         line = channel.Channel(connection)
         line.send(channel.HELLO, json.dumps(_hello()).encode())
+        line.receive_area()
         task.serve(line)
     finally:
         os._exit(1)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import functools
 import json
 import os
 import re
@@ -19,8 +18,6 @@ from firesteel.worker.call import Call, Runner
 FUNCTIONS_KEPT = 32
 # An error's text is cut at 7 KiB on its way.
 TRACEBACK_CHARS_MAX = 4000
-# One batch in, one out: the answer waits for the end of its run, which follows at once.
-IN_STEP = (100, 101, 200, 250)
 # Their frames tell a user nothing.
 LIBRARIES = (
     os.path.dirname(os.path.dirname(__file__)) + os.sep,
@@ -50,18 +47,17 @@ def serve(line: channel.Channel) -> None:
                 functions[run["key"]] = call, _runner(call)
             _run(line, run, *functions[run["key"]])
             surroundings.flush()
-            line.send(channel.END)
+            line.end_run()
     except BaseException as error:  # noqa: BLE001
         surroundings.flush()
         line.send(channel.RAISED, json.dumps({"cause": _cause(error), "traceback": _traceback(error)}).encode())
 
 
 def _run(line: channel.Channel, run: dict[str, Any], call: Call, runner: Runner) -> None:
-    answer = functools.partial(line.send_batch, at_once=call.eval_type not in IN_STEP)
-    for partition, batches in line.groups():
+    for partition, batches in line.groups(run["is_round"]):
         if partition is not None:
             _enter(run, partition)
-        runner(batches, answer)
+        runner(batches, line.send_batch)
 
 
 def _runner(call: Call) -> Runner:

@@ -1,10 +1,10 @@
 //! One partition's rows on their way to a Python process, and the answers on their way back.
 
-use crate::channel::{self, Frames};
-use crate::failure;
+use crate::channel::{self, Frames, Incoming};
 use crate::fork_server::{ForkServer, lock};
 use crate::pool::{Lease, Pool, Worker};
 use crate::work::{Column, Flow, Work};
+use crate::{failure, rounds};
 use arrow::array::{Array, ArrayRef, RecordBatch, RecordBatchOptions};
 use arrow::datatypes::{Field, Schema, SchemaRef};
 use datafusion::common::{ScalarValue, internal_datafusion_err};
@@ -19,12 +19,13 @@ use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::unix::OwnedWriteHalf;
 use tokio::sync::mpsc;
 
 /// A batch is cut until it is about this large: Python holds several copies of it.
 const BATCH_BYTES: usize = 16 << 20;
 const BATCH_ROWS: &str = "spark.sql.execution.arrow.maxRecordsPerBatch";
+const FEWER_ROWS: &str = "has given fewer rows than it has got";
 /// How long the fork server may take to say why a process is gone.
 const END_PATIENCE: Duration = Duration::from_secs(2);
 
@@ -33,6 +34,8 @@ const END_PATIENCE: Duration = Duration::from_secs(2);
 struct Waiting {
     rows: VecDeque<RecordBatch>,
     keys: VecDeque<Vec<ScalarValue>>,
+    /// The batches of a round that Python has not begun with. Each is a group, so that no answer slips to another's rows.
+    round: VecDeque<RecordBatch>,
 }
 
 enum Stop {
@@ -101,36 +104,43 @@ impl Exchange {
 
     pub fn run(self, input: SendableRecordBatchStream) -> SendableRecordBatchStream {
         let (schema, batch_rows) = (Arc::clone(&self.schema), self.batch_rows);
-        let input = input.map_ok(move |batch| stream::iter(cut(&batch, batch_rows)).map(Ok)).try_flatten();
+        let input = input.map_ok(move |batch| stream::iter(cut(batch, batch_rows)).map(Ok)).try_flatten();
         if self.work.flow != Flow::Batches {
             let mut output = RecordBatchReceiverStreamBuilder::new(schema, 1);
             let answers = output.tx();
             output.spawn(async move { self.all_at_once(Box::pin(input), &answers).await });
             return output.build();
         }
-        // Batches are pulled through a chain of functions one by one, so that all of them share one process.
         let output = stream::once(async move {
             let server = self.lease.0.server(&self.work).await?;
-            let shared = Arc::new((self, server));
-            let answers = input.and_then(move |batch| {
-                let shared = Arc::clone(&shared);
-                async move { shared.0.one_batch(&shared.1, batch).await }
-            });
-            Ok::<_, DataFusionError>(answers.try_flatten())
+            Ok::<_, DataFusionError>(rounds::answers(self, server, input.boxed()))
         });
         Box::pin(RecordBatchStreamAdapter::new(schema, output.try_flatten()))
     }
 
-    async fn one_batch(
+    /// How many of the batches Python has answered: the first, at least.
+    pub(crate) async fn round(
         &self,
         server: &Arc<ForkServer>,
-        batch: RecordBatch,
-    ) -> Result<impl Stream<Item = Result<RecordBatch>> + use<>> {
-        let (answers, mut answered) = mpsc::channel(batch.num_rows());
+        batches: &[RecordBatch],
+        answers: &mpsc::Sender<Result<RecordBatch>>,
+    ) -> Result<usize> {
         let begin = Instant::now();
-        self.converse(server, stream::iter([Ok(batch)]), &answers).await?;
+        let (mut worker, mut frames) = self.begin(server).await?;
+        for batch in batches {
+            frames.put(channel::GROUP, &[]);
+            frames.batch(&self.arguments(batch)?)?;
+        }
+        frames.put(channel::END, &[]);
+        worker.from.share(&mut frames)?;
+        let waiting = Mutex::new(Waiting { round: batches.iter().cloned().collect(), ..Waiting::default() });
+        let Worker { from, to, .. } = &mut worker;
+        let feed = async { frames.send(to).await.map_err(|_| Stop::Gone) };
+        let outcome = self.converse(feed, from, &waiting, answers).await;
+        self.end(worker, outcome).await?;
         self.metrics.elapsed_compute().add_elapsed(begin);
-        Ok(stream::iter(std::iter::from_fn(move || answered.try_recv().ok())))
+        let done = batches.len() - lock(&waiting).round.len();
+        if done == 0 { Err(self.wrong(FEWER_ROWS)) } else { Ok(done) }
     }
 
     async fn all_at_once(
@@ -144,17 +154,15 @@ impl Exchange {
         if first.is_none() && (self.work.flow == Flow::Rows || !self.keys.is_empty() || self.partition > 0) {
             return Ok(());
         }
-        self.converse(&server, stream::iter(first.map(Ok)).chain(input), answers).await
+        let ((mut worker, frames), waiting) = (self.begin(&server).await?, Mutex::default());
+        let feed = self.feed(frames, stream::iter(first.map(Ok)).chain(input), &mut worker.to, &waiting);
+        let outcome = self.converse(feed, &mut worker.from, &waiting, answers).await;
+        self.end(worker, outcome).await
     }
 
-    async fn converse(
-        &self,
-        server: &Arc<ForkServer>,
-        input: impl Stream<Item = Result<RecordBatch>> + Unpin,
-        answers: &mpsc::Sender<Result<RecordBatch>>,
-    ) -> Result<()> {
-        let pool = &self.lease.0;
-        let mut worker = pool.take(server, self.function).await?;
+    /// A worker, and the frames with which its run begins.
+    async fn begin(&self, server: &Arc<ForkServer>) -> Result<(Worker, Frames)> {
+        let mut worker = self.lease.0.take(server, self.function).await?;
         let mut frames = Frames::default();
         if worker.learns(self.function) {
             let Work { call, environment, sends, makes, name, .. } = &*self.work;
@@ -164,22 +172,34 @@ impl Exchange {
             frames.put(channel::DEFINE, definition.to_string().as_bytes());
             frames.put(channel::COMMAND, &self.work.command);
         }
-        let run = json!({"key": self.function, "partition": self.partition, "task": self.task});
+        let is_round = self.work.flow == Flow::Batches;
+        let run = json!({"key": self.function, "partition": self.partition, "task": self.task, "is_round": is_round});
         frames.put(channel::RUN, run.to_string().as_bytes());
+        Ok((worker, frames))
+    }
 
-        let Worker { from, to, process, .. } = &mut worker;
-        let (waiting, mut end) = (Mutex::default(), process.end.subscribe());
+    async fn converse(
+        &self,
+        feed: impl Future<Output = Result<(), Stop>>,
+        from: &mut Incoming,
+        waiting: &Mutex<Waiting>,
+        answers: &mpsc::Sender<Result<RecordBatch>>,
+    ) -> Result<(), Stop> {
         let feed = async {
-            match self.feed(frames, input, to, &waiting).await {
+            match feed.await {
                 // Python's last words say why it has stopped reading.
                 Ok(()) | Err(Stop::Gone) => std::future::pending().await,
                 failed => failed,
             }
         };
-        let outcome = tokio::select! {
+        tokio::select! {
             failed = feed => failed,
-            outcome = self.drain(from, &waiting, answers) => outcome,
-        };
+            outcome = self.drain(from, waiting, answers) => outcome,
+        }
+    }
+
+    async fn end(&self, worker: Worker, outcome: Result<(), Stop>) -> Result<()> {
+        let pool = &self.lease.0;
         match outcome {
             Ok(()) => {
                 pool.give_back(worker);
@@ -187,6 +207,7 @@ impl Exchange {
             }
             Err(Stop::Failed(error)) => Err(error),
             Err(Stop::Gone) => {
+                let (process, mut end) = (&worker.process, worker.process.end.subscribe());
                 let _ = tokio::time::timeout(END_PATIENCE, end.wait_for(Option::is_some)).await;
                 Err(match process.killed_at_bytes.load(Ordering::Relaxed) {
                     0 => failure::died(&self.work.name, end.borrow().as_ref()),
@@ -196,11 +217,17 @@ impl Exchange {
         }
     }
 
+    fn arguments(&self, batch: &RecordBatch) -> Result<RecordBatch> {
+        let sent = self.sends.iter().zip(self.sent.fields());
+        let sent = sent.map(|(at, field)| Ok(conform(Arc::clone(batch.column(*at)), field.data_type())?));
+        with_rows(&self.sent, sent.collect::<Result<_>>()?, batch.num_rows())
+    }
+
     async fn feed(
         &self,
         mut frames: Frames,
         mut input: impl Stream<Item = Result<RecordBatch>> + Unpin,
-        to: &mut (impl AsyncWrite + Unpin),
+        to: &mut OwnedWriteHalf,
         waiting: &Mutex<Waiting>,
     ) -> Result<(), Stop> {
         let mut group = None;
@@ -208,9 +235,7 @@ impl Exchange {
             frames.put(channel::GROUP, &[]);
         }
         while let Some(batch) = input.try_next().await? {
-            let sent = self.sends.iter().zip(self.sent.fields());
-            let sent = sent.map(|(at, field)| Ok(conform(Arc::clone(batch.column(*at)), field.data_type())?));
-            let sent = with_rows(&self.sent, sent.collect::<Result<_>>()?, batch.num_rows())?;
+            let sent = self.arguments(&batch)?;
             let keys: Vec<ArrayRef> = self.keys.iter().map(|at| Arc::clone(batch.column(*at))).collect();
             if self.work.flow != Flow::Groups {
                 lock(waiting).rows.push_back(batch);
@@ -230,10 +255,7 @@ impl Exchange {
                     frames.batch(&sent.slice(rows.start, rows.len()))?;
                 }
             }
-            // The only batch goes with its end, in one call into the kernel.
-            if self.work.flow != Flow::Batches {
-                frames.send(to).await.map_err(|_| Stop::Gone)?;
-            }
+            frames.send(to).await.map_err(|_| Stop::Gone)?;
         }
         frames.put(channel::END, &[]);
         frames.send(to).await.map_err(|_| Stop::Gone)
@@ -241,16 +263,25 @@ impl Exchange {
 
     async fn drain(
         &self,
-        from: &mut (impl AsyncRead + Unpin),
+        from: &mut Incoming,
         waiting: &Mutex<Waiting>,
         answers: &mpsc::Sender<Result<RecordBatch>>,
     ) -> Result<(), Stop> {
         let mut key = Vec::new();
         loop {
-            match channel::receive(from).await.map_err(|_| Stop::Gone)? {
-                (channel::GROUP, _) => key = lock(waiting).keys.pop_front().unwrap_or_default(),
-                (channel::BATCH, content) => {
-                    let answer = channel::batch(content)?;
+            match from.receive().await.map_err(|_| Stop::Gone)? {
+                (channel::GROUP, _) => {
+                    let waiting = &mut *lock(waiting);
+                    key = waiting.keys.pop_front().unwrap_or_default();
+                    if let Some(next) = waiting.round.pop_front() {
+                        if !waiting.rows.is_empty() {
+                            return Err(self.wrong(FEWER_ROWS).into());
+                        }
+                        waiting.rows.push_back(next);
+                    }
+                }
+                (kind @ (channel::FIRST_BATCH | channel::BATCH), content) => {
+                    let answer = from.batch(kind, content)?;
                     let batches = self.completed(&answer, &key, &mut lock(waiting).rows)?;
                     for batch in batches {
                         self.metrics.record_output(batch.num_rows());
@@ -261,7 +292,7 @@ impl Exchange {
                     }
                 }
                 (channel::END, _) if lock(waiting).rows.is_empty() => return Ok(()),
-                (channel::END, _) => return Err(self.wrong("has given fewer rows than it has got").into()),
+                (channel::END, _) => return Err(self.wrong(FEWER_ROWS).into()),
                 (channel::RAISED, content) => return Err(failure::raised(&content).into()),
                 _ => return Err(Stop::Gone),
             }
@@ -306,13 +337,17 @@ impl Exchange {
         }
         let (mut batches, mut done) = (Vec::new(), 0);
         while done < count {
-            let next = rows.pop_front().ok_or_else(|| self.wrong("has given more rows than it has got"))?;
+            let mut next =
+                rows.pop_front().ok_or_else(|| self.wrong("has given more rows than it has got"))?;
             let length = next.num_rows().min(count - done);
             if length < next.num_rows() {
                 rows.push_front(next.slice(length, next.num_rows() - length));
+                next = next.slice(0, length);
             }
-            let (_, mut both, _) = next.slice(0, length).into_parts();
-            both.extend(columns.iter().map(|column| column.slice(done, length)));
+            let (_, mut both, _) = next.into_parts();
+            let part =
+                |all: &ArrayRef| if length == count { Arc::clone(all) } else { all.slice(done, length) };
+            both.extend(columns.iter().map(part));
             batches.push(with_rows(&self.schema, both, length)?);
             done += length;
         }
@@ -331,7 +366,10 @@ fn with_rows(schema: &SchemaRef, columns: Vec<ArrayRef>, rows: usize) -> Result<
 }
 
 /// In parts that are not empty.
-fn cut(batch: &RecordBatch, rows_max: usize) -> Vec<RecordBatch> {
+fn cut(batch: RecordBatch, rows_max: usize) -> Vec<RecordBatch> {
+    if (1..=rows_max).contains(&batch.num_rows()) && batch.get_array_memory_size() <= BATCH_BYTES {
+        return vec![batch];
+    }
     let bytes = batch.columns().iter().map(|column| column.to_data().get_slice_memory_size().unwrap_or(0));
     let parts = bytes.sum::<usize>().div_ceil(BATCH_BYTES).max(1);
     let rows = batch.num_rows().div_ceil(parts).clamp(1, rows_max);

@@ -3,6 +3,7 @@
 use crate::channel;
 use crate::failure::End;
 use crate::interpreter::Host;
+use crate::memory::Gauge;
 use crate::work::Environment;
 use rustix::process::{self, DumpableBehavior, Pid, Signal};
 use serde::Deserialize;
@@ -27,8 +28,7 @@ pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 #[derive(Debug)]
 pub struct Process {
     pid: Option<Pid>,
-    /// Its directory in `/proc`, which may count in another namespace.
-    pub proc: PathBuf,
+    pub memory: Gauge,
     pub end: watch::Sender<Option<End>>,
     /// What it had when it was ended for its memory, or 0.
     pub killed_at_bytes: AtomicU64,
@@ -67,7 +67,7 @@ struct Hello {
 pub struct ForkServer {
     /// The path of a socket has 107 bytes at most, so it leads through this.
     directory: File,
-    pub proc: PathBuf,
+    pub memory: Gauge,
     /// `None` once it is gone.
     workers: Mutex<Option<BTreeMap<i32, Weak<Process>>>>,
 }
@@ -138,7 +138,7 @@ impl ForkServer {
             return Err(io::Error::other(refusal));
         }
         let workers = Mutex::new(Some(BTreeMap::new()));
-        let server = Arc::new(Self { directory, proc: hello.proc, workers });
+        let server = Arc::new(Self { directory, memory: Gauge::of(&hello.proc), workers });
         let told = Arc::clone(&server);
         tokio::spawn(async move {
             while let Ok(Some(line)) = lines.next_line().await {
@@ -170,14 +170,15 @@ impl ForkServer {
 
     pub async fn fork(&self) -> io::Result<(UnixStream, Arc<Process>)> {
         let mut socket = UnixStream::connect(socket(&self.directory)).await?;
-        let (channel::HELLO, hello) = channel::receive(&mut socket).await? else {
+        let (channel::HELLO, length) = channel::receive_head(&mut socket).await? else {
             return Err(io::ErrorKind::InvalidData.into());
         };
+        let hello = channel::receive_content(&mut socket, length).await?;
         let Hello { pid, proc, .. } = serde_json::from_slice(&hello)?;
         let (end, killed_at_bytes) = (watch::Sender::new(None), AtomicU64::new(0));
         // The group 1 would be everybody.
         let group = (pid > 1).then(|| Pid::from_raw(pid)).flatten();
-        let process = Arc::new(Process { pid: group, proc, end, killed_at_bytes });
+        let process = Arc::new(Process { pid: group, memory: Gauge::of(&proc), end, killed_at_bytes });
         lock(&self.workers).as_mut().ok_or(io::ErrorKind::BrokenPipe)?.insert(pid, Arc::downgrade(&process));
         Ok((socket, process))
     }

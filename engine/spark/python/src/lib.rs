@@ -1,5 +1,6 @@
 //! Python functions in queries: the operator that calls them, and the processes in which they run. See the README.
 
+mod area;
 mod channel;
 mod codec;
 mod deal;
@@ -10,6 +11,7 @@ mod fork_server;
 mod interpreter;
 mod memory;
 mod pool;
+mod rounds;
 mod work;
 
 pub use codec::PythonCodec;

@@ -1,6 +1,9 @@
 //! Python's part of an executor's memory. At the limit the largest Python process is ended, so that the kernel does not end them all.
 
+use crate::area::AREA_BYTES;
 use crate::fork_server::{ForkServer, Process};
+use std::fs::File;
+use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -8,39 +11,52 @@ use std::sync::atomic::Ordering;
 /// A worker allows an executor at least 384 MiB beyond what it has asked for. The rest of that is for what happens between two looks.
 const OVERHEAD_BYTES: u64 = 128 << 20;
 
-/// Resident, without what files back. 0 for a process that is gone.
-fn anonymous_bytes(proc: &Path) -> u64 {
-    let status = std::fs::read_to_string(proc.join("status")).unwrap_or_default();
-    let kib = status
-        .lines()
-        .find_map(|line| line.strip_prefix("RssAnon:")?.trim().strip_suffix(" kB")?.parse().ok());
-    kib.unwrap_or(0u64) << 10
+/// A process's `statm`. It stays open: finding it costs more than reading it.
+#[derive(Debug)]
+pub struct Gauge(Option<File>);
+
+impl Gauge {
+    /// `proc` is the process's directory in `/proc`, which may count in another namespace.
+    pub fn of(proc: &Path) -> Self {
+        Self(File::open(proc.join("statm")).ok())
+    }
+
+    /// Resident, without what files back. 0 for a process that is gone.
+    fn anonymous_bytes(&self) -> u64 {
+        let mut text = [0; 160];
+        let length = self.0.as_ref().and_then(|file| file.read_at(&mut text, 0).ok()).unwrap_or(0);
+        let numbers = str::from_utf8(&text[..length]).unwrap_or_default().split(' ');
+        let mut pages = numbers.skip(1).map(|pages| pages.parse().unwrap_or(0u64));
+        let (resident, of_files) = (pages.next().unwrap_or(0), pages.next().unwrap_or(0));
+        // SAFETY: the call only answers.
+        resident.saturating_sub(of_files) * unsafe { libc::sysconf(libc::_SC_PAGESIZE) } as u64
+    }
 }
 
 /// What a worker has beyond that which it shares with its fork server.
 pub fn own_bytes(server: &ForkServer, process: &Process) -> u64 {
-    anonymous_bytes(&process.proc).saturating_sub(anonymous_bytes(&server.proc))
+    process.memory.anonymous_bytes().saturating_sub(server.memory.anonymous_bytes())
 }
 
 pub struct Usage {
-    /// Of the executor and the fork servers.
+    /// Of the executor, the fork servers, and the areas that workers share with the executor.
     base: u64,
     workers: Vec<(u64, Arc<Process>)>,
 }
 
 impl Usage {
-    pub fn of(servers: &[Arc<ForkServer>]) -> Self {
-        let (mut base, mut workers) = (anonymous_bytes(Path::new("/proc/self")), Vec::new());
+    pub fn of(executor: &Gauge, servers: &[Arc<ForkServer>]) -> Self {
+        let (mut base, mut workers) = (executor.anonymous_bytes(), Vec::new());
         for server in servers {
-            let shared = anonymous_bytes(&server.proc);
+            let shared = server.memory.anonymous_bytes();
             base += shared;
             let living = server.processes().into_iter();
             let living = living.filter(|process| !process.is_killed());
             workers.extend(
-                living.map(|process| (anonymous_bytes(&process.proc).saturating_sub(shared), process)),
+                living.map(|process| (process.memory.anonymous_bytes().saturating_sub(shared), process)),
             );
         }
-        Self { base, workers }
+        Self { base: base + (workers.len() * AREA_BYTES) as u64, workers }
     }
 
     pub fn of_workers(&self) -> u64 {

@@ -1,17 +1,18 @@
 //! An executor's Python processes: forked when none is idle, used again, ended when they have grown or have had no work for a while.
 
+use crate::channel::{self, Incoming};
 use crate::fork_server::{ForkServer, Process, lock};
 use crate::interpreter::Host;
-use crate::memory::{self, Usage};
+use crate::memory::{self, Gauge, Usage};
 use crate::work::Work;
 use datafusion::common::exec_datafusion_err;
 use datafusion::error::Result;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryLimit, MemoryPool};
 use std::collections::VecDeque;
+use std::path::Path;
 use std::sync::{Arc, Condvar, Mutex, Once, PoisonError};
 use std::time::{Duration, Instant};
-use tokio::io::BufReader;
-use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
+use tokio::net::unix::OwnedWriteHalf;
 
 const IDLE_MAX: Duration = Duration::from_secs(60);
 /// Memory is filled at some GB a second.
@@ -25,7 +26,7 @@ const FUNCTIONS_KEPT: usize = 32;
 pub(crate) struct Worker {
     server: Arc<ForkServer>,
     pub process: Arc<Process>,
-    pub from: BufReader<OwnedReadHalf>,
+    pub from: Incoming,
     pub to: OwnedWriteHalf,
     functions: VecDeque<u64>,
 }
@@ -100,6 +101,7 @@ impl Pool {
         // Sorts and joins spill earlier for it, but keep a half.
         let reserved = MemoryConsumer::new("Python").register(operators);
         let most = if let MemoryLimit::Finite(bytes) = operators.memory_limit() { bytes / 2 } else { 0 };
+        let executor = Gauge::of(Path::new("/proc/self"));
         loop {
             let mut state = lock(&self.state);
             state.idle.retain(|(since, _)| since.elapsed() < IDLE_MAX);
@@ -110,7 +112,7 @@ impl Pool {
             }
             let servers: Vec<_> = state.servers.iter().map(|(_, server)| Arc::clone(server)).collect();
             drop(state);
-            let usage = Usage::of(&servers);
+            let usage = Usage::of(&executor, &servers);
             // What operators hold already stays theirs.
             let _ = reserved.try_resize((usage.of_workers() as usize).min(most));
             if usage.is_too_much(self.host.memory_bytes) {
@@ -160,18 +162,10 @@ impl Pool {
                 return Ok(idle.remove(at).1);
             }
         }
-        let (socket, process) = server
-            .fork()
-            .await
-            .map_err(|error| exec_datafusion_err!("no Python process could be forked: {error}"))?;
-        let (from, to) = socket.into_split();
-        Ok(Worker {
-            server: Arc::clone(server),
-            process,
-            from: BufReader::new(from),
-            to,
-            functions: VecDeque::new(),
-        })
+        let forked = server.fork().await.and_then(|(socket, process)| Ok((channel::open(socket)?, process)));
+        let ((from, to), process) =
+            forked.map_err(|error| exec_datafusion_err!("no Python process could be forked: {error}"))?;
+        Ok(Worker { server: Arc::clone(server), process, from, to, functions: VecDeque::new() })
     }
 
     /// For a worker that has said its last word about a run. Any other is dropped, and so killed.

@@ -53,7 +53,7 @@ fn from_json<'de, D: Deserializer<'de>>(from: D) -> Result<DataType, D::Error> {
 /// How rows go in and out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Flow {
-    /// Each batch is answered at once, with as many rows. It takes a process only for so long.
+    /// Each batch is answered at once, with as many rows. It takes a process only for a round of some batches.
     Batches,
     /// Each row gets an answer, sooner or later.
     Rows,
