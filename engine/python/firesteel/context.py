@@ -82,7 +82,7 @@ class SparkContext:
         self.listArchives: list[str] = []
         self._checkpoint_directory: str | None = None
         self._properties = threading.local()
-        self._under_frames: list[lineage.Node] = []
+        self._under_frames: list[object] = []
 
     def stop(self) -> None:
         self._session.stop()
@@ -232,9 +232,10 @@ class SparkContext:
         self.setLocalProperty(JOB_DESCRIPTION, value)
 
     def setJobGroup(self, groupId: str, description: str, interruptOnCancel: bool = False) -> None:
-        if (before := self.getLocalProperty(JOB_GROUP)) in self.getJobTags():
-            self._session.removeTag(before)
-        self._session.addTag(groupId)
+        if (before := self.getLocalProperty(JOB_GROUP)) and _tag(before) in self.getJobTags():
+            self._session.removeTag(_tag(before))
+        if groupId:
+            self._session.addTag(_tag(groupId))
         self.setLocalProperty(JOB_GROUP, groupId)
         self.setJobDescription(description)
 
@@ -257,10 +258,15 @@ class SparkContext:
         self._session.interruptTag(tag)
 
     def cancelJobGroup(self, groupId: str) -> None:
-        self.cancelJobsWithTag(groupId)
+        self.cancelJobsWithTag(_tag(groupId))
 
     def cancelAllJobs(self) -> None:
         self._session.interruptAll()
+
+
+def _tag(group: str) -> str:
+    """A group's name may have commas, and a tag may not."""
+    return group.replace(",", "%2C")
 
 
 def _refuse_in_executor() -> NoReturn:

@@ -40,7 +40,8 @@ class Batches(Stored):
     def store(self, session: Any) -> Any:
         rows = self._frame.selectExpr("*", "monotonically_increasing_id() AS s")
         if self._is_declared:
-            rows = jobs.placed(rows.selectExpr("*", "spark_partition_id() AS p"), self.count, "p")
+            # A window or a subquery among the columns may have dealt the rows to more partitions.
+            rows = jobs.placed(rows.selectExpr("*", f"spark_partition_id() % {self.count} AS p"), self.count, "p")
             rows = rows.sortWithinPartitions("s")
         else:
             # The script may have been told a number of partitions, and the engine plans each query anew.

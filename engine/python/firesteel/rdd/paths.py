@@ -26,7 +26,7 @@ def split(paths: str) -> list[str]:
 
 
 def is_in_store(path: str) -> bool:
-    return "://" in os.fspath(path).removeprefix("file://")
+    return any("://" in one.removeprefix("file://") for one in split(path))
 
 
 def absolute(ctx: SparkContext, path: str) -> str:

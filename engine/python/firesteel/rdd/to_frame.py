@@ -40,9 +40,10 @@ def to_frame(rdd: RDD, schema: Any = None, samplingRatio: float | None = None, v
         # A DataFrame's rows have no room for updates.
         node.kept = stage.keep(task.in_place)
         stage = jobs.Stage(session, node)
-    # A view of the DataFrame needs the kept rows, and the script may hold nothing else that does.
-    rdd.ctx._under_frames.append(node)
-    return stage.frame(task.as_they_are, schema)
+    frame = stage.frame(task.as_they_are, schema)
+    # A view of the DataFrame needs the kept rows, and the script may hold nothing else that does, or call `unpersist`.
+    rdd.ctx._under_frames += [node, frame]
+    return frame
 
 
 def _inferred(rdd: RDD, names: list[str], ratio: float | None) -> Any:

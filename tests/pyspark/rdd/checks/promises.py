@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from operator import add
 
 from pyspark import InheritableThread, SparkContext
-from pyspark.sql import SparkSession
+from pyspark.sql import SparkSession, Window
 from pyspark.sql import functions as F
 
 spark = SparkSession.builder.getOrCreate()
@@ -53,8 +53,14 @@ assert descending.collect() == list(range(599_950, -1, -50))
 assert spark.range(0, 7, 1, 3).rdd.glom().map(len).collect() == [2, 2, 3]
 assert spark.range(2).repartition(5).selectExpr("id + 1").rdd.glom().count() == 5
 assert [row.n for row in numbers.map(lambda n: (n,)).toDF(["n"]).collect()] == list(range(100))
+ranked = spark.range(0, 600_000, 1, 1).select(F.rank().over(Window.partitionBy(F.col("id") % 100).orderBy("id")))
+assert ranked.rdd.count() == 600_000
 assert spark.range(3).select().rdd.count() == 3
 assert spark.createDataFrame(sc.emptyRDD(), "n int").collect() == list(sc.emptyRDD().toLocalIterator()) == []
+
+viewed = numbers.map(lambda n: (n,)).cache()
+viewed.toDF("n int").createTempView("viewed")
+assert (viewed.unpersist().count(), spark.table("viewed").count()) == (100, 100)
 
 with ThreadPoolExecutor(3) as threads:
     shared = numbers.repartition(3).cache()
@@ -69,7 +75,7 @@ del deep
 
 
 def sleep_in_a_group():
-    sc.setJobGroup("sleepers", "sleeps")
+    sc.setJobGroup("sleepers, all", "sleeps")
     refused(lambda: sc.range(1, numSlices=1).foreach(lambda _: time.sleep(600)), "OPERATION_CANCELED")
     cancelled.append(True)
 
@@ -77,7 +83,7 @@ def sleep_in_a_group():
 cancelled, sleeper = [], InheritableThread(target=sleep_in_a_group)
 sleeper.start()
 while sleeper.is_alive():
-    sc.cancelJobGroup("sleepers")
+    sc.cancelJobGroup("sleepers, all")
     sleeper.join(0.1)
 assert cancelled
 
@@ -88,6 +94,7 @@ assert not os.path.exists(out)
 numbers.saveAsTextFile(os.path.relpath(out))
 refused(lambda: numbers.saveAsTextFile(out), "FileExistsError", out)
 assert sc.textFile(out).map(int).collect() == list(range(100))
+assert sc.textFile(f"file://{out},file://{out}").getNumPartitions() == 8
 refused(sc.textFile(f"{out}-typo").count, "FileNotFoundError", "out-typo")
 refused(sc.pickleFile(out).count, "not what saveAsPickleFile writes")
 
