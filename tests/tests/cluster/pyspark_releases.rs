@@ -45,6 +45,23 @@ fn assert_served(package: &str, release: &str) {
     cluster.assert_clean();
 }
 
+#[test]
+fn an_executor_that_does_not_see_the_scripts_pyspark_gets_a_copy() {
+    let Some(patch) = patches("pyspark-client", "4.0").pop() else {
+        return not_tested("pyspark-client 4.0 (run scripts/get-pyspark.sh)", REQUIRED);
+    };
+    let Some(cluster) = with_workers(Cluster::start(0, 1), 1) else { return };
+    std::os::unix::fs::symlink(patch, cluster.dir().join("own")).unwrap();
+    let text = "import os, pyspark; from pyspark.sql import SparkSession, functions as F
+def look():
+    shelf = os.path.realpath(os.environ['FIRESTEEL_SHELF'])
+    return f'{pyspark.__version__[:3]} {os.path.realpath(pyspark.__file__).startswith(shelf)}'
+print(SparkSession.builder.getOrCreate().range(1).select(F.udf(look)()).first()[0])";
+    let mut submit = submit(&cluster, &[], &cluster.script("job.py", text));
+    // That path leads nowhere in an executor, as on another machine.
+    assert_eq!(printed(submit.env("PYTHONPATH", "/proc/self/cwd/own")), "4.0 True\n");
+}
+
 macro_rules! matrix {
     ($($test:ident: $package:literal $release:literal,)*) => {
         $(#[test]
