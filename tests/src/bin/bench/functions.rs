@@ -3,6 +3,7 @@
 use crate::Args;
 use firesteel_tests::cluster::Cluster;
 use firesteel_tests::pyspark::{self, printed};
+use serde::Deserialize;
 use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::path::Path;
@@ -33,32 +34,60 @@ pub fn run(args: &Args) {
         (ours, printed(&mut theirs))
     };
 
-    println!("== functions: {cores} cores, x + 1, best of three, in millions of rows a second");
-    println!("  kind        here    Spark   ratio   processor time of executors to that of Python");
+    println!("== functions: {cores} cores, x + 1, best of three");
+    println!("           millions of rows a second   processor time, ns a row   executors' part");
+    println!("  kind        here    Spark   ratio        here    Spark           of Python's time");
     let (ours, theirs) = both("checks/function_speed.py", &((ROWS * args.scale) as u64).to_string());
-    for lines in ours.lines().zip(theirs.lines()) {
-        let [ours, theirs] =
-            [lines.0, lines.1].map(|line| serde_json::from_str::<serde_json::Value>(line).expect("JSON"));
-        let number = |of: &serde_json::Value, name: &str| of[name].as_f64().expect("a number");
-        let [here, there] = [&ours, &theirs].map(|of| number(of, "rows") / number(of, "seconds") / 1e6);
-        let (name, share) =
-            (ours["name"].as_str().unwrap_or_default(), number(&ours, "engine") / number(&ours, "python"));
-        println!("  {name:<7} {here:8.2} {there:8.2} {:7.2}   {:.0} %", here / there, 100.0 * share);
+    assert_eq!(ours.lines().count(), theirs.lines().count());
+    for (ours, theirs) in ours.lines().map(Times::of).zip(theirs.lines().map(Times::of)) {
+        let [here, there] = [&ours, &theirs].map(|times| times.rows / times.seconds / 1e6);
+        let [used_here, used_there] = [&ours, &theirs].map(|times| times.processor() / times.rows * 1e9);
+        let (name, ratio) = (&ours.name, here / there);
+        let share = 100.0 * (ours.engine - ours.without) / ours.python;
+        println!(
+            "  {name:<7} {here:8.2} {there:8.2} {ratio:7.2}    {used_here:8.1} {used_there:8.1}           {share:.1} %"
+        );
     }
 
     let text = cluster.dir().join("words.txt");
     write_words(&text, (TEXT_BYTES * args.scale) as usize).expect("room for the text");
     let (ours, theirs) = both("checks/word_count.py", &text.display().to_string());
-    let [(here, found), (there, expected)] = [&ours, &theirs].map(|said| {
-        let (counts, seconds) = said.trim_end().rsplit_once('\n').expect("counts, and then seconds");
-        (seconds.split(' ').next().and_then(|number| number.parse::<f64>().ok()).expect("seconds"), counts)
+    let [(found, here), (expected, there)] = [&ours, &theirs].map(|said| {
+        let (counts, times) = said.split_once('\n').expect("counts, and then times");
+        (counts, Times::of(times))
     });
     assert_eq!(found, expected);
-    println!(
-        "  word count over {} GB: {here:.1} s, Spark {there:.1} s, ratio {:.2}",
-        args.scale,
-        there / here
-    );
+    println!("== word count over {} GB, in seconds", args.scale);
+    println!("                here    Spark   ratio");
+    for (name, here, there) in
+        [("wall", here.seconds, there.seconds), ("processor", here.processor(), there.processor())]
+    {
+        println!("  {name:<9} {here:8.1} {there:8.1} {:7.2}", there / here);
+    }
+    println!("  executors' part of Python's time: {:.1} %", 100.0 * here.engine / here.python);
+}
+
+/// A line of the scripts, in seconds (`checks/stopwatch.py`).
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Times {
+    name: String,
+    rows: f64,
+    seconds: f64,
+    engine: f64,
+    python: f64,
+    /// What `engine` is for the same query with `x + 1` as an expression.
+    without: f64,
+}
+
+impl Times {
+    fn of(line: &str) -> Self {
+        serde_json::from_str(line).expect("JSON")
+    }
+
+    fn processor(&self) -> f64 {
+        self.engine + self.python
+    }
 }
 
 /// Lines of twelve words, of which the nth is about n times rarer than the first, as in prose.
