@@ -241,7 +241,7 @@ fn explain(error: &tonic::transport::Error) -> (String, &'static str) {
     match kind {
         Some(std::io::ErrorKind::ConnectionRefused) => (
             "connection refused".into(),
-            "is the master running there? scripts/start-master.sh starts one and prints its URL",
+            "is the master running there? start-master.sh starts one and prints its URL",
         ),
         Some(std::io::ErrorKind::TimedOut) => {
             (no_answer(CONNECT_TIMEOUT), "check the address and the firewall")

@@ -104,7 +104,7 @@ fn renewal(view: &View) -> Option<Item> {
 /// A worker of a master that others reach must be reached by them, too.
 fn start_worker(master_url: &str, security: bool) -> String {
     let is_elsewhere = |url: MasterUrl| url.addresses().iter().any(|(host, _)| !channel::is_loopback(host));
-    let start = format!("scripts/start-worker.sh {master_url}");
+    let start = format!("start-worker.sh {master_url}");
     match (master_url.parse().is_ok_and(is_elsewhere), security) {
         (true, true) => format!("{start} --host THIS_MACHINE --security-dir DIR/worker"),
         (true, false) => format!("{start} --host THIS_MACHINE --insecure-bind"),

@@ -297,7 +297,7 @@ async fn an_empty_cluster_says_how_to_begin() {
     let page = Cluster::new().get("/").await;
     assert_eq!(page.status, StatusCode::OK);
     page.has(&[
-        "scripts/start-worker.sh firesteel://127.0.0.1:7077",
+        "start-worker.sh firesteel://127.0.0.1:7077",
         "submit --master firesteel://127.0.0.1:7077",
         "No worker is alive",
         "leader",
@@ -311,7 +311,7 @@ async fn the_overview_shows_workers_and_applications() {
     cluster.worker("one", 4, 4096);
     let page = cluster.get("/").await;
     page.has(&["Ready", "submit --master"]);
-    page.has_not(&[REFRESH, "scripts/start-worker.sh"]);
+    page.has_not(&[REFRESH, "start-worker.sh"]);
 
     let running = cluster.submit("daily report", 3);
     cluster.grant();

@@ -5,7 +5,7 @@ use clap::{Subcommand, ValueEnum};
 use std::time::Duration;
 
 const MASTERS_HELP: &str = "\
-A new master joins by itself: scripts/start-master.sh --join HOST:7078 (any member's port for masters); it votes as soon \
+A new master joins by itself: start-master.sh --join HOST:7078 (any member's port for masters); it votes as soon \
 as it has caught up, unless it was started with --non-voter.
 
 Changes need a leader, so more than half of the voters. When those are lost for good, start one of the rest with \

@@ -156,7 +156,7 @@ async fn masters_and_workers(cluster: &Cluster, security: &Security, checks: &mu
     check(
         "workers",
         match alive.len() as u64 {
-            0 => Outcome::Bad("none is alive".to_owned(), "scripts/start-worker.sh URL starts one"),
+            0 => Outcome::Bad("none is alive".to_owned(), "start-worker.sh URL starts one"),
             n => Outcome::Good(format!("{} alive", plural(n, "worker"))),
         },
     );

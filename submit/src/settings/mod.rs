@@ -49,7 +49,7 @@ fn url(text: Option<&str>) -> Result<MasterUrl, Failure> {
     match text {
         Some(url) => url.parse().map_err(Failure::usage),
         None => Err(Failure::usage("no master given")
-            .hint("use --master firesteel://HOST:7077 or set FIRESTEEL_MASTER; scripts/start-master.sh starts a master and prints its URL")),
+            .hint("use --master firesteel://HOST:7077 or set FIRESTEEL_MASTER; start-master.sh starts a master and prints its URL")),
     }
 }
 

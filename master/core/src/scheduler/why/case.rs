@@ -184,9 +184,9 @@ impl<'r, 'a> Case<'r, 'a> {
     fn no_workers(&self) -> String {
         let gone = self.state.workers().max_by_key(|w| (w.status_changed_ms, &w.id));
         match gone {
-            None => "No worker has registered: scripts/start-worker.sh URL starts one.".to_owned(),
+            None => "No worker has registered: start-worker.sh URL starts one.".to_owned(),
             Some(last) => format!(
-                "No worker is alive (the last was {}, {}): scripts/start-worker.sh URL starts one.",
+                "No worker is alive (the last was {}, {}): start-worker.sh URL starts one.",
                 last.id, last.status
             ),
         }
