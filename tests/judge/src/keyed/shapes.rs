@@ -41,14 +41,16 @@ pub(crate) fn statement(choices: Choices, tables: &[Table]) -> (Statement, Choic
     (Statement { settings, ..statement }, generator.choices)
 }
 
-/// Tables this small would always be broadcast, and a row group would be one batch.
+/// Tables this small would always be broadcast, no part of a query would be dear enough to be shared, and a row group would be one batch.
 fn settings(choices: &mut Choices) -> String {
     let (bytes, rows) = if choices.chance(40) { (0, 0) } else { (1 << 20, 1 << 17) };
-    let threshold = "SET datafusion.optimizer.hash_join_single_partition_threshold";
-    let batch = choices.weighted(&[(6, 8192), (2, 250), (1, 64)]);
-    format!(
-        "{threshold} = {bytes}; {threshold}_rows = {rows}; SET datafusion.execution.batch_size = {batch};\n"
-    )
+    let settings = [
+        ("optimizer.hash_join_single_partition_threshold", bytes),
+        ("optimizer.hash_join_single_partition_threshold_rows", rows),
+        ("optimizer.repartition_file_min_size", if choices.chance(70) { 1 } else { 1 << 20 }),
+        ("execution.batch_size", choices.weighted(&[(6, 8192), (2, 250), (1, 64)])),
+    ];
+    settings.map(|(name, value)| format!("SET datafusion.{name} = {value};\n")).concat()
 }
 
 fn select(items: Items, rest: Sql) -> Statement {
