@@ -116,13 +116,16 @@ impl Costs {
             let cost = made + build.rows * probe.rows + build.bytes();
             return (Size { rows, unfiltered_rows, row_bytes, cost, avoidable_cost: 0.0 }, true);
         };
-        let passing = if keeps_probe_rows(join_type) { probe.rows } else { probe.rows.min(pairs) };
-        let avoided = probe.avoidable_cost * (1.0 - remaining(passing / probe.rows));
         let is_broadcast = match matches!(join_type, Inner | Right | RightSemi | RightAnti | RightMark) {
             true => self.is_worth_broadcasting(build, probe),
             // One task has to see which rows of the build side found a partner.
             false => build.bytes().max(probe.unfiltered_rows * probe.row_bytes) < self.broadcast_bytes,
         };
+        // A build side that nothing has thinned sends no keys to other stages.
+        let is_filtered = is_broadcast || build.rows < build.unfiltered_rows;
+        let passing =
+            if keeps_probe_rows(join_type) || !is_filtered { probe.rows } else { probe.rows.min(pairs) };
+        let avoided = probe.avoidable_cost * (1.0 - remaining(passing / probe.rows));
         let table = build.rows * (25.0 + 0.5 * build.row_bytes);
         let sent = |rows: f64, side: Size| rows * (15.0 + side.row_bytes);
         let exchange = sent(build.rows, build) + if is_broadcast { table } else { sent(passing, probe) };

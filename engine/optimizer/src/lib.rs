@@ -5,6 +5,7 @@ mod common_subplans;
 mod cost;
 mod estimate;
 mod expressions;
+mod group_keys;
 mod grouping;
 mod join_order;
 mod sides;
@@ -110,6 +111,7 @@ pub async fn improve(
             part.plan = sides::settle(std::mem::take(&mut part.plan), costs)?.data;
         }
         improved = improved.after(Rule::JoinOrder, |plan| sides::settle(plan, costs))?;
+        improved = improved.after(Rule::JoinOrder, group_keys::rewrite)?;
     }
     Ok(improved)
 }

@@ -34,6 +34,15 @@ const CASES: &[(&str, &str)] = &[
         "JoinOrder",
         "SELECT s.id, name FROM sale s LEFT JOIN refund r ON s.id = r.id AND reason <> s.qty, maker m WHERE r.reason = m.maker AND name = 'maker 2'",
     ),
+    // A grouping's result is a key of the join, and NULL for one item.
+    (
+        "JoinOrder",
+        "SELECT id FROM sale s, item i WHERE s.item = i.item AND i.maker = 2 AND id < 900 AND qty = (SELECT min(qty) FROM sale o WHERE o.item = s.item)",
+    ),
+    (
+        "JoinOrder",
+        "SELECT id, least FROM sale s LEFT JOIN (SELECT item, min(qty) AS least FROM sale GROUP BY item) o ON o.item = s.item AND qty = least WHERE id < 200",
+    ),
     // Two columns of one table are equal through another.
     (
         "JoinOrder",
