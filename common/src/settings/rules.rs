@@ -34,7 +34,6 @@ rules! {
     SelectiveScan,
     RuntimeFilters,
     KeysInScan,
-    FastJoin,
     FastAggregation,
 }
 
