@@ -8,9 +8,10 @@ use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, SessionStateBuilder, TaskContext};
 use datafusion::logical_expr::LogicalPlan;
+use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::joins::{CrossJoinExec, HashJoinExec, NestedLoopJoinExec, PartitionMode};
-use datafusion::physical_plan::projection::ProjectionExec;
+use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
 use datafusion::physical_plan::{
     ChildStats, ChildrenPropertiesMode, DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties,
     ReplaceChildrenOptions, Statistics, StatisticsArgs,
@@ -36,7 +37,8 @@ pub fn settle(plan: LogicalPlan, costs: Costs) -> Result<Transformed<LogicalPlan
             if sides.builds_left { "left" } else { "right" },
             if sides.is_broadcast { "broadcast" } else { "shuffled" }
         );
-        Settled { name, sides }.above(node.data).map(Transformed::yes)
+        let columns = node.data.schema().fields().iter().map(|field| field.name().clone()).collect();
+        Settled { name, sides, columns }.above(node.data).map(Transformed::yes)
     })
 }
 
@@ -44,6 +46,7 @@ pub fn settle(plan: LogicalPlan, costs: Costs) -> Result<Transformed<LogicalPlan
 struct Settled {
     name: String,
     sides: Sides,
+    columns: Vec<String>,
 }
 
 impl PlansItself for Settled {
@@ -52,11 +55,23 @@ impl PlansItself for Settled {
     }
 
     fn operator(&self, input: Plan) -> Result<Plan> {
+        let settled = |join| Arc::new(SettledJoinExec { join, sides: self.sides }) as Plan;
         // Keys that are computed are taken off above the join.
-        if input.is::<ProjectionExec>() {
-            return Ok(input.map_children(|join| self.operator(join).map(Transformed::yes))?.data);
+        let plan = match input.is::<ProjectionExec>() {
+            true => input.map_children(|join| Ok(Transformed::yes(settled(join))))?.data,
+            false => settled(input),
+        };
+        let schema = plan.schema();
+        let names = schema.fields().iter().map(|field| field.name());
+        if names.clone().eq(&self.columns) {
+            return Ok(plan);
         }
-        Ok(Arc::new(SettledJoinExec { join: input, sides: self.sides }))
+        // The planner holds a step to the logical plan's names, though not its own operators.
+        let renamed = names
+            .zip(&self.columns)
+            .enumerate()
+            .map(|(at, (own, name))| ProjectionExpr::new(Arc::new(Column::new(own, at)), name.clone()));
+        Ok(Arc::new(ProjectionExec::try_new(renamed.collect::<Vec<_>>(), plan)?))
     }
 }
 

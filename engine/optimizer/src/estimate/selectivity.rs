@@ -14,7 +14,10 @@ const OTHER: f64 = 0.5;
 /// The share of rows that pass. `columns` become those of these rows.
 pub fn narrow(condition: &Expr, schema: &DFSchema, columns: &mut [Values]) -> f64 {
     let mut scope = Scope { schema, columns };
-    split_conjunction(condition).into_iter().map(|part| scope.share(part).clamp(1e-9, 1.0)).product()
+    let mut parts = split_conjunction(condition);
+    // These narrow no column, and often repeat what the others say.
+    parts.sort_by_key(|part| matches!(part, Expr::BinaryExpr(BinaryExpr { op: Operator::Or, .. })));
+    parts.into_iter().map(|part| scope.share(part).clamp(1e-9, 1.0)).product()
 }
 
 /// The share of a join's pairs that pass a condition beyond the keys. What it says of one side alone has been applied there before.

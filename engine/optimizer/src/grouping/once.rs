@@ -11,7 +11,7 @@ use crate::estimate::Estimate;
 use crate::expressions::{is_movable, substituted};
 use crate::statistics::table_of;
 use datafusion::common::tree_node::Transformed;
-use datafusion::common::{Column, DFSchema, NullEquality};
+use datafusion::common::{Column, DFSchema, NullEquality, internal_datafusion_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::expr_rewriter::unnormalize_col;
 use datafusion::logical_expr::utils::split_conjunction;
@@ -47,9 +47,11 @@ fn repeated<'a>(place: &Place<'a>, step: usize) -> Option<Having<'a>> {
     if join.join_type != JoinType::LeftSemi || !is_by_keys {
         return None;
     }
-    let (having, keys) = Having::of(join)?;
+    let (mut having, keys) = Having::of(join)?;
     let (ours, theirs) = (Rows::of(place.plan)?, Rows::of(&having.aggregate.input)?);
-    let own = |column: &Column| place.plan.schema().index_of_column_by_name(None, &column.name);
+    having.in_place =
+        theirs.columns.iter().map(|theirs| ours.columns.iter().position(|ours| ours == theirs)).collect();
+    let own = |column: &Column| having.position_in_place(column);
     let keys: Vec<usize> = keys.into_iter().map(own).collect::<Option<_>>()?;
     let is_joined = |(key, (left, _)): (&usize, &(Expr, Expr))| {
         position(left, join.left.schema())
@@ -58,7 +60,11 @@ fn repeated<'a>(place: &Place<'a>, step: usize) -> Option<Having<'a>> {
     let suits = Arc::ptr_eq(&table_of(ours.scan)?, &table_of(theirs.scan)?)
         && ours.conditions == theirs.conditions
         && place.keys == keys.iter().copied().collect()
-        && place.keys.len() == having.aggregate.group_expr.len()
+        && having
+            .aggregate
+            .group_expr
+            .iter()
+            .all(|key| key.try_as_col().and_then(own).is_some_and(|key| place.keys.contains(&key)))
         && keys.iter().zip(&join.on).all(is_joined)
         && having.aggregate.aggr_expr.iter().flat_map(Expr::column_refs).all(|column| own(column).is_some());
     suits.then_some(having)
@@ -100,33 +106,41 @@ fn equal_columns(place: &Place, key: usize, step: usize) -> BTreeSet<usize> {
     equal
 }
 
-/// The rows of a table that meet some conditions, with columns under the table's names.
+/// The rows of a table that meet some conditions. Expressions are over the table's columns, without its name.
 struct Rows<'a> {
     scan: &'a TableScan,
     conditions: HashSet<Expr>,
+    columns: Vec<Expr>,
 }
 
 impl<'a> Rows<'a> {
-    fn of(mut plan: &'a LogicalPlan) -> Option<Self> {
-        let mut conditions = Vec::new();
-        loop {
-            plan = match plan {
-                LogicalPlan::SubqueryAlias(alias) => &alias.input,
-                LogicalPlan::Projection(only) if only.expr.iter().all(|expr| expr.try_as_col().is_some()) => {
-                    &only.input
-                }
-                LogicalPlan::Filter(filter) if is_movable(&filter.predicate) => {
-                    conditions.extend(split_conjunction(&filter.predicate));
-                    &filter.input
-                }
-                LogicalPlan::TableScan(scan) if scan.fetch.is_none() => {
-                    let conditions =
-                        conditions.into_iter().chain(&scan.filters).cloned().map(unnormalize_col);
-                    return Some(Self { scan, conditions: conditions.collect() });
-                }
-                _ => return None,
+    fn of(plan: &'a LogicalPlan) -> Option<Self> {
+        let mut above = Vec::new();
+        let mut node = plan;
+        while let LogicalPlan::SubqueryAlias(_) | LogicalPlan::Projection(_) | LogicalPlan::Filter(_) = node {
+            above.push(node);
+            node = node.inputs()[0];
+        }
+        let LogicalPlan::TableScan(scan @ TableScan { fetch: None, .. }) = node else { return None };
+        let conditions = scan.filters.iter().cloned().map(unnormalize_col).collect();
+        let columns = node.schema().fields().iter().map(|field| Column::new_unqualified(field.name()).into());
+        let mut rows = Self { scan, conditions, columns: columns.collect() };
+        for node in above.into_iter().rev() {
+            let input = node.inputs()[0].schema();
+            let of_table = |expr: &Expr| {
+                substituted(expr, |column| Ok(rows.columns[input.index_of_column(column)?].clone()))
+                    .ok()
+                    .filter(is_movable)
+            };
+            if let LogicalPlan::Filter(filter) = node {
+                let conditions: Vec<_> =
+                    split_conjunction(&filter.predicate).into_iter().map(of_table).collect::<Option<_>>()?;
+                rows.conditions.extend(conditions);
+            } else {
+                rows.columns = definitions(node)?.iter().map(of_table).collect::<Option<_>>()?;
             }
         }
+        Some(rows)
     }
 }
 
@@ -134,6 +148,8 @@ impl<'a> Rows<'a> {
 struct Having<'a> {
     aggregate: &'a Aggregate,
     condition: &'a Expr,
+    /// For each column of the grouping's input, the same one of the place.
+    in_place: Vec<Option<usize>>,
 }
 
 impl<'a> Having<'a> {
@@ -155,13 +171,20 @@ impl<'a> Having<'a> {
             .iter()
             .chain([condition])
             .all(is_movable)
-            .then_some((Self { aggregate, condition }, keys))
+            .then_some((Self { aggregate, condition, in_place: Vec::new() }, keys))
+    }
+
+    fn position_in_place(&self, column: &Column) -> Option<usize> {
+        *self.in_place.get(self.aggregate.input.schema().maybe_index_of_column(column)?)?
     }
 
     /// The place's early groups that pass the condition.
     fn of_groups(&self, place: &Place, prefix: &str) -> Result<LogicalPlan> {
         let own = |column: &Column| {
-            Ok(Column::from(place.plan.schema().qualified_field_with_unqualified_name(&column.name)?).into())
+            let at = self
+                .position_in_place(column)
+                .ok_or_else(|| internal_datafusion_err!("{column} is not grouped early"))?;
+            Ok(Column::from(place.plan.schema().qualified_field(at)).into())
         };
         let mut calls: Vec<(Expr, String)> =
             place.parts.iter().map(|part| (part.call(), part.name.clone())).collect();
