@@ -16,6 +16,15 @@ const REDUCTION_MIN: f64 = 3.0;
 const COST_SHARE_MAX: f64 = 0.85;
 
 pub fn rewrite(plan: LogicalPlan, functions: Functions, costs: Costs) -> Result<Transformed<LogicalPlan>> {
+    let rewritten = each_grouping(plan.clone(), functions, costs)?;
+    // Early groups are often a build side, which the filter of a join further up does not reach.
+    let cost = |plan: &LogicalPlan| Estimate::of(plan, costs).map(|estimate| estimate.size.cost);
+    let is_dearer =
+        rewritten.transformed && cost(&rewritten.data).zip(cost(&plan)).is_some_and(|(new, old)| new > old);
+    Ok(if is_dearer { Transformed::no(plan) } else { rewritten })
+}
+
+fn each_grouping(plan: LogicalPlan, functions: Functions, costs: Costs) -> Result<Transformed<LogicalPlan>> {
     plan.transform_up_with_subqueries(|node| {
         let LogicalPlan::Aggregate(aggregate) = &node else { return Ok(Transformed::no(node)) };
         let prefix = free_prefix(&node)?;
