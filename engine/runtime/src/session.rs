@@ -116,6 +116,8 @@ pub fn config(settings: &Settings, target_partitions: usize) -> Result<SessionCo
     // A join looks whole numbers up in an array, without hashing, where that has a megabyte or twenty slots a key.
     options.execution.perfect_hash_join_small_build_threshold = 1 << 18;
     options.execution.perfect_hash_join_min_key_density = 0.05;
+    // So many keys reach a scan as a list, of which our reader makes a table of bits.
+    options.optimizer.hash_join_inlist_pushdown_max_distinct_values = 512;
     for (key, value) in &settings.datafusion {
         options.set(key, value)?;
     }

@@ -1,6 +1,7 @@
 //! Conditions that drop rows before other columns are decoded. They only advise: the operators above the scan decide again. So one that
 //! drops little, or fails, is just left out.
 
+use super::few_keys::FewKeys;
 use crate::decode::{Column, Selection};
 use arrow::array::{ArrayRef, AsArray, RecordBatch};
 use arrow::buffer::BooleanBuffer;
@@ -177,7 +178,10 @@ impl Filter {
             .into_iter()
             .find(|part| part.is::<HashTableLookupExpr>() || part.is::<InListExpr>());
         let has_changed = self.test.is_some();
-        self.set(Condition::test(Arc::clone(keys.unwrap_or(&current)))?);
+        self.set(match keys.and_then(FewKeys::of) {
+            Some(keys) => Some(Arc::new(keys)),
+            None => Condition::test(Arc::clone(keys.unwrap_or(&current)))?,
+        });
         self.has_changed = has_changed;
         Ok(())
     }

@@ -1,5 +1,6 @@
 //! The reader as a source of DataFusion's scans. A file that it cannot read goes to the source that it stands in for.
 
+mod few_keys;
 mod filters;
 mod open;
 mod prune;
