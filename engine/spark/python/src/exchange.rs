@@ -113,6 +113,9 @@ impl Exchange {
         }
         let output = stream::once(async move {
             let server = self.lease.0.server(&self.work).await?;
+            let keys = self.keys.clone();
+            let input = input.and_then(move |batch| std::future::ready(by_keys(batch, &keys)));
+            let input = input.map_ok(|parts| stream::iter(parts).map(Ok)).try_flatten();
             Ok::<_, DataFusionError>(rounds::answers(self, server, input.boxed()))
         });
         Box::pin(RecordBatchStreamAdapter::new(schema, output.try_flatten()))
@@ -128,7 +131,12 @@ impl Exchange {
         let begin = Instant::now();
         let (mut worker, mut frames) = self.begin(server).await?;
         for batch in batches {
-            frames.put(channel::GROUP, &[]);
+            let key = self.keys.first().filter(|_| self.work.key_is_partition);
+            let partition = key.map(|key| ScalarValue::try_from_array(batch.column(*key), 0)).transpose()?;
+            frames.put(
+                channel::GROUP,
+                partition.map(|number| number.to_string()).unwrap_or_default().as_bytes(),
+            );
             frames.batch(&self.arguments(batch)?)?;
         }
         frames.put(channel::END, &[]);
@@ -363,6 +371,15 @@ impl Exchange {
 fn with_rows(schema: &SchemaRef, columns: Vec<ArrayRef>, rows: usize) -> Result<RecordBatch> {
     let options = RecordBatchOptions::new().with_row_count(Some(rows));
     Ok(RecordBatch::try_new_with_options(Arc::clone(schema), columns, &options)?)
+}
+
+/// In parts whose rows have the same keys.
+fn by_keys(batch: RecordBatch, keys: &[usize]) -> Result<Vec<RecordBatch>> {
+    if keys.is_empty() {
+        return Ok(vec![batch]);
+    }
+    let parts = arrow::compute::partition(batch.project(keys)?.columns())?.ranges();
+    Ok(parts.into_iter().map(|rows| batch.slice(rows.start, rows.len())).collect())
 }
 
 /// In parts that are not empty.

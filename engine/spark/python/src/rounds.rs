@@ -53,7 +53,10 @@ impl Rounds {
             }
             // A function above stops gathering here, before this one takes a process. So a chain of functions shares one.
             tokio::task::yield_now().await;
-            self.gather().await;
+            // Asked without waiting, a function below would begin a round beside this one's.
+            if self.unanswered.is_empty() {
+                self.gather().await;
+            }
             if self.unanswered.is_empty() {
                 return self.outcome.map(|()| None);
             }
@@ -70,7 +73,7 @@ impl Rounds {
 
     /// Waits for one batch, and takes those that are ready behind it.
     async fn gather(&mut self) {
-        let mut held: usize = self.unanswered.iter().map(RecordBatch::get_array_memory_size).sum();
+        let mut held = 0;
         let mut since = Instant::now();
         while self.outcome.is_ok() && self.unanswered.len() < self.length && held < HELD_BYTES {
             let next = if self.unanswered.is_empty() {
