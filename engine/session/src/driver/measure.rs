@@ -6,6 +6,7 @@ use crate::driver::planning::Planned;
 use crate::driver::prepare::{Room, choose, prepare, state_on};
 use crate::driver::runs::Query;
 use crate::settings::Mode;
+use crate::sql::optimized::with_rule_names;
 use crate::sql::run::{RunError, show_plan};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::execute_stream;
@@ -78,7 +79,10 @@ impl Query<'_> {
         outcome?;
         // A lost report must not hang the statement.
         match tokio::time::timeout(METRICS_TIMEOUT, explain_analyze(run.plan, format)).await {
-            Ok(measured) => Ok(Some(format!("mode: {}\n{}", run.choice, measured?.trim_end()))),
+            Ok(measured) => Ok(Some(with_rule_names(
+                format!("mode: {}\n{}", run.choice, measured?.trim_end()),
+                &run.rules,
+            ))),
             Err(_) => Ok(None),
         }
     }
