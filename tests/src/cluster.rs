@@ -570,6 +570,15 @@ impl Cluster {
     }
 }
 
+impl Drop for Cluster {
+    /// The logs go with the directory, and a failure that does not come again has no other witness.
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            eprintln!("{}", self.logs());
+        }
+    }
+}
+
 fn client_address(master: &Daemon) -> String {
     master.ready_text("master").trim_start_matches("firesteel://").to_owned()
 }

@@ -7,7 +7,6 @@ use firesteel_tests::cluster::{Cluster, Started, executor_number};
 use firesteel_tests::hold;
 use firesteel_tests::procs::wait_for;
 use firesteel_tests::status::{ask, items, named_application, stages, status};
-use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -20,6 +19,20 @@ struct Driver {
     messages: mpsc::Sender<v1::DriverMessage>,
     updates: tonic::Streaming<v1::DriverUpdate>,
     channel: Channel,
+}
+
+type Connection = (mpsc::Sender<v1::DriverMessage>, tonic::Streaming<v1::DriverUpdate>);
+
+async fn attach(channel: &Channel, application: &v1::SubmitApplicationResponse) -> Connection {
+    let hello = v1::DriverHello {
+        application_id: application.application_id.clone(),
+        token: application.token.clone(),
+        executors: None,
+    };
+    let (messages, outbound) = mpsc::channel(4);
+    messages.send(v1::DriverMessage { kind: Some(Kind::Hello(hello)) }).await.expect("room");
+    let attached = DriversClient::new(channel.clone()).attach(ReceiverStream::new(outbound)).await;
+    (messages, attached.expect("a stream").into_inner())
 }
 
 impl Driver {
@@ -41,31 +54,27 @@ impl Driver {
             v1::SubmitApplicationRequest { spec: Some(spec), key: String::new(), ticket: 0, timeout_ms: 0 };
         let submitted = ClientClient::new(channel.clone()).submit_application(request).await;
         let application = submitted.expect("a submission").into_inner();
-        let hello = v1::DriverHello {
-            application_id: application.application_id.clone(),
-            token: application.token.clone(),
-            executors: None,
-        };
-        let (messages, outbound) = mpsc::channel(4);
-        messages.send(v1::DriverMessage { kind: Some(Kind::Hello(hello)) }).await.expect("room");
-        let attached = DriversClient::new(channel.clone()).attach(ReceiverStream::new(outbound)).await;
-        Self { application, messages, updates: attached.expect("a stream").into_inner(), channel }
+        let (messages, updates) = attach(&channel, &application).await;
+        Self { application, messages, updates, channel }
     }
 
-    async fn wish(&self, wish: v1::ExecutorWish) {
-        self.messages.send(v1::DriverMessage { kind: Some(Kind::Executors(wish)) }).await.expect("sent");
-    }
-
-    /// Waits until exactly these executors run.
-    async fn has(&mut self, numbers: &[u32]) {
+    /// Says the wish, and waits until exactly these executors run. A real driver says it again on a new stream, too.
+    async fn gets(&mut self, wish: v1::ExecutorWish, numbers: &[u32]) {
         let running = async {
             loop {
-                let update = self.updates.message().await.expect("no error").expect("an update");
-                let runs = |e: &&v1::ExecutorInfo| e.state() == v1::ExecutorState::Running;
-                let live = update.executors.iter().filter(runs).map(|e| e.number);
-                if live.eq(numbers.iter().copied()) {
-                    return;
+                // A stream that has ended says why below.
+                let _ =
+                    self.messages.send(v1::DriverMessage { kind: Some(Kind::Executors(wish.clone())) }).await;
+                while let Ok(Some(update)) =
+                    self.updates.message().await.inspect_err(|why| eprintln!("{why}"))
+                {
+                    assert!(!update.stop, "{update:?}");
+                    let runs = |e: &&v1::ExecutorInfo| e.state() == v1::ExecutorState::Running;
+                    if update.executors.iter().filter(runs).map(|e| e.number).eq(numbers.iter().copied()) {
+                        return;
+                    }
                 }
+                (self.messages, self.updates) = attach(&self.channel, &self.application).await;
             }
         };
         tokio::time::timeout(LIMIT, running).await.unwrap_or_else(|_| panic!("never had {numbers:?}"));
@@ -87,7 +96,7 @@ fn an_executor_that_is_given_back_serves_another_application() {
     let cluster = Cluster::start(1, 2);
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let mut driver = runtime.block_on(Driver::start(&cluster, 2));
-    runtime.block_on(driver.has(&[0, 1]));
+    runtime.block_on(driver.gets(v1::ExecutorWish::default(), &[0, 1]));
     let id = driver.application.application_id.clone();
 
     let script = cluster.script("other.sql", "SELECT 6 * 7 AS answer;\n");
@@ -103,19 +112,21 @@ fn an_executor_that_is_given_back_serves_another_application() {
         }
     });
 
-    runtime.block_on(driver.wish(v1::ExecutorWish { released: vec![1], ..Default::default() }));
+    runtime.block_on(driver.gets(v1::ExecutorWish { released: vec![1], ..Default::default() }, &[0]));
     let run = other.finish();
     assert_eq!((run.code, run.stdout.as_str()), (0, "answer\n42\n"), "{}\n{}", run.stderr, cluster.logs());
-    let numbers = || cluster.engines("executor").iter().filter_map(executor_number).collect::<BTreeSet<_>>();
-    wait_for("the end of the executor that was given back", LIMIT, || match numbers() {
-        left if left == BTreeSet::from([0]) => Ok(()),
-        left => Err(format!("{left:?}")),
-    });
+    wait_for(
+        "the end of the executor that was given back",
+        LIMIT,
+        || match &cluster.engines("executor")[..] {
+            [left] if left.command.contains(&id) && executor_number(left) == Some(0) => Ok(()),
+            _ => Err(format!("{:?}\n{}", cluster.payloads(), status(&cluster, &id))),
+        },
+    );
     let listed = status(&cluster, &id);
     assert_eq!((&listed["state"], &listed["executor_target"]), (&"RUNNING".into(), &1.into()), "{listed}");
 
-    runtime.block_on(driver.wish(v1::ExecutorWish { maximum: Some(2), ..Default::default() }));
-    runtime.block_on(driver.has(&[0, 2]));
+    runtime.block_on(driver.gets(v1::ExecutorWish { maximum: Some(2), ..Default::default() }, &[0, 2]));
     runtime.block_on(driver.finish());
     cluster.assert_clean();
 }
