@@ -156,7 +156,8 @@ impl ExecutionPlan for RangeExec {
             metrics.record_output(count as usize);
             // The product may wrap; the sum lies between start and end again.
             let values = (first..first + count).map(|at| start.wrapping_add(step.wrapping_mul(at as i64)));
-            let column = has_column.then(|| Arc::new(Int64Array::from_iter_values(values)) as ArrayRef);
+            let column =
+                has_column.then(|| Arc::new(Int64Array::from(values.collect::<Vec<_>>())) as ArrayRef);
             let options = RecordBatchOptions::new().with_row_count(Some(count as usize));
             Ok(RecordBatch::try_new_with_options(Arc::clone(&schema), Vec::from_iter(column), &options)?)
         });

@@ -8,8 +8,17 @@ use datafusion::error::Result;
 use datafusion::logical_expr::{BinaryExpr, Cast, Expr, ExprSchemable, Operator};
 
 /// Functions that have an answer for all arguments.
-const TOTAL: [&str; 8] =
-    ["upper", "lower", "btrim", "character_length", "starts_with", "nullif", "date_part", "concat"];
+const TOTAL: [&str; 9] = [
+    "upper",
+    "lower",
+    "btrim",
+    "character_length",
+    "starts_with",
+    "nullif",
+    "date_part",
+    "concat",
+    "spark_long_as_decimal",
+];
 
 /// Whether its value follows from its columns alone, however often and wherever it is evaluated.
 pub fn is_movable(expr: &Expr) -> bool {

@@ -72,15 +72,20 @@ pub(super) fn regr_count(mut call: Aggregation<'_>) -> Built {
 
 /// The exact sum as a decimal of ours, which the caller brings into its type: a bigint does not wrap.
 fn exact_sum(call: &Aggregation<'_>, value: &Typed) -> Result<Typed, Condition> {
-    let whole = DataType::Decimal { precision: 20, scale: 0 };
-    let (expr, from) = match &value.data_type {
-        DataType::Decimal { .. } => (value.expr.clone(), value.data_type.clone()),
+    let whole = |long: Typed| {
+        table::call(
+            "long_as_decimal",
+            vec![long],
+            (DataType::Decimal { precision: 20, scale: 0 }, true),
+            call.session,
+        )
+    };
+    let Typed { expr, data_type: from, .. } = match &value.data_type {
+        DataType::Decimal { .. } => value.clone(),
         DataType::DayTimeInterval { .. } | DataType::YearMonthInterval { .. } => {
-            let count =
-                table::call("interval_count", vec![value.clone()], (DataType::Long, true), call.session)?;
-            (to(count, &whole, call.session)?.expr, whole)
+            whole(table::call("interval_count", vec![value.clone()], (DataType::Long, true), call.session)?)?
         }
-        _ => (to(value.clone(), &whole, call.session)?.expr, whole),
+        _ => whole(to(value.clone(), &DataType::Long, call.session)?)?,
     };
     let data_type = widened(&from, 10, 0).unwrap_or(from);
     Ok(typed(call.call(native::sum::sum_udaf(), vec![expr]), data_type, true))

@@ -65,6 +65,12 @@ pub(crate) fn average(call: &Call<'_>) -> Result<ArrayRef> {
     })
 }
 
+/// Arrow's cast checks each value, and takes twenty times as long as the sum that follows. Any bigint fits.
+pub(crate) fn long_as_decimal(call: &Call<'_>) -> Result<ArrayRef> {
+    let longs = call.column(0)?.array.as_primitive_opt::<Int64Type>().ok_or_else(|| engine("no bigint"))?;
+    Ok(Arc::new(longs.unary::<_, Decimal128Type>(i128::from).with_data_type(call.result.clone())))
+}
+
 /// Months or microseconds of an interval.
 pub(crate) fn interval_count(call: &Call<'_>) -> Result<ArrayRef> {
     if matches!(call.column(0)?.array.data_type(), DataType::Duration(_)) {

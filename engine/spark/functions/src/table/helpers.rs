@@ -85,6 +85,7 @@ pub(crate) const OWN: &[(&str, Kernel)] = &[
     ("with_positions", arrays::with_positions),
     ("total", statistics::total),
     ("average", statistics::average),
+    ("long_as_decimal", statistics::long_as_decimal),
     ("interval_count", statistics::interval_count),
     ("place_of_double", statistics::place_of_double),
     ("double_of_place", statistics::double_of_place),
