@@ -203,12 +203,19 @@ fn snappy_agrees_with_its_library_on_whole_and_damaged_blocks() {
 
 /// The rows, which are the library's, and how many the scan has looked at and dropped.
 async fn scanned(file: &Bytes, query: &str) -> (usize, usize) {
+    scanned_with_columns(file, "", query).await
+}
+
+async fn scanned_with_columns(file: &Bytes, columns: &str, query: &str) -> (usize, usize) {
     let dir = tempfile::tempdir().unwrap();
     std::fs::create_dir(dir.path().join("part=7")).unwrap();
     std::fs::write(dir.path().join("part=7/one.parquet"), file).unwrap();
-    let context =
-        SessionContext::new_with_config(SessionConfig::new().with_target_partitions(1).with_batch_size(500));
-    let table = format!("CREATE EXTERNAL TABLE t STORED AS PARQUET LOCATION '{}/'", dir.path().display());
+    let config = SessionConfig::new().with_target_partitions(1).with_batch_size(500);
+    let context = SessionContext::new_with_config(
+        config.set_bool("datafusion.sql_parser.map_string_types_to_utf8view", columns.is_empty()),
+    );
+    let table =
+        format!("CREATE EXTERNAL TABLE t {columns} STORED AS PARQUET LOCATION '{}/'", dir.path().display());
     context.sql(&table).await.unwrap();
     let plan = || async { context.sql(query).await.unwrap().create_physical_plan().await.unwrap() };
     let mut scans: Vec<Arc<dyn ExecutionPlan>> = Vec::new();
@@ -290,4 +297,18 @@ async fn row_groups_are_pruned_and_the_library_reads_what_it_reads_better() {
         .set_writer_version(WriterVersion::PARQUET_2_0)
         .set_dictionary_enabled(false);
     assert_eq!(scanned(&written(&table, deltas), "SELECT utf8_4 FROM t WHERE int64_0 = 1").await.0, 0);
+}
+
+#[tokio::test]
+async fn a_text_is_read_and_pruned_in_whichever_form_its_writer_had_it() {
+    let text = |row: usize| (!row.is_multiple_of(9)).then(|| format!("{row:04}{}", "é".repeat(row % 7)));
+    let texts: StringArray = (0..ROWS).map(text).collect();
+    for form in [DataType::Utf8, DataType::LargeUtf8, DataType::Utf8View] {
+        let batch = RecordBatch::try_from_iter([("text", cast(&texts, &form).unwrap())]).unwrap();
+        let file = written(&batch, WriterProperties::builder().set_max_row_group_row_count(Some(1000)));
+        let found =
+            scanned_with_columns(&file, "(text VARCHAR)", "SELECT text FROM t WHERE text > '2500'").await;
+        assert_eq!(found.0, 1000, "{form}");
+        scanned_with_columns(&file, "(text VARCHAR)", "SELECT text FROM t").await;
+    }
 }

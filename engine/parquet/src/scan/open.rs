@@ -1,7 +1,7 @@
 //! Looks at a file's footer, and decides who reads it.
 
 use super::filters::{Filter, RowTest};
-use super::prune::{Input, Pruner};
+use super::prune::{Input, Pruner, with_types_of};
 use super::read::{FileColumn, Reader};
 use crate::decode::Column;
 use arrow::array::RecordBatch;
@@ -9,7 +9,6 @@ use arrow::datatypes::Schema;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::common::{ScalarValue, internal_datafusion_err};
 use datafusion::datasource::listing::PartitionedFile;
-use datafusion::datasource::physical_plan::parquet::apply_file_schema_type_coercions;
 use datafusion::datasource::physical_plan::{
     FileSource, ParquetFileMetrics, ParquetFileReaderFactory, ParquetSource,
 };
@@ -63,8 +62,7 @@ impl Scan {
         let (mut bytes, options) =
             (input()?, ArrowReaderOptions::new().with_page_index_policy(PageIndexPolicy::Skip));
         let footer = ArrowReaderMetadata::load_async(&mut bytes, options).await?;
-        let schema = apply_file_schema_type_coercions(table, footer.schema());
-        let schema = schema.map_or_else(|| Arc::clone(footer.schema()), Arc::new);
+        let schema = with_types_of(table, footer.schema());
         let columns = wanted.into_iter().map(|column| file_column(&footer, &schema, table, column));
         let Some(columns) = columns.collect::<Option<Vec<_>>>() else { return Ok(None) };
 

@@ -1,11 +1,11 @@
 //! Which row groups need no look: by their statistics and Bloom filters, as DataFusion decides it.
 
-use arrow::datatypes::SchemaRef;
+use arrow::datatypes::{Field, FieldRef, Fields, Schema, SchemaRef};
 use datafusion::config::ParquetOptions;
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::parquet::{
     BloomFilterStatistics, PagePruningAccessPlanFilter, ParquetAccessPlan, RowGroupAccess,
-    RowGroupAccessPlanFilter,
+    RowGroupAccessPlanFilter, apply_file_schema_type_coercions,
 };
 use datafusion::datasource::physical_plan::{FileSource, ParquetFileMetrics, ParquetSource};
 use datafusion::error::Result;
@@ -24,6 +24,19 @@ pub type Input = Box<dyn AsyncFileReader>;
 
 /// Where the page index leaves less than one row in so many, the library reads: it fetches single pages, we whole chunks.
 const FEW_PAGES: usize = 8;
+
+/// The file's columns, in its order, with the table's types where both are stored alike. Writers note in which of Arrow's three forms
+/// they have held a text.
+pub fn with_types_of(table: &Schema, file: &Schema) -> Schema {
+    let coerced = apply_file_schema_type_coercions(table, file);
+    let field = |field: &FieldRef| match table.field_with_name(field.name()).map(Field::data_type) {
+        Ok(wanted) if wanted != field.data_type() && wanted.is_string() && field.data_type().is_string() => {
+            Arc::new(field.as_ref().clone().with_data_type(wanted.clone()))
+        }
+        _ => Arc::clone(field),
+    };
+    Schema::new(coerced.as_ref().unwrap_or(file).fields().iter().map(field).collect::<Fields>())
+}
 
 pub struct Pruner {
     predicate: Option<Arc<dyn PhysicalExpr>>,
@@ -105,14 +118,8 @@ impl Pruner {
         builder.with_max_in_list_size(self.options.max_in_list_size).build(self.predicate.clone()?)
     }
 
-    /// The file's columns, in its order, with the table's types.
-    fn file_schema(&self) -> SchemaRef {
-        let file = self.footer.schema();
-        let coerced = datafusion::datasource::physical_plan::parquet::apply_file_schema_type_coercions(
-            &self.table,
-            file,
-        );
-        coerced.map_or_else(|| Arc::clone(file), Arc::new)
+    fn file_schema(&self) -> Schema {
+        with_types_of(&self.table, self.footer.schema())
     }
 
     fn by_statistics(
