@@ -52,6 +52,22 @@ each_row(large_at_times, "string", "trim(value) = id")
 wide = rows.limit(700).select("id", F.rpad("id", 50_000, " ").alias("text"))
 assert wide.where(F.udf(int, "long")("text") == F.col("id")).count() == 700
 
+# Batches of numbers share a description, until one has NULLs or another length.
+numbers = spark.range(0, ROWS + 37, 1, 1).selectExpr(
+    "id",
+    "if(id % 1900 = 7, NULL, id) AS gaps",
+    "CAST(id % 100 AS TINYINT) AS tiny",
+    "CAST(id AS DECIMAL(30, 3)) AS wide",
+    "timestamp_seconds(id) AS instant",
+)
+copies = numbers.mapInArrow(lambda batches: batches, numbers.schema)
+assert copies.collect() == numbers.collect()
+for field in numbers.schema:
+    # The answer is a slice, and the same column travels twice.
+    same = F.arrow_udf(lambda a, *_: pa.concat_arrays([a[:3], a])[3:], field.dataType, F.ArrowUDFType.SCALAR)
+    assert numbers.where(same(field.name, "id", "id").eqNullSafe(F.col(field.name))).count() == ROWS + 37, field
+each_row(lambda ids: pc.if_else(pc.equal(ids, 5555), None, ids), "long", "value <=> nullif(id, 5555)")
+
 # The rows before an error arrive, and a LIMIT that they satisfy never hears of it.
 failing = F.udf(lambda n: n + 0 // (n - 650), "long").asNondeterministic()
 assert rows.select(failing("id")).limit(590).collect() == [(n,) for n in range(590)]

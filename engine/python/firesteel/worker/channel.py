@@ -13,7 +13,8 @@ from typing import Any
 import pyarrow as pa
 
 HELLO, DEFINE, COMMAND, RUN, GROUP, FIRST_BATCH, BATCH, END, RAISED, SHARED = (c.encode() for c in "HDCRGFBEXS")
-HEAD = struct.Struct("<cQ")
+# Head and content are each filled up to whole cache lines.
+HEAD, LINE_BYTES = struct.Struct("<cQ55x"), 64
 # Arrow's reader in Rust sees the end of a batch without buffers only when something follows it.
 END_OF_STREAM = b"\xff\xff\xff\xff\0\0\0\0"
 # The answers of a round wait for its end, so no batch is begun after so long, or with so much waiting (`rounds.rs`).
@@ -57,8 +58,9 @@ class Channel:
     def _put(self, kind: bytes, *contents: Any) -> None:
         self._socket()
         length = sum(map(len, contents))
-        self._out += [HEAD.pack(kind, length), *contents]
-        self._out_bytes += HEAD.size + length
+        filling = -length % LINE_BYTES
+        self._out += [HEAD.pack(kind, length), *contents, bytes(filling)]
+        self._out_bytes += HEAD.size + length + filling
         if len(self._out) > PARTS_MAX:
             self._flush()
 
@@ -111,9 +113,12 @@ class Channel:
             if kind == SHARED:
                 self._shared = pa.BufferReader(pa.py_buffer(self._area).slice(0, length))
                 return self.receive()
-            # A copy, since a function may keep its arguments. Arrow wants its buffers aligned.
-            content = pa.allocate_buffer(length) if kind in (FIRST_BATCH, BATCH) else bytearray(length)
-            if length == 0 or source.readinto(content) == length:
+            # A copy, since a function may keep its arguments. Arrow wants its buffers aligned, and reads no filling.
+            filled, is_batch = length + -length % LINE_BYTES, kind in (FIRST_BATCH, BATCH)
+            content = pa.allocate_buffer(filled) if is_batch else bytearray(filled)
+            if length == 0 or source.readinto(content) == filled:
+                if not is_batch:
+                    del content[length:]
                 return kind, content
         # The executor has no use for this process any more.
         os._exit(0)

@@ -46,6 +46,11 @@ impl Area {
         Ok(())
     }
 
+    pub fn read_array<const N: usize>(&self, at: usize) -> io::Result<[u8; N]> {
+        // SAFETY: so many bytes are mapped there, and bytes need no alignment.
+        Ok(unsafe { self.place(at, N)?.cast::<[u8; N]>().read() })
+    }
+
     pub fn read(&self, at: usize, length: usize) -> io::Result<Vec<u8>> {
         let place = self.place(at, length)?;
         let mut bytes = Vec::with_capacity(length);

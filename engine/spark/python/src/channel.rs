@@ -1,7 +1,11 @@
 //! Frames between an executor and a Python process: a letter, eight bytes of length, the content. The other end is
 //! `firesteel/worker/channel.py`.
+//!
+//! Head and content are each filled up to whole cache lines. AMD's processors copy fifteen times slower where source and target lie a few
+//! bytes apart within their pages.
 
 use crate::area::{AREA_BYTES, Area};
+use crate::repeats::{Read, Written};
 use arrow::array::RecordBatch;
 use arrow::buffer::Buffer;
 use arrow::error::ArrowError;
@@ -36,20 +40,26 @@ pub const RAISED: u8 = b'X';
 /// there, so that the sides take turns.
 const SHARED: u8 = b'S';
 
-const HEAD_BYTES: usize = 9;
+const LINE_BYTES: usize = 64;
+const HEAD_BYTES: usize = LINE_BYTES;
 /// More than Arrow's offsets reach is no batch.
 const FRAME_BYTES_MAX: usize = 1 << 32;
 /// A smaller buffer is cheaper to copy than to name.
 const LARGE_BYTES: usize = 4 << 10;
 
 fn head(kind: u8, length: usize) -> [u8; HEAD_BYTES] {
-    let mut head = [kind; HEAD_BYTES];
-    head[1..].copy_from_slice(&(length as u64).to_le_bytes());
+    let mut head = [0; HEAD_BYTES];
+    head[0] = kind;
+    head[1..9].copy_from_slice(&(length as u64).to_le_bytes());
     head
 }
 
+fn filled(length: usize) -> usize {
+    length.next_multiple_of(LINE_BYTES)
+}
+
 fn kind_and_length(head: &[u8]) -> io::Result<(u8, usize)> {
-    let length = head.get(1..).and_then(|length| length.try_into().ok()).map(u64::from_le_bytes);
+    let length = head.get(1..9).and_then(|length| length.try_into().ok()).map(u64::from_le_bytes);
     let length = length.filter(|length| *length <= FRAME_BYTES_MAX as u64);
     length.map(|length| (head[0], length as usize)).ok_or(io::ErrorKind::InvalidData.into())
 }
@@ -61,12 +71,18 @@ pub struct Frames {
     /// Arrow's own buffers, each with its place in `small`.
     large: Vec<(usize, Buffer)>,
     stream: Option<StreamEncoder>,
+    written: Option<Written>,
 }
 
 impl Frames {
     pub fn put(&mut self, kind: u8, content: &[u8]) {
         self.small.extend_from_slice(&head(kind, content.len()));
         self.small.extend_from_slice(content);
+        self.fill_up(content.len());
+    }
+
+    fn fill_up(&mut self, length: usize) {
+        self.small.resize(self.small.len() + filled(length) - length, 0);
     }
 
     /// All batches of a run have one schema.
@@ -75,14 +91,23 @@ impl Frames {
             Some(stream) => (BATCH, stream),
             none => (FIRST_BATCH, none.insert(StreamEncoder::try_new(batch.schema_ref())?)),
         };
-        let buffers = stream.encode(batch)?;
-        self.small.extend_from_slice(&head(kind, buffers.iter().map(Buffer::len).sum()));
+        let buffers = match self.written.as_ref().and_then(|written| written.again(batch)) {
+            Some(buffers) => buffers,
+            None => {
+                let buffers = stream.encode(batch)?;
+                self.written = (kind == BATCH).then(|| Written::of(batch, &buffers)).flatten();
+                buffers
+            }
+        };
+        let length = buffers.iter().map(Buffer::len).sum();
+        self.small.extend_from_slice(&head(kind, length));
         for buffer in buffers {
             match buffer.len() {
                 ..LARGE_BYTES => self.small.extend_from_slice(&buffer),
                 _ => self.large.push((self.small.len(), buffer)),
             }
         }
+        self.fill_up(length);
         Ok(())
     }
 
@@ -118,6 +143,7 @@ pub struct Incoming {
     /// What is left of those in the area.
     unread: Range<usize>,
     stream: StreamDecoder,
+    read: Option<Read>,
 }
 
 /// Both directions of a new worker's socket. Its first byte brings the area, where the machine allows one.
@@ -130,7 +156,16 @@ pub fn open(socket: UnixStream) -> io::Result<(Incoming, OwnedWriteHalf)> {
     ancillary.push(SendAncillaryMessage::ScmRights(&files));
     sendmsg(&socket, &[IoSlice::new(&[SHARED])], &mut ancillary, SendFlags::NOSIGNAL)?;
     let (from, to) = socket.into_split();
-    Ok((Incoming { socket: BufReader::new(from), area, unread: 0..0, stream: StreamDecoder::new() }, to))
+    Ok((
+        Incoming {
+            socket: BufReader::new(from),
+            area,
+            unread: 0..0,
+            stream: StreamDecoder::new(),
+            read: None,
+        },
+        to,
+    ))
 }
 
 impl Incoming {
@@ -155,19 +190,25 @@ impl Incoming {
             }
         }
         let area = self.area.as_ref().ok_or(io::ErrorKind::InvalidData)?;
-        let (kind, length) = kind_and_length(&area.read(self.unread.start, HEAD_BYTES)?)?;
+        let (kind, length) = kind_and_length(&area.read_array::<HEAD_BYTES>(self.unread.start)?)?;
         let content = area.read(self.unread.start + HEAD_BYTES, length)?;
-        self.unread.start += HEAD_BYTES + length;
+        self.unread.start += HEAD_BYTES + filled(length);
         Ok((kind, content))
     }
 
     /// Checks the arrays, too: a function may have built them from any bytes.
     pub fn batch(&mut self, kind: u8, content: Vec<u8>) -> Result<RecordBatch, ArrowError> {
+        let message = Buffer::from_vec(content);
         if kind == FIRST_BATCH {
-            self.stream = StreamDecoder::new();
+            (self.stream, self.read) = (StreamDecoder::new(), None);
+        } else if let Some(batch) = self.read.as_ref().and_then(|read| read.again(&message)) {
+            return batch;
         }
-        let batch = self.stream.decode(&mut Buffer::from_vec(content))?;
-        batch.ok_or_else(|| ArrowError::IpcError("a frame from Python has no rows".to_owned()))
+        let batch = self.stream.decode(&mut message.clone())?;
+        let batch =
+            batch.ok_or_else(|| ArrowError::IpcError("a frame from Python has no rows".to_owned()))?;
+        self.read = (kind == BATCH).then(|| Read::of(&batch, &message)).flatten();
+        Ok(batch)
     }
 }
 
@@ -178,11 +219,12 @@ pub async fn receive_head(from: &mut (impl AsyncRead + Unpin)) -> io::Result<(u8
 }
 
 pub async fn receive_content(from: &mut (impl AsyncRead + Unpin), length: usize) -> io::Result<Vec<u8>> {
-    let mut content = Vec::with_capacity(length);
-    while content.len() < length {
-        if (&mut *from).take((length - content.len()) as u64).read_buf(&mut content).await? == 0 {
+    let mut content = Vec::with_capacity(filled(length));
+    while content.len() < filled(length) {
+        if (&mut *from).take((filled(length) - content.len()) as u64).read_buf(&mut content).await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
     }
+    content.truncate(length);
     Ok(content)
 }

@@ -113,10 +113,12 @@ impl Exchange {
         }
         let output = stream::once(async move {
             let server = self.lease.0.server(&self.work).await?;
-            let keys = self.keys.clone();
-            let input = input.and_then(move |batch| std::future::ready(by_keys(batch, &keys)));
-            let input = input.map_ok(|parts| stream::iter(parts).map(Ok)).try_flatten();
-            Ok::<_, DataFusionError>(rounds::answers(self, server, input.boxed()))
+            let (keys, mut input) = (self.keys.clone(), input.boxed());
+            if !keys.is_empty() {
+                let parts = input.and_then(move |batch| std::future::ready(by_keys(&batch, &keys)));
+                input = parts.map_ok(|parts| stream::iter(parts).map(Ok)).try_flatten().boxed();
+            }
+            Ok::<_, DataFusionError>(rounds::answers(self, server, input))
         });
         Box::pin(RecordBatchStreamAdapter::new(schema, output.try_flatten()))
     }
@@ -374,10 +376,7 @@ fn with_rows(schema: &SchemaRef, columns: Vec<ArrayRef>, rows: usize) -> Result<
 }
 
 /// In parts whose rows have the same keys.
-fn by_keys(batch: RecordBatch, keys: &[usize]) -> Result<Vec<RecordBatch>> {
-    if keys.is_empty() {
-        return Ok(vec![batch]);
-    }
+fn by_keys(batch: &RecordBatch, keys: &[usize]) -> Result<Vec<RecordBatch>> {
     let parts = arrow::compute::partition(batch.project(keys)?.columns())?.ranges();
     Ok(parts.into_iter().map(|rows| batch.slice(rows.start, rows.len())).collect())
 }

@@ -11,6 +11,7 @@ mod fork_server;
 mod interpreter;
 mod memory;
 mod pool;
+mod repeats;
 mod rounds;
 mod work;
 

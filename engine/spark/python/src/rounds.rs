@@ -15,8 +15,8 @@ use std::time::{Duration, Instant};
 use tokio::sync::{Semaphore, mpsc};
 
 const BATCHES_MAX: usize = 64;
-/// No batch joins those that hold so much, or that have waited so long.
-const HELD_BYTES: usize = 2 << 20;
+/// No batch joins those that hold so much, or that have waited so long. More would leave a core's own cache.
+const HELD_BYTES: usize = 768 << 10;
 const GATHERING: Duration = Duration::from_millis(10);
 
 struct Rounds {
