@@ -1,6 +1,6 @@
 //! Python functions and RDDs beside Spark in local mode on as many cores, in turns.
 
-use crate::Args;
+use crate::{Args, median};
 use firesteel_tests::cluster::Cluster;
 use firesteel_tests::pyspark::{self, printed};
 use serde::Deserialize;
@@ -34,18 +34,26 @@ pub fn run(args: &Args) {
         (ours, printed(&mut theirs))
     };
 
-    println!("== functions: {cores} cores, x + 1, best of three");
-    println!("           millions of rows a second   processor time, ns a row   executors' part");
-    println!("  kind        here    Spark   ratio        here    Spark           of Python's time");
+    println!("== functions: {cores} cores, x + 1, medians");
+    println!(
+        "           millions of rows a second   processor time, ns a row   executors' part of Python's time,"
+    );
+    println!(
+        "  kind        here    Spark   ratio        here    Spark           beyond x + 1 in SQL   beyond x"
+    );
     let (ours, theirs) = both("checks/function_speed.py", &((ROWS * args.scale) as u64).to_string());
-    assert_eq!(ours.lines().count(), theirs.lines().count());
-    for (ours, theirs) in ours.lines().map(Times::of).zip(theirs.lines().map(Times::of)) {
-        let [here, there] = [&ours, &theirs].map(|times| times.rows / times.seconds / 1e6);
-        let [used_here, used_there] = [&ours, &theirs].map(|times| times.processor() / times.rows * 1e9);
-        let (name, ratio) = (&ours.name, here / there);
-        let share = 100.0 * (ours.engine - ours.without) / ours.python;
+    let [ours, theirs] = [ours, theirs].map(|said| said.lines().map(Times::of).collect::<Vec<_>>());
+    assert_eq!(ours.len(), theirs.len());
+    let is_one_kind = |one: &Times, other: &Times| one.name == other.name;
+    for (ours, theirs) in ours.chunk_by(is_one_kind).zip(theirs.chunk_by(is_one_kind)) {
+        let [here, there] = [ours, theirs].map(|runs| middle(runs, |run| run.rows / run.seconds / 1e6));
+        let [used_here, used_there] =
+            [ours, theirs].map(|runs| middle(runs, |run| run.processor() / run.rows * 1e9));
+        let part = 100.0 * middle(ours, |run| (run.engine - run.expression) / run.python);
+        let whole = 100.0 * middle(ours, |run| (run.engine - run.bare) / run.python);
+        let (name, ratio) = (&ours[0].name, here / there);
         println!(
-            "  {name:<7} {here:8.2} {there:8.2} {ratio:7.2}    {used_here:8.1} {used_there:8.1}           {share:.1} %"
+            "  {name:<7} {here:8.2} {there:8.2} {ratio:7.2}    {used_here:8.1} {used_there:8.1} {part:27.1} % {whole:8.1} %"
         );
     }
 
@@ -76,8 +84,13 @@ struct Times {
     seconds: f64,
     engine: f64,
     python: f64,
-    /// What `engine` is for the same query with `x + 1` as an expression.
-    without: f64,
+    /// What `engine` is for the same query with `x + 1` as an expression, and with `x` alone.
+    expression: f64,
+    bare: f64,
+}
+
+fn middle(runs: &[Times], figure: impl Fn(&Times) -> f64) -> f64 {
+    median(&mut runs.iter().map(figure).collect::<Vec<_>>())
 }
 
 impl Times {
