@@ -309,3 +309,19 @@ async fn a_null_lets_nothing_pass_whatever_is_compared() {
     ])
     .await;
 }
+
+#[tokio::test]
+async fn tables_in_a_list_are_joined_by_their_keys_beside_a_subquery() {
+    let ctx = session().await;
+    for (subquery, expected) in [
+        ("EXISTS (SELECT 1 FROM q WHERE q.a = x.a)", "1 3"),
+        ("x.a NOT IN (SELECT a FROM q WHERE a > 0)", "9"),
+        ("(x.a IN (SELECT a + 2 FROM q) OR y.a = 9)", "3 9"),
+        ("x.a = (SELECT max(a) FROM q WHERE q.a = y.a)", "1 3"),
+    ] {
+        let sql = format!("SELECT x.a FROM n x, n y, n z WHERE x.a = z.a AND {subquery} AND y.a = z.a");
+        assert_eq!(rows(&ctx, &sql).await, expected, "{sql}");
+        let plan = ctx.sql(&sql).await.unwrap().into_optimized_plan().unwrap().to_string();
+        assert!(!plan.lines().any(|line| line.contains("Cross Join") && !subquery.contains(" OR ")), "{plan}");
+    }
+}

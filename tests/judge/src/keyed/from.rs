@@ -141,9 +141,7 @@ impl<'t> Generator<'t> {
             on.extend(self.second_condition(&joined, &table));
             let rows = (joined.rows as f64 * left.partners(&right)) as usize;
             if with_commas {
-                // Beside a subquery DataFusion joins strictly from left to right, with products of tables that have no condition.
-                let places = if subqueries == 0 { listed.len() + 1 } else { 1 };
-                listed.insert(listed.len() - self.choices.below(places as u32) as usize, table.from);
+                listed.insert(self.choices.below(listed.len() as u32 + 1) as usize, table.from);
                 joined.from = Sql::join(&listed, ", ");
                 joined.conditions.extend(on);
             } else {
