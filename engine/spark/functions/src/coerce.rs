@@ -34,6 +34,7 @@ fn is_atomic(t: &DataType) -> bool {
             | DataType::Struct(_)
             | DataType::CalendarInterval
             | DataType::Variant
+            | DataType::UserDefined(_)
     )
 }
 

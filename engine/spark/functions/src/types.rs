@@ -44,6 +44,7 @@ pub fn arrow_type(data_type: &DataType) -> Arrow {
             let field = |f: &Field| ArrowField::new(&f.name, arrow_type(&f.data_type), true);
             Arrow::Struct(fields.iter().map(field).collect())
         }
+        DataType::UserDefined(own) => arrow_type(&own.stored),
         DataType::Variant => {
             let part = |name| ArrowField::new(name, Arrow::Binary, true);
             Arrow::Struct(Fields::from(vec![part("value"), part("metadata")]))

@@ -31,6 +31,7 @@ pub fn wire_type(data_type: &DataType, zone: &str) -> ArrowType {
             let mark = [("variant".to_owned(), "true".to_owned())];
             ArrowType::Struct(vec![part("value"), part("metadata").with_metadata(mark.into())].into())
         }
+        DataType::UserDefined(own) => wire_type(&own.stored, zone),
         plain => crate::arrow_type(plain),
     }
 }

@@ -48,6 +48,28 @@ pub enum DataType {
     },
     Struct(Vec<Field>),
     Variant,
+    UserDefined(Box<UserDefined>),
+}
+
+/// A type whose values Python makes objects of, such as the vectors of `pyspark.ml`. Queries only hand them on.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct UserDefined {
+    pub stored: DataType,
+    pub python_class: String,
+    pub jvm_class: Option<String>,
+    /// For a Python that cannot import it.
+    pub pickled_class: Option<String>,
+}
+
+impl UserDefined {
+    /// `vector` or `matrix`, for those that come with PySpark.
+    pub fn known_name(&self) -> Option<&'static str> {
+        match self.python_class.as_str() {
+            "pyspark.ml.linalg.VectorUDT" | "pyspark.mllib.linalg.VectorUDT" => Some("vector"),
+            "pyspark.ml.linalg.MatrixUDT" | "pyspark.mllib.linalg.MatrixUDT" => Some("matrix"),
+            _ => None,
+        }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -73,21 +95,36 @@ impl DataType {
     /// Texts without lengths: only tables know `CHAR(3)` and `VARCHAR(3)`; a cast or a file's schema that names them means `STRING`.
     #[must_use]
     pub fn without_lengths(self) -> Self {
-        match self {
-            Self::Char(_) | Self::VarChar(_) => Self::String,
-            Self::Array { element, contains_null } => {
-                Self::Array { element: Box::new(element.without_lengths()), contains_null }
+        self.replaced(&|part| {
+            if matches!(part, Self::Char(_) | Self::VarChar(_)) { Self::String } else { part }
+        })
+    }
+
+    /// User-defined types as they are stored, but for PySpark's own. Python would import and unpickle any class that a file names.
+    #[must_use]
+    pub fn without_foreign_classes(self) -> Self {
+        self.replaced(&|part| match part {
+            Self::UserDefined(own) if own.known_name().is_none() || own.pickled_class.is_some() => own.stored,
+            other => other,
+        })
+    }
+
+    /// From the inside out.
+    fn replaced(self, replace: &impl Fn(Self) -> Self) -> Self {
+        let inner = |part: Box<Self>| Box::new(part.replaced(replace));
+        replace(match self {
+            Self::Array { element, contains_null } => Self::Array { element: inner(element), contains_null },
+            Self::Map { key, value, value_contains_null } => {
+                Self::Map { key: inner(key), value: inner(value), value_contains_null }
             }
-            Self::Map { key, value, value_contains_null } => Self::Map {
-                key: Box::new(key.without_lengths()),
-                value: Box::new(value.without_lengths()),
-                value_contains_null,
-            },
             Self::Struct(fields) => {
-                let plain = |field: Field| Field { data_type: field.data_type.without_lengths(), ..field };
-                Self::Struct(fields.into_iter().map(plain).collect())
+                let field = |field: Field| Field { data_type: field.data_type.replaced(replace), ..field };
+                Self::Struct(fields.into_iter().map(field).collect())
+            }
+            Self::UserDefined(own) => {
+                Self::UserDefined(Box::new(UserDefined { stored: own.stored.replaced(replace), ..*own }))
             }
             other => other,
-        }
+        })
     }
 }

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::syntax::Reader;
-use crate::{Condition, DataType, Field};
+use crate::{Condition, DataType, Field, UserDefined};
 
 impl DataType {
     pub fn json(&self) -> String {
@@ -22,6 +22,20 @@ impl DataType {
             Self::Struct(fields) => {
                 let fields: Vec<String> = fields.iter().map(Field::json).collect();
                 format!(r#"{{"type":"struct","fields":[{}]}}"#, fields.join(","))
+            }
+            Self::UserDefined(own) => {
+                let class = |key: &str, name: &Option<String>| {
+                    name.as_deref()
+                        .map(|name| format!(r#""{key}":{},"#, Value::from(name)))
+                        .unwrap_or_default()
+                };
+                format!(
+                    r#"{{"type":"udt",{}"pyClass":{},{}"sqlType":{}}}"#,
+                    class("class", &own.jvm_class),
+                    Value::from(own.python_class.as_str()),
+                    class("serializedClass", &own.pickled_class),
+                    own.stored.json()
+                )
             }
             other => Value::from(other.type_name()).to_string(),
         }
@@ -68,8 +82,20 @@ fn from_value(value: &Value) -> Result<DataType, Condition> {
                 part("fields")?.as_array().ok_or_else(|| invalid(format!("no list of fields in {value}")))?;
             fields.iter().map(field).collect::<Result<_, _>>().map(DataType::Struct)
         }
-        // A type of the user's own is stored as another one.
-        Some("udt") => from_value(part("sqlType")?),
+        Some("udt") => {
+            let text = |name: &str| value.get(name).and_then(Value::as_str).map(str::to_owned);
+            let (stored, jvm_class, pickled_class) =
+                (from_value(part("sqlType")?)?, text("class"), text("serializedClass"));
+            Ok(match text("pyClass") {
+                Some(python_class) => DataType::UserDefined(Box::new(UserDefined {
+                    stored,
+                    python_class,
+                    jvm_class,
+                    pickled_class,
+                })),
+                None => stored,
+            })
+        }
         _ => Err(invalid(format!("no type in {value}"))),
     }
 }

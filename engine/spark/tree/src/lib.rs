@@ -18,7 +18,7 @@ pub mod syntax;
 pub mod tokens;
 
 pub use condition::Condition;
-pub use data_type::{DataType, Field, IntervalUnit};
+pub use data_type::{DataType, Field, IntervalUnit, UserDefined};
 pub use expression::{
     CastMode, Expression, Frame, FrameBound, FrameUnit, SortOrder, SubqueryKind, TableArgument,
 };

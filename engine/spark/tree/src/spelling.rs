@@ -32,6 +32,7 @@ impl DataType {
                 let fields: Vec<String> = fields.iter().map(|f| definition(f, ": ")).collect();
                 format!("STRUCT<{}>", fields.join(", "))
             }
+            Self::UserDefined(own) => own.stored.sql(),
             other => other.simple_string().to_ascii_uppercase(),
         }
     }
@@ -75,6 +76,7 @@ impl DataType {
             Self::Map { .. } => "map".into(),
             Self::Struct(_) => "struct".into(),
             Self::Variant => "variant".into(),
+            Self::UserDefined(own) => own.known_name().unwrap_or("pythonuserdefined").into(),
         }
     }
 

@@ -3,7 +3,7 @@
 use super::{invalid, missing};
 use crate::protocol as wire;
 use crate::protocol::data_type::{self as kinds, Kind};
-use firesteel_spark_tree::{Condition, DataType, Field, IntervalUnit};
+use firesteel_spark_tree::{Condition, DataType, Field, IntervalUnit, UserDefined};
 
 pub fn tree_type(data_type: &wire::DataType) -> Result<DataType, Condition> {
     let kind = data_type.kind.as_ref().ok_or_else(|| missing("DataType.kind"))?;
@@ -63,8 +63,15 @@ pub fn tree_type(data_type: &wire::DataType) -> Result<DataType, Condition> {
             precision: u8::try_from(time.precision.unwrap_or(6))
                 .map_err(|_| invalid("a time's precision is 0 to 6"))?,
         },
-        // The client turns its own types into what they are stored as, and back.
-        Kind::Udt(udt) => inner(&udt.sql_type)?,
+        Kind::Udt(udt) => match (inner(&udt.sql_type)?, udt.python_class.clone()) {
+            (stored, None) => stored,
+            (stored, Some(python_class)) => DataType::UserDefined(Box::new(UserDefined {
+                stored,
+                python_class,
+                jvm_class: udt.jvm_class.clone(),
+                pickled_class: udt.serialized_python_class.clone(),
+            })),
+        },
         Kind::Unparsed(text) => firesteel_spark_sql::parse_data_type(&text.data_type_string)?,
         Kind::Geometry(_) | Kind::Geography(_) => return Err(Condition::unsupported("a geographic type")),
         Kind::TimestampNtzNanos(_) | Kind::TimestampLtzNanos(_) => {
@@ -171,6 +178,13 @@ pub fn to_wire(data_type: &DataType) -> wire::DataType {
                 .collect(),
         }),
         DataType::Variant => Kind::Variant(kinds::Variant {}),
+        DataType::UserDefined(own) => Kind::Udt(Box::new(kinds::Udt {
+            r#type: "udt".to_owned(),
+            jvm_class: own.jvm_class.clone(),
+            python_class: Some(own.python_class.clone()),
+            serialized_python_class: own.pickled_class.clone(),
+            sql_type: Some(Box::new(to_wire(&own.stored))),
+        })),
     };
     wire::DataType { kind: Some(kind) }
 }

@@ -192,6 +192,9 @@ impl Writer {
 
 /// Adds a type and then its parts; returns its number.
 fn add_type(data_type: &DataType, types: &mut Vec<Type>) -> Result<u32> {
+    if let DataType::UserDefined(own) = data_type {
+        return add_type(&own.stored, types);
+    }
     let (id, mut own) = (types.len(), Type::default());
     types.push(Type::default());
     own.kind = match data_type {

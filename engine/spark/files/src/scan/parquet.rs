@@ -57,7 +57,7 @@ pub async fn columns(files: &Files<'_>, found: &Found, at: usize) -> Result<Vec<
         .await
         .map_err(|error| unreadable(file, &error))?;
     let written = schema.metadata().get(ROW_METADATA).and_then(|text| SparkType::from_json(text).ok());
-    let columns = match written {
+    let columns = match written.map(SparkType::without_foreign_classes) {
         Some(SparkType::Struct(columns)) => columns,
         _ => {
             let column = |field: &Arc<ArrowField>| {

@@ -50,6 +50,7 @@ fn is_possible(data_type: &DataType, kind: Kind) -> bool {
         DataType::DayTimeInterval { .. } => kind == Kind::Parquet,
         DataType::String | DataType::Char(_) | DataType::VarChar(_) => true,
         _ if kind == Kind::Text => false,
+        DataType::UserDefined(own) => is_nested(&own.stored),
         DataType::Array { element, .. } => kind != Kind::Csv && is_nested(element),
         DataType::Map { key, value, .. } => {
             kind != Kind::Csv

@@ -179,7 +179,11 @@ impl Output<'_> {
         let is_simple = |at: &&usize| {
             !matches!(
                 columns[**at].data_type,
-                DataType::Array { .. } | DataType::Map { .. } | DataType::Struct(_) | DataType::Binary
+                DataType::Array { .. }
+                    | DataType::Map { .. }
+                    | DataType::Struct(_)
+                    | DataType::Binary
+                    | DataType::UserDefined(_)
             )
         };
         match places.iter().find(|at| !is_simple(at)) {

@@ -97,7 +97,12 @@ pub fn extract(child: Typed, extraction: Typed, session: &Session) -> Built {
 }
 
 fn cannot_extract(found: &DataType) -> Condition {
-    let message = format!("\"{}\" has no parts; arrays, maps and structs have", found.sql());
+    let message = match found {
+        DataType::UserDefined(_) => {
+            format!("a {} has no parts in a query; a Python function gets it as an object", found.type_name())
+        }
+        _ => format!("\"{}\" has no parts; arrays, maps and structs have", found.sql()),
+    };
     Condition::new("INVALID_EXTRACT_BASE_FIELD_TYPE", "42000", message)
         .with("other", format!("\"{}\"", found.sql()))
 }

@@ -45,7 +45,7 @@ fn allowed(from: &DataType, to: &DataType, ansi: bool) -> bool {
     match (from, to) {
         (a, b) if a == b => true,
         (T::Null | T::Variant, _) | (T::Time { .. }, T::Time { .. }) => true,
-        (from, T::Variant) => !matches!(from, T::Struct(_) | T::Map { .. }),
+        (from, T::Variant) => !matches!(from, T::Struct(_) | T::Map { .. } | T::UserDefined(_)),
         (_, to) if is_text(to) => true,
         (T::Array { element: a, .. }, T::Array { element: b, .. }) => allowed(a, b, ansi),
         (T::Map { key: k, value: v, .. }, T::Map { key, value, .. }) => {
@@ -54,9 +54,10 @@ fn allowed(from: &DataType, to: &DataType, ansi: bool) -> bool {
         (T::Struct(a), T::Struct(b)) => {
             a.len() == b.len() && a.iter().zip(b).all(|(a, b)| allowed(&a.data_type, &b.data_type, ansi))
         }
-        (from, to) if is_text(from) => {
-            !matches!(to, T::Array { .. } | T::Map { .. } | T::Struct(_) | T::Null | T::Variant)
-        }
+        (from, to) if is_text(from) => !matches!(
+            to,
+            T::Array { .. } | T::Map { .. } | T::Struct(_) | T::Null | T::Variant | T::UserDefined(_)
+        ),
         (T::Boolean, to) if is_number(to) => true,
         (from, T::Boolean) if is_number(from) => true,
         (from, to) if is_number(from) && is_number(to) => true,

@@ -463,12 +463,16 @@ pub(crate) const TABLE: &[Entry] = &[
     }),
     chance("raise_error", "(string) -> void?", misc::raise_error),
     chance("assert_true", "(boolean, string = 'the condition is not true!') -> void?", misc::assert_true),
-    built("typeof", "(any) -> string!", |b, _| build::constant(b.arguments[0].data_type.simple_string())),
+    built("typeof", "(any) -> string!", |b, _| match &b.arguments[0].data_type {
+        DataType::UserDefined(own) => build::constant(own.stored.simple_string()),
+        other => build::constant(other.simple_string()),
+    }),
 ];
 
 /// Functions of Spark's that we do not have, so that whoever calls one is told so, and not that Spark knows none.
 pub(crate) const REFUSED: &[&str] = &[
     "approx_top_k",
+    "array_to_vector",
     "collat",
     "count_min_sketch",
     "from_avro",
@@ -483,6 +487,7 @@ pub(crate) const REFUSED: &[&str] = &[
     "try_reflect",
     "unix_nanos",
     "unwrap_udt",
+    "vector_to_array",
 ];
 
 /// Spark's schemas say so of some functions that give NULL only for NULL.

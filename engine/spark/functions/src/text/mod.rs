@@ -48,6 +48,8 @@ enum Kind<'a> {
     List(&'a ListArray, Box<Cells<'a>>),
     Map(&'a MapArray, Box<Cells<'a>>, Box<Cells<'a>>),
     Struct(Vec<Cells<'a>>),
+    /// Of `pyspark.ml`: whether it is dense, and a sparse one's size and indices, and the values.
+    Vector(&'a Int8Array, Vec<Cells<'a>>),
     /// Variants, as JSON.
     Written(Vec<String>),
 }
@@ -98,6 +100,10 @@ impl<'a> Cells<'a> {
                     crate::variant::read(array, row)?.map_or(Ok(String::new()), |value| value.json(zone))
                 };
                 Kind::Written((0..array.len()).map(json).collect::<Result<_>>()?)
+            }
+            DataType::Struct(fields) if is_vector(fields) => {
+                let parts = array.as_struct().columns();
+                Kind::Vector(parts[0].as_primitive(), parts[1..].iter().map(inner).collect::<Result<_>>()?)
             }
             DataType::Struct(_) => {
                 Kind::Struct(array.as_struct().columns().iter().map(inner).collect::<Result<_>>()?)
@@ -159,9 +165,24 @@ impl<'a> Cells<'a> {
                 }
                 out.push('}');
             }
+            Kind::Vector(is_dense, parts) => {
+                let mut text = String::new();
+                match is_dense.value(row) {
+                    1 => parts[2].write(row, &mut text),
+                    _ => list(parts.iter().map(|part| (part, row)), ('(', ')'), &mut text),
+                }
+                out.extend(text.split(' '));
+            }
             Kind::Struct(columns) => list(columns.iter().map(|column| (column, row)), ('{', '}'), out),
         }
     }
+}
+
+/// Arrow's types do not say what Python makes of a struct.
+fn is_vector(fields: &Fields) -> bool {
+    fields.iter().map(|field| field.name()).eq(["type", "size", "indices", "values"])
+        && *fields[0].data_type() == DataType::Int8
+        && matches!(fields[3].data_type(), DataType::List(item) if *item.data_type() == DataType::Float64)
 }
 
 fn whole(value: impl std::fmt::Display, out: &mut String) {
@@ -194,6 +215,7 @@ pub(crate) fn interval_units(data_type: &Spark) -> String {
                 collect(value, found);
             }
             Spark::Struct(fields) => fields.iter().for_each(|field| collect(&field.data_type, found)),
+            Spark::UserDefined(own) => collect(&own.stored, found),
             _ => {}
         }
     }

@@ -64,9 +64,11 @@ impl Resolver<'_> {
             (rows.order, rows.is_sorted_within) = (vec![Key::ascending(rows.number()?)], true);
         }
         let content = rows.scope.columns.iter().map(|column| match column.data_type {
-            DataType::Map { .. } | DataType::Array { .. } | DataType::Struct(_) | DataType::Variant => {
-                self.cast(column.typed(), &DataType::String)
-            }
+            DataType::Map { .. }
+            | DataType::Array { .. }
+            | DataType::Struct(_)
+            | DataType::Variant
+            | DataType::UserDefined(_) => self.cast(column.typed(), &DataType::String),
             _ => Ok(column.typed()),
         });
         // The hash skips NULLs, so the places stand between the values: (1, NULL) is not (NULL, 1).
