@@ -135,6 +135,13 @@ impl Session {
         self.state().python.insert((kind, function.name.to_lowercase()), function);
     }
 
+    pub fn drop_function(&self, name: &str) -> bool {
+        let (mut state, name) = (self.state(), name.to_lowercase());
+        let before = state.python.len();
+        state.python.retain(|(kind, known), _| *kind == Registered::Source || *known != name);
+        state.python.len() < before
+    }
+
     pub fn registered(&self, kind: Registered, name: &str) -> Option<Arc<PythonFunction>> {
         self.state().python.get(&(kind, name.to_lowercase())).cloned()
     }

@@ -8,7 +8,7 @@ use crate::parser::Parser;
 type Result<T> = std::result::Result<T, Condition>;
 
 /// What Spark reads and we do not offer, by its first words, with the nearest that exists.
-const REFUSED: [(&[&str], &str, &str); 20] = [
+const REFUSED: [(&[&str], &str, &str); 19] = [
     (&["ALTER"], "ALTER", "CREATE OR REPLACE, or writing the table anew"),
     (&["DECLARE"], "a variable of SQL", ":name with args=…"),
     (&["EXECUTE", "IMMEDIATE"], "EXECUTE IMMEDIATE", "spark.sql(text)"),
@@ -25,8 +25,7 @@ const REFUSED: [(&[&str], &str, &str); 20] = [
         "CREATE FUNCTION",
         "a view, or a Python function over Columns",
     ),
-    (&["DROP", "FUNCTION"], "DROP FUNCTION", ""),
-    (&["DROP", "TEMPORARY"], "DROP TEMPORARY FUNCTION", ""),
+    (&["DROP", "FUNCTION"], "DROP FUNCTION", "DROP TEMPORARY FUNCTION"),
     (&["REFRESH", "FUNCTION"], "REFRESH FUNCTION", ""),
     (&["ADD"], "ADD", "spark.addArtifact"),
     (&["LIST"], "LIST of files", ""),
@@ -176,6 +175,14 @@ impl Parser<'_> {
 
     fn drop(&mut self) -> Result<Statement> {
         self.expect("DROP")?;
+        if self.take("TEMPORARY") {
+            self.expect("FUNCTION")?;
+            let if_exists = self.take_all(&["IF", "EXISTS"]).then(|| "true".to_owned());
+            return Ok(question(
+                "drop_function",
+                [("if_exists", if_exists), ("function", Some(written(&self.identifier()?)))],
+            ));
+        }
         let database = ["DATABASE", "SCHEMA", "NAMESPACE"].iter().any(|word| self.take(word));
         let view = !database && self.take("VIEW");
         if !database && !view {

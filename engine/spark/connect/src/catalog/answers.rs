@@ -182,6 +182,10 @@ pub fn answer(planner: &Planner<'_>, question: &str, arguments: &Arguments) -> R
             let names = function_names(session, argument("scope").unwrap_or_default());
             one().text("function", names.into_iter().filter(|name| matches(name)))
         }
+        "drop_function" => match last(wanted("function")?) {
+            name if session.drop_function(&name) || flag("if_exists") => one(),
+            name => return Err(firesteel_spark_functions::unresolved(&name)),
+        },
         "function_exists" => {
             let name = last(wanted("function")?);
             yes_or_no(is_function(session, &name))
