@@ -16,7 +16,7 @@ from pyspark.errors import PySparkRuntimeError
 from pyspark.sql.session import SparkSession
 from pyspark.taskcontext import TaskContext
 
-from firesteel.rdd import accumulators, jobs, lineage, listed, missing, reading, sent_files
+from firesteel.rdd import accumulators, jobs, jvm, lineage, listed, missing, reading, sent_files
 from firesteel.rdd.api import RDD
 from firesteel.rdd.broadcast import Broadcast
 
@@ -81,7 +81,8 @@ class SparkContext:
         self.listFiles: list[str] = []
         self.listArchives: list[str] = []
         self._checkpoint_directory: str | None = None
-        self._properties = threading.local()
+        self._properties = session.client.local_properties = threading.local()
+        vars(self).update(_jvm=jvm.packages(), _jsc=jvm.context(session))
         self._under_frames: list[object] = []
 
     def stop(self) -> None:

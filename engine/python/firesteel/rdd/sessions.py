@@ -15,6 +15,8 @@ from pyspark.util import InheritableThread
 
 def install() -> None:
     SparkSession.sparkContext = SparkSession._sc = property(_context)
+    SparkSession._jvm = property(lambda self: self.sparkContext._jvm)
+    SparkSession._jsc = property(lambda self: self.sparkContext._jsc)
     # `SparkSession(sc)` and `SQLContext(sc)` give the session that the context has begun.
     for old in (pyspark.sql.SparkSession, pyspark.sql.SQLContext):
         old.__new__ = _session_of

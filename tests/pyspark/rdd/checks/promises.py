@@ -103,6 +103,7 @@ refused(lambda: numbers.map(lambda n: 1 // (n - 99)).pipe("cat").count(), "ZeroD
 refused(lambda: numbers.saveAsSequenceFile(out), "not offered", "Parquet")
 refused(lambda: sc.newAPIHadoopFile(out), "not offered", "Parquet")
 refused(lambda: numbers.barrier(), "not offered")
-refused(lambda: sc._jsc, "no JVM")
+refused(lambda: sc._jsc.sc(), "no JVM", "_jsc.sc")
+refused(lambda: sc._jvm.org.apache.hadoop.fs.Path, "no JVM", "org.apache.hadoop")
 assert SparkContext.getOrCreate() is sc
 print("all promises kept")
