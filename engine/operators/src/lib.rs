@@ -13,17 +13,19 @@ mod projected;
 mod publish;
 mod range;
 mod unread;
+mod updates;
 mod write;
 
 pub use codec::OperatorCodec;
 pub use fence::fence;
 pub use in_turn::{InOrder, UnionsInTurn};
 pub use numbers::{NumberRowsExec, ROW_BITS, number_rows};
-pub use planner::{PlansItself, added_columns, is_worth_tasks, physical_planner};
+pub use planner::{PlansItself, added_columns, has_accumulators, is_worth_tasks, physical_planner};
 pub use projected::projected;
 pub use publish::{IF_EMPTY, PUBLICATION, Publication, Replaced};
 pub use range::{Range, range_tasks};
 pub use unread::UnreadSteps;
+pub use updates::AccumulatorUpdates;
 pub use write::{Arrangement, Place, Spread, WriteExec, Writer};
 
 use datafusion::execution::TaskContext;

@@ -3,6 +3,7 @@
 use async_trait::async_trait;
 use datafusion::arrow::datatypes::FieldRef;
 use datafusion::catalog::Session;
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Column, DFSchema, DFSchemaRef, internal_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext;
@@ -56,6 +57,11 @@ pub trait PlansItself: fmt::Debug + Send + Sync + 'static {
         false
     }
 
+    /// Whether it makes [updates](crate::AccumulatorUpdates), which only the tasks of a staged query hand on.
+    fn has_accumulators(&self) -> bool {
+        false
+    }
+
     fn operator(&self, input: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>>;
 
     fn above(self, input: LogicalPlan) -> Result<LogicalPlan>
@@ -78,6 +84,16 @@ pub fn added_columns(plan: &LogicalPlan) -> Option<Vec<FieldRef>> {
 
 pub fn is_worth_tasks(node: &LogicalPlan) -> bool {
     step_of(node).is_some_and(PlansItself::is_worth_tasks)
+}
+
+/// Whether any step of the query has.
+pub fn has_accumulators(query: &LogicalPlan) -> Result<bool> {
+    let search =
+        query.apply_with_subqueries(|node| match step_of(node).is_some_and(PlansItself::has_accumulators) {
+            true => Ok(TreeNodeRecursion::Stop),
+            false => Ok(TreeNodeRecursion::Continue),
+        });
+    Ok(search? == TreeNodeRecursion::Stop)
 }
 
 pub(crate) fn step_of(plan: &LogicalPlan) -> Option<&dyn PlansItself> {

@@ -13,7 +13,7 @@ import sys
 import traceback
 from types import FrameType, TracebackType
 from typing import Any
-from urllib.parse import urlparse
+from urllib.parse import urlencode, urlparse
 
 import pyspark
 from pyspark.sql.connect.client.core import DefaultChannelBuilder, SparkConnectClient
@@ -40,6 +40,8 @@ def install() -> None:
     def request(self: Any, *args: Any, **kwargs: Any) -> Any:
         message = plain_request(self, *args, **kwargs)
         message.tags.append("firesteel.caller:" + _caller(getattr(self, "job_description", None)))
+        if properties := getattr(getattr(self, "local_properties", None), "__dict__", None):
+            message.tags.append("firesteel.properties:" + urlencode(properties))
         return message
 
     SparkConnectClient._execute_plan_request_with_metadata = request

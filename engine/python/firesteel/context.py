@@ -223,6 +223,8 @@ class SparkContext:
 
     def setLocalProperty(self, key: str, value: str | None) -> None:
         vars(self._properties)[key] = value
+        if value is None:
+            del vars(self._properties)[key]
         if key == JOB_DESCRIPTION:
             self._session.client.job_description = value
 

@@ -190,6 +190,13 @@ impl EngineSession for OnExecutors {
         Ok(self.surroundings.environment(&self.spread, artifacts)?)
     }
 
+    fn accumulator_updates(&self) -> BoxFuture<'_, Vec<Vec<u8>>> {
+        match self.has_python.load(Ordering::Relaxed) {
+            true => self.spread.accumulator_updates(),
+            false => Box::pin(ready(Vec::new())),
+        }
+    }
+
     fn progress(&self, label: &str) -> ExecutionProgress {
         super::progress::of(&self.attached, label)
     }

@@ -1,21 +1,30 @@
-"""Accumulators. What a task adds leaves with its rows, so the driver hears of exactly the attempts whose rows count."""
+"""Accumulators. What a task adds leaves with its rows or its result, so the driver hears of one attempt."""
 
 from __future__ import annotations
 
 import itertools
+import pickle
+import uuid
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any
+from weakref import WeakValueDictionary
 
+from pyspark import cloudpickle
 from pyspark.accumulators import COMPLEX_ACCUMULATOR_PARAM, FLOAT_ACCUMULATOR_PARAM, INT_ACCUMULATOR_PARAM
 from pyspark.accumulators import Accumulator as SparkAccumulator
 
 _ids = itertools.count()
+# Several processes may share a session.
+_process = uuid.uuid4().hex
+_created: WeakValueDictionary[int, Accumulator] = WeakValueDictionary()
 # On the driver, while the functions of an RDD are pickled: the accumulators in them.
 _captured: ContextVar[dict[int, Accumulator] | None] = ContextVar("captured", default=None)
 # In an executor: those of the task that runs.
 _of_task: dict[int, Accumulator] = {}
+# And those that functions of DataFrames have added to since the last time.
+_changed: set[InFunction] = set()
 
 DEFAULTS = (
     (int, INT_ACCUMULATOR_PARAM),
@@ -32,19 +41,43 @@ class Accumulator(SparkAccumulator):  # type: ignore[misc]
     def __reduce__(self) -> tuple[Any, ...]:
         zero, captured = self.accum_param.zero(self._value), _captured.get()
         if captured is None:
-            return Unheard, (self.aid, zero, self.accum_param, True)
+            return accumulator_in_function, (_process, self.aid, zero, self.accum_param)
         captured[self.aid] = self
         return _in_task, (self.aid, zero, self.accum_param)
 
 
-class Unheard(Accumulator):
-    """A copy that has left the driver otherwise than with the functions of an RDD."""
+class InFunction(Accumulator):
+    """A copy that has left the driver otherwise than with the functions of an RDD: with a `udf`, say."""
+
+    process: str
 
     def add(self, term: Any) -> None:
-        raise NotImplementedError(
-            "an accumulator counts only in functions of RDDs, df.foreach and df.foreachPartition, not in a udf\n"
-            "hint: df.observe(…) counts rows of a DataFrame on the way"
-        )
+        super().add(term)
+        _changed.add(self)
+
+
+def accumulator_in_function(process: str, aid: int, zero: Any, accum_param: Any) -> InFunction:
+    """The engine looks for this name in a function's pickle (`work.rs`)."""
+    copy = InFunction(aid, zero, accum_param, True)
+    copy.process = process
+    return copy
+
+
+def add_updates(pickled: bytes) -> None:
+    """On the driver: what `updates_of_functions` has said in an executor."""
+    for process, aid, value in pickle.loads(pickled):
+        if process == _process and (accumulator := _created.get(aid)) is not None:
+            accumulator.add(value)
+
+
+def updates_of_functions() -> bytes:
+    """What has been added since the last call; nothing if none has."""
+    updates = []
+    while _changed:
+        copy = _changed.pop()
+        updates.append((copy.process, copy.aid, copy._value))
+        copy._value = copy.accum_param.zero(copy._value)
+    return bytes(cloudpickle.dumps(updates)) if updates else b""
 
 
 def create(value: Any, accum_param: Any) -> Accumulator:
@@ -52,7 +85,9 @@ def create(value: Any, accum_param: Any) -> Accumulator:
         accum_param = next((param for kind, param in DEFAULTS if isinstance(value, kind)), None)
     if accum_param is None:
         raise TypeError(f"No default accumulator param for type {type(value)}")
-    return Accumulator(next(_ids), value, accum_param, False)
+    aid = next(_ids)
+    created = _created[aid] = Accumulator(aid, value, accum_param, False)
+    return created
 
 
 @contextmanager

@@ -2,15 +2,21 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import sys
+from collections.abc import Iterator
 from typing import Any
 
 import pyspark.sql
+from pyspark.sql.connect.client.core import PlanObservedMetrics, SparkConnectClient
 from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.connect.readwriter import DataFrameReader
 from pyspark.sql.connect.session import SparkSession
 from pyspark.util import InheritableThread
+
+# The metric in which the driver sends what functions have added to accumulators (`observed.rs`).
+ACCUMULATORS = "firesteel.accumulators"
 
 
 def install() -> None:
@@ -29,6 +35,7 @@ def install() -> None:
     DataFrameReader.load = _loading(DataFrameReader.load)
     DataFrameReader.json = _reading_json(DataFrameReader.json)
     InheritableThread.__init__ = _with_session(InheritableThread.__init__)
+    SparkConnectClient._execute_and_fetch_as_iterator = _accumulating(SparkConnectClient._execute_and_fetch_as_iterator)
 
 
 def _session_of(cls: type, sparkContext: Any, *_: Any, **__: Any) -> Any:
@@ -68,6 +75,19 @@ def _with_session(plain: Any) -> Any:
         plain(self, *args, session=session or SparkSession.active(), **kwargs)
 
     return __init__
+
+
+def _accumulating(plain: Any) -> Any:
+    @functools.wraps(plain)
+    def answers(*args: Any, **kwargs: Any) -> Iterator[Any]:
+        with contextlib.closing(plain(*args, **kwargs)) as parts:
+            for part in parts:
+                if not (isinstance(part, PlanObservedMetrics) and part.name == ACCUMULATORS):
+                    yield part
+                elif accumulators := sys.modules.get("firesteel.rdd.accumulators"):
+                    accumulators.add_updates(part.metrics[0].binary)
+
+    return answers
 
 
 def _creating(plain: Any) -> Any:

@@ -7,6 +7,7 @@ import pickle
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from typing import Any
+from urllib.parse import parse_qsl
 
 import pyarrow as pa
 from pyspark.sql.types import StructField, StructType, _parse_datatype_json_string
@@ -25,13 +26,15 @@ class Call:
     sends: StructType
     makes: StructType
     settings: dict[str, str]
+    properties: dict[str, str]
 
     @classmethod
     def of(cls, definition: dict[str, Any], command: bytes) -> Call:
-        call, settings = definition["call"], definition["environment"]["settings"]
+        call, environment = definition["call"], definition["environment"]
         sends, makes = (_schema(definition[side]) for side in ("sends", "makes"))
         notes = json.loads(call["notes"] or "{}")
-        return cls(definition["name"], call["eval_type"], command, call["how"], notes, sends, makes, settings)
+        around = environment["settings"], dict(parse_qsl(environment["properties"], keep_blank_values=True))
+        return cls(definition["name"], call["eval_type"], command, call["how"], notes, sends, makes, *around)
 
     def unpickled(self) -> Any:
         return pickle.loads(self.command)

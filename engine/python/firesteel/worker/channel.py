@@ -12,7 +12,8 @@ from typing import Any
 
 import pyarrow as pa
 
-HELLO, DEFINE, COMMAND, RUN, GROUP, FIRST_BATCH, BATCH, END, RAISED, SHARED = (c.encode() for c in "HDCRGFBEXS")
+HELLO, DEFINE, COMMAND, RUN, GROUP, FIRST_BATCH, BATCH = (c.encode() for c in "HDCRGFB")
+UPDATES, END, RAISED, SHARED = (c.encode() for c in "UEXS")
 # Head and content are each filled up to whole cache lines.
 HEAD, LINE_BYTES = struct.Struct("<cQ55x"), 64
 # Arrow's reader in Rust sees the end of a batch without buffers only when something follows it.
@@ -91,8 +92,10 @@ class Channel:
         if not self._is_round:
             self._flush()
 
-    def end_run(self) -> None:
+    def end_run(self, updates: bytes) -> None:
         """After a round the executor sends nothing before it has read the answers, so the area is free for them."""
+        if updates:
+            self._put(UPDATES, updates)
         self._put(END)
         if self._is_round and 0 < self._out_bytes <= len(self._area):
             self._area.seek(0)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import sys
 import traceback
 from typing import Any
 
@@ -37,9 +38,9 @@ def serve(line: channel.Channel) -> None:
                 new = json.loads(content), bytes(line.receive()[1])
                 continue
             run = json.loads(content)
-            # Unpickling runs the user's code, too.
-            _enter(run, None)
             if new is not None:
+                # Unpickling runs the user's code, too.
+                _enter(run, None, {})
                 if len(functions) == FUNCTIONS_KEPT:
                     del functions[next(iter(functions))]
                 surroundings.prepare(new[0]["environment"])
@@ -47,16 +48,18 @@ def serve(line: channel.Channel) -> None:
                 functions[run["key"]] = call, _runner(call)
             _run(line, run, *functions[run["key"]])
             surroundings.flush()
-            line.end_run()
+            accumulators = sys.modules.get("firesteel.rdd.accumulators")
+            line.end_run(accumulators.updates_of_functions() if accumulators else b"")
     except BaseException as error:  # noqa: BLE001
         surroundings.flush()
         line.send(channel.RAISED, json.dumps({"cause": _cause(error), "traceback": _traceback(error)}).encode())
 
 
 def _run(line: channel.Channel, run: dict[str, Any], call: Call, runner: Runner) -> None:
+    _enter(run, None, call.properties)
     for partition, batches in line.groups(run["is_round"]):
         if partition is not None:
-            _enter(run, partition)
+            _enter(run, partition, call.properties)
         runner(batches, line.send_batch)
 
 
@@ -66,14 +69,15 @@ def _runner(call: Call) -> Runner:
     return (tables.RUNNERS | sources.RUNNERS).get(call.eval_type, vectorized.runner)(call)
 
 
-def _enter(run: dict[str, Any], partition: int | None) -> None:
+def _enter(run: dict[str, Any], partition: int | None, properties: dict[str, str]) -> None:
     """What `TaskContext.get()` answers. A task of a query that runs in stages is called QUERY.STAGE.TASK.ATTEMPT."""
     numbers = re.search(r"(\d+)\D(\d+)\D(\d+)$", run["task"] or "")
     stage, _, attempt = map(int, numbers.groups()) if numbers else (0, 0, 0)
     partition = run["partition"] if partition is None else partition
     context = object.__new__(TaskContext)
     vars(context).update(_stageId=stage, _partitionId=partition, _attemptNumber=attempt, _cpus=1, _cpuAmount=1)
-    vars(context).update(_taskAttemptId=(stage << 8 | attempt) << 32 | partition, _resources={}, _localProperties={})
+    vars(context).update(_taskAttemptId=(stage << 8 | attempt) << 32 | partition, _resources={})
+    vars(context).update(_localProperties=properties)
     TaskContext._taskContext = context
 
 

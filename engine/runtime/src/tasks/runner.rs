@@ -29,6 +29,7 @@ use datafusion_proto::bytes::physical_plan_from_bytes_with_proto_converter;
 use datafusion_proto::physical_plan::DeduplicatingProtoConverter;
 use firesteel_common::ExecutorLaunch;
 use firesteel_common::shuffle::OutputId;
+use firesteel_operators::AccumulatorUpdates;
 use firesteel_proto::v1;
 use http::{HeaderMap, HeaderName, HeaderValue};
 use std::collections::BTreeMap;
@@ -141,9 +142,9 @@ impl TaskRunner {
             task_index: request.task_index as usize,
             task_count: request.task_count as usize,
         };
-        let keys = Arc::new(TaskKeys::default());
-        let context =
-            Arc::new(task_context(&session, &output, position, inputs, Arc::clone(&keys), request.frugal));
+        let (keys, updates) = (Arc::new(TaskKeys::default()), Arc::new(AccumulatorUpdates::default()));
+        let found = (Arc::clone(&keys), Arc::clone(&updates));
+        let context = Arc::new(task_context(&session, &output, position, inputs, found, request.frugal));
         let attempt = write::attempt_name(output.stage, output.task, output.attempt);
         let planned = decode(&request.plan, &context)?;
         write::check_prepared(&self.runtime, &planned).await?;
@@ -184,6 +185,7 @@ impl TaskRunner {
             metrics,
             spilled_bytes: spilled,
             filter_parts: keys.take().iter().map(v1::FilterPart::from).collect(),
+            accumulator_updates: updates.take(),
             dir: self.directory.path().display().to_string(),
             machine: self.machine.clone(),
         })
@@ -252,7 +254,7 @@ fn task_context(
     output: &OutputId,
     position: DistributedTaskContext,
     inputs: TaskInputs,
-    keys: Arc<TaskKeys>,
+    (keys, updates): (Arc<TaskKeys>, Arc<AccumulatorUpdates>),
     frugal: bool,
 ) -> TaskContext {
     let config = session.session_config().clone();
@@ -261,6 +263,7 @@ fn task_context(
         .with_batch_size(if frugal { (rows / FRUGAL_BATCH_DIVISOR).max(1) } else { rows })
         .with_extension(Arc::new(position))
         .with_extension(keys)
+        .with_extension(updates)
         .with_distributed_channel_resolver(inputs);
     TaskContext::new(
         Some(output.to_string()),

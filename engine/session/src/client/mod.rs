@@ -281,6 +281,11 @@ impl Session {
         Box::pin(self.session.backend.printed())
     }
 
+    #[doc(hidden)]
+    pub fn accumulator_updates(&self) -> BoxFuture<'_, Vec<Vec<u8>>> {
+        Box::pin(self.session.backend.accumulator_updates())
+    }
+
     /// Removes what cancelled queries have written, as far as there is time. For a program that is about to end.
     pub fn clear_up(&self) -> BoxFuture<'_, ()> {
         Box::pin(self.session.backend.clear_up(&self.session.ctx))

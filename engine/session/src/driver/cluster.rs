@@ -147,6 +147,13 @@ impl ClusterBackend {
         futures::future::join_all(asked).await.concat()
     }
 
+    /// What queries have added to accumulators that have ended since the last call.
+    pub async fn accumulator_updates(&self) -> Vec<Vec<u8>> {
+        let (taken, updates) = tokio::sync::oneshot::channel();
+        self.jobs.send(Command::TakeUpdates(taken));
+        updates.await.unwrap_or_default()
+    }
+
     pub fn writes(&self) -> &Arc<Writes> {
         &self.writes
     }

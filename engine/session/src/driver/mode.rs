@@ -59,6 +59,10 @@ impl Choice {
         Self { mode: Mode::Staged, reason: "rows to be cached stay in files".to_owned() }
     }
 
+    pub fn for_accumulators() -> Self {
+        Self { mode: Mode::Staged, reason: "accumulators count one attempt of each task".to_owned() }
+    }
+
     pub fn for_shared_rows() -> Self {
         Self {
             mode: Mode::Staged,

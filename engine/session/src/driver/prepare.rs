@@ -89,6 +89,9 @@ pub fn state_on(session: &SessionState, executors: &[Executor]) -> Result<Sessio
 
 /// The mode for a query on these executors; none of them are known while an application waits.
 pub fn choose(settings: &Settings, planned: &Planned, executors: &[Executor]) -> Result<Choice> {
+    if firesteel_operators::has_accumulators(&planned.query)? {
+        return Ok(Choice::for_accumulators());
+    }
     let memory = executors.iter().map(|e| operator_bytes(settings, e.resources.memory_mib)).sum();
     let files = mode::Files::of(&planned.plan)?;
     let memory = (!executors.is_empty()).then_some(memory);

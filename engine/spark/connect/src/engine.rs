@@ -54,6 +54,9 @@ pub trait EngineSession: Send + Sync {
     /// What Python functions find in executors, with these files of the client among it. It may write them to disk.
     fn environment(&self, artifacts: &[crate::Artifact]) -> Result<Environment, DataFusionError>;
 
+    /// What Python functions have added to accumulators, in the queries that have ended since the last call.
+    fn accumulator_updates(&self) -> BoxFuture<'_, Vec<Vec<u8>>>;
+
     /// How far the running jobs with this label are.
     fn progress(&self, label: &str) -> ExecutionProgress;
 

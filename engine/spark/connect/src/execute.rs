@@ -25,10 +25,12 @@ pub fn execute(
         let site = reader.call_site.take().and_then(|site| Some(format!(" at {}", site.lines().next()?)));
         planner.label = format!("{}{}", action(&plan), site.unwrap_or_default());
     }
-    match plan {
+    let outcome = match plan {
         Plan::Rows(relation) => rows(planner, &relation, answers),
         Plan::Command(command) => commands::execute(planner, reader, *command, answers),
-    }
+    };
+    // The tasks that have succeeded count, even if their query has not.
+    outcome.and(planner.report_accumulators(answers))
 }
 
 fn action(plan: &Plan) -> &'static str {

@@ -1,7 +1,8 @@
-//! `df.observe`: metrics that a client gets beside the rows. Each is a query of its own.
+//! What a client gets beside the rows: the metrics of `df.observe`, each a query of its own, and updates of accumulators.
 
 use crate::convert::to_wire;
 use crate::faults::of_engine;
+use crate::operation::Answering;
 use crate::planner::Planner;
 use crate::protocol::ExecutePlanResponse;
 use crate::protocol::execute_plan_response::ObservedMetrics;
@@ -11,6 +12,9 @@ use arrow::array::{ArrayRef, AsArray};
 use datafusion::common::ScalarValue;
 use firesteel_spark_plans::Observed;
 use firesteel_spark_tree::{Condition, DataType};
+
+/// Our package takes this metric out (`firesteel/rdd/sessions.py`).
+const ACCUMULATORS: &str = "firesteel.accumulators";
 
 impl Planner<'_> {
     pub fn report(&self, observed: &[Observed]) -> Result<(), Condition> {
@@ -34,6 +38,16 @@ impl Planner<'_> {
             }
         }
         answers.send(ExecutePlanResponse { observed_metrics, ..ExecutePlanResponse::default() })
+    }
+
+    pub fn report_accumulators(&self, answers: &Answering<'_>) -> Result<(), Condition> {
+        for update in self.wait(self.engine.accumulator_updates())? {
+            let value = Literal { literal_type: Some(LiteralType::Binary(update.into())), data_type: None };
+            let metrics =
+                ObservedMetrics { name: ACCUMULATORS.to_owned(), values: vec![value], ..Default::default() };
+            answers.send(ExecutePlanResponse { observed_metrics: vec![metrics], ..Default::default() })?;
+        }
+        Ok(())
     }
 }
 

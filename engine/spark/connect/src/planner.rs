@@ -33,6 +33,8 @@ pub struct Planner<'a> {
     settings: BTreeMap<String, String>,
     /// What the engine shows for the jobs of this plan.
     pub label: String,
+    /// For [`Environment::properties`].
+    pub properties: String,
 }
 
 impl<'a> Planner<'a> {
@@ -59,7 +61,16 @@ impl<'a> Planner<'a> {
             catalog: crate::catalog::CATALOG.to_owned(),
             database,
         });
-        let mut planner = Self { session, engine, work, answers: None, functions, settings, label };
+        let mut planner = Self {
+            session,
+            engine,
+            work,
+            answers: None,
+            functions,
+            settings,
+            label,
+            properties: String::new(),
+        };
         planner
             .settings
             .insert("spark.sql.warehouse.dir".to_owned(), planner.location(crate::catalog::DEFAULT));
@@ -109,6 +120,7 @@ impl<'a> Planner<'a> {
     pub fn environment(&self) -> Result<Environment, Condition> {
         let artifacts = self.session.artifacts.all();
         let mut environment = self.engine.environment(&artifacts).map_err(|error| of_engine(&error))?;
+        environment.properties.clone_from(&self.properties);
         for (key, value) in &self.settings {
             if let Some(name) = key.strip_prefix("spark.executorEnv.") {
                 environment.variables.insert(name.to_owned(), value.clone());

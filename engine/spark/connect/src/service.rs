@@ -29,6 +29,8 @@ pub struct Service {
 
 /// Begins the tag by which our Python package names an action and its line: `show at job.py:12`.
 const CALLER: &str = "firesteel.caller:";
+/// Before what `sc.setLocalProperty` has set.
+const PROPERTIES: &str = "firesteel.properties:";
 
 type Answers = Pin<Box<dyn Stream<Item = Result<ExecutePlanResponse, Status>> + Send>>;
 
@@ -90,8 +92,9 @@ impl SparkConnectService for Service {
             Some(id) => id,
             None => uuid::Uuid::new_v4().to_string(),
         };
-        let label =
-            request.tags.iter().find_map(|tag| tag.strip_prefix(CALLER)).unwrap_or_default().to_owned();
+        let [label, properties] = [CALLER, PROPERTIES].map(|name| {
+            request.tags.iter().find_map(|tag| tag.strip_prefix(name)).unwrap_or_default().to_owned()
+        });
         let operation =
             session.begin(&id, request.tags, reattachable).map_err(|condition| session.fault(condition))?;
         let (engine, own, plan) = (Arc::clone(&self.engine), Arc::clone(&session), request.plan);
@@ -99,7 +102,7 @@ impl SparkConnectService for Service {
             let engine =
                 work.wait(own.engine(engine.as_ref()))?.map_err(|error| faults::of_engine(&error))?;
             let mut planner = Planner::new(&own, Arc::clone(engine), work, label)?;
-            planner.answers = Some(answers);
+            (planner.answers, planner.properties) = (Some(answers), properties);
             execute(&mut planner, plan, answers)
         });
         started.map_err(|condition| session.fault(condition))?;

@@ -12,6 +12,7 @@ use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_plan::metrics::BaselineMetrics;
 use datafusion::physical_plan::stream::{RecordBatchReceiverStreamBuilder, RecordBatchStreamAdapter};
+use firesteel_operators::AccumulatorUpdates;
 use firesteel_spark_functions::{conform, wire_type};
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use serde_json::json;
@@ -58,6 +59,7 @@ pub struct Exchange {
     partition: usize,
     /// The stage and the attempt, where the query runs in stages.
     task: Option<String>,
+    updates: Option<Arc<AccumulatorUpdates>>,
     sends: Vec<usize>,
     keys: Vec<usize>,
     sent: SchemaRef,
@@ -92,6 +94,7 @@ impl Exchange {
             function: FUNCTIONS.fetch_add(1, Ordering::Relaxed),
             partition,
             task: context.task_id(),
+            updates: config.get_extension(),
             sends: places(&work.sends)?,
             keys: places(&work.keys)?,
             sent: Arc::new(Schema::new(sent.collect::<Vec<_>>())),
@@ -301,6 +304,12 @@ impl Exchange {
                             .map_err(|_| internal_datafusion_err!("nobody reads on"))?;
                     }
                 }
+                (channel::UPDATES, content) => match &self.updates {
+                    Some(updates) => updates.add(content)?,
+                    None => {
+                        return Err(self.wrong("adds to an accumulator that it has not closed over").into());
+                    }
+                },
                 (channel::END, _) if lock(waiting).rows.is_empty() => return Ok(()),
                 (channel::END, _) => return Err(self.wrong(FEWER_ROWS).into()),
                 (channel::RAISED, content) => return Err(failure::raised(&content).into()),

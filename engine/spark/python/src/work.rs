@@ -13,6 +13,9 @@ use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+/// A pickle with an accumulator names this function of `firesteel/rdd/accumulators.py`.
+const ACCUMULATOR: &[u8] = b"accumulator_in_function";
+
 /// What a function finds around it. Names of parcels are those on the executors' shelves.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Environment {
@@ -30,6 +33,8 @@ pub struct Environment {
     pub variables: BTreeMap<String, String>,
     /// The settings that PySpark's conversions read.
     pub settings: BTreeMap<String, String>,
+    /// What `TaskContext.getLocalProperty` answers, as the script has encoded it.
+    pub properties: String,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -144,6 +149,10 @@ impl PlansItself for Work {
 
     fn is_needless_unread(&self) -> bool {
         self.keeps_rows()
+    }
+
+    fn has_accumulators(&self) -> bool {
+        memchr::memmem::find(&self.command, ACCUMULATOR).is_some()
     }
 
     fn operator(&self, input: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {

@@ -35,7 +35,6 @@ assert (counted.cache().zip(counted).count(), counted.sum(), seen.value) == (100
 assert (counted.unpersist().take(2), seen.value) == ([0, 1], 402)
 frame = counted.map(lambda n: (n,)).toDF("n int")
 assert (frame.count(), frame.count(), seen.value) == (100, 100, 502)
-refused(spark.range(3).select(F.udf(lambda n: seen.add(1), "int")("id")).collect, "accumulator", "df.observe")
 
 # Broadcast variables work in functions of DataFrames too.
 large = sc.broadcast(list(range(200_000)))

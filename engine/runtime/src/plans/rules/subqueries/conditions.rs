@@ -13,7 +13,9 @@ use datafusion::common::{Column, JoinType, not_impl_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::utils::{conjunction, split_conjunction_owned};
-use datafusion::logical_expr::{Expr, Filter, Join, LogicalPlan, LogicalPlanBuilder, Operator, Projection, lit};
+use datafusion::logical_expr::{
+    Expr, Filter, Join, LogicalPlan, LogicalPlanBuilder, Operator, Projection, lit,
+};
 use datafusion::optimizer::AnalyzerRule;
 use std::sync::Arc;
 
@@ -57,23 +59,23 @@ fn in_plan(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
 fn in_filter(filter: Filter) -> Result<LogicalPlan> {
     let columns = filter.input.schema().columns();
     // DataFusion finds the keys of `FROM a, b, c` only in a filter right above the tables: below the joins that subqueries become.
-    let (keys, conditions): (Vec<_>, Vec<_>) =
-        split_conjunction_owned(filter.predicate).into_iter().partition(|condition| is_key(condition, &filter.input));
+    let (keys, conditions): (Vec<_>, Vec<_>) = split_conjunction_owned(filter.predicate)
+        .into_iter()
+        .partition(|condition| is_key(condition, &filter.input));
     let mut rows = Rows::new(match conjunction(keys) {
         Some(keys) => LogicalPlan::Filter(Filter::try_new(keys, filter.input)?),
         None => Arc::unwrap_or_clone(filter.input),
     });
-    let conditions =
-        conditions.into_iter().map(|condition| match condition.clone() {
-            Expr::Not(inner) => match as_in(*inner) {
-                Ok(inner) => rows.is_in(inner, false, true),
-                Err(_) => rows.passes(condition, true),
-            },
-            inner => match as_in(inner) {
-                Ok(inner) => rows.is_in(inner, true, true),
-                Err(_) => rows.passes(condition, true),
-            },
-        });
+    let conditions = conditions.into_iter().map(|condition| match condition.clone() {
+        Expr::Not(inner) => match as_in(*inner) {
+            Ok(inner) => rows.is_in(inner, false, true),
+            Err(_) => rows.passes(condition, true),
+        },
+        inner => match as_in(inner) {
+            Ok(inner) => rows.is_in(inner, true, true),
+            Err(_) => rows.passes(condition, true),
+        },
+    });
     let predicate = conjunction(conditions.collect::<Result<Vec<_>>>()?).unwrap_or_else(|| lit(true));
     let filtered = LogicalPlanBuilder::from(rows.plan).filter(predicate)?;
     match rows.wider {
@@ -85,7 +87,8 @@ fn in_filter(filter: Filter) -> Result<LogicalPlan> {
 /// Whether it is an equality between several of the tables that the plan joins.
 fn is_key(condition: &Expr, plan: &LogicalPlan) -> bool {
     let LogicalPlan::Join(Join { join_type: JoinType::Inner, left, right, .. }) = plan else { return false };
-    let has_all = |side: &LogicalPlan| condition.column_refs().iter().all(|column| side.schema().has_column(column));
+    let has_all =
+        |side: &LogicalPlan| condition.column_refs().iter().all(|column| side.schema().has_column(column));
     match [left, right].into_iter().find(|side| has_all(side)) {
         Some(side) => is_key(condition, side),
         None => {

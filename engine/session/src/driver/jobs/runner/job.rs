@@ -31,6 +31,8 @@ pub struct Job {
     pub(super) keep: bool,
     /// Bytes of the partitions and rows of results that are to be kept, and of what may be shared out.
     pub(super) measured: HashMap<AttemptId, (Vec<u64>, u64)>,
+    /// What the last attempt of each task has added to accumulators.
+    pub(super) updates: BTreeMap<TaskKeyParts, Vec<Vec<u8>>>,
     /// Of a job whose results stay: what goes nevertheless, by worker.
     pub(super) not_kept: Option<BTreeMap<String, Vec<String>>>,
 }
@@ -56,6 +58,7 @@ impl Job {
             changed: false,
             keep: false,
             measured: HashMap::new(),
+            updates: BTreeMap::new(),
             not_kept: None,
         }
     }

@@ -173,6 +173,9 @@ impl Runner {
                 job.measured.insert(attempt, (success.partition_bytes.clone(), success.rows));
             }
             success.filter_parts.into_iter().for_each(|part| job.filters.add(part));
+            if !success.accumulator_updates.is_empty() || job.updates.contains_key(&key) {
+                job.updates.insert(key, success.accumulator_updates);
+            }
             if success.is_inline {
                 let parts = success.inline.into_iter().map(|p| (p.partition, p.bytes.into())).collect();
                 job.inline.insert(attempt, Arc::new(parts));

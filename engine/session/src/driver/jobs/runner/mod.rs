@@ -64,6 +64,8 @@ pub enum Command {
     },
     /// The query has ended; answered once its last picture has been taken.
     Release(JobId, Option<oneshot::Sender<()>>),
+    /// Answered with what the jobs have added to accumulators that have ended since the last time.
+    TakeUpdates(oneshot::Sender<Vec<Vec<u8>>>),
     Delivered(TaskId),
     /// These attempts' outputs were read and are the result, if they belong together: answered with one that was replaced since.
     Confirm(Vec<AttemptId>, oneshot::Sender<Option<AttemptId>>),
@@ -136,6 +138,7 @@ impl Jobs {
             attempts: HashMap::new(),
             probes: HashMap::new(),
             absences: HashMap::new(),
+            updates: Vec::new(),
             own: commands.downgrade(),
         };
         tokio::spawn(runner.run(inbox));
@@ -175,6 +178,8 @@ struct Runner {
     probes: HashMap<u32, Vec<(AttemptId, String)>>,
     /// Workers being looked at.
     absences: HashMap<String, Absence>,
+    /// Of accumulators, from jobs that have ended.
+    updates: Vec<Vec<u8>>,
     own: mpsc::WeakUnboundedSender<Command>,
 }
 
@@ -230,12 +235,15 @@ impl Runner {
             Command::Release(job, done) => {
                 self.show(job);
                 self.tell(Event::Release { job });
-                self.jobs.remove(&job);
+                self.updates.extend(
+                    self.jobs.remove(&job).into_iter().flat_map(|job| job.updates.into_values().flatten()),
+                );
                 self.allocating.ran_on.remove(&job);
                 if let Some(done) = done {
                     let _ = done.send(());
                 }
             }
+            Command::TakeUpdates(taken) => drop(taken.send(std::mem::take(&mut self.updates))),
             Command::Delivered(task) => self.tell(Event::Delivered { task }),
             Command::Confirm(attempts, replaced) => {
                 let _ = replaced.send(attempts.into_iter().find(|attempt| !self.scheduler.counts(*attempt)));
