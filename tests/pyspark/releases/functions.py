@@ -11,6 +11,7 @@ import pyarrow.compute as pc
 import pyspark
 from pyspark import TaskContext
 from pyspark.errors import PythonException
+from pyspark.ml.linalg import Vectors, VectorUDT
 from pyspark.sql import SparkSession, Window
 from pyspark.sql import functions as F
 from pyspark.sql.datasource import DataSource, DataSourceReader, InputPartition
@@ -39,6 +40,19 @@ def plain():
     pickled = F.udf(lambda k, v: k * v, useArrow=False)
     over_arrow = F.udf(lambda v, by: v * by, "long", useArrow=True)
     return df.select(pickled("k", "v"), over_arrow("v", by=F.lit(3)), F.udf(lambda: 7, "int")())
+
+
+@kind("4.0")
+def accumulated():
+    total = spark.sparkContext.accumulator(0)
+    df.select(F.udf(lambda v: total.add(v))("v")).collect()
+    return spark.range(total.value, 8)
+
+
+@kind("4.0")
+def vectors():
+    made = df.select(F.udf(lambda v: Vectors.dense(v, 1), VectorUDT())("v").alias("v"))
+    return made.select(F.udf(lambda v: float(v[0]), "double")("v"))
 
 
 @kind("4.0")

@@ -97,6 +97,50 @@ fn functions_outlive_their_executors() {
 }
 
 #[test]
+fn an_accumulator_counts_a_row_once_although_processes_and_executors_die() {
+    let Some(cluster) = cluster() else { return };
+    let text = "import threading
+rows = spark.sparkContext.accumulator(0)
+def is_first(name, directory=sys.argv[1]):
+    try: os.mkdir(f'{directory}/{name}')
+    except FileExistsError: return False
+    return True
+def counted(n):
+    rows.add(1)
+    if n == 30_000 and is_first('exit'): os._exit(1)
+    if n == 70_000 and is_first('held'): threading.Event().wait()
+    return n
+print(spark.range(80_000).select(F.sum(F.udf(counted, 'long')('id'))).first()[0], rows.value)";
+    let script = Started::of(submit(&cluster, &[], &job(&cluster, text)).arg(cluster.dir()));
+    wait_for("the function", LIMIT, || {
+        cluster.dir().join("held").metadata().map_err(|error| error.to_string())
+    });
+    cluster.engines("executor").iter().for_each(|executor| procs::kill(executor.pid, Signal::KILL));
+    let run = script.finish();
+    assert_eq!((run.code, &*run.stdout), (0, "3199960000 80000\n"), "{}", run.stderr);
+}
+
+#[test]
+fn scripts_find_log4j_and_hadoops_settings_and_files_name_no_classes() {
+    let Some(cluster) = cluster() else { return };
+    let text = "spark._jsc.hadoopConfiguration().set('fs.s3a.endpoint', 'http://127.0.0.1:9')
+print(spark.conf.get('spark.hadoop.fs.s3a.endpoint'))
+log4j = spark.sparkContext._jvm.org.apache.log4j
+log = log4j.LogManager.getLogger('mine')
+log.info('first'); log.setLevel(log4j.Level.ERROR); log.warn('second'); log.error('third')
+import json, pyarrow, pyarrow.parquet
+own = {'type': 'udt', 'pyClass': 'this.Type', 'serializedClass': '', 'sqlType': 'long'}
+schema = json.dumps({'type': 'struct', 'fields': [{'name': 'n', 'type': own}]})
+table = pyarrow.table({'n': [7]}, metadata={'org.apache.spark.sql.parquet.row.metadata': schema})
+pyarrow.parquet.write_table(table, path := f'{sys.argv[1]}/foreign.parquet')
+print(spark.read.parquet(path).collect())";
+    let run = Run::of(submit(&cluster, &[], &job(&cluster, text)).arg(cluster.dir()).output().unwrap());
+    assert_eq!((run.code, &*run.stdout), (0, "http://127.0.0.1:9\n[Row(n=7)]\n"), "{}", run.stderr);
+    let logged = ["INFO mine: first", "second", "ERROR mine: third"].map(|line| run.stderr.contains(line));
+    assert_eq!(logged, [true, false, true], "{}", run.stderr);
+}
+
+#[test]
 fn a_function_that_always_dies_is_named_with_its_line_and_a_way_out() {
     let Some(cluster) = cluster() else { return };
     let text = "import ctypes
