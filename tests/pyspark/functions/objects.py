@@ -56,10 +56,11 @@ with tempfile.TemporaryDirectory() as directory:
 
 class Listed(AccumulatorParam):
     def zero(self, value):
-        return []
+        return value
 
     def addInPlace(self, one, other):
-        return one + other
+        one.extend(other)
+        return one
 
 
 rows, marks = sc.accumulator(0), sc.accumulator([], Listed())
@@ -67,7 +68,7 @@ rows, marks = sc.accumulator(0), sc.accumulator([], Listed())
 
 def counted(n):
     rows.add(1)
-    if n % 10_000 == 0:
+    if n % 3000 == 0:
         marks.add([n])
     return n
 

@@ -8,6 +8,7 @@ import uuid
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from copy import deepcopy
 from typing import Any
 from weakref import WeakValueDictionary
 
@@ -50,6 +51,8 @@ class InFunction(Accumulator):
     """A copy that has left the driver otherwise than with the functions of an RDD: with a `udf`, say."""
 
     process: str
+    # Many a script's `zero` returns its argument, which is right only before anything has been added.
+    zero: Any
 
     def add(self, term: Any) -> None:
         super().add(term)
@@ -58,8 +61,8 @@ class InFunction(Accumulator):
 
 def accumulator_in_function(process: str, aid: int, zero: Any, accum_param: Any) -> InFunction:
     """The engine looks for this name in a function's pickle (`work.rs`)."""
-    copy = InFunction(aid, zero, accum_param, True)
-    copy.process = process
+    copy = InFunction(aid, deepcopy(zero), accum_param, True)
+    copy.process, copy.zero = process, zero
     return copy
 
 
@@ -76,7 +79,7 @@ def updates_of_functions() -> bytes:
     while _changed:
         copy = _changed.pop()
         updates.append((copy.process, copy.aid, copy._value))
-        copy._value = copy.accum_param.zero(copy._value)
+        copy._value = deepcopy(copy.zero)
     return bytes(cloudpickle.dumps(updates)) if updates else b""
 
 
