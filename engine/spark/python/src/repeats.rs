@@ -1,5 +1,5 @@
 //! Batches of numbers without NULLs differ only in their values, if they have as many rows. Arrow's description of one then serves for the
-//! next: writing and checking it anew costs as much as the copy of the values.
+//! next: writing and checking it anew costs a third of what the copies of the values do.
 
 use arrow::array::{ArrayData, ArrayRef, RecordBatch, make_array};
 use arrow::buffer::Buffer;
