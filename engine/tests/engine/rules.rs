@@ -322,9 +322,6 @@ async fn tables_in_a_list_are_joined_by_their_keys_beside_a_subquery() {
         let sql = format!("SELECT x.a FROM n x, n y, n z WHERE x.a = z.a AND {subquery} AND y.a = z.a");
         assert_eq!(rows(&ctx, &sql).await, expected, "{sql}");
         let plan = ctx.sql(&sql).await.unwrap().into_optimized_plan().unwrap().to_string();
-        assert!(
-            !plan.lines().any(|line| line.contains("Cross Join") && !subquery.contains(" OR ")),
-            "{plan}"
-        );
+        assert!(!plan.contains("Cross Join"), "{plan}");
     }
 }
