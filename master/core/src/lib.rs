@@ -76,6 +76,5 @@ pub use standing::{Standing, StandingRefusal};
 pub use state::{
     Application, BASE_LEVEL, ClusterState, ELASTIC_LEVEL, FEATURE_LEVEL, FindError, Hold, LaunchFailure,
     Member, PYSPARK_LEVEL, QUEUES_LEVEL, Record, SESSIONS_LEVEL, TIME_LIMIT_LEVEL, TimeLimit, Worker,
-    check_pyspark_level,
 };
 pub use usage::{ALL_DAYS, Days, Spent, Traffic, UsageBy, UsageRow, spent, usage};

@@ -502,18 +502,6 @@ impl ClusterState {
     }
 }
 
-/// To be asked before anything of [`PYSPARK_LEVEL`] is proposed: a master of an older build would apply it otherwise than this one.
-pub fn check_pyspark_level(state: &ClusterState) -> Result<(), crate::Rejection> {
-    match state.feature_level {
-        PYSPARK_LEVEL.. => Ok(()),
-        current => Err(crate::Rejection::LevelTooLow {
-            what: "PySpark scripts".to_owned(),
-            needed: PYSPARK_LEVEL,
-            current,
-        }),
-    }
-}
-
 /// The leader kills an application that has not ended by then.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TimeLimit {

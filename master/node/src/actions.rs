@@ -3,13 +3,14 @@
 use crate::artifacts::ArtifactError;
 use crate::audit::By;
 use crate::cluster::{Cluster, find, now_ms, rejected, status};
+use crate::level;
 use crate::peers::artifacts::{obtain, replicate};
 use crate::services::artifact_status;
 use firesteel_common::settings::WORKING_DIRECTORY;
 use firesteel_common::{ApplicationSpec, DeployMode, Secret, with_hint};
 use firesteel_master_core::{
-    ClusterState, Command, MAX_ACTIVE_APPLICATIONS, Outcome, Rejection, SESSIONS_LEVEL, Worker,
-    feature_level_to_set,
+    ClusterState, Command, MAX_ACTIVE_APPLICATIONS, Outcome, PYSPARK_LEVEL, QUEUES_LEVEL, Rejection,
+    SESSIONS_LEVEL, TIME_LIMIT_LEVEL, Worker,
 };
 use firesteel_proto::refusal::refused;
 use firesteel_proto::v1::Reason;
@@ -79,10 +80,6 @@ pub async fn submit(
     if cluster.security().is_some() {
         by.name().clone_into(&mut spec.user);
     }
-    // A master of an older build would store the application without it. Such a cluster has no queues.
-    if !spec.queue.is_empty() && crate::queues::check_level(cluster, "queues").await.is_err() {
-        spec.queue.clear();
-    }
     let name = spec.name.clone();
     let submitted = submit_unseen(cluster, spec, key, ticket).await;
     // Its id says more than its name, where it has got one.
@@ -92,11 +89,19 @@ pub async fn submit(
 
 async fn submit_unseen(
     cluster: &Cluster,
-    spec: ApplicationSpec,
+    mut spec: ApplicationSpec,
     key: String,
     ticket: u64,
 ) -> Result<Submitted, Status> {
     cluster.must_lead()?;
+    level::settle(cluster).await;
+    if crate::queues::are_awaited(cluster, &cluster.state()) {
+        return Err(Status::unavailable("the queues of --queues-file have yet to be made"));
+    }
+    // A master of an older build would store the application without it. Such a cluster has no queues.
+    if level::known_to_all(&cluster.state(), cluster.member_id()) < QUEUES_LEVEL {
+        spec.queue.clear();
+    }
     check_share(&cluster.state(), &spec.user, &key)?;
     check_launchable(cluster, &spec).await?;
     let token = firesteel_security::new_token().map_err(|e| Status::internal(e.to_string()))?;
@@ -121,25 +126,21 @@ async fn submit_unseen(
             let message = format!("{why}; what differs: {}", differing.unwrap_or_default());
             Err(status(Code::AlreadyExists, message, "give another submission another --idempotency-key"))
         }
-        Err(why) => Err(not_submitted(cluster, &why)),
+        Err(why) => Err(level::refusal(&cluster.state(), cluster.member_id(), &why)),
     }
 }
 
 /// Whether all masters know what the application asks for, and this one has its files.
 pub(crate) async fn check_launchable(cluster: &Cluster, spec: &ApplicationSpec) -> Result<(), Status> {
     check_scheduling_level(cluster, spec).await?;
-    if spec.kind.is_pyspark() {
-        wait_for_level(cluster).await;
-        let checked = firesteel_master_core::check_pyspark_level(&cluster.state());
-        checked.map_err(|why| not_submitted(cluster, &why))?;
+    if !spec.queue.is_empty() {
+        level::require(cluster, QUEUES_LEVEL, "queues").await?;
     }
-    if let (true, current @ ..SESSIONS_LEVEL) = (spec.kind.is_interactive(), cluster.state().feature_level())
-    {
-        let what = "notebooks and shells".to_owned();
-        return Err(not_submitted(
-            cluster,
-            &Rejection::LevelTooLow { what, needed: SESSIONS_LEVEL, current },
-        ));
+    if spec.kind.is_pyspark() {
+        level::require(cluster, PYSPARK_LEVEL, "PySpark scripts").await?;
+    }
+    if spec.kind.is_interactive() {
+        level::require(cluster, SESSIONS_LEVEL, "notebooks and shells").await?;
     }
     if spec.deploy_mode == DeployMode::Cluster {
         for artifact in spec.artifacts() {
@@ -155,16 +156,9 @@ pub(crate) async fn check_launchable(cluster: &Cluster, spec: &ApplicationSpec) 
 
 pub(crate) async fn check_scheduling_level(cluster: &Cluster, spec: &ApplicationSpec) -> Result<(), Status> {
     match spec.scheduling_setting() {
-        Some(key) => crate::queues::check_level(cluster, &format!("applications with {key}")).await,
+        Some(key) => level::require(cluster, QUEUES_LEVEL, &format!("applications with {key}")).await,
         None => Ok(()),
     }
-}
-
-/// A new cluster gets its level within its first second.
-pub(crate) async fn wait_for_level(cluster: &Cluster) {
-    let mut published = cluster.published();
-    let risen = async { while level_will_rise(cluster) && published.changed().await.is_ok() {} };
-    let _ = tokio::time::timeout(std::time::Duration::from_secs(2), risen).await;
 }
 
 /// Gives an application a time limit; false while a master is of a build that knows none.
@@ -173,8 +167,7 @@ pub async fn limit(
     application: firesteel_common::ApplicationId,
     timeout_ms: u64,
 ) -> Result<bool, Status> {
-    wait_for_level(cluster).await;
-    if cluster.state().feature_level() < firesteel_master_core::TIME_LIMIT_LEVEL {
+    if cluster.state().feature_level() < TIME_LIMIT_LEVEL {
         return Ok(false);
     }
     Ok(cluster.change(Command::LimitApplication { application, timeout_ms, at_ms: now_ms() }).await?.is_ok())
@@ -209,20 +202,6 @@ fn differences(known: &ApplicationSpec, new: &ApplicationSpec) -> String {
         .chain(settings)
         .collect::<Vec<_>>()
         .join(", ")
-}
-
-fn not_submitted(cluster: &Cluster, why: &Rejection) -> Status {
-    match why {
-        // Every master knows more already: the leader is about to say so.
-        Rejection::LevelTooLow { .. } if level_will_rise(cluster) => Status::unavailable(why.to_string()),
-        why => rejected(why),
-    }
-}
-
-/// Whether the cluster is about to rise to a feature level that all of its masters know.
-fn level_will_rise(cluster: &Cluster) -> bool {
-    let state = cluster.state();
-    state.members().next().is_none() || feature_level_to_set(&state).is_some()
 }
 
 /// Kills the application that `id` (or a piece of it) names; its full id.

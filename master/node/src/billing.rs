@@ -82,7 +82,7 @@ pub async fn set_prices(
 ) -> Result<(), Status> {
     let setting = async {
         cluster.read_barrier().await?;
-        crate::queues::check_level(cluster, "prices").await?;
+        crate::level::require(cluster, QUEUES_LEVEL, "prices").await?;
         let mut prices = cluster.state().prices().cloned().unwrap_or_default();
         for (key, value) in settings {
             prices.set(key, value).map_err(|error| Status::invalid_argument(error.to_string()))?;

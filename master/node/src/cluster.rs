@@ -105,6 +105,7 @@ struct Inner {
     soft: Soft,
     membership: tokio::sync::Mutex<()>,
     recovering: AtomicBool,
+    seeding: AtomicBool,
     worker_channels: WorkerChannels,
     /// With the second in which they were worked out: many watchers ask for the same.
     explained: Mutex<Option<(u64, Arc<Explanations>)>>,
@@ -121,6 +122,7 @@ impl Cluster {
             soft: Soft::new(),
             membership: tokio::sync::Mutex::new(()),
             recovering: AtomicBool::new(false),
+            seeding: AtomicBool::new(false),
             worker_channels: WorkerChannels::new(to_workers),
             explained: Mutex::new(None),
         };
@@ -243,6 +245,15 @@ impl Cluster {
 
     pub fn set_recovering(&self, recovering: bool) {
         self.inner.recovering.store(recovering, Ordering::Relaxed);
+    }
+
+    /// Whether this master has a file of queues that it has neither proposed nor passed over.
+    pub fn is_seeding(&self) -> bool {
+        self.inner.seeding.load(Ordering::Relaxed)
+    }
+
+    pub fn set_seeding(&self, seeding: bool) {
+        self.inner.seeding.store(seeding, Ordering::Relaxed);
     }
 
     /// Told by another master that this one has been removed.

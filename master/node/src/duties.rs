@@ -27,6 +27,7 @@ pub fn start(
     tasks.spawn(standing::run(cluster.clone()));
     tasks.spawn(sessions::leader::run(cluster.clone()));
     tasks.spawn(billing::run(cluster.clone()));
+    cluster.set_seeding(!first_queues.is_empty());
     tasks.spawn(queues::seed(cluster.clone(), first_queues));
     tasks.spawn(tidying::run(cluster.clone()));
     tasks.spawn(history::keeper::keep(cluster.clone(), history));

@@ -21,6 +21,7 @@ pub mod formation;
 pub mod history;
 pub mod lapse;
 pub mod leader;
+pub mod level;
 pub mod membership;
 pub mod peers;
 pub mod queues;

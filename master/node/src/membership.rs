@@ -1,7 +1,7 @@
 //! Who belongs to the group of masters: what the leader does when one joins, votes, leaves.
 
 use crate::cluster::{Cluster, now_ms, rejected, status};
-use crate::consensus::{MembersView, MembershipStep, ProposeError};
+use crate::consensus::{MembersView, MembershipStep, ProposeError, Published};
 use crate::formation::{Plan, find_members};
 use crate::peers::addresses::Addresses;
 use crate::peers::removal::{removed_status, says_removed};
@@ -502,6 +502,11 @@ pub async fn announce(cluster: Cluster, own: Addresses, plan: Plan) {
         }
         tokio::select! {
             () = cluster.stopping().cancelled() => return,
+            // Submissions wait for the feature level, and that for these records.
+            true = async {
+                let is_other = |next: &Published| (next.leader, next.leader_id) != (now.leader, now.leader_id);
+                published.wait_for(is_other).await.is_ok()
+            } => {}
             // An election is a matter of moments; what is refused, or nobody there to ask, is not.
             () = tokio::time::sleep(pause) => {
                 pause = if now.leader_id.is_some() || lonely { (pause * 2).min(PAUSE_MAX) } else { PAUSE };

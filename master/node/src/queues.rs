@@ -2,9 +2,10 @@
 
 use crate::audit::By;
 use crate::cluster::{Cluster, rejected};
+use crate::level;
 use firesteel_common::queues::{is_name, without_root};
 use firesteel_master_core::{
-    ClusterState, Command, Ledger, Outcome, QUEUES_LEVEL, QueueRefusal, Rejection, WHOLE_SHARE, apply,
+    ClusterState, Command, Ledger, Outcome, QUEUES_LEVEL, QueueRefusal, WHOLE_SHARE, apply,
 };
 use firesteel_proto::v1;
 use std::collections::BTreeMap;
@@ -85,7 +86,7 @@ async fn change(
         return Err(refused(&QueueRefusal::InvalidName));
     }
     cluster.read_barrier().await?;
-    check_level(cluster, "queues").await?;
+    level::require(cluster, QUEUES_LEVEL, "queues").await?;
     cluster.change(command(without_root(name).to_owned())?).await?.map(drop).map_err(|why| rejected(&why))
 }
 
@@ -129,19 +130,16 @@ pub async fn seed(cluster: Cluster, commands: Vec<Command>) {
         }
     };
     cluster.stopping().run_until_cancelled(seeding).await;
+    cluster.set_seeding(false);
     // A duty that ends is taken for a fault.
     cluster.stopping().cancelled().await;
 }
 
-/// `what` is a plural.
-pub(crate) async fn check_level(cluster: &Cluster, what: &str) -> Result<(), Status> {
-    crate::actions::wait_for_level(cluster).await;
-    match cluster.state().feature_level() {
-        QUEUES_LEVEL.. => Ok(()),
-        current => {
-            Err(rejected(&Rejection::LevelTooLow { what: what.to_owned(), needed: QUEUES_LEVEL, current }))
-        }
-    }
+/// Whether the queues of the file are about to be made. An application that came before them would be free of their rules.
+pub(crate) fn are_awaited(cluster: &Cluster, state: &ClusterState) -> bool {
+    cluster.is_seeding()
+        && !state.has_queues()
+        && level::known_to_all(state, cluster.member_id()) >= QUEUES_LEVEL
 }
 
 pub(crate) fn refused(why: &QueueRefusal) -> Status {

@@ -3,12 +3,12 @@
 use crate::actions::check_launchable;
 use crate::audit::By;
 use crate::cluster::{Cluster, now_ms, rejected, status};
-use crate::queues::check_level;
+use crate::level;
 use chrono::DateTime;
 use chrono_tz::Tz;
 use croner::Cron;
 use firesteel_common::DeployMode;
-use firesteel_master_core::{ClusterState, Command, Standing};
+use firesteel_master_core::{ClusterState, Command, QUEUES_LEVEL, Standing};
 use firesteel_proto::{convert, v1};
 use std::sync::Arc;
 use std::time::Duration;
@@ -109,7 +109,7 @@ pub async fn put(cluster: &Cluster, by: By, request: v1::PutStandingRequest) -> 
         }
         let due_ms = Some(Calendar::new(&cron, &time_zone)?.first_ms()?);
         cluster.must_lead()?;
-        check_level(cluster, "standing applications").await?;
+        level::require(cluster, QUEUES_LEVEL, "standing applications").await?;
         check_launchable(cluster, &spec).await?;
         let timeout_ms = Some(timeout_ms).filter(|ms| *ms > 0);
         let standing = Standing {

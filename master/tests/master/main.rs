@@ -8,6 +8,7 @@ mod browser_login;
 mod daemon;
 mod demo;
 mod elastic;
+mod first_moment;
 mod harness;
 mod history;
 mod load;

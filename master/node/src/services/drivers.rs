@@ -5,11 +5,11 @@ use super::{Answers, first_message, gone, progress, stream};
 use crate::audit::By;
 use crate::cluster::{Cluster, now_ms, rejected};
 use crate::status::driver_update;
-use crate::{actions, billing};
+use crate::{actions, billing, level};
 use firesteel_common::ApplicationId;
 use firesteel_master_core::{
-    Application, ClusterState, Command, ELASTIC_LEVEL, Outcome, QUEUES_LEVEL, Rejection, Traffic,
-    shuffle_workers,
+    Application, ClusterState, Command, ELASTIC_LEVEL, Outcome, PYSPARK_LEVEL, QUEUES_LEVEL, Rejection,
+    Traffic, shuffle_workers,
 };
 use firesteel_proto::{convert, v1};
 use prost::Message;
@@ -74,7 +74,7 @@ impl v1::drivers_server::Drivers for DriversService {
             .configured(&request.settings)
             .map_err(|error| Status::invalid_argument(error.to_string()))?;
         if spec != *app.spec {
-            firesteel_master_core::check_pyspark_level(&state).map_err(|why| rejected(&why))?;
+            level::require(&self.cluster, PYSPARK_LEVEL, "PySpark scripts").await?;
             actions::check_scheduling_level(&self.cluster, &spec).await?;
             let firesteel_common::ApplicationSpec { name, executor, executors, conf, .. } = spec;
             let command = Command::ConfigureApplication {

@@ -83,15 +83,25 @@ impl Master {
         Self::start_in(tempfile::tempdir().unwrap(), arguments).await
     }
 
+    /// A new cluster in the moment in which it has got a leader.
+    pub async fn just_elected(arguments: &[&str]) -> Self {
+        let arguments = arguments.iter().map(|a| (*a).to_owned()).collect();
+        Self::start_until(tempfile::tempdir().unwrap(), arguments, |p| p.leader).await
+    }
+
     async fn start_in(dir: TempDir, arguments: Vec<String>) -> Self {
-        let daemon = start(dir.path(), &arguments).await.expect("the master starts");
-        let address = daemon.cluster().master_url().authorities().next().unwrap();
-        let mut published = daemon.cluster().published();
         let joins = arguments.iter().any(|a| a == "--join");
         // A new cluster needs a moment until it knows its members, and with them what all of them understand.
         let complete = |p: &Published| p.state.feature_level() == FEATURE_LEVEL;
         let settled = |p: &Published| (p.leader && complete(p)) || (joins && p.leader_id.is_some());
-        soon("leadership", published.wait_for(settled)).await.unwrap();
+        Self::start_until(dir, arguments, settled).await
+    }
+
+    async fn start_until(dir: TempDir, arguments: Vec<String>, is_up: impl Fn(&Published) -> bool) -> Self {
+        let daemon = start(dir.path(), &arguments).await.expect("the master starts");
+        let address = daemon.cluster().master_url().authorities().next().unwrap();
+        let mut published = daemon.cluster().published();
+        soon("leadership", published.wait_for(is_up)).await.unwrap();
         let ui_url = daemon.cluster().ui_url().to_owned();
         let own = daemon.cluster().addresses().get(daemon.cluster().member_id());
         let raft_address = own.expect("it knows its own addresses").raft;

@@ -11,6 +11,7 @@ mod history_events;
 mod history_keeper;
 mod lapse;
 mod leader;
+mod level;
 mod listen;
 mod membership;
 mod peers_addresses;
