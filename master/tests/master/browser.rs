@@ -1,7 +1,7 @@
 //! The pages as a browser sees them.
 
 use crate::demo::{Demo, progress};
-use crate::web::Cluster;
+use crate::shown_cluster::Cluster;
 use crate::web_live::large;
 use firesteel_master::consensus::Published;
 use firesteel_master::web::router;

@@ -1,6 +1,6 @@
 //! A cluster with a bit of everything, for pages.
 
-use crate::web::{Cluster, HOSTILE};
+use crate::shown_cluster::{Cluster, HOSTILE};
 use firesteel_common::{
     ApplicationId, DeployMode, ExecutorId, ExecutorState, ProcessEnd, ProcessId, WorkerId, WorkerStatus,
 };

@@ -1,6 +1,6 @@
 //! Who is let in to the pages, and what they may send.
 
-use super::web::Cluster;
+use super::shown_cluster::Cluster;
 use crate::harness::soon;
 use axum::Router;
 use axum::body::{Body, to_bytes};

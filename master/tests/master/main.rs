@@ -17,6 +17,7 @@ mod numbers;
 mod removal;
 mod security;
 mod services;
+mod shown_cluster;
 mod small_cluster;
 mod traces;
 mod unit;

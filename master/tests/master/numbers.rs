@@ -1,7 +1,7 @@
 //! A driver is anybody's program: what it tells may be any number, and no page falls over it.
 
 use crate::harness::{FakeWorker, Master, client_spec};
-use crate::web::Cluster;
+use crate::shown_cluster::Cluster;
 use axum::body::Body;
 use axum::http::{Request, header};
 use firesteel_common::{ApplicationKind, ApplicationSpec, ProcessEnd, Program, Resources};

@@ -1,7 +1,7 @@
 //! Streams of a page's parts, and how long large pages take.
 
 use crate::demo::Demo;
-use crate::web::Cluster;
+use crate::shown_cluster::Cluster;
 use axum::body::Body;
 use axum::http::{Request, StatusCode, header};
 use firesteel_master::web::router;
