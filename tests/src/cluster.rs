@@ -559,7 +559,8 @@ impl Cluster {
             .chain(&self.workers)
             .map(|d| {
                 let text = std::fs::read_to_string(&d.log).unwrap_or_default();
-                let tail: Vec<&str> = text.lines().rev().take(30).collect();
+                let tail: Vec<&str> =
+                    text.lines().rev().filter(|line| !line.contains(" INFO sandbox: ")).take(30).collect();
                 format!(
                     "--- {}\n{}\n",
                     d.log.display(),
@@ -641,10 +642,19 @@ impl Started {
 }
 
 impl Drop for Started {
+    /// A test that has waited in vain may have waited for a command that had failed long before: its words say why.
     fn drop(&mut self) {
-        if let Some(child) = &mut self.0 {
-            let _ = child.kill();
-            let _ = child.wait();
+        let Some(child) = &mut self.0 else { return };
+        let ended = child.try_wait().ok().flatten();
+        let _ = child.kill();
+        let _ = child.wait();
+        if let Some(mut stderr) = child.stderr.take().filter(|_| std::thread::panicking()) {
+            // Its children may still hold the pipe.
+            let _ = rustix::io::ioctl_fionbio(&stderr, true);
+            let mut said = Vec::new();
+            let _ = std::io::Read::read_to_end(&mut stderr, &mut said);
+            let state = ended.map_or("still ran".to_owned(), |status| format!("had ended ({status})"));
+            eprintln!("--- a command {state}\n{}", String::from_utf8_lossy(&said));
         }
     }
 }
