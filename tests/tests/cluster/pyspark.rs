@@ -59,7 +59,7 @@ fn scripts_print_what_spark_prints_in_cluster_mode() {
 fn functions_of_every_kind_give_what_they_give_on_spark() {
     let Some(cluster) = cluster() else { return };
     for flags in [&[][..], &["--deploy-mode", "cluster", STAGED[0], STAGED[1]]] {
-        for name in ["scalars", "groups", "tables", "objects"] {
+        for name in ["scalars", "groups", "tables", "objects", "vectors"] {
             let script = file(&format!("functions/{name}.py"));
             assert_prints(&cluster, flags, &script, &[], &script.with_extension("txt"));
         }

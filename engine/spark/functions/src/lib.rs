@@ -219,6 +219,7 @@ pub fn generator(name: &str, arguments: Vec<Typed>, session: &Session) -> Result
 
 /// The text that `show()` prints for a value, `NULL` included.
 pub fn shown(value: Typed, session: &Session) -> Result<Typed, Condition> {
+    let value = cast::for_text(value, session)?;
     let units = text::interval_units(&value.data_type);
     let units =
         Typed { expr: datafusion::logical_expr::lit(units), data_type: DataType::String, nullable: false };

@@ -62,6 +62,29 @@ pub struct UserDefined {
 }
 
 impl UserDefined {
+    /// `pyspark.ml.linalg.VectorUDT`
+    pub fn vector() -> Self {
+        let array = |element| DataType::Array { element: Box::new(element), contains_null: false };
+        let stored = DataType::Struct(vec![
+            Field::new("type", DataType::Byte, false),
+            Field::new("size", DataType::Integer, true),
+            Field::new("indices", array(DataType::Integer), true),
+            Field::new("values", array(DataType::Double), true),
+        ]);
+        Self {
+            stored,
+            python_class: "pyspark.ml.linalg.VectorUDT".to_owned(),
+            jvm_class: Some("org.apache.spark.ml.linalg.VectorUDT".to_owned()),
+            pickled_class: None,
+        }
+    }
+
+    /// By its class and by what stores it: a file may name the one over anything.
+    pub fn is_vector(&self) -> bool {
+        self.known_name() == Some("vector")
+            && self.stored.simple_string() == Self::vector().stored.simple_string()
+    }
+
     /// `vector` or `matrix`, for those that come with PySpark.
     pub fn known_name(&self) -> Option<&'static str> {
         match self.python_class.as_str() {

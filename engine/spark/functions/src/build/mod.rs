@@ -7,6 +7,7 @@ mod numbers;
 mod pictures;
 mod text;
 mod time;
+mod user_defined;
 mod windows;
 
 pub(crate) use chance::*;
@@ -18,6 +19,7 @@ pub(crate) use numbers::*;
 pub(crate) use pictures::*;
 pub(crate) use text::*;
 pub(crate) use time::*;
+pub(crate) use user_defined::*;
 pub use windows::with_sessions;
 pub(crate) use windows::*;
 

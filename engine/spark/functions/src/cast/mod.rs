@@ -12,7 +12,7 @@ pub(crate) use run::{decimal_as_double, run, try_cast};
 
 use crate::coerce::{is_floating, is_integral, is_text};
 use crate::signature::same_values;
-use crate::text::interval_units;
+use crate::text::{interval_units, unlike_vectors};
 use crate::time::zone::Zone;
 use crate::time::{DAY, parse};
 use crate::{Session, Typed, arrow_type, table, udf};
@@ -46,9 +46,18 @@ pub fn cast(value: Typed, to: &DataType, mode: CastMode, session: &Session) -> R
         let expr = Expr::Cast(Cast::new(Box::new(value.expr), arrow_type(to)));
         return Ok(Typed { expr, data_type: to.clone(), nullable });
     }
+    let value = if is_text(to) { for_text(value, session)? } else { value };
     let options = format!("{mode};{};{}", interval_units(&value.data_type), interval_units(to));
     let options = Typed { expr: lit(options), data_type: DataType::String, nullable: false };
     udf::call(table::own("cast")?, vec![value, options], to.clone(), nullable, session)
+}
+
+/// A value that is about to become text, so that no struct in it is written as a vector.
+pub(crate) fn for_text(value: Typed, session: &Session) -> Result<Typed, Condition> {
+    match unlike_vectors(&value.data_type) {
+        Some(renamed) => cast(value, &renamed, CastMode::Session, session),
+        None => Ok(value),
+    }
 }
 
 /// Casts that lose nothing stay DataFusion's, which looks through them when it pushes filters down.

@@ -15,6 +15,7 @@ pub(crate) mod lists;
 pub(crate) mod maps;
 pub(crate) mod math;
 pub(crate) mod misc;
+pub(crate) mod ml_vectors;
 pub(crate) mod numbers;
 pub(crate) mod patterns;
 pub(crate) mod pictures;

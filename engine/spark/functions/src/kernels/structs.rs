@@ -8,7 +8,7 @@ use arrow::datatypes::*;
 use std::sync::Arc;
 
 /// A column with all its rows.
-fn whole(column: &Column, rows: usize) -> Result<ArrayRef> {
+pub(super) fn whole(column: &Column, rows: usize) -> Result<ArrayRef> {
     if !column.constant {
         return Ok(Arc::clone(&column.array));
     }

@@ -46,6 +46,8 @@ pub(crate) const OWN: &[(&str, Kernel)] = &[
     ("map_value", maps::map_value),
     ("arrays_zip", arrays::arrays_zip),
     ("shown", arrays::shown),
+    ("vector_to_array", ml_vectors::to_array),
+    ("array_to_vector", ml_vectors::from_array),
     ("struct", structs::make),
     ("field", structs::field),
     ("field_of_each", structs::field_of_each),

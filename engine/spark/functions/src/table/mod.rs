@@ -435,6 +435,9 @@ pub(crate) const TABLE: &[Entry] = &[
     rows("vector_l2_distance", "(array<float>, array<float>) -> float?", vectors::distance),
     rows("vector_norm", "(array<float>, float = 2) -> float?", vectors::norm),
     rows("vector_normalize", "(array<float>, float = 2) -> array<float>?", vectors::normalize),
+    operator("vector_to_array", build::vector_to_array),
+    operator("array_to_vector", build::array_to_vector),
+    operator("unwrap_udt", build::unwrap_udt),
     rows("bitmap_bit_position", "(bigint) -> bigint", vectors::bitmap_bit_position),
     rows("bitmap_bucket_number", "(bigint) -> bigint", vectors::bitmap_bucket_number),
     rows("bitmap_count", "(binary) -> bigint", vectors::bitmap_count),
@@ -472,7 +475,6 @@ pub(crate) const TABLE: &[Entry] = &[
 /// Functions of Spark's that we do not have, so that whoever calls one is told so, and not that Spark knows none.
 pub(crate) const REFUSED: &[&str] = &[
     "approx_top_k",
-    "array_to_vector",
     "collat",
     "count_min_sketch",
     "from_avro",
@@ -486,8 +488,6 @@ pub(crate) const REFUSED: &[&str] = &[
     "to_protobuf",
     "try_reflect",
     "unix_nanos",
-    "unwrap_udt",
-    "vector_to_array",
 ];
 
 /// Spark's schemas say so of some functions that give NULL only for NULL.

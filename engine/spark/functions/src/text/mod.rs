@@ -178,9 +178,31 @@ impl<'a> Cells<'a> {
     }
 }
 
-/// Arrow's types do not say what Python makes of a struct.
+const VECTOR_FIELDS: [&str; 4] = ["type", "size", "indices", "values"];
+
+/// The type with other names in those structs that only look like vectors, if it has any. Texts of structs have no names.
+pub(crate) fn unlike_vectors(data_type: &Spark) -> Option<Spark> {
+    fn rename(data_type: &mut Spark) {
+        match data_type {
+            Spark::Array { element, .. } => rename(element),
+            Spark::Map { key, value, .. } => [key, value].into_iter().for_each(|part| rename(part)),
+            Spark::Struct(fields) => {
+                if fields.iter().map(|field| &field.name).eq(VECTOR_FIELDS) {
+                    "kind".clone_into(&mut fields[0].name);
+                }
+                fields.iter_mut().for_each(|field| rename(&mut field.data_type));
+            }
+            _ => {}
+        }
+    }
+    let mut renamed = data_type.clone();
+    rename(&mut renamed);
+    (renamed != *data_type).then_some(renamed)
+}
+
+/// Arrow's types do not say what Python makes of a struct: see [`unlike_vectors`].
 fn is_vector(fields: &Fields) -> bool {
-    fields.iter().map(|field| field.name()).eq(["type", "size", "indices", "values"])
+    fields.iter().map(|field| field.name()).eq(VECTOR_FIELDS)
         && *fields[0].data_type() == DataType::Int8
         && matches!(fields[3].data_type(), DataType::List(item) if *item.data_type() == DataType::Float64)
 }

@@ -114,6 +114,7 @@ fn with_words(name: &str, texts: &[&str]) -> Option<String> {
         }
         ("not" | "!", [a]) => format!("(NOT {a})"),
         ("-" | "negate", [a]) => format!("(- {a})"),
+        ("vector_to_array" | "array_to_vector", [a, ..]) => format!("UDF({a})"),
         ("positive", [a]) => format!("(+ {a})"),
         ("~" | "bitwise_not", [a]) => format!("~{a}"),
         ("isnull", [a]) => format!("({a} IS NULL)"),
