@@ -18,7 +18,7 @@ def fails(frame):
     try:
         print(frame().collect())
     except PySparkException as error:
-        print(error.getCondition())
+        print(error.getCondition(), error.getSqlState())
 
 
 rows = [Vectors.dense(1.5, 2e10, 0.1), Vectors.sparse(4, [0, 2], [4, -2]), Vectors.dense([]), Vectors.sparse(2, {})]

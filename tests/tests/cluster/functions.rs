@@ -82,6 +82,42 @@ fn a_function_that_leaks_is_ended_and_not_its_executor() {
 }
 
 #[test]
+fn a_damaged_vector_gives_no_numbers() {
+    let Some(cluster) = cluster() else { return };
+    let vectors = [
+        (r#"{"type":0,"size":3,"indices":[2],"values":[7]}"#, "[0.0, 0.0, 7.0]"),
+        (r#"{"type":0,"size":2,"indices":[2],"values":[7]}"#, "damaged"),
+        (r#"{"type":0,"size":2,"indices":[-1],"values":[7]}"#, "damaged"),
+        (r#"{"type":0,"size":2,"indices":[null],"values":[7]}"#, "damaged"),
+        (r#"{"type":0,"size":2,"indices":[0,1],"values":[7]}"#, "damaged"),
+        (r#"{"type":0,"indices":[],"values":[]}"#, "damaged"),
+        (r#"{"type":1,"values":[7,null]}"#, "damaged"),
+        (r#"{"type":1}"#, "damaged"),
+        (r#"{"type":2,"size":1,"indices":[0],"values":[7]}"#, "damaged"),
+        (r#"{"type":0,"size":2000000000,"indices":[0],"values":[7]}"#, "would be 2000000000 numbers"),
+    ];
+    let script = job(
+        &cluster,
+        "from pyspark.errors import PySparkException
+from pyspark.ml.functions import vector_to_array
+from pyspark.ml.linalg import VectorUDT
+from pyspark.sql.types import StructType
+for path in sys.argv[1:]:
+    try: print(spark.read.json(path, StructType().add('v', VectorUDT())).select(vector_to_array('v')).first()[0])
+    except PySparkException as error: print(str(error).splitlines()[0])",
+    );
+    let files = vectors
+        .iter()
+        .zip(0..)
+        .map(|((vector, _), n)| cluster.script(&format!("{n}.json"), &format!(r#"{{"v":{vector}}}"#)));
+    let found = printed(submit(&cluster, &[], &script).args(files));
+    assert_eq!(found.lines().count(), vectors.len(), "{found}");
+    for (line, (vector, expected)) in found.lines().zip(vectors) {
+        assert!(line.contains(expected), "{vector}: {line}");
+    }
+}
+
+#[test]
 fn functions_outlive_their_executors() {
     let Some(cluster) = cluster() else { return };
     let script = Started::of(&mut troubles(&cluster, &[STAGED], &["hold"]));

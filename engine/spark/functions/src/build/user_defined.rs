@@ -25,7 +25,8 @@ pub(crate) fn vector_to_array(arguments: Vec<Typed>, session: &Session) -> Built
         "float32" => DataType::Float,
         other => {
             let message = format!("`dtype` of `vector_to_array` is float64 or float32, not {other:?}");
-            return Err(Condition::new("INVALID_PARAMETER_VALUE.DTYPE", "22023", message));
+            return Err(Condition::new("INVALID_PARAMETER_VALUE.DTYPE", "22023", message)
+                .raised_as("org.apache.spark.sql.AnalysisException"));
         }
     };
     let doubles =

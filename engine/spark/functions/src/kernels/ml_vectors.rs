@@ -28,21 +28,29 @@ pub(crate) fn to_array(call: &Call<'_>) -> Result<ArrayRef> {
         lists.value_offsets()[row] as usize..lists.value_offsets()[row + 1] as usize
     };
     let rows = (0..call.rows).map(|row| column.row(row));
-    let damaged = || failed("a sparse vector's indices do not fit its size and its values");
+    let damaged = || failed("a vector is damaged: its kind, size, indices and values do not fit each other");
+    let is_whole = |lists: &ListArray, row: usize| {
+        let elements = lists.values();
+        lists.is_valid(row)
+            && (elements.null_count() == 0 || part(lists, row).all(|at| elements.is_valid(at)))
+    };
     let length = |row: usize| match kinds.value(row) {
         _ if column.array.is_null(row) => {
             Err(failed("`vector_to_array` takes no NULL; `when(v.isNotNull(), …)` passes over those rows"))
         }
+        _ if kinds.is_null(row) || !is_whole(values, row) => Err(damaged()),
         1 => Ok(part(values, row).len()),
-        _ => usize::try_from(sizes.value(row)).map_err(|_| damaged()),
+        0 if sizes.is_valid(row) && is_whole(indices, row) => {
+            usize::try_from(sizes.value(row)).map_err(|_| damaged())
+        }
+        _ => Err(damaged()),
     };
     let lengths = rows.clone().map(length).collect::<Result<Vec<_>>>()?;
     let total: usize = lengths.iter().sum();
     if total > NUMBERS_MAX {
         return Err(failed(format!(
-            "{} vectors would be {total} numbers as arrays, and a batch holds {NUMBERS_MAX}; \
-             `unwrap_udt` gives the indices and values of sparse vectors as they are",
-            call.rows
+            "a batch of vectors would be {total} numbers as arrays, and may be {NUMBERS_MAX}; \
+             `unwrap_udt` gives the indices and values of sparse vectors as they are"
         )));
     }
     let (mut numbers, offsets) = (vec![0.0; total], OffsetBuffer::<i32>::from_lengths(lengths));
