@@ -8,6 +8,7 @@ use crate::plans::limits::LimitBelowBroadcast;
 use crate::plans::partitions::CutLargeFiles;
 use crate::plans::rules::subqueries::values::{ValueSubqueries, single_value};
 use crate::plans::rules::{self, with_functions};
+use crate::plans::series::with_whole_series;
 use crate::settings::{Settings, StatementSettings};
 use crate::store::Stores;
 use crate::test_functions;
@@ -76,7 +77,7 @@ pub type FrontEnds = Arc<dyn Fn(SessionStateBuilder) -> SessionStateBuilder + Se
 
 /// What planning for several executors does beyond DataFusion's own rules.
 pub fn with_rules(builder: SessionStateBuilder) -> SessionStateBuilder {
-    let builder = before_exchanges(rules::with_rules(builder), Arc::new(CutLargeFiles));
+    let builder = before_exchanges(rules::with_rules(with_whole_series(builder)), Arc::new(CutLargeFiles));
     before_exchanges(builder, Arc::new(UnionsInTurn))
         .with_analyzer_rule(Arc::new(ValueSubqueries))
         .with_analyzer_rule(Arc::new(FilterOfWindows))

@@ -11,6 +11,13 @@ const TABLES: [(&str, &str); 3] = [
 
 /// Statements with their rows as CSV, without the header.
 const CASES: &[(&str, &str)] = &[
+    ("SELECT count(*) AS m FROM range(100000)", "100000"),
+    ("SELECT 7 AS m FROM generate_series(1, 3)", "7 7 7"),
+    (
+        "SELECT count(*) AS m FROM generate_series(DATE '2020-01-01', DATE '2020-01-05', INTERVAL '1 day')",
+        "5",
+    ),
+    ("SELECT a FROM n, range(2) WHERE EXISTS (SELECT 1 FROM range(3)) ORDER BY a", "1 1 3 3 9 9"),
     ("SELECT 'a' AS k, a FROM p UNION ALL SELECT 'b', max(a) FROM n ORDER BY 1 DESC, 2 LIMIT 2", "b,9 a,1"),
     ("SELECT sum(b) AS m FROM (SELECT b FROM (SELECT a, b FROM n ORDER BY a DESC OFFSET 1) GROUP BY b)", "6"),
     (

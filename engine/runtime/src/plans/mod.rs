@@ -6,5 +6,6 @@ pub mod optimized;
 pub mod partitions;
 pub mod rules;
 pub mod scan;
+pub mod series;
 pub mod tuned;
 pub mod write;
