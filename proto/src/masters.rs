@@ -30,6 +30,8 @@ pub struct Leader {
     pub term: u64,
     /// See `WhoLeadsResponse.ticket`.
     pub ticket: u64,
+    /// See `WhoLeadsResponse.feature_level`.
+    pub feature_level: u32,
 }
 
 impl fmt::Debug for Leader {
@@ -218,8 +220,13 @@ impl Masters {
             known.learned.clear();
             known.learn(answer.masters);
         }
-        let leader =
-            Leader { address: address.to_owned(), channel, term: answer.term, ticket: answer.ticket };
+        let leader = Leader {
+            address: address.to_owned(),
+            channel,
+            term: answer.term,
+            ticket: answer.ticket,
+            feature_level: answer.feature_level,
+        };
         if known.leader.as_ref().is_none_or(|l| l.term <= leader.term) {
             known.leader = Some(leader.clone());
         }

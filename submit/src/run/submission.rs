@@ -7,7 +7,7 @@ use crate::exit::{Exit, Failure, is_worth_repeating};
 use crate::master::{self, Client};
 use crate::output::Reporter;
 use crate::refusal::is_not_uploaded;
-use firesteel_common::{ApplicationKind, ApplicationSpec, DeployMode};
+use firesteel_common::{ApplicationKind, ApplicationSpec, DeployMode, with_hint};
 use firesteel_proto::channel::CHUNK_BYTES;
 use firesteel_proto::masters::Leader;
 use firesteel_proto::v1::{
@@ -75,6 +75,18 @@ pub async fn stand(run: &Run, cron: &str) -> Result<Exit, Failure> {
 
 fn timeout_ms(run: &Run) -> u64 {
     run.settings.timeout.map_or(0, |timeout| timeout.as_millis().try_into().unwrap_or(u64::MAX))
+}
+
+/// A leader of 0.1.0 would take a PySpark script for a program, and start at once what has a time.
+fn check_understood(spec: &ApplicationSpec, leader: &Leader) -> Result<(), Status> {
+    let unknown = spec.kind.is_pyspark().then_some("PySpark").or_else(|| spec.scheduling_setting());
+    match unknown.filter(|_| leader.feature_level == 0) {
+        Some(what) => Err(Status::failed_precondition(with_hint(
+            format!("the master at {} is of an older build, which does not know {what}", leader.address),
+            "it is taken once all masters have the new build",
+        ))),
+        None => Ok(()),
+    }
 }
 
 /// A client-mode application runs with the `submit` that handed it in first: a second driver would do everything twice.
@@ -150,6 +162,7 @@ impl<'a> Submission<'a> {
 
     /// Says everything to one master that it needs to hear.
     async fn attempt(&mut self, leader: &Leader) -> Result<SubmitApplicationResponse, Status> {
+        check_understood(&self.run.settings.spec, leader)?;
         let mut client = master::client(leader);
         let mut uploaded = false;
         loop {

@@ -3,6 +3,7 @@
 use crate::audit::By;
 use crate::cluster::Cluster;
 use crate::membership;
+use firesteel_master_core::FEATURE_LEVEL;
 use firesteel_proto::v1;
 use tonic::{Request, Response, Status};
 
@@ -33,6 +34,7 @@ impl v1::masters_server::Masters for MastersService {
             term: published.epoch.0,
             masters: hint.masters,
             ticket: published.applied,
+            feature_level: FEATURE_LEVEL,
         }))
     }
 
