@@ -214,6 +214,12 @@ fn errors_name_the_place_and_the_cause() {
             "/no/such/place/",
         ),
         ("memory.sql", "CREATE TABLE t AS SELECT 1", "hint: use CREATE VIEW"),
+        ("arrow.sql", "COPY (SELECT 1) TO '/no/such/place.arrow'", "hint: STORED AS PARQUET"),
+        (
+            "catalog.sql",
+            "SELECT * FROM information_schema.tables, range(2)",
+            "hint: ask it in a statement of its own",
+        ),
         ("divide.sql", "SELECT 1;\n\nSELECT 1 / (a - a) FROM (VALUES (1)) t(a)", "divide.sql:3: "),
     ] {
         let script = cluster.script(name, sql);

@@ -9,13 +9,15 @@ use crate::sql::statement::with_planners;
 use crate::sql::{partitions, plan, scan};
 use crate::tables;
 use datafusion::catalog::Session;
-use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::common::plan_err;
+use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::context::QueryPlanner;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::execution::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::streaming::StreamingTableExec;
 use datafusion::physical_planner::PhysicalPlanner;
 use datafusion::prelude::SessionContext;
 use datafusion_distributed::{DistributedExt, SessionStateBuilderExt, WorkerResolver};
@@ -49,6 +51,7 @@ impl Planned {
         let tasks_max =
             if is_recursive(&query)? || state.config().target_partitions() == 1 { 1 } else { usize::MAX };
         let plan = physical_planner().create_physical_plan(&query, state).await?;
+        check_executors_can_run(&query, &plan)?;
         Ok(Self { query, plan, rules, partitions: state.config().target_partitions(), tasks_max })
     }
 
@@ -76,6 +79,22 @@ impl Planned {
         config.set_extension(Arc::new(Known(Mutex::new(Some(Arc::clone(&self.plan))))));
         state.query_planner().create_physical_plan(&self.query, state).await
     }
+}
+
+/// What one process runs and no executor can be sent: said before the start, and in the user's terms.
+fn check_executors_can_run(query: &LogicalPlan, plan: &Arc<dyn ExecutionPlan>) -> Result<()> {
+    if plan::is_local(plan)? {
+        return Ok(());
+    }
+    if matches!(query, LogicalPlan::Copy(copy) if copy.file_type.get_ext() == "arrow") {
+        return plan_err!("Arrow files are read, but not written\nhint: STORED AS PARQUET, CSV or JSON");
+    }
+    if plan.exists(|node| Ok(node.is::<StreamingTableExec>()))? {
+        return plan_err!(
+            "information_schema cannot be read together with other tables\nhint: ask it in a statement of its own"
+        );
+    }
+    Ok(())
 }
 
 /// A recursive query reads its own last step again and again, which no stream between tasks could give it: it is one task.
