@@ -7,15 +7,19 @@ use datafusion::logical_expr::{ColumnarValue, ReturnFieldArgs, ScalarFunctionArg
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// What it promises and what it gives for these constants, if it takes them.
-fn types(function: &ScalarUDF, values: &[ScalarValue]) -> Option<(DataType, DataType)> {
+/// What it promises and what it gives for these values, if it takes them. The first so many are columns, the others constants.
+fn types(function: &ScalarUDF, values: &[ScalarValue], columns: usize) -> Option<(DataType, DataType)> {
     let fields: Vec<_> =
         values.iter().map(|value| Arc::new(Field::new("a", value.data_type(), true))).collect();
     let arg_fields = fields_with_udf(&fields, function).ok()?;
-    let args = values
-        .iter()
-        .zip(&arg_fields)
-        .map(|(value, field)| value.cast_to(field.data_type()).ok().map(ColumnarValue::Scalar));
+    let args = values.iter().zip(&arg_fields).enumerate().map(|(at, (value, field))| {
+        let value = value.cast_to(field.data_type()).ok()?;
+        Some(if at < columns {
+            ColumnarValue::Array(value.to_array().ok()?)
+        } else {
+            ColumnarValue::Scalar(value)
+        })
+    });
     let args = args.collect::<Option<_>>()?;
     let asked = ReturnFieldArgs { arg_fields: &arg_fields, scalar_arguments: &vec![None; values.len()] };
     let return_field = function.return_field_from_args(asked).ok()?;
@@ -37,7 +41,7 @@ async fn functions_give_the_type_that_they_promise() {
                     _ => text.clone(),
                 });
                 let Some((promised, given)) =
-                    types(function, &[text.clone()].into_iter().chain(more).collect::<Vec<_>>())
+                    types(function, &[text.clone()].into_iter().chain(more).collect::<Vec<_>>(), 0)
                 else {
                     continue;
                 };
@@ -49,4 +53,33 @@ async fn functions_give_the_type_that_they_promise() {
         }
     }
     assert!(tried > 300 && wrong.is_empty(), "of {tried}: {wrong:#?}");
+}
+
+#[tokio::test]
+async fn functions_give_the_type_that_they_promise_for_columns() {
+    let values = [
+        ScalarValue::Utf8View(Some("2020-01-02".to_owned())),
+        ScalarValue::from("day"),
+        ScalarValue::from("%Y-%m-%d"),
+        ScalarValue::from(1i64),
+        ScalarValue::from(1.5),
+        ScalarValue::Decimal128(Some(150), 9, 2),
+        ScalarValue::Date32(Some(1)),
+        ScalarValue::TimestampMicrosecond(Some(1), None),
+        ScalarValue::TimestampNanosecond(Some(1), Some("UTC".into())),
+    ];
+    let ones = values.iter().map(|one| vec![one.clone()]);
+    let twos = values.iter().flat_map(|one| values.iter().map(|two| vec![one.clone(), two.clone()]));
+    let calls: Vec<_> = ones.chain(twos).collect();
+    let (mut tried, mut wrong) = (0, BTreeSet::new());
+    for function in crate::sql::session().await.state().scalar_functions().values() {
+        for (call, columns) in calls.iter().flat_map(|call| [(call, 1), (call, 2)]) {
+            let Some((promised, given)) = types(function, call, columns) else { continue };
+            tried += 1;
+            if promised != given {
+                wrong.insert(format!("{}: {given} for {promised}", function.name()));
+            }
+        }
+    }
+    assert!(tried > 1000 && wrong.is_empty(), "of {tried}: {wrong:#?}");
 }

@@ -1,8 +1,10 @@
-//! Functions of DataFusion that promise one type of text and give another for constants.
+//! Functions of DataFusion that promise one type and give another: another text for constants, times without their zone for columns.
 //!
 //! A scan turns a column that has one value in a file into a constant, after all types are settled. Other functions trust those types.
 
+use datafusion::arrow::array::{Array, make_array};
 use datafusion::arrow::datatypes::{DataType, FieldRef};
+use datafusion::common::config::ConfigOptions;
 use datafusion::error::Result;
 use datafusion::logical_expr::{
     ColumnarValue, Documentation, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
@@ -10,7 +12,14 @@ use datafusion::logical_expr::{
 use std::sync::Arc;
 
 /// The test `functions_give_the_type_that_they_promise` looks for more.
-const UNRELIABLE: [&str; 1] = ["split_part"];
+const UNRELIABLE: [&str; 6] = [
+    "split_part",
+    "to_timestamp",
+    "to_timestamp_seconds",
+    "to_timestamp_millis",
+    "to_timestamp_micros",
+    "to_timestamp_nanos",
+];
 
 pub fn replace(functions: &mut [Arc<ScalarUDF>]) {
     for function in functions.iter_mut().filter(|function| UNRELIABLE.contains(&function.name())) {
@@ -46,8 +55,22 @@ impl ScalarUDFImpl for AsPromised {
         self.0.return_field_from_args(arguments)
     }
 
+    /// With the session's time zone.
+    fn with_updated_config(&self, config: &ConfigOptions) -> Option<ScalarUDF> {
+        Some(Self(Arc::new(self.0.inner().with_updated_config(config)?)).into())
+    }
+
     fn invoke_with_args(&self, call: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let promised = call.return_type().clone();
-        self.0.inner().invoke_with_args(call)?.cast_to(&promised, None)
+        match (self.0.inner().invoke_with_args(call)?, &promised) {
+            // These are instants already, which a cast would take for times of day in that zone.
+            (ColumnarValue::Array(instants), DataType::Timestamp(unit, Some(_)))
+                if *instants.data_type() == DataType::Timestamp(*unit, None) =>
+            {
+                let labelled = instants.to_data().into_builder().data_type(promised).build()?;
+                Ok(ColumnarValue::Array(make_array(labelled)))
+            }
+            (value, _) => value.cast_to(&promised, None),
+        }
     }
 }
