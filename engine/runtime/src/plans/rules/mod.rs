@@ -4,6 +4,7 @@ pub mod arithmetic;
 pub mod balanced;
 pub mod casts;
 pub mod columns_first;
+mod empty_sets;
 pub mod frames;
 pub mod guards;
 pub mod null_safe;
@@ -48,6 +49,7 @@ pub fn with_rules(mut builder: SessionStateBuilder) -> SessionStateBuilder {
     builder.analyzer().get_or_insert_default().rules.insert(0, Arc::new(balanced::BalancedConditions));
     let builder = withheld::with_rules_withheld(columns_first::with_columns_first(builder));
     before_exchanges(firesteel_optimizer::with_settled_sides(builder), Arc::new(unsure::KnowLess))
+        .with_analyzer_rule(Arc::new(empty_sets::EmptySets))
         .with_analyzer_rule(Arc::new(own_aggregates::OwnAggregates))
         .with_analyzer_rule(Arc::new(set_operations::CountedSets))
         .with_analyzer_rule(Arc::new(subqueries::lateral::LateralJoins))
