@@ -11,6 +11,10 @@ const TABLES: [(&str, &str); 3] = [
 
 /// Statements with their rows as CSV, without the header.
 const CASES: &[(&str, &str)] = &[
+    ("SELECT count(*) AS m, sum(a) AS k FROM n GROUP BY GROUPING SETS (())", "3,13"),
+    ("SELECT count(*) AS m FROM n WHERE a > 9 GROUP BY GROUPING SETS ((), ())", "0 0"),
+    ("SELECT 7 AS m FROM n GROUP BY GROUPING SETS (())", "7"),
+    ("SELECT to_timestamp('2020-01-0' || a) AS m FROM n ORDER BY a LIMIT 1", "2020-01-01T00:00:00Z"),
     ("SELECT count(*) AS m FROM range(100000)", "100000"),
     ("SELECT 7 AS m FROM generate_series(1, 3)", "7 7 7"),
     (
@@ -133,6 +137,42 @@ fn rows_are_right_in_every_mode() {
             .collect();
         assert!(wrong.is_empty() && results.len() == CASES.len(), "{mode}:\n{}\n{output}", wrong.join("\n"));
     }
+}
+
+/// The script's results as JSON lines, which have to be the same in every mode.
+fn assert_json(cluster: &Cluster, sql: &str, expected: &[&str]) {
+    let script = cluster.script("json.sql", sql);
+    for mode in MODES {
+        let mode = format!("--conf=firesteel.execution.mode={mode}");
+        let run = cluster.run([mode.as_ref(), "-o".as_ref(), "json".as_ref(), script.as_os_str()]);
+        let lines: Vec<&str> = run.stdout.lines().filter(|line| !line.is_empty()).collect();
+        assert_eq!(lines, expected, "{mode}: {}", run.stderr);
+    }
+}
+
+/// As Polars writes all lists.
+#[test]
+fn large_lists_keep_their_elements() {
+    let cluster = Cluster::start(2, 1);
+    let file = cluster.dir().join("lists.parquet");
+    let sql = format!(
+        "COPY (SELECT value AS a, arrow_cast([value, 7], 'LargeList(Int64)') AS l FROM range(2)) TO '{0}';
+         SELECT l FROM '{0}' ORDER BY a;
+         SELECT named_struct('in', [l]) AS s FROM '{0}' WHERE a = 1",
+        file.display()
+    );
+    assert_json(&cluster, &sql, &[r#"{"l":[0,7]}"#, r#"{"l":[1,7]}"#, r#"{"s":{"in":[[1,7]]}}"#]);
+}
+
+#[test]
+fn texts_of_a_column_become_instants_in_the_sessions_zone() {
+    let cluster = Cluster::start(1, 2);
+    let sql = "SET datafusion.execution.time_zone = 'Asia/Tokyo';
+         SELECT to_timestamp(s) AS t, to_timestamp_seconds(s, '%Y-%m-%d %H:%M:%S') AS f, to_unixtime(to_timestamp_millis(s)) AS u
+         FROM (VALUES ('1970-01-01 09:00:01'), ('1970-01-01 09:00:02')) v(s) ORDER BY s";
+    let row =
+        |n| format!(r#"{{"t":"1970-01-01T09:00:0{n}+09:00","f":"1970-01-01T09:00:0{n}+09:00","u":{n}}}"#);
+    assert_json(&cluster, sql, &[&row(1), &row(2)]);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! `EXPLAIN ANALYZE` on executors: runs a query for what its operators measure.
 
 use crate::driver::jobs::Purpose;
-use crate::driver::mode::Choice;
+use crate::driver::mode::{Choice, has_large_lists};
 use crate::driver::planning::Planned;
 use crate::driver::prepare::{Room, choose, prepare, state_on};
 use crate::driver::runs::Query;
@@ -48,6 +48,11 @@ impl Query<'_> {
             return Ok(Some(show_plan(planned.plan.as_ref())));
         }
         let choice = match choice {
+            Some(choice) if choice.mode != Mode::Staged && has_large_lists(&planned.plan)? => {
+                let message =
+                    "a write of large lists cannot be measured\nhint: EXPLAIN ANALYZE its query alone";
+                return Err(RunError::Unsupported(message.to_owned()));
+            }
             Some(choice) => choice,
             None => choose(self.settings, &planned, &executors)?,
         };

@@ -5,6 +5,7 @@ use crate::settings::Mode;
 use crate::shuffle::find_shuffle_error;
 use crate::sql::scan::{self, Scan};
 use crate::tasks::classify;
+use arrow::datatypes::DataType;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::physical_plan::ExecutionPlan;
@@ -63,6 +64,10 @@ impl Choice {
         Self { mode: Mode::Staged, reason: "accumulators count one attempt of each task".to_owned() }
     }
 
+    pub fn for_large_lists() -> Self {
+        Self { mode: Mode::Staged, reason: "large lists travel in files alone".to_owned() }
+    }
+
     pub fn for_shared_rows() -> Self {
         Self {
             mode: Mode::Staged,
@@ -102,6 +107,28 @@ impl Choice {
             },
         }
     }
+}
+
+/// Whether rows have a `LargeList`, as all lists are that Polars writes. The streams of a pipelined query would change them: arrow-flight
+/// 59 announces offsets of 32 bits and sends those of 64.
+pub fn has_large_lists(plan: &Arc<dyn ExecutionPlan>) -> Result<bool> {
+    fn has(data_type: &DataType) -> bool {
+        use DataType::*;
+        match data_type {
+            LargeList(_) => true,
+            List(part)
+            | FixedSizeList(part, _)
+            | ListView(part)
+            | LargeListView(part)
+            | Map(part, _)
+            | RunEndEncoded(_, part) => has(part.data_type()),
+            Struct(parts) => parts.iter().any(|part| has(part.data_type())),
+            Union(parts, _) => parts.iter().any(|(_, part)| has(part.data_type())),
+            Dictionary(_, values) => has(values),
+            _ => false,
+        }
+    }
+    plan.exists(|node| Ok(node.schema().fields().iter().any(|field| has(field.data_type()))))
 }
 
 /// Bytes of the files that a query reads.

@@ -92,6 +92,9 @@ pub fn choose(settings: &Settings, planned: &Planned, executors: &[Executor]) ->
     if firesteel_operators::has_accumulators(&planned.query)? {
         return Ok(Choice::for_accumulators());
     }
+    if mode::has_large_lists(&planned.plan)? {
+        return Ok(Choice::for_large_lists());
+    }
     let memory = executors.iter().map(|e| operator_bytes(settings, e.resources.memory_mib)).sum();
     let files = mode::Files::of(&planned.plan)?;
     let memory = (!executors.is_empty()).then_some(memory);
