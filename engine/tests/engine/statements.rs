@@ -101,9 +101,34 @@ async fn other_forms_are_known() {
     check(&[
         ("SELECT a FROM n SEMI JOIN q ON n.a = q.a AND q.c > 2", "3"),
         ("SELECT a FROM n ANTI JOIN q ON n.a = q.a", "9"),
+        ("SELECT sum(a) FROM n GROUP BY a WITH ROLLUP", "1 13 3 9"),
+        ("SELECT count(*) FROM (SELECT 1 FROM n GROUP BY a, d WITH CUBE)", "10"),
         ("SELECT s FROM (VALUES ('ab'), ('a%b'), ('a_b'), ('a\\b')) t(s) WHERE s LIKE 'a!_b' ESCAPE '!' OR s LIKE 'a\\!%' ESCAPE '!'", "a_b"),
         ("SELECT s FROM (VALUES ('ab'), ('a%b'), ('a\\b')) t(s) WHERE s LIKE 'a\\%' ESCAPE '!'", "a\\b"),
         ("SELECT DATE '2024-03-10' + INTERVAL '25 hours' = TIMESTAMP '2024-03-11 01:00:00' AS a, d - INTERVAL '1 hour' < d AS b FROM (VALUES (DATE '2024-03-10')) t(d)", "true,true"),
+    ])
+    .await;
+}
+
+#[tokio::test]
+async fn no_clause_is_passed_over() {
+    check(&[
+        ("SELECT a FROM n TABLESAMPLE (1 PERCENT)", "error: TABLESAMPLE is not supported"),
+        (
+            "SELECT 1 WHERE 1 IN (SELECT a FROM (SELECT a FROM n) x TABLESAMPLE (1 ROWS))",
+            "error: TABLESAMPLE",
+        ),
+        ("SELECT * FROM range(2) WITH ORDINALITY", "error: WITH ORDINALITY is not supported"),
+        ("SELECT a FROM n PARTITION (x)", "error: hint: WHERE chooses partitions"),
+        ("SELECT a FROM n PREWHERE a > 2", "error: PREWHERE is not supported"),
+        ("SELECT a FROM n START WITH a = 1 CONNECT BY a = PRIOR d", "error: CONNECT BY is not supported"),
+        ("SELECT a FROM n GROUP BY a WITH TOTALS", "error: hint: write GROUP BY ROLLUP"),
+        ("SELECT a FROM n GROUP BY 1 WITH ROLLUP", "error: hint: write GROUP BY ROLLUP"),
+        ("SELECT a FROM n GROUP BY a GROUPING SETS ((a), ())", "error: hint: write GROUP BY ROLLUP"),
+        ("SELECT * ILIKE 'a' FROM n", "error: * ILIKE is not supported"),
+        ("SELECT COALESCE(sum(a), 0) FILTER (WHERE a > 1) FROM n", "error: right after the aggregate"),
+        ("SELECT abs(a) OVER () FROM n", "error: right after the aggregate"),
+        ("SELECT abs(sum(a) FILTER (WHERE a > 1) OVER ()) FROM n", "12 12 12"),
     ])
     .await;
 }

@@ -1,9 +1,11 @@
-//! Other forms of what DataFusion knows: `FETCH FIRST n ROWS ONLY` is `LIMIT n`, `SEMI JOIN` is `LEFT SEMI JOIN`.
+//! Other forms of what DataFusion knows: `FETCH FIRST n ROWS ONLY` is `LIMIT n`, `SEMI JOIN` is `LEFT SEMI JOIN`,
+//! `GROUP BY a WITH ROLLUP` is `GROUP BY ROLLUP (a)`.
 
 use super::visit;
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{
-    Expr, Fetch, JoinOperator, LimitClause, Query, Select, SelectFlavor, SelectItem, Value, VisitorMut,
+    Expr, Fetch, GroupByExpr, GroupByWithModifier, JoinOperator, LimitClause, Query, Select, SelectFlavor,
+    SelectItem, Value, VisitorMut,
 };
 use std::ops::ControlFlow;
 
@@ -40,6 +42,11 @@ impl VisitorMut for Forms {
             (select.flavor, select.projection) =
                 (SelectFlavor::Standard, vec![SelectItem::Wildcard(Default::default())]);
         }
+        if let GroupByExpr::Expressions(keys, modifiers) = &mut select.group_by
+            && let Some(sets) = grouping_sets(keys, modifiers)
+        {
+            (*keys, *modifiers) = (vec![sets], Vec::new());
+        }
         for join in select.from.iter_mut().flat_map(|tables| &mut tables.joins) {
             match &join.join_operator {
                 JoinOperator::Semi(on) => join.join_operator = JoinOperator::LeftSemi(on.clone()),
@@ -48,5 +55,19 @@ impl VisitorMut for Forms {
             }
         }
         ControlFlow::Continue(())
+    }
+}
+
+/// What `GROUP BY keys WITH …` stands for. A key that is a column's place means that only outside of such sets.
+fn grouping_sets(keys: &[Expr], modifiers: &[GroupByWithModifier]) -> Option<Expr> {
+    let each = || {
+        keys.iter()
+            .map(|key| (!matches!(key, Expr::Value(_))).then(|| vec![key.clone()]))
+            .collect::<Option<_>>()
+    };
+    match modifiers {
+        [GroupByWithModifier::Rollup] => each().map(Expr::Rollup),
+        [GroupByWithModifier::Cube] => each().map(Expr::Cube),
+        _ => None,
     }
 }

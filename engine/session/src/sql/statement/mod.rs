@@ -2,6 +2,7 @@
 
 mod aliases;
 mod dates;
+mod dropped;
 mod files;
 mod forms;
 mod marks;
@@ -42,6 +43,7 @@ pub async fn logical_plan(state: &SessionState, mut statement: Statement) -> Res
     let with_files = files::with_files(state, &mut statement).await?;
     let state = with_files.as_ref().unwrap_or(state);
     forms::as_known(&mut statement);
+    dropped::refuse(state, &mut statement)?;
     using::merge_columns(&mut statement).map_err(|error| DataFusionError::External(Box::new(error)))?;
     patterns::as_known(&mut statement);
     rows::compare_columns(&mut statement, |name| state.aggregate_functions().contains_key(name));
