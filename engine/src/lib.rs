@@ -10,4 +10,4 @@ pub use firesteel_runtime::{
     cached, carried, codec, executor, files, filters, memory, network, notices, panics, repeatable, settings,
     shuffle, store, tables, tasks, test_functions, trailers, transport, version,
 };
-pub use firesteel_session::{client, driver, launch, local, output, session, sql};
+pub use firesteel_session::{client, driver, error, launch, local, output, session, sql};

@@ -1,19 +1,15 @@
 //! A script in one DataFusion process: the yardstick for the cluster, and a way to try a script without one.
 
-use crate::notices::Notices;
+use crate::driver::stages::show_plan;
+use crate::error::RunError;
 use crate::output::ResultWriter;
-use crate::panics::lock;
 use crate::session::backend::{Backend, Plans};
 use crate::session::rows::{Output, Outputs};
 use crate::session::{self, Session};
-use crate::settings::Settings;
 use crate::sql::cache::{Kept, KeptResult};
-use crate::sql::optimized::{Sharing, after_shared, logical_text, optimized, with_rule_names};
-use crate::sql::rules::with_rules;
-use crate::sql::run::{RunError, run_script, show_plan};
+use crate::sql::run::run_script;
 use crate::sql::script;
 use crate::sql::statement::with_planners;
-use crate::tables;
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
 use datafusion::datasource::MemTable;
@@ -25,6 +21,12 @@ use datafusion::physical_planner::PhysicalPlanner;
 use datafusion::prelude::SessionContext;
 use firesteel_common::OutputFormat;
 use firesteel_operators::physical_planner;
+use firesteel_runtime::notices::Notices;
+use firesteel_runtime::panics::lock;
+use firesteel_runtime::plans::optimized::{Sharing, after_shared, logical_text, optimized, with_rule_names};
+use firesteel_runtime::plans::rules::with_rules;
+use firesteel_runtime::settings::Settings;
+use firesteel_runtime::tables;
 use futures::TryStreamExt;
 use std::io;
 use std::path::PathBuf;

@@ -13,9 +13,9 @@ use datafusion_proto::bytes::{
 use datafusion_proto::physical_plan::DeduplicatingProtoConverter;
 use firesteel_engine::carried::{folded, with_knowledge};
 use firesteel_engine::driver::planning::planning_session;
+use firesteel_engine::driver::stages::keep_work_off_the_driver;
 use firesteel_engine::session;
 use firesteel_engine::settings::Settings;
-use firesteel_engine::sql::plan::keep_work_off_the_driver;
 use std::path::Path;
 use std::sync::Arc;
 

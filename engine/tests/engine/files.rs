@@ -31,7 +31,7 @@ impl Files {
             .set_usize("datafusion.optimizer.repartition_file_min_size", 1);
         let builder = SessionStateBuilder::new().with_default_features().with_config(config);
         let ctx = SessionContext::new_with_state(
-            with_formats(firesteel_engine::sql::rules::with_rules(builder)).build(),
+            with_formats(firesteel_runtime::plans::rules::with_rules(builder)).build(),
         );
         let told = Arc::<Mutex<Vec<String>>>::default();
         let tell = Arc::clone(&told);

@@ -3,7 +3,7 @@
 use firesteel_engine::driver::metering::forecast::Forecaster;
 use firesteel_engine::driver::metering::outline::{Load, Step};
 use firesteel_engine::driver::metering::work::Work;
-use firesteel_engine::sql::plan::StageShape;
+use firesteel_engine::driver::stages::StageShape;
 use firesteel_proto::v1::{OperatorMeasurement, Scanned, TaskMeasurement, TaskName};
 use std::time::Duration;
 

@@ -4,7 +4,7 @@ use crate::encoding::tables;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion_distributed::{DistributedLeafExec, NetworkBoundaryExt, Stage};
 use firesteel_engine::driver::planning::Planned;
-use firesteel_engine::sql::run::show_plan;
+use firesteel_engine::driver::stages::show_plan;
 use std::sync::Arc;
 
 /// Whether each scan is read by as many tasks as its stage has.

@@ -8,10 +8,10 @@ use datafusion_distributed::{
     DistributedExt, NetworkBoundaryExt, SessionStateBuilderExt, Stage, WorkerResolver,
 };
 use firesteel_engine::driver::jobs::graph;
-use firesteel_engine::sql::plan::{
+use firesteel_engine::driver::stages::show_plan;
+use firesteel_engine::driver::stages::{
     keep_results_on_executors, keep_work_off_the_driver, merge_within_tasks, stages,
 };
-use firesteel_engine::sql::run::show_plan;
 use std::sync::Arc;
 use url::Url;
 

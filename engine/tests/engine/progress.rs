@@ -1,6 +1,6 @@
 use datafusion_distributed::TaskKey;
 use firesteel_engine::driver::progress::{ProgressBoard, TEXT_BYTES_MAX, TEXTS_BYTES_IN_ALL};
-use firesteel_engine::sql::plan::StageShape;
+use firesteel_engine::driver::stages::StageShape;
 use firesteel_proto::v1::{StageProgress, TaskState};
 
 fn shape(tasks: usize) -> StageShape {

@@ -5,9 +5,9 @@ use datafusion::execution::SessionStateBuilder;
 use datafusion::prelude::SessionContext;
 use firesteel_engine::session::{config, with_extensions};
 use firesteel_engine::settings::Settings;
-use firesteel_engine::sql::rules::with_rules;
 use firesteel_engine::sql::script::{Parsed, parse};
 use firesteel_engine::sql::statement::{logical_plan, with_planners};
+use firesteel_runtime::plans::rules::with_rules;
 
 const TABLES: [&str; 4] = [
     "CREATE VIEW p AS SELECT * FROM (VALUES (1, 1, 'x'), (2, 0, 'y'), (2, NULL, NULL), (NULL, 3, 'x'), (3, 4, 'z'), (3, 4, 'z'), \

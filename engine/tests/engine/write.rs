@@ -1,9 +1,9 @@
 use datafusion::physical_plan::collect;
 use datafusion::prelude::SessionContext;
-use firesteel_engine::sql::write::{
+use firesteel_proto::v1;
+use firesteel_runtime::plans::write::{
     Directory, abandon, attempt_name, check_prepared, commit, into_attempt, prepare, stage, without_marks,
 };
-use firesteel_proto::v1;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::{Duration, SystemTime};

@@ -27,13 +27,11 @@ use crate::driver::cluster::ClusterBackend;
 use crate::driver::link::MasterView;
 use crate::driver::progress::ProgressBoard;
 use crate::driver::{Attached, wait_for_stop};
+use crate::error::RunError;
 use crate::launch::{self, LaunchError};
-use crate::network::Network;
 use crate::session::{self, backend::Plans};
-use crate::settings::{InvalidSetting, SCHEDULER_POOL, Settings};
-use crate::sql::run::{RunError, run_job};
+use crate::sql::run::run_job;
 use crate::sql::script::{self, Parsed, ScriptStatement, SyntaxError};
-use crate::transport::{ApplicationChannels, InvalidToken};
 use datafusion::error::DataFusionError;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::logical_expr::LogicalPlan;
@@ -42,6 +40,9 @@ use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
 use firesteel_common::settings::is_of_application;
 use firesteel_common::{ApplicationId, InvalidMasterUrl, PROGRAM_ENVIRONMENT, ProgramLaunch, redacted};
+use firesteel_runtime::network::Network;
+use firesteel_runtime::settings::{InvalidSetting, SCHEDULER_POOL, Settings};
+use firesteel_runtime::transport::{ApplicationChannels, InvalidToken};
 use firesteel_security::TlsError;
 use futures::future::{BoxFuture, LocalBoxFuture};
 use rows::{Collected, UnderWay};
@@ -71,7 +72,7 @@ pub enum ClientError {
     Token(#[from] InvalidToken),
     #[error("what this program was told of the cluster's security cannot be used: {0}")]
     Security(#[from] TlsError),
-    #[error("{}", crate::error_text::friendly(.0))]
+    #[error("{}", firesteel_runtime::error_text::friendly(.0))]
     Session(#[from] DataFusionError),
     #[error("cannot start the thread of the connections: {0}")]
     Network(std::io::Error),

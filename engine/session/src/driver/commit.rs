@@ -1,7 +1,7 @@
 //! How what a query writes comes to count: all of it, or nothing. Runs know a target by this alone; directories are one ([`super::writes`]).
 
 use crate::driver::fleet::Executor;
-use crate::sql::run::RunError;
+use crate::error::RunError;
 
 /// One run's write. Dropped between its steps, it has to be cleared up later.
 pub(super) trait Commit {

@@ -3,9 +3,10 @@
 use super::DriverError;
 use super::cluster::ClusterBackend;
 use super::progress::ProgressBoard;
+use crate::error::RunError;
 use crate::output::{OutputError, ResultWriter, Results, json};
 use crate::session::Session;
-use crate::sql::run::{RunError, StatementError, run_job};
+use crate::sql::run::{StatementError, run_job};
 use crate::sql::script::{self, Parsed, ScriptStatement};
 use arrow::array::RecordBatch;
 use arrow::datatypes::{Schema, SchemaRef};

@@ -1,11 +1,11 @@
 //! Puts a query's run-time filters together: contributions come from the executors' tasks, whole filters go to all executors.
 
-use crate::filters::{Keys, Merger, Part};
-use crate::transport::ApplicationChannels;
 use datafusion::common::runtime::SpawnedTask;
 use datafusion_distributed::grpc::BoxCloneSyncChannel;
 use firesteel_proto::v1;
 use firesteel_proto::v1::filters_client::FiltersClient;
+use firesteel_runtime::filters::{Keys, Merger, Part};
+use firesteel_runtime::transport::ApplicationChannels;
 use futures::future::{join_all, try_join_all};
 use futures::stream::{self, FuturesUnordered, StreamExt};
 use tonic::Status;

@@ -1,7 +1,7 @@
 //! The executors of this application as the driver knows them: pure, told by the master and by failed calls.
 
-use crate::version::BUILD;
 use firesteel_common::{ExecutorState, Resources};
+use firesteel_runtime::version::BUILD;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 

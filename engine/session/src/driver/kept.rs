@@ -1,11 +1,9 @@
 //! A cached table as the driver knows it: map outputs that stay on the workers, by the name of the run that wrote them.
 
-use crate::cached::{CachedScanExec, Piece, Place, spread_pieces};
 use crate::driver::jobs::{Command, Jobs, KeptOutput};
 use crate::driver::link::MasterView;
 use crate::driver::progress::{Listed, ProgressBoard};
 use crate::sql::cache::KeptResult;
-use crate::transport::ApplicationChannels;
 use arrow::datatypes::SchemaRef;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::datasource::TableType;
@@ -16,6 +14,8 @@ use firesteel_common::ApplicationId;
 use firesteel_common::shuffle::OutputId;
 use firesteel_proto::v1;
 use firesteel_proto::v1::shuffle_client::ShuffleClient;
+use firesteel_runtime::cached::{CachedScanExec, Piece, Place, spread_pieces};
+use firesteel_runtime::transport::ApplicationChannels;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};

@@ -20,20 +20,21 @@ pub mod progress;
 pub mod reach;
 mod runs;
 pub mod shell;
+pub mod stages;
 pub mod writes;
 
 pub use attached::Attached;
 
-use crate::network::Network;
 use crate::output::ResultWriter;
 use crate::session::{self, Session};
-use crate::settings::{InvalidSetting, Settings};
 use crate::sql::run::{StatementError, run_job, run_script};
 use crate::sql::script::{self, SyntaxError};
-use crate::transport::{ApplicationChannels, InvalidToken};
 use cluster::ClusterBackend;
 use datafusion::error::DataFusionError;
 use firesteel_common::DriverLaunch;
+use firesteel_runtime::network::Network;
+use firesteel_runtime::settings::{InvalidSetting, Settings};
+use firesteel_runtime::transport::{ApplicationChannels, InvalidToken};
 use futures::future::LocalBoxFuture;
 use link::LinkError;
 use std::io;
@@ -62,7 +63,7 @@ pub enum DriverError {
     Syntax(#[from] SyntaxError),
     #[error(transparent)]
     Statement(#[from] StatementError),
-    #[error("{}", crate::error_text::friendly(.0))]
+    #[error("{}", firesteel_runtime::error_text::friendly(.0))]
     Session(#[from] DataFusionError),
     #[error(transparent)]
     Token(#[from] InvalidToken),

@@ -1,10 +1,5 @@
 //! Which mode a query runs in, and why.
 
-use crate::error_text::KEPT_WAITING;
-use crate::settings::Mode;
-use crate::shuffle::find_shuffle_error;
-use crate::sql::scan::{self, Scan};
-use crate::tasks::classify;
 use arrow::datatypes::DataType;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::error::{DataFusionError, Result};
@@ -13,6 +8,11 @@ use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::joins::HashJoinExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use firesteel_proto::v1::task_failure::Kind;
+use firesteel_runtime::error_text::KEPT_WAITING;
+use firesteel_runtime::plans::scan::{self, Scan};
+use firesteel_runtime::settings::Mode;
+use firesteel_runtime::shuffle::find_shuffle_error;
+use firesteel_runtime::tasks::classify;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
@@ -218,7 +218,7 @@ pub fn stage_tasks(scanned_bytes: u64, task_bytes: u64, slots: usize, most: usiz
     waves.clamp(slots, most.max(slots))
 }
 
-/// How [`crate::shuffle::ShuffleError::Lost`] begins.
+/// How [`firesteel_runtime::shuffle::ShuffleError::Lost`] begins.
 const LOST_OUTPUT: &str = "map output ";
 /// How computations with the data fail, in the words of arrow.
 const COMPUTATIONS: [&str; 5] =

@@ -3,7 +3,6 @@
 use crate::driver::fleet::Executor;
 use crate::driver::jobs::near;
 use crate::driver::progress::ProgressBoard;
-use crate::transport::{ApplicationChannels, address_of};
 use arrow::array::RecordBatch;
 use datafusion::common::exec_err;
 use datafusion::error::{DataFusionError, Result as DfResult};
@@ -18,6 +17,7 @@ use datafusion_distributed::{
 use firesteel_common::shuffle::OutputId;
 use firesteel_proto::v1::TaskState;
 use firesteel_runtime::metering::TASK_HEADER;
+use firesteel_runtime::transport::{ApplicationChannels, address_of};
 use futures::stream::BoxStream;
 use http::HeaderMap;
 use std::sync::Arc;

@@ -1,13 +1,9 @@
 //! Plans for executors. The optimizer runs once for a query; what it makes is spread over as many tasks as there is room for, which
 //! costs little and is done again when that changes.
 
-use crate::panics::lock;
+use crate::driver::stages;
 use crate::session::{self, with_extensions, with_rules};
-use crate::settings::{MIN_TARGET_PARTITIONS, Rule, Settings};
-use crate::sql::optimized::{Improved, Sharing, optimized};
 use crate::sql::statement::with_planners;
-use crate::sql::{partitions, plan, scan};
-use crate::tables;
 use datafusion::catalog::Session;
 use datafusion::common::plan_err;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
@@ -22,6 +18,11 @@ use datafusion::physical_planner::PhysicalPlanner;
 use datafusion::prelude::SessionContext;
 use datafusion_distributed::{DistributedExt, SessionStateBuilderExt, WorkerResolver};
 use firesteel_operators::{physical_planner, range_tasks};
+use firesteel_runtime::panics::lock;
+use firesteel_runtime::plans::optimized::{Improved, Sharing, optimized};
+use firesteel_runtime::plans::{partitions, scan};
+use firesteel_runtime::settings::{MIN_TARGET_PARTITIONS, Rule, Settings};
+use firesteel_runtime::tables;
 use std::sync::{Arc, Mutex};
 use url::Url;
 
@@ -61,7 +62,7 @@ impl Planned {
 
     /// Whether it reads nothing but the driver's own catalog, where it runs.
     pub fn is_local(&self) -> Result<bool> {
-        plan::is_local(&self.plan)
+        stages::is_local(&self.plan)
     }
 
     /// With up to `tasks` tasks per stage.
@@ -83,7 +84,7 @@ impl Planned {
 
 /// What one process runs and no executor can be sent: said before the start, and in the user's terms.
 fn check_executors_can_run(query: &LogicalPlan, plan: &Arc<dyn ExecutionPlan>) -> Result<()> {
-    if plan::is_local(plan)? {
+    if stages::is_local(plan)? {
         return Ok(());
     }
     if matches!(query, LogicalPlan::Copy(copy) if copy.file_type.get_ext() == "arrow") {

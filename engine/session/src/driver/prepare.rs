@@ -1,20 +1,14 @@
 //! A query as it is about to run on executors: in which mode, in which stages, with which run-time filters, writing where. `EXPLAIN`
 //! shows the same.
 
-use crate::carried::{folded, with_knowledge};
 use crate::driver::fleet::Executor;
 use crate::driver::jobs::{Graph, Purpose, graph};
 use crate::driver::mode::{self, Choice};
 use crate::driver::planning::{PIPELINED_SCAN_BYTES, Planned};
-use crate::filters::{self, CollectKeysExec, Run, SelectiveScanExec};
-use crate::session::{operator_bytes, option_header, settings_of};
-use crate::settings::{Compression, MIN_TARGET_PARTITIONS, Mode, Rule, Settings, is_on};
-use crate::sql::optimized::with_rule_names;
-use crate::sql::plan::{
-    StageShape, keep_results_on_executors, keep_work_off_the_driver, merge_within_tasks, stages,
+use crate::driver::stages::{
+    StageShape, keep_results_on_executors, keep_work_off_the_driver, merge_within_tasks, show_plan, stages,
 };
-use crate::sql::run::show_plan;
-use crate::sql::write::{self, Directory, Staged};
+use crate::session::{operator_bytes, option_header, settings_of};
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
 use datafusion::execution::SessionState;
@@ -23,7 +17,12 @@ use datafusion::physical_plan::{ExecutionPlan, Partitioning};
 use datafusion_distributed::{
     CompressionType, DesiredTaskCountEvent, DesiredTaskCountEventResponse, DistributedExt,
 };
+use firesteel_runtime::carried::{folded, with_knowledge};
+use firesteel_runtime::filters::{self, CollectKeysExec, Run, SelectiveScanExec};
+use firesteel_runtime::plans::optimized::with_rule_names;
 use firesteel_runtime::plans::tuned::{TunedExec, tuned};
+use firesteel_runtime::plans::write::{self, Directory, Staged};
+use firesteel_runtime::settings::{Compression, MIN_TARGET_PARTITIONS, Mode, Rule, Settings, is_on};
 use std::sync::Arc;
 
 /// What a query may count on.

@@ -1,7 +1,6 @@
 //! What the driver tells the master about its jobs; the newest picture replaces the one before.
 
-use crate::notices::TOLD_MAX;
-use crate::sql::plan::StageShape;
+use crate::driver::stages::StageShape;
 use crate::sql::script::summary;
 use datafusion_distributed::TaskKey;
 use firesteel_common::redacted;
@@ -11,6 +10,7 @@ use firesteel_proto::v1::{
     CachedTable, ConsoleRun, Forecast, JobProgress, Progress, StageProgress, StageWork, TaskMeasurement,
     TaskProgress, TaskState,
 };
+use firesteel_runtime::notices::TOLD_MAX;
 use prost::Message;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -289,13 +289,17 @@ impl ProgressBoard {
     /// For statements that were dropped.
     pub fn end_running_jobs(&self, why: &str) {
         let is_running = |job: &&JobProgress| job.state() == TaskState::Running;
-        let running: Vec<u32> =
-            crate::panics::lock(&self.progress).jobs.iter().filter(is_running).map(|job| job.id).collect();
+        let running: Vec<u32> = firesteel_runtime::panics::lock(&self.progress)
+            .jobs
+            .iter()
+            .filter(is_running)
+            .map(|job| job.id)
+            .collect();
         running.into_iter().for_each(|id| self.job_ended(id, 0, Some(why)));
     }
 
     pub fn notices(&self) -> Vec<String> {
-        crate::panics::lock(&self.noticed).clone()
+        firesteel_runtime::panics::lock(&self.noticed).clone()
     }
 
     pub fn rows_so_far(&self, id: u32, rows: u64) {

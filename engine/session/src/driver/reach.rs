@@ -4,10 +4,10 @@
 use crate::driver::fleet::{Executor, Fleet, LOOK_AGAIN, Readiness};
 use crate::driver::link::MasterView;
 use crate::driver::progress::ProgressBoard;
-use crate::sql::run::RunError;
-use crate::transport::ApplicationChannels;
+use crate::error::RunError;
 use datafusion_distributed::GetWorkerInfoRequest;
 use datafusion_distributed::grpc::create_worker_client;
+use firesteel_runtime::transport::ApplicationChannels;
 use futures::future::join_all;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};

@@ -22,7 +22,7 @@ impl Terminal {
     fn send(&self, answer: &Answer) -> io::Result<()> {
         let mut line = serde_json::to_vec(answer)?;
         line.push(b'\n');
-        let mut socket = crate::panics::lock(&self.0);
+        let mut socket = firesteel_runtime::panics::lock(&self.0);
         socket.as_mut().ok_or(io::ErrorKind::BrokenPipe)?.write_all(&line)?;
         // A cancelled statement's thread may still have rows: they must not show among the next one's.
         if matches!(answer, Answer::Done { .. }) {
@@ -50,7 +50,7 @@ pub async fn serve(
     settle: impl AsyncFn() -> Tables,
 ) -> Result<(), DriverError> {
     let idle = Duration::from_secs(
-        SHELL_IDLE_SECONDS.read(&launch.conf).map_err(crate::settings::InvalidSetting::from)?,
+        SHELL_IDLE_SECONDS.read(&launch.conf).map_err(firesteel_runtime::settings::InvalidSetting::from)?,
     );
     let is_dynamic = DYNAMIC.read(&launch.conf) == Ok(true);
     let socket = Arc::new(File::from(io::stdin().as_fd().try_clone_to_owned().map_err(DriverError::Shell)?));

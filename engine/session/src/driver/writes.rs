@@ -4,14 +4,14 @@
 use crate::driver::commit::Commit;
 use crate::driver::fleet::{Executor, LOOK_AGAIN};
 use crate::driver::reach::Reach;
-use crate::sql::run::RunError;
-use crate::sql::write::{self, Directory, RENEWAL, WRITABLE};
-use crate::transport::ApplicationChannels;
+use crate::error::RunError;
 use datafusion::common::runtime::SpawnedTask;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion_distributed::grpc::BoxCloneSyncChannel;
 use firesteel_proto::v1;
 use firesteel_proto::v1::tasks_client::TasksClient;
+use firesteel_runtime::plans::write::{self, Directory, RENEWAL, WRITABLE};
+use firesteel_runtime::transport::ApplicationChannels;
 use futures::future::join_all;
 use std::error::Error;
 use std::slice::from_ref;
@@ -262,7 +262,7 @@ impl Writers<'_> {
         Some(Ok(()))
     }
 
-    /// Moves what was written into place; see [`crate::sql::write::commit`] for `attempts`. `None` when an executor that might have
+    /// Moves what was written into place; see [`firesteel_runtime::plans::write::commit`] for `attempts`. `None` when an executor that might have
     /// done it does not answer.
     async fn commit(
         &self,

@@ -1,8 +1,8 @@
 //! Who executes queries.
 
+use crate::error::RunError;
 use crate::session::rows::Outputs;
 use crate::sql::cache::Kept;
-use crate::sql::run::RunError;
 use arrow::datatypes::SchemaRef;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::SessionContext;

@@ -7,11 +7,11 @@ pub mod rows;
 
 pub use firesteel_runtime::session::*;
 
+use crate::error::RunError;
 use crate::session::backend::{Backend, Plans};
 use crate::session::rows::{Output, Outputs, outputs};
 use crate::sql::cache::{CachedTables, Reading};
 use crate::sql::paths;
-use crate::sql::run::RunError;
 use crate::sql::statement::logical_plan;
 use datafusion::error::DataFusionError;
 use datafusion::logical_expr::LogicalPlan;

@@ -4,9 +4,8 @@
 //! the [`Backend`]'s business ([`KeptResult`]); here it is only known that there are some. Without, it is what it was made
 //! from, so that nothing that is planned in between is wrong.
 
-use crate::panics::lock;
+use crate::error::RunError;
 use crate::session::backend::Backend;
-use crate::sql::run::RunError;
 use crate::sql::script::CacheStatement;
 use crate::sql::statement::logical_plan;
 use arrow::datatypes::SchemaRef;
@@ -26,6 +25,7 @@ use datafusion::prelude::SessionContext;
 use datafusion::sql::parser::Statement;
 use datafusion::sql::planner::object_name_to_table_reference;
 use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
+use firesteel_runtime::panics::lock;
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};

@@ -1,8 +1,8 @@
 //! Relative paths in a script mean the directory in which the user ran `submit`, wherever the driver runs. Addresses become what
 //! DataFusion can hold.
 
-use crate::store::address;
 use datafusion::sql::parser::{CopyToStatement, CreateExternalTable, ExplainStatement, Statement};
+use firesteel_runtime::store::address;
 use std::path::{Path, PathBuf};
 use url::Url;
 

@@ -1,27 +1,20 @@
 //! Runs the statements of a script in order: what changes the session happens here, what reads or writes data goes to
 //! the [`Session`]'s backend.
 
-use crate::driver::writes::WriteError;
-use crate::error_text::friendly;
-use crate::output::{OutputError, Results};
+use crate::error::RunError;
+use crate::output::Results;
 use crate::session::Session;
 use crate::session::backend::{Backend, Plans};
-use crate::session::rows::{Output, Unread};
-use crate::settings::{MIN_TARGET_PARTITIONS, TOO_FEW_PARTITIONS};
-use crate::sql::cache::CacheError;
-use crate::sql::paths;
+use crate::session::rows::Output;
 use crate::sql::script::{Parsed, ScriptStatement};
 use crate::sql::set;
-use crate::sql::write::CommitError;
 use arrow::array::{RecordBatch, StringArray, UInt64Array};
 use arrow::datatypes::SchemaRef;
 use datafusion::datasource::listing::ListingTableUrl;
 use datafusion::error::DataFusionError;
 use datafusion::logical_expr::{DdlStatement, ExplainFormat, LogicalPlan, Statement as PlanStatement};
 use datafusion::prelude::SessionContext;
-use datafusion_distributed::display_plan_ascii;
-use firesteel_common::ApplicationId;
-use firesteel_engine_core::{JobError, JobErrorKind};
+use firesteel_runtime::settings::{MIN_TARGET_PARTITIONS, TOO_FEW_PARTITIONS};
 use futures::TryStreamExt;
 use std::sync::Arc;
 
@@ -42,44 +35,6 @@ impl StatementError {
         let (line, column) = source.place().unwrap_or((line, 0));
         Self { file: file.to_owned(), line, column, source }
     }
-}
-
-#[derive(Debug, thiserror::Error)]
-pub enum RunError {
-    #[error("{}", friendly(.0))]
-    DataFusion(#[from] DataFusionError),
-    #[error("{advice}")]
-    Advised { advice: String, error: Box<RunError> },
-    #[error(transparent)]
-    Output(#[from] OutputError),
-    #[error(transparent)]
-    Path(#[from] paths::NoWorkingDirectory),
-    #[error(transparent)]
-    Cache(#[from] CacheError),
-    #[error(transparent)]
-    Commit(#[from] CommitError),
-    #[error(transparent)]
-    Write(#[from] WriteError),
-    #[error("a task panicked, so rows may be missing: {0}")]
-    Panicked(String),
-    #[error("{0}")]
-    Unsupported(String),
-    #[error("gave up after starting again {restarts} times; the last error: {last}")]
-    TooManyRestarts { restarts: u32, last: String },
-    #[error(
-        "lost an executor after rows had been written, so the query cannot start again: {0}\nhint: run it again; a larger --conf firesteel.result.bufferSize holds more of a result back"
-    )]
-    LostAfterRows(String),
-    #[error("{error}{}", way_to_logs(.error, .application))]
-    Job { error: Box<JobError>, application: ApplicationId },
-    #[error("{killings}; {error}")]
-    ExecutorsKilled { error: Box<RunError>, killings: String },
-    #[error("{0}")]
-    NoExecutors(String),
-    #[error("{0}")]
-    Stopped(String),
-    #[error(transparent)]
-    Unread(#[from] Unread),
 }
 
 /// Runs all statements; the first failure ends the script.
@@ -130,7 +85,11 @@ async fn run_statement<B: Backend, R: Results>(
     let names = || {
         (
             session.table_names(),
-            session.directory.as_deref().map(crate::tables::undeclared::candidates).unwrap_or_default(),
+            session
+                .directory
+                .as_deref()
+                .map(firesteel_runtime::tables::undeclared::candidates)
+                .unwrap_or_default(),
         )
     };
     let advised = |error: RunError| match super::advice::for_plan(&error.to_string(), &statement.text, names)
@@ -259,46 +218,4 @@ fn check_locations(ctx: &SessionContext, locations: &[String]) -> Result<(), Run
         ctx.runtime_env().object_store(&ListingTableUrl::parse(location)?)?;
     }
     Ok(())
-}
-
-/// Shows a distributed plan stage by stage, anything else indented.
-pub fn show_plan(physical: &dyn datafusion::physical_plan::ExecutionPlan) -> String {
-    display_plan_ascii(physical, false).trim_end().to_owned()
-}
-
-impl RunError {
-    /// The line and column that DataFusion's own diagnostic points at.
-    fn place(&self) -> Option<(u64, u64)> {
-        match self {
-            Self::DataFusion(error) => {
-                error.diagnostic()?.span.map(|span| (span.start.line, span.start.column))
-            }
-            Self::Advised { error, .. } => error.place(),
-            _ => None,
-        }
-    }
-
-    /// Whether a cached table that cannot be read may be behind it. The type of an error from an executor gets lost on its
-    /// way through a pipelined query, so that more cannot be said.
-    pub fn may_be_a_lost_table(&self) -> bool {
-        match self {
-            Self::ExecutorsKilled { error, .. } => error.may_be_a_lost_table(),
-            _ => matches!(self, Self::DataFusion(_) | Self::Job { .. } | Self::TooManyRestarts { .. }),
-        }
-    }
-
-    pub fn is_closed_output(&self) -> bool {
-        matches!(self, Self::Output(error) if error.is_closed())
-    }
-}
-
-/// Where executors wrote more about what went wrong on them; an error of the query itself says all there is to say.
-fn way_to_logs(error: &JobError, application: &ApplicationId) -> String {
-    let is_theirs = matches!(error.kind, JobErrorKind::FailedTooOften | JobErrorKind::InterruptedTooOften);
-    match error.executors.last() {
-        Some(executor) if is_theirs && !error.message.contains("\nhint: ") => {
-            format!("\nhint: submit logs {application} --executor {}", executor.0)
-        }
-        _ => String::new(),
-    }
 }

@@ -1,10 +1,10 @@
 //! `SET` is looked at before a script's first statement runs: a slip must not come to light an hour later.
 
-use super::run::RunError;
 use super::script::{Parsed, ScriptStatement};
-use crate::settings::check_set;
+use crate::error::RunError;
 use datafusion::sql::parser::Statement as ParsedStatement;
 use datafusion::sql::sqlparser::ast::{Expr, Set, Statement};
+use firesteel_runtime::settings::check_set;
 
 /// Whether the settings that a statement changes exist and take their values. What is no such statement is fine.
 pub fn check(statement: &ScriptStatement) -> Result<(), RunError> {

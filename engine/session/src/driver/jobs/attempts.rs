@@ -2,10 +2,10 @@
 
 use crate::driver::jobs::filters::Delivery;
 use crate::driver::jobs::query::Fragment;
-use crate::transport::ApplicationChannels;
 use firesteel_engine_core::Failure;
 use firesteel_proto::v1;
 use firesteel_proto::v1::tasks_client::TasksClient;
+use firesteel_runtime::transport::ApplicationChannels;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -32,16 +32,16 @@ pub async fn run(channels: ApplicationChannels, address: String, order: Order) -
     let Order { mut request, fragment, filters } = order;
     match fragment.encode() {
         Ok(plan) => request.plan = plan,
-        Err(error) => return Outcome::Impossible(crate::error_text::friendly(&error)),
+        Err(error) => return Outcome::Impossible(firesteel_runtime::error_text::friendly(&error)),
     }
     request.headers = BTreeMap::clone(&fragment.headers);
     drop(fragment);
     let channel = match channels.channel(&address).await {
         Ok(channel) => channel,
-        Err(error) => return Outcome::Unknown(crate::error_text::friendly(&error)),
+        Err(error) => return Outcome::Unknown(firesteel_runtime::error_text::friendly(&error)),
     };
     if let Err(error) = channels.outbox.deliver(&channels, &address).await {
-        return Outcome::Unknown(crate::error_text::friendly(&error));
+        return Outcome::Unknown(firesteel_runtime::error_text::friendly(&error));
     }
     if let Some(filters) = filters {
         filters.deliver(&channels, &address).await;

@@ -1,10 +1,10 @@
 //! Run-time filters of a query in stages: tasks report the keys that they have seen when they end, and an executor has a
 //! filter before it gets a task that applies it.
 
-use crate::filters::{Keys, Merger, Part};
-use crate::transport::ApplicationChannels;
 use firesteel_proto::v1;
 use firesteel_proto::v1::filters_client::FiltersClient;
+use firesteel_runtime::filters::{Keys, Merger, Part};
+use firesteel_runtime::transport::ApplicationChannels;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::OnceCell;

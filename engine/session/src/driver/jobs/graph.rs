@@ -1,9 +1,6 @@
 //! The stages of a distributed plan, as the scheduler needs them.
 
-use crate::cached::CachedScanExec;
 use crate::driver::jobs::skew::probe_side;
-use crate::filters::PlacedFilter;
-use crate::repeatable::is_repeatable;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
 use datafusion::physical_plan::ExecutionPlan;
@@ -11,6 +8,9 @@ use datafusion_distributed::{
     BroadcastExec, DistributedLeafExec, NetworkBoundaryExt, NetworkBroadcastExec, NetworkCoalesceExec, Stage,
 };
 use firesteel_engine_core::{Input, InputKind, JobId, JobSpec, StageId, StageSpec, WorkerKey};
+use firesteel_runtime::cached::CachedScanExec;
+use firesteel_runtime::filters::PlacedFilter;
+use firesteel_runtime::repeatable::is_repeatable;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -4,10 +4,10 @@
 //! there answers, whoever could not read waits, until the daemon answers again or the master gives the worker up.
 
 use crate::driver::reach::{ANSWER_TIMEOUT, Reach};
-use crate::transport::ApplicationChannels;
 use firesteel_engine_core::AttemptId;
 use firesteel_proto::v1;
 use firesteel_proto::v1::shuffle_client::ShuffleClient;
+use firesteel_runtime::transport::ApplicationChannels;
 use futures::future::join_all;
 use std::time::Duration;
 use tokio::sync::oneshot;

@@ -4,9 +4,6 @@
 use crate::driver::jobs::graph::Graph;
 use crate::driver::jobs::inputs::output_id;
 use crate::driver::jobs::runner::{Command, Jobs};
-use crate::panics::lock;
-use crate::shuffle::{OutputReader, ShuffleError, Source, find_shuffle_error};
-use crate::tasks::decode_metrics;
 use arrow::array::RecordBatch;
 use datafusion::common::{internal_err, not_impl_err};
 use datafusion::error::{DataFusionError, Result};
@@ -20,6 +17,9 @@ use datafusion_distributed::{
 };
 use firesteel_common::shuffle::OutputId;
 use firesteel_engine_core::{AttemptId, JobError, JobId, StageId, TaskId};
+use firesteel_runtime::panics::lock;
+use firesteel_runtime::shuffle::{OutputReader, ShuffleError, Source, find_shuffle_error};
+use firesteel_runtime::tasks::decode_metrics;
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use http::HeaderMap;
@@ -366,7 +366,8 @@ impl ResultStream {
                     }
                     let attempt = *attempt;
                     self.batches = None;
-                    let is_there = self.query.is_there(attempt, crate::error_text::friendly(&error)).await;
+                    let is_there =
+                        self.query.is_there(attempt, firesteel_runtime::error_text::friendly(&error)).await;
                     if !is_there && self.taken > 0 {
                         return Err(error);
                     }
@@ -409,7 +410,7 @@ impl ResultStream {
 
 fn attempt_name(attempt: AttemptId) -> String {
     let TaskId { stage, task, .. } = attempt.task;
-    crate::sql::write::attempt_name(stage.0, task, attempt.attempt)
+    firesteel_runtime::plans::write::attempt_name(stage.0, task, attempt.attempt)
 }
 
 fn header_map(headers: &HeaderMap) -> BTreeMap<String, String> {

@@ -4,8 +4,6 @@
 //! other partitioning by key helps. But rows of the probe side need not come together: each task of several takes what a part
 //! of the producers have, and all of the build side.
 
-use crate::filters::{FilterRowsExec, SelectiveScanExec};
-use crate::repeatable::has_the_same_rows_each_time;
 use datafusion::logical_expr::JoinType;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
@@ -15,6 +13,8 @@ use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::{ExecutionPlan, Partitioning};
 use datafusion_distributed::{BroadcastExec, NetworkBoundaryExt, NetworkShuffleExec};
+use firesteel_runtime::filters::{FilterRowsExec, SelectiveScanExec};
+use firesteel_runtime::repeatable::has_the_same_rows_each_time;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;

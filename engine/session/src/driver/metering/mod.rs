@@ -6,9 +6,9 @@ pub mod work;
 
 use crate::driver::cluster::ClusterBackend;
 use crate::driver::prepare::Prepared;
-use crate::settings::Mode;
 use firesteel_proto::v1::tasks_client::TasksClient;
 use firesteel_proto::v1::{MeasureRequest, TaskName};
+use firesteel_runtime::settings::Mode;
 use forecast::Forecaster;
 use futures::future::join_all;
 use std::collections::HashMap;

@@ -1,6 +1,5 @@
 //! A stage in words for people: its name, its operators, and how much its scans have to read.
 
-use crate::cached::CachedScanExec;
 use crate::sql::script::summary;
 use datafusion::datasource::physical_plan::FileScanConfig;
 use datafusion::datasource::source::DataSourceExec;
@@ -12,6 +11,7 @@ use datafusion::physical_plan::memory::LazyMemoryExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, StatisticsArgs};
 use datafusion_distributed::{DistributedLeafExec, NetworkBoundaryExt, NetworkBroadcastExec};
 use firesteel_common::redacted;
+use firesteel_runtime::cached::CachedScanExec;
 use firesteel_runtime::metering::file_bytes;
 use firesteel_runtime::metering::operators::{Kind, Operator, operators};
 use std::sync::Arc;

@@ -4,7 +4,7 @@
 //! on. A row costs what the stage's rows have cost so far, and the query's average before the stage has begun.
 
 use super::outline::Load;
-use crate::sql::plan::StageShape;
+use crate::driver::stages::StageShape;
 use firesteel_proto::progress::scanned;
 use firesteel_proto::v1::{OperatorMeasurement, OperatorWork, Scanned, StageWork, TaskMeasurement};
 use std::collections::{BTreeMap, HashMap};

@@ -3,7 +3,6 @@
 use super::visit;
 use crate::session::settings_of;
 use crate::sql::paths;
-use crate::tables::undeclared;
 use datafusion::catalog::{
     CatalogProvider, CatalogProviderList, MemoryCatalogProvider, MemoryCatalogProviderList,
     MemorySchemaProvider, SchemaProvider,
@@ -15,6 +14,7 @@ use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{
     Ident, ObjectName, Statement as Sql, TableAlias, TableFactor, VisitorMut,
 };
+use firesteel_runtime::tables::undeclared;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 

@@ -6,12 +6,12 @@ use crate::driver::jobs::hosts::{Reader, Unread};
 use crate::driver::jobs::inputs::{leave_out, output_id, stage_input};
 use crate::driver::jobs::runner::Command;
 use crate::driver::jobs::skew::Shares;
-use crate::settings::Compression;
 use firesteel_common::shuffle::OutputId;
 use firesteel_engine_core::{
     AttemptId, Event, ExecutorId, Failure, Hints, JobId, Output, Place, StageId, TaskId, WorkerKey,
 };
 use firesteel_proto::v1;
+use firesteel_runtime::settings::Compression;
 use futures::FutureExt;
 use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;

@@ -18,14 +18,14 @@ use crate::driver::jobs::query::{Fragment, KeptOutput, News, TaskKeyParts};
 use crate::driver::jobs::skew::Skew;
 use crate::driver::progress::ProgressBoard;
 use crate::driver::reach::Reach;
-use crate::settings::{Compression, Settings};
 use crate::sql::script::summary;
-use crate::transport::ApplicationChannels;
 use allocation::Allocating;
 use firesteel_common::ApplicationId;
 use firesteel_engine_core::{
     Action, AttemptId, Event, ExecutorId, Failure, JobId, JobSpec, Policy, Scheduler, TaskId,
 };
+use firesteel_runtime::settings::{Compression, Settings};
+use firesteel_runtime::transport::ApplicationChannels;
 use outputs::query_name;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;

@@ -14,7 +14,7 @@ use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMerge
 use datafusion::physical_plan::streaming::StreamingTableExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use datafusion_distributed::{
-    DistributedExec, NetworkBoundary, NetworkBoundaryExt, NetworkCoalesceExec, Stage,
+    DistributedExec, NetworkBoundary, NetworkBoundaryExt, NetworkCoalesceExec, Stage, display_plan_ascii,
 };
 use std::sync::Arc;
 
@@ -202,4 +202,9 @@ fn inputs(plan: &Arc<dyn ExecutionPlan>) -> Result<Vec<usize>> {
     inputs.sort_unstable();
     inputs.dedup();
     Ok(inputs)
+}
+
+/// Shows a distributed plan stage by stage, anything else indented.
+pub fn show_plan(physical: &dyn ExecutionPlan) -> String {
+    display_plan_ascii(physical, false).trim_end().to_owned()
 }
