@@ -7,7 +7,7 @@ pub mod sample_data;
 pub mod spark;
 
 pub use firesteel_runtime::{
-    cached, carried, codec, executor, files, filters, memory, network, notices, panics, repeatable, settings,
+    cached, codec, executor, files, filters, memory, network, notices, panics, repeatable, serde, settings,
     shuffle, store, tables, tasks, test_functions, trailers, transport, version,
 };
 pub use firesteel_session::{client, driver, error, launch, local, output, session, sql};

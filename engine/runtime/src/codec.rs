@@ -1,11 +1,11 @@
 //! Operators of ours on their way to executors (`proto/firesteel/v1/plan.proto`).
 
 use crate::cached::CachedScanExec;
-use crate::carried::{CarrierExec, KnownExec, PackedExec};
 use crate::files::CarriedScan;
 use crate::filters::{CollectKeysExec, FilterRowsExec, SelectiveScanExec};
 use crate::plans::rules::unsure::UnsureExec;
 use crate::plans::tuned::TunedExec;
+use crate::serde::{CarrierExec, KnownExec, PackedExec};
 use crate::tables::write::WritePartitionsExec;
 use arrow::datatypes::SchemaRef;
 use arrow::ipc::reader::StreamReader;
@@ -25,22 +25,22 @@ use std::sync::Arc;
 pub(crate) type Converter<'a> = dyn PhysicalProtoConverterExtension + 'a;
 
 /// An operator that says itself how it is sent, in the `codec.rs` of its folder.
-pub(crate) trait Travels {
+pub(crate) trait ProtoCodec {
     type Message;
 
-    fn message(&self, converter: &Converter<'_>) -> Result<Self::Message>;
+    fn to_proto(&self, converter: &Converter<'_>) -> Result<Self::Message>;
 
-    fn arrive(sent: Self::Message, at: &Arrival<'_>) -> Result<Arc<dyn ExecutionPlan>>;
+    fn from_proto(sent: Self::Message, at: &DecodeContext<'_>) -> Result<Arc<dyn ExecutionPlan>>;
 }
 
 /// What an operator finds on an executor.
-pub(crate) struct Arrival<'a> {
+pub(crate) struct DecodeContext<'a> {
     pub inputs: &'a [Arc<dyn ExecutionPlan>],
     pub context: &'a TaskContext,
     pub converter: &'a Converter<'a>,
 }
 
-impl Arrival<'_> {
+impl DecodeContext<'_> {
     pub fn input(&self) -> Result<Arc<dyn ExecutionPlan>> {
         match self.inputs {
             [input] => Ok(Arc::clone(input)),
@@ -51,16 +51,16 @@ impl Arrival<'_> {
 
 macro_rules! operators {
     ($($kind:ident: $operator:ty,)*) => {
-        fn message(node: &Arc<dyn ExecutionPlan>, converter: &Converter<'_>) -> Result<Kind> {
+        fn to_proto(node: &Arc<dyn ExecutionPlan>, converter: &Converter<'_>) -> Result<Kind> {
             $(if let Some(node) = node.downcast_ref::<$operator>() {
-                return node.message(converter).map(Kind::$kind);
+                return node.to_proto(converter).map(Kind::$kind);
             })*
             not_impl_err!("{} is not an operator of ours", node.name())
         }
 
-        fn arrive(kind: Option<Kind>, at: &Arrival<'_>) -> Result<Arc<dyn ExecutionPlan>> {
+        fn from_proto(kind: Option<Kind>, at: &DecodeContext<'_>) -> Result<Arc<dyn ExecutionPlan>> {
             match kind {
-                $(Some(Kind::$kind(sent)) => <$operator>::arrive(sent, at),)*
+                $(Some(Kind::$kind(sent)) => <$operator>::from_proto(sent, at),)*
                 None => not_impl_err!("an operator that this version does not know"),
             }
         }
@@ -103,7 +103,7 @@ impl PhysicalExtensionCodec for PlanCodec {
         converter: &dyn PhysicalProtoConverterExtension,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let node = v1::PlanNode::decode(buf).map_err(|e| DataFusionError::External(Box::new(e)))?;
-        arrive(node.kind, &Arrival { inputs, context, converter })
+        from_proto(node.kind, &DecodeContext { inputs, context, converter })
     }
 
     fn try_encode(
@@ -112,7 +112,7 @@ impl PhysicalExtensionCodec for PlanCodec {
         buf: &mut Vec<u8>,
         converter: &dyn PhysicalProtoConverterExtension,
     ) -> Result<()> {
-        let kind = message(&node, converter)?;
+        let kind = to_proto(&node, converter)?;
         v1::PlanNode { kind: Some(kind) }.encode(buf).map_err(|e| DataFusionError::External(Box::new(e)))
     }
 }

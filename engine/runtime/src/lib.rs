@@ -2,7 +2,6 @@
 //! executor itself. Nothing here knows of scripts, applications or masters.
 
 pub mod cached;
-pub mod carried;
 pub mod codec;
 pub mod error_text;
 pub mod executor;
@@ -17,6 +16,7 @@ pub mod panics;
 pub mod parcels;
 pub mod plans;
 pub mod repeatable;
+pub mod serde;
 pub mod session;
 pub mod settings;
 pub mod shuffle;

@@ -1,6 +1,5 @@
 //! DataFusion sessions: one way to build them for the driver, the executors and the single process.
 
-use crate::carried::{CarryDropped, FilterOfWindows};
 use crate::codec::PlanCodec;
 use crate::files;
 use crate::memory::ThresholdPool;
@@ -9,6 +8,7 @@ use crate::plans::partitions::CutLargeFiles;
 use crate::plans::rules::subqueries::values::{ValueSubqueries, single_value};
 use crate::plans::rules::{self, with_functions};
 use crate::plans::series::with_whole_series;
+use crate::serde::{CarryDropped, FilterOfWindows};
 use crate::settings::{Settings, StatementSettings};
 use crate::store::Stores;
 use crate::test_functions;

@@ -11,9 +11,9 @@ use datafusion_proto::bytes::{
     physical_plan_from_bytes_with_proto_converter, physical_plan_to_bytes_with_proto_converter,
 };
 use datafusion_proto::physical_plan::DeduplicatingProtoConverter;
-use firesteel_engine::carried::{folded, with_knowledge};
 use firesteel_engine::driver::planning::planning_session;
 use firesteel_engine::driver::stages::keep_work_off_the_driver;
+use firesteel_engine::serde::{folded, with_knowledge};
 use firesteel_engine::session;
 use firesteel_engine::settings::Settings;
 use std::path::Path;

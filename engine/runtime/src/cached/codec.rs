@@ -1,17 +1,17 @@
 //! The scan of a cached table on the way to executors.
 
 use super::{CachedScanExec, Piece, Place};
-use crate::codec::{Arrival, Converter, Travels, columns, decode_schema, encode_schema, indexes};
+use crate::codec::{Converter, DecodeContext, ProtoCodec, columns, decode_schema, encode_schema, indexes};
 use datafusion::error::DataFusionError;
 use datafusion::error::Result;
 use datafusion::physical_plan::ExecutionPlan;
 use firesteel_proto::v1;
 use std::sync::Arc;
 
-impl Travels for CachedScanExec {
+impl ProtoCodec for CachedScanExec {
     type Message = v1::CachedScan;
 
-    fn message(&self, _: &Converter<'_>) -> Result<Self::Message> {
+    fn to_proto(&self, _: &Converter<'_>) -> Result<Self::Message> {
         let piece = |piece: &Piece| v1::CachedPiece {
             output: piece.output.to_string(),
             partition: piece.partition,
@@ -37,7 +37,7 @@ impl Travels for CachedScanExec {
         })
     }
 
-    fn arrive(scan: Self::Message, _: &Arrival<'_>) -> Result<Arc<dyn ExecutionPlan>> {
+    fn from_proto(scan: Self::Message, _: &DecodeContext<'_>) -> Result<Arc<dyn ExecutionPlan>> {
         let schema = decode_schema(&scan.schema)?;
         let piece = |piece: v1::CachedPiece| {
             Ok(Piece {

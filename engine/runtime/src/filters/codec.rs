@@ -1,16 +1,16 @@
 //! The operators of filters on the way to executors.
 
 use super::{CollectKeysExec, Collected, FilterRowsExec, RowFilter, SelectiveScanExec};
-use crate::codec::{Arrival, Converter, Travels, columns, indexes};
+use crate::codec::{Converter, DecodeContext, ProtoCodec, columns, indexes};
 use datafusion::error::Result;
 use datafusion::physical_plan::ExecutionPlan;
 use firesteel_proto::v1;
 use std::sync::Arc;
 
-impl Travels for CollectKeysExec {
+impl ProtoCodec for CollectKeysExec {
     type Message = v1::CollectKeys;
 
-    fn message(&self, _: &Converter<'_>) -> Result<Self::Message> {
+    fn to_proto(&self, _: &Converter<'_>) -> Result<Self::Message> {
         let what = self.what();
         Ok(v1::CollectKeys {
             scope: what.scope.clone(),
@@ -20,7 +20,7 @@ impl Travels for CollectKeysExec {
         })
     }
 
-    fn arrive(sent: Self::Message, at: &Arrival<'_>) -> Result<Arc<dyn ExecutionPlan>> {
+    fn from_proto(sent: Self::Message, at: &DecodeContext<'_>) -> Result<Arc<dyn ExecutionPlan>> {
         let v1::CollectKeys { scope, filter, keys, has_all_keys } = sent;
         Ok(Arc::new(Self::try_new(
             at.input()?,
@@ -38,26 +38,26 @@ fn arrived(filters: Vec<v1::RowFilter>) -> Vec<RowFilter> {
     filters.into_iter().map(|f| RowFilter { filter: f.filter, columns: columns(f.keys) }).collect()
 }
 
-impl Travels for FilterRowsExec {
+impl ProtoCodec for FilterRowsExec {
     type Message = v1::FilterRows;
 
-    fn message(&self, _: &Converter<'_>) -> Result<Self::Message> {
+    fn to_proto(&self, _: &Converter<'_>) -> Result<Self::Message> {
         Ok(sent(self.scope(), self.filters()))
     }
 
-    fn arrive(sent: Self::Message, at: &Arrival<'_>) -> Result<Arc<dyn ExecutionPlan>> {
+    fn from_proto(sent: Self::Message, at: &DecodeContext<'_>) -> Result<Arc<dyn ExecutionPlan>> {
         Ok(Arc::new(Self::try_new(at.input()?, sent.scope, arrived(sent.filters))?))
     }
 }
 
-impl Travels for SelectiveScanExec {
+impl ProtoCodec for SelectiveScanExec {
     type Message = v1::FilterRows;
 
-    fn message(&self, _: &Converter<'_>) -> Result<Self::Message> {
+    fn to_proto(&self, _: &Converter<'_>) -> Result<Self::Message> {
         Ok(sent(&self.scope, &self.filters))
     }
 
-    fn arrive(sent: Self::Message, at: &Arrival<'_>) -> Result<Arc<dyn ExecutionPlan>> {
+    fn from_proto(sent: Self::Message, at: &DecodeContext<'_>) -> Result<Arc<dyn ExecutionPlan>> {
         Ok(Arc::new(Self::new(at.input()?, sent.scope, arrived(sent.filters))))
     }
 }

@@ -1,7 +1,7 @@
 //! The operators of rules, and those of recursive queries, which DataFusion does not encode, on the way to executors.
 
 use super::rules::unsure::UnsureExec;
-use crate::codec::{Arrival, Converter, Travels, columns, decode_schema, encode_schema, indexes};
+use crate::codec::{Converter, DecodeContext, ProtoCodec, columns, decode_schema, encode_schema, indexes};
 use datafusion::common::internal_err;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
@@ -11,34 +11,34 @@ use datafusion::physical_plan::work_table::WorkTableExec;
 use firesteel_proto::v1;
 use std::sync::Arc;
 
-impl Travels for UnsureExec {
+impl ProtoCodec for UnsureExec {
     type Message = v1::Unsure;
 
-    fn message(&self, _: &Converter<'_>) -> Result<Self::Message> {
+    fn to_proto(&self, _: &Converter<'_>) -> Result<Self::Message> {
         Ok(v1::Unsure { unsorted: indexes(self.unsorted()) })
     }
 
-    fn arrive(sent: Self::Message, at: &Arrival<'_>) -> Result<Arc<dyn ExecutionPlan>> {
+    fn from_proto(sent: Self::Message, at: &DecodeContext<'_>) -> Result<Arc<dyn ExecutionPlan>> {
         Ok(Arc::new(Self::new(at.input()?, columns(sent.unsorted))))
     }
 }
 
-impl Travels for WorkTableExec {
+impl ProtoCodec for WorkTableExec {
     type Message = v1::WorkTable;
 
-    fn message(&self, _: &Converter<'_>) -> Result<Self::Message> {
+    fn to_proto(&self, _: &Converter<'_>) -> Result<Self::Message> {
         Ok(v1::WorkTable { name: self.name().to_owned(), schema: encode_schema(&self.schema())? })
     }
 
-    fn arrive(sent: Self::Message, _: &Arrival<'_>) -> Result<Arc<dyn ExecutionPlan>> {
+    fn from_proto(sent: Self::Message, _: &DecodeContext<'_>) -> Result<Arc<dyn ExecutionPlan>> {
         Ok(Arc::new(Self::new(sent.name, decode_schema(&sent.schema)?, None)?))
     }
 }
 
-impl Travels for RecursiveQueryExec {
+impl ProtoCodec for RecursiveQueryExec {
     type Message = v1::RecursiveQuery;
 
-    fn message(&self, _: &Converter<'_>) -> Result<Self::Message> {
+    fn to_proto(&self, _: &Converter<'_>) -> Result<Self::Message> {
         Ok(v1::RecursiveQuery {
             name: self.name().to_owned(),
             schema: encode_schema(&self.schema())?,
@@ -46,7 +46,7 @@ impl Travels for RecursiveQueryExec {
         })
     }
 
-    fn arrive(sent: Self::Message, at: &Arrival<'_>) -> Result<Arc<dyn ExecutionPlan>> {
+    fn from_proto(sent: Self::Message, at: &DecodeContext<'_>) -> Result<Arc<dyn ExecutionPlan>> {
         decode_recursive(sent, at.inputs)
     }
 }

@@ -1,6 +1,6 @@
 //! Says which operators an executor replaces by those of `engine/tuned`. The driver decides, so that `EXPLAIN` shows it.
 
-use crate::codec::{Arrival, Converter, Travels};
+use crate::codec::{Converter, DecodeContext, ProtoCodec};
 use crate::settings::{Rule, is_on};
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::config::ConfigOptions;
@@ -81,14 +81,14 @@ fn stand_in(node: Arc<dyn ExecutionPlan>, how: v1::Tuned) -> Result<Arc<dyn Exec
     Ok(if narrowed.schema() == node.schema() { Arc::new(narrowed) } else { node })
 }
 
-impl Travels for TunedExec {
+impl ProtoCodec for TunedExec {
     type Message = v1::Tuned;
 
-    fn message(&self, _: &Converter<'_>) -> Result<Self::Message> {
+    fn to_proto(&self, _: &Converter<'_>) -> Result<Self::Message> {
         Ok(self.how)
     }
 
-    fn arrive(how: Self::Message, at: &Arrival<'_>) -> Result<Arc<dyn ExecutionPlan>> {
+    fn from_proto(how: Self::Message, at: &DecodeContext<'_>) -> Result<Arc<dyn ExecutionPlan>> {
         let planned = at.input()?;
         Ok(Arc::new(Self {
             properties: Arc::clone(planned.properties()),

@@ -1,20 +1,20 @@
 //! The write of a partitioned table on the way to executors.
 
 use super::write::WritePartitionsExec;
-use crate::codec::{Arrival, Converter, Travels};
+use crate::codec::{Converter, DecodeContext, ProtoCodec};
 use datafusion::error::Result;
 use datafusion::physical_plan::ExecutionPlan;
 use firesteel_proto::v1;
 use std::sync::Arc;
 
-impl Travels for WritePartitionsExec {
+impl ProtoCodec for WritePartitionsExec {
     type Message = v1::WritePartitions;
 
-    fn message(&self, _: &Converter<'_>) -> Result<Self::Message> {
+    fn to_proto(&self, _: &Converter<'_>) -> Result<Self::Message> {
         Ok(v1::WritePartitions {})
     }
 
-    fn arrive(_: Self::Message, at: &Arrival<'_>) -> Result<Arc<dyn ExecutionPlan>> {
+    fn from_proto(_: Self::Message, at: &DecodeContext<'_>) -> Result<Arc<dyn ExecutionPlan>> {
         Ok(Arc::new(Self::new(at.input()?)))
     }
 }

@@ -17,11 +17,11 @@ use datafusion::physical_plan::{ExecutionPlan, Partitioning};
 use datafusion_distributed::{
     CompressionType, DesiredTaskCountEvent, DesiredTaskCountEventResponse, DistributedExt,
 };
-use firesteel_runtime::carried::{folded, with_knowledge};
 use firesteel_runtime::filters::{self, CollectKeysExec, Run, SelectiveScanExec};
 use firesteel_runtime::plans::optimized::with_rule_names;
 use firesteel_runtime::plans::tuned::{TunedExec, tuned};
 use firesteel_runtime::plans::write::{self, Directory, Staged};
+use firesteel_runtime::serde::{folded, with_knowledge};
 use firesteel_runtime::settings::{Compression, MIN_TARGET_PARTITIONS, Mode, Rule, Settings, is_on};
 use std::sync::Arc;
 

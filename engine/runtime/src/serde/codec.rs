@@ -1,7 +1,7 @@
 //! The operators that carry what would be lost on the way to executors.
 
 use super::{CarrierExec, Dropped, FileOptions, FoldedExec, KnownExec, PackedExec, Reading};
-use crate::codec::{Arrival, Converter, PlanCodec, Travels};
+use crate::codec::{Converter, DecodeContext, PlanCodec, ProtoCodec};
 use datafusion::common::not_impl_err;
 use datafusion::error::Result;
 use datafusion::physical_plan::ExecutionPlan;
@@ -9,38 +9,38 @@ use datafusion_proto::physical_plan::PhysicalPlanDecodeContext;
 use firesteel_proto::v1;
 use std::sync::Arc;
 
-impl Travels for CarrierExec {
+impl ProtoCodec for CarrierExec {
     type Message = v1::Carrier;
 
-    fn message(&self, _: &Converter<'_>) -> Result<Self::Message> {
+    fn to_proto(&self, _: &Converter<'_>) -> Result<Self::Message> {
         Ok(v1::Carrier { dropped: Some(encode_dropped(self.dropped())) })
     }
 
-    fn arrive(sent: Self::Message, at: &Arrival<'_>) -> Result<Arc<dyn ExecutionPlan>> {
+    fn from_proto(sent: Self::Message, at: &DecodeContext<'_>) -> Result<Arc<dyn ExecutionPlan>> {
         Ok(Arc::new(Self::restore(&at.input()?, decode_dropped(sent)?)?))
     }
 }
 
-impl Travels for PackedExec {
+impl ProtoCodec for PackedExec {
     type Message = v1::Packed;
 
-    fn message(&self, _: &Converter<'_>) -> Result<Self::Message> {
+    fn to_proto(&self, _: &Converter<'_>) -> Result<Self::Message> {
         Ok(v1::Packed { plan: self.plan().to_vec() })
     }
 
-    fn arrive(sent: Self::Message, at: &Arrival<'_>) -> Result<Arc<dyn ExecutionPlan>> {
+    fn from_proto(sent: Self::Message, at: &DecodeContext<'_>) -> Result<Arc<dyn ExecutionPlan>> {
         Ok(Arc::new(FoldedExec::unpack(&sent.plan, at.context, at.converter)?))
     }
 }
 
-impl Travels for KnownExec {
+impl ProtoCodec for KnownExec {
     type Message = v1::Known;
 
-    fn message(&self, converter: &Converter<'_>) -> Result<Self::Message> {
+    fn to_proto(&self, converter: &Converter<'_>) -> Result<Self::Message> {
         self.encode(&PlanCodec, converter)
     }
 
-    fn arrive(sent: Self::Message, at: &Arrival<'_>) -> Result<Arc<dyn ExecutionPlan>> {
+    fn from_proto(sent: Self::Message, at: &DecodeContext<'_>) -> Result<Arc<dyn ExecutionPlan>> {
         let context = PhysicalPlanDecodeContext::new(at.context, &PlanCodec);
         Ok(Arc::new(Self::decode(at.input()?, &sent, &context, at.converter)?))
     }
