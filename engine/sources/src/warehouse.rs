@@ -1,0 +1,1 @@
+//! The warehouse: a catalog whose descriptions lie beside the tables' files.
