@@ -6,7 +6,7 @@ use crate::protocol as wire;
 use crate::protocol::analyze_plan_request::Analyze;
 use crate::protocol::analyze_plan_request::explain::ExplainMode;
 use crate::protocol::analyze_plan_response::{self as answers, Result as Answer};
-use crate::remembered::{MEMORY_AND_DISK, Subject};
+use crate::session_cache::{MEMORY_AND_DISK, Subject};
 use firesteel_spark_tree::{Condition, DataType, Node, Relation};
 use prost::bytes::Bytes;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -21,7 +21,7 @@ pub fn analyze(planner: &Planner<'_>, question: Analyze) -> Result<Answer, Condi
             .map(Subject::DataFrame)
             .ok_or_else(|| invalid("a relation with a number is missing"))
     };
-    let remembered = || planner.session.remembered();
+    let cache = || planner.session.cache();
     Ok(match question {
         Analyze::Schema(of) => {
             let query = planner.resolve(&read(of.plan)?)?;
@@ -78,15 +78,15 @@ pub fn analyze(planner: &Planner<'_>, question: Analyze) -> Result<Answer, Condi
             Answer::SemanticHash(answers::SemanticHash { result })
         }
         Analyze::Persist(of) => {
-            remembered().persist(subject(&of.relation)?, of.storage_level.unwrap_or(MEMORY_AND_DISK));
+            cache().persist(subject(&of.relation)?, of.storage_level.unwrap_or(MEMORY_AND_DISK));
             Answer::Persist(answers::Persist {})
         }
         Analyze::Unpersist(of) => {
-            remembered().unpersist(&subject(&of.relation)?);
+            cache().unpersist(&subject(&of.relation)?);
             Answer::Unpersist(answers::Unpersist {})
         }
         Analyze::GetStorageLevel(of) => {
-            let storage_level = remembered()
+            let storage_level = cache()
                 .level(&subject(&of.relation)?)
                 .unwrap_or(wire::StorageLevel { replication: 1, ..Default::default() });
             Answer::GetStorageLevel(answers::GetStorageLevel { storage_level: Some(storage_level) })

@@ -1,7 +1,7 @@
 //! Commands of the protocol: `spark.sql`, views, writes, checkpoints.
 
 use crate::batches::Encoder;
-use crate::catalog::Kept;
+use crate::catalog::CachedRelation;
 use crate::convert::{self, Reader, plan_id};
 use crate::operation::Answering;
 use crate::planner::Planner;
@@ -11,8 +11,8 @@ use crate::protocol::relation::RelType;
 use crate::protocol::{
     self as wire, CachedRemoteRelation, CheckpointCommandResult, GetResourcesCommandResult,
 };
-use crate::remembered::{MEMORY_AND_DISK, Subject};
 use crate::session::Registered;
+use crate::session_cache::{MEMORY_AND_DISK, Subject};
 use crate::statements::Output;
 use firesteel_spark_tree::{Condition, DataType, Node, Relation, Statement};
 use prost::Message;
@@ -94,7 +94,9 @@ fn sql(
         // Wrong names are told now, and views mean what they do now.
         Statement::Query(query) if !matches!(query.node, Node::Catalog { .. }) => {
             let relation_id = uuid::Uuid::new_v4().to_string();
-            planner.session.keep(&relation_id, Kept::Query(Arc::new(planner.bind(query).map_err(located)?)));
+            planner
+                .session
+                .keep(&relation_id, CachedRelation::Query(Arc::new(planner.bind(query).map_err(located)?)));
             encoded(RelType::CachedRemoteRelation(CachedRemoteRelation { relation_id }), plan_id(&input))
         }
         statement => local(planner, planner.execute(statement).map_err(located)?, plan_id(&input))?,
@@ -130,10 +132,10 @@ fn checkpoint(
 ) -> Result<(), Condition> {
     let (relation_id, rows) = (uuid::Uuid::new_v4().to_string(), planner.resolve(relation)?.rows);
     let subject = Subject::Checkpoint(relation_id.clone());
-    planner.session.remembered().persist(subject.clone(), MEMORY_AND_DISK);
-    planner.session.keep(&relation_id, Kept::Rows(Arc::new(planner.cached(&subject, rows)?)));
+    planner.session.cache().persist(subject.clone(), MEMORY_AND_DISK);
+    planner.session.keep(&relation_id, CachedRelation::Rows(Arc::new(planner.cached(&subject, rows)?)));
     if eager {
-        planner.fill(Node::Kept(relation_id.clone()).into())?;
+        planner.fill(Node::CachedRelation(relation_id.clone()).into())?;
     }
     let relation = Some(CachedRemoteRelation { relation_id });
     answers.send(ResponseType::CheckpointCommandResult(CheckpointCommandResult { relation }))

@@ -1,11 +1,11 @@
 //! A client's session: settings, views, operations, what went wrong.
 
 use crate::artifacts::Artifacts;
-use crate::catalog::{Kept, Shared, Table};
+use crate::catalog::{ApplicationCatalog, CachedRelation, Table};
 use crate::engine::{Engine, EngineSession};
 use crate::faults;
 use crate::operation::{Identity, Operation};
-use crate::remembered::{Remembered, Subject};
+use crate::session_cache::{SessionCache, Subject};
 use crate::settings::Settings;
 use datafusion::error::DataFusionError;
 use firesteel_spark_tree::{Condition, PythonFunction};
@@ -25,11 +25,11 @@ pub struct Session {
     /// Changes when a session of the same name begins anew, and tells the client so.
     pub server_id: String,
     pub user: String,
-    pub shared: Arc<Shared>,
+    pub shared: Arc<ApplicationCatalog>,
     pub artifacts: Artifacts,
     engine: OnceCell<Arc<dyn EngineSession>>,
     state: Mutex<State>,
-    remembered: Mutex<Remembered>,
+    cache: Mutex<SessionCache>,
 }
 
 /// What a session has in Python. Each kind has names of its own.
@@ -49,7 +49,7 @@ struct State {
     database: Option<String>,
     operations: BTreeMap<String, Arc<Operation>>,
     /// Checkpoints and the queries of `spark.sql`, by their ids.
-    kept: BTreeMap<String, Kept>,
+    kept: BTreeMap<String, CachedRelation>,
     /// By their names in lower case.
     python: BTreeMap<(Registered, String), Arc<PythonFunction>>,
     faults: VecDeque<(String, Condition)>,
@@ -57,7 +57,12 @@ struct State {
 }
 
 impl Session {
-    pub fn new(id: &str, user: &str, shared: Arc<Shared>, initial: &BTreeMap<String, String>) -> Self {
+    pub fn new(
+        id: &str,
+        user: &str,
+        shared: Arc<ApplicationCatalog>,
+        initial: &BTreeMap<String, String>,
+    ) -> Self {
         Self {
             id: id.to_owned(),
             server_id: uuid::Uuid::new_v4().to_string(),
@@ -65,7 +70,7 @@ impl Session {
             shared,
             artifacts: Artifacts::default(),
             engine: OnceCell::new(),
-            remembered: Mutex::default(),
+            cache: Mutex::default(),
             state: Mutex::new(State { settings: Settings::new(initial), ..State::default() }),
         }
     }
@@ -122,13 +127,13 @@ impl Session {
         }
         let replaced = state.views.insert(key, Arc::new(view));
         drop(state);
-        replaced.inspect(|view| self.remembered().unpersist(&view.subject()));
+        replaced.inspect(|view| self.cache().unpersist(&view.subject()));
         true
     }
 
     pub fn drop_view(&self, name: &str) -> bool {
         let dropped = self.state().views.remove(&name.to_lowercase());
-        dropped.inspect(|view| self.remembered().unpersist(&view.subject())).is_some()
+        dropped.inspect(|view| self.cache().unpersist(&view.subject())).is_some()
     }
 
     pub fn register(&self, kind: Registered, function: Arc<PythonFunction>) {
@@ -165,21 +170,21 @@ impl Session {
         self.state().database = Some(name.to_lowercase());
     }
 
-    pub fn keep(&self, id: &str, relation: Kept) {
+    pub fn keep(&self, id: &str, relation: CachedRelation) {
         self.state().kept.insert(id.to_owned(), relation);
     }
 
-    pub fn kept(&self, id: &str) -> Option<Kept> {
+    pub fn kept(&self, id: &str) -> Option<CachedRelation> {
         self.state().kept.get(id).cloned()
     }
 
     pub fn forget(&self, id: &str) {
         self.state().kept.remove(id);
-        self.remembered().unpersist(&Subject::Checkpoint(id.to_owned()));
+        self.cache().unpersist(&Subject::Checkpoint(id.to_owned()));
     }
 
-    pub fn remembered(&self) -> MutexGuard<'_, Remembered> {
-        self.remembered.lock().unwrap_or_else(PoisonError::into_inner)
+    pub fn cache(&self) -> MutexGuard<'_, SessionCache> {
+        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// An operation never runs twice: its id is taken as long as it is known.
@@ -266,7 +271,7 @@ impl Session {
     }
 }
 
-impl crate::convert::Kept for Session {
+impl crate::convert::SessionInputs for Session {
     fn substituted(&self, text: &str) -> String {
         self.settings(|settings| firesteel_spark_sql::substituted(text, settings.all()))
     }

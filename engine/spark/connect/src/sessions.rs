@@ -1,6 +1,6 @@
 //! All sessions of a server: who is known, who is gone.
 
-use crate::catalog::Shared;
+use crate::catalog::ApplicationCatalog;
 use crate::operation::{Operation, State};
 use crate::session::{Session, invalid_handle};
 use firesteel_spark_tree::Condition;
@@ -14,7 +14,7 @@ const ROUND: Duration = Duration::from_secs(30);
 
 pub struct Sessions {
     known: Mutex<Known>,
-    shared: Arc<Shared>,
+    shared: Arc<ApplicationCatalog>,
     /// What each session begins with: the settings that the application was submitted with.
     initial: BTreeMap<String, String>,
     clone_id: Option<fn(u128, u128) -> u128>,

@@ -154,7 +154,7 @@ impl Planner<'_> {
         let name = new.name.last().cloned().unwrap_or_default();
         if new.temporary_view {
             let path = new.location.or_else(|| new.options.get("path").cloned());
-            let files = Node::Files {
+            let files = Node::Read {
                 format: new.format,
                 schema: new.schema,
                 options: new.options,

@@ -133,7 +133,7 @@ impl Planner<'_> {
             };
             self.with_files(async |files| files.describe(&table).await)?;
         }
-        self.session.remembered().unpersist(&table.subject());
+        self.session.cache().unpersist(&table.subject());
         self.session.shared.add(table, true).map(drop)
     }
 
@@ -146,7 +146,7 @@ impl Planner<'_> {
             self.with_files(async |files| files.forget(database, &table.name).await)?;
         }
         self.session.shared.remove(database, &table.name);
-        self.session.remembered().unpersist(&table.subject());
+        self.session.cache().unpersist(&table.subject());
         Ok(())
     }
 
@@ -193,7 +193,7 @@ impl Planner<'_> {
 
     /// Forgets what is known of the files below a path.
     pub fn changed(&self, path: &str) -> Result<(), Condition> {
-        self.session.remembered().changed(&firesteel_spark_files::address_of(&self.absolute(path))?);
+        self.session.cache().changed(&firesteel_spark_files::address_of(&self.absolute(path))?);
         Ok(())
     }
 }

@@ -1,6 +1,6 @@
 //! The tree becomes a plan: names are looked up, types settled, columns called as Spark calls them.
 
-mod catalog;
+mod context;
 mod depth;
 mod expression;
 mod faults;
@@ -13,7 +13,7 @@ mod scope;
 mod show;
 mod size;
 
-pub use catalog::{Catalog, Source, in_memory};
+pub use context::{ResolverContext, Source, in_memory};
 pub use finish::Finish;
 pub use resolve::{Observed, Resolved, resolve};
 pub use rows::Rows;

@@ -3,7 +3,7 @@
 use crate::faults::Result;
 use crate::scope::{Frame, Scope};
 use crate::show::Drawing;
-use crate::{Catalog, Finish, Rows};
+use crate::{Finish, ResolverContext, Rows};
 use datafusion::logical_expr::LogicalPlan;
 use firesteel_operators::Arrangement;
 use firesteel_spark_functions::Session;
@@ -49,7 +49,7 @@ impl Resolved {
     /// The plan for a writer of files: behind the fields stand the columns that the arrangement names.
     pub fn arranged(
         &self,
-        catalog: &dyn Catalog,
+        catalog: &dyn ResolverContext,
         session: &Session,
     ) -> std::result::Result<(LogicalPlan, Arrangement), Condition> {
         Ok(Resolver::new(catalog, session).arranged(self.rows.clone())?)
@@ -59,7 +59,7 @@ impl Resolved {
 /// Looks up every name in a query. Needs stack in proportion to the query's depth.
 pub fn resolve(
     relation: &Relation,
-    catalog: &dyn Catalog,
+    catalog: &dyn ResolverContext,
     session: &Session,
 ) -> std::result::Result<Resolved, Condition> {
     let mut resolver = Resolver::new(catalog, session);
@@ -77,7 +77,7 @@ pub fn resolve(
 }
 
 pub(crate) struct Resolver<'a> {
-    pub catalog: &'a dyn Catalog,
+    pub catalog: &'a dyn ResolverContext,
     pub session: &'a Session,
     /// The names of `WITH`, the innermost last.
     pub common: Vec<(String, Rows)>,
@@ -87,7 +87,7 @@ pub(crate) struct Resolver<'a> {
 }
 
 impl<'a> Resolver<'a> {
-    fn new(catalog: &'a dyn Catalog, session: &'a Session) -> Self {
+    fn new(catalog: &'a dyn ResolverContext, session: &'a Session) -> Self {
         Self { catalog, session, common: Vec::new(), outer: Vec::new(), observed: Vec::new() }
     }
 

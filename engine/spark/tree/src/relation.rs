@@ -31,7 +31,7 @@ pub enum Node {
         name: Vec<String>,
         options: Options,
     },
-    Files {
+    Read {
         format: Option<String>,
         schema: Option<DataType>,
         options: Options,
@@ -43,7 +43,7 @@ pub enum Node {
         schema: Option<DataType>,
     },
     /// A checkpoint, by its id.
-    Kept(String),
+    CachedRelation(String),
     /// `VALUES (…), (…)`.
     Values(Vec<Vec<Expression>>),
     /// `SELECT 1`: one row without columns.

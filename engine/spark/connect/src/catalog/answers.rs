@@ -158,19 +158,19 @@ pub fn answer(planner: &Planner<'_>, question: &str, arguments: &Arguments) -> R
         },
         "is_cached" => {
             let subject = table(planner, &name(arguments)?)?.subject();
-            yes_or_no(session.remembered().level(&subject).is_some())
+            yes_or_no(session.cache().level(&subject).is_some())
         }
         "cache_table" | "uncache_table" | "refresh_table" | "recover_partitions" | "analyze_table" => {
             let subject = table(planner, &name(arguments)?)?.subject();
             match question {
-                "cache_table" => session.remembered().persist(subject, crate::remembered::MEMORY_AND_DISK),
-                "uncache_table" => session.remembered().unpersist(&subject),
-                _ => session.remembered().refresh(&subject),
+                "cache_table" => session.cache().persist(subject, crate::session_cache::MEMORY_AND_DISK),
+                "uncache_table" => session.cache().unpersist(&subject),
+                _ => session.cache().refresh(&subject),
             }
             one()
         }
         "clear_cache" => {
-            session.remembered().clear_cache();
+            session.cache().clear_cache();
             one()
         }
         "refresh_by_path" => planner.changed(wanted("path")?).map(|()| one())?,

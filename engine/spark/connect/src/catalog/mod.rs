@@ -7,10 +7,10 @@ mod names;
 mod rows;
 
 pub use answers::{answer, drop_table};
-pub use names::{Kept, Names, View, find};
+pub use names::{CachedRelation, Names, View, find};
 pub use rows::Answer;
 
-use crate::remembered::Subject;
+use crate::session_cache::Subject;
 use firesteel_spark_tree::{Condition, Field, Options};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -46,7 +46,7 @@ pub enum Rows {
 
 /// What the sessions of an application have in common.
 #[derive(Debug, Default)]
-pub struct Shared {
+pub struct ApplicationCatalog {
     named: Mutex<Named>,
     /// Whether the tables of earlier applications have been looked for.
     pub has_warehouse: Mutex<bool>,
@@ -71,7 +71,7 @@ impl Default for Named {
     }
 }
 
-impl Shared {
+impl ApplicationCatalog {
     fn named(&self) -> MutexGuard<'_, Named> {
         self.named.lock().unwrap_or_else(PoisonError::into_inner)
     }

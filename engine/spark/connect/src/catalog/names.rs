@@ -4,13 +4,13 @@ use super::{CATALOG, GLOBAL, Rows, Table};
 use crate::batches;
 use crate::faults::of_engine;
 use crate::planner::Planner;
-use crate::remembered::Subject;
 use crate::session::Registered;
+use crate::session_cache::Subject;
 use arrow::array::RecordBatch;
 use arrow::datatypes::{Field as ArrowField, Schema};
 use datafusion::logical_expr::LogicalPlan;
 use firesteel_spark_functions::{arrow_type, spark_type};
-use firesteel_spark_plans::{self as plans, Catalog, Resolved, Source, in_memory};
+use firesteel_spark_plans::{self as plans, Resolved, ResolverContext, Source, in_memory};
 use firesteel_spark_python::Environment;
 use firesteel_spark_tree::{Condition, DataType, Expression, Field, Node, Options, PythonFunction, Relation};
 use std::cell::RefCell;
@@ -44,7 +44,7 @@ impl View {
 
 /// What a client holds by an id.
 #[derive(Clone)]
-pub enum Kept {
+pub enum CachedRelation {
     Query(Arc<View>),
     Rows(Arc<plans::Rows>),
 }
@@ -66,30 +66,30 @@ pub struct Names<'a> {
     nesting: usize,
 }
 
-impl Catalog for Names<'_> {
+impl ResolverContext for Names<'_> {
     fn source(&self, relation: &Relation) -> Result<Source, Condition> {
         let planner = self.planner;
         let rows = match &relation.node {
             Node::Table { name, options } => return self.table(name, options),
-            Node::Files { format: Some(format), schema, options, paths }
+            Node::Read { format: Some(format), schema, options, paths }
                 if let Some(source) = planner.session.registered(Registered::Source, format) =>
             {
                 self.resolve(&planner.read_from_python(&source, schema.as_ref(), options, paths)?)?.rows
             }
-            Node::Files { format, schema, options, paths } => {
-                if let Some(rows) = planner.session.remembered().read(relation) {
+            Node::Read { format, schema, options, paths } => {
+                if let Some(rows) = planner.session.cache().read(relation) {
                     return Ok(Source { rows, name: Vec::new() });
                 }
                 let scan = planner.read(format.as_deref(), schema.as_ref(), options, paths)?;
                 let files = firesteel_spark_files::files_of(&scan.plan).map_err(|error| of_engine(&error))?;
                 let rows = plans::Rows::of(scan.with_files, &scan.schema)?;
-                planner.session.remembered().has_read(relation.clone(), rows.clone(), files);
+                planner.session.cache().has_read(relation.clone(), rows.clone(), files);
                 rows
             }
             Node::Local { data, schema } => local(data.as_deref(), schema.as_ref())?,
-            Node::Kept(id) => match planner.session.kept(id).ok_or_else(|| gone(id))? {
-                Kept::Query(view) => self.view(&view, self.nesting)?,
-                Kept::Rows(rows) => plans::Rows::clone(&rows),
+            Node::CachedRelation(id) => match planner.session.kept(id).ok_or_else(|| gone(id))? {
+                CachedRelation::Query(view) => self.view(&view, self.nesting)?,
+                CachedRelation::Rows(rows) => plans::Rows::clone(&rows),
             },
             Node::Catalog { question, arguments } => {
                 let answer = super::answer(planner, question, arguments)?;

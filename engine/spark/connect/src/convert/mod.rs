@@ -25,7 +25,7 @@ use prost::bytes::Bytes;
 const DEPTH_MAX: usize = 4_000;
 
 /// What a query may name that came before it.
-pub trait Kept {
+pub trait SessionInputs {
     /// The bytes of an artifact, by their hash.
     fn artifact(&self, hash: &str) -> Option<Vec<u8>>;
 
@@ -35,7 +35,7 @@ pub trait Kept {
 
 /// Reads one plan.
 pub struct Reader<'a> {
-    kept: &'a dyn Kept,
+    session: &'a dyn SessionInputs,
     depth: usize,
     /// Relations that are named by their number: subqueries.
     references: Vec<(i64, Bytes)>,
@@ -53,8 +53,8 @@ pub enum Plan {
 }
 
 impl<'a> Reader<'a> {
-    pub fn new(kept: &'a dyn Kept) -> Self {
-        Self { kept, depth: 0, references: Vec::new(), call_site: None, last_sql: String::new() }
+    pub fn new(session: &'a dyn SessionInputs) -> Self {
+        Self { session, depth: 0, references: Vec::new(), call_site: None, last_sql: String::new() }
     }
 
     pub fn plan(&mut self, plan: Option<wire::Plan>) -> Result<Plan, Condition> {
@@ -160,6 +160,6 @@ fn sql(reader: &mut Reader<'_>, text: &wire::Sql) -> Result<Statement, Condition
     }
     arguments.positional = text.pos_args.iter().map(constant).collect::<Result<_, _>>()?;
     arguments.positional.extend(reader.expressions(&text.pos_arguments)?);
-    reader.last_sql = reader.kept.substituted(&text.query);
+    reader.last_sql = reader.session.substituted(&text.query);
     firesteel_spark_sql::parse_statement_with(&reader.last_sql, &arguments)
 }

@@ -25,7 +25,7 @@ impl Reader<'_> {
             // These are what they hold, and keep its number where they have none.
             RelType::WithRelations(with) => return self.with_relations(with),
             RelType::Sql(sql) => return self.sql(&sql),
-            RelType::CachedRemoteRelation(kept) => Node::Kept(kept.relation_id),
+            RelType::CachedRemoteRelation(kept) => Node::CachedRelation(kept.relation_id),
             RelType::Project(project) => match project.input.is_empty() {
                 true => Node::Project {
                     input: Box::new(Node::OneRow.into()),

@@ -152,7 +152,7 @@ impl Reader<'_> {
     }
 
     fn artifact(&self, hash: &str) -> Result<Vec<u8>, Condition> {
-        self.kept.artifact(hash).ok_or_else(|| {
+        self.session.artifact(hash).ok_or_else(|| {
             let message = format!("the rows {hash} have not been sent, or are gone");
             Condition::new("CONNECT_INVALID_PLAN.NOT_FOUND_CACHED_LOCAL_RELATION", "56K00", message)
                 .with("hash", hash)
@@ -173,7 +173,7 @@ fn source(read: wire::Read) -> Result<Node, Condition> {
             let format = source.format.unwrap_or_default();
             return Err(Condition::unsupported(format!("reading {format} with predicates")));
         }
-        ReadType::DataSource(source) => Node::Files {
+        ReadType::DataSource(source) => Node::Read {
             format: source.format.filter(|format| !format.is_empty()),
             schema: source.schema.as_deref().filter(|text| !text.is_empty()).map(schema).transpose()?,
             options: options(&source.options),

@@ -1,6 +1,6 @@
 //! Relations without an input: tables, constants, ranges, names of `WITH`.
 
-use crate::catalog::in_memory;
+use crate::context::in_memory;
 use crate::expression::{Names, Value, long};
 use crate::faults::{Fault, Result, illegal};
 use crate::resolve::Resolver;

@@ -40,13 +40,13 @@ struct Cached {
 }
 
 #[derive(Default)]
-pub struct Remembered {
+pub struct SessionCache {
     /// A client sends its `spark.read` again with each action, and `inferSchema` reads all rows.
     reads: VecDeque<(Relation, Rows, Vec<String>)>,
     cached: BTreeMap<Subject, Cached>,
 }
 
-impl Remembered {
+impl SessionCache {
     pub fn read(&self, relation: &Relation) -> Option<Rows> {
         self.reads.iter().find(|(known, ..)| known == relation).map(|(_, rows, _)| rows.clone())
     }
@@ -127,7 +127,7 @@ impl Subject {
 impl Planner<'_> {
     /// The same rows, from the cache if the subject has one.
     pub fn cached(&self, subject: &Subject, rows: Rows) -> Result<Rows, Condition> {
-        let mut remembered = self.session.remembered();
+        let mut remembered = self.session.cache();
         let Some(cached) = remembered.cached.get(subject) else { return Ok(rows) };
         let known = cached.rows.as_ref().map(|(cache, _)| cache.table());
         let mut keep = |plan: LogicalPlan| {

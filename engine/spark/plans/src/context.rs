@@ -9,8 +9,8 @@ use firesteel_spark_tree::{Condition, Expression, Field, PythonFunction, Relatio
 use std::sync::Arc;
 
 /// The session's side of a resolver. Its calls may block: a query is resolved on a thread of its own.
-pub trait Catalog {
-    /// What `Table`, `Files`, `Local`, `Kept` or `Catalog` stands for.
+pub trait ResolverContext {
+    /// What `Table`, `Read`, `Local`, `CachedRelation` or `Catalog` stands for.
     fn source(&self, relation: &Relation) -> Result<Source, Condition>;
 
     /// Runs a plan whose rows decide what columns the query around it has: the values of a `PIVOT` without any.
