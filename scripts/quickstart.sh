@@ -66,6 +66,7 @@ ensure_built submit
 step "sample data: TPC-H at scale $scale"
 data=$here/data/scale-$scale
 make_private_dir "$here"
+make_private_dir "$here/warehouse"
 "$bin_dir/firesteel-engine" sample-data --scale "$scale" "$data" >/dev/null
 du -sh "$data" | sed 's/\t/  /'
 
@@ -74,7 +75,7 @@ if live_pid master >/dev/null; then
     echo "the master is running already"
 else
     "$scripts/start-master.sh" --host 127.0.0.1 --port "$(port_or_any 7077)" --webui-port "$(port_or_any 8080)" \
-        --data-dir "$here/master" | sed -n '1,3p'
+        --data-dir "$here/master" --warehouse "$here/warehouse" | sed -n '1,3p'
 fi
 url=$(ready_field master master)
 cores=$(($(nproc) / 2))

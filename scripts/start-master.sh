@@ -2,7 +2,8 @@
 # Starts a Firesteel master on this machine, waits until it answers, and prints its URL.
 #
 # usage: scripts/start-master.sh [--name NAME] [--host HOST] [--port PORT] [--webui-port PORT] [--raft-port PORT]
-#                                [--connect-port PORT] [--data-dir DIR] [--join HOST:RAFT_PORT,...] [--bootstrap-expect N] ...
+#                                [--connect-port PORT] [--data-dir DIR] [--warehouse DIR|URL] [--join HOST:RAFT_PORT,...]
+#                                [--bootstrap-expect N] ...
 #
 # Without more it is a cluster's only master. Three masters survive the loss of one; on each of three machines:
 #   scripts/start-master.sh --host H1 --join H1,H2,H3 --bootstrap-expect 3        (and --host H2 and H3)

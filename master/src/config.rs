@@ -2,11 +2,13 @@
 
 use crate::security_files::Tool;
 use clap::Parser;
+use firesteel_common::warehouse::is_location;
 use firesteel_common::{DEFAULT_MASTER_PORT, InvalidProperty, MasterUrl, properties};
-use firesteel_master_core::{Command, HistoryBounds, MAX_FINISHED_APPLICATIONS};
+use firesteel_master_core::{Command, HistoryBounds, MAX_FINISHED_APPLICATIONS, NO_WAREHOUSE};
 use firesteel_master_node::cluster::Timing;
 use firesteel_master_node::formation::{DEFAULT_RAFT_PORT, Plan};
 use firesteel_master_node::sessions;
+use firesteel_master_node::warehouse::WarehouseFlags;
 use firesteel_proto::channel;
 use firesteel_telemetry::log::Format;
 use firesteel_telemetry::traces::Endpoint;
@@ -67,6 +69,13 @@ pub struct Flags {
     /// Where the master keeps its state [default: ~/.local/state/firesteel/master] [env: FIRESTEEL_MASTER_DATA_DIR]
     #[arg(long, value_name = "DIR")]
     pub data_dir: Option<String>,
+    /// The warehouse with the tables and views that all applications share: a directory that all machines see, or an object store's
+    /// URL. The cluster remembers it; it changes when all masters that have this flag agree; none removes it [env: FIRESTEEL_MASTER_WAREHOUSE]
+    #[arg(long, value_name = "DIR|URL")]
+    pub warehouse: Option<String>,
+    /// As --warehouse, but only for a cluster that has never been given one
+    #[arg(long, value_name = "DIR|URL")]
+    pub default_warehouse: Option<String>,
     /// A file of `firesteel.master.NAME value` lines, NAME being a flag's name
     #[arg(long, value_name = "FILE")]
     pub properties_file: Option<PathBuf>,
@@ -131,6 +140,7 @@ pub struct Config {
     /// For Spark Connect, in the order in which they are tried; 0 = any free port. Empty: it is not served.
     pub connect_ports: Vec<u16>,
     pub data_dir: PathBuf,
+    pub warehouse_flags: WarehouseFlags,
     pub timing: Timing,
     /// What stays of ended applications, as long as this master leads.
     pub history: HistoryBounds,
@@ -158,6 +168,7 @@ impl Config {
             ("bootstrap-expect", self.plan.expect.to_string()),
             ("non-voter", self.plan.non_voter.to_string()),
             ("data-dir", self.data_dir.display().to_string()),
+            ("warehouse", self.warehouse_flags.warehouse.clone().unwrap_or_default()),
             ("worker-timeout-ms", self.timing.worker_timeout.as_millis().to_string()),
             ("heartbeat-ms", self.timing.heartbeat.as_millis().to_string()),
             ("driver-timeout-ms", self.timing.driver_timeout.as_millis().to_string()),
@@ -179,6 +190,12 @@ pub enum ConfigError {
     File { path: PathBuf, source: std::io::Error },
     #[error("{}:{}: {error}", path.display(), error.line)]
     Line { path: PathBuf, error: InvalidProperty },
+    /// Without the value, which may hold a key.
+    #[error(
+        "{origin}: expected a directory, an object store's URL (s3://, gs://, abfss://) without a login or a query, or none\n\
+         hint: every user sees this URL; applications bring their own keys, as firesteel.store.* settings"
+    )]
+    Warehouse { origin: String },
     #[error("--queues-file {0}")]
     Queues(String),
     #[error("{}: {PREFIX}{name} is not known; known are {}", path.display(), PROPERTIES.join(", "))]
@@ -210,6 +227,8 @@ const PROPERTIES: &[&str] = &[
     "webui-port",
     "connect-port",
     "data-dir",
+    "warehouse",
+    "default-warehouse",
     "worker-timeout-ms",
     "driver-timeout-ms",
     "heartbeat-ms",
@@ -418,6 +437,12 @@ pub fn resolve(flags: Flags, environment: impl Fn(&str) -> Option<String>) -> Re
         // Nobody has asked for it, so another program on it does not keep the master from starting.
         None => vec![sessions::DEFAULT_PORT, 0],
     };
+    let warehouse_flags = WarehouseFlags {
+        warehouse: pick("warehouse", flags.warehouse, &["FIRESTEEL_MASTER_WAREHOUSE"])
+            .map(warehouse)
+            .transpose()?,
+        default: pick("default-warehouse", flags.default_warehouse, &[]).map(warehouse).transpose()?,
+    };
     let queues = pick("queues-file", flags.queues_file, &["FIRESTEEL_MASTER_QUEUES_FILE"]);
     Ok(Config {
         queues: queues.map(|file| read_queues(&file.value)).transpose()?.unwrap_or_default(),
@@ -429,6 +454,7 @@ pub fn resolve(flags: Flags, environment: impl Fn(&str) -> Option<String>) -> Re
         webui_port: port("webui-port", flags.webui_port, "FIRESTEEL_MASTER_WEBUI_PORT", DEFAULT_WEBUI_PORT)?,
         host,
         data_dir,
+        warehouse_flags,
         timing,
         history,
         security_dir,
@@ -437,6 +463,20 @@ pub fn resolve(flags: Flags, environment: impl Fn(&str) -> Option<String>) -> Re
         log_format,
         otlp_endpoint,
     })
+}
+
+/// A relative directory starts from the master's working directory. Spellings are unified, because masters compare theirs.
+fn warehouse(Setting { value, origin }: Setting) -> Result<String, ConfigError> {
+    let location = match value.as_str() {
+        NO_WAREHOUSE => return Ok(value),
+        url if url.contains("://") => Some(url.trim_end_matches('/').to_owned()),
+        // `s3:/bucket` is a mistake, and no directory.
+        text if text.split('/').next().is_some_and(|first| first.ends_with(':')) => None,
+        path => std::path::absolute(path)
+            .ok()
+            .and_then(|path| path.components().collect::<PathBuf>().into_os_string().into_string().ok()),
+    };
+    location.filter(|location| is_location(location)).ok_or(ConfigError::Warehouse { origin })
 }
 
 /// Refuses a host that only this machine reaches if any of the `others` (`HOST:PORT`) is on another one: it would tell them to look

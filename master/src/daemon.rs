@@ -189,6 +189,7 @@ impl Daemon {
             addresses,
             artifacts,
             timing: config.timing,
+            warehouse_flags: config.warehouse_flags.clone(),
             master_url: master_url.clone(),
             ui_url: ui_url.clone(),
             security: security.clone(),

@@ -17,7 +17,11 @@ const HEARTBEAT_MS: std::ops::RangeInclusive<u64> = 50..=60_000;
 pub fn assignment(wire: v1::Assignment) -> Result<Assignment, InvalidMessage> {
     Ok(Assignment {
         epoch: Epoch(wire.epoch),
-        processes: wire.processes.into_iter().map(launch).collect::<Result<_, _>>()?,
+        processes: wire
+            .processes
+            .into_iter()
+            .map(|process| launch(process, &wire.warehouse))
+            .collect::<Result<_, _>>()?,
         heartbeat: Duration::from_millis(
             u64::from(wire.heartbeat_ms).clamp(*HEARTBEAT_MS.start(), *HEARTBEAT_MS.end()),
         ),
@@ -31,8 +35,11 @@ fn tenant(wire: v1::ShuffleTenant) -> Result<(ApplicationId, Secret), InvalidMes
     Ok((convert::application_id(&wire.application_id)?, Secret::new(wire.token)))
 }
 
-fn launch(wire: v1::Launch) -> Result<Launch, InvalidMessage> {
+fn launch(mut wire: v1::Launch, warehouse: &str) -> Result<Launch, InvalidMessage> {
     let id = convert::process_id(wire.process)?;
+    if matches!(id, ProcessId::Driver { .. }) {
+        firesteel_common::warehouse::add_to_conf(&mut wire.conf, warehouse);
+    }
     let spec = match id {
         // One that this build does not understand cannot be launched; the others can.
         ProcessId::Driver { .. } => convert::application_spec(wire.spec)
@@ -141,7 +148,16 @@ mod tests {
             draining: false,
             leave: false,
             ui_url: String::new(),
+            warehouse: "/tables".into(),
         }
+    }
+
+    #[test]
+    fn only_drivers_get_the_warehouse() {
+        let got = |name| {
+            assignment(wire(name)).unwrap().processes[0].conf.get("firesteel.cluster.warehouse").cloned()
+        };
+        assert_eq!((got("driver-0"), got("executor-1")), (Some("/tables".to_owned()), None));
     }
 
     #[test]

@@ -203,6 +203,13 @@ table! {
             },
             Engine, "firesteel.submit.workingDirectory", "where submit is called",
             "directory that relative paths in the script start from";
+        CLUSTER_WAREHOUSE: String = Type {
+                words: "an absolute path, or an object store's URL without a login",
+                example: "s3://bucket/warehouse",
+                read: |text| crate::warehouse::is_location(text).then(|| text.to_owned()),
+            },
+            Engine, "firesteel.cluster.warehouse", "the masters' --warehouse",
+            "the warehouse with the cluster's tables and views; spark.sql.warehouse.dir overrides it";
         DIALECT: Dialect = Type {
                 words: "firesteel or spark",
                 example: "spark",

@@ -238,6 +238,11 @@ pub enum Command {
         id: u64,
         non_voter: bool,
     },
+    /// A master runs with this `--warehouse`, or without one. Of level [`crate::WAREHOUSE_LEVEL`].
+    NameWarehouse {
+        member: u64,
+        location: Option<String>,
+    },
     /// A master is no member any more, and will not be again under this id.
     RemoveMember {
         id: u64,

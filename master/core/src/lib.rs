@@ -55,6 +55,7 @@ mod scheduler;
 mod standing;
 mod state;
 mod usage;
+mod warehouse;
 
 pub use apply::{
     MAX_ACTIVE_APPLICATIONS, MAX_ENDED_DRIVERS, MAX_ENDED_EXECUTORS, MAX_EXECUTOR_FAILURES,
@@ -75,6 +76,8 @@ pub use scheduler::{
 pub use standing::{Standing, StandingRefusal};
 pub use state::{
     Application, BASE_LEVEL, ClusterState, ELASTIC_LEVEL, FEATURE_LEVEL, FindError, Hold, LaunchFailure,
-    Member, PYSPARK_LEVEL, QUEUES_LEVEL, Record, SESSIONS_LEVEL, TIME_LIMIT_LEVEL, TimeLimit, Worker,
+    Member, PYSPARK_LEVEL, QUEUES_LEVEL, Record, SESSIONS_LEVEL, TIME_LIMIT_LEVEL, TimeLimit,
+    WAREHOUSE_LEVEL, Worker,
 };
 pub use usage::{ALL_DAYS, Days, Spent, Traffic, UsageBy, UsageRow, spent, usage};
+pub use warehouse::{NO_WAREHOUSE, Warehouse};

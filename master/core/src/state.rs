@@ -5,6 +5,7 @@ use crate::process::{Executors, Process};
 use crate::scheduler::{ExecutorRange, first_line};
 use crate::standing::Standing;
 use crate::usage::{Bill, Spent, Traffic};
+use crate::warehouse::Warehouse;
 use firesteel_common::placement::{Addresses, Equipment};
 use firesteel_common::queues::{DEFAULT_QUEUE, QueueSpec};
 use firesteel_common::{
@@ -20,7 +21,7 @@ use std::sync::Arc;
 /// During a rolling upgrade masters of two builds run side by side, and each must be able to apply whatever is committed.
 /// So a command of a newer level may only be proposed once [`ClusterState::feature_level`] says so, and the state says so
 /// once every member's build knows that level ([`crate::feature_level_to_set`]).
-pub const FEATURE_LEVEL: u32 = 9;
+pub const FEATURE_LEVEL: u32 = 10;
 /// What 0.1.0 knows, the oldest build whose data are read and which may run beside this one. A cluster is below it only until its first
 /// masters have said what they know; what a log has from that moment must come out the same again.
 pub const BASE_LEVEL: u32 = 4;
@@ -35,6 +36,8 @@ pub const TIME_LIMIT_LEVEL: u32 = 7;
 pub const QUEUES_LEVEL: u32 = 8;
 /// From this level on there are notebooks' sessions and PySpark's shell.
 pub const SESSIONS_LEVEL: u32 = 9;
+/// From this level on the cluster may have a warehouse.
+pub const WAREHOUSE_LEVEL: u32 = 10;
 
 /// The replicated state. Cloning copies pointers; it serialises the same on every master.
 ///
@@ -71,6 +74,8 @@ pub struct ClusterState {
     pub(crate) bill: Bill,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) prices: Option<Prices>,
+    #[serde(default, skip_serializing_if = "Warehouse::is_unset")]
+    pub(crate) warehouse: Warehouse,
 }
 
 const fn first_feature_level() -> u32 {
@@ -95,6 +100,7 @@ impl Default for ClusterState {
             standing: BTreeMap::new(),
             bill: Bill::default(),
             prices: None,
+            warehouse: Warehouse::default(),
         }
     }
 }
@@ -470,6 +476,10 @@ impl ClusterState {
     /// Commands up to this level may be proposed; see [`FEATURE_LEVEL`].
     pub fn feature_level(&self) -> u32 {
         self.feature_level
+    }
+
+    pub fn warehouse(&self) -> &Warehouse {
+        &self.warehouse
     }
 
     pub fn process(&self, id: &ProcessId) -> Option<&Arc<Process>> {

@@ -98,6 +98,9 @@ async fn submit_unseen(
     if crate::queues::are_awaited(cluster, &cluster.state()) {
         return Err(Status::unavailable("the queues of --queues-file have yet to be made"));
     }
+    if crate::warehouse::is_awaited(cluster, &cluster.state()) {
+        return Err(Status::unavailable("the warehouse of --warehouse has yet to be recorded"));
+    }
     // A master of an older build would store the application without it. Such a cluster has no queues.
     if level::known_to_all(&cluster.state(), cluster.member_id()) < QUEUES_LEVEL {
         spec.queue.clear();

@@ -8,6 +8,7 @@ use crate::dispatch::Dispatch;
 use crate::history::History;
 use crate::peers::addresses::AddressBook;
 use crate::soft::Soft;
+use crate::warehouse::WarehouseFlags;
 use crate::worker_channels::WorkerChannels;
 use firesteel_common::{ApplicationId, MasterUrl, with_hint};
 use firesteel_master_core::{
@@ -89,6 +90,7 @@ pub struct Parts {
     pub addresses: AddressBook,
     pub artifacts: Artifacts,
     pub timing: Timing,
+    pub warehouse_flags: WarehouseFlags,
     pub master_url: MasterUrl,
     /// The web page's base without a slash at its end: `http://HOST:PORT`.
     pub ui_url: String,
@@ -245,6 +247,10 @@ impl Cluster {
 
     pub fn set_recovering(&self, recovering: bool) {
         self.inner.recovering.store(recovering, Ordering::Relaxed);
+    }
+
+    pub fn warehouse_flags(&self) -> &WarehouseFlags {
+        &self.inner.parts.warehouse_flags
     }
 
     /// Whether this master has a file of queues that it has neither proposed nor passed over.

@@ -396,6 +396,8 @@ pub async fn join(
         non_voter: plan.non_voter,
         version: env!("CARGO_PKG_VERSION").to_owned(),
         feature_level: FEATURE_LEVEL,
+        // Announced once it is a member.
+        warehouse: None,
     };
     let asking = async {
         let channel =

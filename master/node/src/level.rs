@@ -25,11 +25,12 @@ pub fn refusal(state: &ClusterState, me: u64, why: &Rejection) -> Status {
     }
 }
 
-/// Waits until the level is what all masters know, and the first queues are made, which come with it.
+/// Waits until the level is what all masters know, and the first queues and the warehouse, which come with it, are there.
 pub(crate) async fn settle(cluster: &Cluster) {
     let is_settled = |state: &ClusterState| {
         state.feature_level() >= known_to_all(state, cluster.member_id())
             && !crate::queues::are_awaited(cluster, state)
+            && !crate::warehouse::is_awaited(cluster, state)
     };
     let _ = tokio::time::timeout(PATIENCE, cluster.published().wait_for(|now| is_settled(&now.state))).await;
 }

@@ -33,4 +33,5 @@ pub mod standing;
 pub mod status;
 pub mod tidying;
 pub mod traces;
+pub mod warehouse;
 pub mod worker_channels;

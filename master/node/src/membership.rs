@@ -5,8 +5,12 @@ use crate::consensus::{MembersView, MembershipStep, ProposeError, Published};
 use crate::formation::{Plan, find_members};
 use crate::peers::addresses::Addresses;
 use crate::peers::removal::{removed_status, says_removed};
+use crate::warehouse;
+use firesteel_common::warehouse::is_location;
 use firesteel_common::with_hint;
-use firesteel_master_core::{ClusterState, Command, FEATURE_LEVEL, Member, Rejection, feature_level_to_set};
+use firesteel_master_core::{
+    ClusterState, Command, FEATURE_LEVEL, Member, NO_WAREHOUSE, Rejection, feature_level_to_set,
+};
 use firesteel_proto::{channel, v1};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -56,6 +60,9 @@ pub async fn join(
     if id == 0 || !addresses.raft.contains(':') || !addresses.client.contains(':') {
         return Err(Status::invalid_argument("a member needs an id and addresses of the form HOST:PORT"));
     }
+    if request.warehouse.as_deref().is_some_and(|named| named != NO_WAREHOUSE && !is_location(named)) {
+        return Err(Status::invalid_argument("the warehouse is not acceptable"));
+    }
     // Before anything is written: a refused master must leave no trace.
     if request.cluster_id.is_empty() && cluster.members().borrow().voters.contains(&id) {
         return Err(status(
@@ -92,6 +99,7 @@ pub async fn join(
         change(cluster, MembershipStep::AddLearner(id)).await?;
         tracing::info!(member = %format!("{id:x}"), address = addresses.raft, "a master has joined");
     }
+    warehouse::record(cluster, id, request.warehouse.as_deref()).await?;
     let members = cluster.addresses().all().into_iter();
     Ok(v1::JoinResponse {
         cluster_id: cluster.cluster_id().to_owned(),
@@ -426,7 +434,7 @@ pub async fn lead(cluster: Cluster) {
     }
 }
 
-/// Keeps this master's own addresses in the replicated state right, whoever leads; and while it hears of no leader, looks for
+/// Keeps this master's own addresses and warehouse in the replicated state right, whoever leads; and while it hears of no leader, looks for
 /// the others where they may be.
 pub async fn announce(cluster: Cluster, own: Addresses, plan: Plan) {
     const PAUSE: Duration = Duration::from_millis(200);
@@ -444,12 +452,14 @@ pub async fn announce(cluster: Cluster, own: Addresses, plan: Plan) {
         if now.leader_id.is_some() {
             leader_seen = Instant::now();
         }
+        let named = cluster.warehouse_flags().named(&now.state);
         let known = now.state.member(me).is_some_and(|m| {
             m.raft_address == own.raft
                 && m.client_address == own.client
                 && m.ui_url == own.ui_url
                 && m.version == version
                 && m.feature_level == FEATURE_LEVEL
+                && !warehouse::is_news(&now.state, me, named)
         });
         let lonely = leader_seen.elapsed() >= LONELY;
         if known && !lonely {
@@ -472,7 +482,7 @@ pub async fn announce(cluster: Cluster, own: Addresses, plan: Plan) {
         let said = if now.leader {
             let put = put_member(me, &own, version, FEATURE_LEVEL, non_voter);
             match cluster.change(put).await {
-                Ok(Ok(_)) => Ok(()),
+                Ok(Ok(_)) => warehouse::record(&cluster, me, named).await,
                 Ok(Err(why)) => Err(rejected(&why)),
                 Err(status) => Err(status),
             }
@@ -484,6 +494,7 @@ pub async fn announce(cluster: Cluster, own: Addresses, plan: Plan) {
                 non_voter,
                 version: version.to_owned(),
                 feature_level: FEATURE_LEVEL,
+                warehouse: named.map(str::to_owned),
             };
             ask_any(&cluster, request).await
         };
@@ -502,9 +513,11 @@ pub async fn announce(cluster: Cluster, own: Addresses, plan: Plan) {
         }
         tokio::select! {
             () = cluster.stopping().cancelled() => return,
-            // Submissions wait for the feature level, and that for these records.
+            // Submissions wait for the feature level, and that for these records. The warehouse waits for the level.
             true = async {
-                let is_other = |next: &Published| (next.leader, next.leader_id) != (now.leader, now.leader_id);
+                let is_other = |next: &Published| {
+                    (next.leader, next.leader_id, next.state.feature_level()) != (now.leader, now.leader_id, now.state.feature_level())
+                };
                 published.wait_for(is_other).await.is_ok()
             } => {}
             // An election is a matter of moments; what is refused, or nobody there to ask, is not.

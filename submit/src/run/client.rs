@@ -11,7 +11,9 @@ use crate::master::{Sight, client as client_of, watch};
 use crate::output::{Output, Reporter, Stream, stdout_reader_is_gone};
 use crate::progress::is_final;
 use firesteel_common::ProcessEnd;
-use firesteel_proto::v1::{ApplicationState, ApplicationStatus, DriverHello, ReportDriverEndRequest};
+use firesteel_proto::v1::{
+    ApplicationState, ApplicationStatus, DriverHello, ReportDriverEndRequest, SubmitApplicationResponse,
+};
 use rustix::termios;
 use std::io::IsTerminal;
 use std::time::Duration;
@@ -42,12 +44,6 @@ pub async fn run(run: &Run, reporter: &mut Reporter, interrupts: &mut Interrupts
     result
 }
 
-struct Submitted {
-    id: String,
-    token: String,
-    ui_url: String,
-}
-
 async fn run_script(
     run: &Run,
     reporter: &mut Reporter,
@@ -60,8 +56,8 @@ async fn run_script(
         Err(failure) => return (None, Err(failure)),
     };
     let launch = async {
-        let submitted = hand_in(run, reporter).await?;
-        driver.launch(run, &submitted.id, submitted.token.clone()).await?;
+        let submitted = submit(run, reporter).await?;
+        driver.launch(run, &submitted).await?;
         Ok(submitted)
     };
     let result = match uninterrupted(run, interrupts, launch).await {
@@ -76,12 +72,12 @@ async fn run_program(
     reporter: &mut Reporter,
     interrupts: &mut Interrupts,
 ) -> (Option<Driver>, Result<Exit, Failure>) {
-    let submitted = match uninterrupted(run, interrupts, hand_in(run, reporter)).await {
+    let submitted = match uninterrupted(run, interrupts, submit(run, reporter)).await {
         Ok(submitted) => submitted,
         Err(failure) => return (None, Err(failure)),
     };
     interrupts.ignores_interrupt = run.settings.spec.kind.is_interactive();
-    let mut driver = match Driver::spawn_program(run, &submitted.id, submitted.token.clone()) {
+    let mut driver = match Driver::spawn_program(run, &submitted) {
         Ok(driver) => driver,
         Err(failure) => {
             // Nobody else can tell the master; the failure itself matters more than whether it hears of it.
@@ -90,17 +86,15 @@ async fn run_program(
             return (None, Err(failure));
         }
     };
-    let hello =
-        DriverHello { application_id: submitted.id.clone(), token: submitted.token.clone(), executors: None };
+    let hello = DriverHello {
+        application_id: submitted.application_id.clone(),
+        token: submitted.token.clone(),
+        executors: None,
+    };
     let presence = tokio::spawn(presence::keep(run.cluster.clone(), hello));
     let result = attend(run, &submitted, &mut driver, reporter, interrupts).await;
     presence.abort();
     (Some(driver), result)
-}
-
-async fn hand_in(run: &Run, reporter: &Reporter) -> Result<Submitted, Failure> {
-    let answer = submit(run, reporter).await?;
-    Ok(Submitted { id: answer.application_id, token: answer.token, ui_url: answer.ui_url })
 }
 
 /// What has to be done before the application runs.
@@ -120,17 +114,17 @@ pub(super) async fn uninterrupted<T>(
 
 async fn attend(
     run: &Run,
-    submitted: &Submitted,
+    submitted: &SubmitApplicationResponse,
     driver: &mut Driver,
     reporter: &mut Reporter,
     interrupts: &mut Interrupts,
 ) -> Result<Exit, Failure> {
-    reporter.submitted(&submitted.id, &run.application.resource, &submitted.ui_url);
+    reporter.submitted(&submitted.application_id, &run.application.resource, &submitted.ui_url);
     match wait(run, submitted, driver, reporter, interrupts).await {
         Ok(end) => conclude(run, end, driver, reporter).await,
         Err(Stop::Failed(failure)) if failure.exit == Exit::BrokenPipe => {
             // Nobody reads the result: nobody needs the application.
-            drop(kill(&run.cluster, &submitted.id).await);
+            drop(kill(&run.cluster, &submitted.application_id).await);
             driver.stop().await;
             Err(failure)
         }
@@ -142,7 +136,7 @@ async fn attend(
             reporter.clear();
             // Somebody who presses Ctrl-C again wants out now; the dying driver tells the master.
             let killed = tokio::select! {
-                killed = kill_for(&run.cluster, &submitted.id, matches!(stop, Stop::TimedOut)) => killed,
+                killed = kill_for(&run.cluster, &submitted.application_id, matches!(stop, Stop::TimedOut)) => killed,
                 () = interrupts.recv() => return Err(Failure::quiet(Exit::Interrupted)),
             };
             tokio::select! {
@@ -150,10 +144,10 @@ async fn attend(
                 () = interrupts.recv() => {}
             }
             if matches!(stop, Stop::TimedOut) {
-                return Err(run.timeout_failure(&submitted.id, killed));
+                return Err(run.timeout_failure(&submitted.application_id, killed));
             }
             match killed {
-                Ok(()) => reporter.note(&format!("interrupted: {} was killed", submitted.id)),
+                Ok(()) => reporter.note(&format!("interrupted: {} was killed", submitted.application_id)),
                 Err(failure) => reporter.note(&format!("interrupted; {}", failure.message)),
             }
             Err(Failure::quiet(Exit::Interrupted))
@@ -188,13 +182,13 @@ impl From<Failure> for Stop {
 
 async fn wait(
     run: &Run,
-    submitted: &Submitted,
+    submitted: &SubmitApplicationResponse,
     driver: &mut Driver,
     reporter: &mut Reporter,
     interrupts: &mut Interrupts,
 ) -> Result<End, Stop> {
     let (sender, mut sights) = mpsc::channel(16);
-    let watching = tokio::spawn(watch(run.cluster.clone(), submitted.id.clone(), sender));
+    let watching = tokio::spawn(watch(run.cluster.clone(), submitted.application_id.clone(), sender));
     let mut copying =
         driver.stdout().map(|stdout| Box::pin(copy(stdout, Output::new(Stream::Stdout, reporter.bar()))));
     let mut sudden: Option<Sudden> = None;
@@ -235,11 +229,11 @@ async fn wait(
 /// the two it was is the answer, if that is known.
 fn tell_end(
     run: &Run,
-    submitted: &Submitted,
+    submitted: &SubmitApplicationResponse,
     end: &ProcessEnd,
 ) -> impl Future<Output = Option<bool>> + use<> {
     let request = ReportDriverEndRequest {
-        application_id: submitted.id.clone(),
+        application_id: submitted.application_id.clone(),
         token: submitted.token.clone(),
         end: Some(end.into()),
     };

@@ -6,9 +6,10 @@ use crate::application::Work;
 use crate::exit::{Exit, Failure};
 use crate::run::Run;
 use firesteel_common::{ApplicationId, DriverLaunch, ProcessEnd, ProgramLaunch, Secret};
+use firesteel_proto::v1::SubmitApplicationResponse;
 use rustix::fs::OFlags;
 use rustix::process::{Pid, Signal};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::io::{self, Seek, Write};
 use std::os::fd::{AsRawFd, OwnedFd};
@@ -56,7 +57,7 @@ impl Driver {
     }
 
     /// Starts a program, which has to know its application from the beginning. It writes where we do.
-    pub fn spawn_program(run: &Run, id: &str, token: String) -> Result<Self, Failure> {
+    pub fn spawn_program(run: &Run, submitted: &SubmitApplicationResponse) -> Result<Self, Failure> {
         let scratch = scratch()?;
         let Work::Program { program, files, .. } = &run.application.work else {
             return Err(Failure::usage(format!("{} is no program", run.application.resource)));
@@ -73,10 +74,10 @@ impl Driver {
             }
         }
         let launch = ProgramLaunch {
-            application: application_id(id)?,
+            application: application_id(&submitted.application_id)?,
             master: run.master.to_string(),
-            token: Secret::new(token),
-            conf: run.settings.spec.conf.clone(),
+            token: Secret::new(submitted.token.as_str()),
+            conf: conf(run, submitted),
             memory_mib: run.settings.spec.driver.memory_mib,
             scratch_dir: scratch.path().to_owned(),
             authorities: run.authorities.clone(),
@@ -131,7 +132,7 @@ impl Driver {
     }
 
     /// Tells the waiting process what to run.
-    pub async fn launch(&mut self, run: &Run, id: &str, token: String) -> Result<(), Failure> {
+    pub async fn launch(&mut self, run: &Run, submitted: &SubmitApplicationResponse) -> Result<(), Failure> {
         let spec = &run.settings.spec;
         let script = match &run.application.work {
             Work::Script { .. } if run.application.path.is_file() => {
@@ -144,14 +145,14 @@ impl Driver {
         };
         let script = script.map_err(|error| local("cannot hand the script to the driver", &error))?;
         let launch = DriverLaunch {
-            application: application_id(id)?,
+            application: application_id(&submitted.application_id)?,
             master: run.master.to_string(),
-            token: Secret::new(token),
+            token: Secret::new(submitted.token.as_str()),
             script,
             is_shell: matches!(run.application.work, Work::Shell),
             resource: run.application.resource.clone(),
             output: spec.output,
-            conf: spec.conf.clone(),
+            conf: conf(run, submitted),
             memory_mib: spec.driver.memory_mib,
             scratch_dir: self.scratch.path().to_owned(),
             authorities: run.authorities.clone(),
@@ -266,6 +267,12 @@ fn start(mut command: Command, inherited: &OwnedFd, shares_terminal: bool) -> io
 
 fn scratch() -> Result<Scratch, Failure> {
     Scratch::create().map_err(|error| local("cannot create a directory for the driver", &error))
+}
+
+fn conf(run: &Run, submitted: &SubmitApplicationResponse) -> BTreeMap<String, String> {
+    let mut conf = run.settings.spec.conf.clone();
+    firesteel_common::warehouse::add_to_conf(&mut conf, &submitted.warehouse);
+    conf
 }
 
 fn application_id(id: &str) -> Result<ApplicationId, Failure> {

@@ -287,6 +287,7 @@ impl Client for State {
             token: "t0ken".into(),
             ui_url: "http://ui/app".into(),
             keeps_timeout: false,
+            warehouse: String::new(),
         })
         .await
     }

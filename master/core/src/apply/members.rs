@@ -68,11 +68,22 @@ pub(crate) fn set_non_voter(state: &mut ClusterState, id: u64, non_voter: bool) 
     Ok(())
 }
 
+pub(crate) fn name_warehouse(
+    state: &mut ClusterState,
+    id: u64,
+    location: Option<String>,
+) -> Result<(), Rejection> {
+    state.member(id).ok_or(Rejection::NoSuchMember(id))?;
+    state.warehouse.name(id, location);
+    Ok(())
+}
+
 pub(crate) fn remove(state: &mut ClusterState, index: u64, id: u64) -> Result<(), Rejection> {
     // Also one that has never told its addresses must not come back.
     if state.members.remove(&id).is_none() && state.is_removed_member(id) {
         return Err(Rejection::NoSuchMember(id));
     }
+    state.warehouse.name(id, None);
     state.removed_members.insert(id, index);
     while state.removed_members.len() > MAX_REMOVED_MEMBERS {
         let oldest = state.removed_members.iter().min_by_key(|(_, index)| **index).map(|(id, _)| *id);

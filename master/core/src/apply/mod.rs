@@ -178,6 +178,7 @@ fn try_apply(state: &mut ClusterState, index: u64, command: Command) -> Result<O
             members::put(state, member)?;
         }
         Command::SetNonVoter { id, non_voter } => members::set_non_voter(state, id, non_voter)?,
+        Command::NameWarehouse { member, location } => members::name_warehouse(state, member, location)?,
         // The time is for readers of the log.
         Command::RemoveMember { id, at_ms: _ } => members::remove(state, index, id)?,
         Command::SetFeatureLevel { level } => members::set_feature_level(state, level)?,

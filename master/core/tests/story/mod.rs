@@ -397,6 +397,7 @@ fn short(command: &Command) -> String {
         | Command::RemoveStanding { .. }
         | Command::AdvanceStanding { .. }
         | Command::MeterApplication { .. }
+        | Command::NameWarehouse { .. }
         | Command::SetPrices { .. } => format!("{command:?}"),
         Command::LimitApplication { application, timeout_ms, .. } => {
             format!("{application} has {timeout_ms} ms")

@@ -65,6 +65,7 @@ impl v1::client_server::Client for ClientService {
             application_id: submitted.application_id,
             token: submitted.token.expose().to_owned(),
             existed: submitted.existed,
+            warehouse: crate::warehouse::location(&self.cluster.state()),
             keeps_timeout: timeout_ms > 0 && actions::limit(&self.cluster, id, timeout_ms).await?,
         }))
     }

@@ -376,6 +376,7 @@ async fn tell(
                 draining: orders.0,
                 leave: orders.1,
                 ui_url: cluster.ui_url().to_owned(),
+                warehouse: crate::warehouse::location(&now.state),
             };
             last = Some(wanted);
             sender.send(Ok(assignment)).await.map_err(gone)?;

@@ -30,8 +30,8 @@ pub async fn run(run: &Run, reporter: &mut Reporter, interrupts: &mut Interrupts
     let (socket, theirs) = pair().map_err(|error| local("cannot make a socket for the driver", &error))?;
     let mut driver = Driver::spawn(run, theirs.into(), false)?;
     let submitted = super::client::uninterrupted(run, interrupts, submit(run, reporter)).await?;
+    driver.launch(run, &submitted).await?;
     let id = submitted.application_id;
-    driver.launch(run, &id, submitted.token).await?;
     reporter.note(&format!("{id}, {}\nA statement ends with a semicolon; help says more.", submitted.ui_url));
     let (sender, sights) = mpsc::channel(16);
     tokio::spawn(watch(run.cluster.clone(), id.clone(), sender));

@@ -1,0 +1,63 @@
+//! The location of the cluster's warehouse, and how it gets to a driver.
+
+use crate::settings::CLUSTER_WAREHOUSE;
+use std::collections::BTreeMap;
+
+const BYTES_MAX: usize = 2048;
+
+/// Whether `text` is an absolute path, or an object store's URL without a login or a query: every user of the cluster sees it.
+pub fn is_location(text: &str) -> bool {
+    if text.len() > BYTES_MAX || text.chars().any(char::is_control) {
+        return false;
+    }
+    if text.starts_with('/') || text.starts_with("file:///") {
+        return true;
+    }
+    let Some((scheme, rest)) = text.split_once("://") else { return false };
+    let authority = rest.split('/').next().unwrap_or_default();
+    let has_login = match scheme {
+        "s3" | "s3a" | "gs" | "az" | "adl" | "azure" | "https" => authority.contains('@'),
+        // Azure has the container where others have a user.
+        "abfs" | "abfss" | "wasb" | "wasbs" => {
+            authority.rsplit_once('@').is_some_and(|(container, _)| container.contains(':'))
+        }
+        _ => return false,
+    };
+    !authority.is_empty() && !has_login && !rest.contains(['?', '#']) && !crate::gives_access(text)
+}
+
+/// Adds the cluster's warehouse (empty: it has none) to a driver's settings, unless they name one.
+///
+/// Whoever starts the driver does this, not the master: an engine of an older build refuses settings that it does not know, and its
+/// worker or `submit` ignores the message's field.
+pub fn add_to_conf(conf: &mut BTreeMap<String, String>, location: &str) {
+    if !location.is_empty() {
+        conf.entry(CLUSTER_WAREHOUSE.about.name.to_owned()).or_insert_with(|| location.to_owned());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_location_is_absolute_and_has_no_login() {
+        for good in ["/data/a b", "file:///data", "s3://shop/tables", "abfss://shop@a.dfs.core.windows.net/t"]
+        {
+            assert!(is_location(good), "{good}");
+        }
+        for bad in [
+            "",
+            "tables",
+            "/a\nb",
+            "s3://",
+            "hdfs://node/tables",
+            "s3://key:secret@shop/t",
+            "s3://key@shop/t",
+            "abfss://shop:key@a.dfs.core.windows.net/t",
+            "https://a.blob.core.windows.net/shop?sv=1",
+        ] {
+            assert!(!is_location(bad), "{bad}");
+        }
+    }
+}
