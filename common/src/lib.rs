@@ -28,6 +28,7 @@ pub mod shell;
 pub mod shuffle;
 mod states;
 pub mod submission;
+pub mod text;
 pub mod warehouse;
 pub mod words;
 

@@ -15,7 +15,9 @@ pub struct InvalidProperty {
 /// `\` at a line's end goes on in the next line. Unlike in Java, `\` stays where nothing follows that it could stand for, blanks at
 /// a value's end do not count, and a name alone is an error.
 pub fn properties(text: &str) -> impl Iterator<Item = Result<(usize, String, String), InvalidProperty>> {
-    let mut lines = text.trim_start_matches('\u{feff}').lines().enumerate();
+    // Files that were concatenated have a mark each.
+    let mut lines =
+        text.lines().map(|line| line.trim_start_matches(crate::text::BYTE_ORDER_MARK)).enumerate();
     std::iter::from_fn(move || {
         let (index, first) = lines
             .by_ref()
@@ -191,6 +193,7 @@ mod tests {
         assert_eq!(values("a=\\ x \\ \nb=x  "), [" x  ", "x"]);
         assert_eq!(read(r"a\:b\=c\ d e"), [(1, "a:b=c d".to_owned(), "e".to_owned())]);
         assert_eq!(read("\u{feff}a=b")[0].1, "a", "Windows marks files so");
+        assert_eq!(read("a=b\r\n\u{feff}c=d")[1].1, "c");
     }
 
     #[test]

@@ -61,7 +61,7 @@ pub fn translated(key: &str, value: &str) -> Vec<(String, String)> {
 
 /// Whether an SQL script begins with `SET firesteel.sql.dialect = spark`.
 pub fn names_spark_dialect(script: &str) -> bool {
-    let mut rest = script.trim_start_matches('\u{feff}').trim_start();
+    let mut rest = script.trim_start();
     while let Some(end) =
         [("--", "\n"), ("/*", "*/")].iter().find_map(|(start, end)| rest.starts_with(start).then_some(end))
     {

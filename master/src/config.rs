@@ -517,15 +517,15 @@ fn default_data_dir(environment: &impl Fn(&str) -> Option<String>) -> Option<Pat
 }
 
 fn read_queues(path: &str) -> Result<Vec<Command>, ConfigError> {
-    let text =
-        std::fs::read_to_string(path).map_err(|error| ConfigError::Queues(format!("{path}: {error}")))?;
+    let text = firesteel_common::text::decode_read(std::fs::read(path))
+        .map_err(|error| ConfigError::Queues(format!("{path}: {error}")))?;
     firesteel_master_node::queues::parse_file(&text)
         .map_err(|(line, why)| ConfigError::Queues(format!("{path}:{line}: {why}")))
 }
 
 /// `firesteel.master.*` of the file; settings of other programs may stand in it, too.
 fn read_properties(path: &Path) -> Result<BTreeMap<String, String>, ConfigError> {
-    let text = std::fs::read_to_string(path)
+    let text = firesteel_common::text::decode_read(std::fs::read(path))
         .map_err(|source| ConfigError::File { path: path.to_owned(), source })?;
     let mut found = BTreeMap::new();
     for property in properties(&text) {

@@ -3,6 +3,7 @@
 use crate::cli::commands;
 use crate::exit::Failure;
 use crate::pyspark;
+use firesteel_common::text::{self, NotText};
 use firesteel_common::{
     ApplicationKind, DeployMode, HEAD_BYTES, NotExecutable, Program, ShippedFile, check_executable, nearest,
 };
@@ -249,10 +250,8 @@ pub fn read_script(from: impl Read, resource: &str) -> Result<Work, Failure> {
         ))
         .hint("data belongs into tables: CREATE EXTERNAL TABLE … LOCATION"));
     }
-    let text = String::from_utf8(bytes).map_err(|error| {
-        let at = error.utf8_error().valid_up_to();
-        let line = error.as_bytes()[..at].iter().filter(|&&b| b == b'\n').count() + 1;
-        Failure::usage(format!("{resource}:{line}: not UTF-8 text")).hint("convert it: iconv -t UTF-8")
+    let text = text::decode(bytes).map_err(|NotText { line, encoding }| {
+        Failure::usage(format!("{resource}:{line}: not {encoding} text")).hint("convert it: iconv -t UTF-8")
     })?;
     if text.trim().is_empty() {
         return Err(Failure::usage(format!("{resource} is empty")));

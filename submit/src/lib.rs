@@ -147,7 +147,7 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
 fn sources(common: &Common) -> Result<Sources, Failure> {
     let read = |path: &Path| {
         let name = path.to_string_lossy();
-        let text = std::fs::read_to_string(path)
+        let text = firesteel_common::text::decode_read(std::fs::read(path))
             .map_err(|error| Failure::usage(format!("cannot read the properties file {name}: {error}")))?;
         settings::parse_properties(&name, &text)
     };

@@ -261,8 +261,8 @@ impl Args {
 
 /// `firesteel.worker.*` of the file; settings of other programs may stand in it, too.
 fn read_properties(path: &Path) -> Result<BTreeMap<String, String>, ArgsError> {
-    let text =
-        std::fs::read_to_string(path).map_err(|source| ArgsError::File { path: path.to_owned(), source })?;
+    let text = firesteel_common::text::decode_read(std::fs::read(path))
+        .map_err(|source| ArgsError::File { path: path.to_owned(), source })?;
     let invalid = |line, reason| ArgsError::Line { path: path.to_owned(), line, reason };
     let mut found = BTreeMap::new();
     for property in properties(&text) {

@@ -191,7 +191,7 @@ fn authorities(dir: &Path, role: &'static str) -> Result<(Roots, Roots, Authorit
 }
 
 fn read(path: &Path, expected: &'static str) -> Result<String, SecurityError> {
-    std::fs::read_to_string(path).map_err(|source| SecurityError::Read {
+    firesteel_common::text::decode_read(std::fs::read(path)).map_err(|source| SecurityError::Read {
         path: path.to_owned(),
         source,
         expected,

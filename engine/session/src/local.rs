@@ -143,7 +143,8 @@ pub fn run(run: LocalRun) -> futures::future::LocalBoxFuture<'static, Result<Tim
 async fn run_statements(mut run: LocalRun) -> Result<Timings, String> {
     run.settings.working_directory = run.settings.working_directory.or(std::env::current_dir().ok());
     let name = run.script.display().to_string();
-    let sql = std::fs::read_to_string(&run.script).map_err(|e| format!("cannot read {name}: {e}"))?;
+    let sql = firesteel_common::text::decode_read(std::fs::read(&run.script))
+        .map_err(|e| format!("cannot read {name}: {e}"))?;
     let statements = script::parse(&name, &sql).map_err(|e| e.to_string())?;
     let runtime = session::runtime(&run.settings, None, &run.scratch).map_err(|e| e.to_string())?;
     let config = session::config(&run.settings, run.cores).map_err(|e| e.to_string())?;

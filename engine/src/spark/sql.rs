@@ -52,7 +52,7 @@ async fn run_script(
         }
         writer.end(result).map(drop).map_err(unwritten)
     };
-    session.run(script.trim_start_matches('\u{feff}').to_owned(), show).await.map_err(|fault| {
+    session.run(script.to_owned(), show).await.map_err(|fault| {
         let line = fault.line.map_or_else(String::new, |line| format!(":{line}"));
         DriverError::Dialect(format!(
             "{name}{line}: {}",

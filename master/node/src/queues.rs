@@ -96,7 +96,8 @@ async fn change(
 /// The number of a line, and what is wrong with it.
 pub fn parse_file(text: &str) -> Result<Vec<Command>, (usize, String)> {
     let (mut state, mut commands) = (ClusterState::default(), Vec::new());
-    for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines()) {
+    for (number, line) in (1..).zip(text.lines()) {
+        let line = line.trim_start_matches(firesteel_common::text::BYTE_ORDER_MARK);
         let mut words = line.split('#').next().unwrap_or_default().split_whitespace();
         let Some(name) = words.next().map(without_root) else { continue };
         let settings = words

@@ -47,6 +47,23 @@ fn a_statement_comes_from_the_command_line_or_standard_input_and_names_its_files
 }
 
 #[test]
+fn scripts_and_settings_from_windows_are_read_in_both_dialects() {
+    let cluster = with_sales();
+    let utf16 = |text: &str| format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let utf8 = |text: &str| format!("\u{feff}{text}").into_bytes();
+    for (encode, dialect) in [(utf16 as fn(&str) -> Vec<u8>, "firesteel"), (utf8, "spark")] {
+        let (script, settings) = (cluster.dir().join("report.sql"), cluster.dir().join("report.conf"));
+        std::fs::write(&script, encode("-- Bericht\r\nSELECT 'Größe' AS y;\r\n")).unwrap();
+        std::fs::write(&settings, encode(&format!("firesteel.sql.dialect={dialect}\r\n"))).unwrap();
+        for source in [script.to_str().unwrap(), "-"] {
+            let mut submit = at_home(&cluster, &["--properties-file", settings.to_str().unwrap(), source]);
+            let run = Run::of(submit.stdin(std::fs::File::open(&script).unwrap()).output().unwrap());
+            assert_eq!((run.code, &*run.stdout), (0, "y\nGröße\n"), "{dialect}, {source}: {}", run.stderr);
+        }
+    }
+}
+
+#[test]
 fn a_mistake_gets_its_translation_once() {
     let cluster = with_sales();
     for (sql, answer) in [

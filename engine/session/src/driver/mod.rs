@@ -120,7 +120,7 @@ async fn run_to_its_end<'a>(launch: &'a DriverLaunch, script: Script<'a>) -> Dri
         }
     };
     let link = attached.link.clone();
-    let outcome = match std::fs::read_to_string(&launch.script) {
+    let outcome = match firesteel_common::text::decode_read(std::fs::read(&launch.script)) {
         Ok(text) => script(launch, text, attached).await,
         Err(source) => Err(DriverError::Script { path: launch.resource.clone(), source }),
     };

@@ -86,10 +86,12 @@ async fn create(
         Ok(body) => body,
         Err(error) => return malformed(error.status(), error.body_text()),
     };
-    let request: Create = match serde_json::from_slice(&body) {
-        Ok(request) => request,
-        Err(error) => return malformed(StatusCode::BAD_REQUEST, format!("Malformed request: {error}")),
-    };
+    let text = firesteel_common::text::decode(body.into()).map_err(|error| error.to_string());
+    let request: Create =
+        match text.and_then(|text| serde_json::from_str(&text).map_err(|error| error.to_string())) {
+            Ok(request) => request,
+            Err(error) => return malformed(StatusCode::BAD_REQUEST, format!("Malformed request: {error}")),
+        };
     let plan = match plan(request, by.name()) {
         Ok(plan) => plan,
         Err(why) => return malformed(StatusCode::BAD_REQUEST, why),

@@ -4,6 +4,7 @@ use crate::View;
 use firesteel_common::settings::{self, Property};
 use firesteel_common::shell::CONSOLE_SCRIPT;
 use firesteel_common::submission::Submission;
+use firesteel_common::text::BYTE_ORDER_MARK;
 use firesteel_common::{
     ApplicationKind, ApplicationSpec, OutputFormat, properties, property_line, redacted_value,
 };
@@ -67,7 +68,7 @@ impl Form {
         for (name, value) in form_urlencoded::parse(body) {
             let value = value.into_owned();
             match &*name {
-                "script" => form.script = value.replace("\r\n", "\n"),
+                "script" => form.script = value.trim_start_matches(BYTE_ORDER_MARK).replace("\r\n", "\n"),
                 "user" if !view.has_logged_in() && !value.trim().is_empty() => {
                     form.user = value.trim().to_owned()
                 }
