@@ -45,9 +45,26 @@ fn variable(name: &str) -> Option<String> {
 
 /// This machine's, such as `Europe/Berlin`.
 pub fn time_zone() -> Option<String> {
-    let zone =
-        variable("TZ").or_else(|| Some(std::fs::read_link("/etc/localtime").ok()?.to_str()?.to_owned()))?;
-    Some(zone.rsplit("zoneinfo/").next()?.trim_start_matches(':').to_owned())
+    zone_name(variable("TZ").as_deref().unwrap_or(LOCAL_TIME), |path| std::fs::read_link(path).ok())
+}
+
+const LOCAL_TIME: &str = "/etc/localtime";
+const LINKS_MAX: usize = 8;
+
+/// `TZ` holds a name or the path of a zone's file, perhaps after a colon. Such a file is usually a link into a `zoneinfo` directory.
+fn zone_name(tz: &str, read_link: impl Fn(&Path) -> Option<PathBuf>) -> Option<String> {
+    let tz = Some(tz.trim_start_matches(':')).filter(|tz| !tz.is_empty()).unwrap_or(LOCAL_TIME);
+    if !tz.starts_with('/') {
+        return Some(tz.to_owned());
+    }
+    let links =
+        std::iter::successors(Some(PathBuf::from(tz)), |path| Some(path.parent()?.join(read_link(path)?)));
+    let named = links.take(LINKS_MAX).find_map(|path| {
+        let (_, name) = path.to_str()?.rsplit_once("zoneinfo/")?;
+        Some(name.strip_prefix("posix/").unwrap_or(name).to_owned())
+    });
+    // Another file stays as it is, to be refused by name. Without a name for the machine's own zone, callers take UTC.
+    named.or_else(|| (tz != LOCAL_TIME).then(|| tz.to_owned()))
 }
 
 /// What this machine says where nobody else has: its time zone, and the Python of Spark's variables.
@@ -58,4 +75,30 @@ pub fn surroundings(spec: &ApplicationSpec) -> Vec<Property> {
         .or_else(|| variable("PYSPARK_PYTHON"));
     let said = [(settings::PYTHON.about.name, python), (settings::TIME_ZONE.about.name, time_zone())];
     said.into_iter().filter_map(|(key, value)| Some(Property::of(key, &value?))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tz_is_a_name_or_a_file() {
+        let read_link = |path: &Path| match path.to_str()? {
+            LOCAL_TIME => Some("own/zone".into()),
+            "/etc/own/zone" => Some("../../usr/share/zoneinfo/Europe/Berlin".into()),
+            _ => None,
+        };
+        for tz in [
+            "Europe/Berlin",
+            ":Europe/Berlin",
+            ":",
+            LOCAL_TIME,
+            ":/etc/localtime",
+            "/usr/share/zoneinfo/posix/Europe/Berlin",
+        ] {
+            assert_eq!(zone_name(tz, read_link).as_deref(), Some("Europe/Berlin"), "{tz}");
+        }
+        assert_eq!(zone_name(":/etc/localtime", |_| None), None);
+        assert_eq!(zone_name(":/my/zone", read_link).as_deref(), Some("/my/zone"));
+    }
 }

@@ -7,6 +7,7 @@ use crate::level;
 use chrono::DateTime;
 use chrono_tz::Tz;
 use croner::Cron;
+use croner::parser::{CronParser, FixedTimeRule};
 use firesteel_common::DeployMode;
 use firesteel_master_core::{ClusterState, Command, QUEUES_LEVEL, Standing};
 use firesteel_proto::{convert, v1};
@@ -37,8 +38,12 @@ impl Calendar {
         let zone = time_zone.parse().map_err(|_| {
             invalid(format!("{time_zone:?} is no time zone"), "set TZ to a name like Europe/Berlin")
         })?;
+        // As in cron, lists and ranges of times are fixed times: a change of the clocks neither skips nor repeats them.
+        let parser = CronParser::builder().fixed_time_rule(FixedTimeRule::NoWildcard).build();
         Ok(Self {
-            cron: cron.parse().map_err(|error| invalid(format!("--every {cron:?}: {error}"), CRON_HINT))?,
+            cron: parser
+                .parse(cron)
+                .map_err(|error| invalid(format!("--every {cron:?}: {error}"), CRON_HINT))?,
             zone,
         })
     }

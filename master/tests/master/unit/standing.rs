@@ -17,6 +17,15 @@ fn a_time_that_the_clock_shows_twice_gives_one_run() {
 }
 
 #[test]
+fn a_list_of_times_is_neither_skipped_nor_repeated_when_the_clocks_change() {
+    // 2026-03-29 00:00 UTC: an hour later Berlin's clocks go from two to three.
+    const SPRING: u64 = 1_774_742_400_000;
+    let calendar = Calendar::new("30 2,14 * * *", "Europe/Berlin").unwrap();
+    assert_eq!(calendar.next_ms(SPRING), Some(SPRING + HOUR));
+    assert_eq!(calendar.next_ms(NIGHT + HOUR / 2), Some(NIGHT + 13 * HOUR + HOUR / 2));
+}
+
+#[test]
 fn missed_times_give_one_run_and_a_clock_that_had_leapt_gives_none() {
     let step = |due_ms| {
         let (cron, time_zone) = ("@hourly".to_owned(), "UTC".to_owned());
