@@ -1,11 +1,11 @@
 //! The driver of a script in Spark's SQL.
 
 use super::executors::Executors;
-use crate::driver::{Attached, DriverError, interruption, shell};
-use crate::output::{OutputError, ResultWriter};
+use crate::driver::{Attached, DriverError, console, interruption, shell};
+use crate::output::{OutputError, ResultWriter, Results};
 use firesteel_common::settings::DIALECT;
-use firesteel_common::{DriverLaunch, pyspark};
-use firesteel_spark_connect::{Batches, ScriptSession};
+use firesteel_common::{DriverLaunch, gives_access, names_a_secret, pyspark};
+use firesteel_spark_connect::{Batches, ScriptFault, ScriptSession};
 use firesteel_spark_tree::Condition;
 use std::io;
 use std::sync::Arc;
@@ -21,13 +21,23 @@ pub async fn run(launch: &DriverLaunch, script: String, attached: Attached) -> R
     let executors = Arc::new(Executors::new(application, attached.clone(), settings.clone()));
     let session = ScriptSession::new(Arc::clone(&executors) as _, settings);
     let running = async {
+        let failed = |fault: Box<ScriptFault>| error(&launch.resource, &fault);
         if launch.is_shell {
-            let run =
-                async |text: String, writer| run_script(&session, &launch.resource, &text, writer).await;
+            let run = async |text: String, writer| run_script(&session, &text, writer).await.map_err(failed);
             return shell::serve(launch, &attached, run, async || Default::default()).await;
         }
+        if let Some((typed, tables)) = console::split(&script) {
+            // The tables are the other dialect's, and stay for the user's next script in that.
+            console::begin(&attached.board, shown(typed), tables);
+            let ran = run_script(&session, typed, console::PlacedResults::new(attached.board.clone())).await;
+            if let Err(fault) = &ran {
+                let (line, column) = position(typed, fault);
+                console::mark_error(&attached.board, line as u64, column as u64);
+            }
+            return ran.map_err(failed);
+        }
         let writer = ResultWriter::new(io::BufWriter::with_capacity(64 << 10, io::stdout()), launch.output);
-        run_script(&session, &launch.resource, &script, writer).await
+        run_script(&session, &script, writer).await.map_err(failed)
     };
     let outcome = tokio::select! {
         outcome = running => outcome,
@@ -39,10 +49,9 @@ pub async fn run(launch: &DriverLaunch, script: String, attached: Attached) -> R
 
 async fn run_script(
     session: &ScriptSession,
-    name: &str,
     script: &str,
-    mut writer: ResultWriter<impl io::Write + Send + 'static>,
-) -> Result<(), DriverError> {
+    mut writer: impl Results + 'static,
+) -> Result<(), Box<ScriptFault>> {
     let show = move |schema, batches: Batches<'_>| {
         let unwritten =
             |error: OutputError| Condition::new("CANNOT_WRITE_RESULT", "58030", error.to_string());
@@ -52,11 +61,31 @@ async fn run_script(
         }
         writer.end(result).map(drop).map_err(unwritten)
     };
-    session.run(script.to_owned(), show).await.map_err(|fault| {
-        let line = fault.line.map_or_else(String::new, |line| format!(":{line}"));
-        DriverError::Dialect(format!(
-            "{name}{line}: {}",
-            firesteel_common::redacted(fault.condition.to_string().trim_end())
-        ))
-    })
+    session.run(script.to_owned(), show).await
+}
+
+fn error(name: &str, fault: &ScriptFault) -> DriverError {
+    let line = fault.line.map_or_else(String::new, |line| format!(":{line}"));
+    let message = fault.condition.to_string();
+    DriverError::Dialect(format!("{name}{line}: {}", firesteel_common::redacted(message.trim_end())))
+}
+
+/// The script as others may read it: nothing of one that may hold a secret.
+fn shown(script: &str) -> String {
+    let mut words = script.split(|c: char| !c.is_alphanumeric() && !"._-".contains(c));
+    if gives_access(script) || words.any(names_a_secret) { String::new() } else { script.to_owned() }
+}
+
+/// The line and column of a fault in its script, from 1; 0 where it is not known.
+fn position(script: &str, fault: &ScriptFault) -> (usize, usize) {
+    let Some((line, column, excerpt)) = fault.condition.position() else {
+        return (fault.line.unwrap_or(0), 0);
+    };
+    // A fault of syntax counts in the script already, and any other in its statement.
+    let Some(first) = fault.line else { return (line, column + 1) };
+    let indent = || {
+        let written = script.lines().nth(first - 1)?;
+        Some(written[..written.find(excerpt.lines().next()?)?].chars().count())
+    };
+    (first + line - 1, column + 1 + if line == 1 { indent().unwrap_or(0) } else { 0 })
 }

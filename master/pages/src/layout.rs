@@ -38,10 +38,11 @@ pub enum Section {
     Masters,
     Environment,
     Sql,
+    Catalog,
     None,
 }
 
-const NAVIGATION: [(Section, &str, &str); 10] = [
+const NAVIGATION: [(Section, &str, &str); 11] = [
     (Section::Overview, "/", "Overview"),
     (Section::Applications, "/apps", "Applications"),
     (Section::Queues, "/queues", "Queues"),
@@ -52,6 +53,7 @@ const NAVIGATION: [(Section, &str, &str); 10] = [
     (Section::Masters, "/masters", "Masters"),
     (Section::Environment, "/environment", "Environment"),
     (Section::Sql, "/sql", "SQL"),
+    (Section::Catalog, super::console::catalog::PATH, "Catalog"),
 ];
 
 /// A piece of a page that is replaced as a whole when it changes.
@@ -162,7 +164,8 @@ impl Page {
 
     fn navigation(&self, view: &View) -> Markup {
         // Nobody is led to what they may not use.
-        let shown = |section| section != Section::Sql || view.may(Access::Operate);
+        let shown =
+            |section| !matches!(section, Section::Sql | Section::Catalog) || view.may(Access::Operate);
         html! {
             nav.sections aria-label="Pages" {
                 @for (section, path, name) in NAVIGATION.into_iter().filter(|(section, ..)| shown(*section)) {

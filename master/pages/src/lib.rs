@@ -157,6 +157,7 @@ fn pages(context: &WebContext) -> Router<WebContext> {
         .route("/events", get(events::page))
         .route("/environment", get(environment::page))
         .route("/sql/{id}", get(console::result_page))
+        .route("/sql/{id}/catalog", get(console::catalog::run_page))
         .fallback(unknown_page)
         .layer(axum::middleware::from_fn_with_state(context.clone(), history::load))
 }
@@ -180,6 +181,8 @@ fn actions() -> Router<WebContext> {
         .route("/worker/{id}/undrain", get(actions::undrain_page).merge(post(actions::undrain)))
         .route("/queues/edit", get(queue_form::page).merge(post(queue_form::save)))
         .route("/sql", get(console::page).merge(post(console::submit)))
+        // It only reads, but starts an application for that: no page to be kept up to date.
+        .route(console::catalog::PATH, get(console::catalog::page))
 }
 
 /// Everything as of one moment, so that the parts of a page agree.

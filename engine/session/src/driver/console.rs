@@ -31,22 +31,29 @@ pub fn split(script: &str) -> Option<(&str, Vec<TableDescription>)> {
     Some((typed, serde_json::from_str(tables).ok()?))
 }
 
-pub async fn run(
+/// Tells the console the script, which must hold no secret, and the user's tables.
+pub fn begin(board: &ProgressBoard, shown: String, tables: Vec<TableDescription>) {
+    let shown = Some(shown).filter(|shown| shown.len() <= SCRIPT_BYTES_TOLD_MAX).unwrap_or_default();
+    board.console(|told| (told.script, told.tables) = (shown, tables));
+}
+
+/// From 1; 0 where it is not known.
+pub fn mark_error(board: &ProgressBoard, line: u64, column: u64) {
+    board.console(|told| (told.error_line, told.error_column) = (line as u32, column as u32));
+}
+
+pub(super) async fn run(
     session: &Session<ClusterBackend>,
     text: &str,
     mut tables: Vec<TableDescription>,
 ) -> Result<(), DriverError> {
     let board = &session.backend.board;
-    let shown =
-        Some(script::shown(text)).filter(|shown| shown.len() <= SCRIPT_BYTES_TOLD_MAX).unwrap_or_default();
-    board.console(|told| (told.script, told.tables) = (shown, tables.clone()));
-    let mark = |line: u64, column: u64| {
-        board.console(|told| (told.error_line, told.error_column) = (line as u32, column as u32))
-    };
+    begin(board, script::shown(text), tables.clone());
+    let mark = |line, column| mark_error(board, line, column);
     let statements =
         script::parse(CONSOLE_SCRIPT, text).inspect_err(|error| mark(error.line, error.column))?;
     board.plan_jobs(statements.iter().map(|statement| statement.text.as_str()));
-    let mut results = PlacedResults { board, job: 0, offset: 0 };
+    let mut results = PlacedResults::new(board.clone());
     for (job, statement) in (0..).zip(statements) {
         let (line, definition, (made, dropped)) = (statement.line, statement.text.clone(), names(&statement));
         // A script that declares its tables can be run again: it replaces them.
@@ -149,13 +156,14 @@ fn columns(schema: &Schema) -> Vec<ColumnDescription> {
 }
 
 /// Writes results as JSON lines to standard output, and tells where each is.
-struct PlacedResults<'a> {
-    board: &'a ProgressBoard,
+pub struct PlacedResults {
+    board: ProgressBoard,
+    /// The number of the next result. It counts on by itself where nobody says the statement's.
     job: u32,
     offset: u64,
 }
 
-impl Results for PlacedResults<'_> {
+impl Results for PlacedResults {
     /// Rows so far.
     type Open = u64;
 
@@ -182,6 +190,7 @@ impl Results for PlacedResults<'_> {
 
     fn end(&mut self, rows: u64) -> Result<u64, OutputError> {
         self.tell(rows, true);
+        self.job += 1;
         Ok(rows)
     }
 
@@ -190,7 +199,11 @@ impl Results for PlacedResults<'_> {
     }
 }
 
-impl PlacedResults<'_> {
+impl PlacedResults {
+    pub fn new(board: ProgressBoard) -> Self {
+        Self { board, job: 0, offset: 0 }
+    }
+
     fn tell(&self, rows: u64, is_complete: bool) {
         self.board.console(|told| {
             if let Some(place) = told.results.last_mut() {

@@ -4,7 +4,7 @@ pub mod allocator;
 mod attached;
 pub mod cluster;
 mod commit;
-mod console;
+pub mod console;
 pub mod filters;
 pub mod fleet;
 pub mod jobs;

@@ -252,6 +252,13 @@ impl Condition {
             None => self,
         }
     }
+
+    /// The line (from 1) and column (from 0) that it points at, and the text that it shows.
+    pub fn position(&self) -> Option<(usize, usize, &str)> {
+        let (line, rest) = self.place.strip_prefix(" (line ")?.split_once(", pos ")?;
+        let (column, shown) = rest.split_once(")\n\n== SQL ==\n")?;
+        Some((line.parse().ok()?, column.parse().ok()?, shown))
+    }
 }
 
 /// ` (line 1, pos 7)`, then the text with carets below the line.
@@ -276,14 +283,9 @@ fn place(text: &str, start: usize, end: usize) -> String {
 
 /// The same fault, found in a part of a longer text that begins after so many lines, and columns of the next one.
 pub fn moved(mut fault: Condition, lines: usize, columns: usize) -> Condition {
-    let numbers = fault.place.strip_prefix(" (line ").and_then(|rest| rest.split_once(", pos "));
-    let read = numbers.and_then(|(line, rest)| {
-        let (column, shown) = rest.split_once(')')?;
-        Some((line.parse::<usize>().ok()?, column.parse::<usize>().ok()?, shown))
-    });
-    if let Some((line, column, shown)) = read {
+    if let Some((line, column, shown)) = fault.position() {
         let column = if line == 1 { column + columns } else { column };
-        fault.place = format!(" (line {}, pos {column}){shown}", line + lines).into();
+        fault.place = format!(" (line {}, pos {column})\n\n== SQL ==\n{shown}", line + lines).into();
     }
     fault
 }

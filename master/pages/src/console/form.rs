@@ -1,18 +1,18 @@
 //! The console's form: what the reader has written, and the submission that comes of it.
 
 use crate::View;
+use firesteel_common::pyspark::names_spark_dialect;
 use firesteel_common::settings::{self, Property};
 use firesteel_common::shell::CONSOLE_SCRIPT;
 use firesteel_common::submission::Submission;
 use firesteel_common::text::BYTE_ORDER_MARK;
-use firesteel_common::{
-    ApplicationKind, ApplicationSpec, OutputFormat, properties, property_line, redacted_value,
-};
+use firesteel_common::{ApplicationKind, ApplicationSpec, properties, property_line, redacted_value};
 use maud::{Markup, html};
 use url::form_urlencoded;
 use uuid::Uuid;
 
 const EXAMPLE: &str = "SELECT region, sum(amount) FROM 'sales.csv' GROUP BY region";
+const SPARK: &str = "spark";
 const SCRIPT_BYTES_MAX: usize = 1 << 20;
 
 /// What stands in the form, as the reader has written it.
@@ -22,6 +22,7 @@ pub struct Form {
     /// What relative paths start from.
     pub directory: String,
     pub script: String,
+    is_spark: bool,
     name: String,
     executors: String,
     cores: String,
@@ -43,6 +44,7 @@ impl Form {
             user,
             directory: String::new(),
             script: String::new(),
+            is_spark: false,
             name: String::new(),
             executors: ApplicationKind::Sql.executors().to_string(),
             cores: settings::EXECUTOR_CORES.about.default.into(),
@@ -73,6 +75,7 @@ impl Form {
                     form.user = value.trim().to_owned()
                 }
                 "directory" => form.directory = value,
+                "dialect" => form.is_spark = value == SPARK,
                 "name" => form.name = value,
                 "executors" => form.executors = value,
                 "cores" => form.cores = value,
@@ -104,14 +107,12 @@ impl Form {
             output: self.output.parse().unwrap_or_default(),
             layers: vec![self.fields(), self.settings()?],
         };
-        let mut spec = submission.resolve().map_err(|error| error.to_string())?.spec;
-        // The driver of Spark's dialect does not tell where its results are, so the page shows them as text.
-        if settings::DIALECT.read(&spec.conf) == Ok(settings::Dialect::Spark)
-            || firesteel_common::pyspark::names_spark_dialect(&script)
-        {
-            spec.output = OutputFormat::Table;
-        }
+        let spec = submission.resolve().map_err(|error| error.to_string())?.spec;
         Ok((script, spec))
+    }
+
+    pub fn suggest_spark(&mut self, script: String) {
+        (self.script, self.is_spark) = (script, true);
     }
 
     /// Goes on with an earlier run's settings, but for secrets.
@@ -123,6 +124,8 @@ impl Form {
         };
         let mut conf = spec.conf.clone();
         self.directory = conf.remove(settings::WORKING_DIRECTORY.about.name).unwrap_or_default();
+        self.is_spark = is_spark(spec);
+        conf.remove(settings::DIALECT.about.name);
         conf.retain(|key, value| redacted_value(key, value) == *value);
         self.settings = conf.iter().map(|(key, value)| property_line(key, value) + "\n").collect();
     }
@@ -139,6 +142,10 @@ impl Form {
                     button.button.primary type="submit" name="act" value="run" aria-keyshortcuts="Control+Enter" { "Run" }
                     button.button type="submit" name="act" value="explain" { "Explain" }
                     span.quiet.keys { kbd { "Ctrl" } " " kbd { "Enter" } " runs" }
+                    label.dialect { "Dialect " select name="dialect" {
+                        option value="firesteel" selected[!self.is_spark] { "Default" }
+                        option value=(SPARK) selected[self.is_spark] { "Spark" }
+                    } }
                     label.directory { "Directory " input name="directory" value=(self.directory) placeholder="on the workers: /data"; }
                 }
                 details open[!self.settings.is_empty() || view.posted] {
@@ -161,7 +168,10 @@ impl Form {
 
     /// The settings that have fields of their own.
     fn fields(&self) -> Vec<Property> {
+        // The default is left unsaid, so that a line of the settings may still name the dialect.
+        let dialect = if self.is_spark || names_spark_dialect(&self.script) { SPARK } else { "" };
         let said = [
+            (settings::DIALECT.about.name, dialect, "Dialect"),
             (settings::DEPLOY_MODE.about.name, "cluster", ""),
             (settings::NAME.about.name, self.name.trim(), "Name"),
             (settings::WORKING_DIRECTORY.about.name, self.directory.trim(), "Directory"),
@@ -188,6 +198,10 @@ impl Form {
     }
 }
 
+pub fn is_spark(spec: &ApplicationSpec) -> bool {
+    settings::DIALECT.read(&spec.conf) == Ok(settings::Dialect::Spark)
+}
+
 /// Only one statement: `EXPLAIN` in front of several would run all but the first.
 fn explained(script: &str) -> Result<String, String> {
     let statement = script.trim().trim_end_matches(';').trim_end();
@@ -201,13 +215,14 @@ fn explained(script: &str) -> Result<String, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use firesteel_common::{DeployMode, Resources};
+    use firesteel_common::{DeployMode, OutputFormat, Resources};
 
     fn form() -> Form {
         Form {
             user: "ana".into(),
             directory: String::new(),
             script: "SELECT 1".into(),
+            is_spark: false,
             name: String::new(),
             executors: "2".into(),
             cores: "1".into(),

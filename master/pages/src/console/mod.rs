@@ -1,6 +1,8 @@
 //! The SQL console: editor, progress and results on one page. Each script goes the way of any other submission; its driver tells where
 //! the results are in its output, and which tables the user has afterwards.
 
+pub mod catalog;
+mod catalog_script;
 mod chart;
 pub mod download;
 mod form;
@@ -18,6 +20,7 @@ use axum::body::Bytes;
 use axum::extract::{Path, Query};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Redirect, Response};
+use catalog_script::Target;
 use firesteel_common::shell::CONSOLE_TABLES;
 use firesteel_common::{ApplicationState, OutputFormat, split_hint};
 use firesteel_master_core::Application;
@@ -30,14 +33,21 @@ use maud::{Markup, html};
 use tonic::{Code, Status};
 
 const STATEMENTS_SHOWN: usize = 20;
+/// How each dialect begins the excerpt of a script in a message.
+const EXCERPTS: [&str; 2] = ["\n  | ", "\n\n== SQL ==\n"];
+const ROWS_SUGGESTED: usize = 100;
 
-pub async fn page(view: View, headers: HeaderMap) -> Answer {
+/// With a table in its address, the editor begins with a query of that.
+pub async fn page(view: View, headers: HeaderMap, Query(target): Query<Target>) -> Answer {
     must_be_able_to(&view, Access::Operate)?;
     must_lead(&view, "/sql")?;
     let mut form = Form::empty(&view, workplace::user(&view, &headers));
     match workplace::runs(&view, &form.user).first() {
         Some(last) => form.take_settings(&last.spec),
         None => form.directory = workplace::last_directory(&view, &form.user),
+    }
+    if let Some(query) = target.first_rows(ROWS_SUGGESTED) {
+        form.suggest_spark(query);
     }
     Ok(form_page(&view, &form, None).await)
 }
@@ -126,9 +136,7 @@ fn course(view: &View, app: &Application, progress: &Progress) -> Markup {
     let is_over = app.state.is_final();
     let begun: Vec<_> = progress.jobs.iter().filter(|job| job.started_ms > 0).collect();
     html! {
-        @if let Some(why) = view.why().explain(&app.id).filter(|_| !is_over) { section.card.why-panel { h2 { "Why it waits" } p { (why.text) } } }
-        @if !app.message.is_empty() { (ending(app, progress)) }
-        @for notice in &progress.notices { p.notice { (notice) } }
+        (why_and_ending(view, app, progress))
         @if !begun.is_empty() {
             ul.plain.course #course { @for job in &begun[begun.len().saturating_sub(STATEMENTS_SHOWN)..] { li {
                 a href=(job_path(app, job.id)) { "Statement " (statement_number(job.id)) }
@@ -143,6 +151,15 @@ fn course(view: &View, app: &Application, progress: &Progress) -> Markup {
         @if !is_over && view.may(Access::Operate) {
             div.actions { a.button.danger href=(format!("{}/kill", application_path(&app.id))) { "Kill …" } }
         }
+    }
+}
+
+fn why_and_ending(view: &View, app: &Application, progress: &Progress) -> Markup {
+    let is_over = app.state.is_final();
+    html! {
+        @if let Some(why) = view.why().explain(&app.id).filter(|_| !is_over) { section.card.why-panel { h2 { "Why it waits" } p { (why.text) } } }
+        @if !app.message.is_empty() { (ending(app, progress)) }
+        @for notice in &progress.notices { p.notice { (notice) } }
     }
 }
 
@@ -163,7 +180,7 @@ fn ending(app: &Application, progress: &Progress) -> Markup {
         section.card.final.bad[app.state == ApplicationState::Failed] #ending role="alert" {
             @if let Some((line, before, word, after)) = place {
                 // The terminal's excerpt would say the same again.
-                pre { (message.split("\n  | ").next().unwrap_or(message)) }
+                pre { (EXCERPTS.iter().fold(message, |text, excerpt| text.split(excerpt).next().unwrap_or(text))) }
                 pre.sql #mistake data-line=(line) tabindex="0" { span { (before) } mark { (word) } (after) }
             } @else { pre { (message) } }
             @if !hint.is_empty() { p { strong { "Hint: " } (hint) } }

@@ -8,7 +8,7 @@ use crate::layout::{on_page, pager};
 use crate::{View, logs};
 use firesteel_master_core::Application;
 use firesteel_proto::progress::statement_number;
-use firesteel_proto::v1::{Progress, ResultPlace};
+use firesteel_proto::v1::{ColumnDescription, Progress, ResultPlace};
 use maud::{Markup, html};
 use serde::Deserialize;
 use std::sync::Arc;
@@ -41,6 +41,8 @@ pub async fn section(view: &View, app: &Arc<Application>, progress: &Progress, s
     let number = statement_number(result.job);
     let here = format!("/sql/{}?statement={number}", app.id);
     let rows = read(view, app, result).await;
+    // Spark's dialect numbers its results, not its statements.
+    let label = if super::form::is_spark(&app.spec) { "result" } else { "statement" };
     html! {
         section #results tabindex="-1" {
             div.title {
@@ -50,7 +52,7 @@ pub async fn section(view: &View, app: &Arc<Application>, progress: &Progress, s
                 } } }
             }
             @if run.results.len() > 1 { nav.tabs aria-label="Results" { @for other in run.results.iter().map(|other| statement_number(other.job)) {
-                a href=(format!("/sql/{}?statement={other}#results", app.id)) aria-current=[(other == number).then_some("true")] { "statement " (other) }
+                a href=(format!("/sql/{}?statement={other}#results", app.id)) aria-current=[(other == number).then_some("true")] { (label) " " (other) }
             } } }
             @match rows {
                 Ok(rows) => (table(result, rows, &here, shown)),
@@ -60,7 +62,7 @@ pub async fn section(view: &View, app: &Arc<Application>, progress: &Progress, s
     }
 }
 
-async fn read(view: &View, app: &Arc<Application>, result: &ResultPlace) -> Result<Vec<Row>, Status> {
+pub async fn read(view: &View, app: &Arc<Application>, result: &ResultPlace) -> Result<Vec<Row>, Status> {
     let (mut output, mut text) =
         (logs::Output::open(view, app, result.offset, result.bytes.min(BYTES_MAX))?, Vec::new());
     while let Some(piece) = output.next().await? {
@@ -96,14 +98,31 @@ fn table(result: &ResultPlace, mut rows: Vec<Row>, here: &str, shown: &Shown) ->
                     small { (type_name(&column.data_type)) }
                 }
             } } }
-            tbody { @for row in on_this { tr { @for (value, column) in row.iter().zip(columns) {
-                td.number[is_number(column)] { @match value {
-                    None => i.quiet { "NULL" },
-                    Some(text) if text.contains('\n') => pre { (crate::job::short(text, CELL_CHARS_MAX)) },
-                    Some(text) => (crate::job::short(text, CELL_CHARS_MAX)),
-                } }
-            } } } }
+            (body(columns, on_this))
         } }
         (pager(page, PER_PAGE, rows.len(), "rows", link))
+    }
+}
+
+/// A few rows, in their order.
+pub fn plain_table(columns: &[ColumnDescription], rows: &[Row]) -> Markup {
+    html! {
+        div.sheet tabindex="0" role="group" aria-label="Rows, scrolls" { table #result {
+            caption.hidden { "Rows" }
+            thead { tr { @for column in columns { th.number[is_number(column)] scope="col" { (column.name) } } } }
+            (body(columns, rows))
+        } }
+    }
+}
+
+fn body(columns: &[ColumnDescription], rows: &[Row]) -> Markup {
+    html! {
+        tbody { @for row in rows { tr { @for (value, column) in row.iter().zip(columns) {
+            td.number[is_number(column)] { @match value {
+                None => i.quiet { "NULL" },
+                Some(text) if text.contains('\n') => pre { (crate::job::short(text, CELL_CHARS_MAX)) },
+                Some(text) => (crate::job::short(text, CELL_CHARS_MAX)),
+            } }
+        } } } }
     }
 }

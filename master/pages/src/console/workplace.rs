@@ -69,12 +69,12 @@ pub fn last_directory(view: &View, user: &str) -> String {
         .published
         .state
         .applications()
-        .filter(|app| app.spec.user == user)
+        .filter(|app| app.spec.user == user && app.spec.conf.contains_key(WORKING_DIRECTORY.about.name))
         .max_by_key(|app| app.sequence);
     last.and_then(|app| app.spec.conf.get(WORKING_DIRECTORY.about.name)).cloned().unwrap_or_default()
 }
 
-async fn told(view: &View, app: &Application) -> Option<Arc<Progress>> {
+pub async fn told(view: &View, app: &Application) -> Option<Arc<Progress>> {
     let live = view.soft.latest_progress(&app.id);
     // The record may have taken its place since the view was made.
     let state = view.cluster.as_ref().map_or_else(|| view.published.state.clone(), |cluster| cluster.state());
@@ -139,6 +139,7 @@ pub async fn aside(view: &View, user: &str, current: Option<&Application>) -> Ma
                     } }
                 }
             }
+            p.note { "The tables that all applications share are in the " a href=(super::catalog::PATH) { "catalog" } "." }
         }
         section.card #history {
             h2 { "History of " span.name { (user) } }
