@@ -19,7 +19,7 @@ command -v npm >/dev/null || fail "npm is not installed"
 echo "get-axe: axe-core $version from $(npm config get registry 2>/dev/null)"
 temp="$(mktemp -d)"
 trap 'rm -rf "$temp"' EXIT
-timeout 60 npm pack --silent --fetch-retries=0 --pack-destination "$temp" "axe-core@$version" >/dev/null 2>&1 ||
+timeout 120 npm pack --silent --fetch-retries=1 --pack-destination "$temp" "axe-core@$version" >/dev/null 2>&1 ||
     fail "the registry has not sent it"
 tar -xzf "$temp/axe-core-$version.tgz" -C "$temp" package/axe.min.js || fail "it is no such package"
 is_right "$temp/package/axe.min.js" || fail "its SHA-256 is not the expected one: it is not used"

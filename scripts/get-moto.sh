@@ -18,7 +18,7 @@ echo "get-moto: moto $version from the Python registry"
 mkdir -p "$target"
 temp="$(mktemp -d "$target/moto.XXXXXX")"
 trap 'rm -rf "$temp"' EXIT
-timeout 60 python3 -m pip install --quiet --no-input --disable-pip-version-check --only-binary :all: --target "$temp/moto" \
+timeout 300 python3 -m pip install --quiet --no-input --disable-pip-version-check --only-binary :all: --target "$temp/moto" \
     "moto[s3]==$version" flask flask-cors >"$temp/log" 2>&1 || fail "the registry has not sent it: $(tail -n 1 "$temp/log")"
 rm -rf "$target/moto"
 mv "$temp/moto" "$target/moto"
