@@ -1,1 +1,3 @@
 //! What all readers of files share.
+
+pub mod hive;

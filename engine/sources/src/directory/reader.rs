@@ -1,0 +1,174 @@
+//! Snapshot listings: the files of a directory as of one moment between commits.
+//!
+//! The journals say which files belong to commits that are under way or were interrupted. A listing is not atomic, though, and a whole
+//! commit may happen during one and leave no journal. So a listing counts only when the next one confirms it.
+
+use super::journal::Decision;
+use super::layout::{
+    CONTROL_DIRECTORY, WriteName, ancestors, enclosing_tables, file_name, is_control, split_record_path,
+};
+use super::record::{WriteRecord, list_writes};
+use super::storage::{ObjectStorage, Result, is_file};
+use datafusion::execution::object_store::ObjectStoreUrl;
+use datafusion::execution::runtime_env::RuntimeEnv;
+use futures::TryStreamExt;
+use object_store::path::Path;
+use object_store::{ObjectMeta, ObjectStore};
+use std::collections::{BTreeSet, HashSet};
+use std::future::ready;
+use std::sync::Arc;
+use uuid::Uuid;
+
+const LISTINGS_MAX: usize = 50;
+/// Files that keep changing while no write is seen are changed by another program, and more listings would not help.
+const LISTINGS_WITHOUT_WRITES_MAX: usize = 4;
+
+/// The files that `list` returns, without those of the commit protocol and of commits that do not count, sorted by path. `list` lists
+/// below `directory`, with hidden files, and is called at least twice.
+pub async fn committed_files<F>(
+    store: &Arc<dyn ObjectStore>,
+    directory: &Path,
+    list: impl Fn() -> F,
+) -> object_store::Result<Vec<ObjectMeta>>
+where
+    F: Future<Output = object_store::Result<Vec<ObjectMeta>>>,
+{
+    let (storage, directory) = (ObjectStorage::new(Arc::clone(store)), directory.as_ref());
+    let (mut views, mut saw_writes) = (Vec::<View>::new(), false);
+    for listings in 1..=LISTINGS_MAX {
+        let files = list().await?;
+        // The usual case, which needs no second look at the journals.
+        let is_quiet = views.last().is_some_and(|last| last.journals.writes.is_empty())
+            && !files.iter().any(|file| is_control(file.location.as_ref()));
+        let mut view = View::new(directory, &files, Journals::default());
+        if !(is_quiet && views.last().is_some_and(|last| last.data == view.data)) {
+            view = View::new(directory, &files, Journals::read(&storage, directory, &files).await?);
+        }
+        saw_writes |= !view.journals.writes.is_empty();
+        views.push(view);
+        if let Some(files) = confirmed(&mut views) {
+            return Ok(files);
+        }
+        if !saw_writes && listings >= LISTINGS_WITHOUT_WRITES_MAX {
+            return Ok(views.pop().map(|view| view.files).unwrap_or_default());
+        }
+        views.drain(..views.len().saturating_sub(2));
+    }
+    let text = format!("/{directory} was overwritten during each of {LISTINGS_MAX} listings; read it again");
+    Err(object_store::Error::Generic { store: "directory", source: text.into() })
+}
+
+/// Whether there is a file or a directory at `path`. A directory that holds nothing but writes that are not committed does not count.
+pub async fn exists(
+    runtime: &RuntimeEnv,
+    url: &ObjectStoreUrl,
+    path: &Path,
+) -> datafusion::error::Result<bool> {
+    let store = runtime.object_store(url)?;
+    let storage = ObjectStorage::new(Arc::clone(&store));
+    if super::is_local(url) {
+        let local = std::path::PathBuf::from(format!("/{path}"));
+        if !local.join(CONTROL_DIRECTORY).exists() {
+            return Ok(local.exists());
+        }
+    } else if is_file(&storage, path.as_ref()).await? {
+        return Ok(true);
+    }
+    let mut files = store.list(Some(path)).try_filter(|file| ready(!is_control(file.location.as_ref())));
+    if files.try_next().await?.is_none() {
+        return Ok(false);
+    }
+    Ok(Journals::read(&storage, path.as_ref(), &[]).await?.obsolete.is_empty()
+        || !committed_files(&store, path, || store.list(Some(path)).try_collect()).await?.is_empty())
+}
+
+/// What the writes to a directory, to its partitions and to the tables above it say.
+#[derive(Default)]
+struct Journals {
+    /// Target, name, and whether it is finished.
+    writes: BTreeSet<(String, WriteName, bool)>,
+    obsolete: HashSet<String>,
+    /// New files of commits. An obsolete path may be that of a directory above them.
+    added: HashSet<String>,
+}
+
+impl Journals {
+    async fn read(storage: &ObjectStorage, directory: &str, listed: &[ObjectMeta]) -> Result<Self> {
+        let nested = listed.iter().filter_map(|file| Some(split_record_path(file.location.as_ref())?.0));
+        let related = enclosing_tables(directory).chain(nested).map(str::to_owned).collect();
+        let mut journals = Self::default();
+        for write in list_writes(storage, directory, &related).await? {
+            let record = WriteRecord::of(storage, &write);
+            if write.hides_files() {
+                // In this order: a journal is deleted before its decision.
+                let decision = record.decision().await?;
+                if let Some(journal) = record.journal().await? {
+                    journals.obsolete.extend(record.in_target(journal.obsolete(decision.as_ref())));
+                    if decision == Some(Decision::Commit) {
+                        journals.added.extend(record.in_target(journal.adds.keys().map(String::as_str)));
+                    }
+                }
+            }
+            let is_finished = write.is_finished();
+            journals.writes.insert((write.target, write.name, is_finished));
+        }
+        Ok(journals)
+    }
+
+    fn hides(&self, path: &str) -> bool {
+        is_control(path)
+            || (!self.obsolete.is_empty()
+                && !self.added.contains(path)
+                && ancestors(path).any(|path| self.obsolete.contains(path)))
+    }
+}
+
+/// A listing, corrected by the journals as they were after it.
+struct View {
+    files: Vec<ObjectMeta>,
+    /// The files that are not hidden by their names. Only these are compared.
+    data: BTreeSet<Path>,
+    journals: Journals,
+}
+
+impl View {
+    fn new(directory: &str, listed: &[ObjectMeta], journals: Journals) -> Self {
+        let mut files: Vec<_> =
+            listed.iter().filter(|file| !journals.hides(file.location.as_ref())).cloned().collect();
+        files.sort_unstable_by(|a, b| a.location.cmp(&b.location));
+        let is_hidden = |name: &str| name.starts_with('.') || (name.starts_with('_') && !name.contains('='));
+        let is_data = |path: &&Path| {
+            !path.as_ref().get(directory.len()..).unwrap_or_default().split('/').any(is_hidden)
+        };
+        let data = files.iter().map(|file| &file.location).filter(is_data).cloned().collect();
+        Self { files, data, journals }
+    }
+}
+
+/// The files that the last views agree on, if they do.
+fn confirmed(views: &mut [View]) -> Option<Vec<ObjectMeta>> {
+    match views {
+        // No write has ended between them, so the second listing was not torn by a commit in the way that the first was.
+        [.., first, second]
+            if first.data == second.data && first.journals.writes.is_subset(&second.journals.writes) =>
+        {
+            Some(std::mem::take(&mut second.files))
+        }
+        // Only appends, which may never pause. The second listing may have a part of one: then the third has the rest.
+        [.., first, second, third]
+            if first.data.is_subset(&second.data) && second.data.is_subset(&third.data) =>
+        {
+            let torn: HashSet<Uuid> = third.data.difference(&second.data).filter_map(write_id).collect();
+            let mut files = std::mem::take(&mut second.files);
+            files.retain(|file| write_id(&file.location).is_none_or(|id| !torn.contains(&id)));
+            Some(files)
+        }
+        _ => None,
+    }
+}
+
+/// The UUID that all files of one write have in their names.
+fn write_id(file: &Path) -> Option<Uuid> {
+    let name = file_name(file.as_ref()).as_bytes();
+    name.windows(36).chain(name.windows(32)).find_map(|window| Uuid::try_parse_ascii(window).ok())
+}
