@@ -1,1 +1,270 @@
-//! Catalogs: tables and views by name.
+//! Catalogs: databases, tables and views by name.
+//!
+//! Nothing is cached: each call sees what other applications have done. Names of databases and tables are compared without case.
+
+use crate::SourceError;
+use crate::warehouse::{Warehouse, WarehouseSettings};
+use async_trait::async_trait;
+use datafusion::error::DataFusionError;
+use datafusion::execution::runtime_env::RuntimeEnv;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+use std::sync::Arc;
+
+/// The warehouse's name as a catalog.
+pub const DEFAULT_CATALOG: &str = "spark_catalog";
+/// Every catalog has it.
+pub const DEFAULT_DATABASE: &str = "default";
+/// How often a change is tried when other applications change the same table.
+const ATTEMPTS_MAX: usize = 100;
+
+pub type Properties = BTreeMap<String, String>;
+pub type Result<T, E = CatalogError> = std::result::Result<T, E>;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct DatabaseMetadata {
+    pub name: String,
+    pub comment: Option<String>,
+    /// Where its managed tables lie. `None` in a new database leaves that to the catalog.
+    pub location: Option<String>,
+    pub properties: Properties,
+    pub owner: Option<String>,
+}
+
+/// A table or a view, apart from its rows.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TableMetadata {
+    pub database: String,
+    pub name: String,
+    /// A struct in the JSON of Spark's and Delta's schemas.
+    pub schema: String,
+    pub comment: Option<String>,
+    pub properties: Properties,
+    pub owner: Option<String>,
+    /// Microseconds since 1970. It tells a table from an earlier one of the same name.
+    pub created: Option<i64>,
+    pub kind: TableKind,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum TableKind {
+    Table(TableFiles),
+    View(ViewDefinition),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TableFiles {
+    pub format: String,
+    pub options: Properties,
+    /// An absolute path or a URL.
+    pub location: String,
+    pub partition_by: Vec<String>,
+    /// Whether the files are deleted with the table.
+    pub is_managed: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ViewDefinition {
+    /// A query in Spark's SQL.
+    pub text: String,
+    /// The database of the names in it that have none.
+    pub database: String,
+    /// What the query called the view's columns when the view was created.
+    pub query_columns: Vec<String>,
+    /// The word after `WITH SCHEMA`: what the view does when the columns of its query change.
+    pub schema_mode: String,
+    /// The settings that its meaning depends on.
+    pub settings: Properties,
+}
+
+impl TableMetadata {
+    pub fn files(&self) -> Option<&TableFiles> {
+        match &self.kind {
+            TableKind::Table(files) => Some(files),
+            TableKind::View(_) => None,
+        }
+    }
+
+    pub fn view(&self) -> Option<&ViewDefinition> {
+        match &self.kind {
+            TableKind::Table(_) => None,
+            TableKind::View(view) => Some(view),
+        }
+    }
+
+    /// The directory that is deleted with the table.
+    pub fn managed_location(&self) -> Option<&str> {
+        self.files().filter(|files| files.is_managed).map(|files| files.location.as_str())
+    }
+
+    pub fn full_name(&self) -> String {
+        format!("{}.{}", self.database, self.name)
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum CatalogError {
+    #[error("there is no catalog {name}; use {known}")]
+    NoCatalog { name: String, known: String },
+    #[error("there is no database {0}; CREATE DATABASE in Spark's SQL creates one")]
+    NoDatabase(String),
+    #[error("there is no table or view {0}")]
+    NoTable(String),
+    #[error("the database {0} exists already")]
+    DatabaseExists(String),
+    #[error("{0} exists already; drop it first, or replace it")]
+    TableExists(String),
+    #[error("the database {0} has tables or views; drop them first, or use CASCADE")]
+    DatabaseNotEmpty(String),
+    #[error("another application has changed {0} at the same time; run the statement again")]
+    Conflict(String),
+    #[error("`{0}` cannot name a table, view or database; use letters, digits and _, and no reserved name")]
+    InvalidName(String),
+    #[error("{0} has files already; remove them, or name it as the LOCATION of an external table")]
+    LocationNotEmpty(String),
+    #[error(
+        "{0} looks like a password or a key, and the warehouse stores none, because all its users can read it; \
+         pass credentials as settings (firesteel.store.*), or use a temporary view"
+    )]
+    Secret(String),
+    #[error("{file} is no valid description: {why}; restore or remove the file")]
+    Corrupt { file: String, why: String },
+    #[error(
+        "cannot {action} {location}: {why}\nhint: --conf spark.sql.warehouse.dir=PATH chooses another warehouse"
+    )]
+    Storage { action: &'static str, location: String, why: String, is_denied: bool },
+}
+
+impl CatalogError {
+    pub fn sqlstate(&self) -> &'static str {
+        match self {
+            Self::NoCatalog { .. } => "42P08",
+            Self::NoDatabase(_) => "42704",
+            Self::NoTable(_) => "42P01",
+            Self::DatabaseExists(_) => "42P06",
+            Self::TableExists(_) => "42P07",
+            Self::DatabaseNotEmpty(_) => "2BP01",
+            Self::Conflict(_) => "40001",
+            Self::InvalidName(_) => "42602",
+            Self::LocationNotEmpty(_) => "42710",
+            Self::Secret(_) => "42939",
+            Self::Corrupt { .. } => "KD001",
+            Self::Storage { .. } => "58030",
+        }
+    }
+}
+
+impl From<CatalogError> for DataFusionError {
+    fn from(error: CatalogError) -> Self {
+        SourceError::new(error.sqlstate(), error.to_string()).into()
+    }
+}
+
+#[async_trait]
+pub trait Catalog: Debug + Send + Sync {
+    fn name(&self) -> &str;
+
+    /// In lower case, sorted.
+    async fn list_databases(&self) -> Result<Vec<String>>;
+
+    /// What is loaded always has a location.
+    async fn load_database(&self, name: &str) -> Result<Option<DatabaseMetadata>>;
+
+    /// Fails if it exists.
+    async fn create_database(&self, database: &DatabaseMetadata) -> Result<()>;
+
+    /// Fails with [`CatalogError::Conflict`] unless the database is still `old`.
+    async fn alter_database(&self, old: &DatabaseMetadata, new: &DatabaseMetadata) -> Result<()>;
+
+    /// Fails if it has tables or views.
+    async fn drop_database(&self, name: &str) -> Result<()>;
+
+    /// The names of tables and views, in lower case, sorted.
+    async fn list_tables(&self, database: &str) -> Result<Vec<String>>;
+
+    async fn load_table(&self, database: &str, name: &str) -> Result<Option<TableMetadata>>;
+
+    /// An empty directory for a new managed table.
+    async fn new_location(&self, database: &str, name: &str) -> Result<String>;
+
+    /// Fails if the catalog would not store this. To be asked before rows are written.
+    fn validate(&self, table: &TableMetadata) -> Result<()>;
+
+    /// Fails if the name is taken. Of two creators, one succeeds.
+    async fn create_table(&self, table: &TableMetadata) -> Result<()>;
+
+    /// Fails with [`CatalogError::Conflict`] unless the table is still `old`. Managed files that `new` has no use for are deleted.
+    async fn alter_table(&self, old: &TableMetadata, new: &TableMetadata) -> Result<()>;
+
+    /// Within its database. Fails if the name is taken.
+    async fn rename_table(&self, table: &TableMetadata, name: &str) -> Result<()>;
+
+    /// Deletes a managed table's files, too.
+    async fn drop_table(&self, table: &TableMetadata) -> Result<()>;
+
+    /// Deletes the rows of a managed table, or of one partition: `year=2024/month=1`. An external table's files are never deleted.
+    async fn truncate_table(&self, table: &TableMetadata, partition: Option<&str>) -> Result<()>;
+}
+
+impl dyn Catalog {
+    /// A database's tables and views. A damaged description hides no other table.
+    pub async fn load_tables(&self, database: &str) -> Result<Vec<TableMetadata>> {
+        let names = self.list_tables(database).await?;
+        let mut tables = Vec::new();
+        for names in names.chunks(16) {
+            for loaded in
+                futures::future::join_all(names.iter().map(|name| self.load_table(database, name))).await
+            {
+                match loaded {
+                    Err(error @ CatalogError::Corrupt { .. }) => tracing::warn!("{error}"),
+                    loaded => tables.extend(loaded?),
+                }
+            }
+        }
+        Ok(tables)
+    }
+
+    /// Applies `change` to the table as it is now, so that concurrent changes are all kept.
+    pub async fn update_table<E: From<CatalogError>>(
+        &self,
+        database: &str,
+        name: &str,
+        change: impl Fn(&TableMetadata) -> Result<TableMetadata, E>,
+    ) -> Result<(), E> {
+        let full_name = || format!("{database}.{name}");
+        for _ in 0..ATTEMPTS_MAX {
+            let old =
+                self.load_table(database, name).await?.ok_or_else(|| CatalogError::NoTable(full_name()))?;
+            let new = change(&old)?;
+            match self.alter_table(&old, &new).await {
+                Err(CatalogError::Conflict(_)) => {}
+                outcome => return Ok(outcome?),
+            }
+        }
+        Err(CatalogError::Conflict(full_name()).into())
+    }
+}
+
+/// The catalogs of a session.
+#[derive(Debug, Clone)]
+pub struct Catalogs(Vec<Arc<dyn Catalog>>);
+
+impl Catalogs {
+    /// Creates no file and reaches no object store.
+    pub fn open(settings: &WarehouseSettings, runtime: Arc<RuntimeEnv>) -> Self {
+        Self(vec![Arc::new(Warehouse::open(settings, runtime))])
+    }
+
+    pub fn get(&self, name: &str) -> Result<&Arc<dyn Catalog>> {
+        let found = self.0.iter().find(|catalog| catalog.name().eq_ignore_ascii_case(name));
+        found.ok_or_else(|| CatalogError::NoCatalog {
+            name: name.to_owned(),
+            known: self.names().join(" or "),
+        })
+    }
+
+    pub fn names(&self) -> Vec<String> {
+        self.0.iter().map(|catalog| catalog.name().to_owned()).collect()
+    }
+}

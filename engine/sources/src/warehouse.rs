@@ -1,1 +1,380 @@
 //! The warehouse: a catalog whose descriptions lie beside the tables' files.
+//!
+//! ```text
+//! _tables/sales.json      a table or view of the database `default`
+//! sales/                  a managed table's files
+//! shop.db/_database.json  another database, with its own _tables/ and directories
+//! ```
+//!
+//! A description is written after a table's files and deleted before them, so a crash leaves files without a table, never a table
+//! without its rows.
+
+mod description;
+mod location;
+mod root;
+mod storage;
+
+pub use location::{WAREHOUSE_DIR, WarehouseSettings, normalized};
+
+use crate::catalog::{
+    Catalog, CatalogError, DEFAULT_CATALOG, DEFAULT_DATABASE, DatabaseMetadata, Result, TableKind,
+    TableMetadata,
+};
+use async_trait::async_trait;
+use datafusion::execution::runtime_env::RuntimeEnv;
+use object_store::memory::InMemory;
+use root::Root;
+use std::collections::BTreeSet;
+use std::io::ErrorKind;
+use std::sync::Arc;
+use storage::{Storage, Version};
+
+const TABLES: &str = "_tables";
+const DATABASE: &str = "_database.json";
+/// Leaves room for an ending in a file's name.
+const NAME_BYTES_MAX: usize = 200;
+
+/// Names become files and directories.
+fn is_name(name: &str) -> bool {
+    !name.is_empty() && name.len() <= NAME_BYTES_MAX && name.chars().all(|c| c.is_alphanumeric() || c == '_')
+}
+
+fn is_table_name(name: &str) -> bool {
+    is_name(name) && !name.eq_ignore_ascii_case(TABLES)
+}
+
+/// Readers of a table skip such files.
+fn is_hidden(path: &str) -> bool {
+    path.split('/').any(|name| name.starts_with('.') || (name.starts_with('_') && !name.contains('=')))
+}
+
+#[derive(Debug)]
+pub struct Warehouse {
+    /// Where new databases, and new tables of the default database, go.
+    first: Root,
+    /// The cluster's warehouse, behind one in the working directory.
+    second: Option<Root>,
+    /// False if nobody has named `first` and this process cannot open it: then it counts as empty.
+    is_first_open: bool,
+    /// Views, external tables and databases that a read-only warehouse could not take.
+    unsaved: Root,
+}
+
+impl Warehouse {
+    pub fn open(settings: &WarehouseSettings, runtime: Arc<RuntimeEnv>) -> Self {
+        let root = |location| Root { location, storage: Storage::Durable(Arc::clone(&runtime)) };
+        let mut roots = settings.roots().into_iter();
+        let first = root(roots.next().unwrap_or_default());
+        let is_closed = settings.explicit.is_none()
+            && settings.cluster.is_none()
+            && std::fs::read_dir(&first.location)
+                .is_err_and(|error| error.kind() == ErrorKind::PermissionDenied);
+        let unsaved =
+            Root { location: first.location.clone(), storage: Storage::Memory(Arc::new(InMemory::new())) };
+        Self { first, second: roots.next().map(root), is_first_open: !is_closed, unsaved }
+    }
+
+    fn roots(&self) -> Vec<&Root> {
+        [&self.unsaved]
+            .into_iter()
+            .chain(self.is_first_open.then_some(&self.first))
+            .chain(&self.second)
+            .collect()
+    }
+
+    /// Where a database's new tables go. Only the default database spans both directories.
+    async fn home(&self, database: &str) -> Result<&Root> {
+        if let Some(second) = &self.second
+            && self.first.database(database).await?.is_none()
+            && second.database(database).await?.is_some()
+        {
+            return Ok(second);
+        }
+        Ok(&self.first)
+    }
+
+    /// Where a database's tables are looked up.
+    async fn roots_of(&self, database: &str) -> Result<Vec<&Root>> {
+        match database {
+            _ if !is_name(database) => Ok(Vec::new()),
+            database if database == DEFAULT_DATABASE || self.second.is_none() => Ok(self.roots()),
+            database => Ok(vec![&self.unsaved, self.home(database).await?]),
+        }
+    }
+
+    async fn find_database(&self, name: &str) -> Result<Option<(&Root, DatabaseMetadata, Option<Version>)>> {
+        let name = name.to_lowercase();
+        let mut roots = self.roots_of(&name).await?;
+        // What is in memory comes last: a table there does not describe its database.
+        roots.sort_by_key(|root| matches!(root.storage, Storage::Memory(_)));
+        for root in roots {
+            if let Some((database, version)) = root.database(&name).await? {
+                return Ok(Some((root, database, version)));
+            }
+        }
+        Ok(None)
+    }
+
+    async fn find_table(
+        &self,
+        database: &str,
+        name: &str,
+    ) -> Result<Option<(&Root, TableMetadata, Version)>> {
+        let (database, name) = (database.to_lowercase(), name.to_lowercase());
+        if !is_name(&name) {
+            return Ok(None);
+        }
+        for root in self.roots_of(&database).await? {
+            if let Some((table, version)) = root.table(&database, &name).await? {
+                return Ok(Some((root, table, version)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The description of a table that has not changed since it was loaded.
+    async fn unchanged(&self, table: &TableMetadata) -> Result<(&Root, Version)> {
+        match self.find_table(&table.database, &table.name).await? {
+            Some((root, now, version)) if now == *table => Ok((root, version)),
+            Some(_) => Err(CatalogError::Conflict(table.full_name())),
+            None => Err(CatalogError::NoTable(table.full_name())),
+        }
+    }
+
+    async fn require_database(&self, name: &str) -> Result<DatabaseMetadata> {
+        self.load_database(name).await?.ok_or_else(|| CatalogError::NoDatabase(name.to_owned()))
+    }
+
+    async fn require_empty(&self, location: &str) -> Result<()> {
+        match self.first.storage.files(location).await?.iter().all(|file| is_hidden(file)) {
+            true => Ok(()),
+            false => Err(CatalogError::LocationNotEmpty(location.to_owned())),
+        }
+    }
+
+    /// Gives the table a second name and then removes the first, so that a crash leaves it whole under at least one.
+    async fn rename_files(
+        &self,
+        old: &TableMetadata,
+        new: &TableMetadata,
+        from: &str,
+        to: &str,
+    ) -> Result<()> {
+        let storage = &self.first.storage;
+        self.require_empty(to).await?;
+        let files = storage.files(from).await?;
+        let copy = async {
+            storage.copy(from, to, &files).await?;
+            let (root, version) = self.unchanged(old).await?;
+            if storage.files(from).await? != files {
+                return Err(CatalogError::Conflict(old.full_name()));
+            }
+            match root.write_table(new, None).await? {
+                true => Ok((root, version)),
+                false => Err(CatalogError::TableExists(new.full_name())),
+            }
+        };
+        let (root, version) = match copy.await {
+            Ok(found) => found,
+            Err(error) => {
+                // The copies stay if they may be a table's by now, as when the same rename runs twice at once.
+                let is_in_use = |found: Option<TableMetadata>| found.is_some_and(|table| table == *new);
+                if self.load_table(&new.database, &new.name).await.is_ok_and(|found| !is_in_use(found)) {
+                    let _ = storage.delete_files(to, &files).await;
+                }
+                return Err(error);
+            }
+        };
+        if !root.storage.delete(&root.table_file(&old.database, &old.name), version).await? {
+            return Err(CatalogError::Conflict(old.full_name()));
+        }
+        storage.delete_files(from, &files).await?;
+        storage.delete_if_empty(from).await;
+        Ok(())
+    }
+}
+
+fn warn_unsaved(name: &str, error: &CatalogError) {
+    tracing::warn!("{name} lasts only until this application ends: {error}");
+}
+
+#[async_trait]
+impl Catalog for Warehouse {
+    fn name(&self) -> &str {
+        DEFAULT_CATALOG
+    }
+
+    async fn list_databases(&self) -> Result<Vec<String>> {
+        let mut names = BTreeSet::from([DEFAULT_DATABASE.to_owned()]);
+        for root in self.roots() {
+            names.extend(root.databases().await?);
+        }
+        Ok(names.into_iter().collect())
+    }
+
+    async fn load_database(&self, name: &str) -> Result<Option<DatabaseMetadata>> {
+        Ok(self.find_database(name).await?.map(|(_, database, _)| database))
+    }
+
+    async fn create_database(&self, database: &DatabaseMetadata) -> Result<()> {
+        let database = &DatabaseMetadata { name: database.name.to_lowercase(), ..database.clone() };
+        if !is_name(&database.name) {
+            return Err(CatalogError::InvalidName(database.name.clone()));
+        }
+        description::refuse_secrets_of_database(database)?;
+        let is_created = self.find_database(&database.name).await?.is_none()
+            && match self.first.write_database(database, None).await {
+                Err(error @ CatalogError::Storage { is_denied: true, .. }) => {
+                    warn_unsaved(&database.name, &error);
+                    self.unsaved.write_database(database, None).await?
+                }
+                written => written?,
+            };
+        if is_created { Ok(()) } else { Err(CatalogError::DatabaseExists(database.name.clone())) }
+    }
+
+    async fn alter_database(&self, old: &DatabaseMetadata, new: &DatabaseMetadata) -> Result<()> {
+        description::refuse_secrets_of_database(new)?;
+        let found = self.find_database(&old.name).await?;
+        let (root, now, version) = found.ok_or_else(|| CatalogError::NoDatabase(old.name.clone()))?;
+        match now == *old && (old == new || root.write_database(new, version).await?) {
+            true => Ok(()),
+            false => Err(CatalogError::Conflict(old.name.clone())),
+        }
+    }
+
+    async fn drop_database(&self, name: &str) -> Result<()> {
+        let name = name.to_lowercase();
+        // One without a description has ended with its last table.
+        let Some((root, _, version)) = self.find_database(&name).await? else { return Ok(()) };
+        if !self.list_tables(&name).await?.is_empty() {
+            return Err(CatalogError::DatabaseNotEmpty(name));
+        }
+        if let Some(version) = version
+            && !root.storage.delete(&root.database_file(&name), version).await?
+        {
+            return Err(CatalogError::Conflict(name));
+        }
+        let directory = root.directory(&name);
+        root.storage.delete_if_empty(&format!("{directory}/{TABLES}")).await;
+        root.storage.delete_if_empty(&directory).await;
+        Ok(())
+    }
+
+    async fn list_tables(&self, database: &str) -> Result<Vec<String>> {
+        let (database, mut names) = (database.to_lowercase(), BTreeSet::new());
+        for root in self.roots_of(&database).await? {
+            names.extend(root.tables(&database).await?);
+        }
+        Ok(names.into_iter().collect())
+    }
+
+    async fn load_table(&self, database: &str, name: &str) -> Result<Option<TableMetadata>> {
+        Ok(self.find_table(database, name).await?.map(|(_, table, _)| table))
+    }
+
+    async fn new_location(&self, database: &str, name: &str) -> Result<String> {
+        if !is_table_name(name) {
+            return Err(CatalogError::InvalidName(name.to_owned()));
+        }
+        // A table that replaces another stays in that one's warehouse.
+        let directory = match self.find_table(database, name).await? {
+            Some((root, old, _)) => root.database(&old.database).await?.map(|(database, _)| database),
+            None => None,
+        };
+        let directory = match directory {
+            Some(database) => database.location,
+            None => self.require_database(database).await?.location,
+        };
+        let location = format!("{}/{}", directory.unwrap_or_default(), name.to_lowercase());
+        self.require_empty(&location).await?;
+        self.first.storage.delete_if_empty(&location).await;
+        Ok(location)
+    }
+
+    fn validate(&self, table: &TableMetadata) -> Result<()> {
+        if !is_table_name(&table.name) {
+            return Err(CatalogError::InvalidName(table.name.clone()));
+        }
+        description::refuse_secrets_of_table(table)
+    }
+
+    async fn create_table(&self, table: &TableMetadata) -> Result<()> {
+        self.validate(table)?;
+        let table =
+            &TableMetadata { database: self.require_database(&table.database).await?.name, ..table.clone() };
+        let is_created = self.find_table(&table.database, &table.name).await?.is_none()
+            && match self.home(&table.database).await?.write_table(table, None).await {
+                Err(error @ CatalogError::Storage { is_denied: true, .. })
+                    if table.managed_location().is_none() =>
+                {
+                    warn_unsaved(&table.full_name(), &error);
+                    self.unsaved.write_table(table, None).await?
+                }
+                written => written?,
+            };
+        if is_created { Ok(()) } else { Err(CatalogError::TableExists(table.full_name())) }
+    }
+
+    async fn alter_table(&self, old: &TableMetadata, new: &TableMetadata) -> Result<()> {
+        self.validate(new)?;
+        let (root, version) = self.unchanged(old).await?;
+        if old != new && !root.write_table(new, Some(version)).await? {
+            return Err(CatalogError::Conflict(old.full_name()));
+        }
+        match old.managed_location() {
+            Some(left) if new.files().is_none_or(|files| !location::overlap(left, &files.location)) => {
+                self.first.storage.delete_directory(left).await
+            }
+            _ => Ok(()),
+        }
+    }
+
+    async fn rename_table(&self, table: &TableMetadata, name: &str) -> Result<()> {
+        let mut new = TableMetadata { name: name.to_owned(), ..table.clone() };
+        self.validate(&new)?;
+        if self.find_table(&new.database, name).await?.is_some() {
+            return Err(CatalogError::TableExists(new.full_name()));
+        }
+        if let (Some(from), TableKind::Table(files)) = (table.managed_location(), &mut new.kind) {
+            let from = normalized(from);
+            let directory = from.rsplit_once('/').map_or("", |(directory, _)| directory);
+            let to = format!("{directory}/{}", name.to_lowercase());
+            files.location.clone_from(&to);
+            return self.rename_files(table, &new, &from, &to).await;
+        }
+        let (root, version) = self.unchanged(table).await?;
+        if !root.write_table(&new, None).await? {
+            return Err(CatalogError::TableExists(new.full_name()));
+        }
+        match root.storage.delete(&root.table_file(&table.database, &table.name), version).await? {
+            true => Ok(()),
+            false => Err(CatalogError::Conflict(table.full_name())),
+        }
+    }
+
+    async fn drop_table(&self, table: &TableMetadata) -> Result<()> {
+        let (root, version) = self.unchanged(table).await?;
+        // A database of an older release has no description, and must outlive its last table.
+        if table.database != DEFAULT_DATABASE
+            && let (Storage::Durable(_), Some((database, None))) =
+                (&root.storage, root.database(&table.database).await?)
+        {
+            root.write_database(&database, None).await?;
+        }
+        if !root.storage.delete(&root.table_file(&table.database, &table.name), version).await? {
+            return Err(CatalogError::Conflict(table.full_name()));
+        }
+        self.truncate_table(table, None).await
+    }
+
+    async fn truncate_table(&self, table: &TableMetadata, partition: Option<&str>) -> Result<()> {
+        let Some(directory) = table.managed_location().map(normalized) else { return Ok(()) };
+        let location =
+            partition.map_or_else(|| directory.clone(), |part| normalized(&format!("{directory}/{part}")));
+        if partition.is_some() && location::below(&location, &directory).is_none() {
+            return Err(CatalogError::InvalidName(partition.unwrap_or_default().to_owned()));
+        }
+        self.first.storage.delete_directory(&location).await
+    }
+}

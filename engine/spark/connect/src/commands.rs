@@ -29,10 +29,10 @@ pub fn execute(
         CommandType::SqlCommand(command) => sql(planner, &mut reader, command, answers),
         CommandType::CreateDataframeView(view) => {
             let query = reader.child(&view.input)?;
-            planner.create_view(&[view.name], planner.bind(query)?, true, view.is_global, view.replace, false)
+            planner.register_view(&view.name, planner.bind(query)?, view.is_global, view.replace)
         }
         CommandType::WriteOperation(write) => planner.save(reader.write(write)?),
-        CommandType::WriteOperationV2(write) => planner.save(reader.write_to(write)?),
+        CommandType::WriteOperationV2(write) => planner.execute(reader.write_to(write)?).map(drop),
         CommandType::CheckpointCommand(command) => {
             let relation = reader.child(&command.relation)?;
             checkpoint(planner, &relation, command.eager, answers)

@@ -5,6 +5,7 @@ use crate::engine::{EngineSession, Query};
 use crate::faults::of_engine;
 use crate::operation::{Answering, Work};
 use crate::session::Session;
+use crate::settings::Settings;
 use arrow::array::RecordBatch;
 use datafusion::error::DataFusionError;
 use datafusion::logical_expr::LogicalPlan;
@@ -23,6 +24,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 const OF_CONVERSIONS: [&str; 3] =
     ["spark.sql.execution.", "spark.sql.legacy.execution.", "spark.sql.session.timeZone"];
 
+#[derive(Clone)]
 pub struct Planner<'a> {
     pub session: &'a Session,
     pub engine: Arc<dyn EngineSession>,
@@ -38,44 +40,20 @@ pub struct Planner<'a> {
 }
 
 impl<'a> Planner<'a> {
-    pub fn new(
-        session: &'a Session,
-        engine: Arc<dyn EngineSession>,
-        work: &'a Work,
-        label: String,
-    ) -> Result<Self, Condition> {
+    pub fn new(session: &'a Session, engine: Arc<dyn EngineSession>, work: &'a Work, label: String) -> Self {
         let settings = session.settings(|settings| settings.all().clone());
-        let database = session.database();
-        let functions = session.settings(|settings| functions::Session {
-            ansi: settings.flag("spark.sql.ansi.enabled"),
-            time_zone: settings.find("spark.sql.session.timeZone").unwrap_or("UTC").to_owned(),
-            case_sensitive: settings.flag("spark.sql.caseSensitive"),
-            last_key_wins: settings
-                .find("spark.sql.mapKeyDedupPolicy")
-                .is_some_and(|policy| policy.eq_ignore_ascii_case("LAST_WIN")),
-            loose_dates: settings
-                .find("spark.sql.legacy.timeParserPolicy")
-                .is_some_and(|policy| policy.eq_ignore_ascii_case("LEGACY")),
-            now: now(),
-            user: session.user.clone(),
-            catalog: crate::catalog::CATALOG.to_owned(),
-            database,
-        });
-        let mut planner = Self {
-            session,
-            engine,
-            work,
-            answers: None,
-            functions,
-            settings,
-            label,
-            properties: String::new(),
-        };
-        planner
-            .settings
-            .insert("spark.sql.warehouse.dir".to_owned(), planner.location(crate::catalog::DEFAULT));
-        planner.open_warehouse()?;
-        Ok(planner)
+        let (user, database) = (session.user.clone(), session.database());
+        let functions = session.settings(|settings| function_session(settings, now(), user, database));
+        Self { session, engine, work, answers: None, functions, settings, label, properties: String::new() }
+    }
+
+    /// The same, with other values for some settings.
+    pub fn with_settings<'s>(&self, changed: impl Iterator<Item = (&'s String, &'s String)>) -> Self {
+        let mut settings = self.settings.clone();
+        settings.extend(changed.map(|(key, value)| (key.clone(), value.clone())));
+        let functions::Session { now, user, database, .. } = self.functions.clone();
+        let functions = function_session(&Settings::new(&settings), now, user, database);
+        Self { functions, settings, ..self.clone() }
     }
 
     /// Waits, unless the plan is cancelled.
@@ -189,6 +167,21 @@ impl<'a> Planner<'a> {
             let stream = engine.run(Query { plan, in_order: false }, &label);
             Box::pin(async move { stream.await?.try_collect().await })
         }
+    }
+}
+
+fn function_session(settings: &Settings, now: i64, user: String, database: String) -> functions::Session {
+    let is = |key: &str, value: &str| settings.find(key).is_some_and(|set| set.eq_ignore_ascii_case(value));
+    functions::Session {
+        ansi: settings.flag("spark.sql.ansi.enabled"),
+        time_zone: settings.find("spark.sql.session.timeZone").unwrap_or("UTC").to_owned(),
+        case_sensitive: settings.flag("spark.sql.caseSensitive"),
+        last_key_wins: is("spark.sql.mapKeyDedupPolicy", "LAST_WIN"),
+        loose_dates: is("spark.sql.legacy.timeParserPolicy", "LEGACY"),
+        now,
+        user,
+        catalog: firesteel_sources::catalog::DEFAULT_CATALOG.to_owned(),
+        database,
     }
 }
 

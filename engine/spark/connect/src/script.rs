@@ -70,7 +70,7 @@ fn run(
         return session.settings(|settings| settings.set(key, value));
     }
     let engine = work.wait(session.engine(engine))?.map_err(|error| of_engine(&error))?;
-    let planner = Planner::new(session, Arc::clone(engine), work, text)?;
+    let planner = Planner::new(session, Arc::clone(engine), work, text);
     let (fields, batches): (_, Box<dyn Iterator<Item = _>>) = match statement {
         Statement::Query(query) => {
             let query = planner.resolve(&query)?;

@@ -101,7 +101,7 @@ impl SparkConnectService for Service {
         let started = operation.start(move |work, answers| {
             let engine =
                 work.wait(own.engine(engine.as_ref()))?.map_err(|error| faults::of_engine(&error))?;
-            let mut planner = Planner::new(&own, Arc::clone(engine), work, label)?;
+            let mut planner = Planner::new(&own, Arc::clone(engine), work, label);
             (planner.answers, planner.properties) = (Some(answers), properties);
             execute(&mut planner, plan, answers)
         });
@@ -162,7 +162,7 @@ impl SparkConnectService for Service {
                 request.analyze.ok_or_else(|| crate::convert::invalid("the question is missing"))?;
             let engine =
                 work.wait(own.engine(engine.as_ref()))?.map_err(|error| faults::of_engine(&error))?;
-            analyze(&Planner::new(&own, Arc::clone(engine), work, "PySpark: a schema".to_owned())?, question)
+            analyze(&Planner::new(&own, Arc::clone(engine), work, "PySpark: a schema".to_owned()), question)
         });
         let result = answer.await.map_err(|condition| session.fault(condition))?;
         Ok(Response::new(wire::AnalyzePlanResponse {

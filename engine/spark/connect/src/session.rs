@@ -8,9 +8,12 @@ use crate::operation::{Identity, Operation};
 use crate::session_cache::{SessionCache, Subject};
 use crate::settings::Settings;
 use datafusion::error::DataFusionError;
+use datafusion::execution::runtime_env::RuntimeEnv;
+use firesteel_sources::catalog::{Catalogs, DEFAULT_DATABASE};
+use firesteel_sources::warehouse::WarehouseSettings;
 use firesteel_spark_tree::{Condition, PythonFunction};
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
@@ -28,6 +31,7 @@ pub struct Session {
     pub shared: Arc<ApplicationCatalog>,
     pub artifacts: Artifacts,
     engine: OnceCell<Arc<dyn EngineSession>>,
+    catalogs: OnceLock<Catalogs>,
     state: Mutex<State>,
     cache: Mutex<SessionCache>,
 }
@@ -70,6 +74,7 @@ impl Session {
             shared,
             artifacts: Artifacts::default(),
             engine: OnceCell::new(),
+            catalogs: OnceLock::new(),
             cache: Mutex::default(),
             state: Mutex::new(State { settings: Settings::new(initial), ..State::default() }),
         }
@@ -85,6 +90,9 @@ impl Session {
             to.database = from.database.clone();
             to.kept = from.kept.clone();
             to.python = from.python.clone();
+        }
+        if let Some(catalogs) = self.catalogs.get() {
+            copy.catalogs.get_or_init(|| catalogs.clone());
         }
         copy.artifacts.copy(&self.artifacts);
         copy
@@ -103,6 +111,13 @@ impl Session {
                 async move { engine.session(&settings).await }
             })
             .await
+    }
+
+    /// They are chosen when they are first needed, and stay.
+    pub fn catalogs(&self, runtime: impl FnOnce() -> Arc<RuntimeEnv>) -> &Catalogs {
+        self.catalogs.get_or_init(|| {
+            Catalogs::open(&self.settings(|settings| WarehouseSettings::of(settings.all())), runtime())
+        })
     }
 
     /// `with` must not ask the session for anything else: it is locked.
@@ -163,7 +178,7 @@ impl Session {
     }
 
     pub fn database(&self) -> String {
-        self.state().database.clone().unwrap_or_else(|| "default".to_owned())
+        self.state().database.clone().unwrap_or_else(|| DEFAULT_DATABASE.to_owned())
     }
 
     pub fn use_database(&self, name: &str) {

@@ -6,6 +6,7 @@ use crate::planner::Planner;
 use crate::protocol::StorageLevel;
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
+use firesteel_sources::catalog::TableMetadata;
 use firesteel_spark_plans::{Rows, is_small};
 use firesteel_spark_tree::{Condition, Relation};
 use std::collections::{BTreeMap, VecDeque};
@@ -37,6 +38,8 @@ struct Cached {
     level: StorageLevel,
     /// There once a query has named it, with the files that it comes from.
     rows: Option<(Arc<dyn Cache>, Vec<String>)>,
+    /// What the catalog said of the table when it was last named.
+    table: Option<TableMetadata>,
 }
 
 #[derive(Default)]
@@ -81,7 +84,16 @@ impl SessionCache {
     }
 
     pub fn persist(&mut self, subject: Subject, level: StorageLevel) {
-        self.cached.entry(subject).or_insert(Cached { level, rows: None });
+        self.cached.entry(subject).or_insert(Cached { level, rows: None, table: None });
+    }
+
+    /// The rows of a table that has been replaced or altered, by whichever application, are read again.
+    pub fn follow(&mut self, subject: &Subject, table: &TableMetadata) {
+        if let Some(cached) =
+            self.cached.get_mut(subject).filter(|cached| cached.table.as_ref() != Some(table))
+        {
+            (cached.rows, cached.table) = (None, Some(table.clone()));
+        }
     }
 
     pub fn unpersist(&mut self, subject: &Subject) {

@@ -1,5 +1,6 @@
 //! A session's settings: what clients ask for, set and read.
 
+use firesteel_sources::warehouse::{WAREHOUSE_DIR, WarehouseSettings};
 use firesteel_spark_tree::Condition;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -28,12 +29,16 @@ pub struct Settings {
     set: BTreeMap<String, String>,
     /// Executors have been asked for.
     begun: bool,
+    /// The cluster's warehouse, where that is the one which a session gets without naming any.
+    warehouse: Option<String>,
 }
 
 impl Settings {
     /// `initial`: what the application was submitted with.
     pub fn new(initial: &BTreeMap<String, String>) -> Self {
-        Self { initial: initial.clone(), set: initial.clone(), begun: false }
+        let choice = WarehouseSettings { explicit: None, ..WarehouseSettings::of(initial) };
+        let warehouse = choice.cluster.clone().filter(|_| choice.roots().len() == 1);
+        Self { initial: initial.clone(), set: initial.clone(), begun: false, warehouse }
     }
 
     pub fn begin(&mut self) -> &BTreeMap<String, String> {
@@ -46,7 +51,8 @@ impl Settings {
     }
 
     pub fn find(&self, key: &str) -> Option<&str> {
-        self.set.get(key).map(String::as_str).or_else(|| DEFAULTS.get(key).copied())
+        let warehouse = self.warehouse.as_ref().filter(|_| key == WAREHOUSE_DIR);
+        self.set.get(key).or(warehouse).map(String::as_str).or_else(|| DEFAULTS.get(key).copied())
     }
 
     pub fn get(&self, key: &str) -> Result<&str, Condition> {

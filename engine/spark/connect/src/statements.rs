@@ -1,13 +1,10 @@
 //! Statements that do something, from commands and from SQL.
 
-use crate::catalog::{Answer, Rows, Table, View, answer, drop_table, exists, no_schema};
+use crate::catalog::{Answer, answer};
 use crate::planner::Planner;
-use crate::tables::stored;
 use arrow::array::RecordBatch;
-use firesteel_spark_tree::{
-    Condition, Field, Node, Relation, SaveMode, Statement, TableDefinition, Write, WriteTarget,
-    quoted_if_needed,
-};
+use firesteel_sources::catalog::DatabaseMetadata;
+use firesteel_spark_tree::{Condition, Field, Node, Relation, Statement, quoted_if_needed};
 use std::collections::BTreeMap;
 
 /// What a statement gives: few rows, often none.
@@ -32,46 +29,27 @@ impl Planner<'_> {
                 let query = self.resolve(&query)?;
                 return Ok(Output { schema: query.fields(), batches: self.collect(&query)? });
             }
-            Statement::CreateView { name, columns, query, temporary, global, replace, if_not_exists } => {
-                let query = match columns.is_empty() {
-                    true => query,
-                    false => Node::ToDf { input: Box::new(query), columns }.into(),
-                };
-                self.create_view(
-                    &name,
-                    self.bind(query)?.by_names(&last(&name))?,
-                    temporary,
-                    global,
-                    replace,
-                    if_not_exists,
-                )?;
-                done
+            Statement::CreateView(view) => self.create_view(view).map(|()| done)?,
+            Statement::CreateTable(table) => self.create_table(table).map(|()| done)?,
+            Statement::AlterTable { name, view, change } => {
+                self.alter_table(&name, view, change).map(|()| done)?
             }
-            Statement::CreateTable(table) => {
-                self.create_table(table)?;
-                done
+            Statement::DropTable { name, if_exists, view } => {
+                self.drop_table(&name, if_exists, view).map(|()| done)?
             }
-            Statement::DropTable { name, if_exists, view } => drop_table(self, &name, if_exists, view)?,
-            Statement::TruncateTable { name } => {
-                self.truncate(&name)?;
-                done
+            Statement::TruncateTable { name } => self.truncate(&name).map(|()| done)?,
+            Statement::CreateDatabase { name, if_not_exists, location, comment, properties } => {
+                let database =
+                    DatabaseMetadata { location, comment, properties, ..DatabaseMetadata::default() };
+                self.create_database(&name, database, if_not_exists).map(|()| done)?
             }
-            Statement::CreateDatabase { name, if_not_exists, location } => {
-                self.session.shared.create_database(&last(&name), location, if_not_exists)?;
-                done
+            Statement::AlterDatabase { name, change } => {
+                self.alter_database(&name, &change).map(|()| done)?
             }
             Statement::DropDatabase { name, if_exists, cascade } => {
-                self.drop_database(&last(&name), if_exists, cascade)?;
-                done
+                self.drop_database(&name, if_exists, cascade).map(|()| done)?
             }
-            Statement::Use { name } => {
-                let name = last(&name);
-                if !self.session.shared.has_database(&name) {
-                    return Err(no_schema(&name));
-                }
-                self.session.use_database(&name);
-                done
-            }
+            Statement::Use { name } => self.use_database(&name).map(|()| done)?,
             Statement::Write(write) => {
                 self.save(write)?;
                 done
@@ -89,7 +67,11 @@ impl Planner<'_> {
             }
             Statement::Cache { name, query, lazy } => {
                 if let Some(query) = query {
-                    self.create_view(&name, self.bind(query)?, true, false, false, false)?;
+                    let [view] = &name[..] else {
+                        return Err(Condition::unsupported("CACHE TABLE … AS with a database in the name")
+                            .instead("a plain name"));
+                    };
+                    self.register_view(view, self.bind(query)?, false, false)?;
                 }
                 self.about("cache_table", &name)?;
                 if !lazy {
@@ -104,7 +86,10 @@ impl Planner<'_> {
             Statement::ClearCache => answer(self, "clear_cache", &BTreeMap::new())?,
             Statement::Refresh { name } => self.about("refresh_table", &name)?,
             Statement::Explain { statement, mode } => match *statement {
-                Statement::Query(query) => done.text("plan", [self.explain(&query, &mode)?]),
+                // To resolve a statement about the catalog is to run it.
+                Statement::Query(query) if !matches!(&query.node, Node::Catalog { question, .. } if !is_read_only(question)) => {
+                    done.text("plan", [self.explain(&query, &mode)?])
+                }
                 _ => return Err(Condition::unsupported("EXPLAIN of a statement without rows")),
             },
         };
@@ -115,103 +100,6 @@ impl Planner<'_> {
     fn about(&self, question: &str, name: &[String]) -> Result<Answer, Condition> {
         let name: Vec<String> = name.iter().map(|part| quoted_if_needed(part)).collect();
         answer(self, question, &BTreeMap::from([("table".to_owned(), name.join("."))]))
-    }
-
-    pub fn create_view(
-        &self,
-        name: &[String],
-        query: View,
-        temporary: bool,
-        global: bool,
-        replace: bool,
-        if_not_exists: bool,
-    ) -> Result<(), Condition> {
-        let (name, database) = match name {
-            [name] if temporary && !global => (name.clone(), None),
-            [name] => (name.clone(), (!global).then(|| self.session.database())),
-            [.., database, name] => (name.clone(), Some(database.clone())),
-            [] => return Err(crate::convert::invalid("a view needs a name")),
-        };
-        let view = Table {
-            name: name.clone(),
-            database: database.clone(),
-            schema: query.schema.clone(),
-            comment: None,
-            rows: Rows::View(std::sync::Arc::new(query)),
-        };
-        let is_own = temporary && !global && database.is_none();
-        let is_new = match is_own {
-            true => self.session.add_view(view, replace),
-            false => self.session.shared.add(view, replace)?,
-        };
-        match is_new || if_not_exists {
-            true => Ok(()),
-            false => Err(exists(&name, temporary)),
-        }
-    }
-
-    fn create_table(&self, new: TableDefinition) -> Result<(), Condition> {
-        let name = new.name.last().cloned().unwrap_or_default();
-        if new.temporary_view {
-            let path = new.location.or_else(|| new.options.get("path").cloned());
-            let files = Node::Read {
-                format: new.format,
-                schema: new.schema,
-                options: new.options,
-                paths: path.into_iter().collect(),
-            };
-            return self.create_view(
-                &new.name,
-                self.bind(files.into())?,
-                true,
-                false,
-                new.replace,
-                new.if_not_exists,
-            );
-        }
-        let is_there =
-            crate::catalog::find(self.session, &new.name).is_some_and(|table| table.database.is_some());
-        match is_there {
-            true if new.if_not_exists => return Ok(()),
-            true if !new.replace => return Err(exists(&name, false)),
-            _ => {}
-        }
-        if let Some(query) = new.query {
-            let mut options = new.options;
-            options.extend(new.location.map(|path| ("path".to_owned(), path)));
-            return self.save(Write {
-                input: query,
-                target: WriteTarget::Table(new.name),
-                format: new.format,
-                mode: if new.replace { SaveMode::Overwrite } else { SaveMode::ErrorIfExists },
-                partition_by: new.partition_by,
-                sort_by: Vec::new(),
-                options,
-            });
-        }
-        let schema = match new.schema {
-            Some(firesteel_spark_tree::DataType::Struct(fields)) => Some(stored(&fields, &new.partition_by)),
-            _ => None,
-        };
-        let mut table =
-            self.new_table(&new.name, schema, new.format, new.options, new.location, new.comment)?;
-        if let Rows::Files { partition_by, .. } = &mut table.rows
-            && !new.partition_by.is_empty()
-        {
-            *partition_by = new.partition_by;
-        }
-        if let Some(old) = self.session.shared.table(table.database.as_deref().unwrap_or_default(), &name) {
-            self.drop_table(&old)?;
-        }
-        self.add_table(table)
-    }
-
-    pub fn truncate(&self, name: &[String]) -> Result<(), Condition> {
-        let table = crate::catalog::find(self.session, name).ok_or_else(|| crate::catalog::no_table(name))?;
-        match &table.rows {
-            Rows::Files { path, is_managed: true, .. } => self.remove(path),
-            _ => Err(Condition::unsupported("TRUNCATE of a view, or of a table whose files are its user's")),
-        }
     }
 
     fn set(&self, key: Option<String>, value: Option<String>) -> Result<Answer, Condition> {
@@ -245,6 +133,6 @@ impl Planner<'_> {
     }
 }
 
-fn last(name: &[String]) -> String {
-    name.last().cloned().unwrap_or_default()
+fn is_read_only(question: &str) -> bool {
+    question.starts_with("show_") || question.starts_with("describe_")
 }

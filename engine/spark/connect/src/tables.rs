@@ -1,178 +1,225 @@
-//! Tables that are files: where they lie, how they begin and end.
+//! Tables that are files: how they are declared, emptied and dropped.
 
-use crate::catalog::{DEFAULT, Rows, Table, no_schema};
+use crate::catalog::{
+    Definition, Table, TableName, exists, no_table, not_a_view, of_catalog, reserved, same_kind,
+};
 use crate::faults::internal;
 use crate::planner::Planner;
-use firesteel_spark_files::TableDescription;
-use firesteel_spark_tree::{Condition, DataType, Field, Options};
+use firesteel_sources::catalog::{TableFiles, TableKind, TableMetadata};
+use firesteel_sources::warehouse::normalized;
+use firesteel_spark_tree::{Condition, DataType, Field, Node, Options, SaveMode, TableDefinition};
 use std::collections::BTreeSet;
 
 impl Planner<'_> {
-    /// Where a database's tables lie, unless they say otherwise.
-    pub fn location(&self, database: &str) -> String {
-        let given = self.session.shared.databases().into_iter().find(|(name, _)| name == database);
-        if let Some(location) = given.and_then(|(_, database)| database.location) {
-            return self.absolute(&location);
+    /// `CREATE TABLE`, with a query or without.
+    pub fn create_table(&self, new: TableDefinition) -> Result<(), Condition> {
+        if new.temporary_view {
+            return self.create_view_of_files(new);
         }
-        let warehouse = self.session.settings(|settings| {
-            settings.find("spark.sql.warehouse.dir").unwrap_or("spark-warehouse").to_owned()
-        });
-        let directory = match database {
-            DEFAULT => warehouse,
-            database => format!("{}/{database}.db", warehouse.trim_end_matches('/')),
-        };
-        self.absolute(&directory)
-    }
-
-    /// A table that is not there yet. Without a schema its files have to say it.
-    pub fn new_table(
-        &self,
-        name: &[String],
-        schema: Option<Vec<Field>>,
-        format: Option<String>,
-        mut options: Options,
-        path: Option<String>,
-        comment: Option<String>,
-    ) -> Result<Table, Condition> {
-        let (database, name) = match name {
-            [name] => (self.session.database(), name.clone()),
-            [.., database, name] => (database.to_lowercase(), name.clone()),
-            [] => return Err(crate::convert::invalid("a table needs a name")),
-        };
-        if !self.session.shared.has_database(&database) {
-            return Err(no_schema(&database));
+        if new.query.is_some() {
+            let mode = if new.replace { SaveMode::Overwrite } else { SaveMode::ErrorIfExists };
+            return self.create_table_as(new, mode);
         }
-        let format = format.unwrap_or_else(|| {
-            self.session.settings(|settings| {
-                settings.find("spark.sql.sources.default").unwrap_or("parquet").to_owned()
-            })
-        });
-        // Names become directories.
-        if let Some(odd) = [&database, &name]
-            .into_iter()
-            .find(|name| name.is_empty() || !name.chars().all(|c| c.is_alphanumeric() || c == '_'))
-        {
-            let message =
-                format!("`{odd}` is no name for a table or a schema: it may have letters, digits and _");
-            return Err(Condition::new("INVALID_SCHEMA_OR_RELATION_NAME", "42602", message).with("name", odd));
-        }
-        let path = path.or(options.remove("path")).map(|path| self.absolute(&path));
-        let is_managed = path.is_none();
-        let path = path.unwrap_or_else(|| format!("{}/{}", self.location(&database), name.to_lowercase()));
-        // Dropping the table would remove files that were never its own.
-        let is_new = self.session.shared.table(&database, &name).is_none();
-        if is_managed
-            && is_new
-            && self
-                .read(Some("text"), None, &Options::new(), std::slice::from_ref(&path))
-                .is_ok_and(|scan| scan.has_files)
-        {
-            let message =
-                format!("{path} has files already; remove them, or name it as the table's LOCATION");
-            return Err(Condition::new("LOCATION_ALREADY_EXISTS", "42710", message).with("location", path));
-        }
-        let (schema, partition_by) = match schema {
-            Some(schema) => (schema, Vec::new()),
-            None if is_managed => (Vec::new(), Vec::new()),
-            None => self
-                .read(Some(&format), None, &options, std::slice::from_ref(&path))
-                .map(|scan| (scan.schema, scan.partition_by))?,
-        };
-        let rows = Rows::Files { format, options, path, partition_by, is_managed };
-        Ok(Table { name, database: Some(database), schema, comment, rows })
-    }
-
-    /// Enters the tables that earlier applications have left in the warehouse; once.
-    pub fn open_warehouse(&self) -> Result<(), Condition> {
-        let shared = &self.session.shared;
-        let mut is_open = shared.has_warehouse.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-        if std::mem::replace(&mut *is_open, true) {
+        let name = self.qualify(&new.name)?;
+        let old = self.load(&name)?;
+        if old.is_some() && new.if_not_exists {
             return Ok(());
         }
-        // Most scripts have no tables, and need not be able to read the directory.
-        let tables = self.with_files(async |files| files.tables().await);
-        for table in tables
-            .inspect_err(|fault| tracing::warn!("the warehouse's tables are not known: {fault}"))
-            .unwrap_or_default()
-        {
-            let TableDescription {
-                database,
-                name,
-                columns,
-                format,
-                options,
-                path,
-                partition_by,
-                is_managed,
-                comment,
-            } = table;
-            shared.create_database(&database, None, true)?;
-            let rows = Rows::Files { format, options, path, partition_by, is_managed };
-            shared.add(Table { name, database: Some(database), schema: columns, comment, rows }, true)?;
+        let table = self.new_table(&name, &new, old.as_ref())?;
+        match &old {
+            Some(_) if !new.replace => return self.redeclare(&name, &table),
+            Some(old) if table.managed_location().is_some() => self.delete_rows(old, None)?,
+            _ => {}
         }
-        Ok(())
+        match self.store(&name, &table, old.is_some()) {
+            Err(error) if error.name == "TABLE_OR_VIEW_ALREADY_EXISTS" && new.if_not_exists => Ok(()),
+            outcome => outcome,
+        }
     }
 
-    /// A table over its user's files outlives the application only with `enableHiveSupport()`, as in Spark: scripts declare it each time.
-    pub fn add_table(&self, table: Table) -> Result<(), Condition> {
-        let Table { name, database, schema, comment, rows } = table.clone();
-        if let Rows::Files { format, options, path, partition_by, is_managed } = rows
-            && (is_managed || self.setting("spark.sql.catalogImplementation") == Some("hive"))
-        {
-            let database = database.unwrap_or_default();
-            let table = TableDescription {
-                database,
-                name,
-                columns: schema,
-                format,
-                options,
-                path,
-                partition_by,
-                is_managed,
-                comment,
-            };
-            self.with_files(async |files| files.describe(&table).await)?;
+    /// `CREATE TEMPORARY VIEW … USING`.
+    fn create_view_of_files(&self, new: TableDefinition) -> Result<(), Condition> {
+        let name = new.name.last().map_or("", String::as_str);
+        let paths = new.location.or_else(|| new.options.get("path").cloned()).into_iter().collect();
+        let files = Node::Read { format: new.format, schema: new.schema, options: new.options, paths };
+        match self.register_view(name, self.bind(files.into())?, false, new.replace) {
+            Err(_) if new.if_not_exists => Ok(()),
+            added => added,
         }
-        self.session.cache().unpersist(&table.subject());
-        self.session.shared.add(table, true).map(drop)
     }
 
-    pub fn drop_table(&self, table: &Table) -> Result<(), Condition> {
-        let database = table.database.as_deref().unwrap_or(crate::catalog::GLOBAL);
-        if let Rows::Files { path, is_managed, .. } = &table.rows {
-            if *is_managed {
-                self.remove(path)?;
+    /// What the catalog is to store of a new table, checked before any file is touched. Without a schema its files have to say it.
+    ///
+    /// Fails if `old` has its name, unless it is to be replaced or is the same external table.
+    pub fn new_table(
+        &self,
+        name: &TableName,
+        new: &TableDefinition,
+        old: Option<&Table>,
+    ) -> Result<TableMetadata, Condition> {
+        let default_format = self.setting("spark.sql.sources.default").unwrap_or("parquet");
+        let format = new.format.clone().unwrap_or_else(|| default_format.to_owned());
+        firesteel_spark_files::check_format(&format)?;
+        reserved(&new.properties)?;
+        let mut options = new.options.clone();
+        let path =
+            new.location.clone().or(options.remove("path")).map(|path| self.location(&path)).transpose()?;
+        let schema = match &new.schema {
+            Some(DataType::Struct(fields)) => Some(self.checked_columns(name, fields, &new.partition_by)?),
+            _ => None,
+        };
+        let mut files = TableFiles {
+            format,
+            options,
+            is_managed: path.is_none(),
+            location: path.unwrap_or_default(),
+            partition_by: new.partition_by.clone(),
+        };
+        let mut table = self.new_metadata(name, &[], TableKind::Table(files.clone()));
+        (table.comment, table.properties) = (new.comment.clone(), new.properties.clone());
+        name.catalog.validate(&table).map_err(of_catalog)?;
+        match old.zip(old.and_then(Table::metadata)) {
+            Some((_, old)) if new.replace => same_kind(old, &table)?,
+            Some((old, _)) if !repeats(old, &files, schema.as_deref()) => {
+                return Err(exists(&name.name, false));
             }
-            self.with_files(async |files| files.forget(database, &table.name).await)?;
+            Some(_) => {}
+            None => drop(self.database(&[name.catalog.name().to_owned(), name.database.clone()])?),
         }
-        self.session.shared.remove(database, &table.name);
-        self.session.cache().unpersist(&table.subject());
-        Ok(())
+        if files.is_managed {
+            files.location = match old.and_then(Table::metadata).and_then(TableMetadata::managed_location) {
+                Some(location) => location.to_owned(),
+                None => self.in_catalog(name.catalog.new_location(&name.database, &name.name))?,
+            };
+        }
+        let schema = match schema {
+            Some(schema) => schema,
+            None if files.is_managed => {
+                let message =
+                    format!("`{}` has no columns; list them, or give a LOCATION or a query", name.name);
+                return Err(
+                    Condition::new("UNABLE_TO_INFER_SCHEMA", "42KD9", message).with("format", files.format)
+                );
+            }
+            None => {
+                let paths = std::slice::from_ref(&files.location);
+                let scan = self.read(Some(&files.format), None, &files.options, paths)?;
+                if files.partition_by.is_empty() {
+                    files.partition_by = scan.partition_by;
+                }
+                scan.schema
+            }
+        };
+        let table =
+            TableMetadata { schema: DataType::Struct(schema).json(), kind: TableKind::Table(files), ..table };
+        name.catalog.validate(&table).map_err(of_catalog).map(|()| table)
     }
 
-    pub fn drop_database(&self, name: &str, if_exists: bool, cascade: bool) -> Result<(), Condition> {
-        self.session
-            .shared
-            .drop_database(name, if_exists, cascade)?
-            .iter()
-            .try_for_each(|table| self.drop_table(table))
+    fn checked_columns(
+        &self,
+        name: &TableName,
+        fields: &[Field],
+        partition_by: &[String],
+    ) -> Result<Vec<Field>, Condition> {
+        firesteel_spark_files::check_names(fields, self.functions.case_sensitive)?;
+        let is_column =
+            |name: &&String| fields.iter().any(|field| field.name.to_lowercase() == name.to_lowercase());
+        if let Some(column) = partition_by.iter().find(|name| !is_column(name)) {
+            let message = format!("`{}` is partitioned by `{column}`, and has no such column", name.name);
+            return Err(Condition::new("COLUMN_NOT_DEFINED_IN_TABLE", "42703", message)
+                .with("colName", format!("`{column}`")));
+        }
+        Ok(stored(fields, partition_by))
+    }
+
+    pub fn new_metadata(&self, name: &TableName, fields: &[Field], kind: TableKind) -> TableMetadata {
+        TableMetadata {
+            database: name.database.clone(),
+            name: name.name.clone(),
+            schema: DataType::Struct(fields.to_vec()).json(),
+            comment: None,
+            properties: Options::new(),
+            owner: self.owner(),
+            created: Some(self.functions.now),
+            kind,
+        }
+    }
+
+    pub fn owner(&self) -> Option<String> {
+        Some(self.session.user.clone()).filter(|user| !user.is_empty())
+    }
+
+    /// A path that means the same to every application.
+    pub fn location(&self, path: &str) -> Result<String, Condition> {
+        let path = self.absolute(path);
+        let local = path.strip_prefix("file:").unwrap_or(&path);
+        if local.starts_with('/') || path.contains("://") {
+            return Ok(path);
+        }
+        let invalid =
+            |error| Condition::new("INVALID_LOCATION", "42K05", format!("'{path}' is no location: {error}"));
+        std::path::absolute(local).map(|path| path.display().to_string()).map_err(invalid)
+    }
+
+    /// `DROP TABLE` and `DROP VIEW`.
+    pub fn drop_table(&self, name: &[String], if_exists: bool, only_view: bool) -> Result<(), Condition> {
+        if self.drop_temporary(name) {
+            return Ok(());
+        }
+        let dropped = match self.find(name)? {
+            Some(table) if only_view && !table.is_view() => {
+                Err(not_a_view(&table.name, "DROP VIEW", "DROP TABLE"))
+            }
+            Some(table) => self.drop_stored(&table),
+            None => Err(no_table(name)),
+        };
+        dropped.or_else(|error| {
+            if if_exists && error.name == "TABLE_OR_VIEW_NOT_FOUND" { Ok(()) } else { Err(error) }
+        })
+    }
+
+    /// A managed table's files go with it.
+    pub fn drop_stored(&self, table: &Table) -> Result<(), Condition> {
+        if let Definition::Stored(catalog, metadata) = &table.definition {
+            self.in_catalog(catalog.drop_table(metadata))?;
+        }
+        self.forget(table)
+    }
+
+    /// Forgets the cached rows of a table, and of what was read from its files.
+    pub fn forget(&self, table: &Table) -> Result<(), Condition> {
+        self.session.cache().unpersist(&table.subject());
+        table.files().map_or(Ok(()), |files| self.changed(&files.location))
+    }
+
+    pub fn truncate(&self, name: &[String]) -> Result<(), Condition> {
+        let table = self.table(name)?;
+        match table.files().is_some_and(|files| files.is_managed) {
+            true => self.delete_rows(&table, None),
+            false => Err(Condition::unsupported("TRUNCATE of a view or of an external table")),
+        }
+    }
+
+    /// Deletes the files of a managed table, or of one of its partitions.
+    pub fn delete_rows(&self, table: &Table, partition: Option<&str>) -> Result<(), Condition> {
+        let Definition::Stored(catalog, metadata) = &table.definition else { return Ok(()) };
+        self.in_catalog(catalog.truncate_table(metadata, partition))?;
+        metadata.managed_location().map_or(Ok(()), |location| self.changed(location))
     }
 
     /// The directories of a table's partitions: `year=2024/month=1`.
-    pub fn partitions(&self, name: &[String]) -> Result<BTreeSet<String>, Condition> {
-        let table = crate::catalog::find(self.session, name).ok_or_else(|| crate::catalog::no_table(name))?;
-        let (path, levels) = match &table.rows {
-            Rows::Files { path, partition_by, .. } if !partition_by.is_empty() => (path, partition_by.len()),
-            _ => {
-                let message = format!("`{}` has no partitions", table.name);
-                return Err(Condition::new(
-                    "INVALID_PARTITION_OPERATION.PARTITION_SCHEMA_IS_EMPTY",
-                    "42601",
-                    message,
-                ));
-            }
+    pub fn partitions(&self, table: &Table) -> Result<BTreeSet<String>, Condition> {
+        let Some(TableFiles { location, partition_by, .. }) =
+            table.files().filter(|files| !files.partition_by.is_empty())
+        else {
+            let message = format!("`{}` has no partitions", table.name);
+            return Err(Condition::new(
+                "INVALID_PARTITION_OPERATION.PARTITION_SCHEMA_IS_EMPTY",
+                "42601",
+                message,
+            ));
         };
-        let files = match self.read(Some("text"), None, &Options::new(), std::slice::from_ref(path)) {
+        let files = match self.read(Some("text"), None, &Options::new(), std::slice::from_ref(location)) {
             Err(fault) if fault.name == "PATH_NOT_FOUND" => Vec::new(),
             scan => {
                 firesteel_spark_files::files_of(&scan?.plan).map_err(|error| internal(error.to_string()))?
@@ -180,15 +227,9 @@ impl Planner<'_> {
         };
         let directories = |file: &String| {
             let names: Vec<&str> = file.split('/').collect();
-            names[names.len().saturating_sub(levels + 1)..names.len() - 1].join("/")
+            names[names.len().saturating_sub(partition_by.len() + 1)..names.len() - 1].join("/")
         };
         Ok(files.iter().map(directories).collect())
-    }
-
-    /// Removes a managed table's files.
-    pub fn remove(&self, path: &str) -> Result<(), Condition> {
-        self.with_files(async |files| files.remove(path).await)?;
-        self.changed(path)
     }
 
     /// Forgets what is known of the files below a path.
@@ -196,6 +237,19 @@ impl Planner<'_> {
         self.session.cache().changed(&firesteel_spark_files::address_of(&self.absolute(path))?);
         Ok(())
     }
+}
+
+/// Whether a declaration says nothing else than the stored external table does. That may have gained columns since.
+fn repeats(old: &Table, new: &TableFiles, columns: Option<&[Field]>) -> bool {
+    let has =
+        |new: &Field| old.schema.iter().any(|old| old.name == new.name && old.data_type == new.data_type);
+    old.files().is_some_and(|old| {
+        !(old.is_managed || new.is_managed)
+            && old.format.eq_ignore_ascii_case(&new.format)
+            && old.options == new.options
+            && normalized(&old.location) == normalized(&new.location)
+            && columns.is_none_or(|columns| columns.iter().all(has) && old.partition_by == new.partition_by)
+    })
 }
 
 /// A table's columns: those that are directories come last, and any may be missing in a file.

@@ -1,12 +1,14 @@
 //! `df.write`, `INSERT`, `CREATE TABLE … AS`: rows that become files.
 
-use crate::catalog::{Names, Rows, Table, exists, find, no_table};
+use crate::catalog::{Names, Table, exists};
 use crate::engine::Query;
 use crate::planner::Planner;
-use crate::tables::stored;
 use arrow::array::AsArray;
+use firesteel_sources::catalog::TableFiles;
+use firesteel_sources::warehouse::normalized;
 use firesteel_spark_tree::{
-    CastMode, Condition, DataType, Expression, InsertTarget, Node, Relation, SaveMode, Write, WriteTarget,
+    CastMode, Condition, DataType, Expression, InsertTarget, Node, Relation, SaveMode, TableDefinition,
+    Write, WriteTarget,
 };
 
 impl Planner<'_> {
@@ -26,7 +28,7 @@ impl Planner<'_> {
                 self.save_files(&Write { target: WriteTarget::Path(self.absolute(&path)), ..write })
             }
             WriteTarget::Table(name) => self.save_table(write, &name),
-            WriteTarget::Insert(target) => self.insert(write, target),
+            WriteTarget::Insert(target) => self.insert(write, &*self.table(&target.table)?, target),
         }
     }
 
@@ -47,55 +49,99 @@ impl Planner<'_> {
         }
     }
 
-    /// `saveAsTable`.
+    /// `saveAsTable`. A temporary view of the same name is in nobody's way.
     fn save_table(&self, mut write: Write, name: &[String]) -> Result<(), Condition> {
-        let table_name = name.last().cloned().unwrap_or_default();
-        let stored_as =
-            if name.len() == 1 { vec![self.session.database(), table_name.clone()] } else { name.to_vec() };
-        // A view of the same name is in nobody's way.
-        let name = stored_as.as_slice();
-        match (find(self.session, name), write.mode) {
-            (Some(_), SaveMode::Ignore) => return Ok(()),
-            (Some(_), SaveMode::ErrorIfExists) => return Err(exists(&table_name, false)),
-            (Some(table), SaveMode::Append) => {
-                let target = InsertTarget {
-                    table: name.to_vec(),
-                    columns: Vec::new(),
-                    partition: Vec::new(),
-                    by_name: true,
-                };
-                write.options.extend(options_of(&table));
-                return self.insert(write, target);
+        if write.mode == SaveMode::Append
+            && let Some(table) = self.load(&self.qualify(name)?)?
+        {
+            if let Some((path, files)) = write.options.remove("path").zip(table.files())
+                && normalized(&self.location(&path)?) != normalized(&files.location)
+            {
+                let message = format!(
+                    "`{}` lies in another location than the option `path` says; leave that out, or overwrite the table",
+                    table.name
+                );
+                return Err(Condition::new("INVALID_LOCATION", "42K05", message));
             }
-            (Some(_), SaveMode::Overwrite) | (None, _) => {}
+            let target = InsertTarget {
+                table: name.to_vec(),
+                columns: Vec::new(),
+                partition: Vec::new(),
+                by_name: true,
+            };
+            return self.insert(write, &table, target);
         }
-        let schema = self.resolve(&write.input)?.fields();
-        let path = write.options.remove("path");
-        let mut table = self.new_table(
-            name,
-            Some(stored(&schema, &write.partition_by)),
-            write.format.clone(),
-            write.options.clone(),
-            path,
-            None,
-        )?;
-        if let Rows::Files { path, format, partition_by, .. } = &mut table.rows {
-            partition_by.clone_from(&write.partition_by);
-            write.target = WriteTarget::Path(path.clone());
-            write.format = Some(format.clone());
+        let new = TableDefinition {
+            name: name.to_vec(),
+            format: write.format,
+            options: write.options,
+            partition_by: write.partition_by,
+            query: Some(write.input),
+            if_not_exists: write.mode == SaveMode::Ignore,
+            replace: write.mode == SaveMode::Overwrite,
+            ..TableDefinition::default()
+        };
+        self.create_table_as(new, write.mode)
+    }
+
+    /// Writes the files, and then enters the table. `mode` is for files that are in an external table's location.
+    pub fn create_table_as(&self, mut new: TableDefinition, mode: SaveMode) -> Result<(), Condition> {
+        let name = self.qualify(&new.name)?;
+        let old = self.load(&name)?;
+        let Some(input) = new.query.take().filter(|_| old.is_none() || !new.if_not_exists) else {
+            return Ok(());
+        };
+        new.schema = Some(DataType::Struct(self.resolve(&input)?.fields()));
+        let table = self.new_table(&name, &new, old.as_ref())?;
+        if old.is_some() && !new.replace && !self.session.shared.declare(&table.full_name()) {
+            return Err(exists(&name.name, false));
         }
-        self.save_files(&write)?;
-        self.add_table(table)
+        let Some(TableFiles { format, options, location, partition_by, is_managed }) = table.files().cloned()
+        else {
+            return Ok(());
+        };
+        // Of two creators, only one can commit files to a new directory.
+        let is_exclusive =
+            is_managed && !old.as_ref().and_then(Table::files).is_some_and(|old| old.is_managed);
+        let mode = if is_exclusive { SaveMode::ErrorIfExists } else { mode };
+        let (target, format) = (WriteTarget::Path(location), Some(format));
+        let written = self.save_files(&Write {
+            input,
+            target,
+            format,
+            mode,
+            partition_by,
+            sort_by: Vec::new(),
+            options,
+        });
+        let outcome = match written {
+            Err(error) if error.name == "PATH_ALREADY_EXISTS" && self.load(&name)?.is_some() => {
+                Err(exists(&name.name, false))
+            }
+            Err(error) => Err(error),
+            Ok(()) => self.store(&name, &table, old.is_some()).inspect_err(|error| {
+                // Our rows must not appear in the table that another application has just declared.
+                if is_exclusive && error.name == "TABLE_OR_VIEW_ALREADY_EXISTS" {
+                    let _ = self.in_catalog(name.catalog.truncate_table(&table, None));
+                }
+            }),
+        };
+        outcome.or_else(|error| {
+            if new.if_not_exists && error.name == "TABLE_OR_VIEW_ALREADY_EXISTS" {
+                Ok(())
+            } else {
+                Err(error)
+            }
+        })
     }
 
     /// Rows for a table that is there: by position, or by name.
-    fn insert(&self, mut write: Write, target: InsertTarget) -> Result<(), Condition> {
-        let table = find(self.session, &target.table).ok_or_else(|| no_table(&target.table))?;
-        let Rows::Files { format, path, partition_by, options, .. } = &table.rows else {
+    fn insert(&self, mut write: Write, table: &Table, target: InsertTarget) -> Result<(), Condition> {
+        let Some(TableFiles { format, location, partition_by, options, .. }) = table.files() else {
             return Err(Condition::unsupported(format!("writing into the view {}", table.name)));
         };
-        write.input = self.fitted(write.input, &table, &target)?;
-        write.target = WriteTarget::Path(path.clone());
+        write.input = self.fitted(write.input, table, &target)?;
+        write.target = WriteTarget::Path(location.clone());
         write.format = Some(format.clone());
         write.partition_by.clone_from(partition_by);
         write.options.extend(options.clone());
@@ -125,7 +171,16 @@ impl Planner<'_> {
         if write.mode != SaveMode::Overwrite {
             write.mode = SaveMode::Append;
         }
-        self.save_files(&write)
+        self.save_files(&write)?;
+        let now = self.load(&self.qualify(&target.table)?)?;
+        if now.as_ref().and_then(Table::files).is_none_or(|now| now.location != *location) {
+            let message = format!(
+                "`{}` was dropped or renamed during the write; the new rows are in {location}",
+                table.name
+            );
+            return Err(Condition::new("CONCURRENT_CATALOG_CHANGE", "40001", message));
+        }
+        Ok(())
     }
 
     /// The table's columns in its order and types, from the query's.
@@ -180,13 +235,6 @@ fn no_path(format: Option<&str>) -> Condition {
             Condition::unsupported(format!("the format {format}")).instead("parquet")
         }
         _ => Condition::new("PATH_NOT_SPECIFIED", "42K03", "a write needs a path: save(\"…\")"),
-    }
-}
-
-fn options_of(table: &Table) -> firesteel_spark_tree::Options {
-    match &table.rows {
-        Rows::Files { options, .. } => options.clone(),
-        Rows::View(_) => firesteel_spark_tree::Options::new(),
     }
 }
 

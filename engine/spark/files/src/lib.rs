@@ -18,13 +18,11 @@ mod rows;
 mod scan;
 mod text;
 mod typed;
-mod warehouse;
 mod write;
 
 pub use codec::FilesCodec;
 pub use place::directory;
 pub use scan::{KeysAsViews, Scan, check_names, files_of};
-pub use warehouse::TableDescription;
 pub use write::{STATIC_PARTITION, Writing};
 
 use arrow::record_batch::RecordBatch;
@@ -43,6 +41,11 @@ pub type Run<'a> =
 /// Whether files can be of this format.
 pub fn is_format(name: &str) -> bool {
     scan::Kind::of(name).is_ok()
+}
+
+/// Fails unless files can be of this format.
+pub fn check_format(name: &str) -> Result<(), Condition> {
+    scan::Kind::of(name).map(drop)
 }
 
 /// A path as [`files_of`] spells it.

@@ -1,7 +1,9 @@
 //! `CREATE TABLE`, `CREATE VIEW`, `CREATE DATABASE`.
 
 use firesteel_spark_tree::tokens::Kind;
-use firesteel_spark_tree::{Condition, DataType, Field, Options, Statement, TableDefinition};
+use firesteel_spark_tree::{
+    Condition, DataType, Field, Options, Relation, Statement, TableDefinition, ViewDefinition,
+};
 
 use crate::parser::Parser;
 
@@ -35,19 +37,19 @@ impl Parser<'_> {
     fn create_database(&mut self) -> Result<Statement> {
         let if_not_exists = self.take_all(&["IF", "NOT", "EXISTS"]);
         let name = self.identifier()?;
-        let mut location = None;
+        let (mut location, mut comment, mut properties) = (None, None, Options::new());
         loop {
             if self.take("COMMENT") {
-                self.string()?;
+                comment = Some(self.string()?);
             } else if self.take("LOCATION") {
                 location = Some(self.string()?);
             } else if self.take("WITH") {
                 if !self.take("PROPERTIES") {
                     self.expect("DBPROPERTIES")?;
                 }
-                self.properties()?;
+                properties.extend(self.pairs()?);
             } else {
-                return Ok(Statement::CreateDatabase { name, if_not_exists, location });
+                return Ok(Statement::CreateDatabase { name, if_not_exists, location, comment, properties });
             }
         }
     }
@@ -79,7 +81,7 @@ impl Parser<'_> {
                 temporary_view: true,
                 if_not_exists,
                 replace,
-                ..nothing()
+                ..TableDefinition::default()
             };
             if self.sees_all(&["OPTIONS", "("]) {
                 self.advance();
@@ -90,31 +92,46 @@ impl Parser<'_> {
         }
         let columns = match self.sees("(") {
             true => self.in_brackets(|p| {
-                p.items(|p| {
-                    let name = p.name()?;
-                    if p.take("COMMENT") {
-                        p.string()?;
-                    }
-                    Ok(name)
-                })
+                p.items(|p| Ok((p.name()?, p.take("COMMENT").then(|| p.string()).transpose()?)))
             })?,
             false => Vec::new(),
         };
+        let (mut comment, mut properties, mut schema_mode) = (None, Options::new(), None);
         loop {
             if self.take("COMMENT") {
-                self.string()?;
+                comment = Some(self.string()?);
             } else if self.take("TBLPROPERTIES") {
-                self.properties()?;
-            } else if self.sees_all(&["WITH", "SCHEMA"]) {
-                // How a view meets changes of its tables: it is read anew each time.
-                self.skip(3);
+                properties.extend(self.pairs()?);
+            } else if self.take_all(&["WITH", "SCHEMA"]) {
+                let modes: [&[&str]; 4] =
+                    [&["BINDING"], &["COMPENSATION"], &["EVOLUTION"], &["TYPE", "EVOLUTION"]];
+                let mode = modes.into_iter().find(|words| self.take_all(words));
+                schema_mode = Some(mode.ok_or_else(|| self.unexpected())?.join(" "));
             } else {
                 break;
             }
         }
         self.expect("AS")?;
+        let (query, text) = self.query_with_text()?;
+        Ok(Statement::CreateView(ViewDefinition {
+            name,
+            columns,
+            query,
+            text,
+            comment,
+            properties,
+            schema_mode,
+            temporary,
+            global,
+            replace,
+            if_not_exists,
+        }))
+    }
+
+    pub fn query_with_text(&mut self) -> Result<(Relation, String)> {
+        let start = self.token().start;
         let query = self.query()?;
-        Ok(Statement::CreateView { name, columns, query, temporary, global, replace, if_not_exists })
+        Ok((query, self.text().get(start..self.token().start).unwrap_or_default().trim().to_owned()))
     }
 
     fn create_table(&mut self, replace: bool) -> Result<Statement> {
@@ -125,7 +142,7 @@ impl Parser<'_> {
         }
         let mut columns = if self.sees("(") && !self.sees_query_at(1) { self.columns()? } else { Vec::new() };
         let written = !columns.is_empty();
-        let mut table = TableDefinition { name, if_not_exists, replace, ..nothing() };
+        let mut table = TableDefinition { name, if_not_exists, replace, ..TableDefinition::default() };
         while self.clause_of_table(&mut table, &mut columns)? {}
         if self.take("AS") || self.sees_query_at(0) {
             if written {
@@ -155,8 +172,7 @@ impl Parser<'_> {
         } else if self.take("OPTIONS") {
             table.options.extend(self.properties()?);
         } else if self.take("TBLPROPERTIES") {
-            // Notes for other programs.
-            self.properties()?;
+            table.properties.extend(self.pairs()?);
         } else if self.take("LOCATION") {
             table.location = Some(self.string()?);
         } else if self.take("COMMENT") {
@@ -214,21 +230,5 @@ impl Parser<'_> {
                 return Ok(field);
             }
         }
-    }
-}
-
-fn nothing() -> TableDefinition {
-    TableDefinition {
-        name: Vec::new(),
-        schema: None,
-        format: None,
-        options: Options::new(),
-        partition_by: Vec::new(),
-        location: None,
-        query: None,
-        comment: None,
-        temporary_view: false,
-        if_not_exists: false,
-        replace: false,
     }
 }

@@ -119,9 +119,7 @@ impl Parser<'_> {
         }
         let query = self.sees("QUERY") && !self.ends_at(1) && self.take("QUERY");
         if query || (!self.sees("TABLE") && self.sees_query_at(0)) {
-            let start = self.token().start;
-            self.query()?;
-            let text = self.text().get(start..self.token().start).unwrap_or_default().trim().to_owned();
+            let (_, text) = self.query_with_text()?;
             return Ok(question("describe_query", [("query", Some(text))]));
         }
         if self.sees("TABLE") && !self.ends_at(1) {

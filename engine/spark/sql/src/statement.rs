@@ -8,8 +8,8 @@ use crate::parser::Parser;
 type Result<T> = std::result::Result<T, Condition>;
 
 /// What Spark reads and we do not offer, by its first words, with the nearest that exists.
-const REFUSED: [(&[&str], &str, &str); 19] = [
-    (&["ALTER"], "ALTER", "CREATE OR REPLACE, or writing the table anew"),
+const REFUSED: [(&[&str], &str, &str); 18] = [
+    (&["ALTER"], "ALTER", "ALTER TABLE, ALTER VIEW and ALTER DATABASE"),
     (&["DECLARE"], "a variable of SQL", ":name with args=…"),
     (&["EXECUTE", "IMMEDIATE"], "EXECUTE IMMEDIATE", "spark.sql(text)"),
     (&["BEGIN"], "a program in SQL", "Python"),
@@ -29,7 +29,6 @@ const REFUSED: [(&[&str], &str, &str); 19] = [
     (&["REFRESH", "FUNCTION"], "REFRESH FUNCTION", ""),
     (&["ADD"], "ADD", "spark.addArtifact"),
     (&["LIST"], "LIST of files", ""),
-    (&["COMMENT", "ON"], "COMMENT ON", "COMMENT in CREATE TABLE"),
     (&["LOAD", "DATA"], "LOAD DATA", "INSERT INTO t SELECT * FROM parquet.`path`"),
     (&["CALL"], "a procedure of SQL", ""),
     (&["CREATE", "INDEX"], "an index", "PARTITIONED BY"),
@@ -80,8 +79,16 @@ impl Parser<'_> {
                 return Err(self.only_in_lakes(operation));
             }
         }
-        if self.take_all(&["ALTER", "TABLE"]) {
-            return self.alter_table();
+        for (word, view) in [("TABLE", false), ("VIEW", true)] {
+            if self.take_all(&["ALTER", word]) {
+                return self.alter_table(view);
+            }
+        }
+        if ["DATABASE", "SCHEMA", "NAMESPACE"].iter().any(|word| self.take_all(&["ALTER", word])) {
+            return self.alter_database();
+        }
+        if self.take_all(&["COMMENT", "ON"]) {
+            return self.comment_on();
         }
         if let Some((_, what, nearest)) = REFUSED.into_iter().find(|(words, ..)| self.sees_all(words)) {
             let fault = self.unsupported(what);
@@ -262,26 +269,33 @@ impl Parser<'_> {
 
     /// `('a' = 'b', c.d 1, e true)`. Names are in lower case, as Spark compares them.
     pub fn properties(&mut self) -> Result<Options> {
+        Ok(self.pairs()?.into_iter().map(|(key, value)| (key.to_lowercase(), value)).collect())
+    }
+
+    pub fn property_key(&mut self) -> Result<String> {
+        // Two texts side by side are a name and its value here.
+        if self.sees_string() {
+            let token = self.advance();
+            return Ok(unescape(self.text_of(token)));
+        }
+        Ok(self.qualified_name()?.join("."))
+    }
+
+    /// [`Self::properties`] with their names as they are written.
+    pub fn pairs(&mut self) -> Result<Options> {
         let pairs = self.in_brackets(|p| {
             p.items(|p| {
-                // Two texts side by side are a name and its value here.
-                let key = match p.sees_string() {
-                    true => {
-                        let token = p.advance();
-                        unescape(p.text_of(token))
-                    }
-                    false => p.qualified_name()?.join("."),
-                };
+                let key = p.property_key()?;
                 p.take("=");
                 if p.sees_string() {
-                    return Ok((key.to_lowercase(), p.string()?));
+                    return Ok((key, p.string()?));
                 }
                 if p.ends_at(0) {
                     return Err(p.unexpected());
                 }
                 let minus = if p.take("-") { "-" } else { "" };
                 let token = p.advance();
-                Ok((key.to_lowercase(), format!("{minus}{}", p.text_of(token))))
+                Ok((key, format!("{minus}{}", p.text_of(token))))
             })
         })?;
         Ok(pairs.into_iter().collect())

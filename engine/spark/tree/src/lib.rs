@@ -28,5 +28,8 @@ pub use relation::{
     CommonTable, Generator, GroupKind, JoinCondition, JoinKind, Node, Options, Pivot, Relation, Sampling,
     SetOperator, Unpivot,
 };
-pub use spelling::quoted_if_needed;
-pub use statement::{InsertTarget, SaveMode, Statement, TableDefinition, Write, WriteTarget};
+pub use spelling::{quote_text, quoted_if_needed};
+pub use statement::{
+    InsertTarget, MetadataChange, SaveMode, Statement, TableChange, TableDefinition, ViewDefinition, Write,
+    WriteTarget,
+};

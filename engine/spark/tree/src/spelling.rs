@@ -137,7 +137,10 @@ impl Field {
 
     #[must_use]
     pub fn with_comment(mut self, comment: &str) -> Self {
-        self.metadata = Some(serde_json::json!({ "comment": comment }).to_string());
+        let known = self.metadata.as_deref().and_then(|metadata| serde_json::from_str(metadata).ok());
+        let mut metadata: serde_json::Map<_, _> = known.unwrap_or_default();
+        metadata.insert("comment".to_owned(), comment.into());
+        self.metadata = Some(serde_json::Value::Object(metadata).to_string());
         self
     }
 
@@ -162,7 +165,8 @@ pub fn quoted_if_needed(name: &str) -> String {
     if plain && !name.is_empty() { name.to_owned() } else { format!("`{}`", name.replace('`', "``")) }
 }
 
-fn quote_text(text: &str) -> String {
+/// A text as a literal of SQL.
+pub fn quote_text(text: &str) -> String {
     format!("'{}'", text.replace('\\', "\\\\").replace('\'', "\\'"))
 }
 

@@ -1,25 +1,24 @@
 //! Statements and commands: what does something instead of giving rows.
 
 use crate::relation::Options;
-use crate::{DataType, Expression, Relation, SortOrder};
+use crate::{DataType, Expression, Field, Relation, SortOrder};
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum Statement {
     Query(Relation),
-    CreateView {
-        name: Vec<String>,
-        columns: Vec<String>,
-        query: Relation,
-        temporary: bool,
-        global: bool,
-        replace: bool,
-        if_not_exists: bool,
-    },
+    CreateView(ViewDefinition),
     CreateTable(TableDefinition),
     DropTable {
         name: Vec<String>,
         if_exists: bool,
         view: bool,
+    },
+    /// `ALTER TABLE`, `ALTER VIEW`, `COMMENT ON`.
+    AlterTable {
+        name: Vec<String>,
+        /// Whether the statement says `VIEW`.
+        view: bool,
+        change: TableChange,
     },
     TruncateTable {
         name: Vec<String>,
@@ -28,6 +27,12 @@ pub enum Statement {
         name: Vec<String>,
         if_not_exists: bool,
         location: Option<String>,
+        comment: Option<String>,
+        properties: Options,
+    },
+    AlterDatabase {
+        name: Vec<String>,
+        change: MetadataChange,
     },
     DropDatabase {
         name: Vec<String>,
@@ -66,7 +71,50 @@ pub enum Statement {
     },
 }
 
+/// What tables, views and databases have in common.
 #[derive(Debug, Clone, PartialEq)]
+pub enum MetadataChange {
+    SetProperties(Options),
+    UnsetProperties(Vec<String>),
+    SetComment(Option<String>),
+    SetLocation(String),
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub enum TableChange {
+    Metadata(MetadataChange),
+    Rename(Vec<String>),
+    AddColumns(Vec<Field>),
+    SetColumnComment {
+        column: String,
+        comment: String,
+    },
+    /// `ALTER VIEW … AS`.
+    SetQuery {
+        query: Box<Relation>,
+        text: String,
+    },
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub struct ViewDefinition {
+    pub name: Vec<String>,
+    /// Other names for the query's columns, each perhaps with a comment.
+    pub columns: Vec<(String, Option<String>)>,
+    pub query: Relation,
+    /// The query as it was written.
+    pub text: String,
+    pub comment: Option<String>,
+    pub properties: Options,
+    /// What follows `WITH SCHEMA`, in capitals.
+    pub schema_mode: Option<String>,
+    pub temporary: bool,
+    pub global: bool,
+    pub replace: bool,
+    pub if_not_exists: bool,
+}
+
+#[derive(Debug, Clone, Default, PartialEq)]
 pub struct TableDefinition {
     pub name: Vec<String>,
     pub schema: Option<DataType>,
@@ -77,6 +125,8 @@ pub struct TableDefinition {
     pub location: Option<String>,
     pub query: Option<Relation>,
     pub comment: Option<String>,
+    /// `TBLPROPERTIES`. Their names keep their case.
+    pub properties: Options,
     /// `CREATE TEMPORARY VIEW … USING csv OPTIONS (…)`.
     pub temporary_view: bool,
     pub if_not_exists: bool,

@@ -1,12 +1,11 @@
 //! Questions about names, and small changes: `spark.catalog`, `SHOW`, `DESCRIBE`.
 
-use super::names::find;
 use super::rows::Answer;
-use super::{CATALOG, DEFAULT, GLOBAL, Rows, Table, exists, no_schema, no_table};
-use super::{alter, describe};
+use super::{GLOBAL, Table, alter, describe};
 use crate::planner::Planner;
+use firesteel_sources::catalog::DatabaseMetadata;
 use firesteel_spark_sql::parse_name;
-use firesteel_spark_tree::{Condition, DataType, Options, quoted_if_needed};
+use firesteel_spark_tree::{Condition, DataType, Options, TableDefinition};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -14,92 +13,75 @@ pub(super) type Arguments = BTreeMap<String, String>;
 
 /// Answers one question. Its name is the protocol's, or the statement's: `list_tables`, `show_tables`.
 pub fn answer(planner: &Planner<'_>, question: &str, arguments: &Arguments) -> Result<Answer, Condition> {
-    let (session, shared) = (planner.session, &planner.session.shared);
+    let session = planner.session;
     let argument = |name: &str| arguments.get(name).map(String::as_str);
     let wanted = |name: &str| {
         argument(name).ok_or_else(|| crate::convert::invalid(format!("{question} needs a {name}")))
     };
     let flag = |name: &str| argument(name) == Some("true");
     let matches = |name: &str| argument("pattern").is_none_or(|pattern| like(pattern, name));
-    let database =
-        || argument("database").map_or_else(|| session.database(), |name| last(name).to_lowercase());
+    let database = argument("database").map(parts).unwrap_or_default();
+    let table = || planner.table(&name(arguments)?);
+    let catalogs = || planner.catalogs().names().into_iter().filter(|name| matches(name));
     let one = Answer::default;
     let yes_or_no = |answer: bool| one().flags("value", [answer]);
     Ok(match question {
-        "current_catalog" => one().text("value", [CATALOG.to_owned()]),
+        "current_catalog" => one().text("value", [planner.catalog(None)?.name().to_owned()]),
         "current_database" => one().text("value", [session.database()]),
-        "set_current_catalog" => match wanted("catalog")?.eq_ignore_ascii_case(CATALOG) {
-            true => one(),
-            false => return Err(no_catalog(wanted("catalog")?)),
-        },
-        "set_current_database" => {
-            let name = last(wanted("database")?);
-            if !shared.has_database(&name) {
-                return Err(no_schema(&name));
+        "set_current_catalog" => planner.catalog(Some(wanted("catalog")?)).map(|_| one())?,
+        "set_current_database" => planner.use_database(&database).map(|()| one())?,
+        "list_catalogs" => one().text("name", catalogs()).perhaps("description", catalogs().map(|_| None)),
+        "show_catalogs" => one().text("catalog", catalogs()),
+        "list_databases" | "show_databases" => {
+            let catalog =
+                planner.catalog(argument("catalog").map(|name| parts(name).join(".")).as_deref())?;
+            let names =
+                planner.in_catalog(catalog.list_databases())?.into_iter().filter(|name| matches(name));
+            if question == "show_databases" {
+                return Ok(one().text("namespace", names));
             }
-            session.use_database(&name);
-            one()
+            let all = names.filter_map(|name| planner.in_catalog(catalog.load_database(&name)).transpose());
+            databases(catalog.name(), &all.collect::<Result<Vec<_>, _>>()?)
         }
-        "list_catalogs" => one()
-            .text("name", [CATALOG.to_owned()].into_iter().filter(|name| matches(name)))
-            .perhaps("description", {
-                let all = [CATALOG].into_iter().filter(|name| matches(name));
-                all.map(|_| None)
-            }),
-        "show_catalogs" => {
-            one().text("catalog", [CATALOG.to_owned()].into_iter().filter(|name| matches(name)))
-        }
-        "list_databases" => databases(
-            planner,
-            shared.databases().into_iter().map(|(name, _)| name).filter(|name| matches(name)),
-        ),
-        "show_databases" | "show_namespaces" => one().text(
-            "namespace",
-            shared.databases().into_iter().map(|(name, _)| name).filter(|name| matches(name)),
-        ),
         "get_database" => {
-            let name = last(wanted("database")?);
-            if !shared.has_database(&name) {
-                return Err(no_schema(&name));
-            }
-            databases(planner, [name.to_lowercase()])
+            planner.database(&database).map(|(catalog, found)| databases(catalog.name(), &[found]))?
         }
-        "database_exists" => yes_or_no(shared.has_database(&last(wanted("database")?))),
+        "database_exists" => yes_or_no(is_found(planner.database(&database))?),
         "create_database" => {
-            let location = argument("option.location").map(str::to_owned);
-            shared.create_database(&last(wanted("database")?), location, flag("if_not_exists"))?;
-            one()
+            let mut properties = options(arguments);
+            let (location, comment) = (properties.remove("location"), properties.remove("comment"));
+            let new = DatabaseMetadata { location, comment, properties, ..DatabaseMetadata::default() };
+            planner.create_database(&database, new, flag("if_not_exists")).map(|()| one())?
         }
         "drop_database" => {
-            planner.drop_database(&last(wanted("database")?), flag("if_exists"), flag("cascade"))?;
-            one()
+            planner.drop_database(&database, flag("if_exists"), flag("cascade")).map(|()| one())?
         }
-        "list_tables" | "list_views" | "show_tables" | "show_views" => {
-            let database = database();
-            if database != GLOBAL && !shared.has_database(&database) {
-                return Err(no_schema(&database));
-            }
-            let mut tables = shared.tables(&database);
+        "list_tables" | "list_views" | "show_tables" | "show_views" | "show_table_extended" => {
+            let mut tables = planner.tables(&database)?;
             tables.extend(session.views());
             let only_views = question.ends_with("views");
-            tables.retain(|table| matches(&table.name) && (!only_views || is_view(table)));
+            tables.retain(|table| matches(&table.name) && (!only_views || table.is_view()));
+            let shown = one()
+                .text("namespace", tables.iter().map(|table| table.database.clone().unwrap_or_default()))
+                .text(
+                    if only_views { "viewName" } else { "tableName" },
+                    tables.iter().map(|table| table.name.clone()),
+                )
+                .flags("isTemporary", tables.iter().map(|table| table.is_temporary()));
             match question {
                 "list_tables" | "list_views" => listed(&tables),
-                _ => one()
-                    .text("namespace", tables.iter().map(|table| table.database.clone().unwrap_or_default()))
-                    .text(
-                        if only_views { "viewName" } else { "tableName" },
-                        tables.iter().map(|table| table.name.clone()),
-                    )
-                    .flags("isTemporary", tables.iter().map(|table| is_temporary(table))),
+                "show_table_extended" => {
+                    shown.text("information", tables.iter().map(|table| describe::information(table)))
+                }
+                _ => shown,
             }
         }
-        "get_table" => listed(&[table(planner, &name(arguments)?)?]),
-        "table_exists" => yes_or_no(find(session, &name(arguments)?).is_some()),
+        "get_table" => listed(&[table()?]),
+        "table_exists" => yes_or_no(is_found(table())?),
         "list_columns" => {
-            let table = table(planner, &name(arguments)?)?;
+            let table = table()?;
             let fields = &table.schema;
-            let partitions = describe::partitions(&table);
+            let partitions = table.partition_by();
             one()
                 .text("name", fields.iter().map(|field| field.name.clone()))
                 .perhaps("description", fields.iter().map(firesteel_spark_tree::Field::comment))
@@ -110,45 +92,34 @@ pub fn answer(planner: &Planner<'_>, question: &str, arguments: &Arguments) -> R
                 .flags("isCluster", fields.iter().map(|_| false))
         }
         "show_columns" => {
-            let table = table(planner, &name(arguments)?)?;
+            let table = table()?;
             one().text("col_name", table.schema.iter().map(|field| field.name.clone()))
         }
-        "describe_table" => describe::table(table(planner, &name(arguments)?)?.as_ref(), flag("extended")),
-        "describe_column" => {
-            describe::one_column(table(planner, &name(arguments)?)?.as_ref(), &last(wanted("column")?))?
-        }
+        "describe_table" => describe::table(&*table()?, flag("extended")),
+        "describe_column" => describe::one_column(&*table()?, &last(wanted("column")?))?,
         "describe_query" => describe::query(planner, wanted("query")?)?,
         "describe_database" => {
-            let name = last(wanted("database")?);
-            match shared.has_database(&name) {
-                true => describe::database(planner, &name.to_lowercase(), flag("extended")),
-                false => return Err(no_schema(&name)),
-            }
+            let (catalog, database) = planner.database(&database)?;
+            describe::database(catalog.name(), &database, flag("extended"))
         }
-        "show_create_table" => describe::create_table(table(planner, &name(arguments)?)?.as_ref())?,
-        "get_create_table_string" => describe::create_table(table(planner, &name(arguments)?)?.as_ref())?,
-        "show_current_namespace" => {
-            one().text("catalog", [CATALOG.to_owned()]).text("namespace", [session.database()])
-        }
+        "show_create_table" | "get_create_table_string" => describe::create_table(&*table()?)?,
+        "show_current_namespace" => one()
+            .text("catalog", [planner.catalog(None)?.name().to_owned()])
+            .text("namespace", [session.database()]),
         "drop_temp_view" => yes_or_no(session.drop_view(&last(wanted("view")?))),
-        "drop_global_temp_view" => yes_or_no(shared.remove(GLOBAL, &last(wanted("view")?)).is_some()),
-        "drop_table" => drop_table(planner, &name(arguments)?, flag("if_exists"), false)?,
-        "drop_view" => drop_table(planner, &parse_name(wanted("view")?)?, flag("if_exists"), true)?,
-        "create_table" => create_table(planner, arguments)?,
-        "create_table_like" => match find(session, &name(arguments)?) {
-            Some(_) if flag("if_not_exists") => one(),
-            Some(table) => return Err(exists(&table.name, false)),
-            None => {
-                let like = table(planner, &parse_name(wanted("like")?)?)?;
-                alter::create_like(planner, &name(arguments)?, &like, arguments).map(|()| one())?
-            }
-        },
-        "add_columns" => alter::add_columns(planner, &*table(planner, &name(arguments)?)?, wanted("schema")?)
-            .map(|()| one())?,
-        "drop_partition" => {
-            let name = name(arguments)?;
-            alter::drop_partition(planner, &name, &*table(planner, &name)?, arguments).map(|()| one())?
+        "drop_global_temp_view" => {
+            yes_or_no(planner.drop_temporary(&[GLOBAL.to_owned(), last(wanted("view")?)]))
         }
+        "drop_table" => planner.drop_table(&name(arguments)?, flag("if_exists"), false).map(|()| one())?,
+        "drop_view" => {
+            planner.drop_table(&parse_name(wanted("view")?)?, flag("if_exists"), true).map(|()| one())?
+        }
+        "create_table" => planner.create_table(definition(arguments)?).map(|()| one())?,
+        "create_table_like" => {
+            let like = planner.table(&parse_name(wanted("like")?)?)?;
+            planner.create_table(alter::like(definition(arguments)?, &like)).map(|()| one())?
+        }
+        "drop_partition" => alter::drop_partition(planner, &*table()?, arguments).map(|()| one())?,
         "list_functions" => {
             functions(function_names(session, "").into_iter().filter(|name| matches(name)).collect())
         }
@@ -157,11 +128,11 @@ pub fn answer(planner: &Planner<'_>, question: &str, arguments: &Arguments) -> R
             name => return Err(firesteel_spark_functions::unresolved(&name)),
         },
         "is_cached" => {
-            let subject = table(planner, &name(arguments)?)?.subject();
+            let subject = table()?.subject();
             yes_or_no(session.cache().level(&subject).is_some())
         }
         "cache_table" | "uncache_table" | "refresh_table" | "recover_partitions" | "analyze_table" => {
-            let subject = table(planner, &name(arguments)?)?.subject();
+            let subject = table()?.subject();
             match question {
                 "cache_table" => session.cache().persist(subject, crate::session_cache::MEMORY_AND_DISK),
                 "uncache_table" => session.cache().unpersist(&subject),
@@ -175,9 +146,7 @@ pub fn answer(planner: &Planner<'_>, question: &str, arguments: &Arguments) -> R
         }
         "refresh_by_path" => planner.changed(wanted("path")?).map(|()| one())?,
         "truncate_table" => planner.truncate(&name(arguments)?).map(|()| one())?,
-        "show_partitions" | "list_partitions" => {
-            one().text("partition", planner.partitions(&name(arguments)?)?)
-        }
+        "show_partitions" | "list_partitions" => one().text("partition", planner.partitions(&*table()?)?),
         "show_functions" => {
             let names = function_names(session, argument("scope").unwrap_or_default());
             one().text("function", names.into_iter().filter(|name| matches(name)))
@@ -190,58 +159,51 @@ pub fn answer(planner: &Planner<'_>, question: &str, arguments: &Arguments) -> R
             let name = last(wanted("function")?);
             yes_or_no(is_function(session, &name))
         }
-        "get_table_properties" | "show_tblproperties" => {
-            table(planner, &name(arguments)?)?;
-            one().text("key", []).text("value", [])
-        }
+        "get_table_properties" | "show_tblproperties" => describe::properties(&*table()?, argument("key")),
         other => return Err(Condition::unsupported(format!("{} of the catalog", other.replace('_', " ")))),
     })
 }
 
+/// A text that is no name of SQL is one part.
+fn parts(name: &str) -> Vec<String> {
+    parse_name(name).unwrap_or_else(|_| vec![name.to_owned()])
+}
+
 /// A name's last part: `` spark_catalog.`my db` `` is `my db`.
 fn last(name: &str) -> String {
-    let parts = parse_name(name).unwrap_or_default();
-    parts.last().cloned().unwrap_or_else(|| name.to_owned())
+    parts(name).pop().unwrap_or_default()
 }
 
 fn name(arguments: &Arguments) -> Result<Vec<String>, Condition> {
     let table = arguments.get("table").ok_or_else(|| crate::convert::invalid("a table's name is missing"))?;
-    let mut name = parse_name(table)?;
-    if let (1, Some(database)) = (name.len(), arguments.get("database")) {
-        name.insert(0, last(database));
+    let name = parse_name(table)?;
+    Ok(match (name.len(), arguments.get("database")) {
+        (1, Some(database)) => [parts(database), name].concat(),
+        _ => name,
+    })
+}
+
+/// Nothing exists in a catalog that does not. A warehouse that cannot be read is still an error.
+fn is_found<T>(outcome: Result<T, Condition>) -> Result<bool, Condition> {
+    match outcome {
+        Err(error)
+            if error.name.ends_with("_NOT_FOUND") || error.name == "REQUIRES_SINGLE_PART_NAMESPACE" =>
+        {
+            Ok(false)
+        }
+        outcome => outcome.map(|_| true),
     }
-    Ok(name)
-}
-
-fn table(planner: &Planner<'_>, name: &[String]) -> Result<Arc<Table>, Condition> {
-    find(planner.session, name).ok_or_else(|| no_table(name))
-}
-
-fn is_view(table: &Table) -> bool {
-    matches!(table.rows, Rows::View(_))
-}
-
-fn is_temporary(table: &Table) -> bool {
-    table.database.as_deref().is_none_or(|database| database == GLOBAL)
 }
 
 fn listed(tables: &[Arc<Table>]) -> Answer {
-    let kind = |table: &Arc<Table>| {
-        let kind = match &table.rows {
-            _ if is_temporary(table) => "TEMPORARY",
-            Rows::View(_) => "VIEW",
-            Rows::Files { is_managed: true, .. } => "MANAGED",
-            Rows::Files { is_managed: false, .. } => "EXTERNAL",
-        };
-        kind.to_owned()
-    };
+    let kind = |table: &Table| if table.is_temporary() { "TEMPORARY" } else { describe::kind(table) };
     Answer::default()
         .text("name", tables.iter().map(|table| table.name.clone()))
-        .perhaps("catalog", tables.iter().map(|table| (!is_temporary(table)).then(|| CATALOG.to_owned())))
+        .perhaps("catalog", tables.iter().map(|table| table.catalog_name().map(str::to_owned)))
         .names("namespace", tables.iter().map(|table| Some(table.database.iter().cloned().collect())))
         .perhaps("description", tables.iter().map(|table| table.comment.clone()))
-        .text("tableType", tables.iter().map(kind))
-        .flags("isTemporary", tables.iter().map(|table| is_temporary(table)))
+        .text("tableType", tables.iter().map(|table| kind(table).to_owned()))
+        .flags("isTemporary", tables.iter().map(|table| table.is_temporary()))
 }
 
 /// All are built in, which Spark calls temporary.
@@ -267,82 +229,36 @@ fn functions(names: Vec<String>) -> Answer {
         .flags("isTemporary", vec![true; names.len()])
 }
 
-fn databases(planner: &Planner<'_>, names: impl IntoIterator<Item = String>) -> Answer {
-    let names: Vec<String> = names.into_iter().collect();
-    let described = |name: &String| Some(if name == DEFAULT { "default database" } else { "" }.to_owned());
+fn databases(catalog: &str, all: &[DatabaseMetadata]) -> Answer {
+    let uri = |database: &DatabaseMetadata| match database.location.as_deref().unwrap_or_default() {
+        path if path.starts_with('/') => format!("file:{path}"),
+        url => firesteel_common::redacted(url).into_owned(),
+    };
     Answer::default()
-        .text("name", names.clone())
-        .perhaps("catalog", names.iter().map(|_| Some(CATALOG.to_owned())))
-        .perhaps("description", names.iter().map(described))
-        .text(
-            "locationUri",
-            names
-                .iter()
-                .map(|name| planner.location(name))
-                .map(|path| if path.starts_with('/') { format!("file:{path}") } else { path }),
-        )
+        .text("name", all.iter().map(|database| database.name.clone()))
+        .perhaps("catalog", all.iter().map(|_| Some(catalog.to_owned())))
+        .perhaps("description", all.iter().map(|database| Some(describe::comment_of(database))))
+        .text("locationUri", all.iter().map(uri))
 }
 
-/// Also for statements of SQL. A managed table's files go with it.
-pub fn drop_table(
-    planner: &Planner<'_>,
-    name: &[String],
-    if_exists: bool,
-    only_view: bool,
-) -> Result<Answer, Condition> {
-    let session = planner.session;
-    if let [view] = name
-        && session.drop_view(view)
-    {
-        return Ok(Answer::default());
-    }
-    let Some(table) = find(session, name) else {
-        return if if_exists { Ok(Answer::default()) } else { Err(no_table(name)) };
-    };
-    if only_view && !is_view(&table) {
-        let name = quoted_if_needed(&table.name);
-        return Err(Condition::new(
-            "EXPECT_VIEW_NOT_TABLE.NO_ALTERNATIVE",
-            "42809",
-            format!("{name} is a table: DROP TABLE drops it"),
-        )
-        .with("tableName", name)
-        .with("operation", "DROP VIEW"));
-    }
-    planner.drop_table(&table)?;
-    Ok(Answer::default())
+fn options(arguments: &Arguments) -> Options {
+    let options = arguments.iter().filter_map(|(key, value)| Some((key.strip_prefix("option.")?, value)));
+    options.map(|(key, value)| (key.to_owned(), value.clone())).collect()
 }
 
-fn create_table(planner: &Planner<'_>, arguments: &Arguments) -> Result<Answer, Condition> {
+fn definition(arguments: &Arguments) -> Result<TableDefinition, Condition> {
     let argument = |name: &str| arguments.get(name).filter(|text| !text.is_empty()).cloned();
-    let name = name(arguments)?;
-    let options: Options = arguments
-        .iter()
-        .filter_map(|(key, value)| Some((key.strip_prefix("option.")?.to_owned(), value.clone())))
-        .collect();
-    let schema = match argument("schema").map(|json| DataType::from_json(&json)).transpose()? {
-        Some(DataType::Struct(fields)) if !fields.is_empty() => Some(fields),
-        _ => None,
-    };
-    let path = argument("path").or_else(|| options.get("path").cloned());
-    if let Some(table) = find(planner.session, &name).filter(|table| table.database.is_some()) {
-        return Err(exists(&table.name, false));
-    }
-    planner.add_table(planner.new_table(
-        &name,
-        schema,
-        argument("format"),
-        options,
-        path,
-        argument("comment"),
-    )?)?;
-    Ok(Answer::default())
-}
-
-fn no_catalog(name: &str) -> Condition {
-    Condition::new("CATALOG_NOT_FOUND", "42P08", format!("there is no catalog {name}; there is {CATALOG}"))
-        .with("catalogName", format!("`{name}`"))
-        .with("config", format!("\"spark.sql.catalog.{name}\""))
+    let schema = argument("schema").map(|json| DataType::from_json(&json)).transpose()?;
+    Ok(TableDefinition {
+        name: name(arguments)?,
+        schema: schema.filter(|schema| matches!(schema, DataType::Struct(fields) if !fields.is_empty())),
+        format: argument("format"),
+        options: options(arguments),
+        location: argument("path"),
+        comment: argument("comment"),
+        if_not_exists: argument("if_not_exists").is_some_and(|flag| flag == "true"),
+        ..TableDefinition::default()
+    })
 }
 
 /// Spark's patterns: `*` is anything, `|` separates several, case does not matter.

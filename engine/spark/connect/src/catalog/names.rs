@@ -1,6 +1,6 @@
 //! Names in a query, looked up where its session is.
 
-use super::{CATALOG, GLOBAL, Rows, Table};
+use super::{Definition, Table, TableName, views};
 use crate::batches;
 use crate::faults::of_engine;
 use crate::planner::Planner;
@@ -9,12 +9,14 @@ use crate::session_cache::Subject;
 use arrow::array::RecordBatch;
 use arrow::datatypes::{Field as ArrowField, Schema};
 use datafusion::logical_expr::LogicalPlan;
+use firesteel_sources::catalog::{TableFiles, TableKind, ViewDefinition};
 use firesteel_spark_functions::{arrow_type, spark_type};
 use firesteel_spark_plans::{self as plans, Resolved, ResolverContext, Source, in_memory};
 use firesteel_spark_python::Environment;
 use firesteel_spark_tree::{Condition, DataType, Expression, Field, Node, Options, PythonFunction, Relation};
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 use std::sync::Arc;
 
 /// Views in each other, as in Spark. Only a view that reads itself gets there.
@@ -57,6 +59,17 @@ impl Planner<'_> {
     }
 }
 
+/// What a query has named, also inside the views that it reads.
+#[derive(Debug, Clone, Default)]
+pub struct Uses {
+    /// Tables and views of catalogs: database and name in lower case.
+    pub stored: BTreeSet<(String, String)>,
+    /// The kind and name of something that ends with the session.
+    pub temporary: Option<(&'static str, String)>,
+    /// The name of an option that holds a password or a key.
+    pub secret_option: Option<String>,
+}
+
 /// The resolver's view of a session.
 pub struct Names<'a> {
     planner: &'a Planner<'a>,
@@ -64,6 +77,11 @@ pub struct Names<'a> {
     views: RefCell<Views>,
     database: String,
     nesting: usize,
+    /// Inside a stored view, whose names never mean what its reader's session has.
+    is_stored: bool,
+    /// The rows of a stored view's query, while they are given the view's columns.
+    input: Option<plans::Rows>,
+    uses: Rc<RefCell<Uses>>,
 }
 
 impl ResolverContext for Names<'_> {
@@ -87,6 +105,7 @@ impl ResolverContext for Names<'_> {
                 rows
             }
             Node::Local { data, schema } => local(data.as_deref(), schema.as_ref())?,
+            Node::CachedRelation(_) if let Some(rows) = &self.input => rows.clone(),
             Node::CachedRelation(id) => match planner.session.kept(id).ok_or_else(|| gone(id))? {
                 CachedRelation::Query(view) => self.view(&view, self.nesting)?,
                 CachedRelation::Rows(rows) => plans::Rows::clone(&rows),
@@ -109,9 +128,10 @@ impl ResolverContext for Names<'_> {
     }
 
     fn function(&self, name: &str, gives_table: bool) -> Option<Arc<PythonFunction>> {
-        self.planner
-            .session
-            .registered(if gives_table { Registered::Table } else { Registered::Function }, name)
+        let kind = if gives_table { Registered::Table } else { Registered::Function };
+        let function = self.planner.session.registered(kind, name).filter(|_| !self.is_stored)?;
+        self.uses.borrow_mut().temporary.get_or_insert_with(|| ("function", name.to_owned()));
+        Some(function)
     }
 
     fn environment(&self) -> Result<Environment, Condition> {
@@ -125,27 +145,77 @@ impl ResolverContext for Names<'_> {
 
 impl<'a> Names<'a> {
     pub fn of(planner: &'a Planner<'a>) -> Self {
-        Self { planner, views: RefCell::default(), database: planner.session.database(), nesting: 0 }
+        let (views, uses, database) = (RefCell::default(), Rc::default(), planner.session.database());
+        Self { planner, views, database, nesting: 0, is_stored: false, input: None, uses }
     }
 
     pub fn resolve(&self, relation: &Relation) -> Result<Resolved, Condition> {
         plans::resolve(relation, self, &self.planner.functions)
     }
 
+    pub fn uses(&self) -> Uses {
+        self.uses.borrow().clone()
+    }
+
     fn view(&self, view: &View, nesting: usize) -> Result<plans::Rows, Condition> {
         let (views, database) = (RefCell::new(view.views.clone()), view.database.clone());
-        Ok(Self { planner: self.planner, views, database, nesting }.resolve(&view.query)?.rows)
+        let inside = Self { views, database, nesting, uses: Rc::clone(&self.uses), ..Self::of(self.planner) };
+        Ok(inside.resolve(&view.query)?.rows)
+    }
+
+    fn stored_view(
+        &self,
+        table: &Table,
+        view: &ViewDefinition,
+        nesting: usize,
+    ) -> Result<plans::Rows, Condition> {
+        let planner = self.planner.for_view(view);
+        let (database, uses) = (view.database.clone(), Rc::clone(&self.uses));
+        let inside = Names { database, nesting, is_stored: true, uses, ..Names::of(&planner) };
+        let rows = inside.resolve(&views::parse_query(&view.text)?)?.rows;
+        match views::conformed(table, view, &rows.fields(), Node::CachedRelation(String::new()).into())? {
+            Some(conformed) => Ok(Names { input: Some(rows), ..inside }.resolve(&conformed)?.rows),
+            None => Ok(rows),
+        }
+    }
+
+    fn files(&self, table: &Table, files: &TableFiles, options: &Options) -> Result<plans::Rows, Condition> {
+        let options = files.options.clone().into_iter().chain(options.clone()).collect();
+        let schema = DataType::Struct(table.schema.clone()).without_lengths();
+        match self.planner.read(
+            Some(&files.format),
+            Some(&schema),
+            &options,
+            std::slice::from_ref(&files.location),
+        ) {
+            Ok(scan) if scan.has_files => plans::Rows::of(scan.with_files, &scan.schema),
+            Err(fault) if fault.name != "PATH_NOT_FOUND" => Err(fault),
+            // A table has no directory until something is written.
+            _ => local(None, Some(&schema)),
+        }
+    }
+
+    /// What the name means now.
+    fn current(&self, name: &[String]) -> Result<Option<Arc<Table>>, Condition> {
+        if let Some(view) = self.planner.temporary_view(name).filter(|_| !self.is_stored) {
+            return Ok(Some(view));
+        }
+        let mut qualified = self.planner.qualify(name)?;
+        if name.len() == 1 {
+            qualified = TableName { database: self.database.clone(), ..qualified };
+        }
+        Ok(self.planner.load(&qualified)?.map(Arc::new))
     }
 
     fn table(&self, name: &[String], options: &Options) -> Result<Source, Condition> {
-        let session = self.planner.session;
-        let (settled, current) = match name {
-            [name] => (
-                self.views.borrow().get(&name.to_lowercase()).cloned(),
-                session.view(name).or_else(|| session.shared.table(&self.database, name)),
-            ),
-            name => (None, find(session, name)),
+        if let Some(key) = options.keys().find(|key| firesteel_common::names_a_secret(key)) {
+            self.uses.borrow_mut().secret_option = Some(key.clone());
+        }
+        let settled = match name {
+            [name] => self.views.borrow().get(&name.to_lowercase()).cloned(),
+            _ => None,
         };
+        let current = if settled.is_some() { self.planner.temporary_view(name) } else { self.current(name)? };
         let nesting = self.nesting + usize::from(settled.is_none());
         let table = match (settled.or_else(|| current.clone()), name) {
             (Some(table), _) => table,
@@ -157,19 +227,25 @@ impl<'a> Names<'a> {
                     name: Vec::new(),
                 });
             }
+            // Only a path has such characters, so the first part was meant as a format.
+            (None, [format, path]) if path.contains(['/', '.']) => {
+                firesteel_spark_files::check_format(format)?;
+                return Err(super::no_table(name));
+            }
             (None, _) => return Err(super::no_table(name)),
         };
-        let mut rows = match &table.rows {
-            Rows::View(_) if nesting > NESTING_MAX => return Err(recursive(&table.name)),
-            Rows::View(view) => self.view(view, nesting)?,
-            Rows::Files { format, options: own, path, .. } => {
-                let options = own.clone().into_iter().chain(options.clone()).collect();
-                let schema = DataType::Struct(table.schema.clone()).without_lengths();
-                match self.planner.read(Some(format), Some(&schema), &options, std::slice::from_ref(path)) {
-                    Ok(scan) if scan.has_files => plans::Rows::of(scan.with_files, &scan.schema)?,
-                    Err(fault) if fault.name != "PATH_NOT_FOUND" => return Err(fault),
-                    // A table has no directory until something is written.
-                    _ => local(None, Some(&schema))?,
+        let mut rows = match &table.definition {
+            _ if nesting > NESTING_MAX => return Err(recursive(&table.name)),
+            Definition::Temporary(view) => {
+                self.uses.borrow_mut().temporary.get_or_insert_with(|| ("view", table.name.clone()));
+                self.view(view, nesting)?
+            }
+            Definition::Stored(_, metadata) => {
+                self.uses.borrow_mut().stored.insert((metadata.database.clone(), table.name.to_lowercase()));
+                self.planner.session.cache().follow(&table.subject(), metadata);
+                match &metadata.kind {
+                    TableKind::Table(files) => self.files(&table, files, options)?,
+                    TableKind::View(view) => self.stored_view(&table, view, nesting)?,
                 }
             }
         };
@@ -178,7 +254,10 @@ impl<'a> Names<'a> {
             rows = self.planner.cached(&table.subject(), rows)?;
         }
         let name = match &table.database {
-            Some(database) => vec![CATALOG.to_owned(), database.clone(), table.name.clone()],
+            Some(database) => {
+                let catalog = table.catalog_name().unwrap_or(&self.planner.functions.catalog);
+                vec![catalog.to_owned(), database.clone(), table.name.clone()]
+            }
             None => {
                 self.views.borrow_mut().insert(table.name.to_lowercase(), Arc::clone(&table));
                 vec![table.name.clone()]
@@ -188,25 +267,13 @@ impl<'a> Names<'a> {
     }
 }
 
-fn recursive(name: &str) -> Condition {
+pub fn recursive(name: &str) -> Condition {
     Condition::new("RECURSIVE_VIEW", "42K0H", format!("the view `{name}` reads itself; give it another name"))
 }
 
 fn gone(id: &str) -> Condition {
     let message = format!("there is no DataFrame {id} here any more");
     Condition::new("CONNECT_INVALID_PLAN.DATAFRAME_NOT_FOUND", "56K00", message).with("dfId", id)
-}
-
-/// A session's own views come before tables.
-pub fn find(session: &crate::session::Session, name: &[String]) -> Option<Arc<Table>> {
-    match name {
-        [name] => session.view(name).or_else(|| session.shared.table(&session.database(), name)),
-        [database, name] => session.shared.table(database, name),
-        [catalog, database, name] if catalog.eq_ignore_ascii_case(CATALOG) && database != GLOBAL => {
-            session.shared.table(database, name)
-        }
-        _ => None,
-    }
 }
 
 /// Rows that came with the query. A schema beside them names their columns and says their types.

@@ -28,6 +28,12 @@ impl Question {
         self
     }
 
+    /// Their names keep their case.
+    fn properties(mut self, properties: BTreeMap<String, String>) -> Self {
+        self.0.extend(properties.into_iter().map(|(key, value)| (format!("option.{key}"), value)));
+        self
+    }
+
     fn schema(self, schema: Option<&wire::DataType>) -> Result<Self, Condition> {
         let schema = schema.map(tree_type).transpose()?;
         Ok(self.with("schema", schema.map(|schema| schema.json())))
@@ -89,7 +95,7 @@ pub(super) fn question(catalog: wire::Catalog) -> Result<Node, Condition> {
             none()
                 .with("database", new.db_name)
                 .flag("if_not_exists", new.if_not_exists)
-                .options(new.properties),
+                .properties(new.properties),
         ),
         CatType::DropDatabase(old) => (
             "drop_database",

@@ -5,7 +5,8 @@ use crate::protocol as wire;
 use crate::protocol::relation::RelType;
 use firesteel_spark_sql::parse_name;
 use firesteel_spark_tree::{
-    Condition, Expression, InsertTarget, Relation, SaveMode, SortOrder, Statement, Write, WriteTarget,
+    Condition, Expression, InsertTarget, Relation, SaveMode, SortOrder, Statement, TableDefinition, Write,
+    WriteTarget,
 };
 use prost::bytes::Bytes;
 
@@ -81,7 +82,7 @@ impl Reader<'_> {
     }
 
     /// `df.writeTo(table)`.
-    pub fn write_to(&mut self, write: wire::WriteOperationV2) -> Result<Write, Condition> {
+    pub fn write_to(&mut self, write: wire::WriteOperationV2) -> Result<Statement, Condition> {
         use wire::write_operation_v2::Mode;
         let name = parse_name(&write.table_name)?;
         let insert = || {
@@ -113,14 +114,29 @@ impl Reader<'_> {
             )),
         };
         let partition_by = self.expressions(&write.partitioning_columns)?;
-        Ok(Write {
-            input: self.relation(&write.input)?,
-            target,
-            format: write.provider.filter(|format| !format.is_empty()),
-            mode,
-            partition_by: partition_by.into_iter().map(partition).collect::<Result<_, _>>()?,
-            sort_by: Vec::new(),
-            options: own,
+        let partition_by = partition_by.into_iter().map(partition).collect::<Result<_, _>>()?;
+        let (input, format) =
+            (self.relation(&write.input)?, write.provider.filter(|format| !format.is_empty()));
+        Ok(match target {
+            WriteTarget::Table(name) => Statement::CreateTable(TableDefinition {
+                name,
+                format,
+                options: own,
+                partition_by,
+                query: Some(input),
+                properties: write.table_properties.into_iter().collect(),
+                replace: mode == SaveMode::Overwrite,
+                ..TableDefinition::default()
+            }),
+            target => Statement::Write(Write {
+                input,
+                target,
+                format,
+                mode,
+                partition_by,
+                sort_by: Vec::new(),
+                options: own,
+            }),
         })
     }
 }

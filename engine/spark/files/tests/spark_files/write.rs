@@ -1,8 +1,7 @@
 //! Files of recorded cases, written in this process.
 
-use crate::read::{read, rows, run, with_files, with_settings};
+use crate::read::{read, rows, run, with_files};
 use datafusion::prelude::{SessionConfig, SessionContext};
-use firesteel_spark_files::TableDescription;
 use firesteel_spark_tree::{Condition, DataType, Node, Options, Relation, SaveMode, Write, WriteTarget};
 use serde_json::Value;
 use std::path::Path;
@@ -167,43 +166,4 @@ async fn what_is_written_is_read_again() {
         assert_eq!(both[0].len(), 500);
         assert_eq!(both[0], both[1], "{format} by {partition_by:?}");
     }
-}
-
-/// The next application finds a table, with its columns as they were.
-#[tokio::test]
-async fn tables_are_described_beside_their_files() {
-    let directory = tempfile::tempdir().expect("a directory");
-    let context = SessionContext::new();
-    let schema = r#"{"type":"struct","fields":[{"name":"I d","type":"decimal(7,2)","nullable":true,"metadata":{}},
-        {"name":"p","type":"string","nullable":true,"metadata":{}}]}"#;
-    let DataType::Struct(columns) = DataType::from_json(schema).expect("a schema") else {
-        panic!("no struct")
-    };
-    let table = |database: &str, name: &str| TableDescription {
-        database: database.to_owned(),
-        name: name.to_owned(),
-        columns: columns.clone(),
-        format: "csv".to_owned(),
-        options: [("header".to_owned(), "true".to_owned())].into(),
-        path: directory.path().join(name).display().to_string(),
-        partition_by: vec!["p".to_owned()],
-        is_managed: true,
-        comment: Some("what it is".to_owned()),
-    };
-    let settings = [("spark.sql.warehouse.dir".to_owned(), directory.path().display().to_string())].into();
-    let (first, second) = (table("default", "Sales"), table("shop", "sales"));
-    let found = with_settings(&context, settings, async |files| {
-        assert_eq!(files.tables().await?, []);
-        for table in [&first, &second, &second] {
-            files.describe(table).await?;
-        }
-        let both = files.tables().await?;
-        files.forget("default", "SALES").await?;
-        files.forget("default", "sales").await?;
-        Ok::<_, Condition>((both, files.tables().await?))
-    });
-    let (mut both, left) = found.await.expect("descriptions");
-    both.sort_by(|one, other| one.database.cmp(&other.database));
-    assert_eq!(both, [first, second.clone()]);
-    assert_eq!(left, [second]);
 }

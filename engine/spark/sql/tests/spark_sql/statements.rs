@@ -2,8 +2,8 @@
 
 use firesteel_spark_sql::{parse_name, parse_statement};
 use firesteel_spark_tree::{
-    DataType, GroupKind, InsertTarget, Node, Relation, SaveMode, Statement, TableDefinition, Write,
-    WriteTarget,
+    DataType, GroupKind, InsertTarget, Node, Relation, SaveMode, Statement, TableDefinition, ViewDefinition,
+    Write, WriteTarget,
 };
 
 use crate::expressions::{expression, list};
@@ -62,12 +62,21 @@ fn create_table_describes_all_of_it() {
 
 #[test]
 fn views_are_of_the_session_or_of_all() {
-    let Statement::CreateView { name, columns, temporary, global, replace, if_not_exists, .. } =
-        read("CREATE OR REPLACE GLOBAL TEMPORARY VIEW v (x, y COMMENT 'z') AS SELECT 1, 2")
+    let Statement::CreateView(ViewDefinition {
+        name,
+        columns,
+        text,
+        temporary,
+        global,
+        replace,
+        if_not_exists,
+        ..
+    }) = read("CREATE OR REPLACE GLOBAL TEMPORARY VIEW v (x, y COMMENT 'z') AS SELECT 1, 2")
     else {
         panic!("no view");
     };
-    assert_eq!((name, columns), (vec!["v".to_owned()], vec!["x".to_owned(), "y".to_owned()]));
+    assert_eq!((name, text.as_str()), (vec!["v".to_owned()], "SELECT 1, 2"));
+    assert_eq!(columns, [("x".to_owned(), None), ("y".to_owned(), Some("z".to_owned()))]);
     assert!(temporary && global && replace && !if_not_exists);
 }
 

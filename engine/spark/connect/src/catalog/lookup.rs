@@ -1,0 +1,130 @@
+//! From a name to its catalog, database and table.
+
+use super::errors::{Failure, no_table, of_catalog, quoted};
+use super::{GLOBAL, Table};
+use crate::planner::Planner;
+use firesteel_sources::catalog::{Catalog, CatalogError, Catalogs, DEFAULT_CATALOG, TableMetadata};
+use firesteel_spark_tree::Condition;
+use std::sync::Arc;
+
+/// A name with all its parts.
+#[derive(Debug, Clone)]
+pub struct TableName {
+    pub catalog: Arc<dyn Catalog>,
+    /// In lower case.
+    pub database: String,
+    pub name: String,
+}
+
+impl Planner<'_> {
+    pub fn catalogs(&self) -> &Catalogs {
+        self.session.catalogs(|| self.engine.context().runtime_env())
+    }
+
+    /// The catalog of this name, or that of names without one.
+    pub fn catalog(&self, name: Option<&str>) -> Result<Arc<dyn Catalog>, Condition> {
+        let name = name.or(self.setting("spark.sql.defaultCatalog")).unwrap_or(DEFAULT_CATALOG);
+        self.catalogs().get(name).cloned().map_err(of_catalog)
+    }
+
+    /// Waits for a call of a catalog.
+    pub fn in_catalog<T>(&self, call: impl Future<Output = Result<T, CatalogError>>) -> Result<T, Condition> {
+        self.wait(call)?.map_err(of_catalog)
+    }
+
+    pub fn qualify(&self, name: &[String]) -> Result<TableName, Condition> {
+        let (catalog, database, last) = match name {
+            [] => return Err(crate::convert::invalid("a table needs a name")),
+            [name] => (self.catalog(None)?, self.session.database(), name),
+            [database, name] => (self.catalog(None)?, database.to_lowercase(), name),
+            [catalog, rest @ ..] => match (self.catalogs().get(catalog), rest) {
+                (Ok(catalog), [database, name]) => (Arc::clone(catalog), database.to_lowercase(), name),
+                (found, _) => {
+                    let why =
+                        found.map_or_else(|error| error.to_string(), |_| "it has too many parts".to_owned());
+                    let message = format!("{} names no table: {why}", quoted(name));
+                    return Err(Condition::new("REQUIRES_SINGLE_PART_NAMESPACE", "42K05", message)
+                        .with("sessionCatalog", DEFAULT_CATALOG)
+                        .with("identifier", quoted(name)));
+                }
+            },
+        };
+        Ok(TableName { catalog, database, name: last.clone() })
+    }
+
+    /// The table as its catalog has it now.
+    pub fn load(&self, name: &TableName) -> Result<Option<Table>, Condition> {
+        let metadata = self.in_catalog(name.catalog.load_table(&name.database, &name.name))?;
+        metadata.map(|metadata| Table::stored(&name.catalog, metadata)).transpose()
+    }
+
+    pub fn temporary_view(&self, name: &[String]) -> Option<Arc<Table>> {
+        match name {
+            [name] => self.session.view(name),
+            [database, name] if database.eq_ignore_ascii_case(GLOBAL) => {
+                self.session.shared.global_views().get(&name.to_lowercase()).cloned()
+            }
+            _ => None,
+        }
+    }
+
+    /// Temporary views come before tables.
+    pub fn find(&self, name: &[String]) -> Result<Option<Arc<Table>>, Condition> {
+        match self.temporary_view(name) {
+            Some(view) => Ok(Some(view)),
+            None => Ok(self.load(&self.qualify(name)?)?.map(Arc::new)),
+        }
+    }
+
+    pub fn table(&self, name: &[String]) -> Result<Arc<Table>, Condition> {
+        self.find(name)?.ok_or_else(|| no_table(name))
+    }
+
+    /// Changes a stored table. `change` runs again if another application has changed it meanwhile, and must not wait.
+    pub fn update(
+        &self,
+        name: &TableName,
+        change: impl Fn(&TableMetadata) -> Result<TableMetadata, Condition>,
+    ) -> Result<(), Condition> {
+        let update =
+            name.catalog.update_table(&name.database, &name.name, |old| change(old).map_err(Failure));
+        self.wait(update)?.map_err(|Failure(condition)| condition)
+    }
+
+    /// Stores a table or view, in the place of another if `replaces`.
+    pub fn store(&self, name: &TableName, table: &TableMetadata, replaces: bool) -> Result<(), Condition> {
+        match replaces.then(|| self.update(name, |old| same_kind(old, table).map(|()| table.clone()))) {
+            Some(Err(gone)) if gone.name == "TABLE_OR_VIEW_NOT_FOUND" => self.store(name, table, false)?,
+            Some(replaced) => replaced?,
+            None => self.in_catalog(name.catalog.create_table(table))?,
+        }
+        self.session.shared.declare(&table.full_name());
+        self.session.cache().unpersist(&Table::stored(&name.catalog, table.clone())?.subject());
+        Ok(())
+    }
+
+    /// Accepts a declaration that repeats the stored one, once: see [`super::ApplicationCatalog::declare`].
+    pub fn redeclare(&self, name: &TableName, new: &TableMetadata) -> Result<(), Condition> {
+        if !self.session.shared.declare(&new.full_name()) {
+            return Err(super::exists(&name.name, false));
+        }
+        // The columns may follow from files or tables that have changed since.
+        self.update(name, |old| {
+            same_kind(old, new)?;
+            let mut table =
+                TableMetadata { schema: new.schema.clone(), kind: new.kind.clone(), ..old.clone() };
+            table.properties.extend(new.properties.clone());
+            table.comment = new.comment.clone().or(table.comment);
+            Ok(table)
+        })
+    }
+}
+
+/// A view never replaces a table, whose files would go, nor a table a view.
+pub fn same_kind(old: &TableMetadata, new: &TableMetadata) -> Result<(), Condition> {
+    match (old.view().is_some(), new.view().is_some()) {
+        (false, true) => Err(super::not_a_view(&old.name, "CREATE OR REPLACE VIEW", "DROP TABLE first")),
+        (true, false) => Err(super::not_a_table(&old.name, "replacing a table", "DROP VIEW first")),
+        _ => Ok(()),
+    }
+}
