@@ -113,3 +113,19 @@ fn short_timeouts_have_shorter_heartbeats() {
     let config = parse(&["--worker-timeout-ms", "1000"], &[]).unwrap();
     assert_eq!(config.timing.heartbeat, Duration::from_millis(200));
 }
+
+#[test]
+fn a_warehouse_is_made_absolute_and_a_login_in_it_is_refused_unseen() {
+    let named = |value: &str| {
+        let flags = Flags::parse_from(["firesteel-master", "--data-dir", "/state", "--warehouse", value]);
+        resolve(flags, |_| None).map(|config| config.warehouse_flags.warehouse.unwrap())
+    };
+    assert_eq!(
+        named("./tables/").unwrap(),
+        std::env::current_dir().unwrap().join("tables").to_str().unwrap()
+    );
+    for wrong in ["s3://ana:hunter2@shop/t", "https://host/t?sig=hunter2", "hdfs://node/t", "s3:/shop", ""] {
+        let error = named(wrong).unwrap_err().to_string();
+        assert!(error.starts_with("--warehouse: expected") && !error.contains("hunter2"), "{error}");
+    }
+}
