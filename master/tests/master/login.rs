@@ -193,6 +193,7 @@ async fn who_may_not_is_in_the_audit_trail_by_name() {
     for (name, method, path) in [
         ("view", "POST", "/app/x/kill"),
         ("view", "GET", "/sql"),
+        ("view", "GET", "/sql/catalog"),
         ("operate", "POST", "/api/firesteel/v1/workers/w/drain"),
     ] {
         assert_eq!(ask(name, method, path).await, StatusCode::FORBIDDEN, "{name} {path}");

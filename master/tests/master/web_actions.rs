@@ -214,3 +214,30 @@ async fn a_script_from_the_console_is_submitted_once() {
     );
     master.stop().await;
 }
+
+#[tokio::test]
+async fn the_catalog_is_read_once_and_only_when_its_reader_asks() {
+    let master = Master::start_with(&["--warehouse", "/tables"]).await;
+    master.knows("the warehouse", |p| p.state.warehouse().location().is_some()).await;
+    let (ui, path) = (master.ui_url().to_owned(), "/sql/catalog?database=shop&table=a%60b");
+    for (method, header) in [
+        ("GET", ("sec-fetch-site", "cross-site")),
+        ("GET", ("sec-purpose", "prefetch")),
+        ("HEAD", ("sec-fetch-site", "same-origin")),
+    ] {
+        assert_eq!(ask(&ui, method, path, &[header], "").await.status, 200);
+    }
+    assert_eq!(master.list().await, []);
+
+    // There is no worker, so it waits.
+    for _ in 0..2 {
+        assert_eq!(ask(&ui, "GET", path, &[], "").await.status, 303);
+    }
+    let [app] = &master.list().await[..] else { panic!("a reload has started another") };
+    let script = master.artifact(&app.spec.as_ref().unwrap().artifact).await.unwrap();
+    assert!(String::from_utf8(script).unwrap().contains("SELECT * FROM `shop`.`a``b` LIMIT"));
+    let follows = format!("/sql/{}/catalog?database=shop", app.application_id);
+    assert!(ask(&ui, "GET", &format!("{follows}&table=a%60b"), &[], "").await.body.contains("Why it waits"));
+    assert_eq!(ask(&ui, "GET", &follows, &[], "").await.status, 404);
+    master.stop().await;
+}

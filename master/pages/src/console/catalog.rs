@@ -124,16 +124,13 @@ async fn render(view: &View, app: &Arc<Application>, target: &Target, live: Live
     let read =
         futures::future::try_join_all(places.iter().map(|place| results::read(view, app, place))).await;
     let answers = Answers::new(read.as_deref().unwrap_or_default());
+    let kind = match &target.table {
+        None => "database",
+        Some(name) if answers.tables().unwrap_or_default().contains(&(name.as_str(), true)) => "view",
+        Some(_) => "table",
+    };
     let head = html! {
-        h1 {
-            "Catalog"
-            span.name.sub {
-                @match &target.table {
-                    None => (target.database),
-                    Some(table) => { a href=(Target::of(&target.database, None).url(PATH)) { (target.database) } "." (table) }
-                }
-            }
-        }
+        h1 { span.name { (target.database) @if let Some(table) = &target.table { "." (table) } } span.sub { (kind) } }
         (view.role_notice())
     };
     let course = html! {
@@ -185,14 +182,14 @@ fn table(target: &Target, answers: &Answers<'_>, sample: Option<&ResultPlace>) -
     let sample: Option<(&ResultPlace, &[Row])> = sample.zip(answers.sample());
     html! {
         @if !description.details.is_empty() {
-            section.card #details { dl.facts { @for (name, value) in &description.details { (fact(name, html! { span.long[value.len() > SHORT_BYTES] { (value) } })) } } }
+            section #details { dl.facts { @for (name, value) in &description.details { (fact(name, html! { span.long[value.len() > SHORT_BYTES] { (value) } })) } } }
         }
         section #columns {
             h2 { "Columns " span.count { (description.columns.len()) } }
             table {
                 (layout::head("Columns", &["Name", "Type", "Comment"]))
                 tbody { @for column in &description.columns { tr {
-                    (cell("Name", html! { span.name { (column.name) } @if column.is_partition { " " span.quiet { "partition" } } }))
+                    (cell("Name", html! { span.name { (column.name) } @if column.is_partition { " " span.quiet { "(partition)" } } }))
                     (cell("Type", html! { code { (column.data_type) } }))
                     (cell("Comment", column.comment))
                 } } }

@@ -11,6 +11,9 @@ use url::form_urlencoded;
 
 const RESOURCE: &str = "catalog.sql";
 const SAMPLE_ROWS: usize = 20;
+/// The page says these elsewhere.
+const HIDDEN_DETAILS: [&str; 5] =
+    ["Catalog", "Database", "Table", "View Original Text", "View Query Output Columns"];
 
 /// A database, or a table or view in it.
 #[derive(Debug, Clone, Deserialize)]
@@ -164,8 +167,7 @@ impl<'a> Answers<'a> {
                     let partitions = description.columns.iter_mut().filter(|column| column.name == name);
                     partitions.for_each(|column| column.is_partition = true);
                 }
-                // The page's heading says these.
-                (Some(_), "Catalog" | "Database" | "Table", _) => {}
+                (Some(_), name, _) if HIDDEN_DETAILS.contains(&name) => {}
                 (Some(_), name, value) => description.details.push((name, value)),
             }
         }

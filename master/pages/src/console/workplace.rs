@@ -118,6 +118,8 @@ pub async fn aside(view: &View, user: &str, current: Option<&Application>) -> Ma
         let last = progress
             .jobs
             .last()
+            // Spark's dialect has no job for a statement that needs no executor.
+            .filter(|_| !super::form::is_spark(&app.spec))
             .map(|job| &job.description)
             .or(progress.console.as_ref().map(|run| &run.script));
         let text =
@@ -129,7 +131,7 @@ pub async fn aside(view: &View, user: &str, current: Option<&Application>) -> Ma
         section.card #tables {
             h2 { "Tables" }
             @if tables.is_empty() {
-                p.note { "Files need no declaration: " code { "FROM 'sales.csv'" } ". Tables and views that you create stay here." }
+                p.note { "In the default dialect files need no declaration: " code { "FROM 'sales.csv'" } ". External tables and views that you create in it stay here." }
             }
             @for table in &tables {
                 details open[tables.len() == 1] {
