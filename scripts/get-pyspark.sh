@@ -49,9 +49,10 @@ if [ "$(cat "$dir/versions" 2>/dev/null)" != "$newest $oldest" ]; then
 fi
 # A release is put before the environment's own on the path, and uses its pandas, pyarrow and gRPC. The full PySpark brings only py4j.
 for package in "${wanted[@]}"; do
-    alone=()
-    [ "${package%%==*}" = pyspark ] || alone=(--no-deps)
-    fill "$dir/releases/${package/==/-}" install --no-compile ${alone[@]+"${alone[@]}"} "$package" --target
+    # Without bytecode, each Python process of a test may compile the client again.
+    option=--no-deps
+    [ "${package%%==*}" != pyspark ] || option=--no-compile
+    fill "$dir/releases/${package/==/-}" install "$option" "$package" --target
 done
 [ -e "$dir/oldest" ] || ln -s "releases/pyspark-client-$oldest" "$dir/oldest"
 # The test of the wheel makes it without a registry.

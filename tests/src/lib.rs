@@ -12,6 +12,7 @@ pub mod history;
 pub mod hold;
 pub mod judge;
 pub mod kernel;
+mod long;
 pub mod matrix;
 pub mod netns;
 mod parquet;
@@ -27,3 +28,5 @@ pub mod suite;
 pub mod terminal;
 mod web;
 mod wide;
+
+pub use long::{Share, is_long, rounds};

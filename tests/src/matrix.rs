@@ -1,5 +1,6 @@
 //! The queries of a suite through a cluster, compared one by one with one DataFusion process.
 
+use crate::Share;
 use crate::cluster::{Cluster, Run, binary};
 use crate::csv;
 use crate::statements::{Outcome, run_all};
@@ -8,6 +9,7 @@ use std::ffi::OsStr;
 use std::fmt::Write;
 use std::path::Path;
 use std::process::Command;
+use std::sync::LazyLock;
 
 /// The values of `firesteel.execution.mode`.
 pub const MODES: [&str; 3] = ["pipelined", "staged", "auto"];
@@ -19,7 +21,12 @@ pub const SPREAD: [&str; 4] =
 /// The expected rows owe nothing to the rules that make queries faster.
 const AS_WRITTEN: [&str; 2] = ["--conf", "firesteel.optimizer.excludedRules=all"];
 
+/// At the tests' usual scale, made once for all of them.
+pub static SMALL_TPCH: LazyLock<Matrix> = LazyLock::new(|| Matrix::new(suite::TPCH, 0.01));
+pub static SMALL_TPCDS: LazyLock<Matrix> = LazyLock::new(|| Matrix::new(suite::TPCDS, 0.01));
+
 /// One query as it is run.
+#[derive(Clone)]
 struct Query {
     number: u32,
     sql: String,
@@ -79,6 +86,12 @@ impl Matrix {
     pub fn for_spark(&self) -> serde_json::Value {
         let query = |query: &Query| serde_json::json!({ "number": query.number, "ordered": query.ordered, "sql": query.sql.replace('"', "`") });
         self.queries.iter().map(query).collect()
+    }
+
+    pub fn share(&self, share: Share) -> Self {
+        let (queries, expected) =
+            (share.take(&self.queries).cloned().collect(), share.take(&self.expected).cloned().collect());
+        Self { suite: self.suite, tables: self.tables.clone(), queries, expected }
     }
 
     /// The same queries over tables that are cached first.

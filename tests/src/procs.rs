@@ -52,14 +52,17 @@ pub fn kill(pid: i32, signal: rustix::process::Signal) {
 
 /// Waits for a condition; panics with `what` and the last thing seen when it does not come true in time.
 pub fn wait_for<T>(what: &str, limit: Duration, mut probe: impl FnMut() -> Result<T, String>) -> T {
-    let deadline = Instant::now() + limit;
+    let begin = Instant::now();
     loop {
         match probe() {
             Ok(value) => return value,
             Err(seen) => {
-                assert!(Instant::now() < deadline, "{what}: not within {limit:?}; last seen: {seen}")
+                assert!(begin.elapsed() < limit, "{what}: not within {limit:?}; last seen: {seen}")
             }
         }
-        std::thread::sleep(Duration::from_millis(10));
+        // Many probes start a process or read all of /proc: a long wait must not take a core.
+        std::thread::sleep(
+            (begin.elapsed() / 10).clamp(Duration::from_millis(10), Duration::from_millis(100)),
+        );
     }
 }

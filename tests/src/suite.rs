@@ -6,6 +6,7 @@ use crate::wide;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::LazyLock;
 
 /// A benchmark's tables and queries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,7 +65,8 @@ impl Suite {
         if self == WIDE {
             return wide::queries();
         }
-        let dir = sources_of_datafusion_distributed().join("testdata").join(self.name).join("queries");
+        static SOURCES: LazyLock<PathBuf> = LazyLock::new(sources_of_datafusion_distributed);
+        let dir = SOURCES.join("testdata").join(self.name).join("queries");
         let read = |number| {
             let path = dir.join(format!("q{number}.sql"));
             let text = std::fs::read_to_string(&path).unwrap_or_else(|e| panic!("{}: {e}", path.display()));

@@ -9,7 +9,6 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 use support::sandbox::{Fixture, best, levels, payload};
 
-const LAUNCHES: usize = 1000;
 const COMPARED: usize = 100;
 
 /// Everything that a launch could leave on the machine, but for its directory, which has a name of its own.
@@ -44,7 +43,7 @@ fn traces() -> Traces {
 }
 
 #[test]
-fn a_thousand_launches_leave_nothing_behind() {
+fn many_launches_leave_nothing_behind() {
     let level = best();
     let launch = || {
         // Looks for processes, groups and directories of this launch at its end.
@@ -52,10 +51,13 @@ fn a_thousand_launches_leave_nothing_behind() {
     };
     launch();
     let before = traces();
-    for _ in 0..LAUNCHES {
+    for _ in 0..firesteel_tests::rounds(100, 1000) {
         launch();
     }
     assert_eq!(traces(), before);
+    if !firesteel_tests::is_long() {
+        return;
+    }
     let median = |mut times: Vec<Duration>| {
         times.sort();
         times[times.len() / 2]

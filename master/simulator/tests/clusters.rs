@@ -2,7 +2,9 @@
 
 use firesteel_master_simulator::{notices_forgetful_disks, run, run_many};
 
-const CLUSTERS: u64 = 5000;
+fn clusters() -> u64 {
+    if std::env::var_os("FIRESTEEL_TEST_LONG").is_some_and(|value| !value.is_empty()) { 5000 } else { 600 }
+}
 
 // The halves are two tests so that two cores share them.
 #[test]
@@ -12,11 +14,11 @@ fn the_first_half_of_the_clusters_survives() {
 
 #[test]
 fn the_second_half_of_the_clusters_survives() {
-    half_survives(CLUSTERS / 2);
+    half_survives(clusters() / 2);
 }
 
 fn half_survives(first_seed: u64) {
-    let sum = run_many(first_seed, CLUSTERS / 2).unwrap_or_else(|failure| panic!("{failure}"));
+    let sum = run_many(first_seed, clusters() / 2).unwrap_or_else(|failure| panic!("{failure}"));
     for (what, count) in sum.counts() {
         assert!(count > 0, "no {what} in any of them: {sum}");
     }

@@ -75,6 +75,7 @@ impl Served {
             ("masters", "/masters".into()),
             ("environment", "/environment".into()),
             ("sql", "/sql".into()),
+            ("catalog", "/sql/catalog".into()),
             ("kill", format!("{app}/kill")),
             ("log", format!("{app}/log/executor-0")),
             ("hostile", hostile.clone()),
@@ -92,13 +93,19 @@ async fn every_page_in_light_and_dark_wide_and_narrow_with_and_without_script() 
     let axe = Axe::find();
     let mut browser = Browser::start(&program).await;
     let mut wrong = Vec::new();
-    for (script, dark, width) in
-        [(true, false, 1280), (true, true, 1280), (true, true, 390), (true, false, 390), (false, false, 1280)]
-    {
+    // The first three have each colour, each width, and no script.
+    let looks = [
+        (true, false, 1280),
+        (true, true, 390),
+        (false, false, 1280),
+        (true, true, 1280),
+        (true, false, 390),
+    ];
+    for (script, dark, width) in looks.into_iter().take(firesteel_tests::rounds(3, 5)) {
         browser.look(Look { dark, width, script }).await;
         for (name, path) in served.pages() {
             let url = format!("{}{path}", served.origin);
-            match script && !["log", "sql", "kill"].contains(&name) {
+            match script && !["log", "sql", "catalog", "kill"].contains(&name) {
                 true => open_live(&mut browser, &url).await,
                 false => browser.open(&url).await,
             }

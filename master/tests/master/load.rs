@@ -11,8 +11,6 @@ use v1::client_client::ClientClient;
 use v1::drivers_client::DriversClient;
 use v1::{ApplicationState, JobProgress, Progress};
 
-/// A debug build is an order of magnitude slower, and finds the same.
-const APPLICATIONS: u32 = if cfg!(debug_assertions) { 300 } else { 2000 };
 const AT_ONCE: usize = 64;
 const WORKERS: u64 = 8;
 const REMEMBERED: usize = 100;
@@ -67,19 +65,20 @@ fn artifacts(master: &Master) -> BTreeSet<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn thousands_of_short_applications_leave_only_what_is_to_be_kept() {
+async fn many_short_applications_leave_only_what_is_to_be_kept() {
+    let applications: u32 = firesteel_tests::rounds(300, 2000);
     let master = Master::start_with(&["--history-max-applications", &REMEMBERED.to_string()]).await;
     for number in 0..WORKERS {
         FakeWorker::attach(&master, &format!("worker-{number}"), 1).await.unwrap().obey();
     }
     let channel = master.channel().await;
-    let mut lives = futures::stream::iter((0..APPLICATIONS).map(|number| live(channel.clone(), number)))
+    let mut lives = futures::stream::iter((0..applications).map(|number| live(channel.clone(), number)))
         .buffer_unordered(AT_ONCE);
     let mut ids = BTreeSet::new();
     while let Some(id) = soon("the end of one of those that run", lives.next()).await {
         assert!(ids.insert(id.clone()), "{id} is two applications");
     }
-    assert_eq!(ids.len(), APPLICATIONS as usize);
+    assert_eq!(ids.len(), applications as usize);
 
     // What ends is counted for ever, and remembered for a while.
     let kept = |p: &firesteel_master::consensus::Published| {
@@ -93,7 +92,7 @@ async fn thousands_of_short_applications_leave_only_what_is_to_be_kept() {
         seen = master.knows("that records go on to be kept", |p| p.applied > applied).await;
     }
     let state = seen.state;
-    assert_eq!(state.forgotten_applications() + REMEMBERED as u64, u64::from(APPLICATIONS));
+    assert_eq!(state.forgotten_applications() + REMEMBERED as u64, u64::from(applications));
     assert_eq!(state.active().count(), 0);
     let workers =
         master.knows("that nothing runs", |p| p.state.workers().all(|w| w.live.is_empty())).await.state;
@@ -114,7 +113,7 @@ async fn thousands_of_short_applications_leave_only_what_is_to_be_kept() {
 
     // Records of those that are forgotten leave at once, scripts an hour later; a start sweeps.
     soon("the forgotten ones' records to leave the disk", async {
-        while artifacts(&master).len() != REMEMBERED + APPLICATIONS as usize {
+        while artifacts(&master).len() != REMEMBERED + applications as usize {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     })

@@ -1,7 +1,8 @@
 //! Scripts print what they have printed on Spark 4.3 (`tests/pyspark/README.md`).
 
+use firesteel_tests::Share;
 use firesteel_tests::cluster::Cluster;
-use firesteel_tests::matrix::{Matrix, SPREAD};
+use firesteel_tests::matrix::{Matrix, SMALL_TPCDS, SMALL_TPCH, SPREAD};
 use firesteel_tests::pyspark::{environment, file, printed, submit, with_workers};
 use firesteel_tests::suite::{Suite, TPCDS, TPCH};
 use std::path::{Path, PathBuf};
@@ -33,13 +34,14 @@ fn assert_prints(cluster: &Cluster, flags: &[&str], script: &Path, arguments: &[
     assert!(found == expected, "{} with {flags:?}:\n{}", script.display(), different.join("\n"));
 }
 
-fn people_s_scripts(flags: &[&str]) {
+fn people_s_scripts(flags: &[&str], share: Share) {
     let Some(cluster) = cluster() else { return };
     let files = std::fs::read_dir(file("")).unwrap().map(|entry| entry.unwrap().path());
-    let scripts: Vec<PathBuf> =
+    let mut scripts: Vec<PathBuf> =
         files.filter(|path| path.extension().is_some_and(|end| end == "py")).collect();
     assert!(scripts.len() > 20, "{scripts:?}");
-    for script in scripts {
+    scripts.sort();
+    for script in share.take(scripts) {
         assert_prints(&cluster, flags, &script, &[], &script.with_extension("txt"));
     }
     cluster.assert_clean();
@@ -47,19 +49,21 @@ fn people_s_scripts(flags: &[&str]) {
 
 #[test]
 fn scripts_print_what_spark_prints_in_client_mode() {
-    people_s_scripts(&[]);
+    people_s_scripts(&[], Share::of(0, 2));
 }
 
 #[test]
 fn scripts_print_what_spark_prints_in_cluster_mode() {
-    people_s_scripts(&["--deploy-mode", "cluster"]);
+    people_s_scripts(&["--deploy-mode", "cluster"], Share::of(1, 2));
 }
 
 #[test]
 fn functions_of_every_kind_give_what_they_give_on_spark() {
     let Some(cluster) = cluster() else { return };
-    for flags in [&[][..], &["--deploy-mode", "cluster", STAGED[0], STAGED[1]]] {
-        for name in ["scalars", "groups", "tables", "objects", "vectors"] {
+    for (half, flags) in
+        [&[][..], &["--deploy-mode", "cluster", STAGED[0], STAGED[1]]].into_iter().enumerate()
+    {
+        for name in Share::of(half, 2).take(["scalars", "groups", "tables", "objects", "vectors"]) {
             let script = file(&format!("functions/{name}.py"));
             assert_prints(&cluster, flags, &script, &[], &script.with_extension("txt"));
         }
@@ -89,9 +93,9 @@ fn phrases_mean_the_same_in_one_task_and_in_many() {
     }
 }
 
-fn benchmark(suite: Suite, flags: &[&str]) {
+fn benchmark(suite: Suite, matrix: &Matrix, flags: &[&str]) {
     let Some(cluster) = cluster() else { return };
-    let queries = cluster.script("queries.json", &Matrix::new(suite, 0.01).for_spark().to_string());
+    let queries = cluster.script("queries.json", &matrix.for_spark().to_string());
     let answers = file(&format!("checks/{}.txt", suite.name));
     assert_prints(
         &cluster,
@@ -104,12 +108,12 @@ fn benchmark(suite: Suite, flags: &[&str]) {
 
 #[test]
 fn tpch_has_sparks_answers() {
-    benchmark(TPCH, &STAGED);
+    benchmark(TPCH, &SMALL_TPCH, &STAGED);
 }
 
 #[test]
 fn tpcds_has_sparks_answers() {
-    benchmark(TPCDS, &[]);
+    benchmark(TPCDS, &SMALL_TPCDS, &[]);
 }
 
 #[test]

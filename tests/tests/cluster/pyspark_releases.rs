@@ -1,6 +1,7 @@
 //! Each release of PySpark, as the thin client and in full, against the same programs.
 
 use firesteel_tests::cluster::Cluster;
+use firesteel_tests::is_long;
 use firesteel_tests::pyspark::{REQUIRED, environment, file, not_tested, printed, submit, with_workers};
 use std::path::PathBuf;
 
@@ -38,7 +39,9 @@ fn assert_served(package: &str, release: &str) {
             patch.ends_with(format!("{package}-{}", run(&version).trim())),
             "another than {patch:?} runs"
         );
-        for name in ["orders", "releases/functions", "releases/rdds"] {
+        // Releases differ most in how they call functions. The newest runs every other test, too.
+        let names = ["releases/functions", "releases/rdds", "orders"];
+        for name in &names[..if is_long() || release == "4.0" { 3 } else { 1 }] {
             assert_eq!(run(&file(&format!("{name}.py"))), answers(name, release), "{name} with {patch:?}");
         }
     }

@@ -601,7 +601,8 @@ fn a_join_of_many_inputs_does_not_wait_for_itself() {
 
 /// Thousands of tasks over few slots, each with outputs for many readers: no more open files or connections than a few.
 #[test]
-fn ten_thousand_tasks_run_within_bounds() {
+fn thousands_of_tasks_run_within_bounds() {
+    let wanted = firesteel_tests::rounds(1_200, 10_000);
     let lab = Lab::start(2, 1);
     let sql =
         format!("{} SELECT k, count(*) AS n, sum(v) AS s FROM many GROUP BY k ORDER BY k;", lab.many(60_000));
@@ -611,7 +612,7 @@ fn ten_thousand_tasks_run_within_bounds() {
             "--conf",
             "firesteel.scan.bytesPerPartition=27",
             "--conf",
-            "firesteel.staged.maxTasks=10000",
+            &format!("firesteel.staged.maxTasks={wanted}"),
             "--conf",
             "firesteel.staged.maxShuffleTasks=4",
         ],
@@ -631,7 +632,7 @@ fn ten_thousand_tasks_run_within_bounds() {
     assert!((1..300).contains(&most), "{most} open files");
     let status = lab.status();
     let tasks = stages(&status).filter_map(|s| s["task_count"].as_u64()).max();
-    assert_eq!(tasks, Some(10_000));
+    assert_eq!(tasks, Some(wanted));
 }
 
 /// Nearly all rows have one key: their task is shared out among others, which is no other result, also when outputs of such

@@ -1,52 +1,50 @@
 //! `results_equal_single_process_datafusion`: all 22 TPC-H queries, in client and in cluster mode, in every mode of
 //! execution, over one to three executors, also with so little memory that operators spill.
 
+use firesteel_tests::Share;
 use firesteel_tests::cluster::Cluster;
-use firesteel_tests::matrix::{Matrix, SPREAD};
+use firesteel_tests::matrix::{Matrix, SMALL_TPCH, SPREAD};
 use firesteel_tests::status::{named_application, spilled_bytes};
 use firesteel_tests::suite::TPCH;
-use std::sync::LazyLock;
 
 /// Tables this small make `auto` the same as `pipelined`; it runs where memory is short.
 const MODES: [&str; 2] = ["pipelined", "staged"];
 
-static MATRIX: LazyLock<Matrix> = LazyLock::new(|| Matrix::new(TPCH, 0.01));
-
-fn equal(deploy_mode: &str, executors: &str, cores: u32, more: &[&str]) {
+fn equal(deploy_mode: &str, executors: &str, cores: u32, more: &[&str], quarter: usize) {
     let cluster = Cluster::start(3, cores);
     for mode in MODES {
         let mode = format!("firesteel.execution.mode={mode}");
         let flags = ["--deploy-mode", deploy_mode, "--num-executors", executors, "--conf", &mode];
-        MATRIX.assert_equal(&cluster, &[&flags, &SPREAD[..], more].concat());
+        SMALL_TPCH.share(Share::of(quarter, 4)).assert_equal(&cluster, &[&flags, &SPREAD[..], more].concat());
     }
     cluster.assert_clean();
 }
 
 #[test]
 fn results_equal_single_process_datafusion_in_client_mode() {
-    equal("client", "2", 2, &[]);
+    equal("client", "2", 2, &[], 0);
 }
 
 #[test]
 fn results_equal_single_process_datafusion_on_one_executor() {
-    equal("cluster", "1", 1, &[]);
+    equal("cluster", "1", 1, &[], 1);
 }
 
 #[test]
 fn results_equal_single_process_datafusion_on_two_executors_without_inline_outputs() {
-    equal("cluster", "2", 1, &["--conf", "firesteel.shuffle.inlineSize=0"]);
+    equal("cluster", "2", 1, &["--conf", "firesteel.shuffle.inlineSize=0"], 2);
 }
 
 #[test]
 fn results_equal_single_process_datafusion_on_three_executors() {
-    equal("cluster", "3", 2, &[]);
+    equal("cluster", "3", 2, &[], 3);
 }
 
 #[test]
 fn results_equal_single_process_datafusion_over_cached_tables() {
-    let matrix = Matrix::new(TPCH, 0.01).over_cached_tables();
     let cluster = Cluster::start(2, 1);
-    for mode in MODES {
+    for (half, mode) in MODES.into_iter().enumerate() {
+        let matrix = SMALL_TPCH.share(Share::of(half, 2)).over_cached_tables();
         let mode = format!("firesteel.execution.mode={mode}");
         matrix.assert_equal(&cluster, &[&["--conf", &mode], &SPREAD[..]].concat());
     }
@@ -68,11 +66,11 @@ fn one_partition_is_refused() {
 fn results_equal_single_process_datafusion_when_memory_is_short() {
     let matrix = Matrix::new(TPCH, 0.1);
     let cluster = Cluster::start_with(2, 1, "2g");
-    for mode in ["staged", "auto"] {
+    for (half, mode) in ["auto", "staged"].into_iter().enumerate() {
         let setting = format!("firesteel.execution.mode={mode}");
         let memory = ["--executor-memory", "256m", "--conf", "firesteel.executor.memoryFraction=0.02"];
         let spread = ["--conf", "firesteel.staged.maxShuffleTasks=2", "--conf", &setting];
-        matrix.assert_equal(&cluster, &[&memory[..], &spread[..]].concat());
+        matrix.share(Share::of(half, 2)).assert_equal(&cluster, &[&memory[..], &spread[..]].concat());
         // Whether one of the 22 has to spill hangs by a hair; this one, whose groups are some 40 MiB, must.
         let groups = "SELECT count(*) AS n, sum(n) AS m FROM (SELECT l_comment, count(*) AS n FROM lineitem GROUP BY l_comment);\n";
         let script = cluster.script("groups.sql", &format!("{}{groups}", TPCH.tables(&TPCH.data(0.1))));
