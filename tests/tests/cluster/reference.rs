@@ -21,7 +21,7 @@ const SETTINGS: &str = "
 `submit` and the masters refuse a name that there is not, and a value that a setting cannot have, before anything is sent.
 `submit config list` shows these tables and the options of DataFusion.
 
-These say what is submitted. `spark.NAME` is the same as `firesteel.NAME`; what else begins with `spark.` is ignored.
+These say what is submitted. `spark.NAME` is the same as `firesteel.NAME`.
 
 | setting | flag, variable | default | meaning |
 |---|---|---|---|
@@ -35,6 +35,23 @@ These go along with the application.
 const FOREIGN: &str = "
 `datafusion.*` settings are [DataFusion's](https://datafusion.apache.org/user-guide/configs.html); `firesteel.store.NAME` is an option
 of the object store, such as `firesteel.store.aws_region`. A program may have settings of its own that begin with `firesteel.`.
+
+## Spark's settings
+
+An application in the default dialect ignores the other `spark.*` settings, and `submit -v` names them. PySpark and Spark's SQL take all of
+them along, so that a script can read them. These have an effect there, besides [those that have a name of ours](from-spark.md#settings):
+
+| `spark.sql.` | decides |
+|---|---|
+| `ansi.enabled`, `caseSensitive`, `mapKeyDedupPolicy`, `legacy.timeParserPolicy`, `session.timeZone` | what expressions mean |
+| `variable.substitute` | whether `${name}` in a statement is replaced |
+| `warehouse.dir`, `catalogImplementation`, `sources.default` | where tables are, and their format |
+| `sources.partitionOverwriteMode`, `files.maxRecordsPerFile`, `FORMAT.compression.codec` | how files are written |
+| `parquet.mergeSchema`, `columnNameOfCorruptRecord` | how files are read |
+| `execution.*`, `legacy.execution.*` | how Python UDFs get their values, as far as PySpark's worker reads them |
+| `timestampType`, `pyspark.inferNestedDictAsStruct.enabled`, `pyspark.toJSON.returnDataFrame` | conversions between RDDs and DataFrames |
+
+PySpark's client reads further ones itself.
 ";
 const SUBMIT_COMMANDS: [&str; 27] = [
     "list",
