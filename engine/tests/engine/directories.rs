@@ -4,8 +4,9 @@ use arrow::datatypes::{DataType, Field, Schema, TimeUnit};
 use datafusion::scalar::ScalarValue;
 use firesteel_engine::tables::error::TableError;
 use firesteel_engine::tables::names::{Content, content, is_hidden};
-use firesteel_engine::tables::partitions::{NULL_NAME, directory, split, unescaped, value, values};
+use firesteel_engine::tables::partitions::{directory, value, values};
 use firesteel_engine::tables::schema;
+use firesteel_sources::files::hive::{NULL_NAME, Partition, is_same, unescape};
 
 #[test]
 fn names_say_what_a_file_is() {
@@ -48,7 +49,7 @@ fn values_survive_as_names_of_directories() {
     ] {
         let name = directory("p", Some(text)).unwrap();
         assert!(!name.contains('/') && !name.chars().any(char::is_control), "{name}");
-        assert_eq!(split(&name), Some(("p".to_owned(), text.to_owned())), "{name}");
+        assert_eq!(Partition::parse(&name).and_then(|found| found.value).as_deref(), Some(text), "{name}");
     }
     assert_eq!(directory("at", Some("2024-01-05 12:30:00")).unwrap(), "at=2024-01-05 12%3A30%3A00");
     assert_eq!(directory("p", Some("Ž")).unwrap(), "p=Ž");
@@ -60,27 +61,42 @@ fn values_survive_as_names_of_directories() {
 #[test]
 fn escapes_of_other_writers_are_understood() {
     // A character as its bytes, as its number, and no escape at all.
-    assert_eq!(unescaped("%C5%BD"), "Ž");
-    assert_eq!(unescaped("caf%E9"), "café");
-    assert_eq!(unescaped("100%"), "100%");
-    assert_eq!(unescaped("%zz%4"), "%zz%4");
-    assert_eq!(unescaped("%žž"), "%žž");
+    assert_eq!(unescape("%C5%BD"), "Ž");
+    assert_eq!(unescape("caf%E9"), "café");
+    assert_eq!(unescape("100%"), "100%");
+    assert_eq!(unescape("%zz%4"), "%zz%4");
+    assert_eq!(unescape("%žž"), "%žž");
+}
+
+#[test]
+fn names_of_directories_are_compared_by_what_they_mean() {
+    assert_eq!(directory("k", Some("{a}")).unwrap(), "k=%7Ba}");
+    for (one, other) in
+        [("k=a%7Db", "k=a}b"), ("k=a%7db", "K=a}b"), ("k=a%20b", "k=a b"), ("k=%C5%BD", "k=Ž")]
+    {
+        assert!(is_same(one, other), "{one} {other}");
+    }
+    let null = format!("k={NULL_NAME}");
+    for (one, other) in [("k=a", "k=A"), ("k=", &null), ("k=%257D", "k=}"), ("k=a", "j=a"), ("a%20b", "a b")]
+    {
+        assert!(!is_same(one, other), "{one} {other}");
+    }
 }
 
 #[test]
 fn directories_stand_for_values_of_the_declared_type() {
-    let read = |text, data_type: DataType| value("p", text, &data_type, "t/p").unwrap();
+    let read = |text, data_type: DataType| value("p", Some(text), &data_type, "t/p").unwrap();
     assert_eq!(read("01", DataType::Int32), ScalarValue::Int32(Some(1)));
     assert_eq!(read("2024-1-5", DataType::Date32), read("2024-01-05", DataType::Date32));
     assert_eq!(read("10", DataType::Decimal128(9, 2)), ScalarValue::Decimal128(Some(1000), 9, 2));
     let at = DataType::Timestamp(TimeUnit::Microsecond, None);
     assert_eq!(read("2024-01-05 00:00:00", at.clone()), read("2024-01-05T00:00:00", at.clone()));
     for data_type in [DataType::Int8, DataType::Date32, DataType::Boolean, DataType::Utf8View, at] {
-        assert!(read(NULL_NAME, data_type.clone()).is_null(), "{data_type}");
+        assert!(value("p", None, &data_type, "t/p").unwrap().is_null(), "{data_type}");
     }
     assert!(read("", DataType::Int64).is_null());
     assert_eq!(read("", DataType::Utf8), ScalarValue::Utf8(Some(String::new())));
-    let error = value("month", "May", &DataType::Int32, "log/month=May").unwrap_err().to_string();
+    let error = value("month", Some("May"), &DataType::Int32, "log/month=May").unwrap_err().to_string();
     assert!(error.contains("log/month=May") && error.contains("month is declared as Int32"), "{error}");
 }
 

@@ -1,8 +1,8 @@
 //! What is wrong with a table's files, in the words that reach the user.
 
-use crate::tables::partitions::{NAME_BYTES_MAX, NULL_NAME};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::error::DataFusionError;
+use firesteel_sources::files::hive::{NAME_BYTES_MAX, NULL_NAME};
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TableError {

@@ -6,7 +6,6 @@ use crate::tables::columns::Look;
 use crate::tables::error::TableError;
 use crate::tables::listing::Unsaid;
 use crate::tables::members::{Members, Place};
-use crate::tables::partitions;
 use crate::tables::table::{Declared, FileTable};
 use crate::tables::write::WritePartitions;
 use async_trait::async_trait;
@@ -198,14 +197,4 @@ fn declared_columns(statement: &CreateExternalTable) -> Result<SchemaRef> {
     let in_files = |at: &usize| !statement.table_partition_cols.contains(columns.field(*at).name());
     let in_files: Vec<usize> = (0..columns.fields().len()).filter(in_files).collect();
     Ok(Arc::new(columns.project(&in_files)?))
-}
-
-impl Place {
-    /// The names of the directories `NAME=VALUE` in which a file is.
-    pub(super) fn columns_of(&self, file: &ObjectMeta) -> Vec<String> {
-        let parts = self.locations.iter().find_map(|location| location.strip_prefix(&file.location));
-        let parts: Vec<&str> = parts.into_iter().flatten().collect();
-        let directories = parts.split_last().map_or(&[][..], |(_, directories)| directories);
-        directories.iter().filter_map(|name| partitions::split(name)).map(|(column, _)| column).collect()
-    }
 }

@@ -12,6 +12,7 @@ use datafusion::error::Result;
 use datafusion::logical_expr::Expr;
 use datafusion::logical_expr::utils::conjunction;
 use datafusion::scalar::ScalarValue;
+use firesteel_sources::files::hive::Partition;
 use object_store::ObjectMeta;
 use std::collections::{HashMap, HashSet};
 
@@ -88,6 +89,14 @@ impl Place {
         };
         partitions.push(values);
         Ok(Some(partitions.len() - 1))
+    }
+
+    /// The names of the directories `NAME=VALUE` in which a file is.
+    pub(super) fn columns_of(&self, file: &ObjectMeta) -> Vec<String> {
+        let parts = self.locations.iter().find_map(|location| location.strip_prefix(&file.location));
+        let parts: Vec<&str> = parts.into_iter().flatten().collect();
+        let directories = parts.split_last().map_or(&[][..], |(_, directories)| directories);
+        directories.iter().filter_map(|name| Partition::parse(name)).map(|found| found.column).collect()
     }
 
     /// Whether the filter can be decided by looking at the partition columns alone.

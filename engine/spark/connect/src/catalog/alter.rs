@@ -5,6 +5,7 @@ use super::{Definition, Table, TableName, columns, not_a_table, not_a_view};
 use crate::planner::Planner;
 use crate::tables::stored;
 use firesteel_sources::catalog::{Properties, TableKind, TableMetadata};
+use firesteel_sources::files::hive;
 use firesteel_spark_tree::{
     Condition, DataType, Field, MetadataChange, TableChange, TableDefinition, ViewDefinition,
 };
@@ -176,7 +177,7 @@ pub fn drop_partition(planner: &Planner<'_>, table: &Table, arguments: &Argument
             )
         })?;
         let directory = firesteel_spark_files::directory(column, Some(value));
-        partitions.retain(|partition| partition.split('/').any(|part| part == directory));
+        partitions.retain(|partition| partition.split('/').any(|part| hive::is_same(part, &directory)));
     }
     if partitions.is_empty() && arguments.get("if_exists").is_none_or(|flag| flag != "true") {
         return Err(Condition::new(

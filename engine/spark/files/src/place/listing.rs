@@ -1,13 +1,14 @@
 //! Which files belong to what is read. Spark lists a path's own files, or all below it when their directories are partitions.
 
 use super::address::{self, Address};
-use super::{glob, partitions, types};
+use super::{glob, types};
 use arrow::array::timezone::Tz;
 use datafusion::execution::SessionState;
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::object_store::path::Path;
 use datafusion::object_store::{self, ObjectMeta, ObjectStore, ObjectStoreExt};
 use datafusion::scalar::ScalarValue;
+use firesteel_sources::files::hive::Partition;
 use firesteel_spark_tree::{Condition, Field, Options};
 use futures::{FutureExt, TryStreamExt};
 use std::collections::{BTreeMap, BTreeSet};
@@ -196,7 +197,7 @@ fn failed(error: object_store::Error) -> Condition {
 }
 
 /// What the names of a directory say, and the files there.
-type Directory<'a> = (Vec<(String, String)>, Vec<&'a ObjectMeta>);
+type Directory<'a> = (Vec<Partition>, Vec<&'a ObjectMeta>);
 
 /// Finds the partition columns, and the files of partitions; `false` if there are no partitions.
 fn divide(listing: &Listing<'_>, roots: &[Root], found: &mut Found) -> Result<bool, Condition> {
@@ -213,7 +214,7 @@ fn divide(listing: &Listing<'_>, roots: &[Root], found: &mut Found) -> Result<bo
             let directory = parent(&file.location);
             let entry = directories.entry(directory.clone()).or_insert_with(|| {
                 let below = directory.prefix_match(&top).into_iter().flatten();
-                (below.filter_map(|name| partitions::split(name.as_ref())).collect(), Vec::new())
+                (below.filter_map(|name| Partition::parse(name.as_ref())).collect(), Vec::new())
             });
             if !entry.1.iter().any(|known| known.location == file.location) {
                 entry.1.push(file);
@@ -222,13 +223,14 @@ fn divide(listing: &Listing<'_>, roots: &[Root], found: &mut Found) -> Result<bo
     }
     directories.retain(|_, (columns, _)| !columns.is_empty());
     let Some((first, (columns, _))) = directories.first_key_value() else { return Ok(false) };
-    let names: Vec<String> = columns.iter().map(|(name, _)| name.clone()).collect();
+    let names: Vec<String> = columns.iter().map(|found| found.column.clone()).collect();
     let same = |one: &str, other: &str| match listing.case_sensitive {
         true => one == other,
         false => one.to_lowercase() == other.to_lowercase(),
     };
     for (directory, (columns, _)) in &directories {
-        if columns.len() != names.len() || columns.iter().zip(&names).any(|((name, _), first)| name != first)
+        if columns.len() != names.len()
+            || columns.iter().zip(&names).any(|(found, first)| found.column != *first)
         {
             let message = format!(
                 "{first} and {directory} have different partition columns; basePath says where they begin, recursiveFileLookup ignores them"
@@ -238,7 +240,7 @@ fn divide(listing: &Listing<'_>, roots: &[Root], found: &mut Found) -> Result<bo
     }
     for (at, name) in names.iter().enumerate() {
         let declared = listing.schema.into_iter().flatten().find(|field| same(&field.name, name));
-        let values = directories.values().map(|(columns, _)| columns[at].1.as_str());
+        let values = directories.values().filter_map(|(columns, _)| columns[at].value.as_deref());
         let data_type = match declared {
             Some(field) => field.data_type.clone(),
             None => types::common(values),
@@ -247,8 +249,10 @@ fn divide(listing: &Listing<'_>, roots: &[Root], found: &mut Found) -> Result<bo
         found.partition_columns.push(Field { name, data_type, nullable: true, metadata: None });
     }
     for (directory, (columns, files)) in &directories {
-        let value = |((_, text), field): (&(String, String), &Field)| {
+        let value = |(partition, field): (&Partition, &Field)| {
+            let text = partition.value.as_deref();
             types::value(text, &field.data_type, listing.zone).ok_or_else(|| {
+                let text = text.unwrap_or_default();
                 let message = format!(
                     "the directory {directory} has {text:?} for {}, which has another type",
                     field.name

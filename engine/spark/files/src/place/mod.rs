@@ -3,9 +3,12 @@
 mod address;
 mod glob;
 mod listing;
-mod partitions;
 mod types;
 
 pub use address::Address;
 pub use listing::{Found, Listing, exists, find, store};
-pub use partitions::directory;
+
+/// The name of the directory for rows with this value. Spark writes the empty text as NULL.
+pub fn directory(column: &str, value: Option<&str>) -> String {
+    firesteel_sources::files::hive::directory(column, value.filter(|value| !value.is_empty()))
+}

@@ -1,20 +1,16 @@
 //! Which type a partition column has: the narrowest that all its directories fit.
 
-use super::partitions::NULL_NAME;
 use crate::instants::{self, Written};
 use arrow::array::timezone::Tz;
 use datafusion::scalar::ScalarValue;
 use firesteel_spark_tree::DataType;
 
-/// Of all values of a column.
+/// Of all values of a column that are not NULL.
 pub fn common<'a>(values: impl Iterator<Item = &'a str>) -> DataType {
     values.map(of).fold(DataType::Null, wider)
 }
 
 fn of(text: &str) -> DataType {
-    if text == NULL_NAME {
-        return DataType::Null;
-    }
     if text.parse::<i32>().is_ok() {
         return DataType::Integer;
     }
@@ -66,13 +62,13 @@ fn wider(one: DataType, other: DataType) -> DataType {
 }
 
 /// What a directory's text is as a value of this type; `None` if it is none.
-pub fn value(text: &str, data_type: &DataType, zone: &Tz) -> Option<ScalarValue> {
+pub fn value(text: Option<&str>, data_type: &DataType, zone: &Tz) -> Option<ScalarValue> {
     let arrow = firesteel_spark_functions::arrow_type(data_type);
-    if text == NULL_NAME {
-        return ScalarValue::try_new_null(&arrow).ok();
-    }
+    let Some(text) = text else { return ScalarValue::try_new_null(&arrow).ok() };
     let value = match data_type {
         DataType::String | DataType::Char(_) | DataType::VarChar(_) => ScalarValue::from(text),
+        // No other type has a value without characters.
+        _ if text.is_empty() => return ScalarValue::try_new_null(&arrow).ok(),
         DataType::Date => ScalarValue::Date32(Some(instants::date(text)?)),
         DataType::Timestamp => {
             let written = Written::read(text)?;
