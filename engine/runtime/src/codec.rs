@@ -1,7 +1,7 @@
 //! Operators of ours on their way to executors (`proto/firesteel/v1/plan.proto`).
 
 use crate::cached::CachedScanExec;
-use crate::files::CarriedScan;
+use crate::files::PackedTextScan;
 use crate::filters::{CollectKeysExec, FilterRowsExec, SelectiveScanExec};
 use crate::plans::rules::unsure::UnsureExec;
 use crate::plans::tuned::TunedExec;
@@ -80,7 +80,7 @@ operators! {
     Unsure: UnsureExec,
     WorkTable: WorkTableExec,
     WritePartitions: WritePartitionsExec,
-    TextFiles: CarriedScan,
+    TextFiles: PackedTextScan,
 }
 
 #[derive(Debug)]

@@ -23,6 +23,7 @@ mod pipelined;
 mod plan;
 mod progress;
 mod promised;
+mod reads;
 mod rules;
 mod script;
 mod session;

@@ -1,14 +1,12 @@
 //! One CSV file, or a piece of it, as batches.
 
 use super::bytes::{self, Head, Rewrite, has_lines, rewritten};
-use super::error::FileError;
+use super::error::{file_name, problem_in};
 use super::known::{self, Key};
 use crate::error_text::friendly;
-use crate::find_error::find_error;
 use ::bytes::Bytes;
 use arrow::csv::ReaderBuilder;
 use arrow::datatypes::{DataType, Schema, SchemaRef};
-use datafusion::common::parsers::CompressionTypeVariant;
 use datafusion::datasource::file_format::csv::CsvDecoder;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::physical_plan::metrics::Count;
@@ -17,6 +15,9 @@ use datafusion_datasource::decoder::{DecoderDeserializer, deserialize_stream};
 use firesteel_formats::csv::{Column, Kind, Layout, Options, Quotes, Rewriter};
 use firesteel_formats::encoding::ToUtf8;
 use firesteel_formats::{Encoding, Problem};
+use firesteel_sources::files::chunks::{self, CHUNK_BYTES};
+use firesteel_sources::files::compression::Codec;
+use firesteel_sources::files::error::{FileError, is_transient};
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 use object_store::path::Path;
@@ -31,7 +32,7 @@ pub const EXPLAINED_BYTES_MAX: u64 = 4 << 30;
 #[derive(Debug, Clone)]
 pub struct CsvScan {
     pub options: Options,
-    pub compression: CompressionTypeVariant,
+    pub compression: Option<Codec>,
     /// Of the files, without partition columns.
     pub schema: SchemaRef,
     pub projection: Vec<usize>,
@@ -64,7 +65,7 @@ fn kind(data_type: &DataType) -> Kind {
 pub async fn head(
     store: &Arc<dyn ObjectStore>,
     file: &Path,
-    compression: CompressionTypeVariant,
+    compression: Option<Codec>,
     lines: usize,
 ) -> Result<Head> {
     Head::of(bytes::read(store, file, compression).await?, has_lines(lines)).await
@@ -89,11 +90,11 @@ impl CsvScan {
                     None => {
                         bytes::read_counted(&store, &location, self.compression, read_bytes.clone()).await?
                     }
-                    Some(_) => bytes::read_parts(&store, &file),
+                    Some(_) => chunks::on_demand(Arc::clone(&store), &file, 0, CHUNK_BYTES as u64),
                 };
                 let read = Head::of(pieces, has_lines(self.options.lines_above() + 1)).await?;
                 let layout = Layout::of(read.bytes(), read.is_whole(), &self.options, Some(&columns))
-                    .map_err(|problem| FileError::new(&location, &problem))?;
+                    .map_err(|problem| problem_in(&location, &problem))?;
                 head = Some(read);
                 if let Some(key) = key {
                     known::remember(key, &layout);
@@ -124,7 +125,7 @@ impl CsvScan {
                     file.size,
                     b'\n',
                 );
-                bytes::counted(pieces.await?, read_bytes)
+                bytes::counted(pieces.await?.err_into(), read_bytes)
             }
         };
         let decoder = self.parser(&layout)?.build_decoder();
@@ -175,21 +176,19 @@ impl CsvScan {
         file: ObjectMeta,
     ) -> DataFusionError {
         // Lines of a piece are not those of the file, and in a whole one nobody has counted them for quotes.
-        let has_line = |error: &FileError| error.line.is_some();
-        let is_unclear = match &error {
-            DataFusionError::ArrowError(..) => true,
-            error => find_error::<FileError>(error).is_some_and(|error| has_line(error) == is_piece),
+        let is_unclear = match FileError::find(&error) {
+            Some(error) => error.line.is_some() == is_piece,
+            None => !is_transient(&error),
         };
+        let is_of_parser = FileError::find(&error).is_none();
         if !is_unclear || file.size > EXPLAINED_BYTES_MAX {
             return error;
         }
         match self.first_problem(&store, &file.location).await {
-            Ok(Some(problem)) => FileError::new(&file.location, &problem).into(),
+            Ok(Some(problem)) => problem_in(&file.location, &problem).into(),
             // As a whole it is right.
-            Ok(None) if is_piece => FileError::new(&file.location, &Problem::CutInQuotes).into(),
-            _ if matches!(error, DataFusionError::ArrowError(..)) => {
-                FileError::other(&file.location, friendly(&error)).into()
-            }
+            Ok(None) if is_piece => problem_in(&file.location, &Problem::CutInQuotes).into(),
+            _ if is_of_parser => FileError::new(file_name(&file.location), None, friendly(&error)).into(),
             _ => error,
         }
     }
@@ -299,11 +298,11 @@ fn take(left: &mut usize, there: usize) -> usize {
 impl Rewrite for Text {
     fn push(&mut self, piece: Bytes) -> Result<Bytes> {
         let file = &self.file.clone();
-        Ok(self.read(piece).map_err(|problem| FileError::new(file, &problem))?)
+        Ok(self.read(piece).map_err(|problem| problem_in(file, &problem))?)
     }
 
     fn finish(&mut self) -> Result<Bytes> {
         let file = &self.file.clone();
-        Ok(self.end().map_err(|problem| FileError::new(file, &problem))?)
+        Ok(self.end().map_err(|problem| problem_in(file, &problem))?)
     }
 }

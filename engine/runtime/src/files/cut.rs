@@ -5,10 +5,9 @@
 //! other rows.
 
 use super::bytes::has_parts;
-use super::options::{Format, Reading};
+use super::options::{Format, ReadOptions};
 use super::{csv, json};
-use datafusion::common::parsers::CompressionTypeVariant;
-use datafusion::datasource::physical_plan::{FileGroup, FileGroupPartitioner, FileScanConfig};
+use datafusion::datasource::physical_plan::{FileGroup, FileScanConfig};
 use datafusion::error::Result;
 use firesteel_formats::Encoding;
 use firesteel_formats::csv::{Column, Layout};
@@ -31,7 +30,7 @@ pub type Divisible = Arc<HashSet<Path>>;
 pub async fn divisible(
     store: &Arc<dyn ObjectStore>,
     files: &FileScanConfig,
-    reading: &Reading,
+    reading: &ReadOptions,
     columns: &[Column],
 ) -> Result<Divisible> {
     let all: Vec<&ObjectMeta> =
@@ -51,11 +50,11 @@ pub async fn divisible(
 async fn is_divisible(
     store: &Arc<dyn ObjectStore>,
     file: &Path,
-    reading: &Reading,
+    reading: &ReadOptions,
     columns: &[Column],
 ) -> Result<bool> {
     let compression = reading.compression()?;
-    if compression != CompressionTypeVariant::UNCOMPRESSED || !has_parts(store, file).await {
+    if compression.is_some() || !has_parts(store, file).await {
         return Ok(false);
     }
     match &reading.format {
@@ -72,47 +71,4 @@ async fn is_divisible(
             Ok(firesteel_formats::json::Layout::of(head.bytes(), options).has_object_lines)
         }
     }
-}
-
-/// Spreads the files over so many groups, those that may not be cut in one piece.
-pub fn repartitioned(
-    files: &FileScanConfig,
-    divisible: &HashSet<Path>,
-    groups: usize,
-    bytes_min: usize,
-    is_ordered: bool,
-) -> Option<FileScanConfig> {
-    // A piece that is not read to its end does not find out that the next one has begun within a value.
-    if files.limit.is_some() {
-        return None;
-    }
-    let may_be_cut =
-        |group: &FileGroup| group.iter().all(|file| divisible.contains(&file.object_meta.location));
-    let partitioner = FileGroupPartitioner::new()
-        .with_target_partitions(groups)
-        .with_repartition_file_min_size(bytes_min)
-        .with_preserve_order_within_groups(is_ordered);
-    let mut spread = files.clone();
-    if files.file_groups.iter().all(may_be_cut) {
-        spread.file_groups = partitioner.repartition_file_groups(&files.file_groups)?;
-        return Some(spread);
-    }
-    if is_ordered {
-        return None;
-    }
-    let files = files.file_groups.iter().flat_map(|group| group.iter().cloned());
-    let (cut, whole): (Vec<_>, Vec<_>) =
-        files.partition(|file| divisible.contains(&file.object_meta.location));
-    if cut.is_empty() {
-        return None;
-    }
-    let cut = vec![FileGroup::new(cut)];
-    let mut groups = partitioner.repartition_file_groups(&cut)?;
-    for file in whole {
-        let size = |group: &FileGroup| group.iter().map(|file| file.effective_size()).sum::<u64>();
-        let smallest = groups.iter_mut().min_by_key(|group| size(group))?;
-        smallest.push(file);
-    }
-    spread.file_groups = groups;
-    Some(spread)
 }

@@ -1,35 +1,17 @@
-//! What is wrong with a file, and where.
+//! What is wrong with a text file, and where.
 
-use datafusion::error::DataFusionError;
 use firesteel_formats::Problem;
+use firesteel_sources::files::error::FileError;
+use firesteel_sources::files::hive::Partition;
 use object_store::path::Path;
 
-/// The same each time that the file is read.
-#[derive(Debug, Clone, thiserror::Error)]
-#[error("{file}{}: {what}", line.map_or(String::new(), |line| format!(":{line}")))]
-pub struct FileError {
-    pub file: String,
-    pub line: Option<u64>,
-    pub what: String,
+pub fn problem_in(file: &Path, problem: &Problem) -> FileError {
+    FileError::new(file_name(file), problem.line(), problem)
 }
 
-impl FileError {
-    pub fn new(file: &Path, problem: &Problem) -> Self {
-        Self { file: file_name(file), line: problem.line(), what: problem.to_string() }
-    }
-
-    pub fn other(file: &Path, what: impl ToString) -> Self {
-        Self { file: file_name(file), line: None, what: what.to_string() }
-    }
-}
-
-impl From<FileError> for DataFusionError {
-    fn from(error: FileError) -> Self {
-        Self::External(Box::new(error))
-    }
-}
-
-/// As people call it: most tables have one directory.
+/// As people call it: most tables have one directory. The files of partitions often have one name, so those are named, too.
 pub fn file_name(file: &Path) -> String {
-    file.filename().unwrap_or_else(|| file.as_ref()).to_owned()
+    let names: Vec<&str> = file.as_ref().split('/').collect();
+    let partitions = names.iter().rev().skip(1).take_while(|name| Partition::parse(name).is_some()).count();
+    names[names.len() - 1 - partitions..].join("/")
 }

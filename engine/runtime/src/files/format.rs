@@ -3,8 +3,8 @@
 use super::csv;
 use super::cut::{self, Divisible};
 use super::infer::{self, Found};
-use super::options::{self, Reading, TableOptions, Writing};
-use super::scan::TextSource;
+use super::options::{self, ReadOptions, TableOptions, Writing};
+use super::scan::{TextReader, TextSource};
 use crate::notices::say;
 use arrow::datatypes::SchemaRef;
 use async_trait::async_trait;
@@ -67,7 +67,7 @@ pub struct TextFormat {
     /// DataFusion's own, which writes.
     writer: Arc<dyn FileFormat>,
     /// How files are read, once some were looked at.
-    settled: Mutex<Option<Reading>>,
+    settled: Mutex<Option<ReadOptions>>,
 }
 
 impl fmt::Debug for TextFormat {
@@ -85,11 +85,11 @@ impl TextFormat {
         Self { options, writer, settled: Mutex::default() }
     }
 
-    fn reading(&self) -> Option<Reading> {
+    fn reading(&self) -> Option<ReadOptions> {
         self.settled.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    fn settle(&self, reading: &Reading) {
+    fn settle(&self, reading: &ReadOptions) {
         *self.settled.lock().unwrap_or_else(PoisonError::into_inner) = Some(reading.clone());
     }
 }
@@ -156,7 +156,7 @@ impl FileFormat for TextFormat {
             true => Divisible::default(),
             false => cut::divisible(&store, &files, &reading, &csv::columns(schema)).await?,
         };
-        let source = Arc::new(source.with_files(reading, divisible));
+        let source = Arc::new(source.with_format(TextReader { options: reading, divisible }));
         let files = FileScanConfigBuilder::from(files).with_source(source).build();
         Ok(DataSourceExec::from_data_source(files))
     }
@@ -175,6 +175,6 @@ impl FileFormat for TextFormat {
     }
 
     fn file_source(&self, table: TableSchema) -> Arc<dyn FileSource> {
-        Arc::new(TextSource::new(self.options.reading.clone(), table))
+        Arc::new(TextSource::new(TextReader::new(self.options.reading.clone()), table))
     }
 }

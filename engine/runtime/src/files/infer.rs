@@ -1,9 +1,9 @@
 //! Which columns files have that nobody has declared, and what their owner should know.
 
 use super::bytes::Head;
-use super::error::{FileError, file_name};
+use super::error::{file_name, problem_in};
 use super::objects::{Object, Objects};
-use super::options::{Format, Reading, TableOptions};
+use super::options::{Format, ReadOptions, TableOptions};
 use super::{csv, json};
 use arrow::datatypes::{DataType, Field, Schema, TimeUnit};
 use arrow::json::reader::infer_json_schema_from_iterator;
@@ -11,6 +11,7 @@ use datafusion::error::{DataFusionError, Result};
 use firesteel_formats::Encoding;
 use firesteel_formats::csv::{Column, Inference, Layout, Options, Type};
 use firesteel_formats::json::Texts;
+use firesteel_sources::files::error::FileError;
 use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore};
 use serde_json::Value;
@@ -19,7 +20,7 @@ use std::sync::Arc;
 pub struct Found {
     pub columns: Schema,
     /// What has to be known to read all files of the table.
-    pub reading: Reading,
+    pub reading: ReadOptions,
     pub notes: Vec<String>,
 }
 
@@ -47,7 +48,7 @@ async fn infer_csv(
     let lines = options.lines_above().saturating_add(rows_max);
     for ObjectMeta { location, .. } in files {
         let head = csv::head(store, location, table.reading.compression()?, lines).await?;
-        let wrong = |problem| FileError::new(location, &problem);
+        let wrong = |problem| problem_in(location, &problem);
         let layout = Layout::of(head.bytes(), head.is_whole(), options, None).map_err(wrong)?;
         let wanted = rows_max.saturating_sub(rows);
         let found = inference.add(&file_name(location), head.bytes(), head.is_whole(), &layout, wanted);
@@ -75,7 +76,7 @@ async fn infer_csv(
         }
     }
     notes.extend(findings.notes);
-    let reading = Reading { format: Format::Csv(settled), ..table.reading.clone() };
+    let reading = ReadOptions { format: Format::Csv(settled), ..table.reading.clone() };
     Ok(Found { columns, reading, notes })
 }
 
@@ -85,7 +86,7 @@ pub async fn settle(
     store: &Arc<dyn ObjectStore>,
     file: &Path,
     columns: &Schema,
-) -> Result<(Reading, Vec<String>)> {
+) -> Result<(ReadOptions, Vec<String>)> {
     let reading = table.reading.clone();
     let Format::Csv(options) = &reading.format else { return Ok((reading, Vec::new())) };
     let head = csv::head(store, file, reading.compression()?, options.lines_above() + 1).await?;
@@ -100,7 +101,7 @@ pub async fn settle(
         (settled.decimal, settled.clean) = (findings.decimal, options.clean || findings.clean);
     }
     let notes = remarks(file, &head, &settled, &csv::columns(columns));
-    Ok((Reading { format: Format::Csv(settled), ..reading }, notes))
+    Ok((ReadOptions { format: Format::Csv(settled), ..reading }, notes))
 }
 
 /// What is remarkable about a table's first file.
@@ -152,7 +153,7 @@ async fn infer_json(
             rows += 1;
         }
         let columns = infer_json_schema_from_iterator(values.into_iter());
-        schemas.push(columns.map_err(|error| FileError::other(location, error))?);
+        schemas.push(columns.map_err(|error| FileError::new(file_name(location), None, error))?);
         notes.extend(texts.notes(&file_name(location)));
         if rows >= table.rows_max {
             break;

@@ -2,7 +2,7 @@
 
 use super::bytes::{self, Head, Rewrite, has_lines, rewritten};
 use super::csv::EXPLAINED_BYTES_MAX;
-use super::error::FileError;
+use super::error::{file_name, problem_in};
 use super::objects::{Object, Objects};
 use crate::error_text::friendly;
 use ::bytes::Bytes;
@@ -10,7 +10,6 @@ use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
 use arrow::json::ReaderBuilder;
 use arrow::json::reader::Decoder;
-use datafusion::common::parsers::CompressionTypeVariant;
 use datafusion::datasource::file_format::json::JsonDecoder;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::physical_plan::metrics::Count;
@@ -19,6 +18,8 @@ use datafusion_datasource::decoder::{DecoderDeserializer, deserialize_stream};
 use firesteel_formats::encoding::ToUtf8;
 use firesteel_formats::json::{Layout, Options, Values};
 use firesteel_formats::{Encoding, Problem};
+use firesteel_sources::files::compression::Codec;
+use firesteel_sources::files::error::{FileError, is_transient};
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 use object_store::path::Path;
@@ -31,17 +32,13 @@ use std::sync::Arc;
 #[derive(Debug, Clone)]
 pub struct JsonScan {
     pub options: Options,
-    pub compression: CompressionTypeVariant,
+    pub compression: Option<Codec>,
     /// Of what is wanted.
     pub schema: SchemaRef,
     pub batch_size: usize,
 }
 
-pub async fn head(
-    store: &Arc<dyn ObjectStore>,
-    file: &Path,
-    compression: CompressionTypeVariant,
-) -> Result<Head> {
+pub async fn head(store: &Arc<dyn ObjectStore>, file: &Path, compression: Option<Codec>) -> Result<Head> {
     Head::of(bytes::read(store, file, compression).await?, has_lines(1)).await
 }
 
@@ -80,7 +77,7 @@ impl JsonScan {
                     text.mark =
                         Encoding::of(&first_bytes(&store, &location).await?, self.options.encoding).mark;
                 }
-                (bytes::counted(pieces, read_bytes), text)
+                (bytes::counted(pieces.err_into(), read_bytes), text)
             }
         };
         let input = rewritten(pieces, text).fuse();
@@ -106,14 +103,16 @@ impl JsonScan {
         store: &Arc<dyn ObjectStore>,
         file: &ObjectMeta,
     ) -> DataFusionError {
-        if !matches!(error, DataFusionError::ArrowError(..)) {
+        if FileError::find(&error).is_some() || is_transient(&error) {
             return error;
         }
         let found = match file.size <= EXPLAINED_BYTES_MAX {
             true => self.first_problem(store, &file.location).await,
             false => Ok(()),
         };
-        found.err().unwrap_or_else(|| FileError::other(&file.location, friendly(&error)).into())
+        found
+            .err()
+            .unwrap_or_else(|| FileError::new(file_name(&file.location), None, friendly(&error)).into())
     }
 
     async fn first_problem(&self, store: &Arc<dyn ObjectStore>, file: &Path) -> Result<()> {
@@ -122,7 +121,7 @@ impl JsonScan {
             let mut decoder = self.decoder(1)?;
             if let Err(error) = decoder.decode(text).and_then(|_| decoder.flush()) {
                 let what = friendly(&error.into());
-                return Err(FileError { line: Some(line), ..FileError::other(file, what) }.into());
+                return Err(FileError::new(file_name(file), Some(line), what).into());
             }
         }
         Ok(())
@@ -130,7 +129,7 @@ impl JsonScan {
 }
 
 async fn first_bytes(store: &Arc<dyn ObjectStore>, file: &Path) -> Result<Vec<u8>> {
-    let mut pieces = bytes::read(store, file, CompressionTypeVariant::UNCOMPRESSED).await?;
+    let mut pieces = bytes::read(store, file, None).await?;
     Ok(pieces.try_next().await?.unwrap_or_default().to_vec())
 }
 
@@ -190,11 +189,11 @@ impl Text {
 impl Rewrite for Text {
     fn push(&mut self, piece: Bytes) -> Result<Bytes> {
         let file = &self.file.clone();
-        Ok(self.read(piece).map_err(|problem| FileError::new(file, &problem))?)
+        Ok(self.read(piece).map_err(|problem| problem_in(file, &problem))?)
     }
 
     fn finish(&mut self) -> Result<Bytes> {
         let file = &self.file.clone();
-        Ok(self.end().map_err(|problem| FileError::new(file, &problem))?)
+        Ok(self.end().map_err(|problem| problem_in(file, &problem))?)
     }
 }

@@ -1,7 +1,7 @@
 //! CSV files stay whole below a limit. A piece finds out at its end that the next has begun within quotes, and a limit may stop it before.
 
 use super::options::Format;
-use super::scan::TextSource;
+use super::scan::{TextReader, TextSource};
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::datasource::source::DataSourceExec;
@@ -51,9 +51,10 @@ fn whole(node: Arc<dyn ExecutionPlan>) -> Result<Transformed<Arc<dyn ExecutionPl
         .downcast_ref::<DataSourceExec>()
         .and_then(DataSourceExec::downcast_to_file_source::<TextSource>)
     {
-        Some((files, source)) if matches!(source.reading().format, Format::Csv(_)) => {
+        Some((files, source)) if matches!(source.format().options.format, Format::Csv(_)) => {
             let mut files = files.clone();
-            files.file_source = Arc::new(source.with_files(source.reading().clone(), Arc::default()));
+            files.file_source =
+                Arc::new(source.with_format(TextReader::new(source.format().options.clone())));
             Ok(Transformed::yes(DataSourceExec::from_data_source(files)))
         }
         _ => Ok(Transformed::no(node)),

@@ -1,10 +1,9 @@
 //! CSV and JSON files as people have them, read into the rows that they mean. One reader for SQL tables and whoever comes after them.
 //!
-//! Everything that is said of a table's files is one value ([`Reading`]), and all else is found in the beginning of each file
+//! Everything that is said of a table's files is one value ([`ReadOptions`]), and all else is found in the beginning of each file
 //! (`firesteel-formats`). So whoever reads a piece of a file needs the table's options and the file, nothing that the driver has seen.
 
 mod bytes;
-mod carry;
 mod codec;
 mod csv;
 mod cut;
@@ -18,11 +17,9 @@ mod objects;
 mod options;
 mod scan;
 
-pub use carry::CarriedScan;
-pub use error::FileError;
 pub use format::TextFormatFactory;
-pub use options::{Format, Reading};
-pub use scan::TextSource;
+pub use options::{Format, ReadOptions};
+pub use scan::{PackedTextScan, TextSource};
 
 use datafusion::common::GetExt;
 use datafusion::datasource::file_format::FileFormatFactory;

@@ -1,19 +1,21 @@
 //! The objects of a JSON file, one after another, with the lines that they begin in: to find out what they are like, and which of them is
 //! wrong.
 
-use super::bytes::{Head, Pieces, Rewrite};
-use super::error::FileError;
+use super::bytes::{Head, Rewrite};
+use super::error::problem_in;
 use super::json::Text;
 use datafusion::error::Result;
 use firesteel_formats::json::{Layout, Options, why_not_json};
 use firesteel_formats::{Encoding, Problem, lines};
+use firesteel_sources::files::chunks::Chunks;
+use firesteel_sources::files::error::FileError;
 use futures::TryStreamExt;
 use object_store::path::Path;
 use serde::de::DeserializeOwned;
 
 pub struct Objects {
     file: Path,
-    pieces: Pieces,
+    pieces: Chunks,
     text: Text,
     /// What was read and not taken yet begins at `at`, in this line.
     read: Vec<u8>,
@@ -99,12 +101,12 @@ impl Objects {
                     (error.to_string(), format!(" at line {} column {}", error.line(), error.column()));
                 let told = || format!("this is no JSON: {}", text.strip_suffix(&place).unwrap_or(&text));
                 let what = why_not_json(rest, at).unwrap_or_else(told);
-                FileError::new(&self.file, &Problem::Json { line, what })
+                problem_in(&self.file, &Problem::Json { line, what })
             }
         }
     }
 
     fn not_utf8(&self, line: u64) -> FileError {
-        FileError::new(&self.file, &Problem::NotOfEncoding { encoding: Encoding::UTF_8, line })
+        problem_in(&self.file, &Problem::NotOfEncoding { encoding: Encoding::UTF_8, line })
     }
 }

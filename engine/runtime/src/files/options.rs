@@ -6,12 +6,13 @@ use datafusion::common::parsers::CompressionTypeVariant;
 use datafusion::common::{config_err, not_impl_err};
 use datafusion::error::Result;
 use firesteel_formats::{Encoding, csv, json};
+use firesteel_sources::files::compression::Codec;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 
 /// How files are read: all that an executor has to be told of a table.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct Reading {
+pub struct ReadOptions {
     pub format: Format,
     /// GZIP and the like, if it is said; the files say it themselves, too.
     pub compression: String,
@@ -23,16 +24,22 @@ pub enum Format {
     Json(json::Options),
 }
 
-impl Reading {
-    pub fn compression(&self) -> Result<CompressionTypeVariant> {
-        self.compression.parse()
+impl ReadOptions {
+    pub fn compression(&self) -> Result<Option<Codec>> {
+        Ok(match self.compression.parse()? {
+            CompressionTypeVariant::GZIP => Some(Codec::Gzip),
+            CompressionTypeVariant::BZIP2 => Some(Codec::Bzip2),
+            CompressionTypeVariant::XZ => Some(Codec::Xz),
+            CompressionTypeVariant::ZSTD => Some(Codec::Zstd),
+            CompressionTypeVariant::UNCOMPRESSED => None,
+        })
     }
 }
 
 /// What is said of a table.
 #[derive(Debug, Clone)]
 pub struct TableOptions {
-    pub reading: Reading,
+    pub reading: ReadOptions,
     /// Rows from which types are found.
     pub rows_max: usize,
     /// Whether values with line breaks are expected, so that no file may be cut.
@@ -118,7 +125,7 @@ pub fn csv_table(state: &dyn Session, options: &HashMap<String, String>) -> Resu
         return config_err!("format.null_regex is no pattern: {error}");
     }
     Ok(TableOptions {
-        reading: Reading { format: Format::Csv(format), compression: said.compression.to_string() },
+        reading: ReadOptions { format: Format::Csv(format), compression: said.compression.to_string() },
         rows_max: said.schema_infer_max_rec.unwrap_or(ROWS_MAX),
         has_line_breaks: said.newlines_in_values.unwrap_or(catalog.newlines_in_values),
         writing: Writing::Csv(said),
@@ -135,7 +142,7 @@ pub fn json_table(state: &dyn Session, options: &HashMap<String, String>) -> Res
     let newline_delimited =
         options.contains_key("format.newline_delimited").then_some(said.newline_delimited);
     Ok(TableOptions {
-        reading: Reading {
+        reading: ReadOptions {
             format: Format::Json(json::Options { encoding, newline_delimited }),
             compression: said.compression.to_string(),
         },

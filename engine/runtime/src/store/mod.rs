@@ -14,8 +14,8 @@ mod whole;
 use address::Kind;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::object_store::ObjectStoreRegistry;
+use firesteel_sources::files::disk::LocalDisk;
 use object_store::ObjectStore;
-use object_store::local::LocalFileSystem;
 use options::Patience;
 use remote::Remote;
 use std::collections::HashMap;
@@ -29,14 +29,14 @@ use whole::WholeFiles;
 pub struct Stores {
     options: Vec<(String, String)>,
     scratch: PathBuf,
-    local: Arc<LocalFileSystem>,
+    local: Arc<LocalDisk>,
     made: Mutex<HashMap<String, Arc<dyn ObjectStore>>>,
 }
 
 impl Stores {
     /// What has to be kept for a while goes below `scratch`.
     pub fn new(options: Vec<(String, String)>, scratch: PathBuf) -> Self {
-        Self { options, scratch, local: Arc::new(LocalFileSystem::new()), made: Mutex::default() }
+        Self { options, scratch, local: Arc::default(), made: Mutex::default() }
     }
 
     fn make(&self, root: &Url) -> Result<Arc<dyn ObjectStore>> {

@@ -7,6 +7,7 @@ use crate::store::resume::Rest;
 use crate::store::upload::GrowingUpload;
 use crate::store::whole::WholeFiles;
 use async_trait::async_trait;
+use firesteel_sources::files::version;
 use futures::stream::{BoxStream, StreamExt, TryStreamExt};
 use object_store::path::Path;
 use object_store::{
@@ -15,7 +16,6 @@ use object_store::{
     PutResult, Result,
 };
 use std::fmt;
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -39,17 +39,6 @@ impl Remote {
     pub fn new(opened: Opened, whole: Option<WholeFiles>, key: String) -> Self {
         let Opened { store, copies, has_equal_parts } = opened;
         Self { inner: store, copies, has_equal_parts, whole, key }
-    }
-
-    /// DataFusion takes a file for the one whose footer it remembers if path, size and time are the same. But buckets may have the same
-    /// paths, and stores tell whole seconds, within which a file may be replaced: so the rest of the second tells files apart.
-    fn distinct(key: &str, mut meta: ObjectMeta) -> ObjectMeta {
-        if meta.last_modified.timestamp_subsec_nanos() == 0 {
-            let mut hasher = DefaultHasher::new();
-            (key, &meta.e_tag, &meta.version).hash(&mut hasher);
-            meta.last_modified += Duration::from_nanos(hasher.finish() % 1_000_000_000);
-        }
-        meta
     }
 
     /// Returns once the copy is there, all of it.
@@ -137,7 +126,7 @@ impl ObjectStore for Remote {
             }
             file => file,
         };
-        Ok(GetResult { payload, meta: Self::distinct(&self.key, meta), range, attributes })
+        Ok(GetResult { payload, meta: version::stamp(&self.key, meta), range, attributes })
     }
 
     fn delete_stream(&self, locations: BoxStream<'static, Result<Path>>) -> BoxStream<'static, Result<Path>> {
@@ -146,7 +135,7 @@ impl ObjectStore for Remote {
 
     fn list(&self, prefix: Option<&Path>) -> BoxStream<'static, Result<ObjectMeta>> {
         let key = self.key.clone();
-        self.inner.list(prefix).map_ok(move |meta| Self::distinct(&key, meta)).map_err(explained).boxed()
+        self.inner.list(prefix).map_ok(move |meta| version::stamp(&key, meta)).map_err(explained).boxed()
     }
 
     fn list_with_offset(
@@ -156,12 +145,12 @@ impl ObjectStore for Remote {
     ) -> BoxStream<'static, Result<ObjectMeta>> {
         let key = self.key.clone();
         let listed = self.inner.list_with_offset(prefix, offset);
-        listed.map_ok(move |meta| Self::distinct(&key, meta)).map_err(explained).boxed()
+        listed.map_ok(move |meta| version::stamp(&key, meta)).map_err(explained).boxed()
     }
 
     async fn list_with_delimiter(&self, prefix: Option<&Path>) -> Result<ListResult> {
         let mut listed = self.inner.list_with_delimiter(prefix).await.map_err(explained)?;
-        listed.objects = listed.objects.into_iter().map(|meta| Self::distinct(&self.key, meta)).collect();
+        listed.objects = listed.objects.into_iter().map(|meta| version::stamp(&self.key, meta)).collect();
         Ok(listed)
     }
 

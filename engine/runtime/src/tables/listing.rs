@@ -1,12 +1,14 @@
 //! Which files in a table's locations are its data, and what is passed by.
 
+use crate::notices;
 use crate::tables::names::{self, Content};
 use datafusion::catalog::Session;
 use datafusion::datasource::listing::ListingTableUrl;
-use datafusion::error::{DataFusionError, Result};
+use datafusion::error::Result;
 use datafusion::execution::cache::cache_manager::{CachedFileList, TableScopedPath};
-use futures::TryStreamExt;
-use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
+use firesteel_sources::files::lake::LakeTable;
+use firesteel_sources::files::listing::{PathKind, list};
+use object_store::{ObjectMeta, ObjectStore};
 use std::sync::Arc;
 
 /// What to take for data where names do not say it.
@@ -33,8 +35,8 @@ pub struct PassedBy {
     pub below: Example,
     /// In no directory of the partition columns.
     pub outside: Example,
-    /// A log of another table format says which files count.
-    pub log: Example,
+    /// A pattern has chosen files of a table of this format, whose log says which files count.
+    pub lake_format: Option<&'static str>,
     /// Without a byte. Many writers leave such files, and nobody misses rows.
     pub empty: Example,
 }
@@ -54,6 +56,16 @@ impl Example {
         self.count += 1;
     }
 
+    fn notice(&self, table: &str, why: &str) -> Option<String> {
+        let (more, verb) = match self.count {
+            0 => return None,
+            1 => (String::new(), "is"),
+            2 => (" and another file".to_owned(), "are"),
+            n => (format!(" and {} other files", n - 1), "are"),
+        };
+        Some(format!("{table}: {}{more} {verb} not read: {why}", self.first))
+    }
+
     fn merge(&mut self, other: Self) {
         if self.count == 0 {
             self.first = other.first;
@@ -68,25 +80,29 @@ pub async fn objects(
     store: &Arc<dyn ObjectStore>,
     location: &ListingTableUrl,
 ) -> Result<Arc<Vec<ObjectMeta>>> {
-    let failed = |error| DataFusionError::ObjectStore(Box::new(error));
     let key = TableScopedPath { table: location.get_table_ref().clone(), path: location.prefix().clone() };
     let cache = session.runtime_env().cache_manager.get_list_files_cache();
     if let Some(known) = cache.as_ref().and_then(|cache| cache.get(&key)) {
         return Ok(known.files);
     }
-    if !location.is_collection() {
-        match store.head(location.prefix()).await {
-            Ok(file) => return Ok(Arc::new(vec![file])),
-            // A directory of which nobody has said that it is one.
-            Err(object_store::Error::NotFound { .. }) => {}
-            Err(error) => return Err(failed(error)),
-        }
+    let kind = match (location.get_glob(), location.is_collection()) {
+        (Some(_), _) => PathKind::AbovePattern,
+        (None, true) => PathKind::Directory,
+        (None, false) => PathKind::FileOrDirectory,
+    };
+    let Some(listing) = list(store, &location.object_store(), location.prefix(), kind).await? else {
+        return Ok(Arc::default());
+    };
+    if listing.is_file {
+        return Ok(Arc::new(listing.files));
     }
-    let mut found: Vec<ObjectMeta> =
-        store.list(Some(location.prefix())).try_collect().await.map_err(failed)?;
-    // Stores do not promise an order, and the same statement is to make the same plan.
-    found.sort_unstable_by(|a, b| a.location.cmp(&b.location));
-    let found = CachedFileList::new(found);
+    let mut uncommitted = Example::default();
+    listing.uncommitted.iter().for_each(|file| uncommitted.add(file.location.filename().unwrap_or_default()));
+    let table = location.get_table_ref().as_ref().map_or(location.prefix().as_ref(), |name| name.table());
+    if let Some(notice) = uncommitted.notice(table, "not among the files that _spark_metadata names") {
+        notices::say(session, &notice);
+    }
+    let found = CachedFileList::new(listing.files);
     if let Some(cache) = cache {
         cache.put(&key, found.clone());
     }
@@ -125,9 +141,7 @@ pub fn select(
         let path = || parts.join("/");
         let content = names::content(name, format);
         if !names_hidden && parts.iter().any(|part| names::is_hidden(part)) {
-            if directories.iter().any(|part| ["_delta_log", ".hoodie"].contains(part)) {
-                passed_by.log.add(&path());
-            } else if content == Content::Data
+            if content == Content::Data
                 && !name.starts_with("._")
                 && !directories.iter().any(|part| names::is_hidden(part))
             {
@@ -152,6 +166,11 @@ pub fn select(
             Content::Unsaid => rest.push((meta.clone(), path())),
             Content::Other => passed_by.other.add(&path()),
         }
+    }
+    if pattern.is_some() {
+        let tables = LakeTable::find(location.prefix(), objects).into_iter();
+        let mut read = tables.filter(|table| data.iter().any(|file| table.contains(&file.location)));
+        passed_by.lake_format = read.next().map(|table| table.format);
     }
     if unsaid == Unsaid::Taken || data.is_empty() {
         data.extend(rest.into_iter().map(|(file, _)| file));
@@ -185,21 +204,13 @@ impl PassedBy {
         self.hidden.merge(other.hidden);
         self.below.merge(other.below);
         self.outside.merge(other.outside);
-        self.log.merge(other.log);
+        self.lake_format = self.lake_format.or(other.lake_format);
         self.empty.merge(other.empty);
     }
 
     /// For the user, who may have taken them for a part of `table`.
     pub fn notices(&self, table: &str, format: &str) -> Vec<String> {
-        let of = |example: &Example, what: &str| {
-            let (more, verb) = match example.count {
-                0 => return None,
-                1 => (String::new(), "is"),
-                2 => (" and another file".to_owned(), "are"),
-                n => (format!(" and {} other files", n - 1), "are"),
-            };
-            Some(format!("{table}: {}{more} {verb} not read: {}", example.first, what))
-        };
+        let of = |example: &Example, why: &str| example.notice(table, why);
         let format = format.to_uppercase();
         [
             of(&self.other, &format!("not named as {format}")),
@@ -209,12 +220,8 @@ impl PassedBy {
                 "in a subdirectory; SET datafusion.execution.listing_table_ignore_subdirectory = false includes those",
             ),
             of(&self.outside, "not in a directory COLUMN=VALUE for each partition column"),
-            (self.log.count > 0).then(|| {
-                format!(
-                    "{table}: its directory belongs to another table format, whose log ({}) is not read: rows that were deleted or replaced \
-                     may be among the rest",
-                    self.log.first
-                )
+            self.lake_format.map(|format| {
+                format!("{table}: these files belong to a table of {format}, whose log is not read: deleted and replaced rows may be among them")
             }),
         ]
         .into_iter()

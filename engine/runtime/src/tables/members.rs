@@ -13,6 +13,7 @@ use datafusion::logical_expr::Expr;
 use datafusion::logical_expr::utils::conjunction;
 use datafusion::scalar::ScalarValue;
 use firesteel_sources::files::hive::Partition;
+use firesteel_sources::files::listing::check_lake_tables;
 use object_store::ObjectMeta;
 use std::collections::{HashMap, HashSet};
 
@@ -50,6 +51,9 @@ impl Place {
             let objects = listing::objects(session, &store, location).await?;
             let selection =
                 listing::select(location, &objects, &self.format, self.unsaid, with_subdirectories);
+            if location.get_glob().is_none() {
+                check_lake_tables(&location.object_store(), location.prefix(), &objects, &selection.data)?;
+            }
             members.passed_by.merge(selection.passed_by);
             let mut known: HashMap<String, Option<usize>> = HashMap::new();
             for file in selection.data {

@@ -1,5 +1,8 @@
 //! What the name of a file says about it. Pure.
 
+use firesteel_sources::files::compression::Codec;
+pub use firesteel_sources::files::listing::is_hidden;
+
 /// The formats that are told by names, each with the endings that stand for it.
 const FORMATS: [(&str, &[&str]); 5] = [
     ("csv", &["csv"]),
@@ -8,13 +11,11 @@ const FORMATS: [(&str, &[&str]); 5] = [
     ("avro", &["avro"]),
     ("arrow", &["arrow", "arrows", "feather", "ipc"]),
 ];
-/// Text may be compressed with these. Its reader sees that in the files themselves.
-const COMPRESSED: &[&str] = &["gz", "gzip", "bz2", "bzip2", "xz", "zst", "zstd"];
 /// What lies beside data and never is any that can be read.
 const NO_DATA: &[&str] = &[
     "orc", "xls", "xlsx", "ods", "db", "sqlite", "pdf", "md", "html", "htm", "py", "ipynb", "sh", "sql",
     "md5", "sha1", "sha256", "sig", "asc", "crc", "log", "png", "jpg", "jpeg", "tar", "tgz", "zip", "7z",
-    "rar", "lz4", "snappy", "br", "lzo",
+    "rar", "br", "lzo",
 ];
 
 /// What a file in a table's directory is to a table of one format.
@@ -28,12 +29,6 @@ pub enum Content {
     Other,
 }
 
-/// Whether files and directories of this name are no data of the directory that they are in, as Spark and Hive have it: `_SUCCESS`,
-/// `.part.crc`, `_temporary`. `_year=2024` is a partition.
-pub fn is_hidden(name: &str) -> bool {
-    name.starts_with('.') || (name.starts_with('_') && !name.contains('=')) || name.ends_with("._COPYING_")
-}
-
 /// `format` is what a table is `STORED AS`.
 pub fn content(name: &str, format: &str) -> Content {
     let format = match format.to_ascii_lowercase() {
@@ -41,7 +36,7 @@ pub fn content(name: &str, format: &str) -> Content {
         format => format,
     };
     let stem = match name.rsplit_once('.') {
-        Some((stem, last)) if COMPRESSED.contains(&last.to_ascii_lowercase().as_str()) => stem,
+        Some((stem, _)) if Codec::of_name(name).is_some() => stem,
         _ => name,
     };
     let is_text = matches!(format.as_str(), "csv" | "json");

@@ -1,12 +1,13 @@
 //! What a task's error means to the scheduler.
 
 use crate::error_text::friendly;
-use crate::files::FileError;
 use crate::shuffle::{ShuffleError, find_shuffle_error};
 use datafusion::arrow::error::ArrowError;
 use datafusion::error::DataFusionError;
 use firesteel_proto::v1::TaskFailure;
 use firesteel_proto::v1::task_failure::Kind;
+use firesteel_sources::SourceError;
+use firesteel_sources::files::error::UNREADABLE;
 use std::io;
 
 /// Types decide, never texts.
@@ -30,12 +31,15 @@ fn failure(kind: Kind, message: String) -> TaskFailure {
 }
 
 fn kind(error: &DataFusionError) -> Kind {
+    if let Some(error) = SourceError::find(error) {
+        return if error.is_retryable { Kind::Retryable } else { Kind::Fatal };
+    }
     match error {
+        DataFusionError::Context(context, _) if context == UNREADABLE => Kind::Fatal,
         DataFusionError::Context(_, inner) | DataFusionError::Diagnostic(_, inner) => kind(inner),
         DataFusionError::Shared(inner) => kind(inner),
         DataFusionError::External(inner) => match inner.downcast_ref::<DataFusionError>() {
             Some(inner) => kind(inner),
-            None if inner.is::<FileError>() => Kind::Fatal,
             None => inner.downcast_ref::<io::Error>().map_or(Kind::Retryable, io_kind),
         },
         DataFusionError::Collection(all) => all.first().map_or(Kind::Retryable, kind),

@@ -1,3 +1,13 @@
 //! What all readers of files share.
 
+pub mod chunks;
+pub mod compression;
+pub mod disk;
+pub mod error;
 pub mod hive;
+pub mod lake;
+pub mod listing;
+pub mod pinned;
+pub mod source;
+mod stream_log;
+pub mod version;

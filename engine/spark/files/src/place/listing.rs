@@ -3,16 +3,20 @@
 use super::address::{self, Address};
 use super::{glob, types};
 use arrow::array::timezone::Tz;
+use datafusion::error::DataFusionError;
 use datafusion::execution::SessionState;
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::object_store::path::Path;
-use datafusion::object_store::{self, ObjectMeta, ObjectStore, ObjectStoreExt};
+use datafusion::object_store::{ObjectMeta, ObjectStore};
 use datafusion::scalar::ScalarValue;
+use firesteel_sources::SourceError;
+use firesteel_sources::directory::{self, CONTROL_DIRECTORY, committed_files};
 use firesteel_sources::files::hive::Partition;
+use firesteel_sources::files::listing::{Listing as Root, PathKind, check_lake_tables, is_hidden, list};
 use firesteel_spark_tree::{Condition, Field, Options};
-use futures::{FutureExt, TryStreamExt};
+use futures::FutureExt;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// What to look for.
 pub struct Listing<'a> {
@@ -32,13 +36,6 @@ pub struct Found {
     pub partition_columns: Vec<Field>,
 }
 
-/// A path that was named, without patterns.
-struct Root {
-    path: Path,
-    files: Vec<ObjectMeta>,
-    is_file: bool,
-}
-
 pub async fn find(state: &SessionState, listing: &Listing<'_>) -> Result<Found, Condition> {
     for option in ["modifiedbefore", "modifiedafter"] {
         if listing.options.contains_key(option) {
@@ -50,7 +47,7 @@ pub async fn find(state: &SessionState, listing: &Listing<'_>) -> Result<Found, 
     for written in listing.paths.iter().flat_map(|path| glob::expand(path)) {
         let address = Address::parse(&written)?;
         let store = store(state, &address.store)?;
-        roots.extend(root(&store, &address).await?);
+        roots.extend(roots_of(&store, &address, written.ends_with('/')).await?);
         addresses.push(address);
     }
     let Some(first) = addresses.first() else { return Err(no_path()) };
@@ -58,8 +55,9 @@ pub async fn find(state: &SessionState, listing: &Listing<'_>) -> Result<Found, 
         return Err(Condition::unsupported("reading several stores at once (union() of two DataFrames is)"));
     }
     let wanted = listing.options.get("pathglobfilter");
+    let listed = roots.clone();
     for root in &mut roots {
-        let Root { path, files, is_file } = root;
+        let Root { root: path, files, is_file, .. } = root;
         files.retain(|file| {
             let below: Vec<String> = match is_file {
                 true => file.location.filename().into_iter().map(str::to_owned).collect(),
@@ -77,14 +75,23 @@ pub async fn find(state: &SessionState, listing: &Listing<'_>) -> Result<Found, 
         });
     }
     let mut found = Found { store: first.store.clone(), files: Vec::new(), partition_columns: Vec::new() };
-    let is_recursive = listing.options.get("recursivefilelookup").is_some_and(|value| value == "true");
-    if !is_recursive && divide(listing, &roots, &mut found)? {
-        return Ok(found);
+    let is_recursive =
+        listing.options.get("recursivefilelookup").is_some_and(|value| value.eq_ignore_ascii_case("true"));
+    if is_recursive || !divide(listing, &roots, &mut found)? {
+        take_undivided(roots, is_recursive, &mut found);
     }
+    for root in listed.iter().filter(|root| !root.is_file) {
+        let read = found.files.iter().map(|(file, _)| file);
+        check_lake_tables(&found.store, &root.root, &root.files, read).map_err(failed)?;
+    }
+    Ok(found)
+}
+
+fn take_undivided(roots: Vec<Root>, is_recursive: bool, found: &mut Found) {
     let none = Arc::new(Vec::new());
     let mut seen = BTreeSet::new();
     for root in roots {
-        let depth = root.path.parts_count() + 1;
+        let depth = root.root.parts_count() + 1;
         for file in root.files {
             let is_own = is_recursive || root.is_file || file.location.parts_count() == depth;
             if is_own && (root.is_file || seen.insert(file.location.clone())) {
@@ -92,7 +99,6 @@ pub async fn find(state: &SessionState, listing: &Listing<'_>) -> Result<Found, 
             }
         }
     }
-    Ok(found)
 }
 
 pub fn no_path() -> Condition {
@@ -110,40 +116,68 @@ pub fn store(state: &SessionState, url: &ObjectStoreUrl) -> Result<Arc<dyn Objec
 
 /// Whether there is a file or a directory, also an empty one.
 pub async fn exists(state: &SessionState, address: &Address) -> Result<bool, Condition> {
-    if address.local().is_some_and(|path| path.exists()) {
-        return Ok(true);
-    }
-    Ok(look(&store(state, &address.store)?, address.path()?).await?.is_some())
-}
-
-pub fn is_hidden(name: &str) -> bool {
-    (name.starts_with('_') && !name.contains('=')) || name.starts_with('.') || name.ends_with("._COPYING_")
+    directory::exists(state.runtime_env(), &address.store, &address.path()?).await.map_err(failed)
 }
 
 /// What an address means: itself, or all that its patterns match.
-async fn root(store: &Arc<dyn ObjectStore>, address: &Address) -> Result<Vec<Root>, Condition> {
-    let missing = || {
-        let path = address.shown();
-        Condition::new("PATH_NOT_FOUND", "42K03", format!("{path} does not exist")).with("path", path)
-    };
-    if !address.names.iter().any(|name| glob::is_pattern(name)) {
-        let root = look(store, address.path()?).await?;
-        return match root {
-            Some(root) => Ok(vec![root]),
-            None if address.local().is_some_and(|path| path.is_dir()) => {
-                Ok(vec![Root { path: address.path()?, files: Vec::new(), is_file: false }])
+async fn roots_of(
+    store: &Arc<dyn ObjectStore>,
+    address: &Address,
+    ends_with_slash: bool,
+) -> Result<Vec<Root>, Condition> {
+    let roots = match address.names.iter().position(|name| glob::is_pattern(name)) {
+        Some(at) => matches(store, address, &address::path(&address.names[..at])?).await?,
+        None => {
+            let (path, url) = (address.path()?, &address.store);
+            let mut root = None;
+            if ends_with_slash {
+                root = list(store, url, &path, PathKind::Directory).await.map_err(failed)?;
             }
-            None => Err(missing()),
-        };
+            // Hadoop takes the name of a file with a slash, too.
+            if root.is_none() {
+                root = list(store, url, &path, PathKind::FileOrDirectory).await.map_err(failed)?;
+            }
+            Vec::from_iter(root)
+        }
+    };
+    if roots.is_empty() {
+        let path = address.shown();
+        return Err(
+            Condition::new("PATH_NOT_FOUND", "42K03", format!("{path} does not exist")).with("path", path)
+        );
     }
-    let mut paths = Vec::new();
-    expand(store, Vec::new(), &address.names, &mut paths).await?;
-    paths.sort();
-    let mut roots = Vec::new();
-    for path in paths {
-        roots.extend(look(store, address::path(&path)?).await?);
-    }
-    if roots.is_empty() { Err(missing()) } else { Ok(roots) }
+    Ok(roots)
+}
+
+/// All that the patterns below `base` match, as one state of that directory.
+async fn matches(
+    store: &Arc<dyn ObjectStore>,
+    address: &Address,
+    base: &Path,
+) -> Result<Vec<Root>, Condition> {
+    let expanded = || async {
+        let mut paths = Vec::new();
+        expand(store, Vec::new(), &address.names, &mut paths).await?;
+        paths.sort();
+        let mut roots = Vec::new();
+        for path in paths {
+            let root = list(store, &address.store, &address::path(&path)?, PathKind::FileOrDirectory).await;
+            roots.extend(root.map_err(failed)?);
+        }
+        Ok(roots)
+    };
+    let last = Mutex::new(Ok(Vec::new()));
+    let files = || async {
+        let roots: Result<Vec<Root>, Condition> = expanded().await;
+        let files = roots.iter().flatten().flat_map(|root| root.files.iter().cloned()).collect();
+        *last.lock().unwrap_or_else(PoisonError::into_inner) = roots;
+        Ok(files)
+    };
+    let committed = committed_files(store, base, files).await.map_err(failed)?;
+    let committed: BTreeSet<Path> = committed.into_iter().map(|file| file.location).collect();
+    let mut roots = last.into_inner().unwrap_or_else(PoisonError::into_inner)?;
+    roots.iter_mut().for_each(|root| root.files.retain(|file| committed.contains(&file.location)));
+    Ok(roots)
 }
 
 fn expand<'a>(
@@ -166,7 +200,7 @@ fn expand<'a>(
             .iter()
             .chain(files.filter(|_| at + 1 == names.len()))
             .filter_map(|path| path.filename().map(str::to_owned))
-            .filter(|name| glob::matches(&names[at], name))
+            .filter(|name| name != CONTROL_DIRECTORY && glob::matches(&names[at], name))
             .collect();
         matching.sort();
         for name in matching {
@@ -178,22 +212,14 @@ fn expand<'a>(
     .boxed()
 }
 
-/// A file, or all files below a directory; `None` where there is neither.
-async fn look(store: &Arc<dyn ObjectStore>, path: Path) -> Result<Option<Root>, Condition> {
-    if !path.is_root() {
-        match store.head(&path).await {
-            Ok(file) => return Ok(Some(Root { path, files: vec![file], is_file: true })),
-            Err(object_store::Error::NotFound { .. }) => {}
-            Err(error) => return Err(failed(error)),
+fn failed(error: impl Into<DataFusionError>) -> Condition {
+    let error = error.into();
+    match SourceError::find(&error) {
+        Some(refusal) if refusal.sqlstate == "0A000" => {
+            Condition::new("UNSUPPORTED_FEATURE", "0A000", refusal.message.clone())
         }
+        _ => Condition::new("FAILED_READ_FILE.NO_HINT", "KD001", error.message()),
     }
-    let mut files: Vec<ObjectMeta> = store.list(Some(&path)).try_collect().await.map_err(failed)?;
-    files.sort_unstable_by(|a, b| a.location.cmp(&b.location));
-    Ok((!files.is_empty()).then_some(Root { path, files, is_file: false }))
-}
-
-fn failed(error: object_store::Error) -> Condition {
-    Condition::new("FAILED_READ_FILE.NO_HINT", "KD001", error.to_string())
 }
 
 /// What the names of a directory say, and the files there.
@@ -207,8 +233,8 @@ fn divide(listing: &Listing<'_>, roots: &[Root], found: &mut Found) -> Result<bo
     for root in roots {
         let top = match (&base, root.is_file) {
             (Some(base), _) => base.clone(),
-            (None, true) => parent(&root.path),
-            (None, false) => root.path.clone(),
+            (None, true) => parent(&root.root),
+            (None, false) => root.root.clone(),
         };
         for file in &root.files {
             let directory = parent(&file.location);

@@ -2,55 +2,23 @@
 
 use crate::rows::Parser;
 use arrow::record_batch::RecordBatch;
-use bytes::Bytes;
-use datafusion::common::parsers::CompressionTypeVariant;
-use datafusion::common::{exec_err, not_impl_err};
-use datafusion::datasource::file_format::file_compression_type::FileCompressionType;
+use datafusion::common::exec_err;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
-use datafusion::physical_plan::metrics::Count;
 use encoding_rs::{Decoder, Encoding};
+use firesteel_sources::SourceError;
+use firesteel_sources::files::chunks::{self, Chunks};
+use firesteel_sources::files::compression::{Codec, MAGIC_BYTES, decompress};
+use firesteel_sources::files::error::{in_file, is_transient};
+use firesteel_sources::files::source::FileSplit;
 use firesteel_spark_tree::Condition;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt, stream};
-use std::ops::Range;
 use std::sync::Arc;
 
-const PIECE_BYTES: u64 = 1 << 20;
+const REQUEST_BYTES: u64 = 1 << 20;
 /// What some programs write before everything else in UTF-8.
 const MARK: &[u8] = "\u{feff}".as_bytes();
-
-/// By the end of a file's name, as Hadoop does it.
-pub fn compression(name: &str) -> Result<CompressionTypeVariant> {
-    Ok(match name.rsplit_once('.').map_or("", |(_, end)| end) {
-        "gz" => CompressionTypeVariant::GZIP,
-        "bz2" => CompressionTypeVariant::BZIP2,
-        "zst" => CompressionTypeVariant::ZSTD,
-        end @ ("lz4" | "snappy" | "deflate") => {
-            return not_impl_err!("{name}: text compressed as .{end} (.gz, .bz2 and .zst are read)");
-        }
-        _ => CompressionTypeVariant::UNCOMPRESSED,
-    })
-}
-
-pub fn is_compressed(name: &str) -> bool {
-    !matches!(compression(name), Ok(CompressionTypeVariant::UNCOMPRESSED))
-}
-
-/// The bytes from `range` on, also behind its end, part by part as they are asked for.
-fn parts(store: Arc<dyn ObjectStore>, file: ObjectMeta, start: u64) -> BoxStream<'static, Result<Bytes>> {
-    let parts = stream::try_unfold(start, move |at| {
-        let (store, file) = (Arc::clone(&store), file.clone());
-        async move {
-            let end = file.size.min(at + PIECE_BYTES);
-            match at < end {
-                true => Ok(Some((store.get_range(&file.location, at..end).await?, end))),
-                false => Ok(None),
-            }
-        }
-    });
-    parts.boxed()
-}
 
 /// Makes UTF-8 of other encodings; what is no character becomes a replacement, as in Spark.
 enum Characters {
@@ -105,8 +73,8 @@ pub async fn begin<T>(
     encoding: &str,
     mut look: impl FnMut(&[u8], bool) -> Option<T>,
 ) -> Result<Option<T>> {
-    let compression: FileCompressionType = compression(file.location.filename().unwrap_or_default())?.into();
-    let mut pieces = compression.convert_stream(parts(Arc::clone(store), file.clone(), 0))?;
+    let stored = chunks::on_demand(Arc::clone(store), file, 0, REQUEST_BYTES);
+    let mut pieces = decompress(file.location.as_ref(), stored, None).await?;
     let (mut characters, mut text) = (Characters::of(encoding)?, Vec::new());
     loop {
         let piece = pieces.try_next().await?;
@@ -124,16 +92,8 @@ pub fn has_plain_breaks(encoding: &str) -> bool {
     !encoding.to_lowercase().starts_with("utf-16") && !encoding.to_lowercase().starts_with("utf-32")
 }
 
-/// Where a file is read: all of it, or the lines that begin in a range.
-pub struct Source {
-    pub store: Arc<dyn ObjectStore>,
-    pub file: ObjectMeta,
-    pub range: Option<Range<u64>>,
-    pub encoding: String,
-}
-
 struct State {
-    pieces: BoxStream<'static, Result<Bytes>>,
+    pieces: Chunks,
     characters: Characters,
     parser: Box<dyn Parser>,
     text: Vec<u8>,
@@ -148,25 +108,60 @@ struct State {
     has_ended: bool,
 }
 
-impl Source {
-    pub fn batches(
-        self,
-        parser: Box<dyn Parser>,
-        read_bytes: Count,
-    ) -> Result<BoxStream<'static, Result<RecordBatch>>> {
-        let name = self.file.location.filename().unwrap_or_default().to_owned();
-        let path = format!("/{}", self.file.location);
-        let compression: FileCompressionType = compression(&name)?.into();
+/// The rows of a file, or of the lines that begin in a range of it.
+pub async fn batches(
+    split: FileSplit,
+    encoding: String,
+    parser: Box<dyn Parser>,
+) -> Result<BoxStream<'static, Result<RecordBatch>>> {
+    let address = split.address();
+    let failed = move |error| unreadable(&address, error);
+    let Some(state) = State::open(split, &encoding, parser).await.map_err(&failed)? else {
+        return Ok(stream::empty().boxed());
+    };
+    let batches =
+        stream::try_unfold(
+            state,
+            |mut state| async move { Ok(state.next().await?.map(|batch| (batch, state))) },
+        );
+    Ok(batches.map_err(failed).boxed())
+}
+
+/// What is wrong with a file, as Spark tells it. No task is retried for it.
+fn unreadable(address: &str, error: DataFusionError) -> DataFusionError {
+    if is_transient(&error) {
+        return error;
+    }
+    let message = match Condition::found_in(&error.to_string()) {
+        Some(cause) => format!("{address}: {}", cause.message),
+        None => in_file(address, error).message().into_owned(),
+    };
+    let condition = Condition::new("FAILED_READ_FILE.NO_HINT", "KD001", message).with("path", address);
+    SourceError::new("KD001", condition.carried()).into()
+}
+
+impl State {
+    /// `None` if the split has no rows.
+    async fn open(split: FileSplit, encoding: &str, parser: Box<dyn Parser>) -> Result<Option<Self>> {
+        let address = split.address();
+        let FileSplit { store, file, range, bytes_read, .. } = split;
+        let mut range = range.filter(|range| *range != (0..file.size));
+        // Files are split by their names. If one turns out to be compressed, its first split reads all of it.
+        if let Some(start) = range.as_ref().map(|range| range.start) {
+            let first = store.get_range(&file.location, 0..file.size.min(MAGIC_BYTES as u64)).await?;
+            match Codec::detect(&address, &first, None)? {
+                Some(_) if start > 0 => return Ok(None),
+                Some(_) => range = None,
+                None => {}
+            }
+        }
         // A line belongs to the range that has its first byte. The byte before says whether one begins there.
-        let range = self.range.clone().filter(|range| *range != (0..self.file.size));
         let start = range.as_ref().map_or(0, |range| range.start.saturating_sub(1));
-        let state = State {
-            pieces: compression.convert_stream(
-                parts(self.store, self.file, start)
-                    .inspect_ok(move |piece| read_bytes.add(piece.len()))
-                    .boxed(),
-            )?,
-            characters: Characters::of(&self.encoding)?,
+        let stored = chunks::on_demand(store, &file, start, REQUEST_BYTES);
+        let stored = stored.inspect_ok(move |chunk| bytes_read.add(chunk.len())).boxed();
+        Ok(Some(Self {
+            pieces: if range.is_some() { stored } else { decompress(&address, stored, None).await? },
+            characters: Characters::of(encoding)?,
             parser,
             text: Vec::new(),
             at: start,
@@ -175,22 +170,9 @@ impl Source {
             is_start: start == 0,
             is_at_line: true,
             has_ended: false,
-        };
-        let batches = stream::try_unfold(state, |mut state| async move {
-            Ok(state.next().await?.map(|batch| (batch, state)))
-        });
-        Ok(batches.map_err(move |error| in_file(&path, error)).boxed())
+        }))
     }
-}
 
-/// What a parser refuses, as Spark tells it.
-fn in_file(path: &str, error: DataFusionError) -> DataFusionError {
-    let Some(cause) = Condition::found_in(&error.to_string()) else { return error };
-    let condition = Condition::new("FAILED_READ_FILE.NO_HINT", "KD001", format!("{path}: {}", cause.message));
-    DataFusionError::Execution(condition.with("path", path).carried())
-}
-
-impl State {
     async fn next(&mut self) -> Result<Option<RecordBatch>> {
         loop {
             if let Some(batch) = self.parser.take(self.has_ended)? {
@@ -205,6 +187,10 @@ impl State {
                     self.characters.push(&[], true, &mut self.text);
                     self.has_ended = true;
                 }
+            }
+            // A compressed stream may begin with less than the mark.
+            if self.is_start && self.text.len() < MARK.len() && !self.has_ended {
+                continue;
             }
             if std::mem::take(&mut self.is_start) && self.text.starts_with(MARK) {
                 self.text.drain(..MARK.len());

@@ -3,10 +3,14 @@
 use super::blocks;
 use super::lines;
 use crate::rows::Parser;
-use crate::typed::Typed;
+use crate::typed::{Part, Typed};
 use crate::{csv, json};
 use arrow::datatypes::SchemaRef;
+use datafusion::datasource::physical_plan::FileOpenFuture;
 use datafusion::error::Result;
+use datafusion::object_store::ObjectMeta;
+use firesteel_sources::files::compression::Codec;
+use firesteel_sources::files::source::{FileReader, FileSplit};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -27,8 +31,10 @@ pub enum Format {
     Typed(Typed),
 }
 
-impl Format {
-    pub fn name(&self) -> &'static str {
+impl FileReader for Format {
+    const SPLITS_BELOW_LIMIT: bool = true;
+
+    fn name(&self) -> &'static str {
         match self {
             Self::Csv(_) | Self::CsvTypes { .. } => "csv",
             Self::Json(_) | Self::JsonTypes(_) => "json",
@@ -37,16 +43,8 @@ impl Format {
         }
     }
 
-    pub fn encoding(&self) -> &str {
-        match self {
-            Self::Csv(reading) | Self::CsvTypes { reading, .. } => &reading.encoding,
-            Self::Json(reading) | Self::JsonTypes(reading) => &reading.encoding,
-            Self::Text(_) | Self::Typed(_) => "UTF-8",
-        }
-    }
-
     /// Whether a part of a file can be read without the others: lines, or stripes.
-    pub fn can_be_cut(&self) -> bool {
+    fn has_splits(&self) -> bool {
         let are_lines = match self {
             Self::Typed(format) => *format == Typed::Orc,
             Self::Csv(reading) | Self::CsvTypes { reading, .. } => {
@@ -58,6 +56,37 @@ impl Format {
             Self::Text(reading) => !reading.whole && reading.separator.is_none(),
         };
         are_lines && blocks::has_plain_breaks(self.encoding())
+    }
+
+    fn is_splittable(&self, file: &ObjectMeta) -> bool {
+        Codec::of_name(file.location.as_ref()).is_none()
+    }
+
+    fn open(&self, split: FileSplit) -> Result<FileOpenFuture> {
+        if let Self::Typed(format) = *self {
+            return Ok(Box::pin(format.batches(Part {
+                address: format!("{}{}", split.store_url, split.file.location),
+                store: split.store,
+                file: split.file,
+                range: split.range.unwrap_or(0..u64::MAX),
+                table: split.schema,
+                wanted: split.columns,
+                batch_size: split.batch_size,
+            })));
+        }
+        let at_start = split.range.as_ref().is_none_or(|range| range.start == 0);
+        let parser = self.parser(&split.schema, &split.columns, split.batch_size, at_start)?;
+        Ok(Box::pin(blocks::batches(split, self.encoding().to_owned(), parser)))
+    }
+}
+
+impl Format {
+    pub fn encoding(&self) -> &str {
+        match self {
+            Self::Csv(reading) | Self::CsvTypes { reading, .. } => &reading.encoding,
+            Self::Json(reading) | Self::JsonTypes(reading) => &reading.encoding,
+            Self::Text(_) | Self::Typed(_) => "UTF-8",
+        }
     }
 
     /// `file` are the columns of a file, `wanted` those that are read.

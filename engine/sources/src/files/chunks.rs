@@ -1,0 +1,57 @@
+//! The bytes of a file as a stream of chunks.
+
+use bytes::Bytes;
+use datafusion::error::Result;
+use futures::stream::{self, BoxStream};
+use futures::{StreamExt, TryStreamExt};
+use object_store::{GetResult, GetResultPayload, ObjectMeta, ObjectStore, ObjectStoreExt};
+use std::ops::Range;
+use std::os::unix::fs::FileExt;
+use std::sync::Arc;
+
+pub type Chunks = BoxStream<'static, Result<Bytes>>;
+
+pub const CHUNK_BYTES: usize = 256 << 10;
+
+/// The body of a store's answer. `object_store` would read a local file 8 KiB at a time, each on another thread.
+pub fn of_answer(answer: GetResult) -> Chunks {
+    let body = match answer.payload {
+        GetResultPayload::Stream(body) => body,
+        GetResultPayload::File(file, path) => split(answer.range, CHUNK_BYTES as u64)
+            .map(move |range| read_at(&file, range).map_err(|error| disk_error(&path, error)))
+            .boxed(),
+    };
+    body.err_into().boxed()
+}
+
+/// The bytes from `start` to the file's end, with one request for each chunk: for readers that stop early.
+pub fn on_demand(store: Arc<dyn ObjectStore>, file: &ObjectMeta, start: u64, chunk_bytes: u64) -> Chunks {
+    let path = file.location.clone();
+    let chunks = split(start..file.size, chunk_bytes).then(move |range| {
+        let (store, path) = (Arc::clone(&store), path.clone());
+        async move { Ok(store.get_range(&path, range).await?) }
+    });
+    chunks.boxed()
+}
+
+pub(super) fn split(range: Range<u64>, bytes: u64) -> BoxStream<'static, Range<u64>> {
+    let (end, step) = (range.end, usize::try_from(bytes.max(1)).unwrap_or(usize::MAX));
+    stream::iter(range.step_by(step).map(move |start| start..end.min(start + bytes))).boxed()
+}
+
+pub(super) fn read_at(file: &std::fs::File, range: Range<u64>) -> std::io::Result<Bytes> {
+    let mut chunk = vec![0; range.end.saturating_sub(range.start) as usize];
+    file.read_exact_at(&mut chunk, range.start)?;
+    Ok(chunk.into())
+}
+
+pub(super) fn disk_error(path: &std::path::Path, error: std::io::Error) -> object_store::Error {
+    let path = path.display().to_string();
+    match error.kind() {
+        std::io::ErrorKind::NotFound => object_store::Error::NotFound { path, source: error.into() },
+        kind => object_store::Error::Generic {
+            store: "LocalFileSystem",
+            source: std::io::Error::new(kind, format!("{path}: {error}")).into(),
+        },
+    }
+}

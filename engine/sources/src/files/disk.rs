@@ -1,0 +1,242 @@
+//! This machine's disks as an object store.
+//!
+//! `object_store`'s own writes a file as `NAME#1` and then renames it, so it hides all such names, also a user's `export#1`. This one reads
+//! them, and writes under a name that is hidden from every reader.
+
+use super::chunks::disk_error;
+use async_trait::async_trait;
+use chrono::{DateTime, Utc};
+use futures::stream::{self, BoxStream};
+use futures::{StreamExt, TryStreamExt};
+use object_store::local::LocalFileSystem;
+use object_store::path::Path;
+use object_store::{
+    Attributes, CopyOptions, Error, GetOptions, GetResult, GetResultPayload, ListResult, MultipartUpload,
+    ObjectMeta, ObjectStore, PutMode, PutMultipartOptions, PutOptions, PutPayload, PutResult, RenameOptions,
+    RenameTargetMode, Result, UploadPart,
+};
+use std::fs::Metadata;
+use std::os::unix::fs::MetadataExt;
+use std::path::PathBuf;
+use std::sync::LazyLock;
+use std::time::SystemTime;
+use std::{fmt, fs, io};
+use tokio::task::spawn_blocking;
+use walkdir::WalkDir;
+
+static STARTED: LazyLock<DateTime<Utc>> = LazyLock::new(|| SystemTime::now().into());
+
+#[derive(Debug)]
+pub struct LocalDisk {
+    inner: LocalFileSystem,
+}
+
+impl Default for LocalDisk {
+    fn default() -> Self {
+        LazyLock::force(&STARTED);
+        Self { inner: LocalFileSystem::new() }
+    }
+}
+
+/// Whether nothing has touched the file since this process first used a disk. File times come from a coarser clock, hence the margin.
+pub(super) fn is_older_than_process(file: &Metadata) -> bool {
+    file.ctime() + 1 < STARTED.timestamp()
+}
+
+pub(super) fn modified(file: &Metadata) -> DateTime<Utc> {
+    DateTime::from_timestamp(file.mtime(), file.mtime_nsec() as u32).unwrap_or_default()
+}
+
+fn on_disk(path: &Path) -> PathBuf {
+    PathBuf::from(format!("/{path}"))
+}
+
+fn object(location: Path, file: &Metadata) -> ObjectMeta {
+    let last_modified = modified(file);
+    // As the library makes it for what it writes.
+    let tag = format!("{:x}-{:x}-{:x}", file.ino(), last_modified.timestamp_micros().max(0), file.len());
+    ObjectMeta { location, last_modified, size: file.len(), e_tag: Some(tag), version: None }
+}
+
+/// Files and directories below `root`. What vanishes meanwhile is left out, as are broken links.
+fn walk(root: &std::path::Path, depth: usize) -> Result<ListResult> {
+    let mut found = ListResult { common_prefixes: Vec::new(), objects: Vec::new() };
+    for entry in WalkDir::new(root).min_depth(1).max_depth(depth).follow_links(true) {
+        let (metadata, entry) = match entry.and_then(|entry| Ok((entry.metadata()?, entry))) {
+            Ok(found) => found,
+            Err(error) => match error.io_error().map(io::Error::kind) {
+                Some(
+                    io::ErrorKind::NotFound
+                    | io::ErrorKind::NotADirectory
+                    | io::ErrorKind::StaleNetworkFileHandle,
+                ) => continue,
+                _ => return Err(Error::Generic { store: "LocalFileSystem", source: error.into() }),
+            },
+        };
+        if metadata.is_file() {
+            found.objects.push(object(Path::from_absolute_path(entry.path())?, &metadata));
+        } else if metadata.is_dir() && depth == 1 {
+            found.common_prefixes.push(Path::from_absolute_path(entry.path())?);
+        }
+    }
+    found.common_prefixes.sort_unstable();
+    Ok(found)
+}
+
+/// A hidden name beside a file, for as long as that is being written.
+fn temporary(location: &Path) -> Result<Path> {
+    let name = location.filename().unwrap_or_default();
+    let directory = &location.as_ref()[..location.as_ref().len() - name.len()];
+    let (name, id) = (name[..name.floor_char_boundary(200)].replace('#', "_"), uuid::Uuid::new_v4().simple());
+    Ok(Path::parse(format!("{directory}.{name}.{id}"))?)
+}
+
+/// Gives a temporary file its name. With `is_exclusive`, only if no file has that.
+async fn publish(temporary: &Path, location: &Path, is_exclusive: bool) -> Result<()> {
+    let (from, to) = (on_disk(temporary), on_disk(location));
+    let moved = spawn_blocking(move || {
+        let moved = if is_exclusive { fs::hard_link(&from, &to) } else { fs::rename(&from, &to) };
+        if is_exclusive || moved.is_err() {
+            let _ = fs::remove_file(&from);
+        }
+        moved.map_err(|error| match error.kind() {
+            io::ErrorKind::AlreadyExists => {
+                Error::AlreadyExists { path: to.display().to_string(), source: error.into() }
+            }
+            _ => disk_error(&to, error),
+        })
+    });
+    moved.await?
+}
+
+impl fmt::Display for LocalDisk {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.inner.fmt(f)
+    }
+}
+
+#[async_trait]
+impl ObjectStore for LocalDisk {
+    async fn get_opts(&self, location: &Path, options: GetOptions) -> Result<GetResult> {
+        let (path, location) = (on_disk(location), location.clone());
+        let answer = spawn_blocking(move || {
+            let file = fs::File::open(&path).map_err(|error| disk_error(&path, error))?;
+            let metadata = file.metadata().map_err(|error| disk_error(&path, error))?;
+            if metadata.is_dir() {
+                return Err(disk_error(&path, io::Error::new(io::ErrorKind::NotFound, "is a directory")));
+            }
+            let meta = object(location, &metadata);
+            options.check_preconditions(&meta)?;
+            let range = options.range.map_or(Ok(0..meta.size), |range| range.as_range(meta.size));
+            let range = range
+                .map_err(|error| disk_error(&path, io::Error::other(format!("invalid range: {error}"))))?;
+            Ok(GetResult {
+                payload: GetResultPayload::File(file, path),
+                meta,
+                range,
+                attributes: Attributes::default(),
+            })
+        });
+        answer.await?
+    }
+
+    async fn get_ranges(
+        &self,
+        location: &Path,
+        ranges: &[std::ops::Range<u64>],
+    ) -> Result<Vec<bytes::Bytes>> {
+        let (path, ranges) = (on_disk(location), ranges.to_vec());
+        let read = move |path: &std::path::Path| {
+            let file = fs::File::open(path)?;
+            let size = file.metadata()?.len();
+            ranges
+                .into_iter()
+                .map(|range| super::chunks::read_at(&file, range.start..range.end.min(size)))
+                .collect::<io::Result<_>>()
+        };
+        spawn_blocking(move || read(&path).map_err(|error| disk_error(&path, error))).await?
+    }
+
+    async fn put_opts(&self, location: &Path, payload: PutPayload, options: PutOptions) -> Result<PutResult> {
+        let (temporary, is_exclusive) = (temporary(location)?, options.mode == PutMode::Create);
+        let written = self.inner.put_opts(&temporary, payload, options).await?;
+        publish(&temporary, location, is_exclusive).await?;
+        Ok(written)
+    }
+
+    async fn put_multipart_opts(
+        &self,
+        location: &Path,
+        options: PutMultipartOptions,
+    ) -> Result<Box<dyn MultipartUpload>> {
+        let temporary = temporary(location)?;
+        let inner = self.inner.put_multipart_opts(&temporary, options).await?;
+        Ok(Box::new(Upload { inner, temporary, location: location.clone() }))
+    }
+
+    fn delete_stream(&self, locations: BoxStream<'static, Result<Path>>) -> BoxStream<'static, Result<Path>> {
+        let delete = |location: Path| async move {
+            let path = on_disk(&location);
+            spawn_blocking(move || fs::remove_file(&path).map_err(|error| disk_error(&path, error)))
+                .await??;
+            Ok(location)
+        };
+        locations.map(move |location| async move { delete(location?).await }).buffered(10).boxed()
+    }
+
+    fn list(&self, prefix: Option<&Path>) -> BoxStream<'static, Result<ObjectMeta>> {
+        let root = on_disk(prefix.unwrap_or(&Path::default()));
+        let found = async move { spawn_blocking(move || walk(&root, usize::MAX)).await? };
+        stream::once(found).map_ok(|found| stream::iter(found.objects).map(Ok)).try_flatten().boxed()
+    }
+
+    async fn list_with_delimiter(&self, prefix: Option<&Path>) -> Result<ListResult> {
+        let root = on_disk(prefix.unwrap_or(&Path::default()));
+        spawn_blocking(move || walk(&root, 1)).await?
+    }
+
+    async fn copy_opts(&self, from: &Path, to: &Path, options: CopyOptions) -> Result<()> {
+        self.inner.copy_opts(from, to, options).await
+    }
+
+    async fn rename_opts(&self, from: &Path, to: &Path, options: RenameOptions) -> Result<()> {
+        if options.target_mode == RenameTargetMode::Create {
+            return self.inner.rename_opts(from, to, options).await;
+        }
+        let (from, to) = (on_disk(from), on_disk(to));
+        let renamed = spawn_blocking(move || {
+            let renamed = match (fs::rename(&from, &to), to.parent()) {
+                (Err(error), Some(parent)) if error.kind() == io::ErrorKind::NotFound && from.exists() => {
+                    fs::create_dir_all(parent).and_then(|()| fs::rename(&from, &to))
+                }
+                (renamed, _) => renamed,
+            };
+            renamed.map_err(|error| disk_error(if from.exists() { &to } else { &from }, error))
+        });
+        renamed.await?
+    }
+}
+
+#[derive(Debug)]
+struct Upload {
+    inner: Box<dyn MultipartUpload>,
+    temporary: Path,
+    location: Path,
+}
+
+#[async_trait]
+impl MultipartUpload for Upload {
+    fn put_part(&mut self, data: PutPayload) -> UploadPart {
+        self.inner.put_part(data)
+    }
+
+    async fn complete(&mut self) -> Result<PutResult> {
+        let written = self.inner.complete().await?;
+        publish(&self.temporary, &self.location, false).await?;
+        Ok(written)
+    }
+
+    async fn abort(&mut self) -> Result<()> {
+        self.inner.abort().await
+    }
+}

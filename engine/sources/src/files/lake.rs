@@ -1,0 +1,62 @@
+//! Recognizes tables of Delta Lake, Iceberg, Paimon and Hudi by their metadata. Pure.
+//!
+//! Their directories keep the files of deleted and replaced rows, so reading all files gives wrong rows.
+
+use crate::SourceError;
+use object_store::ObjectMeta;
+use object_store::path::Path;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LakeTable {
+    pub format: &'static str,
+    pub directory: Path,
+}
+
+impl LakeTable {
+    /// The tables at `root` or below it, of which `objects` is the listing.
+    pub fn find(root: &Path, objects: &[ObjectMeta]) -> Vec<Self> {
+        let (depth, mut tables) = (root.parts_count(), Vec::new());
+        for object in objects {
+            let names: Vec<&str> = object.location.as_ref().split('/').collect();
+            let table = (depth..names.len()).find_map(|at| {
+                Some(Self {
+                    format: format(&names[at..])?,
+                    directory: Path::parse(names[..at].join("/")).ok()?,
+                })
+            });
+            tables.extend(table.filter(|table| !tables.contains(table)));
+        }
+        tables
+    }
+
+    pub fn contains(&self, file: &Path) -> bool {
+        file.prefix_matches(&self.directory)
+    }
+
+    /// `address` is that of the table's directory.
+    pub fn refusal(&self, address: &str) -> SourceError {
+        let message = format!(
+            "{address} is a table of {format}, which is not supported: its files may hold deleted and replaced rows\nhint: export it with a \
+             tool that reads {format}; a pattern such as '…/*.parquet' reads the files as they are",
+            format = self.format
+        );
+        SourceError::new("0A000", message)
+    }
+}
+
+/// The format whose metadata has this path within a table.
+fn format(path: &[&str]) -> Option<&'static str> {
+    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+    match path {
+        ["_delta_log", _, ..] => Some("Delta Lake"),
+        [".hoodie", _, ..] => Some("Hudi"),
+        ["metadata", name] => {
+            let version = name.trim_start_matches('v').split(['.', '-']).next()?;
+            let is_metadata = name.trim_end_matches(".gz").ends_with(".metadata.json");
+            (is_metadata && is_number(version)).then_some("Iceberg")
+        }
+        ["snapshot", name] => name.strip_prefix("snapshot-").is_some_and(is_number).then_some("Paimon"),
+        ["schema", "schema-0"] => Some("Paimon"),
+        _ => None,
+    }
+}

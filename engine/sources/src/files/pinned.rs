@@ -1,0 +1,184 @@
+//! A view of a store in which files have the version that was listed, or fail.
+//!
+//! A file is read with many requests, by several tasks, and by the size that the listing gave. If it were replaced meanwhile, a result
+//! would mix the rows of two versions.
+
+use super::chunks::{self, CHUNK_BYTES, disk_error, read_at};
+use super::error::{FileError, address};
+use super::{disk, version};
+use async_trait::async_trait;
+use bytes::Bytes;
+use datafusion::execution::object_store::ObjectStoreUrl;
+use futures::StreamExt;
+use futures::stream::BoxStream;
+use object_store::path::Path;
+use object_store::{
+    CopyOptions, Error, GetOptions, GetResult, GetResultPayload, ListResult, MultipartUpload,
+    OBJECT_STORE_COALESCE_DEFAULT, ObjectMeta, ObjectStore, ObjectStoreExt, PutMultipartOptions, PutOptions,
+    PutPayload, PutResult, Result, coalesce_ranges,
+};
+use std::collections::HashMap;
+use std::fmt;
+use std::ops::Range;
+use std::sync::Arc;
+
+/// A range up to this length is read from a disk in one chunk, which nobody has to copy.
+const ONE_CHUNK_BYTES: u64 = 4 << 20;
+
+#[derive(Debug)]
+pub struct PinnedStore {
+    inner: Arc<dyn ObjectStore>,
+    url: ObjectStoreUrl,
+    files: HashMap<Path, ObjectMeta>,
+}
+
+impl PinnedStore {
+    /// Other paths than those of `files` are read as they are.
+    pub fn new<'a>(
+        inner: Arc<dyn ObjectStore>,
+        url: &ObjectStoreUrl,
+        files: impl IntoIterator<Item = &'a ObjectMeta>,
+    ) -> Arc<Self> {
+        let files = files.into_iter().map(|file| (file.location.clone(), file.clone())).collect();
+        Arc::new(Self { inner, url: url.clone(), files })
+    }
+
+    fn is_local(&self) -> bool {
+        self.url.as_str().starts_with("file:")
+    }
+
+    /// The store's answer, if it is about the listed version.
+    async fn checked(&self, listed: &ObjectMeta, options: GetOptions) -> Result<GetResult> {
+        let has_range = options.range.is_some();
+        let answer = match self.inner.get_opts(&listed.location, options).await {
+            Ok(answer) => answer,
+            // The range may lie beyond the end of a shorter version.
+            Err(error) if has_range && is_about_range(&error) => {
+                let is_other =
+                    self.inner.head(&listed.location).await.is_ok_and(|now| now.size != listed.size);
+                return Err(if is_other { changed(&address(&self.url, &listed.location)) } else { error });
+            }
+            Err(error) => return Err(error),
+        };
+        let is_same = match &answer.payload {
+            GetResultPayload::File(file, _) if self.is_local() => {
+                let is_copy = || file.metadata().is_ok_and(|metadata| disk::is_older_than_process(&metadata));
+                // Each machine may have its own copy, with another time.
+                answer.meta.size == listed.size
+                    && (answer.meta.last_modified == listed.last_modified || is_copy())
+            }
+            _ => version::is_same(listed, &answer.meta),
+        };
+        if is_same { Ok(answer) } else { Err(changed(&address(&self.url, &listed.location))) }
+    }
+
+    fn open(&self, file: std::fs::File, opened: &ObjectMeta) -> OpenFile {
+        OpenFile { file, opened: opened.clone(), address: address(&self.url, &opened.location) }
+    }
+}
+
+fn is_about_range(error: &Error) -> bool {
+    matches!(error, Error::Generic { source, .. } if source.to_string().to_lowercase().contains("range"))
+}
+
+fn changed(address: &str) -> Error {
+    let what = "the file has changed since it was listed\nhint: run the statement again, or make the DataFrame again; read a copy of a \
+                file that is still being written; copies on several machines need the same time (cp -p, rsync -t)";
+    Error::Generic { store: "file", source: Box::new(FileError::new(address, None, what)) }
+}
+
+/// A local file, which may be written in place while it is open.
+struct OpenFile {
+    file: std::fs::File,
+    opened: ObjectMeta,
+    address: String,
+}
+
+impl OpenFile {
+    /// Looks at the file after the read: a writer changes its time before its bytes.
+    fn read(&self, range: Range<u64>) -> Result<Bytes> {
+        let failed = |error| disk_error(self.address.as_ref(), error);
+        let is_within = range.end <= self.opened.size;
+        let chunk = is_within.then(|| read_at(&self.file, range));
+        let now = self.file.metadata().map_err(failed)?;
+        if now.len() != self.opened.size || disk::modified(&now) != self.opened.last_modified {
+            return Err(changed(&self.address));
+        }
+        let beyond = || {
+            let error =
+                FileError::new(&self.address, None, "the file is damaged: it refers to bytes beyond its end");
+            Error::Generic { store: "file", source: Box::new(error) }
+        };
+        chunk.ok_or_else(beyond)?.map_err(failed)
+    }
+}
+
+impl fmt::Display for PinnedStore {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.inner.fmt(f)
+    }
+}
+
+#[async_trait]
+impl ObjectStore for PinnedStore {
+    async fn get_opts(&self, location: &Path, options: GetOptions) -> Result<GetResult> {
+        let Some(listed) = self.files.get(location) else {
+            return self.inner.get_opts(location, options).await;
+        };
+        let has_range = options.range.is_some();
+        let mut answer = self.checked(listed, options).await?;
+        answer.payload = match answer.payload {
+            GetResultPayload::File(file, _) if self.is_local() => {
+                let (file, length) = (self.open(file, &answer.meta), answer.range.end - answer.range.start);
+                let bytes = if has_range && length <= ONE_CHUNK_BYTES { length } else { CHUNK_BYTES as u64 };
+                GetResultPayload::Stream(
+                    chunks::split(answer.range.clone(), bytes).map(move |range| file.read(range)).boxed(),
+                )
+            }
+            payload => payload,
+        };
+        Ok(answer)
+    }
+
+    async fn get_ranges(&self, location: &Path, ranges: &[Range<u64>]) -> Result<Vec<Bytes>> {
+        if let Some(listed) = self.files.get(location).filter(|_| self.is_local()) {
+            let answer = self.checked(listed, GetOptions::default()).await?;
+            if let GetResultPayload::File(file, _) = answer.payload {
+                let (file, ranges) = (self.open(file, &answer.meta), ranges.to_vec());
+                return tokio::task::spawn_blocking(move || {
+                    ranges.into_iter().map(|range| file.read(range)).collect()
+                })
+                .await?;
+            }
+        }
+        coalesce_ranges(ranges, |range| self.get_range(location, range), OBJECT_STORE_COALESCE_DEFAULT).await
+    }
+
+    async fn put_opts(&self, location: &Path, payload: PutPayload, options: PutOptions) -> Result<PutResult> {
+        self.inner.put_opts(location, payload, options).await
+    }
+
+    async fn put_multipart_opts(
+        &self,
+        location: &Path,
+        options: PutMultipartOptions,
+    ) -> Result<Box<dyn MultipartUpload>> {
+        self.inner.put_multipart_opts(location, options).await
+    }
+
+    fn delete_stream(&self, locations: BoxStream<'static, Result<Path>>) -> BoxStream<'static, Result<Path>> {
+        self.inner.delete_stream(locations)
+    }
+
+    fn list(&self, prefix: Option<&Path>) -> BoxStream<'static, Result<ObjectMeta>> {
+        self.inner.list(prefix)
+    }
+
+    async fn list_with_delimiter(&self, prefix: Option<&Path>) -> Result<ListResult> {
+        self.inner.list_with_delimiter(prefix).await
+    }
+
+    async fn copy_opts(&self, from: &Path, to: &Path, options: CopyOptions) -> Result<()> {
+        self.inner.copy_opts(from, to, options).await
+    }
+}
