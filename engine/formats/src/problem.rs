@@ -75,6 +75,9 @@ fn way_out_of_value(kind: Kind, value: &str) -> String {
         Kind::Timestamp if value.bytes().any(|b| b.is_ascii_digit()) => {
             "OPTIONS ('format.timestamp_format' '%d/%m/%Y %H:%M'), or as it is written".to_owned()
         }
+        Kind::Integer if value.trim().parse::<f64>().is_ok() => {
+            "declare the column as DOUBLE or DECIMAL".to_owned()
+        }
         _ if value.chars().count() <= 12 && !value.contains(char::is_control) => {
             format!(
                 "if it stands for nothing: OPTIONS ('format.null_value' '{}'); else declare the column as VARCHAR",

@@ -117,6 +117,12 @@ impl Tables {
     async fn read(&self, dialect: Dialect, path: &str) -> Result<Vec<String>> {
         self.run(self.plan(dialect, path).await?).await
     }
+
+    /// The default dialect's answer about the table `t` over a directory.
+    async fn ask(&self, format: &str, directory: &str, query: &str) -> Result<Vec<String>> {
+        self.table(&format!("{format} LOCATION '{}/{directory}'", self.directory.path().display())).await?;
+        Ok(rows(&self.context.sql(query).await?.collect().await?))
+    }
 }
 
 fn rows(batches: &[RecordBatch]) -> Vec<String> {
@@ -378,4 +384,46 @@ async fn tables_of_lake_formats_are_refused_by_name() {
         );
         assert_eq!(tables.read(dialect, "Delta/k=1/*.csv").await.unwrap(), ["1"]);
     }
+}
+
+#[tokio::test]
+async fn a_name_that_repeats_in_a_header_is_numbered() {
+    let tables = Tables::on_disk();
+    tables
+        .put(&[
+            ("d/1.csv", "a,a,A,a_2,,\n1,2,3,4,5,6\n"),
+            ("e/1.csv", "Id,n\n1,2\n"),
+            ("e/2.csv", "N,id\n4,3\n"),
+        ])
+        .await;
+    let query = "SELECT a, a_3, \"A\", a_2, column_5, column_6 FROM t";
+    assert_eq!(tables.ask("STORED AS CSV", "d/", query).await.unwrap(), ["1,2,3,4,5,6"]);
+    assert_eq!(tables.ask("STORED AS CSV", "e/", "SELECT * FROM t").await.unwrap(), ["1,2", "3,4"]);
+}
+
+#[tokio::test]
+async fn types_are_wide_enough_for_later_rows_and_files() {
+    let tables = Tables::on_disk();
+    let (csv, late) = (
+        "1,2024-01-01,2024-01-01 10:00:00\n".repeat(12_000),
+        "1.5,2024-01-02 10:00:00,2024-01-02 10:00:00.25\n",
+    );
+    tables.put(&[("one/1.csv", &format!("n,d,t\n{csv}{late}"))]).await;
+    tables.put(&[("two/1.csv", &format!("n,d,t\n{csv}")), ("two/2.csv", &format!("n,d,t\n{late}"))]).await;
+    for directory in ["one/", "two/"] {
+        let found =
+            tables.ask("STORED AS CSV", directory, "SELECT sum(n), max(d), max(t) FROM t").await.unwrap();
+        assert_eq!(found, ["12001.5,2024-01-02T10:00:00,2024-01-02T10:00:00.250"], "{directory}");
+    }
+    let (json, late) =
+        ("{\"n\":1,\"l\":[{\"x\":1}]}\n".repeat(1200), "{\"n\":1.5,\"l\":[{\"x\":0.5}],\"new\":2}\n");
+    tables.put(&[("j1/1.json", &format!("{json}{late}")), ("j2/1.json", &json), ("j2/2.json", late)]).await;
+    for directory in ["j1/", "j2/"] {
+        let found =
+            tables.ask("STORED AS JSON", directory, "SELECT sum(n), min(l[1]['x']), max(new) FROM t").await;
+        assert_eq!(found.unwrap(), ["1201.5,0.5,2"], "{directory}");
+    }
+    let error =
+        friendly(&tables.ask("(n BIGINT) STORED AS JSON", "j1/", "SELECT sum(n) FROM t").await.unwrap_err());
+    assert!(error.contains("1.json:1201") && error.contains("declare the column as DOUBLE"), "{error}");
 }

@@ -97,19 +97,8 @@ impl Inference {
         layout: &Layout,
         rows_max: usize,
     ) -> Result<usize, Problem> {
-        let mut text = Cow::Borrowed(&head[layout.mark..]);
-        if layout.encoding != Encoding::UTF_8 {
-            let mut decoded = Vec::new();
-            ToUtf8::new(layout.encoding).push(&text, is_whole, &mut decoded)?;
-            text = Cow::Owned(decoded);
-        }
-        let mut text = Cow::Borrowed(&text[layout.start..]);
-        if layout.has_spaces {
-            let mut unspaced = Vec::new();
-            Unspaced::new(&self.options, layout.delimiter).push(&text, &mut unspaced);
-            text = Cow::Owned(unspaced);
-        }
-        let places: Vec<usize> = layout.names.iter().map(|name| self.place(name)).collect();
+        let text = body(head, is_whole, layout, &self.options)?;
+        let places = self.indexes(layout);
         let mut records = Records::new(&self.options, layout.delimiter, layout.line);
         let (mut rest, mut rows) = (&text[..], 0);
         while rows < rows_max {
@@ -124,12 +113,16 @@ impl Inference {
     }
 
     /// Files of one table may have their columns in another order, or some more.
-    fn place(&mut self, name: &str) -> usize {
-        if let Some(known) = self.columns.iter().position(|seen| seen.name == name) {
-            return known;
-        }
-        self.columns.push(Seen { name: name.to_owned(), ..Default::default() });
-        self.columns.len() - 1
+    fn indexes(&mut self, layout: &Layout) -> Vec<usize> {
+        let known: Vec<&str> = self.columns.iter().map(|column| column.name.as_str()).collect();
+        let found = layout.indexes_in(&known);
+        let index = |(found, name): (Option<usize>, &String)| {
+            found.unwrap_or_else(|| {
+                self.columns.push(Seen { name: name.clone(), ..Default::default() });
+                self.columns.len() - 1
+            })
+        };
+        found.into_iter().zip(&layout.names).map(index).collect()
     }
 
     fn look_at(&mut self, file: &str, records: &Records, places: &[usize]) -> Result<(), Problem> {
@@ -216,6 +209,29 @@ impl Inference {
             (false, false) => None,
         }
     }
+}
+
+/// The rows of data in the beginning of a file, in UTF-8.
+pub(super) fn body<'a>(
+    head: &'a [u8],
+    is_whole: bool,
+    layout: &Layout,
+    options: &Options,
+) -> Result<Cow<'a, [u8]>, Problem> {
+    let stored = head.get(layout.mark..).unwrap_or_default();
+    let mut text = Cow::Borrowed(stored.get(layout.start..).unwrap_or_default());
+    if layout.encoding != Encoding::UTF_8 {
+        let mut decoded = Vec::new();
+        ToUtf8::new(layout.encoding).push(stored, is_whole, &mut decoded)?;
+        decoded.drain(..layout.start.min(decoded.len()));
+        text = Cow::Owned(decoded);
+    }
+    if layout.has_spaces {
+        let mut unspaced = Vec::new();
+        Unspaced::new(options, layout.delimiter).push(&text, &mut unspaced);
+        text = Cow::Owned(unspaced);
+    }
+    Ok(text)
 }
 
 impl Seen {

@@ -6,6 +6,7 @@ use crate::encoding::{Encoding, Found, ToUtf8};
 use crate::problem::shown;
 use crate::{Problem, lines};
 use std::borrow::Cow;
+use std::collections::{HashMap, HashSet};
 
 const DELIMITERS: [u8; 4] = [b',', b';', b'\t', b'|'];
 /// The header is looked for in so many rows,
@@ -95,6 +96,7 @@ impl Layout {
             Some((row, data)) => {
                 (layout.start, layout.line) = (above + row.end, row.next_line);
                 layout.names = names(row, data);
+                layout.notes.extend(number_repeated(&mut layout.names));
             }
             None => {
                 let width = rows.first().map_or(0, |row| row.values.len());
@@ -120,18 +122,16 @@ impl Layout {
             self.fields = vec![None; columns.len()];
             return Ok(());
         }
-        let key = |name: &str| name.trim().to_lowercase();
-        let names: Vec<String> = self.names.iter().map(|name| key(name)).collect();
-        let wanted: Vec<String> = columns.iter().map(|column| key(&column.name)).collect();
-        let has_each_once = |names: &[String]| (1..names.len()).all(|at| !names[..at].contains(&names[at]));
-        let by_name = options.has_header
-            && names != wanted
-            && has_each_once(&names)
-            && has_each_once(&wanted)
-            && (wanted.iter().all(|name| names.contains(name))
-                || names.iter().all(|name| wanted.contains(name)));
-        if by_name {
-            self.fields = wanted.iter().map(|name| names.iter().position(|found| found == name)).collect();
+        let wanted: Vec<&str> = columns.iter().map(|column| column.name.trim()).collect();
+        let indexes = self.indexes_in(&wanted);
+        let found = indexes.iter().flatten().count();
+        if options.has_header && (found == wanted.len() || found == indexes.len()) {
+            self.fields = vec![None; wanted.len()];
+            for (field, index) in indexes.into_iter().enumerate() {
+                if let Some(index) = index {
+                    self.fields[index] = Some(field);
+                }
+            }
             return Ok(());
         }
         if self.width != columns.len() && !(options.truncated_rows && self.width < columns.len()) {
@@ -141,6 +141,22 @@ impl Layout {
         self.width = columns.len();
         self.fields = (0..columns.len()).map(Some).collect();
         Ok(())
+    }
+
+    /// For each name of the header, which of `columns` it is: the one that is spelt alike, else one in another case that no other name means.
+    pub(super) fn indexes_in(&self, columns: &[&str]) -> Vec<Option<usize>> {
+        let exact: HashMap<&str, usize> = columns.iter().copied().zip(0..).collect();
+        let mut indexes: Vec<Option<usize>> =
+            self.names.iter().map(|name| exact.get(name.as_str()).copied()).collect();
+        let taken: HashSet<usize> = indexes.iter().flatten().copied().collect();
+        let mut free: HashMap<String, Vec<usize>> = HashMap::new();
+        for (index, name) in columns.iter().enumerate().rev().filter(|(index, _)| !taken.contains(index)) {
+            free.entry(name.to_lowercase()).or_default().push(index);
+        }
+        for (index, name) in indexes.iter_mut().zip(&self.names).filter(|(index, _)| index.is_none()) {
+            *index = free.get_mut(&name.to_lowercase()).and_then(Vec::pop);
+        }
+        indexes
     }
 
     /// Whether the file's values are the table's columns, one by one.
@@ -304,6 +320,25 @@ fn names(header: &Row, data: &[Row]) -> Vec<String> {
         }
     }
     names
+}
+
+/// A name that repeats gets the first number that makes it unique: `amount`, `amount_2`. Returns a note on the first.
+fn number_repeated(names: &mut [String]) -> Option<String> {
+    let mut taken: HashSet<String> = names.iter().map(|name| name.to_lowercase()).collect();
+    let (mut seen, mut note) = (HashMap::new(), None);
+    for name in names {
+        let number = seen.entry(name.clone()).and_modify(|number| *number += 1).or_insert(1);
+        if *number > 1 {
+            while !taken.insert(format!("{name}_{number}").to_lowercase()) {
+                *number += 1;
+            }
+            note.get_or_insert_with(|| {
+                format!("the header has {name} more than once; the second is called {name}_{number}")
+            });
+            *name = format!("{name}_{number}");
+        }
+    }
+    note
 }
 
 fn has_spaces(values: &[String]) -> bool {

@@ -10,6 +10,7 @@ mod records;
 mod rewrite;
 mod spaces;
 mod values;
+mod widen;
 
 pub use columns::{Findings, Inference, Type};
 pub use layout::Layout;

@@ -110,6 +110,11 @@ pub fn is_plain(text: &[u8]) -> bool {
     }
 }
 
+/// Digits, perhaps after a minus; or nothing.
+pub fn is_whole(text: &[u8]) -> bool {
+    text.strip_prefix(b"-").unwrap_or(text).iter().all(u8::is_ascii_digit)
+}
+
 /// A whole number without its `.0`; `None` if it has decimals that count.
 pub fn whole(number: &str) -> Option<&str> {
     let Some((whole, decimals)) = number.split_once('.') else {

@@ -68,6 +68,20 @@ impl Head {
         }
     }
 
+    /// The same beginning, made so many bytes long.
+    pub async fn extended(mut self, length: usize) -> Result<Self> {
+        while !self.is_whole() && self.length < length {
+            match self.rest.try_next().await? {
+                Some(chunk) => {
+                    self.length = self.bytes.len() - usize::from(chunk.is_empty());
+                    self.bytes.extend_from_slice(&chunk);
+                }
+                None => self.length = self.bytes.len(),
+            }
+        }
+        Ok(self)
+    }
+
     pub fn bytes(&self) -> &[u8] {
         &self.bytes[..self.length]
     }

@@ -3,6 +3,7 @@
 use super::bytes::{self, Head, Rewrite, has_lines, rewritten};
 use super::csv::EXPLAINED_BYTES_MAX;
 use super::error::{file_name, problem_in};
+use super::integers;
 use super::objects::{Object, Objects};
 use crate::error_text::friendly;
 use ::bytes::Bytes;
@@ -82,7 +83,9 @@ impl JsonScan {
         };
         let input = rewritten(pieces, text).fuse();
         let decoder = DecoderDeserializer::new(JsonDecoder::new(self.decoder(self.batch_size)?));
-        let batches = deserialize_stream(input, decoder).map_err(DataFusionError::from);
+        let schema = Arc::clone(&self.schema);
+        let batches =
+            deserialize_stream(input, decoder).map(move |batch| Ok(integers::restored(&batch?, &schema)?));
         let batches = batches.or_else(move |error| {
             let (scan, store, file) = (self.clone(), Arc::clone(&store), file.clone());
             async move { Err(scan.explain(error, &store, &file).await) }
@@ -92,7 +95,7 @@ impl JsonScan {
 
     fn decoder(&self, batch_size: usize) -> Result<Decoder> {
         // In a column of text, a number is one, too.
-        let builder = ReaderBuilder::new(Arc::clone(&self.schema)).with_coerce_primitive(true);
+        let builder = ReaderBuilder::new(integers::as_text(&self.schema)).with_coerce_primitive(true);
         Ok(builder.with_batch_size(batch_size).build_decoder()?)
     }
 
@@ -119,7 +122,10 @@ impl JsonScan {
         let mut objects = Objects::new(file, head(store, file, self.compression).await?, &self.options);
         while let Some(Object { line, text, .. }) = objects.next::<IgnoredAny>().await? {
             let mut decoder = self.decoder(1)?;
-            if let Err(error) = decoder.decode(text).and_then(|_| decoder.flush()) {
+            let row = decoder.decode(text).and_then(|_| decoder.flush());
+            if let Err(error) =
+                row.and_then(|row| row.map(|row| integers::restored(&row, &self.schema)).transpose())
+            {
                 let what = friendly(&error.into());
                 return Err(FileError::new(file_name(file), Some(line), what).into());
             }

@@ -10,6 +10,7 @@ mod cut;
 mod error;
 mod format;
 mod infer;
+mod integers;
 mod json;
 mod known;
 pub mod limited;

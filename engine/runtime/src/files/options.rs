@@ -40,8 +40,10 @@ impl ReadOptions {
 #[derive(Debug, Clone)]
 pub struct TableOptions {
     pub reading: ReadOptions,
-    /// Rows from which types are found.
+    /// Rows of each file from which types are found.
     pub rows_max: usize,
+    /// Whether later rows widen those types: unless the user has given the number of rows.
+    pub widens: bool,
     /// Whether values with line breaks are expected, so that no file may be cut.
     pub has_line_breaks: bool,
     pub writing: Writing,
@@ -127,6 +129,7 @@ pub fn csv_table(state: &dyn Session, options: &HashMap<String, String>) -> Resu
     Ok(TableOptions {
         reading: ReadOptions { format: Format::Csv(format), compression: said.compression.to_string() },
         rows_max: said.schema_infer_max_rec.unwrap_or(ROWS_MAX),
+        widens: said.schema_infer_max_rec.is_none(),
         has_line_breaks: said.newlines_in_values.unwrap_or(catalog.newlines_in_values),
         writing: Writing::Csv(said),
     })
@@ -147,6 +150,7 @@ pub fn json_table(state: &dyn Session, options: &HashMap<String, String>) -> Res
             compression: said.compression.to_string(),
         },
         rows_max: said.schema_infer_max_rec.unwrap_or(ROWS_MAX),
+        widens: said.schema_infer_max_rec.is_none(),
         has_line_breaks: newline_delimited == Some(false),
         writing: Writing::Json(said),
     })

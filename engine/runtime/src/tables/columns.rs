@@ -9,14 +9,12 @@ use datafusion::datasource::file_format::FileFormat;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::CreateExternalTable;
+use firesteel_sources::files::error::{address, in_file};
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use object_store::ObjectMeta;
 use std::path::Path;
 use std::slice::from_ref;
 use std::sync::Arc;
-
-/// Text says its columns only to who reads it: so many files are looked at, spread over all.
-const TEXT_FILES_MAX: usize = 200;
 
 pub struct Look<'a> {
     pub session: &'a SessionState,
@@ -33,7 +31,7 @@ impl Look<'_> {
         let files: Vec<&ObjectMeta> = members.files.iter().map(|(file, _)| file).collect();
         let mut columns = self.of_all(format, &files).await?;
         if is_text(format) {
-            columns = schema::without_unknown(&self.with_late(columns, &files).await?);
+            columns = schema::without_unknown(&columns);
         }
         // Some writers leave them in the files, too. The directory counts, as in Spark.
         let is_in_files =
@@ -61,34 +59,18 @@ impl Look<'_> {
         let metas: Vec<ObjectMeta> = files.iter().copied().cloned().collect();
         let error = match format.infer_schema(self.session, &store, &metas).await {
             Ok(columns) => return Ok(columns.as_ref().clone()),
-            Err(error) if files.len() == 1 => return Err(error),
+            Err(error) if is_text(format) => return Err(error),
             Err(error) => error,
         };
         // Formats refuse columns whose types differ, even if one has a place for the other.
-        let is_text = is_text(format);
-        let files = if is_text { spread(files) } else { files.to_vec() };
         let mut columns: Option<Schema> = None;
-        for (file, more) in self.of_each(&files).await? {
+        for (file, more) in self.of_each(files).await? {
             columns = Some(match columns {
-                Some(columns) => schema::add(columns, &more, is_text, file.location.as_ref())?,
+                Some(columns) => schema::add(columns, &more, false, file.location.as_ref())?,
                 None => more.as_ref().clone(),
             });
         }
         columns.ok_or(error)
-    }
-
-    /// Adds those that only later files have.
-    async fn with_late(&self, mut columns: Schema, files: &[&ObjectMeta]) -> Result<Schema> {
-        if files.len() == 1 {
-            return Ok(columns);
-        }
-        for (_, more) in self.of_each(&spread(files)).await? {
-            let late = more.fields().iter().filter(|field| columns.index_of(field.name()).is_err());
-            let late: Vec<_> = late.cloned().collect();
-            let fields = columns.fields().iter().cloned().chain(late);
-            columns = Schema::new_with_metadata(fields.collect::<Vec<_>>(), columns.metadata.clone());
-        }
-        Ok(columns)
     }
 
     /// The columns of each file by itself.
@@ -100,8 +82,10 @@ impl Look<'_> {
         let looks = files.iter().map(|file| {
             let (meta, store) = ((*file).clone(), Arc::clone(&store));
             let (format, session) = (Arc::clone(&format), self.session);
+            let address = address(&self.place.locations[0].object_store(), &meta.location);
             async move {
-                let columns = format.infer_schema(session, &store, from_ref(&meta)).await?;
+                let columns = format.infer_schema(session, &store, from_ref(&meta)).await;
+                let columns = columns.map_err(|error| in_file(address, error))?;
                 Ok::<_, DataFusionError>((meta, columns))
             }
             .boxed()
@@ -128,13 +112,4 @@ impl Look<'_> {
             None => Ok(()),
         }
     }
-}
-
-/// At most [`TEXT_FILES_MAX`] of them, with the first and the last.
-fn spread<'a>(files: &[&'a ObjectMeta]) -> Vec<&'a ObjectMeta> {
-    let (count, wanted) = (files.len(), TEXT_FILES_MAX);
-    if count <= wanted {
-        return files.to_vec();
-    }
-    (0..wanted).filter_map(|n| files.get(n * (count - 1) / (wanted - 1)).copied()).collect()
 }

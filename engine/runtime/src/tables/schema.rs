@@ -69,6 +69,13 @@ fn common(one: &DataType, other: &DataType, is_text: bool) -> Option<DataType> {
         (Timestamp(one, zone), Timestamp(other, same)) if zone == same && unit(one) < unit(other) => {
             Some(Timestamp(*other, zone.clone()))
         }
+        (List(one), List(other)) if is_text => {
+            let item = match (one.data_type(), other.data_type()) {
+                (Struct(one), Struct(other)) => Struct(merged(one, other, is_text, "").ok()?),
+                (one, other) => common(one, other, is_text)?,
+            };
+            Some(List(Arc::new(one.as_ref().clone().with_data_type(item))))
+        }
         (one, other) if one.is_integer() && other.is_integer() => integer(one, other),
         _ => None,
     };

@@ -62,9 +62,11 @@ pub(super) async fn take_uncommitted(
             match (file, entry.action.as_str()) {
                 (Some(file), "add") => committed.insert(*file),
                 (None, "add") => {
-                    return Err(
-                        damaged(&batch, format!("the stream has committed {path}, which is missing")).into()
-                    );
+                    return Err(damaged(
+                        &batch,
+                        format!("the stream has committed {path}, which is missing"),
+                    )
+                    .into());
                 }
                 (file, _) => file.is_some_and(|file| committed.remove(file)),
             };
