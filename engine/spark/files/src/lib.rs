@@ -9,7 +9,6 @@ mod csv;
 mod infer;
 mod instants;
 mod json;
-mod numbers;
 mod options;
 mod orc;
 mod patterns;

@@ -1,10 +1,11 @@
 //! How dates and times are written in files.
 
-use crate::instants::{self, Written};
+use crate::instants;
 use crate::options;
-use arrow::array::timezone::Tz;
 use chrono::NaiveDateTime;
 use firesteel_spark_functions::Session;
+use firesteel_spark_functions::time::zone::Zone;
+use firesteel_spark_functions::time::{DAY, parse};
 use firesteel_spark_tree::{Condition, Options};
 use serde::{Deserialize, Serialize};
 
@@ -36,40 +37,39 @@ impl Patterns {
     }
 
     pub fn clock(&self) -> Clock {
-        let zone = instants::zone(&self.zone);
-        let today = zone.as_ref().and_then(|zone| instants::local(self.now, zone));
-        let today = today.map_or(0, |(time, _)| time.and_utc().timestamp().div_euclid(86_400));
-        Clock { zone, today }
+        let zone = instants::zone(&self.zone).unwrap_or(Zone::UTC);
+        Clock { zone, midnight: zone.local(self.now).div_euclid(DAY) * DAY }
     }
 }
 
 /// Reads dates and times.
 pub struct Clock {
-    zone: Option<Tz>,
-    today: i64,
+    zone: Zone,
+    /// When today began on its clocks.
+    midnight: i64,
 }
 
 impl Clock {
     pub fn date(&self, text: &str) -> Option<i32> {
-        instants::date(text)
+        parse::date(text)
     }
 
     pub fn instant(&self, text: &str) -> Option<i64> {
-        let written = Written::read(text)?;
-        let day = if written.is_time { self.today * instants::MICROS_PER_DAY } else { 0 };
-        instants::instant(written.local + day, written.zone.as_ref().or(self.zone.as_ref())?)
+        let mut moment = parse::timestamp(text)?;
+        moment.local += if moment.only_time { self.midnight } else { 0 };
+        Some(moment.instant(&self.zone))
     }
 
     /// Without a zone, which the text may not have either.
     pub fn timestamp(&self, text: &str) -> Option<i64> {
-        let written = Written::read(text)?;
-        (written.zone.is_none() && !written.is_time).then_some(written.local)
+        let moment = parse::timestamp(text)?;
+        (moment.zone.is_none() && !moment.only_time).then_some(moment.local)
     }
-    /// What a clock shows at an instant, and its distance to UTC; of a time without a zone itself.
+
+    /// What a clock shows at an instant, and its distance to UTC in seconds; of a time without a zone itself.
     pub fn shown(&self, micros: i64, is_instant: bool) -> Option<(NaiveDateTime, Option<i32>)> {
-        match self.zone.as_ref().filter(|_| is_instant) {
-            Some(zone) => instants::local(micros, zone).map(|(time, offset)| (time, Some(offset))),
-            None => instants::clock(micros).map(|time| (time, None)),
-        }
+        let offset = is_instant.then(|| self.zone.offset(micros));
+        let time = instants::clock(micros.checked_add(offset.unwrap_or(0))?)?;
+        Some((time, offset.map(|micros| (micros / 1_000_000) as i32)))
     }
 }

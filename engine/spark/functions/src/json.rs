@@ -1,5 +1,7 @@
 //! JSON as Spark reads it: fields in their order, numbers with the digits that they had, single quotes allowed.
 
+use crate::formats::tape::{Grammar, Kind, Tape};
+
 /// A value.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Json {
@@ -15,29 +17,67 @@ pub enum Json {
 /// Deeper values are refused, as they would need stack in proportion.
 const DEPTH_MAX: usize = 500;
 
-struct Reader<'a> {
-    text: &'a str,
-    depth: usize,
-    bare_names: bool,
-}
-
 impl Json {
     /// The one value that a text holds.
     pub fn parse(text: &str) -> Option<Self> {
-        let (value, rest) = Self::parse_first(text)?;
+        let (value, rest) = Self::parse_first(text, Grammar::DEFAULT)?;
         rest.trim_start().is_empty().then_some(value)
     }
 
     /// The first value in a text, and what follows.
-    pub fn parse_first(text: &str) -> Option<(Self, &str)> {
-        Self::parse_with(text, false)
+    pub fn parse_first(text: &str, grammar: Grammar) -> Option<(Self, &str)> {
+        let mut tape = Tape::default();
+        let end = tape.read(text.as_bytes(), 0, grammar)?;
+        Some((Self::of_tape(&tape, text.as_bytes(), 0, 0)?, text.get(end..)?))
     }
 
-    /// With `bare_names`, those of fields need no quotes.
-    pub fn parse_with(text: &str, bare_names: bool) -> Option<(Self, &str)> {
-        let mut reader = Reader { text, depth: 0, bare_names };
-        let value = reader.value()?;
-        Some((value, reader.text))
+    fn of_tape(tape: &Tape, text: &[u8], at: usize, depth: usize) -> Option<Self> {
+        if depth > DEPTH_MAX {
+            return None;
+        }
+        let content = |at| tape.text(text, at).into_owned();
+        let inner = |at| Self::of_tape(tape, text, at, depth + 1);
+        Some(match tape.nodes.get(at)?.kind {
+            Kind::Null => Self::Null,
+            Kind::True => Self::Boolean(true),
+            Kind::False => Self::Boolean(false),
+            Kind::Number => Self::Number(content(at)),
+            Kind::NotNumber | Kind::Text { .. } => Self::Text(content(at)),
+            Kind::Array => {
+                let mut values = Vec::new();
+                for value in tape.inside(at) {
+                    values.push(inner(value)?);
+                }
+                Self::List(values)
+            }
+            Kind::Object => {
+                let (mut members, mut fields) = (tape.inside(at), Vec::new());
+                while let (Some(name), Some(value)) = (members.next(), members.next()) {
+                    fields.push((content(name), inner(value)?));
+                }
+                Self::Object(fields)
+            }
+        })
+    }
+
+    /// Writes numbers as Spark's functions do where they copy JSON: `1.50` becomes `1.5`. Its file reader keeps the digits.
+    pub fn normalize_numbers(&mut self) {
+        match self {
+            Self::Number(digits) if digits.contains(['.', 'e', 'E']) => {
+                if let Some(value) = digits.parse::<f64>().ok().filter(|value| value.is_finite()) {
+                    digits.clear();
+                    crate::text::number::double(value, digits);
+                }
+            }
+            Self::Number(digits) => {
+                if let Ok(value) = digits.parse::<i64>() {
+                    *digits = value.to_string();
+                }
+            }
+            Self::List(values) => values.iter_mut().for_each(Self::normalize_numbers),
+            Self::Object(fields) => fields.iter_mut().for_each(|(_, value)| value.normalize_numbers()),
+            Self::Null | Self::Boolean(_) | Self::Text(_) => {}
+        }
     }
 
     pub fn write(&self, out: &mut String) {
@@ -106,160 +146,6 @@ pub(crate) fn quote(text: &str, out: &mut String) {
     out.push('"');
 }
 
-impl Reader<'_> {
-    fn take(&mut self, token: char) -> bool {
-        let rest = self.text.trim_start();
-        let found = rest.strip_prefix(token);
-        self.text = found.unwrap_or(rest);
-        found.is_some()
-    }
-
-    fn value(&mut self) -> Option<Json> {
-        if self.depth > DEPTH_MAX {
-            return None;
-        }
-        self.depth += 1;
-        let value = match () {
-            () if self.take('{') => self.object(),
-            () if self.take('[') => self.list(),
-            () if self.take('"') => self.text('"').map(Json::Text),
-            () if self.take('\'') => self.text('\'').map(Json::Text),
-            () => self.word(),
-        };
-        self.depth -= 1;
-        value
-    }
-
-    fn object(&mut self) -> Option<Json> {
-        let mut fields = Vec::new();
-        if self.take('}') {
-            return Some(Json::Object(fields));
-        }
-        loop {
-            let name = match () {
-                () if self.take('"') => self.text('"')?,
-                () if self.take('\'') => self.text('\'')?,
-                () if self.bare_names => {
-                    let end = self
-                        .text
-                        .find(|c: char| !c.is_alphanumeric() && !"_$@#*+-".contains(c))
-                        .filter(|end| *end > 0)?;
-                    let (name, rest) = self.text.split_at(end);
-                    self.text = rest;
-                    name.to_owned()
-                }
-                () => return None,
-            };
-            if !self.take(':') {
-                return None;
-            }
-            fields.push((name, self.value()?));
-            if self.take('}') {
-                return Some(Json::Object(fields));
-            }
-            if !self.take(',') {
-                return None;
-            }
-        }
-    }
-
-    fn list(&mut self) -> Option<Json> {
-        let mut values = Vec::new();
-        if self.take(']') {
-            return Some(Json::List(values));
-        }
-        loop {
-            values.push(self.value()?);
-            if self.take(']') {
-                return Some(Json::List(values));
-            }
-            if !self.take(',') {
-                return None;
-            }
-        }
-    }
-
-    fn text(&mut self, quote: char) -> Option<String> {
-        let mut out = String::new();
-        loop {
-            let end = self.text.find([quote, '\\'])?;
-            let (part, rest) = self.text.split_at(end);
-            if part.contains(|c: char| c < ' ') {
-                return None;
-            }
-            out.push_str(part);
-            let mut letters = rest.chars();
-            if letters.next()? == quote {
-                self.text = letters.as_str();
-                return Some(out);
-            }
-            let escaped = letters.next()?;
-            self.text = letters.as_str();
-            out.push(match escaped {
-                'n' => '\n',
-                'r' => '\r',
-                't' => '\t',
-                'b' => '\u{8}',
-                'f' => '\u{c}',
-                '"' | '\\' | '/' | '\'' => escaped,
-                'u' => self.code()?,
-                _ => return None,
-            });
-        }
-    }
-
-    /// `0041`, or a pair of surrogates.
-    fn code(&mut self) -> Option<char> {
-        let mut unit = || {
-            let digits = self.text.get(..4)?;
-            self.text = &self.text[4..];
-            u16::from_str_radix(digits, 16).ok()
-        };
-        let first = unit()?;
-        if !(0xd800..0xdc00).contains(&first) {
-            return char::from_u32(first.into());
-        }
-        self.text = self.text.strip_prefix("\\u")?;
-        let mut unit = || {
-            let digits = self.text.get(..4)?;
-            self.text = &self.text[4..];
-            u16::from_str_radix(digits, 16).ok()
-        };
-        let second = unit()?;
-        char::decode_utf16([first, second]).next()?.ok()
-    }
-
-    fn word(&mut self) -> Option<Json> {
-        let end = self
-            .text
-            .find(|c: char| !(c.is_ascii_alphanumeric() || "+-.".contains(c)))
-            .unwrap_or(self.text.len());
-        let (word, rest) = self.text.split_at(end);
-        self.text = rest;
-        match word {
-            "null" => Some(Json::Null),
-            "true" => Some(Json::Boolean(true)),
-            "false" => Some(Json::Boolean(false)),
-            "NaN" | "Infinity" | "-Infinity" | "+Infinity" | "INF" | "-INF" | "+INF" => {
-                Some(Json::Text(word.to_owned()))
-            }
-            _ => is_number(word).then(|| Json::Number(word.to_owned())),
-        }
-    }
-}
-
-/// Digits as JSON has them: no zeros in front, digits on both sides of the point.
-fn is_number(word: &str) -> bool {
-    let unsigned = word.strip_prefix('-').unwrap_or(word);
-    let (mantissa, exponent) = match unsigned.split_once(['e', 'E']) {
-        Some((mantissa, exponent)) => (mantissa, exponent.strip_prefix(['+', '-']).unwrap_or(exponent)),
-        None => (unsigned, "0"),
-    };
-    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, "0"));
-    let digits = |text: &str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
-    digits(whole) && digits(fraction) && digits(exponent) && (whole.len() == 1 || !whole.starts_with('0'))
-}
-
 /// One step of `$.a['b'][0][*]`.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Step {
@@ -321,12 +207,16 @@ impl Path {
                 .collect();
         }
         let many = self.0.contains(&Step::All);
-        let mut out = String::new();
-        match found.as_slice() {
+        let mut json = match found.as_slice() {
             [] | [Json::Null] => return None,
-            [one] if many => one.write(&mut out),
-            [one] => out = one.plain(),
-            several => Json::List(several.iter().map(|json| (*json).clone()).collect()).write(&mut out),
+            [one] => (*one).clone(),
+            several => Json::List(several.iter().map(|json| (*json).clone()).collect()),
+        };
+        json.normalize_numbers();
+        let mut out = String::new();
+        match json {
+            Json::Text(text) if !many => out = text,
+            json => json.write(&mut out),
         }
         Some(out)
     }

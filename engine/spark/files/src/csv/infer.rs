@@ -1,16 +1,16 @@
 //! What a CSV file's columns are called, and which types their values have: the narrowest that all of them fit.
 
 use super::records::Records;
-use super::tokens::{Token, Tokens};
 use super::{Reading, read};
 use crate::instants;
-use crate::numbers;
 use crate::patterns::Clock;
 use crate::rows::Parser;
 use crate::text;
 use arrow::record_batch::RecordBatch;
 use datafusion::error::Result;
 use datafusion::object_store::{ObjectMeta, ObjectStore};
+use firesteel_spark_functions::formats::csv::{Token, Tokens};
+use firesteel_spark_functions::formats::numbers;
 use firesteel_spark_tree::DataType;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
@@ -115,7 +115,7 @@ impl Guess {
         {
             return Self::Double;
         }
-        if reading.prefers_date && begins(Self::Date) && instants::plain_date(value.as_bytes()).is_some() {
+        if reading.prefers_date && begins(Self::Date) && instants::plain_date(value).is_some() {
             return Self::Date;
         }
         if begins(Self::Timestamp) && clock.instant(value).is_some() {

@@ -4,8 +4,8 @@ mod infer;
 mod options;
 mod read;
 mod records;
-mod tokens;
 
+pub use firesteel_spark_functions::formats::options::Dialect;
 pub use infer::{Columns, Look, first_record};
-pub use options::{Dialect, Reading};
+pub use options::Reading;
 pub use read::Reader;

@@ -1,24 +1,11 @@
 //! How a CSV file is written.
 
-use crate::options::{self, Mode, either, flag, invalid, sign};
+use crate::options::{self, Mode, either, flag};
 use crate::patterns::Patterns;
 use firesteel_spark_functions::Session;
+use firesteel_spark_functions::formats::options::Dialect;
 use firesteel_spark_tree::{Condition, Options};
 use serde::{Deserialize, Serialize};
-
-/// What stands between values and around them.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Dialect {
-    /// At least one byte.
-    pub separator: Vec<u8>,
-    pub quote: Option<u8>,
-    pub escape: Option<u8>,
-    /// What stands before an escape that is none.
-    pub escape_of_escape: Option<u8>,
-    pub comment: Option<u8>,
-    pub trims_start: bool,
-    pub trims_end: bool,
-}
 
 /// What reading a file needs to know beside its columns.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,24 +31,6 @@ pub struct Reading {
     pub case_sensitive: bool,
     /// Dates and times that all fit a date are a date.
     pub prefers_date: bool,
-}
-
-impl Dialect {
-    /// `trims`: whether spaces around values go unless the options say something.
-    pub fn of(options: &Options, trims: bool) -> Result<Self, Condition> {
-        let quote = sign(options, "quote", Some(b'"'))?;
-        let escape = sign(options, "escape", Some(b'\\'))?;
-        let own = escape.filter(|_| escape != quote);
-        Ok(Self {
-            separator: separator(either(options, &["sep", "delimiter"]).unwrap_or(","))?,
-            quote,
-            escape,
-            escape_of_escape: sign(options, "chartoescapequoteescaping", own)?,
-            comment: sign(options, "comment", None)?,
-            trims_start: flag(options, "ignoreleadingwhitespace", trims)?,
-            trims_end: flag(options, "ignoretrailingwhitespace", trims)?,
-        })
-    }
 }
 
 impl Reading {
@@ -96,35 +65,5 @@ impl Reading {
             case_sensitive: session.case_sensitive,
             prefers_date: flag(options, "preferdate", true)?,
         })
-    }
-}
-
-/// `\t` may be written as two characters.
-fn separator(text: &str) -> Result<Vec<u8>, Condition> {
-    if text == "\\u0000" {
-        return Ok(vec![0]);
-    }
-    let mut separator = String::new();
-    let mut letters = text.chars();
-    while let Some(letter) = letters.next() {
-        separator.push(match letter {
-            '\\' => match letters.next() {
-                Some('t') => '\t',
-                Some('r') => '\r',
-                Some('b') => '\u{8}',
-                Some('f') => '\u{c}',
-                Some('"') => '"',
-                Some('\'') => '\'',
-                Some('\\') => '\\',
-                Some('0') => '\0',
-                None => return Err(invalid("sep cannot be a single backslash")),
-                Some(other) => return Err(invalid(format!("sep has \\{other}, which stands for nothing"))),
-            },
-            letter => letter,
-        });
-    }
-    match separator.is_empty() {
-        true => Err(invalid("sep cannot be empty")),
-        false => Ok(separator.into_bytes()),
     }
 }

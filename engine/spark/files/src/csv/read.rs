@@ -2,14 +2,14 @@
 
 use super::Reading;
 use super::records::{Record, Records};
-use super::tokens::Token;
 use crate::columns::Column;
-use crate::numbers;
 use crate::patterns::Clock;
 use crate::rows::{Parser, Rows};
 use arrow::datatypes::Schema;
 use arrow::record_batch::RecordBatch;
 use datafusion::error::{DataFusionError, Result};
+use firesteel_spark_functions::formats::csv::Token;
+use firesteel_spark_functions::formats::numbers;
 use firesteel_spark_tree::Condition;
 use std::borrow::Cow;
 use std::sync::Arc;

@@ -1,8 +1,8 @@
 //! The records of a text, one after another.
 
 use super::Reading;
-use super::tokens::{Breaks, Tokens};
 use crate::rows;
+use firesteel_spark_functions::formats::csv::{Breaks, Tokens};
 use std::sync::Arc;
 
 pub struct Records {

@@ -1,12 +1,12 @@
 //! Which columns JSON records have, and of which types.
 
 use super::Reading;
-use super::tape::{Kind, Tape};
-use crate::numbers::{self, Decimal};
 use crate::patterns::Clock;
 use crate::rows::{self, Parser};
 use arrow::record_batch::RecordBatch;
 use datafusion::error::Result;
+use firesteel_spark_functions::formats::numbers::{self, Decimal};
+use firesteel_spark_functions::formats::tape::{Kind, Tape};
 use firesteel_spark_tree::{Condition, DataType, Field};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

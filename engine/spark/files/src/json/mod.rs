@@ -3,7 +3,6 @@
 mod infer;
 mod options;
 mod read;
-mod tape;
 
 pub use infer::{Look, Seen};
 pub use options::Reading;

@@ -1,9 +1,9 @@
 //! How a JSON file is written.
 
-use super::tape::Grammar;
 use crate::options::{self, Mode, either, flag};
 use crate::patterns::Patterns;
 use firesteel_spark_functions::Session;
+use firesteel_spark_functions::formats::tape::Grammar;
 use firesteel_spark_tree::{Condition, Options};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -36,15 +36,7 @@ impl Reading {
         // A whole file says itself whether it is UTF-16.
         let encoding = if multi_line { "auto" } else { "UTF-8" };
         Ok(Self {
-            grammar: Grammar {
-                comments: flag(options, "allowcomments", false)?,
-                unquoted_names: flag(options, "allowunquotedfieldnames", false)?,
-                single_quotes: flag(options, "allowsinglequotes", true)?,
-                leading_zeros: flag(options, "allownumericleadingzeros", false)?,
-                not_numbers: flag(options, "allownonnumericnumbers", true)?,
-                any_escape: flag(options, "allowbackslashescapinganycharacter", false)?,
-                control_characters: flag(options, "allowunquotedcontrolchars", false)?,
-            },
+            grammar: Grammar::of(options)?,
             multi_line,
             line_separator: options::line_separator(options)?,
             encoding: either(options, &["encoding", "charset"]).unwrap_or(encoding).to_owned(),

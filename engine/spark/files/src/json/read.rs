@@ -1,9 +1,7 @@
 //! Records of a JSON file as batches.
 
 use super::Reading;
-use super::tape::{Kind, Tape};
 use crate::columns::{Column, Named};
-use crate::numbers::{self, Decimal};
 use crate::patterns::Clock;
 use crate::rows::{self, Parser, Rows};
 use arrow::datatypes::SchemaRef;
@@ -11,6 +9,8 @@ use arrow::record_batch::RecordBatch;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use datafusion::error::Result;
+use firesteel_spark_functions::formats::numbers::{self, Decimal};
+use firesteel_spark_functions::formats::tape::{Kind, Tape};
 use firesteel_spark_tree::Condition;
 use std::sync::Arc;
 

@@ -2,7 +2,6 @@
 
 use super::address::{self, Address};
 use super::{glob, types};
-use arrow::array::timezone::Tz;
 use datafusion::error::DataFusionError;
 use datafusion::execution::SessionState;
 use datafusion::execution::object_store::ObjectStoreUrl;
@@ -13,6 +12,7 @@ use firesteel_sources::SourceError;
 use firesteel_sources::directory::{self, CONTROL_DIRECTORY, committed_files};
 use firesteel_sources::files::hive::Partition;
 use firesteel_sources::files::listing::{Listing as Root, PathKind, check_lake_tables, is_hidden, list};
+use firesteel_spark_functions::time::zone::Zone;
 use firesteel_spark_tree::{Condition, Field, Options};
 use futures::FutureExt;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,7 +24,7 @@ pub struct Listing<'a> {
     pub options: &'a Options,
     /// Columns that the user has named, whose types count for partitions, too.
     pub schema: Option<&'a [Field]>,
-    pub zone: &'a Tz,
+    pub zone: &'a Zone,
     pub case_sensitive: bool,
 }
 

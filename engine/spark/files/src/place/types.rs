@@ -1,8 +1,10 @@
 //! Which type a partition column has: the narrowest that all its directories fit.
 
-use crate::instants::{self, Written};
-use arrow::array::timezone::Tz;
+use crate::instants;
 use datafusion::scalar::ScalarValue;
+use firesteel_spark_functions::formats::numbers;
+use firesteel_spark_functions::time::parse;
+use firesteel_spark_functions::time::zone::Zone;
 use firesteel_spark_tree::DataType;
 
 /// Of all values of a column that are not NULL.
@@ -24,11 +26,11 @@ fn of(text: &str) -> DataType {
             return DataType::Decimal { precision: precision as u8, scale: 0 };
         }
     }
-    if crate::numbers::double(text).is_some() {
+    if numbers::double(text).is_some() {
         return DataType::Double;
     }
     match text.len() {
-        10 if instants::plain_date(text.as_bytes()).is_some() => DataType::Date,
+        10 if instants::plain_date(text).is_some() => DataType::Date,
         19.. if text.as_bytes()[10] == b' ' && is_plain_timestamp(text) => DataType::Timestamp,
         _ => DataType::String,
     }
@@ -39,7 +41,7 @@ fn is_plain_timestamp(text: &str) -> bool {
     let shape = text.bytes().take(19).map(|b| if b.is_ascii_digit() { b'0' } else { b });
     shape.eq(*b"0000-00-00 00:00:00")
         && text[19..].strip_prefix('.').map_or(text.len() == 19, |f| f.bytes().all(|b| b.is_ascii_digit()))
-        && Written::read(text).is_some()
+        && parse::timestamp(text).is_some()
 }
 
 fn wider(one: DataType, other: DataType) -> DataType {
@@ -62,20 +64,21 @@ fn wider(one: DataType, other: DataType) -> DataType {
 }
 
 /// What a directory's text is as a value of this type; `None` if it is none.
-pub fn value(text: Option<&str>, data_type: &DataType, zone: &Tz) -> Option<ScalarValue> {
+pub fn value(text: Option<&str>, data_type: &DataType, zone: &Zone) -> Option<ScalarValue> {
     let arrow = firesteel_spark_functions::arrow_type(data_type);
     let Some(text) = text else { return ScalarValue::try_new_null(&arrow).ok() };
     let value = match data_type {
         DataType::String | DataType::Char(_) | DataType::VarChar(_) => ScalarValue::from(text),
         // No other type has a value without characters.
         _ if text.is_empty() => return ScalarValue::try_new_null(&arrow).ok(),
-        DataType::Date => ScalarValue::Date32(Some(instants::date(text)?)),
+        DataType::Date => ScalarValue::Date32(Some(parse::date(text)?)),
         DataType::Timestamp => {
-            let written = Written::read(text)?;
-            let micros = instants::instant(written.local, written.zone.as_ref().unwrap_or(zone))?;
+            let micros = parse::timestamp(text)?.instant(zone);
             ScalarValue::TimestampMicrosecond(Some(micros), Some("UTC".into()))
         }
-        DataType::TimestampNtz => ScalarValue::TimestampMicrosecond(Some(Written::read(text)?.local), None),
+        DataType::TimestampNtz => {
+            ScalarValue::TimestampMicrosecond(Some(parse::timestamp(text)?.local), None)
+        }
         _ => ScalarValue::try_from_string(text.to_owned(), &arrow).ok()?,
     };
     (!value.is_null()).then_some(value)

@@ -10,12 +10,16 @@ use firesteel_spark_tree::{Condition, DataType};
 
 /// Options that change what comes out, by the functions that have them. Any other is refused, unless it only tunes Spark's reader.
 const KNOWN: &[(&str, &str)] = &[
-    ("json xml csv", "dateformat timestampformat timezone mode columnnameofcorruptrecord"),
-    ("json", "ignorenullfields allowunquotedfieldnames"),
+    ("json xml csv", "dateformat timestampformat timezone mode columnnameofcorruptrecord locale"),
+    (
+        "json",
+        "ignorenullfields allowunquotedfieldnames allowcomments allowsinglequotes allownumericleadingzeros",
+    ),
+    ("json", "allowbackslashescapinganycharacter allowunquotedcontrolchars"),
     ("xml", "rowtag valuetag attributeprefix excludeattribute"),
     ("csv", "sep delimiter quote escape nullvalue ignoreleadingwhitespace ignoretrailingwhitespace"),
 ];
-const HARMLESS: &[&str] = &["locale", "allowsinglequotes", "multiline"];
+const HARMLESS: &[&str] = &["multiline"];
 
 /// A constant map of texts as lines that travel with the call.
 fn options(function: &str, value: Option<&Typed>) -> Result<Typed, Condition> {

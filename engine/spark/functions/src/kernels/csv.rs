@@ -1,98 +1,90 @@
 //! One line of CSV as a struct, and back.
 
+use super::encoding::to_base64;
 use super::json_types;
 use crate::call::Call;
 use crate::error::{Result, engine};
+use crate::formats::csv::{Breaks, Tokens};
+use crate::formats::numbers;
+use crate::formats::options::Dialect;
 use crate::json::Json;
 use crate::text::{Cells, Style};
 use arrow::array::*;
-use arrow::datatypes::DataType;
+use arrow::datatypes::{DataType, FieldRef};
 
-struct Dialect<'a> {
-    separator: &'a str,
-    quote: char,
-    escape: char,
-    null: &'a str,
-    /// At the start of a value, and at its end.
-    trims: [bool; 2],
+struct Line {
+    dialect: Dialect,
+    null: String,
+    tokens: Tokens,
 }
 
-impl<'a> Dialect<'a> {
-    fn of(call: &'a Call<'_>) -> Result<Self> {
-        let options = call.option(1)?.unwrap_or_default();
-        let option = |name| json_types::option(options, name);
-        let letter = |name, default| option(name).map_or(default, |text| text.chars().next().unwrap_or('\0'));
-        let separator = option("sep").or(option("delimiter")).filter(|text| !text.is_empty()).unwrap_or(",");
-        Ok(Self {
-            separator: if separator == "\\t" { "\t" } else { separator },
-            quote: letter("quote", '"'),
-            escape: letter("escape", '\\'),
-            null: option("nullvalue").unwrap_or_default(),
-            trims: ["ignoreleadingwhitespace", "ignoretrailingwhitespace"]
-                .map(|name| option(name).is_some_and(|value| value.eq_ignore_ascii_case("true"))),
-        })
+impl Line {
+    fn of(call: &Call<'_>) -> Result<Self> {
+        let mut options = json_types::options(call)?;
+        let dialect = Dialect::of(&options, false)?;
+        Ok(Self { dialect, null: options.remove("nullvalue").unwrap_or_default(), tokens: Tokens::default() })
     }
 
-    /// Parts between separators; quoted ones may hold them.
-    fn split(&self, line: &str) -> Vec<Option<String>> {
-        let (mut parts, mut next) = (Vec::new(), Some(line));
-        while let Some(rest) = next {
-            let (mut rest, mut part) =
-                (if self.trims[0] { rest.trim_start_matches(' ') } else { rest }, String::new());
-            if let Some(quoted) = rest.strip_prefix(self.quote) {
-                let mut letters = quoted.chars();
-                while let Some(letter) = letters.next() {
-                    match letter {
-                        _ if letter == self.escape
-                            && letters.as_str().starts_with([self.quote, self.escape]) =>
-                        {
-                            part.extend(letters.next())
-                        }
-                        _ if letter == self.quote => break,
-                        _ => part.push(letter),
-                    }
-                }
-                rest = letters.as_str();
-            }
-            (rest, next) =
-                rest.split_once(self.separator).map_or((rest, None), |(own, others)| (own, Some(others)));
-            part += if self.trims[1] { rest.trim_end() } else { rest };
-            parts.push(Some(part).filter(|part| !part.is_empty() && part != self.null));
-        }
-        parts
+    /// The values of a line; `None` is NULL.
+    fn values(&mut self, line: &str) -> Vec<Option<String>> {
+        self.dialect.record(line.as_bytes(), 0, Breaks::None, &mut self.tokens);
+        let values = self.tokens.iter(line.as_bytes()).map(|token| {
+            let is_null = token.text == self.null.as_bytes() || (token.text.is_empty() && !token.is_quoted);
+            (!is_null).then(|| String::from_utf8_lossy(token.text).into_owned())
+        });
+        values.collect()
     }
 
-    fn quoted(&self, text: String) -> String {
-        let Self { quote, escape, .. } = self;
-        match text.is_empty() || text.contains(self.separator) || text.contains([*quote, '\n']) {
-            true => format!("{quote}{}{quote}", text.replace(*quote, &format!("{escape}{quote}"))),
+    fn quoted(&self, text: String, separator: &str) -> String {
+        let Some(quote) = self.dialect.quote.map(char::from) else { return text };
+        let escaped = String::from_iter(self.dialect.escape.map(char::from).into_iter().chain([quote]));
+        match text.is_empty() || text.contains(separator) || text.contains([quote, '\n']) {
+            true => format!("{quote}{}{quote}", text.replace(quote, &escaped)),
             false => text,
         }
     }
 }
 
+/// A floating-point number as JSON has it.
+fn floating(text: &str) -> Option<Json> {
+    let value = match text {
+        "Inf" => f64::INFINITY,
+        "-Inf" => f64::NEG_INFINITY,
+        _ => numbers::double(text)?,
+    };
+    Some(Json::Number(format!("{value:e}")))
+}
+
 /// `from_csv(text, options)`: the type is that of the result; what does not fit is NULL.
 pub(crate) fn from_csv(call: &Call<'_>) -> Result<ArrayRef> {
     let DataType::Struct(fields) = call.result else { return Err(engine("from_csv gives a struct")) };
-    let dialect = Dialect::of(call)?;
-    let value = |(field, part): (&arrow::datatypes::FieldRef, Option<String>)| {
+    let (mut line, corrupt) = (Line::of(call)?, json_types::corrupt_column(call)?);
+    let fields: Vec<&FieldRef> = fields.iter().filter(|field| field.name() != corrupt).collect();
+    // What is no value of its type becomes one that fits none.
+    let misfit = || Json::List(Vec::new());
+    let value = |(field, text): (&&FieldRef, Option<String>)| {
+        let text = text?;
         let value = match field.data_type() {
-            DataType::Boolean => Json::Boolean(part?.to_lowercase().parse().ok()?),
-            floating if floating.is_floating() => Json::Number(part?.trim().to_owned()),
-            number if number.is_numeric() => Json::Number(part?),
-            _ => Json::Text(part?),
+            DataType::Boolean => text.to_lowercase().parse().map_or_else(|_| misfit(), Json::Boolean),
+            DataType::Binary => Json::Text(to_base64(text.as_bytes())),
+            number if number.is_floating() => floating(&text).unwrap_or_else(misfit),
+            number if number.is_integer() => Json::Number(text),
+            _ => Json::Text(text),
         };
         Some((field.name().clone(), value))
     };
-    json_types::parsed(call, |line| {
-        Some(Json::Object(fields.iter().zip(dialect.split(line)).filter_map(value).collect()))
+    json_types::records(call, |text| {
+        let values = line.values(text);
+        let has_all = values.len() == fields.len();
+        (Some(Json::Object(fields.iter().zip(values).filter_map(value).collect())), has_all)
     })
 }
 
 /// `to_csv(struct, options)`
 pub(crate) fn to_csv(call: &Call<'_>) -> Result<ArrayRef> {
     let (column, zone) = (call.column(0)?, call.zone()?);
-    let (dialect, moments) = (Dialect::of(call)?, json_types::Writer::of(call)?);
+    let (line, moments) = (Line::of(call)?, json_types::Writer::of(call)?);
+    let separator = String::from_utf8_lossy(&line.dialect.separator);
     let Some(structs) = column.array.as_struct_opt() else { return Err(engine("to_csv takes a struct")) };
     let cells = structs.columns().iter();
     let cells = cells.map(|part| Cells::new(part.as_ref(), Style::Cast, &zone, &mut std::iter::empty()));
@@ -104,13 +96,13 @@ pub(crate) fn to_csv(call: &Call<'_>) -> Result<ArrayRef> {
         let part = |(cells, array): (&Cells<'_>, &ArrayRef)| {
             let (mut text, row) = (String::new(), column.row(row));
             match array.data_type() {
-                _ if cells.is_null(row) => return Ok(dialect.null.to_owned()),
+                _ if cells.is_null(row) => return Ok(line.null.clone()),
                 DataType::Date32 | DataType::Timestamp(..) => {
                     moments.write(array, row, &mut text).map(|()| text.retain(|letter| letter != '"'))?
                 }
                 _ => cells.write(row, &mut text),
             }
-            Ok(dialect.quoted(text.trim().to_owned()))
+            Ok(line.quoted(text.trim().to_owned(), &separator))
         };
         Ok(Some(
             cells
@@ -118,7 +110,7 @@ pub(crate) fn to_csv(call: &Call<'_>) -> Result<ArrayRef> {
                 .zip(structs.columns())
                 .map(part)
                 .collect::<Result<Vec<_>>>()?
-                .join(dialect.separator),
+                .join(separator.as_ref()),
         ))
     })
 }
@@ -131,14 +123,14 @@ pub(crate) fn schema_of_csv(call: &Call<'_>) -> Result<ArrayRef> {
         let type_of = |part: Option<String>| match part {
             Some(text) if text.parse::<i32>().is_ok() => "INT",
             Some(text) if text.parse::<i64>().is_ok() => "BIGINT",
-            Some(text) if text.parse::<f64>().is_ok() => "DOUBLE",
+            Some(text) if floating(&text).is_some() => "DOUBLE",
             Some(text) if text.len() == 10 && crate::time::parse::date(&text).is_some() => "DATE",
             Some(text) if text.len() > 10 && crate::time::parse::timestamp(&text).is_some() => "TIMESTAMP",
             Some(text) if ["true", "false"].contains(&text.to_lowercase().as_str()) => "BOOLEAN",
             _ => "STRING",
         };
-        let fields = Dialect::of(call)?
-            .split(line)
+        let fields = Line::of(call)?
+            .values(line)
             .into_iter()
             .enumerate()
             .map(|(at, part)| format!("_c{at}: {}", type_of(part)));

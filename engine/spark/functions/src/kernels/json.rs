@@ -2,8 +2,12 @@
 
 use crate::call::{Call, rows};
 use crate::error::Result;
+use crate::formats::tape::Grammar;
 use crate::json::{Json, Path};
 use arrow::array::ArrayRef;
+
+/// What Spark's functions of paths take.
+const LENIENT: Grammar = Grammar { control_characters: true, not_numbers: false, ..Grammar::DEFAULT };
 
 pub(crate) fn get_json_object(call: &Call<'_>) -> Result<ArrayRef> {
     let mut known: Option<(String, Option<Path>)> = None;
@@ -12,7 +16,7 @@ pub(crate) fn get_json_object(call: &Call<'_>) -> Result<ArrayRef> {
             known = Some((path.to_owned(), Path::parse(path)));
         }
         let path = known.as_ref().and_then(|(_, path)| path.as_ref());
-        Ok(path.and_then(|path| path.find(&Json::parse_first(json)?.0)))
+        Ok(path.and_then(|path| path.find(&Json::parse_first(json, LENIENT)?.0)))
     })
 }
 
@@ -21,7 +25,7 @@ pub(crate) fn json_field(call: &Call<'_>) -> Result<ArrayRef> {
     rows!(call.texts, |json: text, name: text| {
         let json = Json::parse(json);
         let field = json.as_ref().and_then(|json| json.field(name)).filter(|field| **field != Json::Null);
-        Ok(field.map(Json::plain))
+        Ok(field.map(super::json_types::as_text))
     })
 }
 

@@ -3,6 +3,8 @@
 use crate::call::Call;
 use crate::cast::parse_decimal;
 use crate::error::{Result, engine, runtime};
+use crate::formats::numbers;
+use crate::formats::tape::Grammar;
 use crate::json::{Json, quote};
 use crate::text::{Cells, Style};
 use crate::time::pattern::Pattern;
@@ -11,7 +13,7 @@ use crate::variant::{self, is_variant};
 use arrow::array::*;
 use arrow::buffer::{NullBuffer, OffsetBuffer};
 use arrow::datatypes::*;
-use firesteel_spark_tree::{DataType as Spark, Field as SparkField};
+use firesteel_spark_tree::{Condition, DataType as Spark, Field as SparkField, Options};
 use std::sync::Arc;
 
 /// How moments are written in a text.
@@ -19,6 +21,7 @@ use std::sync::Arc;
 struct Formats {
     date: Option<Pattern>,
     timestamp: Option<Pattern>,
+    locale: Option<String>,
     fail_fast: bool,
     writes_nulls: bool,
 }
@@ -31,6 +34,7 @@ fn formats(options: &str) -> Result<Formats> {
             "dateformat" => formats.date = Some(Pattern::parse(value)?),
             "timestampformat" => formats.timestamp = Some(Pattern::parse(value)?),
             "ignorenullfields" => formats.writes_nulls = value.eq_ignore_ascii_case("false"),
+            "locale" => formats.locale = Some(value.to_owned()),
             "mode" => formats.fail_fast = value.eq_ignore_ascii_case("failfast"),
             _ => {}
         }
@@ -44,9 +48,13 @@ pub(crate) fn from_json(call: &Call<'_>) -> Result<ArrayRef> {
 }
 
 pub(super) fn parser(call: &Call<'_>) -> Result<impl Fn(&str) -> Option<Json> + use<>> {
-    let bare_names = option(call.option(1)?.unwrap_or_default(), "allowunquotedfieldnames")
-        .is_some_and(|value| value.eq_ignore_ascii_case("true"));
-    Ok(move |text: &str| Json::parse_with(text, bare_names).map(|(value, _)| value))
+    let grammar = Grammar::of(&options(call)?)?;
+    Ok(move |text: &str| Json::parse_first(text, grammar).map(|(value, _)| value))
+}
+
+pub(super) fn options(call: &Call<'_>) -> Result<Options> {
+    let lines = call.option(1)?.unwrap_or_default().lines().filter_map(|line| line.split_once(' '));
+    Ok(lines.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
 }
 
 pub(super) fn option<'a>(options: &'a str, name: &str) -> Option<&'a str> {
@@ -58,44 +66,82 @@ pub(super) fn zone(call: &Call<'_>) -> Result<Zone> {
     Ok(Zone::parse(option(call.option(1)?.unwrap_or_default(), "timezone").unwrap_or(call.time_zone))?)
 }
 
+/// A text as it is, anything else as JSON.
+pub(super) fn as_text(json: &Json) -> String {
+    let mut json = json.clone();
+    json.normalize_numbers();
+    match json {
+        Json::Text(text) => text,
+        json => json.plain(),
+    }
+}
+
+pub(super) fn corrupt_column<'a>(call: &'a Call<'_>) -> Result<&'a str> {
+    Ok(option(call.option(1)?.unwrap_or_default(), "columnnameofcorruptrecord").unwrap_or("_corrupt_record"))
+}
+
+/// The values of texts. One of spaces alone is NULL.
 pub(super) fn parsed(call: &Call<'_>, parse: impl Fn(&str) -> Option<Json>) -> Result<ArrayRef> {
-    let corrupt =
-        option(call.option(1)?.unwrap_or_default(), "columnnameofcorruptrecord").unwrap_or("_corrupt_record");
-    let (texts, zone) = (call.text(0)?, zone(call)?);
-    let formats = formats(call.option(1)?.unwrap_or_default())?;
-    let mut values = Vec::with_capacity(call.rows);
-    for row in 0..call.rows {
-        let parsed = texts.get(row).filter(|text| !text.trim().is_empty()).map(&parse);
-        let value = match (parsed, call.result) {
-            (Some(None), _) if formats.fail_fast => {
-                let record = texts.get(row).unwrap_or_default();
-                let message = format!("{record} is no JSON of this schema");
-                let condition = runtime("MALFORMED_RECORD_IN_PARSING.WITHOUT_SUGGESTION", "22023", message);
-                return Err(condition.with("badRecord", record).with("failFastMode", "FAILFAST").into());
-            }
-            (None, _) => None,
-            (Some(json), variant) if is_variant(variant) => json,
-            // One object may stand for an array of one, and the first of an array for the object.
-            (Some(Some(Json::Object(fields))), DataType::List(item))
+    records(call, |text| {
+        if text.trim().is_empty() {
+            return (None, true);
+        }
+        let json = parse(text);
+        let is_whole = json.is_some();
+        match (json, call.result) {
+            (json, variant) if is_variant(variant) => (json, is_whole),
+            // One object may stand for an array of one.
+            (Some(object @ Json::Object(_)), DataType::List(item))
                 if matches!(item.data_type(), DataType::Struct(_)) =>
             {
-                Some(Json::List(vec![Json::Object(fields)]))
+                (Some(Json::List(vec![object])), true)
             }
-            (Some(Some(json)), DataType::Struct(_)) => Some(match json {
-                json @ Json::Object(_) => json,
-                Json::List(mut values) if values.len() == 1 => values.remove(0),
-                _ => Json::Object(Vec::new()),
-            }),
-            (Some(None), DataType::Struct(_)) => Some(Json::Object(vec![(
-                corrupt.to_owned(),
-                Json::Text(texts.get(row).unwrap_or_default().to_owned()),
-            )])),
-            (Some(json), _) => json,
-        };
-        values.push(value);
+            (Some(object @ Json::Object(_)), _) => (Some(object), true),
+            (_, DataType::Struct(_)) => (Some(Json::Object(Vec::new())), false),
+            (json, _) => (json, is_whole),
+        }
+    })
+}
+
+/// The values of texts. `parse` also says whether a text is well-formed; it is malformed, too, if a value does not fit its type.
+pub(super) fn records(
+    call: &Call<'_>,
+    mut parse: impl FnMut(&str) -> (Option<Json>, bool),
+) -> Result<ArrayRef> {
+    let (texts, zone) = (call.text(0)?, zone(call)?);
+    let formats = formats(call.option(1)?.unwrap_or_default())?;
+    let parsed: Vec<_> = (0..call.rows).map(|row| texts.get(row).map_or((None, true), &mut parse)).collect();
+    let values: Vec<Option<&Json>> = parsed.iter().map(|(json, _)| json.as_ref()).collect();
+    let (array, fits) = column(&values, call.result, &zone, &formats)?;
+    let malformed = |row: usize| texts.get(row).filter(|_| !parsed[row].1 || fits[row] != Fit::Whole);
+    if let Some(record) = (0..call.rows).filter(|_| formats.fail_fast).find_map(malformed) {
+        let message = format!("{record} does not fit this schema");
+        let condition = runtime("MALFORMED_RECORD_IN_PARSING.WITHOUT_SUGGESTION", "22023", message);
+        return Err(condition.with("badRecord", record).with("failFastMode", "FAILFAST").into());
     }
-    let values: Vec<Option<&Json>> = values.iter().map(Option::as_ref).collect();
-    column(&values, call.result, &zone, &formats)
+    let Some(rows) = array.as_struct_opt() else { return Ok(array) };
+    let corrupt =
+        rows.fields().find(corrupt_column(call)?).filter(|(_, field)| *field.data_type() == DataType::Utf8);
+    let Some((corrupt, _)) = corrupt else { return Ok(array) };
+    let (fields, mut columns, nulls) = rows.clone().into_parts();
+    columns[corrupt] = Arc::new((0..call.rows).map(malformed).collect::<StringArray>());
+    Ok(Arc::new(StructArray::try_new(fields, columns, nulls)?))
+}
+
+/// How a value fits its type, the worst last.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Fit {
+    Whole,
+    /// A field within it is NULL because it does not fit.
+    Partly,
+    /// It is NULL.
+    Not,
+}
+
+/// The worst fit in each run of elements. One element that does not fit makes its array or map NULL.
+fn worst(elements: &[Fit], lengths: impl Iterator<Item = usize>) -> Vec<Fit> {
+    let mut elements = elements.iter().copied();
+    lengths.map(|length| elements.by_ref().take(length).max().unwrap_or(Fit::Whole)).collect()
 }
 
 fn column(
@@ -103,9 +149,13 @@ fn column(
     data_type: &DataType,
     zone: &Zone,
     formats: &Formats,
-) -> Result<ArrayRef> {
+) -> Result<(ArrayRef, Vec<Fit>)> {
+    let mut fits = vec![Fit::Whole; values.len()];
     if is_variant(data_type) {
-        return variant::column(values.iter().map(|value| Ok(value.map(variant::Value::of_json))));
+        return Ok((
+            variant::column(values.iter().map(|value| Ok(value.map(variant::Value::of_json))))?,
+            fits,
+        ));
     }
     let values: Vec<Option<&Json>> =
         values.iter().map(|value| value.filter(|json| **json != Json::Null)).collect();
@@ -120,6 +170,8 @@ fn column(
     }
     fn floating<T: std::str::FromStr>(json: &Json) -> Option<T> {
         match json {
+            // A whole number has no negative zero.
+            Json::Number(digits) if digits == "-0" => "0".parse().ok(),
             Json::Number(digits) => digits.parse().ok(),
             Json::Text(text) => match text.as_str() {
                 "NaN" => "NaN".parse().ok(),
@@ -130,7 +182,7 @@ fn column(
             _ => None,
         }
     }
-    Ok(match data_type {
+    let array: ArrayRef = match data_type {
         DataType::Null => new_null_array(data_type, values.len()),
         DataType::Boolean => {
             each!(BooleanArray, |json| if let Json::Boolean(value) = json { Some(*value) } else { None })
@@ -142,16 +194,17 @@ fn column(
         DataType::Float32 => each!(Float32Array, floating),
         DataType::Float64 => each!(Float64Array, floating),
         DataType::Decimal128(precision, scale) => {
-            let found = values.iter().map(|value| {
-                let digits = match value {
-                    Some(Json::Number(digits) | Json::Text(digits)) => digits,
-                    _ => return None,
-                };
-                parse_decimal(digits, *precision, *scale).ok()
+            if let Some(locale) = formats.locale.as_ref().filter(|locale| !locale.starts_with("en")) {
+                return Err(Condition::unsupported(format!("reading decimals in the locale {locale}")).into());
+            }
+            let found = values.iter().map(|value| match value {
+                Some(Json::Number(digits)) => parse_decimal(digits, *precision, *scale).ok(),
+                Some(Json::Text(text)) => numbers::decimal(text)?.fit(*precision, *scale),
+                _ => None,
             });
             Arc::new(found.collect::<Decimal128Array>().with_precision_and_scale(*precision, *scale)?)
         }
-        DataType::Utf8 => each!(StringArray, |json| Some(json.plain())),
+        DataType::Utf8 => each!(StringArray, |json| Some(as_text(json))),
         DataType::Binary => {
             let found = values
                 .iter()
@@ -175,7 +228,8 @@ fn column(
                     Some(pattern) => pattern.read(&text)?,
                     None => parse::timestamp(&text)?,
                 };
-                Some(if at.is_some() { moment.instant(zone) } else { moment.local })
+                let is_local = formats.timestamp.is_some() || (moment.zone.is_none() && !moment.only_time);
+                if at.is_some() { Some(moment.instant(zone)) } else { is_local.then_some(moment.local) }
             });
             Arc::new(found.collect::<TimestampMicrosecondArray>().with_data_type(data_type.clone()))
         }
@@ -186,8 +240,11 @@ fn column(
             let elements: Vec<Option<&Json>> =
                 lists.iter().flatten().flat_map(|list| list.iter().map(Some)).collect();
             let offsets = OffsetBuffer::from_lengths(lists.iter().map(|list| list.map_or(0, Vec::len)));
-            let nulls = NullBuffer::from_iter(lists.iter().map(Option::is_some));
-            let elements = column(&elements, item.data_type(), zone, formats)?;
+            let (elements, inner) = column(&elements, item.data_type(), zone, formats)?;
+            fits = worst(&inner, offsets.lengths());
+            let nulls = NullBuffer::from_iter(
+                lists.iter().zip(&fits).map(|(list, fit)| list.is_some() && *fit != Fit::Not),
+            );
             Arc::new(ListArray::try_new(Arc::clone(item), offsets, elements, Some(nulls))?)
         }
         DataType::Map(entries, _) => {
@@ -201,15 +258,19 @@ fn column(
             let keys: ArrayRef = Arc::new(keys.collect::<StringArray>());
             let found: Vec<Option<&Json>> =
                 maps.iter().flatten().flat_map(|map| map.iter().map(|(_, value)| Some(value))).collect();
-            let found = column(&found, fields[1].data_type(), zone, formats)?;
+            let (found, inner) = column(&found, fields[1].data_type(), zone, formats)?;
             let sizes: Vec<Option<usize>> = maps.iter().map(|map| map.map(Vec::len)).collect();
-            crate::conform::conform(super::maps::last_wins(keys, found, &sizes)?, data_type)?
+            fits = worst(&inner, sizes.iter().map(|size| size.unwrap_or(0)));
+            let maps = crate::conform::conform(super::maps::last_wins(keys, found, &sizes)?, data_type)?;
+            arrow::compute::nullif(&maps, &fits.iter().map(|fit| Some(*fit == Fit::Not)).collect())?
         }
         DataType::Struct(fields) => {
             let columns = fields.iter().map(|field| {
                 let parts: Vec<Option<&Json>> =
                     values.iter().map(|value| value.and_then(|json| json.field(field.name()))).collect();
-                column(&parts, field.data_type(), zone, formats)
+                let (array, inner) = column(&parts, field.data_type(), zone, formats)?;
+                fits.iter_mut().zip(inner).for_each(|(fit, inner)| *fit = inner.min(Fit::Partly).max(*fit));
+                Ok(array)
             });
             let columns = columns.collect::<Result<Vec<_>>>()?;
             let nulls =
@@ -217,7 +278,14 @@ fn column(
             Arc::new(StructArray::try_new_with_length(fields.clone(), columns, Some(nulls), values.len())?)
         }
         other => return Err(engine(format!("{other} from JSON"))),
-    })
+    };
+    for (at, value) in values.iter().enumerate() {
+        if array.is_null(at) && value.is_some_and(|json| !matches!(json, Json::Text(text) if text.is_empty()))
+        {
+            fits[at] = Fit::Not;
+        }
+    }
+    Ok((array, fits))
 }
 
 /// `to_json(value, options)`: fields that are NULL are left out.

@@ -2,13 +2,13 @@
 
 pub(crate) mod civil;
 pub(crate) mod interval;
-pub(crate) mod parse;
+pub mod parse;
 pub(crate) mod pattern;
 pub(crate) mod pattern_parse;
 pub(crate) mod write;
-pub(crate) mod zone;
+pub mod zone;
 
 pub(crate) const SECOND: i64 = 1_000_000;
 pub(crate) const MINUTE: i64 = 60 * SECOND;
 pub(crate) const HOUR: i64 = 60 * MINUTE;
-pub(crate) const DAY: i64 = 24 * HOUR;
+pub const DAY: i64 = 24 * HOUR;

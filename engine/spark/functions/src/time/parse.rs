@@ -8,7 +8,7 @@ pub(crate) fn trim(text: &str) -> &str {
 }
 
 /// Days since 1970 of `2020`, `2020-1`, `2020-01-31`, the last with anything behind a blank or `T`.
-pub(crate) fn date(text: &str) -> Option<i32> {
+pub fn date(text: &str) -> Option<i32> {
     let (date, rest) = date_part(trim(text))?;
     (rest.is_none() || date.complete).then(|| civil::checked_days(date.year, date.month, date.day)).flatten()
 }
@@ -51,7 +51,7 @@ fn number(text: &str, least: usize, most: usize) -> Option<i64> {
 
 /// What a text says of an instant: microseconds on a clock, and whose clock that is, if it says so.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Moment {
+pub struct Moment {
     pub local: i64,
     pub zone: Option<Zone>,
     /// A time alone, which is meant of today.
@@ -65,7 +65,7 @@ impl Moment {
 }
 
 /// `2020-01-31 1:02:03.5 Europe/Berlin`, with less of it where Spark takes less.
-pub(crate) fn timestamp(text: &str) -> Option<Moment> {
+pub fn timestamp(text: &str) -> Option<Moment> {
     let text = trim(text);
     let colon = text.find(':').unwrap_or(text.len());
     let only_time = text.starts_with('T') || colon <= 2 && colon < text.len();
@@ -86,13 +86,15 @@ pub(crate) fn timestamp(text: &str) -> Option<Moment> {
 
 /// Microseconds since midnight, and the zone behind them.
 fn time(text: &str) -> Option<(i64, Option<Zone>)> {
-    let next = |rest: &'_ str| match rest.strip_prefix(':') {
-        Some(rest) => digits(rest).map(|(value, rest)| (value, rest.to_owned(), true)),
-        None => Some((0, rest.to_owned(), false)),
-    };
+    fn next(rest: &str) -> Option<(i64, &str, bool)> {
+        match rest.strip_prefix(':') {
+            Some(rest) => digits(rest).map(|(value, rest)| (value, rest, true)),
+            None => Some((0, rest, false)),
+        }
+    }
     let (hour, rest) = digits(text)?;
     let (minute, rest, _) = next(rest)?;
-    let (second, rest, has_seconds) = next(&rest)?;
+    let (second, rest, has_seconds) = next(rest)?;
     if !has_seconds && !rest.is_empty() {
         return None;
     }
@@ -103,7 +105,7 @@ fn time(text: &str) -> Option<(i64, Option<Zone>)> {
             let value: i64 = if shown.is_empty() { 0 } else { shown.parse().ok()? };
             (value * 10i64.pow(6 - shown.len() as u32), &rest[end..])
         }
-        None => (0, rest.as_str()),
+        None => (0, rest),
     };
     if hour > 23 || minute > 59 || second > 59 {
         return None;

@@ -336,6 +336,42 @@ pub const JSON: Cases = &[
     ),
     (r#"from_json('{"a":1,"b":0.8}', 'a INT, b DOUBLE')"#, "struct<a:int,b:double>: {1, 0.8}"),
     (r#"from_json('{"a":"x"}', 'a INT')"#, "struct<a:int>: {null}"),
+    (r#"from_csv('"5" tall",2', 'a STRING, b INT')"#, r#"struct<a:string,b:int>: {"5" tall", 2}"#),
+    (r#"from_csv('"1,234.5"', 'a DECIMAL(10,2)')"#, "struct<a:decimal(10,2)>: {1234.50}"),
+    (
+        "from_csv('+5, 1.5d,Inf,inf', 'a INT, b DOUBLE, c DOUBLE, d DOUBLE')",
+        "struct<a:int,b:double,c:double,d:double>: {5, 1.5, Infinity, null}",
+    ),
+    (
+        "from_csv('1,2', 'a INT, _corrupt_record STRING, b INT')",
+        "struct<a:int,_corrupt_record:string,b:int>: {1, null, 2}",
+    ),
+    (
+        "from_csv('1,x', 'a INT, b INT, _corrupt_record STRING')",
+        "struct<a:int,b:int,_corrupt_record:string>: {1, null, 1,x}",
+    ),
+    (
+        "from_csv('1', 'a INT, b INT', map('mode', 'FAILFAST'))",
+        "error: MALFORMED_RECORD_IN_PARSING.WITHOUT_SUGGESTION",
+    ),
+    ("from_csv('', 'a INT, b STRING')", "struct<a:int,b:string>: {null, null}"),
+    (r#"from_json('{"a":"1,234.5"}', 'a DECIMAL(10,2)')"#, "struct<a:decimal(10,2)>: {1234.50}"),
+    (
+        r#"from_json('{"a":1.50,"b":[1e2, 2]}', 'a STRING, b STRING')"#,
+        "struct<a:string,b:string>: {1.5, [100.0,2]}",
+    ),
+    (r#"from_json('{"a":[1,"x"],"b":2}', 'a ARRAY<INT>, b INT')"#, "struct<a:array<int>,b:int>: {null, 2}"),
+    (r#"from_json('{"k":1,"l":"x"}', 'MAP<STRING,INT>')"#, "map<string,int>: NULL"),
+    (r#"from_json('[{"a":1},{"a":"x"}]', 'ARRAY<STRUCT<a:INT>>')"#, "array<struct<a:int>>: [{1}, {null}]"),
+    (
+        r#"from_json('{"a":"x"}', 'a INT', map('mode', 'FAILFAST'))"#,
+        "error: MALFORMED_RECORD_IN_PARSING.WITHOUT_SUGGESTION",
+    ),
+    (
+        r#"from_json('{a-b:1 /* c */}', '`a` INT', map('allowUnquotedFieldNames', 'true', 'allowComments', 'true', 'mode', 'FAILFAST'))"#,
+        "struct<a:int>: {null}",
+    ),
+    (r#"get_json_object('{"a":1.50}', '$.a')"#, "string: 1.5"),
     ("from_json('bad', 'a INT')", "struct<a:int>: {null}"),
     ("from_json('[1,2]', 'array<int>')", "array<int>: [1, 2]"),
     (r#"get_json_object('{"a":{"b":[1,2]}}', '$.a.b[1]')"#, "string: 2"),

@@ -19,6 +19,19 @@ pub struct Grammar {
     pub control_characters: bool,
 }
 
+impl Grammar {
+    /// Spark's, without options.
+    pub const DEFAULT: Self = Self {
+        comments: false,
+        unquoted_names: false,
+        single_quotes: true,
+        leading_zeros: false,
+        not_numbers: true,
+        any_escape: false,
+        control_characters: false,
+    };
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     Null,
@@ -172,9 +185,9 @@ impl Scan<'_> {
         self.spaces();
         let (kind, range) = match self.peek()? {
             quote @ (b'"' | b'\'') if quote == b'"' || self.grammar.single_quotes => self.quoted(quote)?,
-            byte if self.grammar.unquoted_names && is_name(byte) => {
+            byte if self.grammar.unquoted_names && is_bare_name(byte) => {
                 let start = self.at;
-                while self.peek().is_some_and(is_name) {
+                while self.peek().is_some_and(is_bare_name) {
                     self.at += 1;
                 }
                 (Kind::Text { has_escapes: false }, start..self.at)
@@ -251,6 +264,10 @@ impl Scan<'_> {
 
 fn is_name(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'$') || byte >= 0x80
+}
+
+fn is_bare_name(byte: u8) -> bool {
+    is_name(byte) || b"@#*+-".contains(&byte)
 }
 
 /// Escapes are known to be whole. Half of a pair of surrogates becomes a question mark, as Java writes it.

@@ -1,7 +1,7 @@
 //! The values of one record, by the rules that Spark's parser has for quotes: a quoted value ends with a quote before a separator. A quote
 //! elsewhere means that it was no quoted value after all, and all up to the next separator is taken as it stands.
 
-use super::Dialect;
+use super::options::Dialect;
 use std::ops::Range;
 
 /// What ends a record. A file's first line break says it for all of the file.
@@ -49,13 +49,13 @@ impl Breaks {
 /// A record's values, one after another.
 #[derive(Debug, Default)]
 pub struct Tokens {
-    places: Vec<Place>,
+    spans: Vec<Span>,
     /// Values that are not in the text as they are.
     rewritten: Vec<u8>,
 }
 
 #[derive(Debug, Clone)]
-struct Place {
+struct Span {
     range: Range<usize>,
     is_rewritten: bool,
 }
@@ -69,14 +69,18 @@ pub struct Token<'a> {
 
 impl Tokens {
     pub fn len(&self) -> usize {
-        self.places.len()
+        self.spans.len()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.spans.is_empty()
     }
 
     /// `text` is what the record was read from.
     pub fn get<'a>(&'a self, text: &'a [u8], at: usize) -> Option<Token<'a>> {
-        let place = self.places.get(at)?;
-        let source = if place.is_rewritten { &self.rewritten } else { text };
-        Some(Token { text: source.get(place.range.clone())?, is_quoted: place.is_rewritten })
+        let span = self.spans.get(at)?;
+        let source = if span.is_rewritten { &self.rewritten } else { text };
+        Some(Token { text: source.get(span.range.clone())?, is_quoted: span.is_rewritten })
     }
 
     pub fn iter<'a>(&'a self, text: &'a [u8]) -> impl Iterator<Item = Token<'a>> {
@@ -87,7 +91,7 @@ impl Tokens {
 impl Dialect {
     /// Reads the record that begins at `start`. Returns where its line break is, or the end.
     pub fn record(&self, text: &[u8], start: usize, breaks: Breaks, tokens: &mut Tokens) -> usize {
-        tokens.places.clear();
+        tokens.spans.clear();
         tokens.rewritten.clear();
         let mut at = start;
         loop {
@@ -105,7 +109,7 @@ impl Dialect {
                     if breaks == Breaks::Both {
                         with_newlines(&mut tokens.rewritten, before);
                     }
-                    tokens.places.push(Place { range: before..tokens.rewritten.len(), is_rewritten: true });
+                    tokens.spans.push(Span { range: before..tokens.rewritten.len(), is_rewritten: true });
                     end
                 }
                 _ => {
@@ -114,7 +118,7 @@ impl Dialect {
                     while self.trims_end && range.end > range.start && is_space(text[range.end - 1]) {
                         range.end -= 1;
                     }
-                    tokens.places.push(Place { range, is_rewritten: false });
+                    tokens.spans.push(Span { range, is_rewritten: false });
                     end
                 }
             };
