@@ -4,10 +4,14 @@
 use crate::plans::write::WRITABLE;
 use datafusion::error::DataFusionError;
 use firesteel_common::redacted;
+use serde_json::Value;
 use std::borrow::Cow;
 
 /// What datafusion-distributed says when a part of a query asks for another that has been kept waiting for ten minutes.
 pub const KEPT_WAITING: &str = "timed-out while waiting for the plan";
+
+/// How an error of Spark's dialect begins. It goes on as one JSON object.
+const CONDITION: &str = "spark:{";
 
 /// A longer text is cut,
 const BYTES_MAX: usize = 7 << 10;
@@ -16,7 +20,34 @@ const CUT_TO: usize = 6 << 10;
 
 /// The beginning and the end, where a hint may be, and how much is missing in between.
 pub fn shortened(text: &str) -> Cow<'_, str> {
-    if text.len() <= BYTES_MAX { Cow::Borrowed(text) } else { Cow::Owned(cut(text, CUT_TO)) }
+    if text.len() <= BYTES_MAX {
+        return Cow::Borrowed(text);
+    }
+    Cow::Owned(cut_within_json(text).unwrap_or_else(|| cut(text, CUT_TO)))
+}
+
+/// Cuts the longest strings of a condition's JSON, which has to stay readable.
+fn cut_within_json(text: &str) -> Option<String> {
+    let (before, json) = text.split_at(text.find(CONDITION)? + CONDITION.len() - 1);
+    let mut values = serde_json::Deserializer::from_str(json).into_iter::<Value>();
+    let condition = values.next()?.ok()?;
+    let after = &json[values.byte_offset()..];
+    let part =
+        |text: &str, bytes: usize| if text.len() > 2 * bytes { cut(text, bytes) } else { text.to_owned() };
+    let with_parts_of = |bytes: usize| {
+        let mut condition = condition.clone();
+        map_strings(&mut condition, &|text| part(text, bytes));
+        format!("{}{condition}{}", part(before, bytes), part(after, bytes))
+    };
+    [2048, 1024, 512, 256, 128, 64].into_iter().map(with_parts_of).find(|text| text.len() <= CUT_TO)
+}
+
+fn map_strings(value: &mut Value, change: &dyn Fn(&str) -> String) {
+    match value {
+        Value::String(text) => *text = change(text),
+        Value::Object(fields) => fields.values_mut().for_each(|value| map_strings(value, change)),
+        _ => {}
+    }
 }
 
 /// Cuts a text that is longer than `bytes` to about that.
