@@ -55,22 +55,22 @@ impl Look<'_> {
     }
 
     async fn of_all(&self, format: &Arc<dyn FileFormat>, files: &[&ObjectMeta]) -> Result<Schema> {
-        let store = self.session.runtime_env().object_store(&self.place.locations[0])?;
-        let metas: Vec<ObjectMeta> = files.iter().copied().cloned().collect();
-        let error = match format.infer_schema(self.session, &store, &metas).await {
-            Ok(columns) => return Ok(columns.as_ref().clone()),
-            Err(error) if is_text(format) => return Err(error),
-            Err(error) => error,
-        };
-        // Formats refuse columns whose types differ, even if one has a place for the other.
+        if is_text(format) {
+            let store = self.session.runtime_env().object_store(&self.place.locations[0])?;
+            let metas: Vec<ObjectMeta> = files.iter().copied().cloned().collect();
+            return Ok(format.infer_schema(self.session, &store, &metas).await?.as_ref().clone());
+        }
+        // Other formats refuse columns whose types differ, even if one has a place for the other, and leave a column NOT NULL that some
+        // files lack.
         let mut columns: Option<Schema> = None;
         for (file, more) in self.of_each(files).await? {
             columns = Some(match columns {
+                Some(columns) if columns.fields == more.fields => columns,
                 Some(columns) => schema::add(columns, &more, false, file.location.as_ref())?,
                 None => more.as_ref().clone(),
             });
         }
-        columns.ok_or(error)
+        Ok(columns.unwrap_or_else(Schema::empty))
     }
 
     /// The columns of each file by itself.

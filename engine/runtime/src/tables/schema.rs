@@ -1,7 +1,7 @@
 //! The columns of a table whose files do not all have the same. Pure.
 
 use crate::tables::error::TableError;
-use datafusion::arrow::datatypes::{DataType, Field, Fields, Schema, TimeUnit};
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, TimeUnit};
 use std::sync::Arc;
 
 /// Adds the columns of `file` to `columns`: by their names, each with a type that has a place for the values of both.
@@ -18,19 +18,7 @@ fn merged(ours: &Fields, theirs: &Fields, is_text: bool, file: &str) -> Result<F
             fields.push(other.as_ref().clone().with_nullable(true));
             continue;
         };
-        let data_type = match (field.data_type(), other.data_type()) {
-            (DataType::Struct(ours), DataType::Struct(theirs)) => {
-                DataType::Struct(merged(ours, theirs, is_text, file)?)
-            }
-            (one, other) => common(one, other, is_text).ok_or_else(|| TableError::Types {
-                column: field.name().clone(),
-                one: one.clone(),
-                other: other.clone(),
-                file: file.to_owned(),
-            })?,
-        };
-        let is_nullable = field.is_nullable() || other.is_nullable();
-        *field = field.clone().with_data_type(data_type).with_nullable(is_nullable);
+        *field = merged_field(field, other, field.name(), is_text, file)?;
     }
     // Where a file lacks a column, its rows have NULL there.
     for field in &mut fields {
@@ -39,6 +27,44 @@ fn merged(ours: &Fields, theirs: &Fields, is_text: bool, file: &str) -> Result<F
         }
     }
     Ok(fields.into())
+}
+
+/// `column` is the name that an error has: those of a list's elements mean nothing to users.
+fn merged_field(
+    ours: &Field,
+    theirs: &Field,
+    column: &str,
+    is_text: bool,
+    file: &str,
+) -> Result<Field, TableError> {
+    use DataType::{FixedSizeList, LargeList, List, Map, Struct};
+    let part =
+        |ours: &FieldRef, theirs: &FieldRef| merged_field(ours, theirs, column, is_text, file).map(Arc::new);
+    let data_type = match (ours.data_type(), theirs.data_type()) {
+        (one, other) if one == other => one.clone(),
+        (Struct(ours), Struct(theirs)) => Struct(merged(ours, theirs, is_text, file)?),
+        (FixedSizeList(ours, size), FixedSizeList(theirs, same)) if size == same => {
+            FixedSizeList(part(ours, theirs)?, *size)
+        }
+        (List(ours) | FixedSizeList(ours, _), List(theirs) | FixedSizeList(theirs, _)) => {
+            List(part(ours, theirs)?)
+        }
+        (List(ours) | LargeList(ours), List(theirs) | LargeList(theirs)) => LargeList(part(ours, theirs)?),
+        (Map(entry, _), Map(other, _))
+            if let (Struct(ours), Struct(theirs)) = (entry.data_type(), other.data_type()) =>
+        {
+            let parts = ours.iter().zip(theirs).map(|(ours, theirs)| part(ours, theirs));
+            let parts = Struct(parts.collect::<Result<_, _>>()?);
+            Map(Arc::new(entry.as_ref().clone().with_data_type(parts)), false)
+        }
+        (one, other) => common(one, other, is_text).ok_or_else(|| TableError::Types {
+            column: column.to_owned(),
+            one: one.clone(),
+            other: other.clone(),
+            file: file.to_owned(),
+        })?,
+    };
+    Ok(ours.clone().with_data_type(data_type).with_nullable(ours.is_nullable() || theirs.is_nullable()))
 }
 
 /// A type that has every value of both unchanged. Text becomes text again where nothing else fits.
@@ -68,13 +94,6 @@ fn common(one: &DataType, other: &DataType, is_text: bool) -> Option<DataType> {
         (Date32, Date64 | Timestamp(_, None)) => Some(other.clone()),
         (Timestamp(one, zone), Timestamp(other, same)) if zone == same && unit(one) < unit(other) => {
             Some(Timestamp(*other, zone.clone()))
-        }
-        (List(one), List(other)) if is_text => {
-            let item = match (one.data_type(), other.data_type()) {
-                (Struct(one), Struct(other)) => Struct(merged(one, other, is_text, "").ok()?),
-                (one, other) => common(one, other, is_text)?,
-            };
-            Some(List(Arc::new(one.as_ref().clone().with_data_type(item))))
         }
         (one, other) if one.is_integer() && other.is_integer() => integer(one, other),
         _ => None,
