@@ -1,6 +1,13 @@
-//! Scans of Parquet's flat columns that decode only the rows which filters have left. See the README.
+//! How both dialects read Parquet: footers whose statistics can be trusted, and a decoder that filters first. See the README.
 
 pub mod decode;
+mod file;
+pub mod footer;
+mod format;
 mod scan;
+mod schema;
+mod statistics;
 
-pub use scan::{RowTest, can_read, selective};
+pub use file::ReadOptions;
+pub use format::{ParquetFileFormat, register};
+pub use scan::{ParquetCodec, RowTest, can_read, selective};

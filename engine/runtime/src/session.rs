@@ -21,6 +21,8 @@ use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::prelude::SessionConfig;
 use datafusion_distributed::DistributedExt;
 use firesteel_operators::{OperatorCodec, UnionsInTurn};
+use firesteel_parquet::ParquetCodec;
+use firesteel_sources::columnar::ArrowFiles;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -63,6 +65,8 @@ pub fn fit_to_memory(options: &mut ConfigOptions, memory_bytes: u64, slots: usiz
 /// The operators and functions that drivers and executors know beyond DataFusion's own.
 pub fn with_extensions(builder: SessionStateBuilder, test_functions: bool) -> SessionStateBuilder {
     let builder = files::with_formats(builder).with_distributed_user_codec(PlanCodec);
+    let builder = firesteel_parquet::register(builder).with_distributed_user_codec(ParquetCodec);
+    let builder = ArrowFiles::register(builder).with_distributed_user_codec(ArrowFiles);
     let mut builder = with_functions(builder.with_distributed_user_codec(OperatorCodec));
     builder.aggregate_functions().get_or_insert_default().push(Arc::new(single_value()));
     match test_functions {

@@ -3,6 +3,7 @@
 
 mod allocator;
 mod cached;
+mod columnar;
 mod directories;
 mod encoding;
 mod files;

@@ -12,6 +12,7 @@ use arrow::compute::{cast, concat_batches, filter};
 use arrow::datatypes::{DataType, TimeUnit};
 use bytes::Bytes;
 use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::execution::SessionStateBuilder;
 use datafusion::physical_plan::{ExecutionPlan, collect};
 use datafusion::prelude::{SessionConfig, SessionContext};
 use firesteel_parquet::decode::{Column, Selection, snappy};
@@ -211,9 +212,9 @@ async fn scanned_with_columns(file: &Bytes, columns: &str, query: &str) -> (usiz
     std::fs::create_dir(dir.path().join("part=7")).unwrap();
     std::fs::write(dir.path().join("part=7/one.parquet"), file).unwrap();
     let config = SessionConfig::new().with_target_partitions(1).with_batch_size(500);
-    let context = SessionContext::new_with_config(
-        config.set_bool("datafusion.sql_parser.map_string_types_to_utf8view", columns.is_empty()),
-    );
+    let config = config.set_bool("datafusion.sql_parser.map_string_types_to_utf8view", columns.is_empty());
+    let builder = SessionStateBuilder::new().with_default_features().with_config(config);
+    let context = SessionContext::new_with_state(firesteel_parquet::register(builder).build());
     let table =
         format!("CREATE EXTERNAL TABLE t {columns} STORED AS PARQUET LOCATION '{}/'", dir.path().display());
     context.sql(&table).await.unwrap();

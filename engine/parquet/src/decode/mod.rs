@@ -12,6 +12,6 @@ pub use selection::Selection;
 
 use parquet::errors::ParquetError;
 
-fn corrupt(what: &str) -> ParquetError {
+pub(crate) fn corrupt(what: &str) -> ParquetError {
     ParquetError::General(format!("the file is damaged: {what}"))
 }

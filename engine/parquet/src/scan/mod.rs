@@ -1,32 +1,42 @@
-//! The reader as a source of DataFusion's scans. A file that it cannot read goes to the source that it stands in for.
+//! The source of every Parquet scan. DataFusion's own source takes the pushdowns, and [`open`] decides who decodes each file.
 
+mod adapt;
+mod adopt;
+mod codec;
 mod few_keys;
 mod filters;
 mod open;
 mod prune;
 mod read;
 
+pub use adopt::AdoptLibraryScans;
+pub use codec::ParquetCodec;
 pub use filters::RowTest;
 
-use datafusion::common::internal_err;
+use crate::file::ReadOptions;
 use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::common::{internal_datafusion_err, internal_err};
+use datafusion::config::ConfigOptions;
 use datafusion::datasource::listing::PartitionedFile;
-use datafusion::datasource::physical_plan::parquet::DefaultParquetFileReaderFactory;
 use datafusion::datasource::physical_plan::{FileOpener, FileScanConfig, FileSource, ParquetSource};
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::datasource::table_schema::TableSchema;
 use datafusion::error::Result;
-use datafusion::physical_expr::PhysicalExpr;
+use datafusion::execution::cache::cache_manager::FileMetadataCache;
 use datafusion::physical_expr::projection::ProjectionExprs;
-use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_expr::{EquivalenceProperties, PhysicalExpr, PhysicalSortExpr};
+use datafusion::physical_plan::filter_pushdown::FilterPushdownPropagation;
 use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
-use datafusion_datasource::morsel::Morselizer;
+use datafusion::physical_plan::proto::ExecutionPlanEncodeCtx;
+use datafusion::physical_plan::{DisplayFormatType, ExecutionPlan, SortOrderPushdownResult};
+use datafusion_proto::protobuf::PhysicalPlanNode;
 use object_store::ObjectStore;
+use std::fmt;
 use std::sync::Arc;
 
-fn parquet(scan: &Arc<dyn ExecutionPlan>) -> Option<(&FileScanConfig, &ParquetSource)> {
+fn flat_scan(scan: &Arc<dyn ExecutionPlan>) -> Option<(&FileScanConfig, &ParquetFileSource)> {
     let (files, source) =
-        scan.downcast_ref::<DataSourceExec>()?.downcast_to_file_source::<ParquetSource>()?;
+        scan.downcast_ref::<DataSourceExec>()?.downcast_to_file_source::<ParquetFileSource>()?;
     let table = source.table_schema();
     let columns = source.projection()?.column_indices();
     let fields = || columns.iter().filter_map(|column| table.file_schema().fields().get(*column));
@@ -34,7 +44,7 @@ fn parquet(scan: &Arc<dyn ExecutionPlan>) -> Option<(&FileScanConfig, &ParquetSo
         && files.expr_adapter_factory.is_none()
         && table.virtual_columns().is_empty()
         // Then no filter stands above the scan, and ours may let rows pass.
-        && !source.table_parquet_options().global.pushdown_filters
+        && !source.library.table_parquet_options().global.pushdown_filters
         && !source.projection()?.iter().any(|column| column.expr.to_string().contains("input_file_name"));
     let is_flat = fields().next().is_some() && fields().all(|field| !field.data_type().is_nested());
     (is_ordinary && is_flat).then_some((files, source))
@@ -42,7 +52,7 @@ fn parquet(scan: &Arc<dyn ExecutionPlan>) -> Option<(&FileScanConfig, &ParquetSo
 
 /// Whether it is a scan of flat Parquet columns.
 pub fn can_read(scan: &Arc<dyn ExecutionPlan>) -> bool {
-    parquet(scan).is_some()
+    flat_scan(scan).is_some()
 }
 
 /// The same scan, with the same metrics. It may leave out rows that fail its predicate or one of the tests.
@@ -50,46 +60,48 @@ pub fn selective(
     scan: &Arc<dyn ExecutionPlan>,
     tests: Vec<Arc<dyn RowTest>>,
 ) -> Option<Arc<dyn ExecutionPlan>> {
-    let (files, source) = parquet(scan)?;
+    let (files, source) = flat_scan(scan)?;
     let mut files = files.clone();
-    files.file_source = Arc::new(SelectiveSource { library: source.clone(), tests, batch_rows: None });
+    files.file_source = Arc::new(ParquetFileSource { tests: Some(tests), ..source.clone() });
     Some(DataSourceExec::from_data_source(files))
 }
 
 #[derive(Clone)]
-struct SelectiveSource {
+pub struct ParquetFileSource {
     library: ParquetSource,
-    tests: Vec<Arc<dyn RowTest>>,
+    options: ReadOptions,
+    footers: Option<Arc<FileMetadataCache>>,
+    /// `None`: the library decodes every file.
+    tests: Option<Vec<Arc<dyn RowTest>>>,
     batch_rows: Option<usize>,
 }
 
-impl FileSource for SelectiveSource {
-    fn create_file_opener(
-        &self,
-        _: Arc<dyn ObjectStore>,
-        _: &FileScanConfig,
-        _: usize,
-    ) -> Result<Arc<dyn FileOpener>> {
-        internal_err!("Parquet is read in morsels")
+impl ParquetFileSource {
+    pub fn new(
+        library: ParquetSource,
+        options: ReadOptions,
+        footers: Option<Arc<FileMetadataCache>>,
+    ) -> Self {
+        Self { library, options, footers, tests: None, batch_rows: None }
     }
 
-    fn create_morselizer(
+    /// The same around a source that the library has changed.
+    fn around(&self, changed: Arc<dyn FileSource>) -> Result<Arc<dyn FileSource>> {
+        let library = changed.downcast_ref::<ParquetSource>().cloned();
+        let library = library.ok_or_else(|| internal_datafusion_err!("Parquet's source became another"))?;
+        Ok(Arc::new(Self { library, ..self.clone() }))
+    }
+}
+
+impl FileSource for ParquetFileSource {
+    fn create_file_opener(
         &self,
         store: Arc<dyn ObjectStore>,
         files: &FileScanConfig,
         partition: usize,
-    ) -> Result<Box<dyn Morselizer>> {
+    ) -> Result<Arc<dyn FileOpener>> {
         let Some(batch_rows) = self.batch_rows else { return internal_err!("a scan without a batch size") };
-        let readers = self.library.parquet_file_reader_factory().cloned();
-        Ok(Box::new(open::Opener(Arc::new(open::Scan {
-            source: self.library.clone(),
-            readers: readers
-                .unwrap_or_else(|| Arc::new(DefaultParquetFileReaderFactory::new(Arc::clone(&store)))),
-            library: self.library.with_batch_size(batch_rows).create_morselizer(store, files, partition)?,
-            tests: self.tests.clone(),
-            batch_rows,
-            partition,
-        }))))
+        Ok(Arc::new(open::Opener::new(self, store, files, batch_rows, partition)?))
     }
 
     fn with_batch_size(&self, batch_rows: usize) -> Arc<dyn FileSource> {
@@ -116,8 +128,34 @@ impl FileSource for SelectiveSource {
         self.library.file_type()
     }
 
+    fn fmt_extra(&self, t: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.library.fmt_extra(t, f)
+    }
+
     fn reorder_files(&self, files: Vec<PartitionedFile>) -> Vec<PartitionedFile> {
         self.library.reorder_files(files)
+    }
+
+    fn try_pushdown_projection(&self, projection: &ProjectionExprs) -> Result<Option<Arc<dyn FileSource>>> {
+        self.library.try_pushdown_projection(projection)?.map(|changed| self.around(changed)).transpose()
+    }
+
+    fn try_pushdown_filters(
+        &self,
+        filters: Vec<Arc<dyn PhysicalExpr>>,
+        config: &ConfigOptions,
+    ) -> Result<FilterPushdownPropagation<Arc<dyn FileSource>>> {
+        let mut pushed = self.library.try_pushdown_filters(filters, config)?;
+        pushed.updated_node = pushed.updated_node.map(|changed| self.around(changed)).transpose()?;
+        Ok(pushed)
+    }
+
+    fn try_pushdown_sort(
+        &self,
+        order: &[PhysicalSortExpr],
+        properties: &EquivalenceProperties,
+    ) -> Result<SortOrderPushdownResult<Arc<dyn FileSource>>> {
+        self.library.try_pushdown_sort(order, properties)?.try_map(|changed| self.around(changed))
     }
 
     fn apply_expressions(
@@ -125,5 +163,13 @@ impl FileSource for SelectiveSource {
         visit: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
     ) -> Result<TreeNodeRecursion> {
         self.library.apply_expressions(visit)
+    }
+
+    fn try_to_proto(
+        &self,
+        files: &FileScanConfig,
+        context: &ExecutionPlanEncodeCtx<'_>,
+    ) -> Result<Option<PhysicalPlanNode>> {
+        context.encode_child(&codec::packed(files, self)).map(Some)
     }
 }

@@ -1,83 +1,207 @@
 //! Looks at a file's footer, and decides who reads it.
 
+use super::ParquetFileSource;
+use super::adapt::Conversions;
 use super::filters::{Filter, RowTest};
 use super::prune::{Input, Pruner, with_types_of};
 use super::read::{FileColumn, Reader};
 use crate::decode::Column;
+use crate::file::{FileLoader, ParquetFile, named};
 use arrow::array::RecordBatch;
 use arrow::datatypes::Schema;
+use arrow::error::ArrowError;
+use bytes::Bytes;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::common::{ScalarValue, internal_datafusion_err};
 use datafusion::datasource::listing::PartitionedFile;
+use datafusion::datasource::physical_plan::parquet::DefaultParquetFileReaderFactory;
 use datafusion::datasource::physical_plan::{
-    FileSource, ParquetFileMetrics, ParquetFileReaderFactory, ParquetSource,
+    FileOpenFuture, FileOpener, FileScanConfig, FileSource, ParquetFileMetrics, ParquetFileReaderFactory,
+    ParquetSource,
 };
-use datafusion::error::Result;
+use datafusion::error::{DataFusionError, Result};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::{Column as ColumnExpr, lit};
 use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_optimizer::pruning::FilePruner;
-use datafusion::physical_plan::metrics::Count;
-use datafusion_datasource::morsel::{Morsel, MorselPlan, MorselPlanner, Morselizer};
-use futures::stream::BoxStream;
+use datafusion::physical_plan::metrics::{Count, ExecutionPlanMetricsSet};
+use firesteel_sources::files::error::address;
+use firesteel_sources::files::pinned::PinnedStore;
+use futures::future::{BoxFuture, ready};
+use futures::stream::{self, BoxStream};
+use futures::{FutureExt, StreamExt, TryStreamExt};
+use object_store::ObjectStore;
 use parquet::arrow::arrow_reader::{ArrowReaderMetadata, ArrowReaderOptions};
+use parquet::arrow::async_reader::AsyncFileReader;
 use parquet::arrow::parquet_column;
-use parquet::file::metadata::PageIndexPolicy;
-use std::collections::BTreeSet;
-use std::fmt;
+use parquet::file::metadata::ParquetMetaData;
+use std::collections::{BTreeSet, VecDeque};
+use std::ops::Range;
 use std::sync::Arc;
 
+type Batches = BoxStream<'static, Result<RecordBatch>>;
+
+pub struct Opener(Arc<Scan>);
+
 /// What the files of a partition have in common.
-pub struct Scan {
-    pub source: ParquetSource,
-    pub readers: Arc<dyn ParquetFileReaderFactory>,
-    pub library: Box<dyn Morselizer>,
-    pub tests: Vec<Arc<dyn RowTest>>,
-    pub batch_rows: usize,
-    pub partition: usize,
+struct Scan {
+    source: ParquetSource,
+    /// Without its files.
+    config: FileScanConfig,
+    store: Arc<dyn ObjectStore>,
+    loader: FileLoader,
+    tests: Option<Vec<Arc<dyn RowTest>>>,
+    batch_rows: usize,
+    partition: usize,
+}
+
+impl Opener {
+    pub fn new(
+        source: &ParquetFileSource,
+        store: Arc<dyn ObjectStore>,
+        files: &FileScanConfig,
+        batch_rows: usize,
+        partition: usize,
+    ) -> Result<Self> {
+        let mut options = source.library.table_parquet_options().clone();
+        let loader = FileLoader::new(source.footers.clone(), &options.global, source.options.clone())?;
+        // The loader's schema has that already.
+        (options.global.coerce_int96, options.global.coerce_int96_tz) = (None, None);
+        let mut config = files.clone();
+        config.file_groups = Vec::new();
+        let (tests, source) =
+            (source.tests.clone(), source.library.clone().with_table_parquet_options(options));
+        Ok(Self(Arc::new(Scan { source, config, store, loader, tests, batch_rows, partition })))
+    }
+}
+
+impl FileOpener for Opener {
+    fn open(&self, file: PartitionedFile) -> Result<FileOpenFuture> {
+        let scan = Arc::clone(&self.0);
+        Ok(Box::pin(async move {
+            let address = address(&scan.config.object_store_url, &file.object_meta.location);
+            let batches = scan.open(file, &address).await.map_err(|error| named(&address, error))?;
+            let mut columns = scan.source.projection().into_iter().flat_map(|projection| projection.iter());
+            let computes = columns.any(|column| !column.expr.is::<ColumnExpr>());
+            let name =
+                move |error| if computes && !is_of_decoding(&error) { error } else { named(&address, error) };
+            Ok(batches.map_err(name).boxed())
+        }))
+    }
+}
+
+/// A projection within the scan may fail, too, which is no fault of the file.
+fn is_of_decoding(error: &DataFusionError) -> bool {
+    match error {
+        DataFusionError::ArrowError(error, _) => matches!(**error, ArrowError::ParquetError(_)),
+        other => matches!(other, DataFusionError::ParquetError(_)),
+    }
 }
 
 impl Scan {
-    /// `None`: the library reads it.
-    async fn open(&self, file: &PartitionedFile) -> Result<Option<Reader>> {
+    async fn open(&self, file: PartitionedFile, address: &str) -> Result<Batches> {
         let table = self.source.table_schema().file_schema();
         let constant = |expr| with_partition_values(expr, table.fields().len(), &file.partition_values);
         let predicate = self.source.filter().map(constant).transpose()?;
-        let pruner = predicate.clone().and_then(|all| FilePruner::try_new(all, table, file, Count::new()));
-        if file.arrow_schema.is_some()
-            || pruner.map(|mut pruner| pruner.should_prune()).transpose()? == Some(true)
-        {
-            return Ok(None);
+        let pruner = predicate.clone().and_then(|all| FilePruner::try_new(all, table, &file, Count::new()));
+        if pruner.map(|mut pruner| pruner.should_prune()).transpose()? == Some(true) {
+            self.metrics(&file).files_ranges_pruned_statistics.add_pruned(1);
+            return Ok(stream::empty().boxed());
         }
+        let store: Arc<dyn ObjectStore> =
+            PinnedStore::new(Arc::clone(&self.store), &self.config.object_store_url, [&file.object_meta]);
+        let loaded = self.loader.load(store.as_ref(), &file.object_meta).await?;
+        let conversions =
+            Conversions::of(&loaded, address, table.fields(), self.loader.options.case_sensitive);
+        let readers = Readers {
+            bytes: DefaultParquetFileReaderFactory::new(store),
+            footer: Arc::clone(&loaded.footer),
+        };
+        match self.selective(&file, &loaded, conversions.as_ref(), &readers, predicate).await? {
+            Some(reader) => Ok(reader.into_stream()),
+            None => self.by_library(file, &loaded, conversions, readers).await,
+        }
+    }
+
+    fn metrics(&self, file: &PartitionedFile) -> ParquetFileMetrics {
+        ParquetFileMetrics::new(self.partition, file.object_meta.location.as_ref(), self.source.metrics())
+    }
+
+    /// `None`: the library reads it.
+    async fn selective(
+        &self,
+        file: &PartitionedFile,
+        loaded: &ParquetFile,
+        conversions: Option<&Conversions>,
+        readers: &Readers,
+        predicate: Option<Arc<dyn PhysicalExpr>>,
+    ) -> Result<Option<Reader>> {
+        let Some(tests) = &self.tests else { return Ok(None) };
+        let table = self.source.table_schema().file_schema();
+        let constant = |expr| with_partition_values(expr, table.fields().len(), &file.partition_values);
         let projection = self.source.projection().ok_or_else(|| internal_datafusion_err!("no projection"))?;
         let output = Arc::new(projection.project_schema(self.source.table_schema().table_schema())?);
         let projection = projection.clone().try_map_exprs(constant)?;
         let mut wanted = BTreeSet::from_iter(projection.column_indices());
         wanted.extend(predicate.iter().flat_map(collect_columns).map(|column| column.index()));
 
-        let (hint, all_metrics) = (file.metadata_size_hint, self.source.metrics());
-        let hint = hint.or(self.source.table_parquet_options().global.metadata_size_hint);
-        let input =
-            || Ok(self.readers.create_reader(self.partition, file.clone(), hint, all_metrics)? as Input);
-        let (mut bytes, options) =
-            (input()?, ArrowReaderOptions::new().with_page_index_policy(PageIndexPolicy::Skip));
-        let footer = ArrowReaderMetadata::load_async(&mut bytes, options).await?;
+        let mut options = ArrowReaderOptions::new();
+        if loaded.has_own_schema {
+            options = options.with_schema(Arc::clone(&loaded.schema));
+        }
+        let footer = ArrowReaderMetadata::try_new(Arc::clone(&loaded.footer), options)?;
         let schema = with_types_of(table, footer.schema());
-        let columns = wanted.into_iter().map(|column| file_column(&footer, &schema, table, column));
+        let is_stored_as_is =
+            |column: &FileColumn| conversions.is_none_or(|all| !all.has(column.field.name()));
+        let columns =
+            wanted.into_iter().map(|at| file_column(&footer, &schema, table, at).filter(is_stored_as_is));
         let Some(columns) = columns.collect::<Option<Vec<_>>>() else { return Ok(None) };
 
-        let metrics =
-            ParquetFileMetrics::new(self.partition, file.object_meta.location.as_ref(), all_metrics);
+        let input =
+            || Ok(readers.create_reader(self.partition, file.clone(), None, self.source.metrics())? as Input);
+        let (mut bytes, metrics) = (input()?, self.metrics(file));
         let mut pruner = Pruner::new(predicate.clone(), &self.source, &footer);
         let Some(groups) = pruner.groups(file, &mut bytes, input, &metrics).await? else { return Ok(None) };
         let known = |test: &&Arc<dyn RowTest>| {
             test.columns().iter().all(|at| columns.iter().any(|c| c.of_table == *at))
         };
         let mut filters = Filter::of_predicate(predicate.as_ref(), table)?;
-        filters.extend(self.tests.iter().filter(known).map(|test| Filter::of_test(Arc::clone(test), table)));
+        filters.extend(tests.iter().filter(known).map(|test| Filter::of_test(Arc::clone(test), table)));
         let metadata = Arc::clone(footer.metadata());
         let rows = (projection, output, self.batch_rows);
         Reader::new((bytes, metadata, groups), columns, filters, pruner, rows, metrics).map(Some)
+    }
+
+    async fn by_library(
+        &self,
+        mut file: PartitionedFile,
+        loaded: &ParquetFile,
+        conversions: Option<Conversions>,
+        readers: Readers,
+    ) -> Result<Batches> {
+        let mut config = self.config.clone();
+        if let Some(conversions) = conversions {
+            // The library asks no adapter about a file whose schema equals the table's.
+            let marked = [("firesteel.converted".to_owned(), String::new())].into();
+            file.arrow_schema = Some(Arc::new(loaded.schema.as_ref().clone().with_metadata(marked)));
+            config.expr_adapter_factory = Some(Arc::new(conversions));
+        } else if loaded.has_own_schema {
+            file.arrow_schema = Some(Arc::clone(&loaded.schema));
+        }
+        let source = self.source.clone().with_parquet_file_reader_factory(Arc::new(readers));
+        let source = source.with_batch_size(self.batch_rows);
+        let first =
+            source.create_morselizer(Arc::clone(&self.store), &config, self.partition)?.plan_file(file)?;
+        let (mut planners, mut morsels) = (VecDeque::from([first]), Vec::new());
+        while let Some(planner) = planners.pop_front() {
+            let Some(mut plan) = planner.plan()? else { continue };
+            morsels.extend(plan.take_morsels().into_iter().map(|morsel| morsel.into_stream()));
+            planners.extend(plan.take_ready_planners());
+            if let Some(pending) = plan.take_pending_planner() {
+                planners.push_back(pending.await?);
+            }
+        }
+        Ok(stream::iter(morsels).flatten().boxed())
     }
 }
 
@@ -116,50 +240,47 @@ fn with_partition_values(
     .data()
 }
 
-pub struct Opener(pub Arc<Scan>);
+/// The library's readers of one file, which see its sanitized footer in place of the stored one.
+#[derive(Debug)]
+struct Readers {
+    bytes: DefaultParquetFileReaderFactory,
+    footer: Arc<ParquetMetaData>,
+}
 
-impl Morselizer for Opener {
-    fn plan_file(&self, file: PartitionedFile) -> Result<Box<dyn MorselPlanner>> {
-        Ok(Box::new(Unopened(Arc::clone(&self.0), file)))
+impl ParquetFileReaderFactory for Readers {
+    fn create_reader(
+        &self,
+        partition: usize,
+        file: PartitionedFile,
+        footer_size_hint: Option<usize>,
+        metrics: &ExecutionPlanMetricsSet,
+    ) -> Result<Box<dyn AsyncFileReader + Send>> {
+        let bytes = self.bytes.create_reader(partition, file, footer_size_hint, metrics)?;
+        Ok(Box::new(WithFooter { bytes, footer: Arc::clone(&self.footer) }))
     }
 }
 
-struct Unopened(Arc<Scan>, PartitionedFile);
+struct WithFooter {
+    bytes: Box<dyn AsyncFileReader + Send>,
+    footer: Arc<ParquetMetaData>,
+}
 
-impl MorselPlanner for Unopened {
-    fn plan(self: Box<Self>) -> Result<Option<MorselPlan>> {
-        let Self(scan, file) = *self;
-        Ok(Some(MorselPlan::new().with_pending_planner(async move {
-            match scan.open(&file).await? {
-                Some(reader) => Ok(Box::new(Opened(reader.into_stream())) as _),
-                None => scan.library.plan_file(file),
-            }
-        })))
+impl AsyncFileReader for WithFooter {
+    fn get_bytes(&mut self, range: Range<u64>) -> BoxFuture<'_, parquet::errors::Result<Bytes>> {
+        self.bytes.get_bytes(range)
+    }
+
+    fn get_byte_ranges(
+        &mut self,
+        ranges: Vec<Range<u64>>,
+    ) -> BoxFuture<'_, parquet::errors::Result<Vec<Bytes>>> {
+        self.bytes.get_byte_ranges(ranges)
+    }
+
+    fn get_metadata<'a>(
+        &'a mut self,
+        _options: Option<&'a ArrowReaderOptions>,
+    ) -> BoxFuture<'a, parquet::errors::Result<Arc<ParquetMetaData>>> {
+        ready(Ok(Arc::clone(&self.footer))).boxed()
     }
 }
-
-struct Opened(BoxStream<'static, Result<RecordBatch>>);
-
-impl MorselPlanner for Opened {
-    fn plan(self: Box<Self>) -> Result<Option<MorselPlan>> {
-        Ok(Some(MorselPlan::new().with_morsels(vec![self])))
-    }
-}
-
-impl Morsel for Opened {
-    fn into_stream(self: Box<Self>) -> BoxStream<'static, Result<RecordBatch>> {
-        self.0
-    }
-}
-
-macro_rules! named {
-    ($($name:ident)*) => {$(
-        impl fmt::Debug for $name {
-            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str(stringify!($name))
-            }
-        }
-    )*};
-}
-
-named!(Opener Unopened Opened);

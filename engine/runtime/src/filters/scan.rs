@@ -5,7 +5,7 @@ use crate::filters::{FilterHub, Keys};
 use arrow::array::RecordBatch;
 use arrow::buffer::BooleanBuffer;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
-use datafusion::datasource::physical_plan::{FileSource, ParquetSource};
+use datafusion::datasource::physical_plan::FileScanConfig;
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
@@ -60,8 +60,8 @@ struct HasKey {
 
 impl HasKey {
     fn of(scan: &Arc<dyn ExecutionPlan>, outputs: &[usize], keys: Arc<Keys>) -> Option<Arc<dyn RowTest>> {
-        let (_, source) =
-            scan.downcast_ref::<DataSourceExec>()?.downcast_to_file_source::<ParquetSource>()?;
+        let files = scan.downcast_ref::<DataSourceExec>()?.data_source().downcast_ref::<FileScanConfig>()?;
+        let source = files.file_source();
         let of_table = |output: &usize| {
             Some(source.projection()?.as_ref().get(*output)?.expr.downcast_ref::<Column>()?.index())
         };

@@ -5,8 +5,7 @@ use crate::tables::members::Members;
 use crate::tables::table::FileTable;
 use datafusion::arrow::datatypes::Field;
 use datafusion::catalog::Session;
-use datafusion::common::stats::Precision;
-use datafusion::common::{ScalarValue, Statistics, project_schema};
+use datafusion::common::{Statistics, project_schema};
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::{FileGroup, FileScanConfig, FileScanConfigBuilder};
 use datafusion::datasource::table_schema::TableSchemaBuilder;
@@ -150,7 +149,7 @@ impl FileTable {
             .format
             .infer_stats_and_ordering(session, store, Arc::clone(&self.file_schema), &file.object_meta)
             .await?;
-        let statistics = Arc::new(known_bounds(found.statistics));
+        let statistics = Arc::new(found.statistics);
         if let Some(cache) = cache {
             let (meta, fingerprint) = (file.object_meta.clone(), Arc::clone(&self.fingerprint));
             let known =
@@ -180,18 +179,6 @@ impl FileTable {
         );
         split.ok().filter(|split| split.len() <= wanted).unwrap_or(groups)
     }
-}
-
-/// A column that the file has with another type than the table has no least and greatest value there, which does not say that it has none.
-fn known_bounds(mut statistics: Statistics) -> Statistics {
-    for column in &mut statistics.column_statistics {
-        for bound in [&mut column.min_value, &mut column.max_value] {
-            if bound.get_value().is_some_and(ScalarValue::is_null) {
-                *bound = Precision::Absent;
-            }
-        }
-    }
-    statistics
 }
 
 /// What all files are sorted by, as they say themselves.

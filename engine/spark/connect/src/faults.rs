@@ -193,6 +193,10 @@ pub fn of_engine(error: &datafusion::error::DataFusionError) -> Condition {
         _ if text.contains("stands for a value has more than one row") => {
             Condition::new("SCALAR_SUBQUERY_TOO_MANY_ROWS", "21000", text)
         }
+        _ if text.contains(firesteel_sources::columnar::UNREADABLE) => {
+            Condition::new("FAILED_READ_FILE.NO_HINT", "KD001", text)
+                .raised_as("org.apache.spark.SparkException")
+        }
         _ if text.contains("Arithmetic overflow") => Condition::new("ARITHMETIC_OVERFLOW", "22003", text),
         _ => Condition::new("QUERY_FAILED", "58000", text).raised_as("org.apache.spark.SparkException"),
     })

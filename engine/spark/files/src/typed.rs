@@ -1,11 +1,12 @@
 //! ORC, Avro and whole files: formats whose files name their own columns, which are fitted to those of the table.
 
-use crate::{avro, orc};
+use crate::{Files, avro, options, orc};
 use arrow::array::*;
 use arrow::datatypes::{DataType as Arrow, SchemaRef};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
-use firesteel_spark_functions::{conform, spark_type};
+use firesteel_sources::columnar::{CalendarOptions, RebaseMode, Zone, evolve, unreadable};
+use firesteel_spark_functions::is_time_zone;
 use firesteel_spark_tree::{Condition, DataType, Field};
 use futures::StreamExt;
 use futures::stream::BoxStream;
@@ -21,6 +22,44 @@ pub enum Typed {
     BinaryFile,
 }
 
+/// What a scan of files with typed columns is told, of Parquet too.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Options {
+    /// Its zone is the [local one](local_zone).
+    pub calendar: CalendarOptions,
+    pub case_sensitive: bool,
+}
+
+impl Options {
+    /// `format` is the name that settings have: `spark.sql.parquet.…`.
+    pub fn of(
+        format: &str,
+        files: &Files<'_>,
+        given: &firesteel_spark_tree::Options,
+    ) -> Result<Self, Condition> {
+        let mode = |name: &str| {
+            let setting = files.settings.get(&format!("spark.sql.{format}.{name}InRead"));
+            match given.get(&name.to_lowercase()).or(setting).map(|mode| mode.to_uppercase()).as_deref() {
+                None | Some("CORRECTED") => Ok(RebaseMode::Corrected),
+                Some("LEGACY") => Ok(RebaseMode::Legacy),
+                Some("EXCEPTION") => Ok(RebaseMode::Exception),
+                Some(other) => Err(options::invalid(format!(
+                    "{name} is {other}, and can be CORRECTED, LEGACY or EXCEPTION"
+                ))),
+            }
+        };
+        let (datetime, int96) = (mode("datetimeRebaseMode")?, mode("int96RebaseMode")?);
+        let calendar = CalendarOptions { datetime, int96, zone: local_zone(files) };
+        Ok(Self { calendar, case_sensitive: files.session.case_sensitive })
+    }
+}
+
+/// The zone that the application was submitted in. Where Spark's files depend on a zone, it is the JVM's and not the session's.
+pub fn local_zone(files: &Files<'_>) -> String {
+    let zone = files.settings.get("firesteel.submit.timeZone").filter(|zone| is_time_zone(zone));
+    zone.map_or("UTC", String::as_str).to_owned()
+}
+
 /// What one scan reads of one file.
 pub struct Part {
     pub store: Arc<dyn ObjectStore>,
@@ -31,6 +70,7 @@ pub struct Part {
     pub table: SchemaRef,
     pub wanted: Vec<usize>,
     pub batch_size: usize,
+    pub options: Options,
 }
 
 impl Typed {
@@ -42,32 +82,22 @@ impl Typed {
         }
     }
 
-    fn unreadable(self, file: &ObjectMeta, error: &DataFusionError) -> Condition {
-        let path = format!("/{}", file.location);
-        Condition::new(
-            "FAILED_READ_FILE.NO_HINT",
-            "KD001",
-            format!("{path} cannot be read as {}: {}", self.name(), error.message()),
-        )
-        .with("path", path)
-    }
-
     pub async fn columns(
         self,
         store: Arc<dyn ObjectStore>,
         file: &ObjectMeta,
     ) -> Result<Vec<Field>, Condition> {
-        let unreadable = |error| self.unreadable(file, &error);
+        let unreadable = |error| {
+            let path = format!("/{}", file.location);
+            let message = unreadable(&path, self.name(), error).message().into_owned();
+            Condition::new("FAILED_READ_FILE.NO_HINT", "KD001", message).with("path", path)
+        };
         match self {
             Self::Orc => Ok(orc::File::open(store, file.clone()).await.map_err(unreadable)?.columns),
-            Self::Avro => {
-                let schema = avro::open(store, file.clone(), 1).await.map_err(unreadable)?.schema();
-                schema
-                    .fields()
-                    .iter()
-                    .map(|field| Ok(Field::new(field.name(), spark_type(field.data_type())?, true)))
-                    .collect()
-            }
+            Self::Avro => avro::File::open(store, file.clone())
+                .await
+                .and_then(|file| file.columns())
+                .map_err(unreadable),
             Self::BinaryFile => {
                 let columns = [
                     ("path", DataType::String),
@@ -81,21 +111,23 @@ impl Typed {
     }
 
     pub async fn batches(self, part: Part) -> Result<BoxStream<'static, Result<RecordBatch>>> {
-        let (row, file) = (Arrow::Struct(part.table.project(&part.wanted)?.fields), part.file.clone());
-        let unreadable = move |error| DataFusionError::Execution(self.unreadable(&file, &error).carried());
+        let row = Arrow::Struct(part.table.project(&part.wanted)?.fields);
+        let (file, case_sensitive) = (part.address.replacen("file:///", "/", 1), part.options.case_sensitive);
+        let unreadable = move |error| unreadable(&file, self.name(), error);
         let batches = self.own_batches(part).await.map_err(&unreadable)?;
-        let fit =
-            move |batch| Ok(fitted(&(Arc::new(StructArray::from(batch)) as _), &row)?.as_struct().into());
+        let fit = move |batch| {
+            Ok(evolve(&(Arc::new(StructArray::from(batch)) as _), &row, case_sensitive)?.as_struct().into())
+        };
         Ok(batches.map(move |batch| batch.and_then(&fit).map_err(&unreadable)).boxed())
     }
 
     async fn own_batches(self, part: Part) -> Result<BoxStream<'static, Result<RecordBatch>>> {
-        let Part { store, file, address, range, table, wanted, batch_size } = part;
+        let Part { store, file, address, range, table, wanted, batch_size, options } = part;
         let is_wanted = |name: &str| {
             wanted.iter().any(|at| table.field(*at).name().to_lowercase() == name.to_lowercase())
         };
         Ok(match self {
-            Self::Avro => avro::batches(avro::open(store, file, batch_size).await?),
+            Self::Avro => avro::File::open(store, file).await?.batches(batch_size, options.calendar),
             Self::Orc => {
                 let mut file = orc::File::open(store, file).await?;
                 // Old versions of Hive keep the names in their catalog alone.
@@ -107,7 +139,7 @@ impl Typed {
                 }
                 let wanted =
                     (0..file.columns.len()).filter(|at| is_wanted(&file.columns[*at].name)).collect();
-                file.batches(wanted, range, batch_size)
+                file.batches(wanted, range, batch_size, Zone::parse(&options.calendar.zone)?)
             }
             Self::BinaryFile => {
                 let content = match is_wanted("content") {
@@ -136,41 +168,4 @@ impl Typed {
             }
         })
     }
-}
-
-/// Fields are found by their names, in any case; a missing one is NULL.
-fn fitted(array: &ArrayRef, to: &Arrow) -> Result<ArrayRef> {
-    Ok(match (array.data_type(), to) {
-        (Arrow::Struct(own), Arrow::Struct(fields)) => {
-            let parts = fields.iter().map(|field| {
-                let alike =
-                    || own.iter().position(|own| own.name().to_lowercase() == field.name().to_lowercase());
-                match own.find(field.name()).map(|(at, _)| at).or_else(alike) {
-                    Some(at) => fitted(array.as_struct().column(at), field.data_type()),
-                    None => Ok(new_null_array(field.data_type(), array.len())),
-                }
-            });
-            Arc::new(StructArray::try_new_with_length(
-                fields.clone(),
-                parts.collect::<Result<_>>()?,
-                array.nulls().cloned(),
-                array.len(),
-            )?)
-        }
-        (Arrow::List(_), Arrow::List(item)) => {
-            let (_, offsets, values, nulls) = array.as_list::<i32>().clone().into_parts();
-            Arc::new(ListArray::try_new(
-                Arc::clone(item),
-                offsets,
-                fitted(&values, item.data_type())?,
-                nulls,
-            )?)
-        }
-        (Arrow::Map(..), Arrow::Map(entry, _)) => {
-            let (_, offsets, entries, nulls, _) = array.as_map().clone().into_parts();
-            let entries = fitted(&(Arc::new(entries) as _), entry.data_type())?.as_struct().clone();
-            Arc::new(MapArray::try_new(Arc::clone(entry), offsets, entries, nulls, false)?)
-        }
-        _ => conform(Arc::clone(array), to)?,
-    })
 }

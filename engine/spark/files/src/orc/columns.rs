@@ -4,12 +4,14 @@ use super::broken;
 use super::messages::stream::{DATA, DICTIONARY, LENGTH, PRESENT, SECONDARY};
 use super::messages::{StripeFooter, Type, kind};
 use super::runs::{Coding, Runs};
+use super::time::Calendar;
 use arrow::array::*;
 use arrow::buffer::{Buffer, OffsetBuffer};
-use arrow::compute::{cast, take};
+use arrow::compute::take;
 use arrow::datatypes::{DataType, Fields};
 use bytes::Bytes;
 use datafusion::error::Result;
+use firesteel_sources::columnar::{Zone, evolve};
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -19,6 +21,11 @@ pub struct Columns {
     /// By column and kind.
     pub streams: HashMap<(u32, u32), Runs>,
     pub dictionaries: HashMap<u32, ArrayRef>,
+    pub calendar: Calendar,
+    /// The reader's.
+    pub zone: Zone,
+    /// As in the draft of version 2: decimals of up to 18 digits are integers.
+    pub has_short_decimals: bool,
 }
 
 impl Columns {
@@ -88,23 +95,42 @@ impl Columns {
                     ArrayData::builder(to.clone()).len(count).add_buffer(Buffer::from(&bytes[..])).build()?,
                 ));
             }
+            (_, DataType::Decimal128(..=18, _)) if self.has_short_decimals => {
+                let digits = self.stream(column, DATA).take(count, Coding::Second { signed: true })?;
+                let digits = Decimal128Array::from_iter_values(digits.into_iter().map(i128::from));
+                return Ok(Arc::new(digits.with_data_type(to.clone())));
+            }
             (_, DataType::Decimal128(_, scale)) => {
                 return Ok(Arc::new(self.decimals(column, *scale, count)?.with_data_type(to.clone())));
             }
-            (kind::TIMESTAMP, _) => self.instants(column, super::epoch(&self.footer.zone)?, count)?,
-            (kind::INSTANT, _) => self.instants(column, super::epoch("UTC")?, count)?,
+            (_, DataType::Interval(_)) => {
+                return evolve(&self.values(column, &DataType::Int32, count)?, to, true);
+            }
+            // Old files do not name their zone.
+            (kind::TIMESTAMP, _) if self.footer.zone.is_empty() => {
+                self.timestamps(column, self.zone, self.zone, count)?
+            }
+            (kind::TIMESTAMP, _) => {
+                self.timestamps(column, Zone::parse(&self.footer.zone)?, self.zone, count)?
+            }
+            (kind::INSTANT, _) => self.timestamps(column, Zone::Fixed(0), Zone::Fixed(0), count)?,
+            (kind::DATE, _) => self
+                .integers(column, DATA, count, true)?
+                .into_iter()
+                .map(|day| self.calendar.day(day))
+                .collect(),
             (kind::BOOLEAN, _) => self.stream(column, DATA).take(count, Coding::Bits)?,
             (kind::BYTE, _) => self.stream(column, DATA).take(count, Coding::Bytes)?,
             _ => self.integers(column, DATA, count, true)?,
         };
-        Ok(cast(&Int64Array::from(numbers), to)?)
+        evolve(&(Arc::new(Int64Array::from(numbers)) as _), to, true)
     }
 
     fn texts(&mut self, column: u32, to: &DataType, count: usize) -> Result<ArrayRef> {
         let direct = |stripe: &mut Self, kind, count| -> Result<ArrayRef> {
             let (offsets, sum) = stripe.offsets(column, count)?;
             let bytes = Buffer::from(&stripe.stream(column, kind).raw(sum)?[..]);
-            Ok(firesteel_spark_functions::conform(Arc::new(BinaryArray::try_new(offsets, bytes, None)?), to)?)
+            evolve(&(Arc::new(BinaryArray::try_new(offsets, bytes, None)?) as _), to, true)
         };
         let encoding = self.footer.encodings[column as usize].clone();
         if encoding.kind & 1 == 0 {
@@ -141,23 +167,9 @@ impl Columns {
             .collect()
     }
 
-    /// Microseconds since 1970. The lowest bits of the nanoseconds count zeros that are left out, and seconds are rounded towards 1970.
-    fn instants(&mut self, column: u32, epoch: i64, count: usize) -> Result<Vec<i64>> {
-        let pairs = self
-            .integers(column, DATA, count, true)?
-            .into_iter()
-            .zip(self.integers(column, SECONDARY, count, false)?);
-        let micros = |(seconds, nanos): (i64, i64)| {
-            let nanos = (nanos >> 3).checked_mul(if nanos & 7 == 0 {
-                1
-            } else {
-                10i64.pow((nanos & 7) as u32 + 1)
-            })?;
-            let seconds = seconds.checked_add(epoch)?;
-            (seconds - i64::from(seconds < 0 && nanos > 999_999))
-                .checked_mul(1_000_000)?
-                .checked_add(nanos / 1000)
-        };
-        pairs.map(micros).collect::<Option<_>>().ok_or_else(|| broken("an instant is out of range"))
+    fn timestamps(&mut self, column: u32, writer: Zone, reader: Zone, count: usize) -> Result<Vec<i64>> {
+        let seconds = self.integers(column, DATA, count, true)?;
+        let nanos = self.integers(column, SECONDARY, count, false)?;
+        self.calendar.timestamps(seconds.into_iter().zip(nanos), writer, reader)
     }
 }

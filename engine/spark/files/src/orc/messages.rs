@@ -6,6 +6,13 @@ pub const MAGIC: &str = "ORC";
 /// The attribute by which Spark names a type that ORC lacks.
 pub const SPARK_TYPE: &str = "spark.sql.catalyst.type";
 
+/// How our files name their writer.
+pub const SOFTWARE: &str = "Firesteel";
+
+/// Calendars. 0 names none.
+pub const JULIAN_GREGORIAN: u32 = 1;
+pub const PROLEPTIC_GREGORIAN: u32 = 2;
+
 /// Kinds of types.
 pub mod kind {
     pub const BOOLEAN: u32 = 0;
@@ -67,8 +74,12 @@ pub struct Footer {
     pub rows: u64,
     #[prost(message, repeated, tag = "7")]
     pub statistics: Vec<Statistics>,
+    #[prost(uint32, optional, tag = "9")]
+    pub writer: Option<u32>,
     #[prost(uint32, required, tag = "11")]
     pub calendar: u32,
+    #[prost(string, optional, tag = "12")]
+    pub software: Option<String>,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -3,11 +3,13 @@
 use super::columns::Columns;
 use super::messages::{Footer, MAGIC, PostScript, SPARK_TYPE, Stripe, StripeFooter, Type, kind, stream};
 use super::runs::Runs;
+use super::time::Calendar;
 use super::{Compression, broken};
 use arrow::array::{RecordBatch, RecordBatchOptions};
 use arrow::datatypes::SchemaRef;
 use datafusion::error::Result;
 use datafusion::object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
+use firesteel_sources::columnar::Zone;
 use firesteel_spark_tree::{DataType, Field};
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
@@ -16,6 +18,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 const DEPTH_MAX: usize = 100;
+/// The draft of version 2.
+const UNSTABLE_VERSION: [u32; 2] = [1, 9999];
 
 pub struct File {
     store: Arc<dyn ObjectStore>,
@@ -23,6 +27,7 @@ pub struct File {
     script: PostScript,
     stripes: Vec<Stripe>,
     types: Arc<[Type]>,
+    calendar: Calendar,
     pub columns: Vec<Field>,
 }
 
@@ -33,16 +38,28 @@ impl File {
             .split_last()
             .and_then(|(length, rest)| rest.get(rest.len().checked_sub(usize::from(*length))?..));
         let end = file.size.saturating_sub(script.map_or(0, |script| script.len() as u64 + 1));
-        let script =
-            script.and_then(|script| PostScript::decode(script).ok()).filter(|script| script.magic == MAGIC);
+        let script = script
+            .and_then(|script| PostScript::decode(script).ok())
+            .filter(|script| script.footer_length > 0);
         let script = script.ok_or_else(|| broken("it has no footer"))?;
+        // The first writers had the magic word only at the beginning.
+        if script.magic != MAGIC
+            && store.get_range(&file.location, 0..MAGIC.len() as u64).await? != MAGIC.as_bytes()
+        {
+            return Err(broken("it has no footer"));
+        }
+        if script.version.first().is_some_and(|major| *major > 0) && script.version != UNSTABLE_VERSION {
+            return Err(broken("it is of a version after 0.12"));
+        }
+        let (types, calendar) = (Arc::default(), Calendar::of(&Footer::default()));
         let mut read =
-            Self { store, file, script, stripes: Vec::new(), types: Arc::default(), columns: Vec::new() };
+            Self { store, file, script, stripes: Vec::new(), types, calendar, columns: Vec::new() };
         let footer: Footer =
             read.message(end.saturating_sub(read.script.footer_length), read.script.footer_length).await?;
         let DataType::Struct(columns) = data_type(&footer.types, &mut 0, 0)? else {
             return Err(broken("its rows are no structs"));
         };
+        read.calendar = Calendar::of(&footer);
         (read.stripes, read.types, read.columns) = (footer.stripes, footer.types.into(), columns);
         Ok(read)
     }
@@ -70,6 +87,7 @@ impl File {
         wanted: Vec<usize>,
         part: Range<u64>,
         batch_size: usize,
+        zone: Zone,
     ) -> BoxStream<'static, Result<RecordBatch>> {
         let schema =
             crate::scan::arrow(&wanted.iter().map(|at| self.columns[*at].clone()).collect::<Vec<_>>());
@@ -80,7 +98,7 @@ impl File {
         let stripes = futures::stream::iter(stripes).then(move |stripe| {
             let (file, ids, schema) = (Arc::clone(&file), Arc::clone(&ids), Arc::clone(&schema));
             async move {
-                let (mut columns, rows) = (file.stripe(&stripe, &ids).await?, stripe.rows as usize);
+                let (mut columns, rows) = (file.stripe(&stripe, &ids, zone).await?, stripe.rows as usize);
                 let batches = (0..rows)
                     .step_by(batch_size)
                     .map(move |at| batch(&mut columns, &ids, &schema, batch_size.min(rows - at)));
@@ -90,7 +108,7 @@ impl File {
         stripes.try_flatten().boxed()
     }
 
-    async fn stripe(&self, stripe: &Stripe, ids: &[u32]) -> Result<Columns> {
+    async fn stripe(&self, stripe: &Stripe, ids: &[u32], zone: Zone) -> Result<Columns> {
         let end = stripe.offset.saturating_add(stripe.index_length).saturating_add(stripe.data_length);
         let footer: StripeFooter = self.message(end, stripe.footer_length).await?;
         if footer.encodings.len() < self.types.len() {
@@ -109,7 +127,15 @@ impl File {
         let streams = keys.into_iter().zip(self.store.get_ranges(&self.file.location, &ranges).await?);
         let streams =
             streams.map(|(key, bytes)| Ok((key, Runs::new(self.unpack(bytes)?)))).collect::<Result<_>>()?;
-        Ok(Columns { types: Arc::clone(&self.types), footer, streams, dictionaries: Default::default() })
+        Ok(Columns {
+            types: Arc::clone(&self.types),
+            footer,
+            streams,
+            dictionaries: Default::default(),
+            calendar: self.calendar,
+            zone,
+            has_short_decimals: self.script.version == UNSTABLE_VERSION,
+        })
     }
 }
 
@@ -140,7 +166,9 @@ fn data_type(types: &[Type], next: &mut u32, depth: usize) -> Result<DataType> {
         (kind::BOOLEAN, _) => DataType::Boolean,
         (kind::BYTE, _) => DataType::Byte,
         (kind::SHORT, _) => DataType::Short,
-        (kind::INT, _) => DataType::Integer,
+        (kind::INT, _) => of_spark
+            .filter(|known| matches!(known, DataType::YearMonthInterval { .. }))
+            .unwrap_or(DataType::Integer),
         (kind::LONG, _) => of_spark
             .filter(|known| matches!(known, DataType::TimestampNtz | DataType::DayTimeInterval { .. }))
             .unwrap_or(DataType::Long),

@@ -3,15 +3,18 @@
 use super::compression::{BLOCK_BYTES, Compression};
 use super::messages::stream::{DATA, LENGTH, PRESENT, SECONDARY};
 use super::messages::{
-    Attribute, Encoding, Footer, MAGIC, PostScript, SPARK_TYPE, Statistics, Stream, Stripe, StripeFooter,
-    Type, kind,
+    Attribute, Encoding, Footer, MAGIC, PROLEPTIC_GREGORIAN, PostScript, SOFTWARE, SPARK_TYPE, Statistics,
+    Stream, Stripe, StripeFooter, Type, kind,
 };
 use super::runs::{put_bits, put_bytes, put_integers, put_varint};
 use arrow::array::{Array, ArrayRef, AsArray, RecordBatch, StructArray};
 use arrow::compute::{cast, filter, is_not_null};
-use arrow::datatypes::{DataType as Arrow, Decimal128Type, Float32Type, Float64Type, Int64Type};
+use arrow::datatypes::{
+    DataType as Arrow, Decimal128Type, Float32Type, Float64Type, Int64Type, IntervalYearMonthType,
+};
 use datafusion::common::not_impl_err;
 use datafusion::error::Result;
+use firesteel_sources::columnar::Zone;
 use firesteel_spark_functions::{arrow_type, conform};
 use firesteel_spark_tree::DataType;
 use prost::Message;
@@ -19,7 +22,6 @@ use std::sync::Arc;
 
 /// Before compression.
 const STRIPE_BYTES: usize = 64 << 20;
-const PROLEPTIC_GREGORIAN: u32 = 2;
 /// Readers mistrust the writers before this one.
 const WRITER_VERSION: u32 = 6;
 
@@ -37,12 +39,14 @@ pub struct Writer {
     compression: Compression,
     row: Arrow,
     zone: String,
+    /// Seconds that are added to each timestamp.
+    shift: i64,
     footer: Footer,
     columns: Vec<Pending>,
 }
 
 impl Writer {
-    /// Java's reader shows instants by the clock of `zone`. Each method adds the file's next bytes to `out`.
+    /// Readers show timestamps as clocks in `zone` do. Each method adds the file's next bytes to `out`.
     pub fn new(row: &DataType, compression: Compression, zone: &str, out: &mut Vec<u8>) -> Result<Self> {
         let mut types = Vec::new();
         add_type(row, &mut types)?;
@@ -58,11 +62,15 @@ impl Writer {
             types,
             statistics,
             calendar: PROLEPTIC_GREGORIAN,
+            software: Some(SOFTWARE.to_owned()),
             ..Footer::default()
         };
         // Readers know zones by their names only.
-        let zone = if zone.contains('/') { zone } else { "GMT" }.to_owned();
-        Ok(Self { compression, row: arrow_type(row), zone, footer, columns })
+        let (zone, shift) = match Zone::parse(zone)? {
+            Zone::Fixed(offset) => ("GMT", offset),
+            Zone::Region(_) => (zone, 0),
+        };
+        Ok(Self { compression, row: arrow_type(row), zone: zone.to_owned(), shift, footer, columns })
     }
 
     pub fn write(&mut self, rows: &RecordBatch, out: &mut Vec<u8>) -> Result<()> {
@@ -135,7 +143,9 @@ impl Writer {
                 put_integers(std::iter::repeat_n(own.scale.into(), values.len()), true, second);
             }
             kind::TIMESTAMP => {
-                let (micros, epoch) = (numbers()?, super::epoch(&self.zone)?);
+                let (micros, epoch) = (numbers()?, super::time::epoch(&Zone::parse(&self.zone)?));
+                let micros: Vec<i64> =
+                    micros.iter().map(|micros| micros.saturating_add(self.shift * 1_000_000)).collect();
                 put_integers(micros.iter().map(|micros| micros.div_euclid(1000) / 1000 - epoch), true, data);
                 // The 2 stands for three zeros.
                 put_integers(
@@ -143,6 +153,9 @@ impl Writer {
                     false,
                     second,
                 );
+            }
+            _ if let Some(months) = values.as_primitive_opt::<IntervalYearMonthType>() => {
+                put_integers(months.values().iter().map(|months| i64::from(*months)), true, data)
             }
             _ => put_integers(numbers()?, true, data),
         }
@@ -209,9 +222,9 @@ fn add_type(data_type: &DataType, types: &mut Vec<Type>) -> Result<u32> {
         DataType::Binary => kind::BINARY,
         DataType::Date => kind::DATE,
         DataType::Timestamp => kind::TIMESTAMP,
-        DataType::TimestampNtz => {
+        DataType::TimestampNtz | DataType::DayTimeInterval { .. } | DataType::YearMonthInterval { .. } => {
             own.attributes.push(Attribute { key: SPARK_TYPE.to_owned(), value: data_type.simple_string() });
-            kind::LONG
+            if matches!(data_type, DataType::YearMonthInterval { .. }) { kind::INT } else { kind::LONG }
         }
         DataType::Decimal { precision, scale } => {
             (own.precision, own.scale) = ((*precision).into(), *scale as u32);

@@ -13,7 +13,7 @@ pub use schemas::{arrow, check_names, check_types, repeated};
 use crate::Files;
 use crate::place::{self, Found, Listing};
 use crate::text::{Format, Lines};
-use crate::typed::Typed;
+use crate::typed::{self, Typed};
 use crate::{csv, infer, instants, json, options};
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, col};
@@ -116,14 +116,25 @@ pub async fn read(
     let case_sensitive = files.session.case_sensitive;
     let found =
         place::find(files.state, &Listing { paths, options, schema, zone: &zone, case_sensitive }).await?;
-    if found.files.is_empty() && schema.is_none() && kind != Kind::Text {
+    let has_no_columns = match kind {
+        Kind::Text => false,
+        Kind::Parquet | Kind::Typed(Typed::Orc | Typed::Avro) => {
+            found.files.iter().all(|(file, _)| file.size == 0)
+        }
+        _ => found.files.is_empty(),
+    };
+    if has_no_columns && schema.is_none() {
         return Err(cannot_infer());
     }
     let found = Arc::new(found);
     let reader = Reader { files, options, found: &found };
     let (content, columns) = match kind {
         Kind::Parquet => reader.parquet(schema).await?,
-        Kind::Typed(format) => (Content::Text(Format::Typed(format)), reader.typed(format, schema).await?),
+        Kind::Typed(format) => {
+            let content =
+                Format::Typed(format, typed::Options::of(&format.name().to_lowercase(), files, options)?);
+            (Content::Text(content), reader.typed(format, schema).await?)
+        }
         Kind::Csv => reader.csv(schema).await?,
         Kind::Json => reader.json(schema).await?,
         Kind::Text => {
@@ -159,7 +170,7 @@ impl Reader<'_> {
             }
             None => parquet::columns(self.files, self.found, 0).await?,
         };
-        Ok((Content::Parquet { case_sensitive: self.files.session.case_sensitive }, columns))
+        Ok((Content::Parquet(typed::Options::of("parquet", self.files, self.options)?), columns))
     }
 
     /// The columns of the first file, or with `mergeSchema` of all.
@@ -168,7 +179,9 @@ impl Reader<'_> {
             return Ok(schema.to_vec());
         }
         let (store, mut all) = (place::store(self.files.state, &self.found.store)?, Vec::new());
-        let count = if options::flag(self.options, "mergeschema", false)? { usize::MAX } else { 1 };
+        let setting = self.files.settings.get("spark.sql.orc.mergeSchema").filter(|_| format == Typed::Orc);
+        let by_default = setting.is_some_and(|merges| merges.eq_ignore_ascii_case("true"));
+        let count = if options::flag(self.options, "mergeschema", by_default)? { usize::MAX } else { 1 };
         for (file, _) in self.found.files.iter().filter(|(file, _)| file.size > 0).take(count) {
             parquet::merge(self.files, &mut all, format.columns(Arc::clone(&store), file).await?)?;
         }

@@ -1,6 +1,7 @@
 //! What columns may be called, and which types files can have.
 
 use super::Kind;
+use crate::typed::Typed;
 use arrow::datatypes::{Field as ArrowField, Schema, SchemaRef};
 use firesteel_spark_functions::arrow_type;
 use firesteel_spark_tree::{Condition, DataType, Field};
@@ -46,8 +47,8 @@ fn is_possible(data_type: &DataType, kind: Kind) -> bool {
     match data_type {
         DataType::Null => kind == Kind::Json,
         DataType::Variant | DataType::CalendarInterval | DataType::Time { .. } => false,
-        DataType::YearMonthInterval { .. } => false,
-        DataType::DayTimeInterval { .. } => kind == Kind::Parquet,
+        DataType::YearMonthInterval { .. } => kind == Kind::Typed(Typed::Orc),
+        DataType::DayTimeInterval { .. } => matches!(kind, Kind::Parquet | Kind::Typed(Typed::Orc)),
         DataType::String | DataType::Char(_) | DataType::VarChar(_) => true,
         _ if kind == Kind::Text => false,
         DataType::UserDefined(own) => is_nested(&own.stored),
@@ -55,7 +56,7 @@ fn is_possible(data_type: &DataType, kind: Kind) -> bool {
         DataType::Map { key, value, .. } => {
             kind != Kind::Csv
                 && is_nested(value)
-                && (!matches!(kind, Kind::Json | Kind::Typed(crate::typed::Typed::Avro)) || is_text(key))
+                && (!matches!(kind, Kind::Json | Kind::Typed(Typed::Avro)) || is_text(key))
         }
         DataType::Struct(fields) => {
             kind != Kind::Csv && fields.iter().all(|field| is_nested(&field.data_type))

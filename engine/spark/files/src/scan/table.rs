@@ -66,7 +66,7 @@ pub fn files_of(plan: &LogicalPlan) -> Result<Vec<String>> {
 
 #[derive(Debug, Clone)]
 pub enum Content {
-    Parquet { case_sensitive: bool },
+    Parquet(crate::typed::Options),
     Text(Format),
 }
 
@@ -92,7 +92,7 @@ impl FilesTable {
     /// The same table with a text column of its Parquet files as views; `None` for any other column.
     pub(super) fn with_view(&self, name: &str) -> Option<Self> {
         let (at, field) = self.table.file_schema().column_with_name(name)?;
-        let suits = matches!(self.content, Content::Parquet { .. }) && *field.data_type() == DataType::Utf8;
+        let suits = matches!(self.content, Content::Parquet(_)) && *field.data_type() == DataType::Utf8;
         let (found, content) = (Arc::clone(&self.found), self.content.clone());
         suits.then(|| Self { found, content, table: views::with_views(&self.table, &[at]) })
     }
@@ -208,12 +208,12 @@ impl TableProvider for FilesTable {
         let guards = filters.iter().any(|filter| filter.exists(may_fail).unwrap_or(true));
         let support = |filter: &&Expr| match (self.is_decided(filter), &self.content) {
             (true, _) => TableProviderFilterPushDown::Exact,
-            (false, Content::Parquet { .. })
+            (false, Content::Parquet(_))
                 if !guards && views::compares_text(filter, self.table.file_schema()) =>
             {
                 TableProviderFilterPushDown::Exact
             }
-            (false, Content::Parquet { .. }) => TableProviderFilterPushDown::Inexact,
+            (false, Content::Parquet(_)) => TableProviderFilterPushDown::Inexact,
             (false, Content::Text(_)) => TableProviderFilterPushDown::Unsupported,
         };
         Ok(filters.iter().map(support).collect())
@@ -246,8 +246,8 @@ impl TableProvider for FilesTable {
         };
         let store = self.found.store.clone();
         match &self.content {
-            Content::Parquet { case_sensitive } => {
-                let scan = parquet::Scan { table: &table, store, case_sensitive: *case_sensitive };
+            Content::Parquet(options) => {
+                let scan = parquet::Scan { table: &table, store, options };
                 let of_text =
                     filters.iter().filter(|filter| views::compares_text(filter, table.file_schema()));
                 let Some(filter) = conjunction(of_text.cloned()) else {

@@ -28,7 +28,7 @@ pub enum Format {
     JsonTypes(Arc<json::Reading>),
     Text(lines::Reading),
     /// No text, but it travels and is spread over tasks in the same way.
-    Typed(Typed),
+    Typed(Typed, crate::typed::Options),
 }
 
 impl FileReader for Format {
@@ -39,14 +39,14 @@ impl FileReader for Format {
             Self::Csv(_) | Self::CsvTypes { .. } => "csv",
             Self::Json(_) | Self::JsonTypes(_) => "json",
             Self::Text(_) => "text",
-            Self::Typed(format) => format.name(),
+            Self::Typed(format, _) => format.name(),
         }
     }
 
     /// Whether a part of a file can be read without the others: lines, or stripes.
     fn has_splits(&self) -> bool {
         let are_lines = match self {
-            Self::Typed(format) => *format == Typed::Orc,
+            Self::Typed(format, _) => *format == Typed::Orc,
             Self::Csv(reading) | Self::CsvTypes { reading, .. } => {
                 !reading.multi_line && reading.line_separator.is_none()
             }
@@ -63,7 +63,7 @@ impl FileReader for Format {
     }
 
     fn open(&self, split: FileSplit) -> Result<FileOpenFuture> {
-        if let Self::Typed(format) = *self {
+        if let Self::Typed(format, options) = self {
             return Ok(Box::pin(format.batches(Part {
                 address: format!("{}{}", split.store_url, split.file.location),
                 store: split.store,
@@ -72,6 +72,7 @@ impl FileReader for Format {
                 table: split.schema,
                 wanted: split.columns,
                 batch_size: split.batch_size,
+                options: options.clone(),
             })));
         }
         let at_start = split.range.as_ref().is_none_or(|range| range.start == 0);
@@ -85,7 +86,7 @@ impl Format {
         match self {
             Self::Csv(reading) | Self::CsvTypes { reading, .. } => &reading.encoding,
             Self::Json(reading) | Self::JsonTypes(reading) => &reading.encoding,
-            Self::Text(_) | Self::Typed(_) => "UTF-8",
+            Self::Text(_) | Self::Typed(..) => "UTF-8",
         }
     }
 
@@ -98,7 +99,9 @@ impl Format {
         at_start: bool,
     ) -> Result<Box<dyn Parser>> {
         Ok(match self {
-            Self::Typed(format) => return datafusion::common::internal_err!("{} is no text", format.name()),
+            Self::Typed(format, _) => {
+                return datafusion::common::internal_err!("{} is no text", format.name());
+            }
             Self::Csv(reading) => {
                 Box::new(csv::Reader::new(Arc::clone(reading), file, wanted, batch_size, at_start)?)
             }

@@ -151,7 +151,7 @@ impl Encoding {
             Kind::Typed(Typed::Orc) => Self::Orc {
                 codec,
                 schema: DataType::Struct(columns).json(),
-                zone: files.session.time_zone.clone(),
+                zone: crate::typed::local_zone(files),
             },
             Kind::Typed(Typed::Avro) if options.contains_key("avroschema") => {
                 return Err(Condition::unsupported("writing with avroSchema").instead("df.to(schema)"));

@@ -1,0 +1,136 @@
+//! Opens a file. Every footer that plans or scans use is fetched here.
+
+use crate::{footer, schema};
+use arrow::datatypes::{DataType, SchemaRef};
+use datafusion::config::ParquetOptions;
+use datafusion::datasource::physical_plan::parquet::metadata::DFParquetMetadata;
+use datafusion::error::{DataFusionError, Result};
+use datafusion::execution::cache::cache_manager::{CachedFileMetadataEntry, FileMetadata, FileMetadataCache};
+use firesteel_sources::columnar::{CalendarOptions, Rebase, Stored, unreadable};
+
+use datafusion::common::HashMap;
+use object_store::{ObjectMeta, ObjectStore};
+use parquet::basic::Type;
+use parquet::file::metadata::{ColumnChunkMetaData, PageIndexPolicy, ParquetMetaData};
+use parquet::file::statistics::Statistics;
+use serde::{Deserialize, Serialize};
+use std::any::Any;
+use std::sync::Arc;
+
+/// What a scan is told beyond DataFusion's options.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReadOptions {
+    pub calendar: CalendarOptions,
+    pub case_sensitive: bool,
+    /// Goes by Parquet's types as Spark does, and not by the Arrow schema that the writer has left in the footer.
+    pub ignores_arrow_types: bool,
+}
+
+pub struct ParquetFile {
+    pub footer: Arc<ParquetMetaData>,
+    pub schema: SchemaRef,
+    /// Whether the library has to be given `schema`, because it would find another.
+    pub has_own_schema: bool,
+    /// For each leaf column.
+    pub rebases: Vec<Option<Rebase>>,
+}
+
+/// Opens the files of one table.
+#[derive(Clone)]
+pub struct FileLoader {
+    cache: Option<Arc<FileMetadataCache>>,
+    footer_size_hint: Option<usize>,
+    int96: DataType,
+    pub options: ReadOptions,
+}
+
+impl FileLoader {
+    pub fn new(
+        cache: Option<Arc<FileMetadataCache>>,
+        library: &ParquetOptions,
+        options: ReadOptions,
+    ) -> Result<Self> {
+        Ok(Self {
+            cache,
+            footer_size_hint: library.metadata_size_hint,
+            int96: schema::int96_type(library)?,
+            options,
+        })
+    }
+
+    pub async fn load(&self, store: &dyn ObjectStore, object: &ObjectMeta) -> Result<ParquetFile> {
+        self.describe(self.footer(store, object).await?)
+    }
+
+    async fn footer(&self, store: &dyn ObjectStore, object: &ObjectMeta) -> Result<Arc<ParquetMetaData>> {
+        if let Some(cached) = self.cache.as_ref().and_then(|cache| cache.get(&object.location))
+            && cached.is_valid_for(object)
+            && let Some(SanitizedFooter(footer)) = cached.file_metadata.as_any().downcast_ref()
+        {
+            return Ok(Arc::clone(footer));
+        }
+        let stored = DFParquetMetadata::new(store, object)
+            .with_metadata_size_hint(self.footer_size_hint)
+            .with_page_index_policy(Some(PageIndexPolicy::Skip));
+        let stored = Arc::unwrap_or_clone(stored.fetch_metadata().await?);
+        let footer = Arc::new(footer::sanitize(stored, object.size)?);
+        if let Some(cache) = &self.cache {
+            let entry = Arc::new(SanitizedFooter(Arc::clone(&footer)));
+            cache.put(&object.location, CachedFileMetadataEntry::new(object.clone(), entry));
+        }
+        Ok(footer)
+    }
+
+    fn describe(&self, footer: Arc<ParquetMetaData>) -> Result<ParquetFile> {
+        let file = footer.file_metadata();
+        let (schema, has_own_schema) =
+            schema::arrow_schema(file, &self.int96, self.options.ignores_arrow_types)?;
+        let metadata = |key: &str| {
+            let pair = file.key_value_metadata()?.iter().find(|pair| pair.key == key)?;
+            Some(pair.value.as_deref().unwrap_or_default())
+        };
+        let leaves = schema::leaf_types(schema.fields()).into_iter().zip(file.schema_descr().columns());
+        let rebases = leaves.enumerate().map(|(leaf, (data_type, column))| {
+            let stored = match data_type {
+                _ if column.physical_type() == Type::INT96 => Stored::Int96,
+                DataType::Date32 => Stored::Date,
+                DataType::Timestamp(_, Some(_)) => Stored::Timestamp,
+                _ => return None,
+            };
+            let rebase = self.options.calendar.rebase(stored, metadata)?;
+            // Most old files have no old dates. They keep their pruning and the fast decoder.
+            let mut mins = footer.row_groups().iter().map(|group| stored_min(group.column(leaf)));
+            mins.any(|min| min.is_none_or(|min| Rebase::may_change(&data_type, min))).then_some(rebase)
+        });
+        Ok(ParquetFile { rebases: rebases.collect(), schema: Arc::new(schema), has_own_schema, footer })
+    }
+}
+
+fn stored_min(chunk: &ColumnChunkMetaData) -> Option<i64> {
+    match chunk.statistics()? {
+        Statistics::Int32(values) => values.min_opt().map(|min| i64::from(*min)),
+        Statistics::Int64(values) => values.min_opt().copied(),
+        _ => None,
+    }
+}
+
+pub fn named(file: &str, error: DataFusionError) -> DataFusionError {
+    unreadable(file, "Parquet", error)
+}
+
+/// A type of its own, so that a footer which the library has cached is never taken for one.
+struct SanitizedFooter(Arc<ParquetMetaData>);
+
+impl FileMetadata for SanitizedFooter {
+    fn as_any(&self) -> &dyn Any {
+        self
+    }
+
+    fn memory_size(&self) -> usize {
+        self.0.memory_size()
+    }
+
+    fn extra_info(&self) -> HashMap<String, String> {
+        HashMap::new()
+    }
+}

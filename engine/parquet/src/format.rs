@@ -1,0 +1,189 @@
+//! Parquet as a file format of DataFusion's. The library still writes; what it would learn from footers comes from [`crate::file`].
+
+use crate::file::{FileLoader, ParquetFile, ReadOptions, named};
+use crate::scan::{AdoptLibraryScans, ParquetFileSource};
+use crate::statistics::FileStatistics;
+use arrow::datatypes::{Fields, Schema, SchemaRef};
+use async_trait::async_trait;
+use datafusion::catalog::Session;
+use datafusion::common::{GetExt, Statistics, internal_datafusion_err};
+use datafusion::config::TableParquetOptions;
+use datafusion::datasource::file_format::file_compression_type::FileCompressionType;
+use datafusion::datasource::file_format::parquet::{ParquetFormat, ParquetFormatFactory};
+use datafusion::datasource::file_format::{FileFormat, FileFormatFactory, FileMeta};
+use datafusion::datasource::physical_plan::parquet::{transform_binary_to_string, transform_schema_to_view};
+use datafusion::datasource::physical_plan::{
+    FileScanConfig, FileScanConfigBuilder, FileSinkConfig, FileSource, ParquetSource,
+};
+use datafusion::datasource::source::DataSourceExec;
+use datafusion::datasource::table_schema::TableSchema;
+use datafusion::error::Result;
+use datafusion::execution::SessionStateBuilder;
+use datafusion::physical_expr::{LexOrdering, LexRequirement};
+use datafusion::physical_plan::ExecutionPlan;
+use futures::{FutureExt, StreamExt, TryStreamExt, stream};
+use object_store::{ObjectMeta, ObjectStore};
+use std::collections::HashMap;
+use std::sync::Arc;
+
+/// Has a session read all Parquet files through this crate. Executors need [`crate::ParquetCodec`], too.
+pub fn register(mut builder: SessionStateBuilder) -> SessionStateBuilder {
+    let formats = builder.file_formats().get_or_insert_default();
+    formats.retain(|format| format.get_ext() != Factory.get_ext());
+    formats.push(Arc::new(Factory));
+    builder.physical_optimizers().get_or_insert_default().rules.insert(0, Arc::new(AdoptLibraryScans));
+    builder
+}
+
+#[derive(Debug)]
+struct Factory;
+
+impl GetExt for Factory {
+    fn get_ext(&self) -> String {
+        ParquetFormatFactory::new().get_ext()
+    }
+}
+
+impl FileFormatFactory for Factory {
+    fn create(
+        &self,
+        session: &dyn Session,
+        options: &HashMap<String, String>,
+    ) -> Result<Arc<dyn FileFormat>> {
+        let library = ParquetFormatFactory::new().create(session, options)?;
+        let library = library.downcast_ref::<ParquetFormat>();
+        let library =
+            library.ok_or_else(|| internal_datafusion_err!("Parquet's factory made another format"))?;
+        Ok(Arc::new(ParquetFileFormat::new(library.options().clone(), ReadOptions::default())))
+    }
+
+    fn default(&self) -> Arc<dyn FileFormat> {
+        Arc::new(ParquetFileFormat::new(TableParquetOptions::default(), ReadOptions::default()))
+    }
+}
+
+#[derive(Debug)]
+pub struct ParquetFileFormat {
+    library: ParquetFormat,
+    options: ReadOptions,
+}
+
+impl ParquetFileFormat {
+    pub fn new(library: TableParquetOptions, options: ReadOptions) -> Self {
+        Self { library: ParquetFormat::default().with_options(library), options }
+    }
+
+    fn loader(&self, session: &dyn Session) -> Result<FileLoader> {
+        let cache = session.runtime_env().cache_manager.get_file_metadata_cache();
+        FileLoader::new(Some(cache), &self.library.options().global, self.options.clone())
+    }
+
+    fn columns(&self, file: &ParquetFile) -> Schema {
+        let bare =
+            file.schema.fields().iter().map(|field| field.as_ref().clone().with_metadata(HashMap::new()));
+        match self.library.skip_metadata() {
+            true => Schema::new(bare.collect::<Fields>()),
+            false => file.schema.as_ref().clone(),
+        }
+    }
+}
+
+async fn load(loader: &FileLoader, store: &Arc<dyn ObjectStore>, object: &ObjectMeta) -> Result<ParquetFile> {
+    loader.load(store.as_ref(), object).await.map_err(|error| named(&format!("/{}", object.location), error))
+}
+
+#[async_trait]
+impl FileFormat for ParquetFileFormat {
+    fn get_ext(&self) -> String {
+        self.library.get_ext()
+    }
+
+    fn get_ext_with_compression(&self, compression: &FileCompressionType) -> Result<String> {
+        self.library.get_ext_with_compression(compression)
+    }
+
+    fn compression_type(&self) -> Option<FileCompressionType> {
+        None
+    }
+
+    async fn infer_schema(
+        &self,
+        session: &dyn Session,
+        store: &Arc<dyn ObjectStore>,
+        objects: &[ObjectMeta],
+    ) -> Result<SchemaRef> {
+        let loader = self.loader(session)?;
+        let files: Vec<_> = objects.iter().map(|object| load(&loader, store, object).boxed()).collect();
+        let files =
+            stream::iter(files).buffered(session.config_options().execution.meta_fetch_concurrency.get());
+        let schemas: Vec<Schema> = files.map_ok(|file| self.columns(&file)).boxed().try_collect().await?;
+        let mut schema = Schema::try_merge(schemas)?;
+        if self.library.binary_as_string() {
+            schema = transform_binary_to_string(&schema);
+        }
+        if self.library.force_view_types() {
+            schema = transform_schema_to_view(&schema);
+        }
+        Ok(Arc::new(schema))
+    }
+
+    async fn infer_stats(
+        &self,
+        session: &dyn Session,
+        store: &Arc<dyn ObjectStore>,
+        table: SchemaRef,
+        object: &ObjectMeta,
+    ) -> Result<Statistics> {
+        Ok(self.infer_stats_and_ordering(session, store, table, object).await?.statistics)
+    }
+
+    async fn infer_ordering(
+        &self,
+        session: &dyn Session,
+        store: &Arc<dyn ObjectStore>,
+        table: SchemaRef,
+        object: &ObjectMeta,
+    ) -> Result<Option<LexOrdering>> {
+        Ok(self.infer_stats_and_ordering(session, store, table, object).await?.ordering)
+    }
+
+    async fn infer_stats_and_ordering(
+        &self,
+        session: &dyn Session,
+        store: &Arc<dyn ObjectStore>,
+        table: SchemaRef,
+        object: &ObjectMeta,
+    ) -> Result<FileMeta> {
+        let file = load(&self.loader(session)?, store, object).await?;
+        let known = FileStatistics::new(&file, table.fields(), self.options.case_sensitive);
+        let statistics =
+            known.statistics().map_err(|error| named(&format!("/{}", object.location), error))?;
+        Ok(FileMeta::new(statistics).with_ordering(known.ordering()))
+    }
+
+    async fn create_physical_plan(
+        &self,
+        session: &dyn Session,
+        files: FileScanConfig,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        let library = files.file_source().downcast_ref::<ParquetSource>();
+        let library = library.ok_or_else(|| internal_datafusion_err!("a scan of another format"))?;
+        let cache = session.runtime_env().cache_manager.get_file_metadata_cache();
+        let source = Arc::new(ParquetFileSource::new(library.clone(), self.options.clone(), Some(cache)));
+        Ok(DataSourceExec::from_data_source(FileScanConfigBuilder::from(files).with_source(source).build()))
+    }
+
+    async fn create_writer_physical_plan(
+        &self,
+        input: Arc<dyn ExecutionPlan>,
+        session: &dyn Session,
+        files: FileSinkConfig,
+        order: Option<LexRequirement>,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        self.library.create_writer_physical_plan(input, session, files, order).await
+    }
+
+    fn file_source(&self, table: TableSchema) -> Arc<dyn FileSource> {
+        self.library.file_source(table)
+    }
+}

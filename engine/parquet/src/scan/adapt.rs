@@ -1,0 +1,165 @@
+//! Columns that DataFusion's casts would get wrong or refuse: old calendars, names in another case, structs that have changed.
+//!
+//! Such a column is wrapped in an expression. Filters on it then prune nothing, which is right: the statistics are of the stored values.
+
+use crate::file::ParquetFile;
+use crate::schema::leaf_types;
+use arrow::array::RecordBatch;
+use arrow::datatypes::{DataType, FieldRef, Fields, Schema, SchemaRef};
+use datafusion::common::internal_err;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::error::Result;
+use datafusion::logical_expr::ColumnarValue;
+use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_expr::{PhysicalExpr, PhysicalExprRef};
+use datafusion::physical_expr_adapter::{
+    DefaultPhysicalExprAdapter, PhysicalExprAdapter, PhysicalExprAdapterFactory,
+};
+use firesteel_sources::columnar::{Rebase, evolve, find_field, map_leaves};
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+/// How one column of a file becomes the table's.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+struct Conversion {
+    to: FieldRef,
+    /// For each of the column's leaves.
+    rebases: Vec<Option<Rebase>>,
+    case_sensitive: bool,
+    /// For errors.
+    file: String,
+}
+
+/// By the index of the column in the file.
+#[derive(Debug, Clone)]
+pub struct Conversions(BTreeMap<usize, Conversion>);
+
+impl Conversions {
+    /// `None` if the library's adapter is right for the whole file.
+    pub fn of(file: &ParquetFile, address: &str, table: &Fields, case_sensitive: bool) -> Option<Self> {
+        let own = file.schema.fields();
+        if own == table && file.rebases.iter().all(Option::is_none) {
+            return None;
+        }
+        let mut leaves = file.rebases.iter().cloned();
+        let rebases = own.iter().map(|field| {
+            let count = leaf_types(&Fields::from([Arc::clone(field)])).len();
+            leaves.by_ref().take(count).collect::<Vec<_>>()
+        });
+        let rebases: Vec<_> = rebases.collect();
+        let conversion = |(at, to): (usize, &FieldRef)| {
+            let in_place = own.get(at).is_some_and(|field| field.name() == to.name());
+            let index = if in_place { at } else { find_field(own, table, to.name(), case_sensitive)? };
+            let is_plain = own[index].name() == to.name()
+                && rebases[index].iter().all(Option::is_none)
+                && library_casts(own[index].data_type(), to.data_type());
+            (!is_plain).then(|| {
+                let (to, rebases, file) = (Arc::clone(to), rebases[index].clone(), address.to_owned());
+                (index, Conversion { to, rebases, case_sensitive, file })
+            })
+        };
+        let all: BTreeMap<_, _> = table.iter().enumerate().filter_map(conversion).collect();
+        (!all.is_empty()).then_some(Self(all))
+    }
+
+    pub fn has(&self, column: &str) -> bool {
+        self.0.values().any(|conversion| conversion.to.name() == column)
+    }
+}
+
+/// Where its cast is right, the library is better: it reads only the fields of a struct that a query names.
+fn library_casts(from: &DataType, to: &DataType) -> bool {
+    match (from, to) {
+        (DataType::Struct(from), DataType::Struct(to)) => to.iter().all(|to| {
+            from.find(to.name()).is_some_and(|(_, from)| library_casts(from.data_type(), to.data_type()))
+        }),
+        (DataType::List(from), DataType::List(to)) => library_casts(from.data_type(), to.data_type()),
+        _ => from == to || !from.is_nested(),
+    }
+}
+
+impl PhysicalExprAdapterFactory for Conversions {
+    fn create(&self, table: SchemaRef, file: SchemaRef) -> Result<Arc<dyn PhysicalExprAdapter>> {
+        let converted =
+            |(index, field)| Arc::clone(self.0.get(&index).map_or(field, |conversion| &conversion.to));
+        let converted = Schema::new(file.fields().iter().enumerate().map(converted).collect::<Fields>());
+        let library = DefaultPhysicalExprAdapter::new(table, Arc::new(converted));
+        Ok(Arc::new(Adapter { library, file, conversions: self.clone() }))
+    }
+}
+
+#[derive(Debug)]
+struct Adapter {
+    /// Sees the converted columns as the table has them.
+    library: DefaultPhysicalExprAdapter,
+    file: SchemaRef,
+    conversions: Conversions,
+}
+
+impl PhysicalExprAdapter for Adapter {
+    fn rewrite(&self, expr: PhysicalExprRef) -> Result<PhysicalExprRef> {
+        let converted = |part: PhysicalExprRef| {
+            let index = part.downcast_ref::<Column>().map(Column::index);
+            let Some((index, conversion)) = index.and_then(|index| self.conversions.0.get_key_value(&index))
+            else {
+                return Ok(Transformed::no(part));
+            };
+            let stored = self.file.field(*index);
+            let input: PhysicalExprRef = Arc::new(Column::new(stored.name(), *index));
+            let is_only_renamed = stored.data_type() == conversion.to.data_type()
+                && conversion.rebases.iter().all(Option::is_none);
+            Ok(Transformed::yes(match is_only_renamed {
+                true => input,
+                false => Arc::new(ConvertExpr { input: [input], conversion: conversion.clone() }),
+            }))
+        };
+        self.library.rewrite(expr)?.transform_up(converted).data()
+    }
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct ConvertExpr {
+    input: [PhysicalExprRef; 1],
+    conversion: Conversion,
+}
+
+impl fmt::Display for ConvertExpr {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "convert({})", self.input[0])
+    }
+}
+
+impl PhysicalExpr for ConvertExpr {
+    fn return_field(&self, _input: &Schema) -> Result<FieldRef> {
+        Ok(Arc::clone(&self.conversion.to))
+    }
+
+    fn evaluate(&self, batch: &RecordBatch) -> Result<ColumnarValue> {
+        let Conversion { to, rebases, case_sensitive, file } = &self.conversion;
+        let stored = self.input[0].evaluate(batch)?.into_array(batch.num_rows())?;
+        let mut leaves = rebases.iter();
+        let rebased = match rebases.iter().any(Option::is_some) {
+            true => map_leaves(&stored, &mut |leaf| match leaves.next() {
+                Some(Some(rebase)) => rebase.apply(leaf),
+                _ => Ok(Arc::clone(leaf)),
+            }),
+            false => Ok(stored),
+        };
+        let converted = rebased.and_then(|rebased| evolve(&rebased, to.data_type(), *case_sensitive));
+        converted.map(ColumnarValue::Array).map_err(|error| crate::file::named(file, error))
+    }
+
+    fn children(&self) -> Vec<&PhysicalExprRef> {
+        self.input.iter().collect()
+    }
+
+    fn with_new_children(self: Arc<Self>, children: Vec<PhysicalExprRef>) -> Result<PhysicalExprRef> {
+        let Ok(input) = children.try_into() else { return internal_err!("a conversion has one input") };
+        Ok(Arc::new(Self { input, conversion: self.conversion.clone() }))
+    }
+
+    fn fmt_sql(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.input[0].fmt_sql(f)
+    }
+}

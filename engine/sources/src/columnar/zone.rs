@@ -1,0 +1,113 @@
+//! Time zones as files name them, with the offsets that their writers have used.
+
+use arrow::array::timezone::Tz;
+use chrono::{DateTime, Datelike, NaiveDate, Offset, TimeZone};
+use datafusion::common::exec_datafusion_err;
+use datafusion::error::Result;
+
+/// `java.util.TimeZone` knows no offset before 1900.
+pub(super) const YEAR_1900: i64 = -2_208_988_800;
+const YEAR_1800: i64 = -5_364_662_400;
+/// The zone library has no daylight saving time from 2100 on. These 28 years have every calendar of a year.
+const LAST_YEARS: std::ops::RangeInclusive<i32> = 2069..=2096;
+const JANUARY_AND_JULY_2037: [i64; 2] = [2_115_590_400, 2_131_228_800];
+
+/// Java's names of three letters that the zone database lacks.
+const SHORT_NAMES: [(&str, &str); 25] = [
+    ("ACT", "Australia/Darwin"),
+    ("AET", "Australia/Sydney"),
+    ("AGT", "America/Argentina/Buenos_Aires"),
+    ("ART", "Africa/Cairo"),
+    ("AST", "America/Anchorage"),
+    ("BET", "America/Sao_Paulo"),
+    ("BST", "Asia/Dhaka"),
+    ("CAT", "Africa/Harare"),
+    ("CNT", "America/St_Johns"),
+    ("CST", "America/Chicago"),
+    ("CTT", "Asia/Shanghai"),
+    ("EAT", "Africa/Addis_Ababa"),
+    ("ECT", "Europe/Paris"),
+    ("IET", "America/Indiana/Indianapolis"),
+    ("IST", "Asia/Kolkata"),
+    ("JST", "Asia/Tokyo"),
+    ("MIT", "Pacific/Apia"),
+    ("NET", "Asia/Yerevan"),
+    ("NST", "Pacific/Auckland"),
+    ("PLT", "Asia/Karachi"),
+    ("PNT", "America/Phoenix"),
+    ("PRT", "America/Puerto_Rico"),
+    ("PST", "America/Los_Angeles"),
+    ("SST", "Pacific/Guadalcanal"),
+    ("VST", "Asia/Ho_Chi_Minh"),
+];
+
+/// All times are seconds since 1970.
+#[derive(Debug, Clone, Copy)]
+pub enum Zone {
+    Fixed(i64),
+    Region(Tz),
+}
+
+impl Zone {
+    /// A region, or an offset such as `+08:00` and `GMT+8`. No name is UTC.
+    pub fn parse(name: &str) -> Result<Self> {
+        let offset = ["UTC", "GMT", "UT"].iter().find_map(|prefix| name.strip_prefix(prefix)).unwrap_or(name);
+        let zone = match offset.split_at_checked(1) {
+            _ if matches!(offset, "" | "Z" | "Etc/UTC") => Some(Self::Fixed(0)),
+            Some(("+", digits)) => offset_seconds(digits).map(Self::Fixed),
+            Some(("-", digits)) => offset_seconds(digits).map(|seconds| Self::Fixed(-seconds)),
+            _ => {
+                let region = SHORT_NAMES.iter().find(|(short, _)| *short == name);
+                region.map_or(name, |(_, region)| region).parse().ok().map(Self::Region)
+            }
+        };
+        zone.ok_or_else(|| exec_datafusion_err!("its time zone {name} is unknown"))
+    }
+
+    /// How far clocks are ahead of UTC at this instant.
+    pub fn offset(&self, instant: i64) -> i64 {
+        match self {
+            Self::Fixed(offset) => *offset,
+            Self::Region(region) => known_time(instant).map_or(0, |time| {
+                region.offset_from_utc_datetime(&time.naive_utc()).fix().local_minus_utc().into()
+            }),
+        }
+    }
+
+    /// As `java.util.TimeZone` has it: before 1900, today's standard time and not local mean time.
+    pub fn java_offset(&self, instant: i64) -> i64 {
+        let [january, july] = JANUARY_AND_JULY_2037;
+        if instant < YEAR_1900 { self.offset(january).min(self.offset(july)) } else { self.offset(instant) }
+    }
+
+    /// The instant at which clocks show `local`. Where they show it twice, the instant `near` decides.
+    pub fn instant(&self, local: i64, near: i64) -> i64 {
+        local.saturating_sub(self.offset(local.saturating_sub(self.offset(near))))
+    }
+}
+
+fn offset_seconds(digits: &str) -> Option<i64> {
+    let parts: Vec<&str> = match digits.split_at_checked(2) {
+        Some((hours, minutes)) if digits.len() == 4 && !digits.contains(':') => vec![hours, minutes],
+        _ => digits.split(':').collect(),
+    };
+    let part = |(part, seconds): (&&str, i64)| Some(i64::from(part.parse::<u8>().ok()?) * seconds);
+    parts.iter().zip([3600, 60, 1]).map(part).sum()
+}
+
+/// A time with the same offset, in the years for which the zone library has it.
+fn known_time(instant: i64) -> Option<DateTime<chrono::Utc>> {
+    const SECONDS_OF_400_YEARS: i64 = 146_097 * 86_400;
+    const YEAR_2400: i64 = 13_569_465_600;
+    let instant = match instant < YEAR_2400 {
+        true => instant.max(YEAR_1800),
+        false => YEAR_2400 + (instant - YEAR_2400) % SECONDS_OF_400_YEARS,
+    };
+    let time = DateTime::from_timestamp(instant, 0)?;
+    if time.year() <= *LAST_YEARS.end() {
+        return Some(time);
+    }
+    let calendar = |year| NaiveDate::from_yo_opt(year, 1).map(|first| (first.weekday(), first.leap_year()));
+    let wanted = calendar(time.year());
+    time.with_year(LAST_YEARS.into_iter().find(|year| calendar(*year) == wanted)?)
+}
