@@ -137,7 +137,10 @@ fn sorted(layers: &[Vec<Property>], speaks_spark: bool) -> (Layers, BTreeMap<Str
                             .insert(key.clone(), Property { key, value, origin: property.origin.clone() });
                     }
                 }
-                _ if key.starts_with("spark.") && !speaks_spark => ignored.push(key.to_owned()),
+                // Both dialects have the same tables.
+                _ if key.starts_with("spark.") && !speaks_spark && key != "spark.sql.warehouse.dir" => {
+                    ignored.push(key.to_owned())
+                }
                 _ => {
                     travelling.insert(key.to_owned(), property.clone());
                 }
