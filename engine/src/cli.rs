@@ -1,6 +1,7 @@
 //! The command line: what `firesteel-engine` was started as, and the runtime that it runs on.
 
 use crate::freed::FreedMemory;
+use crate::registry::registry;
 use crate::settings::Settings;
 use crate::{driver, executor, launch, local, sample_data, spark};
 use clap::{Parser, Subcommand};
@@ -120,7 +121,7 @@ fn run(command: Command, freed: FreedMemory) -> Result<u8, Box<dyn std::error::E
             let run = driver::run(&launch, |launch, script, attached| {
                 match spark::sql::is_spark(launch, &script) {
                     true => Box::pin(spark::sql::run(launch, script, attached)),
-                    false => driver::run_sql(launch, script, attached),
+                    false => driver::run_sql(launch, script, attached, registry(&launch.conf)),
                 }
             });
             Ok(until_the_end(run)?.exit_code())
@@ -137,17 +138,19 @@ fn run(command: Command, freed: FreedMemory) -> Result<u8, Box<dyn std::error::E
             log_to_stderr("info");
             let threads = launch.cores.max(1) as usize;
             freed.manage(launch.memory_mib);
-            let (front_ends, shelf) = spark::for_executor(&launch);
-            runtime(threads)?.block_on(executor::run(launch, ready, front_ends, shelf))?;
+            let (setup, shelf) = spark::for_executor(&launch);
+            runtime(threads)?.block_on(executor::run(launch, ready, setup, shelf))?;
             Ok(0)
         }
         Command::Local { script, cores, output, conf, timings } => {
-            let settings = Settings::parse(&conf.into_iter().collect::<BTreeMap<_, _>>())?;
+            let conf: BTreeMap<_, _> = conf.into_iter().collect();
+            let (settings, registry) = (Settings::parse(&conf)?, registry(&conf));
             let cores = match cores {
                 Some(cores) => cores.max(1),
                 None => std::thread::available_parallelism()?.get(),
             };
-            let run = local::LocalRun { script, settings, cores, output, scratch: std::env::temp_dir() };
+            let run =
+                local::LocalRun { script, settings, cores, output, scratch: std::env::temp_dir(), registry };
             let durations = runtime(cores)?.block_on(local::run(run))?;
             if timings {
                 let millis: Vec<f64> = durations.iter().map(|d| d.as_secs_f64() * 1e3).collect();

@@ -2,12 +2,15 @@
 //! executors.
 
 pub mod cli;
+pub mod client;
 pub mod freed;
+pub mod registry;
 pub mod sample_data;
 pub mod spark;
+mod test_format;
 
 pub use firesteel_runtime::{
     cached, codec, executor, files, filters, memory, network, notices, panics, repeatable, serde, settings,
     shuffle, store, tables, tasks, test_functions, trailers, transport, version,
 };
-pub use firesteel_session::{client, driver, error, launch, local, output, session, sql};
+pub use firesteel_session::{driver, error, launch, local, output, session, sql};

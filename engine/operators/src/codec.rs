@@ -1,4 +1,4 @@
-//! These operators on their way to executors. A write is encoded by the crate that has its writer.
+//! These operators on their way to executors.
 
 use crate::fence::FenceExec;
 use crate::in_turn::InTurnExec;

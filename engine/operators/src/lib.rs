@@ -1,8 +1,6 @@
 //! Operators that DataFusion lacks. Front ends put them into plans, and executors run them; neither needs the other for that.
-//!
-//! A [`WriteExec`] writes each of its partitions into files of its own, wherever it is told to: executors lead it into a staging directory,
-//! whose files move into place at the end. What is to happen there beyond that stands in a file among them, the [`Publication`].
 
+mod arrangement;
 mod codec;
 mod fence;
 mod in_turn;
@@ -10,23 +8,20 @@ mod numbers;
 mod one_input;
 mod planner;
 mod projected;
-mod publish;
 mod range;
 mod unread;
 mod updates;
-mod write;
 
+pub use arrangement::{Arrangement, Spread};
 pub use codec::OperatorCodec;
 pub use fence::fence;
 pub use in_turn::{InOrder, UnionsInTurn};
 pub use numbers::{NumberRowsExec, ROW_BITS, number_rows};
 pub use planner::{PlansItself, added_columns, has_accumulators, is_worth_tasks, physical_planner};
 pub use projected::projected;
-pub use publish::{IF_EMPTY, PUBLICATION, Publication, Replaced};
 pub use range::{Range, range_tasks};
 pub use unread::UnreadSteps;
 pub use updates::AccumulatorUpdates;
-pub use write::{Arrangement, Place, Spread, WriteExec, Writer};
 
 use datafusion::execution::TaskContext;
 use datafusion_distributed::DistributedTaskContext;

@@ -6,10 +6,6 @@ use crate::filters::{CollectKeysExec, FilterRowsExec, SelectiveScanExec};
 use crate::plans::rules::unsure::UnsureExec;
 use crate::plans::tuned::TunedExec;
 use crate::serde::{CarrierExec, KnownExec, PackedExec};
-use crate::tables::write::WritePartitionsExec;
-use arrow::datatypes::SchemaRef;
-use arrow::ipc::reader::StreamReader;
-use arrow::ipc::writer::StreamWriter;
 use datafusion::common::{internal_err, not_impl_err};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::TaskContext;
@@ -79,7 +75,6 @@ operators! {
     Tuned: TunedExec,
     Unsure: UnsureExec,
     WorkTable: WorkTableExec,
-    WritePartitions: WritePartitionsExec,
     TextFiles: PackedTextScan,
 }
 
@@ -115,14 +110,4 @@ impl PhysicalExtensionCodec for PlanCodec {
         let kind = to_proto(&node, converter)?;
         v1::PlanNode { kind: Some(kind) }.encode(buf).map_err(|e| DataFusionError::External(Box::new(e)))
     }
-}
-
-pub(crate) fn encode_schema(schema: &SchemaRef) -> Result<Vec<u8>> {
-    let mut stream = StreamWriter::try_new(Vec::new(), schema)?;
-    stream.finish()?;
-    Ok(stream.into_inner()?)
-}
-
-pub(crate) fn decode_schema(stream: &[u8]) -> Result<SchemaRef> {
-    Ok(StreamReader::try_new(stream, None)?.schema())
 }

@@ -6,7 +6,7 @@ use crate::memory::free_ended;
 use crate::metering::{Meters, TASK_HEADER};
 use crate::network::{AnswerHere, Network};
 use crate::parcels::Shelf;
-use crate::session::{self, FrontEnds, option_header};
+use crate::session::{self, TaskSetup, option_header};
 use crate::settings::{InvalidSetting, Settings};
 use crate::shuffle::OutputReader;
 use crate::tasks::{TaskRunner, TaskService, machine};
@@ -62,7 +62,7 @@ struct TaskSessions {
     meters: Meters,
     memory_bytes: u64,
     slots: usize,
-    extend: FrontEnds,
+    extend: TaskSetup,
     /// Who runs the tasks, once there is one.
     worker: Arc<OnceLock<Worker>>,
 }
@@ -101,16 +101,16 @@ impl WorkerSessionBuilder for TaskSessions {
 pub fn run(
     launch: ExecutorLaunch,
     ready: Option<File>,
-    front_ends: FrontEnds,
+    extend: TaskSetup,
     shelf: Shelf,
 ) -> futures::future::LocalBoxFuture<'static, Result<(), ExecutorError>> {
-    Box::pin(serve_tasks(launch, ready, front_ends, shelf))
+    Box::pin(serve_tasks(launch, ready, extend, shelf))
 }
 
 async fn serve_tasks(
     launch: ExecutorLaunch,
     ready: Option<File>,
-    front_ends: FrontEnds,
+    extend: TaskSetup,
     shelf: Shelf,
 ) -> Result<(), ExecutorError> {
     let settings = Settings::parse(&launch.conf)?;
@@ -121,9 +121,6 @@ async fn serve_tasks(
     let channels = ApplicationChannels::new(&launch.token, security.clone(), network.handle())?;
     let (cached, runtime) = with_cached_tables(&launch, &settings, memory, &runtime, channels.clone());
     let (filters, meters) = (FilterHub::default(), Meters::default());
-    let test_functions = settings.test_functions;
-    let extend: FrontEnds =
-        Arc::new(move |builder| front_ends(session::with_extensions(builder, test_functions)));
     let sessions = TaskSessions {
         channels: channels.clone(),
         cached: Arc::clone(&cached),

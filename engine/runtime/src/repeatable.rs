@@ -1,5 +1,6 @@
 //! Whether a part of a plan that runs again has the same rows: when an output is lost, readers before and after see two runs of it.
 
+use crate::plans::scan::split_scan;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
 use datafusion::physical_plan::aggregates::AggregateExec;
@@ -60,7 +61,8 @@ fn has_the_same_rows(plan: &Arc<dyn ExecutionPlan>, beyond: TreeNodeRecursion) -
                 Ok(TreeNodeRecursion::Continue)
             })
         })?;
-        if depends_on_order || volatile {
+        let may_change = split_scan(node).is_some_and(|scan| !scan.is_repeatable());
+        if depends_on_order || volatile || may_change {
             repeatable = false;
             return Ok(TreeNodeRecursion::Stop);
         }

@@ -1,6 +1,5 @@
 //! DataFusion sessions: one way to build them for the driver, the executors and the single process.
 
-use crate::codec::PlanCodec;
 use crate::files;
 use crate::memory::ThresholdPool;
 use crate::plans::limits::LimitBelowBroadcast;
@@ -11,7 +10,6 @@ use crate::plans::series::with_whole_series;
 use crate::serde::{CarryDropped, FilterOfWindows};
 use crate::settings::{Settings, StatementSettings};
 use crate::store::Stores;
-use crate::test_functions;
 use datafusion::config::{ConfigNonZeroUsize, ConfigOptions};
 use datafusion::error::Result;
 use datafusion::execution::memory_pool::{MemoryPool, UnboundedMemoryPool};
@@ -19,9 +17,7 @@ use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
 use datafusion::execution::{SessionState, SessionStateBuilder};
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::prelude::SessionConfig;
-use datafusion_distributed::DistributedExt;
-use firesteel_operators::{OperatorCodec, UnionsInTurn};
-use firesteel_parquet::ParquetCodec;
+use firesteel_operators::UnionsInTurn;
 use firesteel_sources::columnar::ArrowFiles;
 use std::path::Path;
 use std::sync::Arc;
@@ -62,22 +58,17 @@ pub fn fit_to_memory(options: &mut ConfigOptions, memory_bytes: u64, slots: usiz
     Ok(())
 }
 
-/// The operators and functions that drivers and executors know beyond DataFusion's own.
-pub fn with_extensions(builder: SessionStateBuilder, test_functions: bool) -> SessionStateBuilder {
-    let builder = files::with_formats(builder).with_distributed_user_codec(PlanCodec);
-    let builder = firesteel_parquet::register(builder).with_distributed_user_codec(ParquetCodec);
-    let builder = ArrowFiles::register(builder).with_distributed_user_codec(ArrowFiles);
-    let mut builder = with_functions(builder.with_distributed_user_codec(OperatorCodec));
+/// The functions and file formats that drivers and executors know beyond DataFusion's own.
+pub fn with_extensions(builder: SessionStateBuilder) -> SessionStateBuilder {
+    let builder = ArrowFiles::register(firesteel_parquet::register(files::with_formats(builder)));
+    let mut builder = with_functions(builder);
     builder.aggregate_functions().get_or_insert_default().push(Arc::new(single_value()));
-    match test_functions {
-        true => test_functions::with_all(builder),
-        false => builder,
-    }
+    builder
 }
 
-/// Adds to the session of a task what front ends put into plans: their functions and operators. The engine's program passes them in, so
-/// that this crate is not compiled again when they change.
-pub type FrontEnds = Arc<dyn Fn(SessionStateBuilder) -> SessionStateBuilder + Send + Sync>;
+/// Completes the session of a task: with the registry, and what only an executor has. The engine's program passes it in, so that this
+/// crate knows no front end.
+pub type TaskSetup = Arc<dyn Fn(SessionStateBuilder) -> SessionStateBuilder + Send + Sync>;
 
 /// What planning for several executors does beyond DataFusion's own rules.
 pub fn with_rules(builder: SessionStateBuilder) -> SessionStateBuilder {

@@ -9,7 +9,6 @@ use datafusion::error::DataFusionError;
 use firesteel_common::ApplicationId;
 use firesteel_engine_core::{JobError, JobErrorKind};
 use firesteel_runtime::error_text::friendly;
-use firesteel_runtime::plans::write::CommitError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
@@ -23,8 +22,8 @@ pub enum RunError {
     Path(#[from] paths::NoWorkingDirectory),
     #[error(transparent)]
     Cache(#[from] CacheError),
-    #[error(transparent)]
-    Commit(#[from] CommitError),
+    #[error("{0}")]
+    Commit(String),
     #[error(transparent)]
     Write(#[from] WriteError),
     #[error("a task panicked, so rows may be missing: {0}")]

@@ -26,7 +26,7 @@ use firesteel_runtime::panics::lock;
 use firesteel_runtime::plans::optimized::{Sharing, after_shared, logical_text, optimized, with_rule_names};
 use firesteel_runtime::plans::rules::with_rules;
 use firesteel_runtime::settings::Settings;
-use firesteel_runtime::tables;
+use firesteel_sources::Registry;
 use futures::TryStreamExt;
 use std::io;
 use std::path::PathBuf;
@@ -39,6 +39,7 @@ pub struct LocalRun {
     pub cores: usize,
     pub output: OutputFormat,
     pub scratch: PathBuf,
+    pub registry: Arc<Registry>,
 }
 
 /// How long each statement took, in order.
@@ -150,8 +151,7 @@ async fn run_statements(mut run: LocalRun) -> Result<Timings, String> {
     let config = session::config(&run.settings, run.cores).map_err(|e| e.to_string())?;
     let builder =
         SessionStateBuilder::new().with_default_features().with_config(config).with_runtime_env(runtime);
-    let builder = tables::factory::register(with_rules(with_planners(builder)));
-    let state = session::with_extensions(builder, run.settings.test_functions).build();
+    let state = run.registry.for_planning(with_rules(with_planners(builder))).build();
     let ctx = SessionContext::new_with_state(state);
     Notices::attach(&ctx, |notice| eprintln!("notice: {notice}"));
     let backend = Arc::new(LocalBackend::default());

@@ -1,10 +1,18 @@
 //! The table layer under both SQL dialects: formats, catalogs, scans, writes and their commit protocol. It knows no dialect.
 
 pub mod catalog;
+pub mod codec;
 pub mod columnar;
 pub mod directory;
 pub mod error;
 pub mod files;
+pub mod format;
+pub mod registry;
+pub mod scan;
+pub mod table;
 pub mod warehouse;
+pub mod write;
 
 pub use error::SourceError;
+pub use format::{Context, LoadedTable, SaveMode, TableFormat, TableSpec};
+pub use registry::Registry;

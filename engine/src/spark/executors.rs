@@ -4,18 +4,18 @@ use super::environment::Surroundings;
 use super::private_files;
 use crate::client;
 use crate::driver::Attached;
+use crate::registry::registry;
 use crate::sql::cache::CachedTable;
 use datafusion::catalog::TableProvider;
 use datafusion::error::{DataFusionError, Result};
-use datafusion::execution::{SendableRecordBatchStream, SessionState, SessionStateBuilder};
+use datafusion::execution::SendableRecordBatchStream;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::prelude::SessionContext;
-use datafusion_distributed::DistributedExt;
 use firesteel_common::settings::{self, Reader};
 use firesteel_common::{Program, ProgramLaunch, pyspark};
 use firesteel_spark_connect::protocol::execute_plan_response::ExecutionProgress;
 use firesteel_spark_connect::{Artifact, Cache, Engine, EngineSession, Explained, Query};
-use firesteel_spark_python::{Environment, PythonCodec, python_tasks};
+use firesteel_spark_python::Environment;
 use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt, stream};
 use std::collections::BTreeMap;
@@ -88,7 +88,7 @@ impl Executors {
             self.attached.configure(shape.clone()).await.map_err(configuration)?;
             launch.conf.extend(shape.into_iter().filter(|(key, _)| is_of_engine(key)));
         }
-        client::Session::on_executors(&launch, &self.attached).map_err(configuration)
+        client::Session::on_executors(&launch, &self.attached, registry(&launch.conf)).map_err(configuration)
     }
 }
 
@@ -105,7 +105,6 @@ impl Engine for Executors {
             let first = self.first.get_or_try_init(|| self.begin(&said)).await?;
             said.retain(|key, _| is_of_engine(key) && !settings::is_of_application(key));
             let spread = first.new_session(&said).map_err(configuration)?;
-            with_sparks_operators(&mut spread.context().state_ref().write());
             Ok(Arc::new(OnExecutors {
                 in_order: Arc::new(spread.in_order()),
                 spread: Arc::new(spread),
@@ -116,17 +115,6 @@ impl Engine for Executors {
             }) as _)
         })
     }
-}
-
-fn with_sparks_operators(state: &mut SessionState) {
-    let builder = SessionStateBuilder::new_from_existing(state.clone())
-        .with_session_id(state.session_id().to_owned())
-        .with_optimizer_rule(Arc::new(firesteel_operators::UnreadSteps))
-        .with_optimizer_rule(Arc::new(firesteel_spark_files::KeysAsViews))
-        .with_distributed_user_codec(firesteel_spark_files::FilesCodec)
-        .with_distributed_user_codec(PythonCodec)
-        .with_distributed_desired_task_count_handler(python_tasks);
-    *state = builder.build();
 }
 
 /// People who come from `local[*]` expect `foreach(print)` to show something.

@@ -5,6 +5,7 @@ use datafusion::common::ScalarValue;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
+use datafusion::physical_planner::PhysicalPlanner;
 use datafusion::prelude::SessionContext;
 use datafusion_distributed::{DistributedCodec, DistributedLeafExec, NetworkBoundaryExt, Stage};
 use datafusion_proto::bytes::{
@@ -13,9 +14,12 @@ use datafusion_proto::bytes::{
 use datafusion_proto::physical_plan::DeduplicatingProtoConverter;
 use firesteel_engine::driver::planning::planning_session;
 use firesteel_engine::driver::stages::keep_work_off_the_driver;
+use firesteel_engine::registry::registry;
 use firesteel_engine::serde::{folded, with_knowledge};
 use firesteel_engine::session;
 use firesteel_engine::settings::Settings;
+use firesteel_operators::physical_planner;
+use firesteel_sources::write::CommitExec;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -31,7 +35,7 @@ pub async fn tables(dir: &Path) -> SessionContext {
     }
     let settings = Settings { scan_bytes_per_partition: Some(1), ..Settings::default() };
     let runtime = session::runtime(&settings, None, dir).unwrap();
-    let ctx = planning_session(&settings, runtime, 3).unwrap();
+    let ctx = planning_session(&settings, runtime, &registry(&Default::default()), 3).unwrap();
     for table in ["t", "u"] {
         let sql = format!(
             "CREATE EXTERNAL TABLE {table} (id BIGINT, k INT, v BIGINT, name VARCHAR) STORED AS CSV LOCATION '{}/'",
@@ -163,7 +167,16 @@ async fn what_arrives_is_what_was_sent() {
     ];
     let mut differences = Vec::new();
     for sql in statements {
-        let plan = ctx.sql(&sql).await.unwrap().create_physical_plan().await.unwrap();
+        let optimized = ctx.sql(&sql).await.unwrap().into_optimized_plan().unwrap();
+        let plan = match sql.starts_with("COPY") {
+            true => {
+                CommitExec::take_off(
+                    physical_planner().create_physical_plan(&optimized, &ctx.state()).await.unwrap(),
+                )
+                .0
+            }
+            false => ctx.state().create_physical_plan(&optimized).await.unwrap(),
+        };
         for fragment in fragments(&keep_work_off_the_driver(plan, false).unwrap()) {
             let arrived = arrived(&ctx, &fragment);
             assert_eq!(arrived.schema(), fragment.schema(), "{sql}");

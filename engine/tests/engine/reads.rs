@@ -11,11 +11,10 @@ use datafusion::execution::runtime_env::RuntimeEnvBuilder;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::{ExecutionPlan, collect};
 use datafusion::prelude::{SessionConfig, SessionContext};
+use firesteel_engine::registry::registry;
 use firesteel_proto::v1::task_failure::Kind;
 use firesteel_runtime::error_text::friendly;
-use firesteel_runtime::files::with_formats;
 use firesteel_runtime::store::Stores;
-use firesteel_runtime::tables::factory::register;
 use firesteel_runtime::tasks::classify;
 use firesteel_sources::files::compression::decompress;
 use firesteel_sources::files::error::is_transient;
@@ -54,7 +53,9 @@ impl Tables {
         let builder =
             SessionStateBuilder::new().with_default_features().with_config(config).with_runtime_env(runtime);
         Self {
-            context: SessionContext::new_with_state(register(with_formats(builder)).build()),
+            context: SessionContext::new_with_state(
+                registry(&Default::default()).for_planning(builder).build(),
+            ),
             directory,
             bucket: None,
         }

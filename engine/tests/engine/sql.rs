@@ -20,8 +20,7 @@ const TABLES: [&str; 4] = [
 pub async fn session() -> SessionContext {
     let config = config(&Settings::default(), 2).unwrap();
     let builder = SessionStateBuilder::new().with_default_features().with_config(config);
-    let ctx =
-        SessionContext::new_with_state(with_extensions(with_rules(with_planners(builder)), false).build());
+    let ctx = SessionContext::new_with_state(with_extensions(with_rules(with_planners(builder))).build());
     for table in TABLES {
         ctx.sql(table).await.unwrap().collect().await.unwrap();
     }

@@ -5,9 +5,8 @@ use arrow::util::pretty::pretty_format_batches;
 use datafusion::execution::SessionStateBuilder;
 use datafusion::physical_plan::collect;
 use datafusion::prelude::{SessionConfig, SessionContext};
-use firesteel_engine::files::with_formats;
 use firesteel_engine::notices::Notices;
-use firesteel_engine::tables::factory::register;
+use firesteel_engine::registry::registry;
 use firesteel_runtime::error_text::friendly;
 use firesteel_sources::files::hive::NULL_NAME;
 use std::fs;
@@ -16,14 +15,14 @@ use std::sync::{Arc, Mutex};
 use tempfile::TempDir;
 
 /// A session as scripts have it, in a directory of its own, and what it has told.
-struct Tables {
+pub struct Tables {
     session: SessionContext,
-    directory: TempDir,
+    pub directory: TempDir,
     told: Arc<Mutex<Vec<String>>>,
 }
 
 impl Tables {
-    fn new(files: &[(&str, &str)]) -> Self {
+    pub fn new(files: &[(&str, &str)]) -> Self {
         let directory = tempfile::tempdir().unwrap();
         for (name, text) in files {
             let path = directory.path().join(name);
@@ -34,19 +33,22 @@ impl Tables {
         let tell = Arc::clone(&told);
         let config = SessionConfig::new().with_target_partitions(2);
         let builder = SessionStateBuilder::new().with_default_features().with_config(config);
-        let session = SessionContext::new_with_state(register(with_formats(builder)).build());
+        let session =
+            SessionContext::new_with_state(registry(&Default::default()).for_planning(builder).build());
         Notices::attach(&session, move |notice| tell.lock().unwrap().push(notice));
         Self { session, directory, told }
     }
 
     /// `$` in a statement is the directory.
-    async fn run(&self, sql: &str) -> Result<Vec<RecordBatch>, String> {
+    pub async fn run(&self, sql: &str) -> Result<Vec<RecordBatch>, String> {
         let sql = sql.replace('$', &self.directory.path().display().to_string());
+        // As a session does before each statement.
+        self.session.runtime_env().cache_manager.get_list_files_cache().unwrap().clear();
         let outcome = async { self.session.sql(&sql).await?.collect().await }.await;
         outcome.map_err(|error| friendly(&error))
     }
 
-    async fn rows(&self, sql: &str) -> String {
+    pub async fn rows(&self, sql: &str) -> String {
         let batches = self.run(sql).await.unwrap_or_else(|error| panic!("{sql}: {error}"));
         let table = pretty_format_batches(&batches).unwrap().to_string();
         let lines = table.lines().skip(3).filter(|line| !line.starts_with('+'));
@@ -55,7 +57,7 @@ impl Tables {
         lines.map(cells).collect::<Vec<_>>().join(" ")
     }
 
-    fn notices(&self) -> Vec<String> {
+    pub fn notices(&self) -> Vec<String> {
         self.told.lock().unwrap().clone()
     }
 

@@ -1,12 +1,7 @@
-use datafusion::physical_plan::collect;
-use datafusion::prelude::SessionContext;
-use firesteel_proto::v1;
-use firesteel_runtime::plans::write::{
-    Directory, abandon, attempt_name, check_prepared, commit, into_attempt, prepare, stage, without_marks,
-};
-use std::os::unix::fs::MetadataExt;
+//! `COPY` and `INSERT` of the default dialect, in one process.
+
+use crate::tables::Tables;
 use std::path::Path;
-use std::time::{Duration, SystemTime};
 
 /// The files below a directory, with their paths from there.
 fn files(directory: &Path) -> Vec<String> {
@@ -22,86 +17,91 @@ fn files(directory: &Path) -> Vec<String> {
     found
 }
 
-/// Writes a row into the directory `name` beside a file that was there, as one task's first attempt if `in_attempt`.
-async fn copy_to(name: &str, in_attempt: bool, commits: bool) -> Vec<String> {
-    let home = tempfile::tempdir().unwrap();
-    copy_into(home.path(), name, in_attempt, commits).await
-}
-
-async fn copy_into(home: &Path, name: &str, in_attempt: bool, commits: bool) -> Vec<String> {
-    std::fs::write(home.join("precious"), "x").unwrap();
-    let ctx = SessionContext::new();
-    let target = home.join(name);
-    let there = || if target.exists() { files(&target).len() } else { 0 };
-    let before = there();
-    let query = format!("COPY (SELECT 1 AS a) TO '{}/' STORED AS CSV", target.display());
-    let plan = ctx.sql(&query).await.unwrap().create_physical_plan().await.unwrap();
-    let staged = stage(plan).unwrap();
-    let attempt = attempt_name(1, 0, 0);
-    let plan = match in_attempt {
-        true => into_attempt(staged.plan.clone(), &attempt).unwrap(),
-        false => staged.plan.clone(),
+#[tokio::test]
+async fn a_second_copy_adds_and_says_so_unless_it_overwrites() {
+    let t = Tables::new(&[]);
+    let copy = |id: u8, options: &str| {
+        format!("COPY (SELECT {id} AS id) TO '$/report/' STORED AS PARQUET {options}")
     };
-    collect(plan, ctx.task_ctx()).await.unwrap();
-    assert_eq!(there(), before, "nothing is in place before the end");
-    let attempts = in_attempt.then(|| vec![attempt]);
-    // As they travel to an executor.
-    let travelled = staged.directories.iter().map(v1::WriteDirectory::from).map(Directory::try_from);
-    let directories: Vec<Directory> = travelled.collect::<Result<_, _>>().unwrap();
-    assert_eq!(directories, staged.directories);
-    let runtime = ctx.runtime_env();
-    let late = check_prepared(&runtime, &staged.plan).await.unwrap_err().to_string();
-    assert!(late.contains("is not the same directory"), "{late}");
-    assert_eq!(without_marks(&runtime, &directories).await.unwrap(), [target.display().to_string()]);
-    assert_eq!(prepare(&runtime, &directories, true).await.unwrap(), [""; 0]);
-    assert_eq!(prepare(&runtime, &directories, false).await.unwrap(), [""; 0]);
-    check_prepared(&runtime, &staged.plan).await.unwrap();
-    if commits {
-        // Another executor goes on when the first does not answer, which may still be at work.
-        let both = [(); 2].map(|()| commit(&runtime, &directories, attempts.as_deref()));
-        for moved in futures::future::join_all(both).await {
-            moved.unwrap();
-        }
-    }
-    abandon(&runtime, &directories).await;
-    files(home)
-}
-
-/// Its driver was killed. One that is under way has its mark renewed.
-#[tokio::test]
-async fn what_a_write_has_left_goes_with_the_next_to_the_same_target() {
-    let home = tempfile::tempdir().unwrap();
-    let (now, old) = (SystemTime::now(), SystemTime::now() - Duration::from_secs(25 * 3600));
-    let (a, b) = ("a".repeat(32), "b".repeat(32));
-    let under_way = format!(".out.firesteel-{a}");
-    let of_another = format!(".other.firesteel-{a}");
-    let somebodys = ".out.firesteel-notes".to_owned();
-    let abandoned = format!(".out.firesteel-{b}");
-    for (name, changed) in [(&under_way, now), (&of_another, old), (&somebodys, old), (&abandoned, old)] {
-        let dir = home.path().join(name);
-        std::fs::create_dir(&dir).unwrap();
-        std::fs::write(dir.join("_firesteel"), "").unwrap();
-        for path in [dir.join("_firesteel"), dir] {
-            std::fs::File::open(path).unwrap().set_modified(changed).unwrap();
-        }
-    }
-    let mut left = copy_into(home.path(), "out", false, true).await;
-    left.retain(|file| file.starts_with('.'));
-    let mut expected = [under_way, of_another, somebodys].map(|name| format!("{name}/_firesteel"));
-    expected.sort();
-    assert_eq!(left, expected);
+    t.run(&copy(1, "")).await.unwrap();
+    t.run(&copy(2, "OPTIONS (overwrite false)")).await.unwrap();
+    assert_eq!(t.notices(), [""; 0]);
+    t.run(&copy(3, "")).await.unwrap();
+    assert!(
+        matches!(&t.notices()[..], [said] if said.contains("report/ has files already")),
+        "{:?}",
+        t.notices()
+    );
+    t.run("CREATE EXTERNAL TABLE report STORED AS PARQUET LOCATION '$/report/'").await.unwrap();
+    assert_eq!(t.rows("SELECT id FROM report ORDER BY id").await, "1 2 3");
+    t.run(&copy(4, "OPTIONS (overwrite true)")).await.unwrap();
+    assert_eq!(t.rows("SELECT id FROM report").await, "4");
+    t.run("INSERT OVERWRITE report SELECT id + 1 FROM report").await.unwrap();
+    assert_eq!(t.rows("SELECT id FROM report").await, "5");
+    t.run("INSERT OVERWRITE report SELECT id FROM report WHERE id > 9").await.unwrap();
+    t.run("CREATE EXTERNAL TABLE empty STORED AS PARQUET LOCATION '$/report/'").await.unwrap();
+    assert_eq!(t.rows("SELECT count(id) FROM empty").await, "0");
+    let refused = t.run(&copy(6, "OPTIONS (overwrite 'yes')")).await.unwrap_err();
+    assert!(refused.contains("should be true, false or 'partitions'"), "{refused}");
 }
 
 #[tokio::test]
-async fn a_target_may_be_on_another_disk() {
-    let (home, elsewhere) = (tempfile::tempdir().unwrap(), tempfile::tempdir_in("/dev/shm").unwrap());
-    let device = |path: &Path| path.metadata().unwrap().dev();
-    assert_ne!(device(home.path()), device(elsewhere.path()), "set TMPDIR to a directory on a disk");
-    std::os::unix::fs::symlink(elsewhere.path(), home.path().join("link")).unwrap();
-    for (in_attempt, written) in [(false, 1), (true, 2)] {
-        let all = copy_into(home.path(), "link", in_attempt, true).await;
-        assert_eq!(files(elsewhere.path()).len(), written, "{all:?}");
-        assert_eq!(all.len(), written + 1, "nothing beside it: {all:?}");
+async fn every_format_is_written_and_read_with_partitions() {
+    for format in ["CSV", "JSON", "PARQUET", "ARROW", "ORC", "AVRO"] {
+        let t = Tables::new(&[]);
+        let copy = |rows: &str, options: &str| {
+            format!(
+                "COPY (SELECT * FROM (VALUES {rows}) v(id, name, k)) TO '$/t/' STORED AS {format} PARTITIONED BY (k) {options}"
+            )
+        };
+        assert_eq!(
+            t.rows(&copy("(1, 'one', 'a}b'), (2, 'two', 'c'), (3, 'three', NULL)", "")).await,
+            "3",
+            "{format}"
+        );
+        t.run(&format!("CREATE EXTERNAL TABLE t STORED AS {format} LOCATION '$/t/'")).await.unwrap();
+        t.run("INSERT INTO t VALUES (4, 'four', 'c')").await.unwrap();
+        let all = "SELECT id, name, k FROM t ORDER BY id";
+        assert_eq!(t.rows(all).await, "1,one,a}b 2,two,c 3,three, 4,four,c", "{format}");
+        assert_eq!(t.rows("SELECT sum(id) FROM t WHERE k = 'c'").await, "6", "{format}");
+        t.run(&copy("(5, 'five', 'a}b')", "OPTIONS (overwrite 'partitions')")).await.unwrap();
+        assert_eq!(t.rows(all).await, "2,two,c 3,three, 4,four,c 5,five,a}b", "{format}");
+    }
+}
+
+#[tokio::test]
+async fn a_failed_copy_leaves_the_old_file_and_the_old_directory() {
+    let t = Tables::new(&[("old.csv", "n\n1\n"), ("old/1.csv", "n\n1\n")]);
+    let failing = "SELECT 10 / (20000 - value) AS n FROM range(30000)";
+    for target in ["'$/old.csv'", "'$/old/' STORED AS CSV OPTIONS (overwrite true)", "'$/new/' STORED AS ORC"]
+    {
+        let error = t.run(&format!("COPY ({failing}) TO {target}")).await.unwrap_err();
+        assert!(error.contains("Divide by zero"), "{error}");
+    }
+    assert_eq!(files(t.directory.path()), ["old.csv", "old/1.csv"]);
+    assert_eq!(std::fs::read_to_string(t.directory.path().join("old.csv")).unwrap(), "n\n1\n");
+}
+
+#[tokio::test]
+async fn a_sorted_result_is_written_in_its_order() {
+    let t = Tables::new(&[]);
+    let groups = "SELECT value % 5 AS k, sum(value) AS s FROM range(10) GROUP BY k";
+    // The second is sorted by a column that is not written.
+    for (query, expected) in [
+        (format!("{groups} ORDER BY k DESC"), "k,s\n4,13\n3,11\n2,9\n1,7\n0,5\n"),
+        (format!("SELECT s FROM ({groups}) ORDER BY k DESC"), "s\n13\n11\n9\n7\n5\n"),
+    ] {
+        for (target, directory) in
+            [("'$/a/sorted.csv'", "a"), ("'$/b/' STORED AS CSV OPTIONS (overwrite true)", "b")]
+        {
+            t.run(&format!("COPY ({query}) TO {target}")).await.unwrap();
+            let directory = t.directory.path().join(directory);
+            let written: Vec<_> = files(&directory)
+                .iter()
+                .map(|f| std::fs::read_to_string(directory.join(f)).unwrap())
+                .collect();
+            assert_eq!(written, [expected], "{query} to {target}");
+        }
     }
 }
 
@@ -109,12 +109,31 @@ async fn a_target_may_be_on_another_disk() {
 async fn a_directory_is_there_in_the_end_and_nothing_beside_it_is_touched() {
     // Some of these mean something else in a URL.
     for name in ["out", "day=2", "a%3Db", "run#5", "#5", ".#x", "100%23", "a b", "ž"] {
-        for in_attempt in [false, true] {
-            let files = copy_to(name, in_attempt, true).await;
-            let written: Vec<_> = files.iter().filter(|file| *file != "precious").collect();
-            assert_eq!((files.len(), written.len()), (2, 1), "{name}: {files:?}");
-            assert!(written[0].starts_with(&format!("{name}/")) && written[0].ends_with(".csv"), "{files:?}");
-            assert_eq!(copy_to(name, in_attempt, false).await, ["precious"], "{name}, given up");
-        }
+        let t = Tables::new(&[("precious", "x")]);
+        t.run(&format!("COPY (SELECT 1 AS a) TO '$/{name}/' STORED AS CSV")).await.unwrap();
+        let files = files(t.directory.path());
+        let written: Vec<_> = files.iter().filter(|file| *file != "precious").collect();
+        assert_eq!((files.len(), written.len()), (2, 1), "{name}: {files:?}");
+        assert!(written[0].starts_with(&format!("{name}/")) && written[0].ends_with(".csv"), "{files:?}");
     }
+}
+
+#[tokio::test]
+async fn what_a_format_cannot_follow_is_refused() {
+    let t = Tables::new(&[]);
+    t.run("CREATE EXTERNAL TABLE strict (a INT NOT NULL) STORED AS CSV LOCATION '$/strict/'").await.unwrap();
+    for (sql, words) in [
+        ("COPY (SELECT 1 AS a) TO '$/a.orc'", "written as a directory"),
+        ("COPY (SELECT 1 AS a) TO '$/a.csv' OPTIONS (overwrite false)", "always replaced"),
+        ("COPY (SELECT 1 AS a) TO '$/a/' STORED AS CSV OPTIONS (delimeter ';')", "delimeter"),
+        (
+            "CREATE EXTERNAL TABLE o (a INT DEFAULT 1) STORED AS ORC LOCATION '$/o/'",
+            "DEFAULT is not supported",
+        ),
+        ("INSERT INTO strict SELECT nullif(value, 1) FROM range(3)", "non-nullable"),
+    ] {
+        let error = t.run(sql).await.unwrap_err();
+        assert!(error.contains(words), "{sql}: {error}");
+    }
+    assert_eq!(files(t.directory.path()), [""; 0]);
 }

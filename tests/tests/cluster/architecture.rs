@@ -42,7 +42,12 @@ fn arrows_between_crates_point_down() {
         ("firesteel-master", "firesteel-common", &["firesteel-master-simulator"]),
         ("firesteel-jail", "landlock", &["tokio", "tonic", "axum", "firesteel-proto"]),
         ("firesteel-operators", "datafusion", &["firesteel-proto", "firesteel-spark-tree"]),
-        ("firesteel-runtime", "firesteel-operators", &["firesteel-spark-tree", "clap", "tpchgen"]),
+        (
+            "firesteel-sources",
+            "firesteel-operators",
+            &["firesteel-proto", "firesteel-runtime", "firesteel-spark-tree"],
+        ),
+        ("firesteel-runtime", "firesteel-sources", &["firesteel-spark-tree", "clap", "tpchgen"]),
         ("firesteel-session", "firesteel-runtime", &["firesteel-spark-tree", "tpchgen"]),
         ("firesteel-spark-sql", "firesteel-spark-tree", &["datafusion"]),
         ("firesteel-spark-connect", "firesteel-spark-plans", &["firesteel-runtime", "firesteel-proto"]),

@@ -9,6 +9,7 @@ mod failures;
 mod files;
 mod filters;
 mod flow;
+mod formats;
 mod functions;
 mod judge;
 mod masters;

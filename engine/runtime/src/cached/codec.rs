@@ -1,11 +1,12 @@
 //! The scan of a cached table on the way to executors.
 
 use super::{CachedScanExec, Piece, Place};
-use crate::codec::{Converter, DecodeContext, ProtoCodec, columns, decode_schema, encode_schema, indexes};
+use crate::codec::{Converter, DecodeContext, ProtoCodec, columns, indexes};
 use datafusion::error::DataFusionError;
 use datafusion::error::Result;
 use datafusion::physical_plan::ExecutionPlan;
 use firesteel_proto::v1;
+use firesteel_sources::codec::{decode_schema, encode_schema};
 use std::sync::Arc;
 
 impl ProtoCodec for CachedScanExec {

@@ -4,8 +4,6 @@ mod metered;
 pub mod operators;
 mod readings;
 
-pub use readings::file_bytes;
-
 use crate::panics::lock;
 use datafusion::error::Result;
 use datafusion::physical_plan::ExecutionPlan;

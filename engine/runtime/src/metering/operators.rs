@@ -37,7 +37,7 @@ impl Kind {
             "SortPreservingMergeExec" => Self::Merge,
             "GlobalLimitExec" | "LocalLimitExec" => Self::Limit,
             "UnnestExec" => Self::Unnest,
-            "DataSinkExec" | "WriteExec" | "WritePartitionsExec" => Self::Write,
+            "WriteExec" => Self::Write,
             name if name.contains("Join") => Self::Join,
             name if name.contains("Window") => Self::Window,
             name if name.contains("Sort") => Self::Sort,

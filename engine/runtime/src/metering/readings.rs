@@ -33,7 +33,7 @@ pub fn readings(plan: &Arc<dyn ExecutionPlan>) -> Vec<OperatorMeasurement> {
 }
 
 /// The size of each file, or piece of one, that a scan reads.
-pub fn file_bytes(files: &FileScanConfig) -> impl Iterator<Item = u64> {
+fn file_bytes(files: &FileScanConfig) -> impl Iterator<Item = u64> {
     files.file_groups.iter().flat_map(|group| group.iter()).map(|file| file.effective_size())
 }
 

@@ -1,7 +1,7 @@
 //! The operators of rules, and those of recursive queries, which DataFusion does not encode, on the way to executors.
 
 use super::rules::unsure::UnsureExec;
-use crate::codec::{Converter, DecodeContext, ProtoCodec, columns, decode_schema, encode_schema, indexes};
+use crate::codec::{Converter, DecodeContext, ProtoCodec, columns, indexes};
 use datafusion::common::internal_err;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
@@ -9,6 +9,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::recursive_query::RecursiveQueryExec;
 use datafusion::physical_plan::work_table::WorkTableExec;
 use firesteel_proto::v1;
+use firesteel_sources::codec::{decode_schema, encode_schema};
 use std::sync::Arc;
 
 impl ProtoCodec for UnsureExec {

@@ -4,7 +4,7 @@
 //! come out even. Here the file format says how it may be cut, and what is missing is made up with empty groups.
 
 use crate::cached::CachedScanExec;
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::{FileGroup, FileScanConfig};
 use datafusion::datasource::source::{DataSource, DataSourceExec};
 use datafusion::error::Result;
@@ -13,32 +13,29 @@ use datafusion_distributed::{
     DesiredTaskCountEvent, DesiredTaskCountEventResponse, DistributedConfig, DistributedLeafExec,
     ScaleUpLeafNodeEvent, ScaleUpLeafNodeEventResponse,
 };
+use firesteel_common::redacted;
+use firesteel_sources::scan::{SplitScan, SplitScanExec};
 use std::sync::Arc;
 
-/// What a plan reads from outside of it.
-pub enum Scan<'a> {
-    Files(&'a FileScanConfig),
-    Cached(&'a CachedScanExec),
+/// The scan that a leaf is, as a whole, whatever the number of its tasks. `None` for one that reads no table, such as `VALUES`.
+pub fn split_scan(node: &Arc<dyn ExecutionPlan>) -> Option<Box<dyn SplitScan + '_>> {
+    let node = node.downcast_ref::<DistributedLeafExec>().map_or(node, DistributedLeafExec::original);
+    if let Some(scan) = node.downcast_ref::<SplitScanExec>() {
+        return Some(Box::new(scan));
+    }
+    if let Some(cached) = node.downcast_ref::<CachedScanExec>() {
+        return Some(Box::new(cached));
+    }
+    Some(Box::new(FileScan { plan: node, files: files(node)? }))
 }
 
-/// Calls `visit` with every scan in the plan, each as a whole, whatever the number of its tasks.
-pub fn visit(plan: &Arc<dyn ExecutionPlan>, mut visit: impl FnMut(Scan<'_>) -> Result<()>) -> Result<()> {
-    plan.apply(|node| {
-        let whole = node.downcast_ref::<DistributedLeafExec>().map_or(node, DistributedLeafExec::original);
-        let scan = whole.downcast_ref::<DataSourceExec>();
-        if let Some(files) = scan.and_then(|s| s.data_source().downcast_ref::<FileScanConfig>()) {
-            visit(Scan::Files(files))?;
-        } else if let Some(cached) = whole.downcast_ref::<CachedScanExec>() {
-            visit(Scan::Cached(cached))?;
-        }
-        Ok(TreeNodeRecursion::Continue)
-    })?;
-    Ok(())
+fn files(node: &Arc<dyn ExecutionPlan>) -> Option<&FileScanConfig> {
+    node.downcast_ref::<DataSourceExec>()?.data_source().downcast_ref()
 }
 
-/// How many tasks a scan of a cached table is worth: as one of files as large, but none without a piece.
-pub fn cached_tasks(event: DesiredTaskCountEvent<'_>) -> Option<Result<DesiredTaskCountEventResponse>> {
-    let scan = event.plan.downcast_ref::<CachedScanExec>()?;
+/// How many tasks a scan is worth: as many as one of files of its size, but none without a split. The library counts for files.
+pub fn tasks(event: DesiredTaskCountEvent<'_>) -> Option<Result<DesiredTaskCountEventResponse>> {
+    let scan = split_scan(event.plan).filter(|_| files(event.plan).is_none())?;
     let config = match DistributedConfig::from_session_config(event.session_config) {
         Ok(config) => config,
         Err(error) => return Some(Err(error)),
@@ -46,43 +43,96 @@ pub fn cached_tasks(event: DesiredTaskCountEvent<'_>) -> Option<Result<DesiredTa
     let partition_bytes = config.file_scan_config_bytes_per_partition.max(1) as u64;
     let partitions = usize::try_from(scan.bytes().div_ceil(partition_bytes)).unwrap_or(usize::MAX);
     let tasks = partitions.div_ceil(event.session_config.target_partitions().max(1));
-    Some(Ok(DesiredTaskCountEventResponse::desired(tasks.min(scan.pieces()).max(1))))
+    Some(Ok(DesiredTaskCountEventResponse::desired(tasks.min(scan.tasks_max()).max(1))))
 }
 
 /// The planner's question; `None` leaves it to the library.
 pub fn spread(event: ScaleUpLeafNodeEvent) -> Option<Result<ScaleUpLeafNodeEventResponse>> {
-    if let Some(cached) = event.plan.downcast_ref::<CachedScanExec>() {
-        let shares = cached.over_tasks(event.task_count).and_then(|shares| {
-            let shares = shares.into_iter().map(|share| Arc::new(share) as Arc<dyn ExecutionPlan>);
-            DistributedLeafExec::try_new(Arc::clone(event.plan), shares)
-        });
-        return Some(shares.map(|leaf| ScaleUpLeafNodeEventResponse::new(Arc::new(leaf))));
-    }
-    let scan = event.plan.downcast_ref::<DataSourceExec>()?;
-    let files = scan.data_source().downcast_ref::<FileScanConfig>()?;
-    if files.output_partitioning.is_some() {
+    if files(event.plan).is_some_and(|files| files.output_partitioning.is_some()) {
         // The groups mean something: they are moved, not cut.
         return None;
     }
-    Some(over_tasks(event.plan, files, event.task_count).map(ScaleUpLeafNodeEventResponse::new))
+    let shares = split_scan(event.plan)?.split(event.task_count);
+    let leaf = shares.and_then(|shares| DistributedLeafExec::try_new(Arc::clone(event.plan), shares));
+    Some(leaf.map(|leaf| ScaleUpLeafNodeEventResponse::new(Arc::new(leaf))))
 }
 
-fn over_tasks(
-    plan: &Arc<dyn ExecutionPlan>,
-    files: &FileScanConfig,
-    tasks: usize,
-) -> Result<Arc<dyn ExecutionPlan>> {
-    let partitions = plan.output_partitioning().partition_count();
-    let groups = cut(plan, files, partitions * tasks)?;
-    let mut template = files.clone();
-    template.file_groups.clear();
-    let mut variants = vec![template; tasks];
-    for (at, group) in groups.into_iter().enumerate() {
-        variants[at % tasks].file_groups.push(group);
+impl SplitScan for CachedScanExec {
+    fn table_name(&self) -> String {
+        self.table().to_owned()
     }
-    let variants =
-        variants.into_iter().map(|v| DataSourceExec::from_data_source(v) as Arc<dyn ExecutionPlan>);
-    Ok(Arc::new(DistributedLeafExec::try_new(Arc::clone(plan), variants)?))
+
+    fn bytes(&self) -> u64 {
+        Self::bytes(self)
+    }
+
+    fn tasks_max(&self) -> usize {
+        self.pieces()
+    }
+
+    fn split(&self, tasks: usize) -> Result<Vec<Arc<dyn ExecutionPlan>>> {
+        Ok(self.over_tasks(tasks)?.into_iter().map(|share| Arc::new(share) as _).collect())
+    }
+
+    fn is_repeatable(&self) -> bool {
+        true
+    }
+}
+
+/// DataFusion's own scan of files.
+struct FileScan<'a> {
+    plan: &'a Arc<dyn ExecutionPlan>,
+    files: &'a FileScanConfig,
+}
+
+impl FileScan<'_> {
+    fn splits(&self) -> impl Iterator<Item = &PartitionedFile> {
+        self.files.file_groups.iter().flat_map(FileGroup::iter)
+    }
+}
+
+impl SplitScan for FileScan<'_> {
+    fn table_name(&self) -> String {
+        let mut all = self.splits();
+        let Some(first) = all.next() else { return "files".to_owned() };
+        if let Some(table) = &first.table_reference {
+            return redacted(table.table()).into_owned();
+        }
+        // A DataFrame has no name: its file or directory stands for one.
+        let is_one_file = all.all(|other| other.path() == first.path());
+        let mut parts = first.path().as_ref().rsplit('/').skip(usize::from(!is_one_file));
+        parts.find(|part| !part.contains('=') && !part.starts_with("part-")).unwrap_or("files").to_owned()
+    }
+
+    fn bytes(&self) -> u64 {
+        self.splits().map(PartitionedFile::effective_size).sum()
+    }
+
+    fn stored_columns(&self) -> Option<usize> {
+        Some(self.files.file_schema().fields().len())
+    }
+
+    /// Most files can be cut anywhere.
+    fn tasks_max(&self) -> usize {
+        usize::MAX
+    }
+
+    fn split(&self, tasks: usize) -> Result<Vec<Arc<dyn ExecutionPlan>>> {
+        let partitions = self.plan.output_partitioning().partition_count();
+        let groups = cut(self.plan, self.files, partitions * tasks)?;
+        let mut template = self.files.clone();
+        template.file_groups.clear();
+        let mut variants = vec![template; tasks];
+        for (at, group) in groups.into_iter().enumerate() {
+            variants[at % tasks].file_groups.push(group);
+        }
+        Ok(variants.into_iter().map(|files| DataSourceExec::from_data_source(files) as _).collect())
+    }
+
+    /// A file that is no longer the listed one fails its task.
+    fn is_repeatable(&self) -> bool {
+        true
+    }
 }
 
 /// Exactly `wanted` groups, which together are the files of the scan.

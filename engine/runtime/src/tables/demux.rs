@@ -5,9 +5,10 @@ use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch, UInt64Arra
 use datafusion::arrow::compute::{CastOptions, cast_with_options, take_record_batch};
 use datafusion::arrow::datatypes::{DataType, SchemaRef};
 use datafusion::arrow::row::{OwnedRow, Row, RowConverter, Rows, SortField};
-use datafusion::common::{exec_datafusion_err, exec_err};
-use datafusion::datasource::physical_plan::FileSinkConfig;
+use datafusion::common::exec_datafusion_err;
 use datafusion::error::Result;
+use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_expr::{LexOrdering, PhysicalSortExpr};
 use object_store::path::Path;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -30,27 +31,34 @@ pub struct Part {
 }
 
 impl Demux {
-    pub fn new(config: &FileSinkConfig, schema: &SchemaRef) -> Result<Self> {
-        let Some(target) = config.table_paths.first() else {
-            return exec_err!("nothing says where to write");
-        };
-        let by = config.table_partition_cols.iter();
+    /// `keeps_columns`: the partition columns are in the files, too.
+    pub fn new(
+        directory: Path,
+        file_name: String,
+        by: &[String],
+        keeps_columns: bool,
+        schema: &SchemaRef,
+    ) -> Result<Self> {
         let by =
-            by.map(|(name, _)| Ok((name.clone(), schema.index_of(name)?))).collect::<Result<Vec<_>>>()?;
-        let is_kept =
-            |at: &usize| config.keep_partition_by_columns || !by.iter().any(|(_, place)| place == at);
+            by.iter().map(|name| Ok((name.clone(), schema.index_of(name)?))).collect::<Result<Vec<_>>>()?;
+        let is_kept = |at: &usize| keeps_columns || !by.iter().any(|(_, index)| index == at);
         let kept: Vec<usize> = (0..schema.fields().len()).filter(is_kept).collect();
-        if kept.is_empty() {
-            return exec_err!("nothing is left for the files: all columns are in PARTITIONED BY");
-        }
         let keys = by.iter().map(|(_, at)| SortField::new(schema.field(*at).data_type().clone()));
-        Ok(Self {
-            directory: target.prefix().clone(),
-            file_name: format!("{}.{}", uuid::Uuid::new_v4().simple(), config.file_extension),
-            converter: RowConverter::new(keys.collect())?,
-            by,
-            kept,
-        })
+        Ok(Self { directory, file_name, converter: RowConverter::new(keys.collect())?, by, kept })
+    }
+
+    pub fn written_schema(&self, schema: &SchemaRef) -> Result<SchemaRef> {
+        Ok(Arc::new(schema.project(&self.kept)?))
+    }
+
+    /// The order within each file, for rows that come in this one.
+    pub fn written_ordering(&self, ordering: &LexOrdering) -> Option<LexOrdering> {
+        let columns =
+            ordering.iter().map_while(|key| Some((key.expr.downcast_ref::<Column>()?, key.options)));
+        LexOrdering::new(columns.filter_map(|(column, options)| {
+            let at = self.kept.iter().position(|kept| *kept == column.index())?;
+            Some(PhysicalSortExpr::new(Arc::new(Column::new(column.name(), at)), options))
+        }))
     }
 
     /// The partition of each row.

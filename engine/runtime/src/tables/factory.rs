@@ -3,38 +3,66 @@
 use crate::notices;
 use crate::store::address;
 use crate::tables::columns::Look;
+use crate::tables::copy::CopyAsInsert;
 use crate::tables::error::TableError;
 use crate::tables::listing::Unsaid;
 use crate::tables::members::{Members, Place};
+use crate::tables::registered::RegisteredFormat;
 use crate::tables::table::{Declared, FileTable};
-use crate::tables::write::WritePartitions;
+use crate::tables::write::FileType;
 use async_trait::async_trait;
 use datafusion::arrow::datatypes::{DataType, SchemaRef};
 use datafusion::catalog::{Session, TableProvider, TableProviderFactory};
-use datafusion::common::internal_datafusion_err;
+use datafusion::common::{config_err, internal_datafusion_err};
 use datafusion::datasource::file_format::FileFormat;
 use datafusion::datasource::listing::ListingTableUrl;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::CreateExternalTable;
+use firesteel_sources::Registry;
 use object_store::ObjectMeta;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use url::Url;
-
-/// What tables may be `STORED AS`.
-const FILE_TYPES: [&str; 6] = ["PARQUET", "CSV", "JSON", "NDJSON", "AVRO", "ARROW"];
 
 #[derive(Debug)]
 pub(super) struct FileTables;
 
-/// Lets `CREATE EXTERNAL TABLE` make a [`FileTable`], and partitions be written as they are read.
+/// Lets `CREATE EXTERNAL TABLE` and `COPY` name every format of the session's registry. CSV, JSON, Parquet and Arrow make a [`FileTable`].
 pub fn register(mut builder: SessionStateBuilder) -> SessionStateBuilder {
+    let registry = Registry::in_config(builder.config().get_or_insert_default());
+    let others: Vec<&str> = registry.format_names().filter(|name| FileType::named(name).is_none()).collect();
     let factories = builder.table_factories().get_or_insert_default();
-    for file_type in FILE_TYPES {
-        factories.insert(file_type.to_owned(), Arc::new(FileTables));
+    for name in FileType::ALL.map(FileType::name).into_iter().chain(["ndjson"]) {
+        factories.insert(name.to_uppercase(), Arc::new(FileTables));
     }
-    builder.with_physical_optimizer_rule(Arc::new(WritePartitions))
+    factories.extend(
+        others.iter().map(|name| (name.to_uppercase(), Arc::new(RegisteredFormat(name.to_string())) as _)),
+    );
+    let formats = builder.file_formats().get_or_insert_default();
+    formats.extend(others.iter().map(|name| Arc::new(RegisteredFormat(name.to_string())) as _));
+    builder.with_analyzer_rule(Arc::new(CopyAsInsert))
+}
+
+pub(super) fn state_of(session: &dyn Session) -> Result<&SessionState> {
+    let state = session.as_any().downcast_ref::<SessionState>();
+    state.ok_or_else(|| internal_datafusion_err!("this session knows no file formats"))
+}
+
+/// A statement's options as formats take them. DataFusion puts `format.` before each that has no dot.
+pub(super) fn plain_options(options: &HashMap<String, String>) -> Result<BTreeMap<String, String>> {
+    let plain = |(key, value): (&String, &String)| match key.split_once('.') {
+        Some(("format", name)) => Ok((name.to_owned(), value.clone())),
+        None | Some(("execution", _)) => Ok((key.clone(), value.clone())),
+        Some((namespace, _)) => config_err!("Could not find config namespace \"{namespace}\""),
+    };
+    options.iter().map(plain).collect()
+}
+
+/// A location as formats take it: a local one is a path, in which `%` stands for itself.
+pub(super) fn plain_path(location: &str) -> String {
+    let local = location.starts_with("file://").then(|| Url::parse(location).ok()?.to_file_path().ok());
+    local.flatten().map_or_else(|| location.to_owned(), |path| path.display().to_string())
 }
 
 #[async_trait]
@@ -44,8 +72,13 @@ impl TableProviderFactory for FileTables {
         session: &dyn Session,
         statement: &CreateExternalTable,
     ) -> Result<Arc<dyn TableProvider>> {
-        let state = session.as_any().downcast_ref::<SessionState>();
-        let state = state.ok_or_else(|| internal_datafusion_err!("this session knows no file formats"))?;
+        Ok(Arc::new(Self::open(session, statement).await?))
+    }
+}
+
+impl FileTables {
+    pub(super) async fn open(session: &dyn Session, statement: &CreateExternalTable) -> Result<FileTable> {
+        let state = state_of(session)?;
         let format = format(state, statement)?;
         let is_declared = !statement.schema.fields().is_empty();
         let mut place = Place {
@@ -88,6 +121,7 @@ impl TableProviderFactory for FileTables {
             constraints: statement.constraints.clone(),
             defaults: statement.column_defaults.clone(),
             definition: statement.definition.clone(),
+            options: statement.options.clone(),
         };
         let table = FileTable::new(place, format, file_schema, statement.order_exprs.clone(), declared);
         table.check_order()?;
@@ -97,8 +131,24 @@ impl TableProviderFactory for FileTables {
         {
             tracing::debug!("{}: {error}", statement.name);
         }
-        Ok(Arc::new(table))
+        Ok(table)
     }
+}
+
+/// The columns that the directories of the table's first file name.
+pub(super) async fn directory_columns(
+    session: &dyn Session,
+    statement: &CreateExternalTable,
+) -> Result<Vec<String>> {
+    let (locations, format) = (locations(statement)?, statement.file_type.clone());
+    let place = Place { locations, format, unsaid: Unsaid::Taken, partition_columns: Vec::new() };
+    Ok(place
+        .members(session)
+        .await?
+        .files
+        .first()
+        .map(|(file, _)| place.columns_of(file))
+        .unwrap_or_default())
 }
 
 /// What reads and writes the files. Formats of text remember what they have found in those of one table.

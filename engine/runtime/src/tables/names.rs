@@ -4,18 +4,19 @@ use firesteel_sources::files::compression::Codec;
 pub use firesteel_sources::files::listing::is_hidden;
 
 /// The formats that are told by names, each with the endings that stand for it.
-const FORMATS: [(&str, &[&str]); 5] = [
+const FORMATS: [(&str, &[&str]); 6] = [
     ("csv", &["csv"]),
     ("json", &["json", "ndjson", "jsonl"]),
     ("parquet", &["parquet", "parq", "pq"]),
+    ("orc", &["orc"]),
     ("avro", &["avro"]),
     ("arrow", &["arrow", "arrows", "feather", "ipc"]),
 ];
 /// What lies beside data and never is any that can be read.
 const NO_DATA: &[&str] = &[
-    "orc", "xls", "xlsx", "ods", "db", "sqlite", "pdf", "md", "html", "htm", "py", "ipynb", "sh", "sql",
-    "md5", "sha1", "sha256", "sig", "asc", "crc", "log", "png", "jpg", "jpeg", "tar", "tgz", "zip", "7z",
-    "rar", "br", "lzo",
+    "xls", "xlsx", "ods", "db", "sqlite", "pdf", "md", "html", "htm", "py", "ipynb", "sh", "sql", "md5",
+    "sha1", "sha256", "sig", "asc", "crc", "log", "png", "jpg", "jpeg", "tar", "tgz", "zip", "7z", "rar",
+    "br", "lzo",
 ];
 
 /// What a file in a table's directory is to a table of one format.
@@ -51,6 +52,11 @@ pub fn content(name: &str, format: &str) -> Content {
         None if NO_DATA.contains(&ending.as_str()) => Content::Other,
         None => Content::Unsaid,
     }
+}
+
+/// The formats that names can say.
+pub fn formats() -> impl Iterator<Item = &'static str> {
+    FORMATS.into_iter().map(|(format, _)| format)
 }
 
 /// The format that a file's name says.

@@ -8,9 +8,7 @@ use datafusion::arrow::array::{RecordBatch, UInt64Array};
 use datafusion::arrow::compute::take_record_batch;
 use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use datafusion::arrow::row::OwnedRow;
-use datafusion::common::runtime::SpawnedTask;
 use datafusion::common::{exec_datafusion_err, internal_err};
-use datafusion::datasource::physical_plan::FileSink;
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::expressions::Column;
@@ -19,71 +17,30 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
-use futures::stream::{self, BoxStream, Peekable, StreamExt, TryStreamExt};
+use futures::stream::{self, TryStreamExt};
 use object_store::path::Path;
 use std::collections::HashMap;
 use std::fmt;
-use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::mpsc::{self, Sender, UnboundedSender};
-use tokio::sync::oneshot;
 
-/// So many files are open at once: Parquet takes a megabyte or more for each.
-const FILES_OPEN_MAX: usize = 100;
+/// So many files are open at once in a task: Parquet takes a megabyte or more for each.
+pub const FILES_OPEN_MAX: usize = 100;
 /// Keeps rows of one partition in their order. No column in SQL has this name.
 const PLACE: &str = "";
 
-/// Sorted by their partitions.
-type Parts = Peekable<BoxStream<'static, Result<Part>>>;
-
-/// Writes `rows` with `sink`, one file for each value of its partition columns. Returns how many there were.
+/// Has `rows` written to one file for each value of the partition columns.
 pub async fn write(
-    sink: &dyn FileSink,
+    demux: Demux,
     rows: SendableRecordBatchStream,
-    context: &Arc<TaskContext>,
-) -> Result<u64> {
-    let demux = Arc::new(Demux::new(sink.config(), &rows.schema())?);
-    let first = |files| write_first(Arc::clone(&demux), rows, Arc::clone(context), files);
-    let (mut count, mut left) = write_some(sink, context, first).await?;
-    while let Some(parts) = left {
-        let next = |files| write_sorted(Arc::clone(&demux), parts, files);
-        let (more, rest) = write_some(sink, context, next).await?;
-        (count, left) = (count + more, rest);
-    }
-    Ok(count)
-}
-
-/// Writes the files that `spread` opens, until all of them are complete. Returns what it leaves for the next time.
-async fn write_some<F: Future<Output = Result<Option<Parts>>> + Send + 'static>(
-    sink: &dyn FileSink,
-    context: &Arc<TaskContext>,
-    spread: impl FnOnce(Files) -> F,
-) -> Result<(u64, Option<Parts>)> {
-    let store = context.runtime_env().object_store(&sink.config().object_store_url)?;
-    let buffered_max = context.session_config().options().execution.max_buffered_batches_per_output_file;
-    let (opened, files) = mpsc::unbounded_channel();
-    let (leave, left) = oneshot::channel();
-    let spread = spread(Files { opened, buffered_max: buffered_max.get() });
-    let task = SpawnedTask::spawn(async move {
-        let _ = leave.send(spread.await?);
-        Ok(())
-    });
-    let count = sink.spawn_writer_tasks_and_join(context, task, files, store).await?;
-    match left.await {
-        Ok(left) => Ok((count, left)),
-        Err(_) => internal_err!("nobody knows which rows are still to be written"),
-    }
-}
-
-/// Rows of the first partitions go to their files as they come. The others are returned.
-async fn write_first(
-    demux: Arc<Demux>,
-    rows: SendableRecordBatchStream,
-    context: Arc<TaskContext>,
     files: Files,
-) -> Result<Option<Parts>> {
-    let schema = with_place(&rows.schema());
-    let first = First { demux: Arc::clone(&demux), files, open: HashMap::new(), passed: 0 };
+    context: &Arc<TaskContext>,
+) -> Result<()> {
+    let (demux, schema) = (Arc::new(demux), with_place(&rows.schema()));
+    // The partitions of a task write at the same time.
+    let open_max = (FILES_OPEN_MAX / context.session_config().target_partitions().max(1)).max(1);
+    let first =
+        First { demux: Arc::clone(&demux), files: files.clone(), open: HashMap::new(), open_max, passed: 0 };
     let others = stream::try_unfold((rows, first), |(mut rows, mut first)| async move {
         while let Some(batch) = rows.try_next().await? {
             if let Some(others) = first.take(&batch).await? {
@@ -93,53 +50,42 @@ async fn write_first(
         Ok(None)
     });
     let others = Box::pin(RecordBatchStreamAdapter::new(schema, others));
-    let mut sorted = sorted(&demux, others, context)?;
-    // This is when all rows are read.
-    let Some(batch) = sorted.try_next().await? else { return Ok(None) };
-    let parts = stream::iter([Ok(batch)]).chain(sorted).map_ok(move |batch| match demux.parts(&batch) {
-        Ok(parts) => stream::iter(parts.into_iter().map(Ok).collect::<Vec<_>>()),
-        Err(error) => stream::iter(vec![Err(error)]),
-    });
-    Ok(Some(parts.try_flatten().boxed().peekable()))
-}
-
-/// Writes one file after another, but no more than may be open: the last ones may not be complete yet when the next begins.
-async fn write_sorted(demux: Arc<Demux>, mut parts: Parts, files: Files) -> Result<Option<Parts>> {
-    let (mut count, mut last) = (0, None::<(OwnedRow, Sender<RecordBatch>)>);
-    loop {
-        let is_of_last =
-            |part: &Result<Part>| matches!((part, &last), (Ok(part), Some((key, _))) if part.key == *key);
-        let part = Pin::new(&mut parts).next_if(|part| count < FILES_OPEN_MAX || is_of_last(part)).await;
-        let Some(part) = part else { break };
-        let Part { key, rows } = part?;
-        let file = match last.take().filter(|(last, _)| *last == key) {
-            Some((_, file)) => file,
-            None => {
-                count += 1;
-                files.open(demux.path(&key)?)?
-            }
-        };
-        send(&file, rows).await?;
-        last = Some((key, file));
+    let mut sorted = sorted(&demux, others, Arc::clone(context))?;
+    let mut last = None::<(OwnedRow, Sender<RecordBatch>)>;
+    while let Some(batch) = sorted.try_next().await? {
+        for Part { key, rows } in demux.parts(&batch)? {
+            let file = match last.take().filter(|(last, _)| *last == key) {
+                Some((_, file)) => file,
+                None => files.open(demux.path(&key)?)?,
+            };
+            send(&file, rows).await;
+            last = Some((key, file));
+        }
     }
-    drop((last, files));
-    Ok(Pin::new(&mut parts).peek().await.is_some().then_some(parts))
+    Ok(())
 }
 
-async fn send(file: &Sender<RecordBatch>, rows: RecordBatch) -> Result<()> {
-    // The writer knows why it has ended, and says it.
-    file.send(rows).await.map_err(|_| exec_datafusion_err!("a file could not be written to its end"))
+pub async fn send(file: &Sender<RecordBatch>, rows: RecordBatch) {
+    if file.send(rows).await.is_err() {
+        // The file's writer has failed, and its error ends the write.
+        std::future::pending::<()>().await;
+    }
 }
 
-/// Has the sink open new ones.
-struct Files {
+/// Opens files.
+#[derive(Clone)]
+pub struct Files {
     opened: UnboundedSender<(Path, mpsc::Receiver<RecordBatch>)>,
     buffered_max: usize,
 }
 
 impl Files {
+    pub fn new(opened: UnboundedSender<(Path, mpsc::Receiver<RecordBatch>)>, buffered_max: usize) -> Self {
+        Self { opened, buffered_max }
+    }
+
     /// The file is complete once the sender is dropped.
-    fn open(&self, path: Path) -> Result<Sender<RecordBatch>> {
+    pub fn open(&self, path: Path) -> Result<Sender<RecordBatch>> {
         let (file, content) = mpsc::channel(self.buffered_max.max(1));
         let opened = self.opened.send((path, content));
         opened.map_err(|_| exec_datafusion_err!("nobody writes files any more"))?;
@@ -152,6 +98,7 @@ struct First {
     demux: Arc<Demux>,
     files: Files,
     open: HashMap<OwnedRow, Sender<RecordBatch>>,
+    open_max: usize,
     /// Rows so far of all others.
     passed: u64,
 }
@@ -165,7 +112,7 @@ impl First {
             let key = key.owned();
             let file = match self.open.get(&key) {
                 Some(file) => file,
-                None if self.open.len() < FILES_OPEN_MAX => {
+                None if self.open.len() < self.open_max => {
                     let file = self.files.open(self.demux.path(&key)?)?;
                     self.open.entry(key).or_insert(file)
                 }
@@ -174,7 +121,7 @@ impl First {
                     continue;
                 }
             };
-            send(file, self.demux.written(batch, rows)?).await?;
+            send(file, self.demux.written(batch, rows)?).await;
         }
         if others.is_empty() {
             return Ok(None);

@@ -1,19 +1,22 @@
 //! A table whose rows are in files.
 
 use crate::store::address;
+use crate::tables::factory::{plain_options, state_of};
+use crate::tables::format::FileWrite;
 use crate::tables::members::Place;
+use crate::tables::write::{FileType, single_file};
 use async_trait::async_trait;
 use datafusion::arrow::datatypes::{Field, SchemaBuilder, SchemaRef};
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::{Constraints, SchemaExt, plan_err};
 use datafusion::datasource::file_format::FileFormat;
-use datafusion::datasource::physical_plan::{FileGroup, FileOutputMode, FileSinkConfig};
 use datafusion::error::Result;
 use datafusion::execution::cache::cache_manager::SchemaFingerprint;
 use datafusion::logical_expr::dml::InsertOp;
 use datafusion::logical_expr::{Expr, SortExpr, TableProviderFilterPushDown, TableType};
 use datafusion::physical_expr::create_lex_ordering;
 use datafusion::physical_plan::ExecutionPlan;
+use firesteel_sources::table::save_mode;
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -39,6 +42,7 @@ pub struct Declared {
     pub constraints: Constraints,
     pub defaults: HashMap<String, Expr>,
     pub definition: Option<String>,
+    pub options: HashMap<String, String>,
 }
 
 impl FileTable {
@@ -126,27 +130,21 @@ impl TableProvider for FileTable {
                 address::as_written(location.as_str())
             );
         }
-        let config = FileSinkConfig {
-            original_url: String::new(),
-            object_store_url: location.object_store(),
-            table_paths: self.place.locations.clone(),
-            // Nothing is appended to the files that are there.
-            file_group: FileGroup::default(),
-            output_schema: self.schema(),
-            table_partition_cols: self.place.partition_columns.clone(),
-            insert_op,
-            keep_partition_by_columns: session.config_options().execution.keep_partition_by_columns,
-            file_extension: extension(self.format.as_ref()),
-            file_output_mode: FileOutputMode::Automatic,
+        let Some(file_type) = FileType::named(&self.format.get_ext()) else {
+            return plan_err!("files of the format {} cannot be written", self.format.get_ext());
         };
-        let order = create_lex_ordering(&self.schema, &self.order, session.execution_props())?;
-        let order = order.into_iter().next().map(Into::into);
-        self.format.create_writer_physical_plan(input, session, config, order).await
+        // The table's own format knows what it has found in the files, such as an encoding that cannot be written.
+        let config = single_file(&location.object_store(), location.prefix(), &self.schema)?;
+        self.format.create_writer_physical_plan(Arc::clone(&input), session, config, None).await?;
+        let partition_by: Vec<String> =
+            self.place.partition_columns.iter().map(|(name, _)| name.clone()).collect();
+        let options = plain_options(&self.declared.options)?;
+        let write =
+            FileWrite { file_type, location, options, schema: &self.schema, partition_by: &partition_by };
+        let write = write.plan(&save_mode(insert_op)?, state_of(session)?).await?;
+        match create_lex_ordering(&self.schema, &self.order, session.execution_props())?.into_iter().next() {
+            Some(order) => write.physical(input, Some(order)),
+            None => write.keeping_order_of(input),
+        }
     }
-}
-
-/// Readers go by it.
-fn extension(format: &dyn FileFormat) -> String {
-    let with_compression = format.compression_type().and_then(|c| format.get_ext_with_compression(&c).ok());
-    with_compression.unwrap_or_else(|| format.get_ext())
 }

@@ -3,6 +3,8 @@
 use super::error::TableError;
 use super::factory::FileTables;
 use super::listing::{self, Unsaid};
+use super::registered::RegisteredFormat;
+use super::write::FileType;
 use crate::store::address;
 use datafusion::catalog::{TableProvider, TableProviderFactory};
 use datafusion::common::{DFSchema, TableReference};
@@ -22,7 +24,7 @@ pub async fn table(session: &SessionState, name: &str, location: String) -> Resu
     let url = ListingTableUrl::parse(&location)?.with_table_ref(name.clone());
     let objects = listing::objects(session, &session.runtime_env().object_store(&url)?, &url).await?;
     let of_format = |format| listing::select(&url, &objects, format, Unsaid::TakenAlone, false).data;
-    let files: Vec<_> = ["csv", "json", "parquet", "arrow"].into_iter().flat_map(of_format).collect();
+    let files: Vec<_> = super::names::formats().flat_map(of_format).collect();
     let formats: BTreeSet<_> =
         files.iter().filter_map(|file| super::names::format(file.location.filename()?)).collect();
     let refuse =
@@ -31,13 +33,16 @@ pub async fn table(session: &SessionState, name: &str, location: String) -> Resu
         [format] => format,
         // The table says why there is nothing.
         [] if files.is_empty() => "csv",
-        [] => return refuse("does not say its format by its name\nhint: CREATE EXTERNAL TABLE t STORED AS CSV LOCATION '…', or JSON, PARQUET".to_owned()),
+        [] => return refuse("does not say its format by its name\nhint: CREATE EXTERNAL TABLE t STORED AS CSV LOCATION '…', or JSON, PARQUET, ORC, AVRO".to_owned()),
         several => return refuse(format!("has files of several formats: {}\nhint: choose with a pattern: '…/*.{}'", several.join(", "), several[0])),
     };
     let statement =
         CreateExternalTable::builder(name, location, format.to_uppercase(), Arc::new(DFSchema::empty()))
             .build();
-    FileTables.create(session, &statement).await
+    match FileType::named(format) {
+        Some(_) => FileTables.create(session, &statement).await,
+        None => RegisteredFormat((*format).to_owned()).create(session, &statement).await,
+    }
 }
 
 /// What may be a table in a local directory: directories, with a slash, and files of a known format.

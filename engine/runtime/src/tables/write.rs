@@ -1,133 +1,319 @@
-//! Writing rows into the directories of their partitions.
-//!
-//! DataFusion names directories in its own way, and has no name for NULL. So an operator stands above the one that writes, takes its
-//! rows, and leaves it the files.
+//! Writes CSV, JSON, Parquet and Arrow files for the default dialect. DataFusion's sinks encode them, built inside the task from the
+//! statement's options.
 
-use crate::tables::spread;
-use arrow::array::{RecordBatch, UInt64Array};
-use datafusion::common::config::ConfigOptions;
-use datafusion::common::internal_err;
-use datafusion::common::tree_node::{Transformed, TreeNode};
-use datafusion::datasource::file_format::csv::CsvSink;
-use datafusion::datasource::file_format::json::JsonSink;
-use datafusion::datasource::file_format::parquet::ParquetSink;
-use datafusion::datasource::physical_plan::FileSink;
-use datafusion::datasource::sink::{DataSink, DataSinkExec};
-use datafusion::error::Result;
-use datafusion::execution::TaskContext;
-use datafusion::physical_optimizer::PhysicalOptimizerRule;
-use datafusion::physical_plan::metrics::MetricsSet;
+use crate::files::TextFormatFactory;
+use crate::tables::demux::Demux;
+use crate::tables::spread::{self, Files};
+use arrow::array::RecordBatch;
+use arrow::datatypes::SchemaRef;
+use async_trait::async_trait;
+use datafusion::common::{exec_datafusion_err, internal_datafusion_err};
+use datafusion::datasource::file_format::arrow::ArrowFormatFactory;
+use datafusion::datasource::file_format::parquet::ParquetFormatFactory;
+use datafusion::datasource::file_format::{FileFormat, FileFormatFactory};
+use datafusion::datasource::listing::ListingTableUrl;
+use datafusion::datasource::physical_plan::{FileGroup, FileOutputMode, FileSinkConfig};
+use datafusion::datasource::sink::DataSinkExec;
+use datafusion::error::{DataFusionError, Result};
+use datafusion::execution::object_store::ObjectStoreUrl;
+use datafusion::execution::{SendableRecordBatchStream, SessionState, SessionStateBuilder, TaskContext};
+use datafusion::logical_expr::dml::InsertOp;
+use datafusion::physical_expr::LexOrdering;
+use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
-use datafusion::physical_plan::{
-    DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, SendableRecordBatchStream,
-    execute_input_stream,
-};
-use firesteel_operators::one_input;
-use futures::stream;
-use std::fmt;
+use firesteel_sources::codec::to_json;
+use firesteel_sources::directory::IF_EMPTY;
+use firesteel_sources::write::{Attempt, CommitMessage, DataWriter};
+use futures::{StreamExt, TryStreamExt, stream};
+use object_store::path::Path;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::future::pending;
 use std::sync::Arc;
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::{ReceiverStream, UnboundedReceiverStream};
+use url::Url;
 
-/// Writes what its input would, each row into the directory of its partition.
-#[derive(Debug)]
-pub struct WritePartitionsExec {
-    input: Arc<dyn ExecutionPlan>,
+/// The formats that DataFusion has sinks for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum FileType {
+    Csv,
+    Json,
+    Parquet,
+    Arrow,
 }
 
-impl WritePartitionsExec {
-    /// `input` is a [`DataSinkExec`] for files, or stands above one.
-    pub fn new(input: Arc<dyn ExecutionPlan>) -> Self {
-        Self { input }
+impl FileType {
+    pub const ALL: [Self; 4] = [Self::Csv, Self::Json, Self::Parquet, Self::Arrow];
+
+    /// As after `STORED AS`.
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|known| known.name().eq_ignore_ascii_case(name))
     }
 
-    fn above(&self, input: Arc<dyn ExecutionPlan>) -> Result<Self> {
-        Ok(Self::new(input))
-    }
-}
-
-/// The sink, if it writes files.
-pub fn files(sink: &dyn DataSink) -> Option<&dyn FileSink> {
-    let parquet = sink.downcast_ref::<ParquetSink>().map(|sink| sink as &dyn FileSink);
-    let csv = || sink.downcast_ref::<CsvSink>().map(|sink| sink as &dyn FileSink);
-    let json = || sink.downcast_ref::<JsonSink>().map(|sink| sink as &dyn FileSink);
-    parquet.or_else(csv).or_else(json)
-}
-
-fn writes_partitions(plan: &Arc<dyn ExecutionPlan>) -> bool {
-    let files = plan.downcast_ref::<DataSinkExec>().and_then(|write| files(write.sink()));
-    files.is_some_and(|files| !files.config().table_partition_cols.is_empty())
-}
-
-/// The operator that writes, under those that only carry something for it.
-fn writer(plan: &Arc<dyn ExecutionPlan>) -> Option<&Arc<dyn ExecutionPlan>> {
-    match plan.is::<DataSinkExec>() {
-        true => Some(plan),
-        false => match plan.children().as_slice() {
-            [input] => writer(input),
-            _ => None,
-        },
-    }
-}
-
-impl DisplayAs for WritePartitionsExec {
-    fn fmt_as(&self, _t: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "WritePartitionsExec")
-    }
-}
-
-impl ExecutionPlan for WritePartitionsExec {
-    one_input!("WritePartitionsExec");
-
-    fn properties(&self) -> &Arc<PlanProperties> {
-        self.input.properties()
+    pub fn name(self) -> &'static str {
+        self.registry_name().trim_start_matches("datafusion.")
     }
 
-    fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
-        let plan = writer(&self.input).cloned();
-        let Some(plan) = plan.filter(|_| partition == 0) else {
-            return internal_err!("WritePartitionsExec has no partition {partition} that writes");
-        };
-        let schema = self.schema();
-        let counted = Arc::clone(&schema);
-        let count = async move {
-            let Some(sink) = plan.downcast_ref::<DataSinkExec>() else {
-                return internal_err!("{} writes nothing", plan.name());
-            };
-            let (input, columns) = (Arc::clone(sink.input()), Arc::clone(sink.sink().schema()));
-            let rows = execute_input_stream(input, columns, 0, Arc::clone(&context))?;
-            let Some(files) = files(sink.sink()) else { return internal_err!("{sink:?} writes no files") };
-            let count = spread::write(files, rows, &context).await?;
-            Ok(RecordBatch::try_new(counted, vec![Arc::new(UInt64Array::from(vec![count]))])?)
-        };
-        Ok(Box::pin(RecordBatchStreamAdapter::new(schema, stream::once(count))))
+    /// The plain names of the first three belong to Spark's readers, which read the same files otherwise.
+    pub fn registry_name(self) -> &'static str {
+        match self {
+            Self::Csv => "datafusion.csv",
+            Self::Json => "datafusion.json",
+            Self::Parquet => "datafusion.parquet",
+            Self::Arrow => "arrow",
+        }
     }
 
-    fn metrics(&self) -> Option<MetricsSet> {
-        None
+    /// `options` are without their prefix `format.`.
+    pub fn format(
+        self,
+        state: &SessionState,
+        options: &BTreeMap<String, String>,
+    ) -> Result<Arc<dyn FileFormat>> {
+        let options = options.iter().map(|(key, value)| (format!("format.{key}"), value.clone())).collect();
+        match self {
+            Self::Csv => TextFormatFactory::csv().create(state, &options),
+            Self::Json => TextFormatFactory::json().create(state, &options),
+            Self::Parquet => ParquetFormatFactory::new().create(state, &options),
+            Self::Arrow => ArrowFormatFactory::new().create(state, &options),
+        }
     }
 }
 
-/// Puts a [`WritePartitionsExec`] above every operator that writes partitions.
-#[derive(Debug)]
-pub struct WritePartitions;
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct SinkWriter {
+    pub file_type: FileType,
+    pub options: BTreeMap<String, String>,
+    pub layout: Layout,
+}
 
-impl PhysicalOptimizerRule for WritePartitions {
-    fn optimize(
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub enum Layout {
+    SingleFile {
+        store: String,
+        path: String,
+    },
+    /// `keeps_schema`: a result without rows leaves a file, which says the columns.
+    Directory {
+        keeps_schema: bool,
+    },
+    Partitioned {
+        by: Vec<String>,
+        keeps_columns: bool,
+    },
+}
+
+#[async_trait]
+impl DataWriter for SinkWriter {
+    fn format(&self) -> &str {
+        self.file_type.registry_name()
+    }
+
+    fn encode(&self) -> Result<Vec<u8>> {
+        to_json(self)
+    }
+
+    async fn write(
         &self,
-        plan: Arc<dyn ExecutionPlan>,
-        _config: &ConfigOptions,
-    ) -> Result<Arc<dyn ExecutionPlan>> {
-        let plan = plan.transform_up(|node| match writes_partitions(&node) {
-            true => Ok(Transformed::yes(Arc::new(WritePartitionsExec::new(node)) as Arc<dyn ExecutionPlan>)),
-            false => Ok(Transformed::no(node)),
-        })?;
-        Ok(plan.data)
+        attempt: &Attempt,
+        rows: SendableRecordBatchStream,
+        context: &Arc<TaskContext>,
+    ) -> Result<CommitMessage> {
+        let state = SessionStateBuilder::new()
+            .with_config(context.session_config().clone())
+            .with_runtime_env(context.runtime_env())
+            .build();
+        let format = self.file_type.format(&state, &self.options)?;
+        let extension = extension(format.as_ref());
+        let stem = format!("part-{:05}-{}", attempt.partition, attempt.run.id);
+        let store = match &self.layout {
+            Layout::SingleFile { store, .. } => ObjectStoreUrl::parse(store)?,
+            _ => attempt.staging()?.0,
+        };
+        let (schema, ordering) = (rows.schema(), attempt.ordering.clone());
+        let mut sinks = Sinks { state, format, store, schema, ordering, context: Arc::clone(context) };
+        let count = match &self.layout {
+            Layout::SingleFile { path, .. } => sinks.replace_file(&Path::parse(path)?, attempt, rows).await?,
+            Layout::Directory { keeps_schema } => {
+                let (directory, partitions) = (attempt.staging()?.1, attempt.partitions);
+                let path = |number: usize| directory.clone().join(format!("{stem}-c{number:03}.{extension}"));
+                let count =
+                    sinks.write_files(|files| in_turn(rows, files, path, partitions, context)).await?;
+                if *keeps_schema && attempt.partition == 0 && count == 0 {
+                    let path = directory.clone().join(IF_EMPTY).join(format!("{stem}.{extension}"));
+                    let empty = stream::iter([Ok(RecordBatch::new_empty(Arc::clone(&sinks.schema)))]);
+                    sinks.write_file(&path, empty).await?;
+                }
+                count
+            }
+            Layout::Partitioned { by, keeps_columns } => {
+                let name = format!("{stem}.{extension}");
+                let demux = Demux::new(attempt.staging()?.1, name, by, *keeps_columns, &rows.schema())?;
+                sinks.ordering = attempt.ordering.as_ref().and_then(|order| demux.written_ordering(order));
+                sinks.schema = demux.written_schema(&rows.schema())?;
+                sinks.write_files(|files| spread::write(demux, rows, files, context)).await?
+            }
+        };
+        Ok(CommitMessage::new(count, Vec::new()))
+    }
+}
+
+/// Readers go by it.
+fn extension(format: &dyn FileFormat) -> String {
+    let with_compression = format.compression_type().and_then(|c| format.get_ext_with_compression(&c).ok());
+    with_compression.unwrap_or_else(|| format.get_ext())
+}
+
+/// Deals batches to this partition's share of `minimum_parallel_output_files`, and begins a new file for one that is full.
+async fn in_turn(
+    mut rows: SendableRecordBatchStream,
+    files: Files,
+    path: impl Fn(usize) -> Path,
+    partitions: usize,
+    context: &Arc<TaskContext>,
+) -> Result<()> {
+    let options = &context.session_config().options().execution;
+    let at_once = options.minimum_parallel_output_files.get().div_ceil(partitions.max(1));
+    let at_once = at_once.min(spread::FILES_OPEN_MAX);
+    let rows_max = options.soft_max_rows_per_output_file.get();
+    let (mut open, mut opened) = (std::collections::VecDeque::new(), 0);
+    while let Some(batch) = rows.try_next().await? {
+        if batch.num_rows() == 0 {
+            continue;
+        }
+        let next = if open.len() < at_once { None } else { open.pop_front() };
+        let (file, written) = match next.filter(|(_, written)| *written < rows_max) {
+            Some(next) => next,
+            None => {
+                opened += 1;
+                (files.open(path(opened - 1))?, 0)
+            }
+        };
+        let written = written + batch.num_rows();
+        spread::send(&file, batch).await;
+        open.push_back((file, written));
+    }
+    Ok(())
+}
+
+/// Writes the files of one partition of the plan.
+struct Sinks {
+    state: SessionState,
+    format: Arc<dyn FileFormat>,
+    store: ObjectStoreUrl,
+    /// Of the files.
+    schema: SchemaRef,
+    ordering: Option<LexOrdering>,
+    context: Arc<TaskContext>,
+}
+
+impl Sinks {
+    /// Writes all files that `fill` opens, at once. Returns how many rows they have.
+    async fn write_files<F: Future<Output = Result<()>>>(
+        &self,
+        fill: impl FnOnce(Files) -> F,
+    ) -> Result<u64> {
+        let options = &self.context.session_config().options().execution;
+        let (opened, files) = mpsc::unbounded_channel();
+        let filled = fill(Files::new(opened, options.max_buffered_batches_per_output_file.get()));
+        let write = |(path, rows): (Path, mpsc::Receiver<RecordBatch>)| async move {
+            self.write_file(&path, ReceiverStream::new(rows).map(Ok)).await
+        };
+        let written = UnboundedReceiverStream::new(files).map(write).buffer_unordered(spread::FILES_OPEN_MAX);
+        let written = written.try_fold(0, |sum, count| async move { Ok(sum + count) });
+        Ok(futures::try_join!(written, filled)?.0)
     }
 
-    fn name(&self) -> &str {
-        "write_partitions"
+    /// Readers see the old file or the whole new one, also after a crash of the machine.
+    async fn replace_file(
+        &self,
+        path: &Path,
+        attempt: &Attempt,
+        rows: SendableRecordBatchStream,
+    ) -> Result<u64> {
+        if self.store != ObjectStoreUrl::local_filesystem() {
+            return self.write_file(path, rows).await;
+        }
+        let temporary =
+            path.parent().unwrap_or_default().join(format!(".firesteel-{}", attempt.unique_name()));
+        let (from, to) =
+            (TemporaryFile(format!("/{temporary}").into()), std::path::PathBuf::from(format!("/{path}")));
+        let count = self.write_file(&temporary, rows).await?;
+        let rename = move || {
+            std::fs::File::open(&from.0)?.sync_all()?;
+            std::fs::rename(&from.0, &to)?;
+            // A directory that may be written but not read cannot be synced.
+            match to.parent().map(std::fs::File::open) {
+                Some(Ok(directory)) => directory.sync_all(),
+                _ => Ok(()),
+            }
+        };
+        let renamed =
+            tokio::task::spawn_blocking(rename).await.map_err(|e| DataFusionError::External(e.into()))?;
+        renamed.map_err(|error| exec_datafusion_err!("/{path} cannot be written: {error}"))?;
+        Ok(count)
     }
 
-    fn schema_check(&self) -> bool {
-        true
+    async fn write_file(
+        &self,
+        path: &Path,
+        rows: impl futures::Stream<Item = Result<RecordBatch>> + Send + 'static,
+    ) -> Result<u64> {
+        let input = Arc::new(EmptyExec::new(Arc::clone(&self.schema)));
+        let (config, ordering) =
+            (single_file(&self.store, path, &self.schema)?, self.ordering.clone().map(Into::into));
+        let plan = self.format.create_writer_physical_plan(input, &self.state, config, ordering).await?;
+        let sink = plan.downcast_ref::<DataSinkExec>().ok_or_else(|| internal_datafusion_err!("no sink"))?;
+        // A sink takes a failed input for its end and completes the file. So it never sees the error, and is dropped instead.
+        let (failed, mut failure) = mpsc::unbounded_channel();
+        let rows = rows.then(move |batch| {
+            let failed = failed.clone();
+            async move {
+                match batch {
+                    Ok(batch) => Ok(batch),
+                    Err(error) => {
+                        let _ = failed.send(error);
+                        pending().await
+                    }
+                }
+            }
+        });
+        let rows = Box::pin(RecordBatchStreamAdapter::new(Arc::clone(&self.schema), rows));
+        tokio::select! {
+            count = sink.sink().write_all(rows, &self.context) => count,
+            Some(error) = failure.recv() => Err(error),
+        }
     }
+}
+
+/// Removed unless it has been renamed.
+struct TemporaryFile(std::path::PathBuf);
+
+impl Drop for TemporaryFile {
+    fn drop(&mut self) {
+        let _ = std::fs::remove_file(&self.0);
+    }
+}
+
+/// Tells a sink to write one file.
+pub(super) fn single_file(store: &ObjectStoreUrl, path: &Path, schema: &SchemaRef) -> Result<FileSinkConfig> {
+    let mut url = Url::parse(store.as_str()).map_err(|error| DataFusionError::External(Box::new(error)))?;
+    // Names as they are: a `#` or `%` in one is no syntax.
+    url.path_segments_mut()
+        .map_err(|()| internal_datafusion_err!("{store} has no paths"))?
+        .pop_if_empty()
+        .extend(path.as_ref().split('/'));
+    Ok(FileSinkConfig {
+        original_url: url.to_string(),
+        object_store_url: store.clone(),
+        table_paths: vec![ListingTableUrl::try_new(url, None)?],
+        file_group: FileGroup::default(),
+        output_schema: Arc::clone(schema),
+        table_partition_cols: Vec::new(),
+        insert_op: InsertOp::Append,
+        keep_partition_by_columns: false,
+        file_extension: String::new(),
+        file_output_mode: FileOutputMode::SingleFile,
+    })
 }

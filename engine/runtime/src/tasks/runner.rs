@@ -4,7 +4,6 @@ use crate::cached::CachedReader;
 use crate::filters::{FilterHub, TaskKeys};
 use crate::memory::free_ended;
 use crate::metering::Meters;
-use crate::plans::write;
 use crate::session::{self, option_header};
 use crate::settings::Settings;
 use crate::shuffle::{OutputDirectory, OutputReader, OutputWriter};
@@ -31,6 +30,7 @@ use firesteel_common::ExecutorLaunch;
 use firesteel_common::shuffle::OutputId;
 use firesteel_operators::AccumulatorUpdates;
 use firesteel_proto::v1;
+use firesteel_sources::write::into_attempt;
 use http::{HeaderMap, HeaderName, HeaderValue};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -55,7 +55,7 @@ pub struct TaskRunner {
     pipelined: Worker,
     /// Which machine this is ([`machine`]).
     machine: String,
-    extend: session::FrontEnds,
+    extend: session::TaskSetup,
     memory_bytes: u64,
     slots: usize,
     /// Tasks read, one that must run alone writes.
@@ -67,7 +67,7 @@ pub struct TaskRunner {
 impl TaskRunner {
     pub fn new(
         launch: &ExecutorLaunch,
-        (settings, extend): (&Settings, session::FrontEnds),
+        (settings, extend): (&Settings, session::TaskSetup),
         runtime: Arc<RuntimeEnv>,
         channels: ApplicationChannels,
         cached: Arc<CachedReader>,
@@ -145,10 +145,8 @@ impl TaskRunner {
         let (keys, updates) = (Arc::new(TaskKeys::default()), Arc::new(AccumulatorUpdates::default()));
         let found = (Arc::clone(&keys), Arc::clone(&updates));
         let context = Arc::new(task_context(&session, &output, position, inputs, found, request.frugal));
-        let attempt = write::attempt_name(output.stage, output.task, output.attempt);
-        let planned = decode(&request.plan, &context)?;
-        write::check_prepared(&self.runtime, &planned).await?;
-        let planned = write::into_attempt(planned, &attempt)?;
+        let attempt = format!("attempt-{}-{}-{}", output.stage, output.task, output.attempt);
+        let planned = into_attempt(decode(&request.plan, &context)?, &attempt)?;
         let plan = match request.frugal {
             true => compact_scans(joins_by_sorting(Arc::clone(&planned))?)?,
             false => Arc::clone(&planned),

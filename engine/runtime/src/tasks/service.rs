@@ -3,11 +3,13 @@
 use crate::cached::CachedReader;
 use crate::error_text::friendly;
 use crate::panics::Since;
-use crate::plans::write::{self, Directory};
+use crate::plans::write;
 use crate::tasks::runner::TaskRunner;
 use datafusion::error::DataFusionError;
 use firesteel_proto::v1;
 use firesteel_proto::v1::tasks_server::Tasks;
+use firesteel_sources::codec::from_json;
+use firesteel_sources::directory::Directory;
 use futures::StreamExt;
 use futures::stream::BoxStream;
 use std::sync::Arc;
@@ -97,12 +99,12 @@ impl Tasks for TaskService {
         let (runtime, directories) = (self.runner.runtime(), self::directories(directories)?);
         // Whoever may not even look is not the one to do it.
         let unseen =
-            write::without_marks(runtime, &directories).await.unwrap_or_else(|error| vec![friendly(&error)]);
+            write::unprepared(runtime, &directories).await.unwrap_or_else(|error| vec![friendly(&error)]);
         match (unseen.is_empty(), moves) {
             (false, _) => {}
             (true, true) => write::commit(runtime, &directories, by_attempt.then_some(attempts.as_slice()))
                 .await
-                .map_err(|error| Status::failed_precondition(error.to_string()))?,
+                .map_err(refused)?,
             (true, false) => write::abandon(runtime, &directories).await,
         }
         Ok(Response::new(v1::FinishWriteResponse { unseen }))
@@ -110,7 +112,7 @@ impl Tasks for TaskService {
 }
 
 fn directories(told: Vec<v1::WriteDirectory>) -> Result<Vec<Directory>, Status> {
-    let directories = told.into_iter().map(Directory::try_from).collect::<Result<_, _>>();
+    let directories = told.into_iter().map(|directory| from_json(&directory.json)).collect::<Result<_, _>>();
     directories.map_err(refused)
 }
 

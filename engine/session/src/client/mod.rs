@@ -1,23 +1,4 @@
-//! For programs that are applications of their own (`submit ./program`): who they are, and SQL on executors.
-//!
-//! ```no_run
-//! # async fn main() -> Result<(), firesteel_engine::client::ClientError> {
-//! use firesteel_engine::client::Application;
-//!
-//! let application = Application::inherited()?;
-//! let session = application.session(Some(4)).await?;
-//! session.sql("CREATE EXTERNAL TABLE orders STORED AS PARQUET LOCATION '/data/orders/'").await?;
-//! for batch in session.sql("SELECT status, count(*) FROM orders GROUP BY status").await?.batches {
-//!     println!("{batch:?}");
-//! }
-//! # Ok(())
-//! # }
-//! ```
-//!
-//! The program's exit code is the application's result, so there is nothing to report at the end.
-//!
-//! Statements may run at once, as with `futures::join!`: all of them have to be polled, for one that takes no rows holds up the others.
-//! Of those that run in stages `firesteel.scheduler.mode` says whose tasks come first.
+//! Sessions on an application's executors: for programs, which get them from `firesteel_engine::client`, and for Spark's front end.
 
 mod rows;
 
@@ -28,7 +9,7 @@ use crate::driver::link::MasterView;
 use crate::driver::progress::ProgressBoard;
 use crate::driver::{Attached, wait_for_stop};
 use crate::error::RunError;
-use crate::launch::{self, LaunchError};
+use crate::launch::LaunchError;
 use crate::session::{self, backend::Plans};
 use crate::sql::run::run_job;
 use crate::sql::script::{self, Parsed, ScriptStatement, SyntaxError};
@@ -39,18 +20,17 @@ use datafusion::prelude::SessionContext;
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
 use firesteel_common::settings::is_of_application;
-use firesteel_common::{ApplicationId, InvalidMasterUrl, PROGRAM_ENVIRONMENT, ProgramLaunch, redacted};
+use firesteel_common::{InvalidMasterUrl, PROGRAM_ENVIRONMENT, ProgramLaunch, redacted};
 use firesteel_runtime::network::Network;
 use firesteel_runtime::settings::{InvalidSetting, SCHEDULER_POOL, Settings};
 use firesteel_runtime::transport::{ApplicationChannels, InvalidToken};
 use firesteel_security::TlsError;
+use firesteel_sources::Registry;
 use futures::future::{BoxFuture, LocalBoxFuture};
 use rows::{Collected, UnderWay};
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use tokio::runtime::{Handle, RuntimeFlavor};
+use std::sync::atomic::{AtomicU32, Ordering};
 use tokio::sync::{Mutex, watch};
 
 /// Why a program cannot have what it asked for.
@@ -89,79 +69,6 @@ pub enum ClientError {
     Ended(String),
 }
 
-/// What this process was started with.
-#[derive(Debug)]
-pub struct Application {
-    launch: ProgramLaunch,
-}
-
-impl Application {
-    /// Reads what the process inherited from the worker or the `submit` that started it. Possible once.
-    ///
-    /// # Errors
-    /// [`ClientError::NotLaunched`] when the process was not started so.
-    pub fn inherited() -> Result<Self, ClientError> {
-        static TAKEN: AtomicBool = AtomicBool::new(false);
-        let fd = std::env::var(PROGRAM_ENVIRONMENT.launch_fd).ok().and_then(|text| text.parse().ok());
-        let fd = fd.ok_or(ClientError::NotLaunched)?;
-        if TAKEN.swap(true, Ordering::Relaxed) {
-            return Err(ClientError::Taken);
-        }
-        Ok(Self { launch: launch::document(fd)? })
-    }
-
-    pub fn id(&self) -> &ApplicationId {
-        &self.launch.application
-    }
-
-    /// The masters' URL.
-    pub fn master(&self) -> &str {
-        &self.launch.master
-    }
-
-    /// The settings that it was submitted with.
-    pub fn conf(&self) -> &BTreeMap<String, String> {
-        &self.launch.conf
-    }
-
-    /// The memory that it was granted, in MiB.
-    pub fn memory_mib(&self) -> u64 {
-        self.launch.memory_mib
-    }
-
-    /// Its private working directory, with the files that were sent along.
-    pub fn directory(&self) -> &Path {
-        &self.launch.scratch_dir
-    }
-
-    /// A session on executors: on so many of those that `submit` described (`--executor-cores`, `--executor-memory`), or with
-    /// `None` on as many as it was submitted for. Returns once the master knows; statements wait for the executors.
-    pub fn session(self, executors: Option<u32>) -> BoxFuture<'static, Result<Session, ClientError>> {
-        // Boxed, it is compiled here and not in every program again.
-        Box::pin(self.begin(executors))
-    }
-
-    async fn begin(self, executors: Option<u32>) -> Result<Session, ClientError> {
-        if Handle::current().runtime_flavor() == RuntimeFlavor::CurrentThread {
-            return Err(ClientError::Runtime);
-        }
-        let attached = Attached::to_master(&self.launch, executors)?;
-        let mut view = attached.view.clone();
-        let target = match view.wait_for(|view| view.executors.is_some() || view.stop.is_some()).await {
-            Ok(told) => match &told.stop {
-                None => told.target,
-                Some(reason) => return Err(ClientError::Ended(reason.clone())),
-            },
-            // The link ends only after it has said stop.
-            Err(_) => return Err(ClientError::Ended("the line to the master is closed".to_owned())),
-        };
-        if target == 0 {
-            return Err(ClientError::NoExecutors);
-        }
-        Session::on_executors(&self.launch, &attached)
-    }
-}
-
 /// Queries on the application's executors. Tables, views and settings stay until it is dropped.
 pub struct Session {
     session: session::Session<ClusterBackend>,
@@ -195,13 +102,17 @@ impl Shared {
 impl Session {
     /// The first session of an application whose line to the master is up.
     #[doc(hidden)]
-    pub fn on_executors(launch: &ProgramLaunch, attached: &Attached) -> Result<Self, ClientError> {
+    pub fn on_executors(
+        launch: &ProgramLaunch,
+        attached: &Attached,
+        registry: Arc<Registry>,
+    ) -> Result<Self, ClientError> {
         let Attached { security, board, view, .. } = attached.clone();
         let settings = Settings::parse(&launch.conf)?;
         let network = Network::start().map_err(ClientError::Network)?;
         let channels = ApplicationChannels::new(&launch.token, security, network.handle())?;
         let runtime = session::runtime(&settings, None, &launch.scratch_dir)?;
-        let backend = ClusterBackend::new(&launch.application, &settings, channels, attached);
+        let backend = ClusterBackend::new(&launch.application, &settings, channels, attached, registry);
         let (conf, jobs) = (launch.conf.clone(), AtomicU32::new(0));
         let shared = Arc::new(Shared { conf, board, view, jobs, runtime, _network: network });
         Self::begin(Arc::new(backend), shared, settings)

@@ -35,6 +35,7 @@ use firesteel_runtime::plans::optimized::{Improved, Sharing, after_shared, logic
 use firesteel_runtime::settings::{Mode, Settings};
 use firesteel_runtime::shuffle::OutputReader;
 use firesteel_runtime::transport::ApplicationChannels;
+use firesteel_sources::Registry;
 use std::collections::BTreeSet;
 use std::sync::{Arc, MutexGuard};
 use std::time::{Duration, Instant};
@@ -52,6 +53,7 @@ pub struct ClusterBackend {
     pub(super) jobs: Jobs,
     pub(super) reader: OutputReader,
     pub(super) writes: Arc<Writes>,
+    registry: Arc<Registry>,
 }
 
 impl ClusterBackend {
@@ -60,6 +62,7 @@ impl ClusterBackend {
         settings: &Settings,
         channels: ApplicationChannels,
         attached: &Attached,
+        registry: Arc<Registry>,
     ) -> Self {
         let (board, view) = (attached.board.clone(), attached.view.clone());
         let patience = Duration::from_secs(settings.executor_wait_secs);
@@ -86,6 +89,7 @@ impl ClusterBackend {
             channels,
             board,
             view,
+            registry,
         };
         backend.follow_master();
         backend
@@ -116,7 +120,7 @@ impl ClusterBackend {
 
     /// A session's state of its own: catalog and settings.
     pub fn context(&self, settings: &Settings, runtime: Arc<RuntimeEnv>) -> DfResult<SessionContext> {
-        let (board, context) = (self.board.clone(), planning_session(settings, runtime, 1)?);
+        let (board, context) = (self.board.clone(), planning_session(settings, runtime, &self.registry, 1)?);
         Notices::attach(&context, move |notice| board.notice(notice));
         Ok(context)
     }

@@ -1,16 +1,67 @@
-//! How what a query writes comes to count: all of it, or nothing. Runs know a target by this alone; directories are one ([`super::writes`]).
+//! The driver's side of the commit protocol, around one run of a query.
 
+use crate::driver::cluster::ClusterBackend;
 use crate::driver::fleet::Executor;
+use crate::driver::prepare::Prepared;
+use crate::driver::writes::OpenWrite;
 use crate::error::RunError;
+use datafusion::execution::runtime_env::RuntimeEnv;
+use firesteel_runtime::error_text::friendly;
+use firesteel_sources::write::{Cleanup, CommitMessage, Committer, WriteRun};
+use std::sync::Arc;
 
-/// One run's write. Dropped between its steps, it has to be cleared up later.
-pub(super) trait Commit {
-    /// Fails before any task runs where the write would fail after them. `false`: an executor does not answer, and the query starts again.
+/// The write of one run; all steps do nothing for a query that only reads. Dropped before its commit, it is aborted in the background.
+pub(super) struct RunCommit<'a> {
+    directories: OpenWrite<'a>,
+    /// Of a format that commits by itself.
+    committer: Option<(Arc<dyn Committer>, WriteRun, Cleanup)>,
+    runtime: Arc<RuntimeEnv>,
+}
+
+impl<'a> RunCommit<'a> {
+    /// Fails before any task runs where the write would fail after them. `None`: an executor does not answer, and the query starts again.
     /// Nothing is left behind in either case.
-    async fn prepare(&self, executors: &[Executor]) -> Result<bool, RunError>;
+    pub async fn begin(
+        cluster: &'a ClusterBackend,
+        run: &Prepared,
+        executors: &[Executor],
+    ) -> Result<Option<Self>, RunError> {
+        let runtime = Arc::clone(run.state.runtime_env());
+        let directories = cluster.writes.open(&runtime, run.directory());
+        if !directories.prepare(executors).await? {
+            return Ok(None);
+        }
+        let committer = run.write.as_ref().and_then(|(protocol, run)| {
+            Some((Arc::clone(protocol.committer()?), run.clone(), Cleanup::new(protocol, run, &runtime)))
+        });
+        let write = Self { directories, committer, runtime };
+        if let Some((committer, run, _)) = &write.committer
+            && let Err(error) = committer.begin(run, &write.runtime).await
+        {
+            write.abort().await;
+            return Err(error.into());
+        }
+        Ok(Some(write))
+    }
 
-    /// Shows readers what was written. With `attempts`, only theirs counts.
-    async fn commit(self, attempts: Option<&[String]>) -> Result<(), RunError>;
+    /// Shows readers what the attempts behind these messages have written.
+    pub async fn commit(self, messages: &[CommitMessage]) -> Result<(), RunError> {
+        let mut committed = self.directories.commit(CommitMessage::attempts(messages).as_deref()).await;
+        if let Some((committer, run, mut cleanup)) = self.committer {
+            cleanup.dismiss();
+            committed = committer.commit(&run, messages, &self.runtime).await.map_err(RunError::from);
+        }
+        // A commit that reports an error may have happened. So its error is none after which a query is run again.
+        committed.map_err(|error| match error {
+            RunError::DataFusion(error) => RunError::Commit(friendly(&error)),
+            other => other,
+        })
+    }
 
-    async fn abort(self);
+    pub async fn abort(self) {
+        self.directories.abort().await;
+        if let Some((_, _, cleanup)) = self.committer {
+            cleanup.run().await;
+        }
+    }
 }

@@ -1,10 +1,11 @@
 //! `EXPLAIN ANALYZE` on executors: runs a query for what its operators measure.
 
+use crate::driver::commit::RunCommit;
 use crate::driver::jobs::Purpose;
-use crate::driver::mode::{Choice, has_large_lists};
+use crate::driver::mode::Choice;
 use crate::driver::planning::Planned;
 use crate::driver::prepare::{Room, choose, prepare, state_on};
-use crate::driver::runs::Query;
+use crate::driver::runs::{NO_ANSWER, Query, commit_messages};
 use crate::driver::stages::show_plan;
 use crate::error::RunError;
 use datafusion::logical_expr::LogicalPlan;
@@ -23,7 +24,6 @@ impl Query<'_> {
     /// The plan with what was measured.
     pub async fn measure(self, format: DistributedMetricsFormat) -> Result<String, RunError> {
         let writes = matches!(self.query, LogicalPlan::Copy(_) | LogicalPlan::Dml(_));
-        // What it writes goes where it is to stay: no attempt of a task may write it again.
         let mut measured = self.measure_once(format, writes.then(Choice::for_measured_write)).await?;
         // A pipelined task that was never asked for rows never reports, as beside the empty side of a join.
         if measured.is_none() && !writes {
@@ -49,16 +49,13 @@ impl Query<'_> {
             return Ok(Some(show_plan(planned.plan.as_ref())));
         }
         let choice = match choice {
-            Some(choice) if choice.mode != Mode::Staged && has_large_lists(&planned.plan)? => {
-                let message =
-                    "a write of large lists cannot be measured\nhint: EXPLAIN ANALYZE its query alone";
-                return Err(RunError::Unsupported(message.to_owned()));
-            }
             Some(choice) => choice,
             None => choose(self.settings, &planned, &executors)?,
         };
         cluster.board.mode_chosen(self.job, choice.to_string());
         let mut run = prepare(state, &planned, choice, Room::on(&executors), Purpose::Measure).await?;
+        let write = RunCommit::begin(cluster, &run, &executors).await?;
+        let write = write.ok_or_else(|| RunError::NoExecutors(NO_ANSWER.to_owned()))?;
         let (mut stages, mut filters, mut _ends_with_us) = (None, None, None);
         if run.choice.mode == Mode::Staged {
             let staged = cluster.use_stages(&mut run, self.job, Purpose::Measure);
@@ -69,18 +66,30 @@ impl Query<'_> {
             cluster.use_executors(&mut run, self.job, &executors)?;
         }
         cluster.board.stages_planned(self.job, &run.shown(), &run.stages, 0);
-        let mut batches = execute_stream(Arc::clone(&run.plan), run.state.task_ctx())?;
         let drained = async {
-            while batches.try_next().await?.is_some() {}
-            Ok(())
+            let (plan, context) = (Arc::clone(&run.plan), run.state.task_ctx());
+            if run.write.is_none() {
+                let mut batches = execute_stream(plan, context)?;
+                while batches.try_next().await?.is_some() {}
+                return Ok(None);
+            }
+            let messages = commit_messages(plan, context).await?;
+            if let Some(stages) = &stages {
+                stages.belongs_together().await?;
+            }
+            Ok(Some(messages))
         };
         let outcome = tokio::select! {
             outcome = drained => outcome,
             starved = cluster.reach.starved() => Err(starved),
         };
-        drop((batches, filters));
+        drop(filters);
         if let Some(stages) = stages {
             stages.conclude().await;
+        }
+        match &outcome {
+            Ok(Some(messages)) => write.commit(messages).await?,
+            Ok(None) | Err(_) => write.abort().await,
         }
         outcome?;
         // A lost report must not hang the statement.

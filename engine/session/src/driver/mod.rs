@@ -35,6 +35,7 @@ use firesteel_common::DriverLaunch;
 use firesteel_runtime::network::Network;
 use firesteel_runtime::settings::{InvalidSetting, Settings};
 use firesteel_runtime::transport::{ApplicationChannels, InvalidToken};
+use firesteel_sources::Registry;
 use futures::future::LocalBoxFuture;
 use link::LinkError;
 use std::io;
@@ -191,11 +192,17 @@ pub fn run_sql(
     launch: &DriverLaunch,
     sql: String,
     attached: Attached,
+    registry: Arc<Registry>,
 ) -> LocalBoxFuture<'_, Result<(), DriverError>> {
-    Box::pin(run_statements(launch, sql, attached))
+    Box::pin(run_statements(launch, sql, attached, registry))
 }
 
-async fn run_statements(launch: &DriverLaunch, sql: String, attached: Attached) -> Result<(), DriverError> {
+async fn run_statements(
+    launch: &DriverLaunch,
+    sql: String,
+    attached: Attached,
+    registry: Arc<Registry>,
+) -> Result<(), DriverError> {
     let Attached { security, view, .. } = attached.clone();
     let mut settings = Settings::parse(&launch.conf)?;
     if launch.is_shell && !launch.conf.contains_key(firesteel_common::settings::RESULT_BUFFER.about.name) {
@@ -206,7 +213,8 @@ async fn run_statements(launch: &DriverLaunch, sql: String, attached: Attached) 
     let channels = ApplicationChannels::new(&launch.token, security, network.handle())?;
     let runtime = session::runtime(&settings, None, &launch.scratch_dir)?;
     let interrupted = interruption(view);
-    let backend = Arc::new(ClusterBackend::new(&launch.application, &settings, channels, &attached));
+    let backend =
+        Arc::new(ClusterBackend::new(&launch.application, &settings, channels, &attached, registry));
     let ctx = backend.context(&settings, runtime)?;
     tokio::spawn(end_when_terminated(Arc::clone(backend.writes())));
     let session = Session::new(Arc::clone(&backend), ctx, settings.working_directory);

@@ -9,11 +9,11 @@ use datafusion::physical_plan::joins::HashJoinExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use firesteel_proto::v1::task_failure::Kind;
 use firesteel_runtime::error_text::KEPT_WAITING;
-use firesteel_runtime::plans::scan::{self, Scan};
+use firesteel_runtime::plans::scan::split_scan;
 use firesteel_runtime::settings::Mode;
 use firesteel_runtime::shuffle::find_shuffle_error;
 use firesteel_runtime::tasks::classify;
-use std::collections::BTreeSet;
+use firesteel_sources::SourceError;
 use std::fmt;
 use std::sync::Arc;
 
@@ -42,9 +42,9 @@ impl fmt::Display for Choice {
 }
 
 impl Choice {
-    /// `EXPLAIN ANALYZE` of a statement that writes.
+    /// `EXPLAIN ANALYZE` of a statement that writes: it runs once, and only in stages does every task report.
     pub fn for_measured_write() -> Self {
-        Self { mode: Mode::Pipelined, reason: "a write that is measured".to_owned() }
+        Self { mode: Mode::Staged, reason: "a write that is measured".to_owned() }
     }
 
     /// Of `auto`, for a query that needs less at once than it needed.
@@ -172,16 +172,10 @@ fn arriving_bytes(plan: &Arc<dyn ExecutionPlan>) -> Result<u64> {
         if node.is::<AggregateExec>() {
             return Ok(TreeNodeRecursion::Jump);
         }
-        if node.children().is_empty() {
-            let mut all_columns = 0;
-            scan::visit(node, |scan| {
-                if let Scan::Files(files) = scan {
-                    all_columns = files.file_schema().fields().len();
-                }
-                Ok(())
-            })?;
-            let (read, all) = (node.schema().fields().len().max(1) as u64, all_columns as u64);
-            let whole = scanned_bytes(node)?;
+        if let Some(scan) = split_scan(node) {
+            let (read, all) =
+                (node.schema().fields().len().max(1) as u64, scan.stored_columns().unwrap_or(0) as u64);
+            let whole = scan.bytes();
             bytes = bytes.saturating_add(if read < all { whole / all * read } else { whole });
         }
         Ok(TreeNodeRecursion::Continue)
@@ -189,22 +183,12 @@ fn arriving_bytes(plan: &Arc<dyn ExecutionPlan>) -> Result<u64> {
     Ok(bytes)
 }
 
-/// Bytes of the files that the plan scans, all of each, and of cached tables.
+/// Bytes of the tables that the plan scans, with all their columns.
 pub fn scanned_bytes(plan: &Arc<dyn ExecutionPlan>) -> Result<u64> {
-    let mut bytes = 0;
-    scan::visit(plan, |scan| {
-        match scan {
-            Scan::Files(files) => {
-                let mut seen = BTreeSet::new();
-                for file in files.file_groups.iter().flat_map(|group| group.files()) {
-                    if seen.insert(file.object_meta.location.as_ref().to_owned()) {
-                        bytes += file.object_meta.size;
-                    }
-                }
-            }
-            Scan::Cached(cached) => bytes += cached.bytes(),
-        }
-        Ok(())
+    let mut bytes = 0u64;
+    plan.apply(|node| {
+        bytes = bytes.saturating_add(split_scan(node).map_or(0, |scan| scan.bytes()));
+        Ok(TreeNodeRecursion::Continue)
     })?;
     Ok(bytes)
 }
@@ -234,6 +218,9 @@ pub fn stages_would_help(error: &DataFusionError) -> bool {
 
 /// Whether the same query may well not fail again: a store has not answered, or a connection between two executors broke.
 pub fn may_pass(error: &DataFusionError) -> bool {
+    if let Some(error) = SourceError::find(error) {
+        return error.is_retryable;
+    }
     let text = error.to_string();
     // On its way through executors the error has become text. A query that waits for itself always does. An output that is lost is a
     // cached table's here, which only who has the statement can have made again.

@@ -2,7 +2,7 @@
 //! costs little and is done again when that changes.
 
 use crate::driver::stages;
-use crate::session::{self, with_extensions, with_rules};
+use crate::session::{self, with_rules};
 use crate::sql::statement::with_planners;
 use datafusion::catalog::Session;
 use datafusion::common::plan_err;
@@ -22,7 +22,8 @@ use firesteel_runtime::panics::lock;
 use firesteel_runtime::plans::optimized::{Improved, Sharing, optimized};
 use firesteel_runtime::plans::{partitions, scan};
 use firesteel_runtime::settings::{MIN_TARGET_PARTITIONS, Rule, Settings};
-use firesteel_runtime::tables;
+use firesteel_sources::Registry;
+use firesteel_sources::write::{CommitExec, CommitProtocol};
 use std::sync::{Arc, Mutex};
 use url::Url;
 
@@ -35,6 +36,8 @@ pub struct Planned {
     /// Optimized.
     pub query: LogicalPlan,
     pub plan: Arc<dyn ExecutionPlan>,
+    /// Of a write that executors run, whose plan then gives commit messages.
+    pub commit: Option<CommitProtocol>,
     /// Those that have changed it.
     pub rules: Vec<Rule>,
     /// What a task works on at once.
@@ -52,8 +55,11 @@ impl Planned {
         let tasks_max =
             if is_recursive(&query)? || state.config().target_partitions() == 1 { 1 } else { usize::MAX };
         let plan = physical_planner().create_physical_plan(&query, state).await?;
-        check_executors_can_run(&query, &plan)?;
-        Ok(Self { query, plan, rules, partitions: state.config().target_partitions(), tasks_max })
+        let (plan, commit) = match stages::is_local(&plan)? {
+            true => (plan, None),
+            false => CommitExec::take_off(check_executors_can_run(plan)?),
+        };
+        Ok(Self { query, plan, commit, rules, partitions: state.config().target_partitions(), tasks_max })
     }
 
     pub fn is_for(&self, state: &SessionState) -> bool {
@@ -83,19 +89,13 @@ impl Planned {
 }
 
 /// What one process runs and no executor can be sent: said before the start, and in the user's terms.
-fn check_executors_can_run(query: &LogicalPlan, plan: &Arc<dyn ExecutionPlan>) -> Result<()> {
-    if stages::is_local(plan)? {
-        return Ok(());
-    }
-    if matches!(query, LogicalPlan::Copy(copy) if copy.file_type.get_ext() == "arrow") {
-        return plan_err!("Arrow files are read, but not written\nhint: STORED AS PARQUET, CSV or JSON");
-    }
+fn check_executors_can_run(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     if plan.exists(|node| Ok(node.is::<StreamingTableExec>()))? {
         return plan_err!(
             "information_schema cannot be read together with other tables\nhint: ask it in a statement of its own"
         );
     }
-    Ok(())
+    Ok(plan)
 }
 
 /// A recursive query reads its own last step again and again, which no stream between tasks could give it: it is one task.
@@ -134,6 +134,7 @@ impl QueryPlanner for OncePlanner {
 pub fn planning_session(
     settings: &Settings,
     runtime: Arc<RuntimeEnv>,
+    registry: &Arc<Registry>,
     tasks: usize,
 ) -> Result<SessionContext> {
     let config = session::config(settings, MIN_TARGET_PARTITIONS)?;
@@ -146,12 +147,13 @@ pub fn planning_session(
         .with_config(config)
         .with_runtime_env(runtime)
         .with_query_planner(Arc::new(OncePlanner));
-    let builder = with_rules(with_planners(tables::factory::register(builder)));
-    let state = with_extensions(builder, settings.test_functions)
+    let builder = with_rules(with_planners(builder))
         .with_distributed_worker_resolver(PlannedTasks::new(tasks)?)
         .with_distributed_desired_task_count_handler(partitions::one_task)
-        .with_distributed_desired_task_count_handler(scan::cached_tasks)
-        .with_distributed_desired_task_count_handler(range_tasks)
+        .with_distributed_desired_task_count_handler(scan::tasks)
+        .with_distributed_desired_task_count_handler(range_tasks);
+    let state = registry
+        .for_planning(builder)
         .with_distributed_scale_up_leaf_node_handler(scan::spread)
         .with_distributed_metrics_collection(false)?
         .with_distributed_file_scan_config_bytes_per_partition(scan_bytes.max(1))?

@@ -20,9 +20,10 @@ use datafusion_distributed::{
 use firesteel_runtime::filters::{self, CollectKeysExec, Run, SelectiveScanExec};
 use firesteel_runtime::plans::optimized::with_rule_names;
 use firesteel_runtime::plans::tuned::{TunedExec, tuned};
-use firesteel_runtime::plans::write::{self, Directory, Staged};
 use firesteel_runtime::serde::{folded, with_knowledge};
 use firesteel_runtime::settings::{Compression, MIN_TARGET_PARTITIONS, Mode, Rule, Settings, is_on};
+use firesteel_sources::directory::Directory;
+use firesteel_sources::write::{CommitProtocol, WriteRun, with_run};
 use std::sync::Arc;
 
 /// What a query may count on.
@@ -51,12 +52,18 @@ pub struct Prepared {
     pub graph: Graph,
     /// Run-time filters, which the driver hands on where all stages run at once.
     pub has_filters: bool,
-    pub directories: Vec<Directory>,
+    /// Of a query that writes: who commits it, and this run of it.
+    pub write: Option<(CommitProtocol, WriteRun)>,
     /// Those that have changed the plan.
     pub rules: Vec<Rule>,
 }
 
 impl Prepared {
+    /// The directory that it writes.
+    pub fn directory(&self) -> Option<&Directory> {
+        self.write.as_ref()?.1.directory.as_ref()
+    }
+
     pub fn shown(&self) -> String {
         with_rule_names(show_plan(self.plan.as_ref()), &self.rules)
     }
@@ -127,10 +134,11 @@ pub async fn prepare(
         state.config_mut().set_distributed_metrics_collection(true)?;
     }
     let plan = planned.spread(&mut state, tasks).await?;
-    let Staged { plan, directories } = match purpose {
-        // What it writes is meant to stay; only a query that is not measured moves it into place at its end.
-        Purpose::Measure => Staged { plan, directories: Vec::new() },
-        Purpose::Deliver | Purpose::Keep => write::stage(plan)?,
+    let write =
+        planned.commit.clone().map(|protocol| protocol.new_run().map(|run| (protocol, run))).transpose()?;
+    let plan = match &write {
+        Some((_, run)) => with_run(plan, run)?,
+        None => plan,
     };
     let plan = match purpose {
         Purpose::Keep => keep_results_on_executors(plan)?,
@@ -167,7 +175,7 @@ pub async fn prepare(
         stages,
         graph,
         has_filters: !filters.is_empty(),
-        directories,
+        write,
         rules,
     })
 }

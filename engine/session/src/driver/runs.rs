@@ -1,7 +1,7 @@
 //! Runs of a query: again when executors die before a row has left, or when what went wrong may pass.
 
 use crate::driver::cluster::ClusterBackend;
-use crate::driver::commit::Commit;
+use crate::driver::commit::RunCommit;
 use crate::driver::filters::FilterExchange;
 use crate::driver::fleet::Executor;
 use crate::driver::jobs::{Command, KeptOutput, Purpose, StagedQuery, VirtualUrls};
@@ -22,15 +22,16 @@ use firesteel_engine_core::{JobError, JobErrorKind};
 use firesteel_runtime::error_text::friendly;
 use firesteel_runtime::find_error::find_error;
 use firesteel_runtime::panics::Since;
-use firesteel_runtime::plans::write::{self, Staged};
 use firesteel_runtime::settings::{Mode, Rule, Settings, StatementSettings};
 use firesteel_runtime::shuffle::{ShuffleError, find_shuffle_error};
+use firesteel_sources::directory::Directory;
+use firesteel_sources::write::CommitMessage;
 use futures::TryStreamExt;
 use std::error::Error;
 use std::future::ready;
 use std::sync::Arc;
 
-const NO_ANSWER: &str = "an executor did not answer when its query was about to start";
+pub(super) const NO_ANSWER: &str = "an executor did not answer when its query was about to start";
 
 /// A query that is to run, and who takes its rows.
 #[derive(Clone, Copy)]
@@ -67,19 +68,17 @@ impl Query<'_> {
             let room = Room::on(&executors);
             let mut run = prepare(state, &planned, choice.clone(), room, Purpose::Deliver).await?;
             let _filters = cluster.exchange_filters(&run, &executors).await;
-            let write = cluster.writes.open(run.state.runtime_env(), &run.directories);
-            if !write.prepare(&executors).await? {
+            let Some(write) = RunCommit::begin(cluster, &run, &executors).await? else {
                 restarts = self.restart(restarts, NO_ANSWER.to_owned())?;
                 continue;
-            }
+            };
             cluster.board.stages_planned(self.job, &run.shown(), &run.stages, restarts);
             cluster.use_executors(&mut run, self.job, &executors)?;
             let metering = Metering::new(cluster, self.job, &run);
-            let error =
-                match metering.during(self.attempt(run.plan, run.state.task_ctx(), ready(Ok(())))).await {
-                    Ok(()) => return write.commit(None).await,
-                    Err(error) => error,
-                };
+            let error = match metering.during(self.execute(&run, ready(Ok(())))).await {
+                Ok(messages) => return self.commit(write, messages).await,
+                Err(error) => error,
+            };
             let dead = match &error {
                 RunError::DataFusion(_) => cluster.reach.bury_the_dead(&executors).await,
                 _ => 0,
@@ -117,23 +116,22 @@ impl Query<'_> {
             let planned = self.planned(known.take(), &state).await?;
             let mut run = prepare(state, &planned, choice.clone(), Room::on(&executors), purpose).await?;
             // A local directory may be on the disk of these executors alone.
-            let _pin = Some(pin).filter(|_| run.directories.iter().any(write::Directory::is_local));
-            let write = cluster.writes.open(run.state.runtime_env(), &run.directories);
-            if !write.prepare(&executors).await? {
+            let _pin = Some(pin).filter(|_| run.directory().is_some_and(Directory::is_local));
+            let Some(write) = RunCommit::begin(cluster, &run, &executors).await? else {
                 restarts = self.restart(restarts, NO_ANSWER.to_owned())?;
                 continue;
-            }
+            };
             cluster.board.stages_planned(self.job, &run.shown(), &run.stages, restarts);
             let stages = cluster.use_stages(&mut run, self.job, purpose);
             let _ends_with_us = stages.guard();
             let metering = Metering::new(cluster, self.job, &run);
-            let attempt = self.attempt(run.plan, run.state.task_ctx(), stages.belongs_together());
+            let attempt = self.execute(&run, stages.belongs_together());
             let outcome = tokio::select! {
                 outcome = metering.during(attempt) => outcome,
                 starved = cluster.reach.starved() => Err(starved),
             };
             let error = match outcome {
-                Ok(()) if purpose == Purpose::Keep => {
+                Ok(_) if purpose == Purpose::Keep => {
                     let kept = stages.kept().await;
                     stages.conclude().await;
                     if let Some(kept) = kept {
@@ -142,10 +140,9 @@ impl Query<'_> {
                     restarts = self.restart(restarts, "a part of the rows to keep got lost".to_owned())?;
                     continue;
                 }
-                Ok(()) => {
-                    let attempts = stages.result_attempts();
+                Ok(messages) => {
                     stages.conclude().await;
-                    write.commit(Some(&attempts)).await?;
+                    self.commit(write, messages).await?;
                     return Ok(Vec::new());
                 }
                 Err(error) => error,
@@ -175,15 +172,39 @@ impl Query<'_> {
     /// In the driver: what reads its own catalog.
     pub async fn run_here(self, state: SessionState, planned: Planned) -> Result<(), RunError> {
         self.cluster.board.stages_planned(self.job, "", &[], 0);
-        let Staged { plan, directories } = write::stage(planned.plan)?;
-        self.attempt(plan, state.task_ctx(), ready(Ok(()))).await?;
-        let moved = write::commit(state.runtime_env(), &directories, None).await;
-        write::abandon(state.runtime_env(), &directories).await;
-        Ok(moved?)
+        self.attempt(planned.plan, state.task_ctx(), ready(Ok(()))).await
+    }
+
+    /// Executes a run. The rows of a query go to its reader; a write gives its commit messages instead.
+    async fn execute(
+        self,
+        run: &Prepared,
+        is_right: impl Future<Output = DfResult<()>>,
+    ) -> Result<Option<Vec<CommitMessage>>, RunError> {
+        let (plan, context) = (Arc::clone(&run.plan), run.state.task_ctx());
+        if run.write.is_none() {
+            return self.attempt(plan, context, is_right).await.map(|()| None);
+        }
+        let messages = commit_messages(plan, context).await?;
+        is_right.await?;
+        Ok(Some(messages))
+    }
+
+    /// Ends a run that has succeeded. A write reports its rows only once they count.
+    async fn commit(
+        self,
+        write: RunCommit<'_>,
+        messages: Option<Vec<CommitMessage>>,
+    ) -> Result<(), RunError> {
+        let Some(messages) = messages else { return Ok(()) };
+        write.commit(&messages).await?;
+        let count = CommitMessage::count(&messages)?;
+        self.outputs.send(Output::Schema(count.schema())).await?;
+        Ok(self.outputs.send(Output::Batch(count)).await?)
     }
 
     /// One attempt. Rows wait until they are too many or the query has ended, well if `is_right` says so.
-    pub async fn attempt(
+    async fn attempt(
         self,
         plan: Arc<dyn ExecutionPlan>,
         context: Arc<TaskContext>,
@@ -228,6 +249,19 @@ impl Query<'_> {
         }
         tracing::warn!("starting the query again ({}): {cause}", restarts + 1);
         Ok(restarts + 1)
+    }
+}
+
+/// Runs the tasks of a write.
+pub(super) async fn commit_messages(
+    plan: Arc<dyn ExecutionPlan>,
+    context: Arc<TaskContext>,
+) -> Result<Vec<CommitMessage>, RunError> {
+    let panics = Since::now();
+    let batches: Vec<RecordBatch> = execute_stream(plan, context)?.try_collect().await?;
+    match panics.panic() {
+        Some(panic) => Err(RunError::Panicked(panic)),
+        None => Ok(CommitMessage::in_batches(&batches)?),
     }
 }
 

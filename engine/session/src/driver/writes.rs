@@ -1,7 +1,6 @@
 //! Local directories that executors write for a statement. They also begin and end them: what they write belongs to their user, and
 //! lies where they see it. What goes to an object store the driver moves by itself.
 
-use crate::driver::commit::Commit;
 use crate::driver::fleet::{Executor, LOOK_AGAIN};
 use crate::driver::reach::Reach;
 use crate::error::RunError;
@@ -10,8 +9,10 @@ use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion_distributed::grpc::BoxCloneSyncChannel;
 use firesteel_proto::v1;
 use firesteel_proto::v1::tasks_client::TasksClient;
-use firesteel_runtime::plans::write::{self, Directory, RENEWAL, WRITABLE};
+use firesteel_runtime::plans::write::{self, RENEWAL, WRITABLE};
 use firesteel_runtime::transport::ApplicationChannels;
+use firesteel_sources::codec::to_json;
+use firesteel_sources::directory::Directory;
 use futures::future::join_all;
 use std::error::Error;
 use std::slice::from_ref;
@@ -73,8 +74,9 @@ impl Drop for OpenWrite<'_> {
     }
 }
 
-impl Commit for OpenWrite<'_> {
-    async fn prepare(&self, executors: &[Executor]) -> Result<bool, RunError> {
+impl OpenWrite<'_> {
+    /// `false`: an executor does not answer.
+    pub async fn prepare(&self, executors: &[Executor]) -> Result<bool, RunError> {
         self.writes.clear_up(&self.runtime).await;
         let prepared = match write::prepare(&self.runtime, &self.in_stores, true).await {
             Ok(_) => {
@@ -91,7 +93,8 @@ impl Commit for OpenWrite<'_> {
         Ok(prepared?.is_some())
     }
 
-    async fn commit(self, attempts: Option<&[String]>) -> Result<(), RunError> {
+    /// With `attempts`, only their files count.
+    pub async fn commit(self, attempts: Option<&[String]>) -> Result<(), RunError> {
         let moved = match write::commit(&self.runtime, &self.in_stores, attempts).await {
             Ok(()) => self.writes.move_local(&self.local, attempts).await,
             Err(error) => Err(error.into()),
@@ -100,12 +103,10 @@ impl Commit for OpenWrite<'_> {
         moved
     }
 
-    async fn abort(self) {
+    pub async fn abort(self) {
         self.remove_unmoved().await;
     }
-}
 
-impl OpenWrite<'_> {
     async fn remove_unmoved(&self) {
         for directory in self.in_stores.iter().chain(&self.local) {
             if self.writes.remove(&self.runtime, directory).await {
@@ -132,7 +133,8 @@ impl Writes {
     }
 
     /// For a plan that is about to run.
-    pub fn open(&self, runtime: &Arc<RuntimeEnv>, directories: &[Directory]) -> OpenWrite<'_> {
+    pub fn open(&self, runtime: &Arc<RuntimeEnv>, directory: Option<&Directory>) -> OpenWrite<'_> {
+        let directories = directory.map_or(&[][..], from_ref);
         self.unremoved.lock().extend(directories.iter().map(|directory| (directory.clone(), true)));
         let (local, in_stores): (Vec<_>, Vec<_>) = directories.iter().cloned().partition(Directory::is_local);
         let _renewing = (!directories.is_empty())
@@ -299,7 +301,7 @@ impl Writers<'_> {
 
     /// Removes what was not moved. Whether any executor has seen it.
     async fn remove(&self, directory: &Directory) -> bool {
-        let directories = vec![directory.into()];
+        let directories = told(from_ref(directory));
         let request = v1::FinishWriteRequest { directories, ..Default::default() };
         for executor in self.executors {
             if matches!(self.finish(executor, &request).await, Ok(true)) {
@@ -336,7 +338,11 @@ fn is_broken(status: &Status) -> bool {
 }
 
 fn told(directories: &[Directory]) -> Vec<v1::WriteDirectory> {
-    directories.iter().map(Into::into).collect()
+    // A directory has nothing that JSON lacks.
+    directories
+        .iter()
+        .map(|directory| v1::WriteDirectory { json: to_json(directory).unwrap_or_default() })
+        .collect()
 }
 
 fn place(executor: &Executor) -> String {

@@ -145,6 +145,11 @@ impl<'a> Planner<'a> {
         self.with_files(async |files| files.read(format, schema, &options, &paths).await)
     }
 
+    /// Fails unless there is a format of this name.
+    pub fn check_format(&self, name: &str) -> Result<(), Condition> {
+        self.with_files(async |files| files.check_format(name))
+    }
+
     pub fn with_files<T>(
         &self,
         work: impl AsyncFnOnce(Files<'_>) -> Result<T, Condition>,

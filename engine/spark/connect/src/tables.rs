@@ -59,7 +59,7 @@ impl Planner<'_> {
     ) -> Result<TableMetadata, Condition> {
         let default_format = self.setting("spark.sql.sources.default").unwrap_or("parquet");
         let format = new.format.clone().unwrap_or_else(|| default_format.to_owned());
-        firesteel_spark_files::check_format(&format)?;
+        self.check_format(&format)?;
         reserved(&new.properties)?;
         let mut options = new.options.clone();
         let path =

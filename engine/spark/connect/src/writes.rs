@@ -22,7 +22,10 @@ impl Planner<'_> {
             WriteTarget::None if write.format.as_deref() == Some("noop") => self.save_files(&write),
             WriteTarget::None => match write.options.get("path") {
                 Some(path) => self.save(Write { target: WriteTarget::Path(path.clone()), ..write }),
-                None => Err(no_path(write.format.as_deref())),
+                None => {
+                    write.format.as_deref().map_or(Ok(()), |format| self.check_format(format))?;
+                    Err(Condition::new("PATH_NOT_SPECIFIED", "42K03", "a write needs a path: save(\"…\")"))
+                }
             },
             WriteTarget::Path(path) => {
                 self.save_files(&Write { target: WriteTarget::Path(self.absolute(&path)), ..write })
@@ -38,9 +41,9 @@ impl Planner<'_> {
         self.report(&input.observed)?;
         let (plan, arrangement) = input.arranged(&Names::of(self), &self.functions)?;
         let in_order = firesteel_spark_plans::is_small(&plan);
-        let writing =
+        let plan =
             self.with_files(async |files| files.write(plan, &input.fields(), arrangement, write).await)?;
-        if let Some(plan) = writing.plan {
+        if let Some(plan) = plan {
             self.run(Query { plan, in_order })?.try_for_each(|batch| batch.map(drop))?;
         }
         match &write.target {
@@ -226,15 +229,6 @@ impl Planner<'_> {
         let expressions = table.schema.iter().map(column).collect::<Result<_, _>>()?;
         let renamed: Relation = Node::ToDf { input: Box::new(input), columns: places.clone() }.into();
         Ok(Node::Project { input: Box::new(renamed), expressions }.into())
-    }
-}
-
-fn no_path(format: Option<&str>) -> Condition {
-    match format {
-        Some(format) if !firesteel_spark_files::is_format(format) => {
-            Condition::unsupported(format!("the format {format}")).instead("parquet")
-        }
-        _ => Condition::new("PATH_NOT_SPECIFIED", "42K03", "a write needs a path: save(\"…\")"),
     }
 }
 

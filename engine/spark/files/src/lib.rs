@@ -6,6 +6,7 @@ mod avro;
 mod codec;
 mod columns;
 mod csv;
+mod format;
 mod infer;
 mod instants;
 mod json;
@@ -13,6 +14,7 @@ mod options;
 mod orc;
 mod patterns;
 mod place;
+mod registered;
 mod rows;
 mod scan;
 mod text;
@@ -20,32 +22,17 @@ mod typed;
 mod write;
 
 pub use codec::FilesCodec;
+pub use format::FileFormat;
 pub use place::directory;
 pub use scan::{KeysAsViews, Scan, check_names, files_of};
-pub use write::{STATIC_PARTITION, Writing};
+pub use write::STATIC_PARTITION;
 
-use arrow::record_batch::RecordBatch;
-use datafusion::error::DataFusionError;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::LogicalPlan;
+use firesteel_sources::format::Run;
 use firesteel_spark_functions::Session;
 use firesteel_spark_tree::{Condition, DataType, Field, Options, Write};
-use futures::future::BoxFuture;
 use std::collections::BTreeMap;
-
-/// Runs a plan on executors for what has to be known before the query has one: the types of a text file's columns.
-pub type Run<'a> =
-    dyn Fn(LogicalPlan) -> BoxFuture<'static, Result<Vec<RecordBatch>, DataFusionError>> + Send + Sync + 'a;
-
-/// Whether files can be of this format.
-pub fn is_format(name: &str) -> bool {
-    scan::Kind::of(name).is_ok()
-}
-
-/// Fails unless files can be of this format.
-pub fn check_format(name: &str) -> Result<(), Condition> {
-    scan::Kind::of(name).map(drop)
-}
 
 /// A path as [`files_of`] spells it.
 pub fn address_of(path: &str) -> Result<String, Condition> {
@@ -64,7 +51,19 @@ pub struct Files<'a> {
     pub run: &'a Run<'a>,
 }
 
-impl Files<'_> {
+impl<'a> Files<'a> {
+    /// Fails unless the session's registry has the format.
+    pub fn check_format(&self, name: &str) -> Result<(), Condition> {
+        match scan::Kind::named(name) {
+            Some(_) => Ok(()),
+            None => registered::format(self, name).map(drop),
+        }
+    }
+
+    fn format_or_default(&self, format: Option<&'a str>) -> &'a str {
+        format.or(self.settings.get("spark.sql.sources.default").map(String::as_str)).unwrap_or("parquet")
+    }
+
     /// `spark.read`: finds the files and what columns they have. Fails where Spark would before any row is read.
     pub async fn read(
         &self,
@@ -76,14 +75,15 @@ impl Files<'_> {
         scan::read(self, format, schema, options, paths).await
     }
 
-    /// `df.write`: `input` has the rows, with `columns` in the same order. What comes back is to be run, then [finished](Writing::finish).
+    /// `df.write`: `input` has the rows, with `columns` in the same order. The plan that comes back writes and commits them; there is none
+    /// where the mode says to leave the target alone.
     pub async fn write(
         &self,
         input: LogicalPlan,
         columns: &[Field],
         arrangement: firesteel_operators::Arrangement,
         write: &Write,
-    ) -> Result<Writing, Condition> {
+    ) -> Result<Option<LogicalPlan>, Condition> {
         write::write(self, input, columns, arrangement, write).await
     }
 }

@@ -182,11 +182,6 @@ impl StagedQuery {
         self.shared.job
     }
 
-    /// The attempts whose outputs are the result, as tasks name the directories that they write to.
-    pub fn result_attempts(&self) -> Vec<String> {
-        lock(&self.shared.chosen).values().map(|attempt| attempt_name(*attempt)).collect()
-    }
-
     /// Whether all that was read is of one run of the query. While it was read, an output that is not the same twice may have been
     /// lost: what had read the old one was made again, but one of its results may have been read before.
     ///
@@ -406,11 +401,6 @@ impl ResultStream {
             }
         }
     }
-}
-
-fn attempt_name(attempt: AttemptId) -> String {
-    let TaskId { stage, task, .. } = attempt.task;
-    firesteel_runtime::plans::write::attempt_name(stage.0, task, attempt.attempt)
 }
 
 fn header_map(headers: &HeaderMap) -> BTreeMap<String, String> {

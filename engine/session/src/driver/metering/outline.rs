@@ -1,8 +1,6 @@
 //! A stage in words for people: its name, its operators, and how much its scans have to read.
 
 use crate::sql::script::summary;
-use datafusion::datasource::physical_plan::FileScanConfig;
-use datafusion::datasource::source::DataSourceExec;
 use datafusion::functions_table::generate_series::GenericSeriesState;
 use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::filter::FilterExec;
@@ -11,9 +9,8 @@ use datafusion::physical_plan::memory::LazyMemoryExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, StatisticsArgs};
 use datafusion_distributed::{DistributedLeafExec, NetworkBoundaryExt, NetworkBroadcastExec};
 use firesteel_common::redacted;
-use firesteel_runtime::cached::CachedScanExec;
-use firesteel_runtime::metering::file_bytes;
 use firesteel_runtime::metering::operators::{Kind, Operator, operators};
+use firesteel_runtime::plans::scan::split_scan;
 use std::sync::Arc;
 
 const DETAILS_CHARS_MAX: usize = 120;
@@ -149,35 +146,18 @@ fn only_table(node: &Arc<dyn ExecutionPlan>) -> Option<String> {
     }
 }
 
-fn files(node: &Arc<dyn ExecutionPlan>) -> Option<&FileScanConfig> {
-    node.downcast_ref::<DataSourceExec>()?.data_source().downcast_ref()
-}
-
 fn table_name(node: &Arc<dyn ExecutionPlan>) -> String {
-    if let Some(cached) = node.downcast_ref::<CachedScanExec>() {
-        return cached.table().to_owned();
+    match split_scan(node) {
+        Some(scan) => scan.table_name(),
+        None if matches!(node.name(), "RangeExec" | "LazyMemoryExec") => "range".to_owned(),
+        None => "values".to_owned(),
     }
-    let mut all = files(node).into_iter().flat_map(|files| &files.file_groups).flat_map(|group| group.iter());
-    let Some(first) = all.next() else {
-        return if matches!(node.name(), "RangeExec" | "LazyMemoryExec") { "range" } else { "values" }
-            .to_owned();
-    };
-    if let Some(table) = &first.table_reference {
-        return redacted(table.table()).into_owned();
-    }
-    // A DataFrame has no name: its file or directory stands for one.
-    let is_one_file = all.all(|other| other.path() == first.path());
-    let mut parts = first.path().as_ref().rsplit('/').skip(usize::from(!is_one_file));
-    parts.find(|part| !part.contains('=') && !part.starts_with("part-")).unwrap_or("files").to_owned()
 }
 
 fn table_size(node: &Arc<dyn ExecutionPlan>) -> Load {
     let statistics = node.statistics_from_inputs(&[], &StatisticsArgs::new()).ok();
     let rows = statistics.and_then(|statistics| statistics.num_rows.get_value().map(|rows| *rows as u64));
-    let bytes = match node.downcast_ref::<CachedScanExec>() {
-        Some(cached) => cached.bytes(),
-        None => files(node).map_or(0, |files| file_bytes(files).sum()),
-    };
+    let bytes = split_scan(node).map_or(0, |scan| scan.bytes());
     Load::Table { rows: rows.or_else(|| series_rows(node)).unwrap_or(0), bytes }
 }
 

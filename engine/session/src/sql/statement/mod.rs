@@ -4,6 +4,7 @@ mod aliases;
 mod dates;
 mod dropped;
 mod files;
+mod formats;
 mod forms;
 mod marks;
 mod names;
@@ -40,6 +41,7 @@ pub async fn logical_plan(state: &SessionState, mut statement: Statement) -> Res
     let is_view =
         matches!(&statement, Statement::Statement(sql) if matches!(**sql, SqlStatement::CreateView(_)));
     let definition = is_view.then(|| statement.to_string());
+    formats::check(state, &statement)?;
     let with_files = files::with_files(state, &mut statement).await?;
     let state = with_files.as_ref().unwrap_or(state);
     forms::as_known(&mut statement);

@@ -220,7 +220,7 @@ impl<'a> Names<'a> {
         let table = match (settled.or_else(|| current.clone()), name) {
             (Some(table), _) => table,
             // `` parquet.`/data/x` ``
-            (None, [format, path]) if firesteel_spark_files::is_format(format) => {
+            (None, [format, path]) if self.planner.check_format(format).is_ok() => {
                 let scan = self.planner.read(Some(format), None, options, std::slice::from_ref(path))?;
                 return Ok(Source {
                     rows: plans::Rows::of(scan.with_files, &scan.schema)?,
@@ -229,7 +229,7 @@ impl<'a> Names<'a> {
             }
             // Only a path has such characters, so the first part was meant as a format.
             (None, [format, path]) if path.contains(['/', '.']) => {
-                firesteel_spark_files::check_format(format)?;
+                self.planner.check_format(format)?;
                 return Err(super::no_table(name));
             }
             (None, _) => return Err(super::no_table(name)),

@@ -3,7 +3,7 @@
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::object_store::path::Path;
 use firesteel_spark_tree::Condition;
-use std::path::{Component, PathBuf};
+use std::path::Component;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Address {
@@ -47,11 +47,6 @@ impl Address {
     /// Where nothing is a pattern.
     pub fn path(&self) -> Result<Path, Condition> {
         path(&self.names)
-    }
-
-    /// On this machine's disk.
-    pub fn local(&self) -> Option<PathBuf> {
-        self.is_local().then(|| PathBuf::from(format!("/{}", self.names.join("/"))))
     }
 }
 

@@ -19,8 +19,8 @@ use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, col};
 use firesteel_spark_tree::{Condition, DataType, Field, Options};
 use std::sync::Arc;
-pub use table::files_of;
 use table::{Content, FilesTable};
+pub use table::{FILE, FILE_FIELDS, files_of};
 
 /// Rows of files.
 #[derive(Debug, Clone)]
@@ -46,27 +46,33 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// By Spark's name or that of a class.
-    pub fn of(name: &str) -> Result<Self, Condition> {
+    pub const ALL: [Self; 7] = [
+        Self::Parquet,
+        Self::Typed(Typed::Orc),
+        Self::Typed(Typed::Avro),
+        Self::Csv,
+        Self::Json,
+        Self::Text,
+        Self::Typed(Typed::BinaryFile),
+    ];
+
+    /// By Spark's name or that of a class, such as `org.apache.spark.sql.execution.datasources.orc.OrcFileFormat`.
+    pub fn named(name: &str) -> Option<Self> {
         let lower = name.to_lowercase();
-        match lower.rsplit('.').next().unwrap_or_default().trim_end_matches("datasourcev2") {
-            "parquet" | "parquetfileformat" => Ok(Self::Parquet),
-            "csv" | "csvfileformat" => Ok(Self::Csv),
-            "json" | "jsonfileformat" => Ok(Self::Json),
-            "text" | "textfileformat" => Ok(Self::Text),
-            "orc" | "orcfileformat" => Ok(Self::Typed(Typed::Orc)),
-            "avro" | "avrofileformat" => Ok(Self::Typed(Typed::Avro)),
-            "binaryfile" => Ok(Self::Typed(Typed::BinaryFile)),
-            "xml" | "delta" | "iceberg" | "jdbc" => Err(Condition::unsupported(format!(
-                "the format {name} (parquet, orc, avro, csv, json and text are)"
-            ))),
-            _ => Err(Condition::new(
-                "DATA_SOURCE_NOT_FOUND",
-                "42K02",
-                format!("there is no data source {name}; files are parquet, orc, avro, csv, json or text"),
-            )
-            .with("provider", name)
-            .raised_as("org.apache.spark.SparkClassNotFoundException")),
+        let class = lower.rsplit('.').next().unwrap_or_default();
+        let short = class.trim_end_matches("datasourcev2").trim_end_matches("fileformat");
+        Self::ALL.into_iter().find(|kind| kind.registry_name() == short)
+    }
+
+    pub fn registry_name(self) -> &'static str {
+        match self {
+            Self::Parquet => "parquet",
+            Self::Csv => "csv",
+            Self::Json => "json",
+            Self::Text => "text",
+            Self::Typed(Typed::Orc) => "orc",
+            Self::Typed(Typed::Avro) => "avro",
+            Self::Typed(Typed::BinaryFile) => "binaryfile",
         }
     }
 
@@ -88,8 +94,6 @@ pub async fn read(
     options: &Options,
     paths: &[String],
 ) -> Result<Scan, Condition> {
-    let default = files.settings.get("spark.sql.sources.default").map(String::as_str);
-    let kind = Kind::of(format.or(default).unwrap_or("parquet"))?;
     let schema = match schema {
         Some(DataType::Struct(fields)) => Some(fields.as_slice()),
         Some(other) => return Err(options::invalid(format!("a schema is a struct, not {}", other.sql()))),
@@ -97,10 +101,16 @@ pub async fn read(
     };
     if let Some(schema) = schema {
         schemas::check_names(schema, files.session.case_sensitive)?;
-        schemas::check_types(schema, kind)?;
     }
     let one = options.get("path").cloned();
     let paths = if paths.is_empty() { one.as_slice() } else { paths };
+    let format = files.format_or_default(format);
+    let Some(kind) = Kind::named(format) else {
+        return crate::registered::read(files, format, schema, options, paths).await;
+    };
+    if let Some(schema) = schema {
+        schemas::check_types(schema, kind)?;
+    }
     let cannot_infer = || {
         let message = format!(
             "no file says which columns there are; name them: spark.read.schema(…).{}(…)",

@@ -37,7 +37,7 @@ pub const FILE: &str = "_metadata of the file";
 /// Opening a file counts as reading so much.
 const OPENING_BYTES: usize = 16 << 10;
 
-static FILE_FIELDS: LazyLock<Fields> = LazyLock::new(|| {
+pub static FILE_FIELDS: LazyLock<Fields> = LazyLock::new(|| {
     let fields = [
         ("file_path", DataType::Utf8),
         ("file_name", DataType::Utf8),

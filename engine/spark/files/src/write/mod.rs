@@ -3,55 +3,28 @@
 mod csv;
 mod file;
 mod json;
-mod target;
 mod values;
 mod writer;
 
 pub use writer::FileWriter;
 
 use crate::place::{self, Address};
-use crate::scan::{Kind, check_names, check_types, failed};
-use crate::{Files, options};
-use arrow::compute::SortOptions;
-use datafusion::common::{Column, TableReference};
-use datafusion::datasource::provider_as_source;
-use datafusion::logical_expr::dml::InsertOp;
-use datafusion::logical_expr::{DmlStatement, Expr, LogicalPlan, LogicalPlanBuilder, WriteOp};
-use datafusion::object_store::path::Path;
-use datafusion::object_store::{self, ObjectStore, ObjectStoreExt};
-use firesteel_operators::{Arrangement, PUBLICATION, Place, Publication, Replaced};
-use firesteel_spark_tree::{Condition, DataType, Field, InsertTarget, Options, SaveMode, Write, WriteTarget};
+use crate::scan::{Kind, arrow, check_names, check_types, failed};
+use crate::{Files, options, registered};
+use ::arrow::compute::SortOptions;
+use datafusion::common::Column;
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
+use firesteel_operators::Arrangement;
+use firesteel_sources::SaveMode;
+use firesteel_sources::directory::DirectoryTarget;
+use firesteel_sources::write::{CommitProtocol, WritePlan, directory_write};
+use firesteel_spark_tree::{
+    self as tree, Condition, DataType, Field, InsertTarget, Options, Write, WriteTarget,
+};
 use std::sync::Arc;
-use target::TargetTable;
 
 /// Before a column's name in lower case, an option with its value: `INSERT OVERWRITE … PARTITION (a = 1)` replaces only these directories.
 pub const STATIC_PARTITION: &str = "static partition ";
-
-/// A write that is ready to run.
-#[derive(Debug)]
-pub struct Writing {
-    /// Writes when it runs, and gives the number of rows. All of it appears at its end, or nothing does. `None`: there is nothing to do,
-    /// because the target exists and is to be left alone.
-    pub plan: Option<LogicalPlan>,
-    target: Option<(Arc<dyn ObjectStore>, Path)>,
-}
-
-impl Writing {
-    /// When the plan has run well. Executors write beside the target and publish the files themselves; a process that has run the plan alone
-    /// leaves that to this.
-    pub async fn finish(self) -> Result<(), Condition> {
-        let (Some((store, target)), Some(_)) = (self.target, self.plan) else { return Ok(()) };
-        let file = target.clone().join(PUBLICATION);
-        let text = match store.get(&file).await {
-            Ok(found) => found.bytes().await.map_err(|error| failed(error.into()))?,
-            Err(object_store::Error::NotFound { .. }) => return Ok(()),
-            Err(error) => return Err(failed(error.into())),
-        };
-        let publication = Publication::from_json(&text)
-            .ok_or_else(|| options::invalid(format!("/{file} does not say what is to be done there")))?;
-        publication.publish(store.as_ref(), &target).await.map(drop).map_err(|error| failed(error.into()))
-    }
-}
 
 pub async fn write(
     files: &Files<'_>,
@@ -59,54 +32,83 @@ pub async fn write(
     columns: &[Field],
     arrangement: Arrangement,
     write: &Write,
-) -> Result<Writing, Condition> {
-    match &write.target {
-        WriteTarget::Path(path) => {
-            let output = Output {
-                format: write.format.as_deref(),
-                mode: write.mode,
-                partition_by: &write.partition_by,
-                options: &write.options,
-                arrangement,
-            };
-            if !write.sort_by.is_empty() {
-                return Err(Condition::unsupported("sortBy without a table (sortWithinPartitions is)"));
-            }
-            let address = Address::parse(path)?;
-            let target = (place::store(files.state, &address.store)?, address.path()?);
-            Ok(Writing { plan: output.plan(files, input, columns, &address).await?, target: Some(target) })
-        }
-        WriteTarget::None => Ok(Writing { plan: Some(input), target: None }),
+) -> Result<Option<LogicalPlan>, Condition> {
+    let path = match &write.target {
+        WriteTarget::Path(path) => path,
+        WriteTarget::None => return Ok(Some(input)),
         WriteTarget::Table(name) | WriteTarget::Insert(InsertTarget { table: name, .. }) => {
-            Err(options::invalid(format!("{} is a table, whose path is to be written", name.join("."))))
+            return Err(options::invalid(format!(
+                "{} is a table, whose path is to be written",
+                name.join(".")
+            )));
         }
+    };
+    if !write.sort_by.is_empty() {
+        return Err(Condition::unsupported("sortBy without a table (sortWithinPartitions is)"));
+    }
+    let (partition_by, options) = (write.partition_by.as_slice(), &write.options);
+    let output = Output { path, mode: &save_mode(files, write), partition_by, options, columns, arrangement };
+    let format = files.format_or_default(write.format.as_deref());
+    let plan = match Kind::named(format) {
+        Some(kind) => output.plan(files, kind).await?,
+        None => registered::write(files, format, output).await?,
+    };
+    let Some(mut plan) = plan else { return Ok(None) };
+    // Columns get the names that readers shall see. Those behind them arrange the rows.
+    let named = |(at, column): (usize, Column)| match plan.schema.fields().get(at) {
+        Some(field) => Expr::Column(column).alias(field.name()),
+        None => Expr::Column(column),
+    };
+    let named: Vec<Expr> = input.schema().columns().into_iter().enumerate().map(named).collect();
+    let input =
+        LogicalPlanBuilder::from(input).project(named).and_then(LogicalPlanBuilder::build).map_err(failed)?;
+    if Kind::named(format).is_some() {
+        // Our writer also reads the column that numbers a row's file, and its files say which columns have no NULLs.
+        plan.schema = Arc::clone(input.schema().inner());
+    }
+    Ok(Some(plan.logical(input)))
+}
+
+fn save_mode(files: &Files<'_>, write: &Write) -> SaveMode {
+    let dynamic = write.options.get("partitionoverwritemode");
+    let dynamic = dynamic.or_else(|| files.settings.get("spark.sql.sources.partitionOverwriteMode"));
+    let is_dynamic = dynamic.is_some_and(|mode| mode.eq_ignore_ascii_case("dynamic"));
+    let fixed = |name: &String| {
+        let value = write.options.get(&format!("{STATIC_PARTITION}{}", name.to_lowercase()))?;
+        Some((name.clone(), value.clone()))
+    };
+    let fixed: Vec<_> = write.partition_by.iter().filter_map(fixed).collect();
+    match write.mode {
+        tree::SaveMode::Overwrite if is_dynamic && fixed.len() < write.partition_by.len() => {
+            SaveMode::OverwritePartitions
+        }
+        tree::SaveMode::Overwrite if fixed.is_empty() => SaveMode::Overwrite,
+        tree::SaveMode::Overwrite => SaveMode::OverwriteWhere(fixed),
+        tree::SaveMode::Append => SaveMode::Append,
+        tree::SaveMode::ErrorIfExists => SaveMode::ErrorIfExists,
+        tree::SaveMode::Ignore => SaveMode::Ignore,
     }
 }
 
-/// Files in a directory.
-struct Output<'a> {
-    format: Option<&'a str>,
-    mode: SaveMode,
-    partition_by: &'a [String],
-    options: &'a Options,
-    arrangement: Arrangement,
+/// What is said of a write.
+pub struct Output<'a> {
+    pub path: &'a str,
+    pub mode: &'a SaveMode,
+    pub partition_by: &'a [String],
+    pub options: &'a Options,
+    pub columns: &'a [Field],
+    pub arrangement: Arrangement,
 }
 
 impl Output<'_> {
-    async fn plan(
-        &self,
-        files: &Files<'_>,
-        input: LogicalPlan,
-        columns: &[Field],
-        address: &Address,
-    ) -> Result<Option<LogicalPlan>, Condition> {
-        let default = files.settings.get("spark.sql.sources.default").map(String::as_str);
-        let kind = Kind::of(self.format.or(default).unwrap_or("parquet"))?;
-        let target = Place { store: address.store.clone(), directory: address.path()? };
+    /// For files in a directory.
+    pub async fn plan(self, files: &Files<'_>, kind: Kind) -> Result<Option<WritePlan>, Condition> {
+        let address = Address::parse(self.path)?;
+        place::store(files.state, &address.store)?;
         if matches!(self.mode, SaveMode::ErrorIfExists | SaveMode::Ignore)
-            && place::exists(files.state, address).await?
+            && place::exists(files.state, &address).await?
         {
-            if self.mode == SaveMode::Ignore {
+            if *self.mode == SaveMode::Ignore {
                 return Ok(None);
             }
             let path = address.shown();
@@ -114,51 +116,34 @@ impl Output<'_> {
                 format!("{path} exists; mode(\"overwrite\") replaces it, mode(\"append\") adds to it");
             return Err(Condition::new("PATH_ALREADY_EXISTS", "42K04", message).with("outputPath", path));
         }
-        let partition_by = self.partitions(columns, files.session.case_sensitive)?;
+        let mut columns = self.columns.to_vec();
+        let partition_by = self.partitions(&columns, files.session.case_sensitive)?;
         let is_data = |at: &usize| !partition_by.contains(at);
         let data: Vec<Field> = (0..columns.len()).filter(is_data).map(|at| columns[at].clone()).collect();
-        check_names(columns, files.session.case_sensitive)?;
+        check_names(&columns, files.session.case_sensitive)?;
         check_types(&data, kind)?;
         if kind == Kind::Text && data.len() != 1 {
             let message = format!("text files have one column, and there are {}", data.len());
             return Err(Condition::new("UNSUPPORTED_FEATURE.TEXT_WITH_SEVERAL_COLUMNS", "0A000", message)
                 .raised_as("org.apache.spark.sql.AnalysisException"));
         }
-        let publication = Publication {
-            id: uuid::Uuid::new_v4().to_string(),
-            replaced: self.replaced(files, &partition_by),
-        };
-        // Columns get the names that readers shall see: directories those of partitionBy.
-        let name = |at: usize| {
-            let directory = partition_by.iter().position(|place| *place == at);
-            directory.map_or(&columns[at].name, |place| &self.partition_by[place])
-        };
-        let named = |(at, column): (usize, Column)| match at < columns.len() {
-            true => Expr::Column(column).alias(name(at)),
-            false => Expr::Column(column),
-        };
-        let named: Vec<Expr> = input.schema().columns().into_iter().enumerate().map(named).collect();
-        let input = LogicalPlanBuilder::from(input)
-            .project(named)
-            .and_then(LogicalPlanBuilder::build)
-            .map_err(failed)?;
+        // Directories are named as partitionBy spells them.
+        for (at, name) in partition_by.iter().zip(self.partition_by) {
+            columns[*at].name.clone_from(name);
+        }
         // The rows of one file follow each other, so that one is open at a time.
-        let mut arrangement = self.arrangement.clone();
+        let mut arrangement = self.arrangement;
         let by_file = arrangement.file.iter().chain(&partition_by).map(|at| (*at, SortOptions::default()));
         arrangement.order.splice(..0, by_file.collect::<Vec<_>>());
         let writer =
-            FileWriter::new(kind, self.options, files, data, partition_by, arrangement.file, publication)?;
-        let table = TargetTable::new(Arc::clone(input.schema().inner()), target, writer, arrangement);
-        Ok(Some(LogicalPlan::Dml(DmlStatement::new(
-            TableReference::bare("files"),
-            provider_as_source(Arc::new(table)),
-            WriteOp::Insert(InsertOp::Append),
-            Arc::new(input),
-        ))))
+            Arc::new(FileWriter::new(kind, self.options, files, data, partition_by, arrangement.file)?);
+        let (path, write) = (address.path()?, directory_write(self.mode, true));
+        let commit = CommitProtocol::Directory(DirectoryTarget { store: address.store, path, write });
+        Ok(Some(WritePlan { schema: arrow(&columns), writer, commit, arrangement }))
     }
 
     /// Which columns become directories.
-    fn partitions(&self, columns: &[Field], case_sensitive: bool) -> Result<Vec<usize>, Condition> {
+    pub fn partitions(&self, columns: &[Field], case_sensitive: bool) -> Result<Vec<usize>, Condition> {
         let place = |name: &String| {
             let same = |field: &Field| match case_sensitive {
                 true => field.name == *name,
@@ -193,22 +178,6 @@ impl Output<'_> {
                 Err(Condition::new("INVALID_PARTITION_COLUMN_DATA_TYPE", "0A000", message))
             }
             None => Ok(places),
-        }
-    }
-
-    fn replaced(&self, files: &Files<'_>, partition_by: &[usize]) -> Replaced {
-        let mode = self.options.get("partitionoverwritemode");
-        let mode = mode.or_else(|| files.settings.get("spark.sql.sources.partitionOverwriteMode"));
-        let is_dynamic = mode.is_some_and(|mode| mode.eq_ignore_ascii_case("dynamic"));
-        let fixed = |name: &String| {
-            let value = self.options.get(&format!("{STATIC_PARTITION}{}", name.to_lowercase()))?;
-            Some(place::directory(name, Some(value)))
-        };
-        let fixed: Vec<String> = self.partition_by.iter().filter_map(fixed).collect();
-        match self.mode {
-            SaveMode::Overwrite if is_dynamic && fixed.len() < partition_by.len() => Replaced::Partitions,
-            SaveMode::Overwrite => Replaced::Within(fixed),
-            _ => Replaced::Nothing,
         }
     }
 }

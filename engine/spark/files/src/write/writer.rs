@@ -13,9 +13,11 @@ use arrow::record_batch::RecordBatch;
 use async_trait::async_trait;
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::object_store::ObjectStore;
 use datafusion::object_store::path::Path;
-use datafusion::object_store::{ObjectStore, ObjectStoreExt, PutPayload};
-use firesteel_operators::{IF_EMPTY, PUBLICATION, Place, Publication, Writer};
+use firesteel_sources::codec::to_json;
+use firesteel_sources::directory::IF_EMPTY;
+use firesteel_sources::write::{Attempt, CommitMessage, DataWriter};
 use firesteel_spark_tree::{Condition, Field, Options};
 use futures::TryStreamExt;
 use serde::{Deserialize, Serialize};
@@ -24,13 +26,13 @@ use std::sync::Arc;
 /// Travels with the plan.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct FileWriter {
+    format: String,
     encoding: Encoding,
     /// How many columns go into files and the names of directories. Those behind them only arrange the rows.
     width: usize,
     partition_by: Vec<usize>,
     /// The column with the number of a row's file.
     file: Option<usize>,
-    publication: Publication,
     /// More rows begin another file; 0 is no limit.
     rows_max: u64,
 }
@@ -43,7 +45,6 @@ impl FileWriter {
         columns: Vec<Field>,
         partition_by: Vec<usize>,
         file: Option<usize>,
-        publication: Publication,
     ) -> Result<Self, Condition> {
         let rows_max = options
             .get("maxrecordsperfile")
@@ -55,29 +56,33 @@ impl FileWriter {
             file,
             encoding: Encoding::of(kind, options, files, columns)?,
             partition_by,
-            publication,
+            format: kind.registry_name().to_owned(),
             rows_max: u64::try_from(rows_max).unwrap_or(0),
         })
     }
 }
 
 #[async_trait]
-impl Writer for FileWriter {
+impl DataWriter for FileWriter {
+    fn format(&self) -> &str {
+        &self.format
+    }
+
+    fn encode(&self) -> Result<Vec<u8>> {
+        to_json(self)
+    }
+
     async fn write(
         &self,
-        place: &Place,
-        number: usize,
+        attempt: &Attempt,
         mut rows: SendableRecordBatchStream,
         context: &Arc<TaskContext>,
-    ) -> Result<u64> {
-        let store = context.runtime_env().object_store(&place.store)?;
-        let schema = rows.schema();
+    ) -> Result<CommitMessage> {
+        let (store, staging) = attempt.staging()?;
+        let (store, schema) = (context.runtime_env().object_store(store)?, rows.schema());
         let kept: Vec<usize> = (0..self.width).filter(|at| !self.partition_by.contains(at)).collect();
-        let mut output = Output { writer: self, store, place, number, files: 0, open: None };
-        if number == 0 {
-            let file = place.directory.clone().join(PUBLICATION);
-            output.store.put(&file, PutPayload::from(self.publication.to_json())).await?;
-        }
+        let (id, number) = (attempt.run.id.as_str(), attempt.partition);
+        let mut output = Output { writer: self, store, directory: staging, id, number, files: 0, open: None };
         let mut count = 0;
         while let Some(batch) = rows.try_next().await? {
             count += batch.num_rows() as u64;
@@ -103,14 +108,11 @@ impl Writer for FileWriter {
         }
         // A result without rows has a file, too: it says which columns there are.
         if number == 0 && count == 0 && self.partition_by.is_empty() {
-            let place =
-                Place { store: place.store.clone(), directory: place.directory.clone().join(IF_EMPTY) };
-            let mut output = Output { place: &place, ..output };
+            output.directory = output.directory.join(IF_EMPTY);
             output.file(&[], &RecordBatch::new_empty(schema).project(&kept)?).await?;
-            return output.close().await.map(|()| 0);
         }
         output.close().await?;
-        Ok(count)
+        Ok(CommitMessage::new(count, Vec::new()))
     }
 }
 
@@ -118,7 +120,9 @@ impl Writer for FileWriter {
 struct Output<'a> {
     writer: &'a FileWriter,
     store: Arc<dyn ObjectStore>,
-    place: &'a Place,
+    directory: Path,
+    /// Of the write.
+    id: &'a str,
     number: usize,
     files: usize,
     open: Option<Open>,
@@ -177,13 +181,12 @@ impl Output<'_> {
         let name = format!(
             "part-{:05}-{}{dash}c{:03}{}",
             self.number,
-            self.writer.publication.id,
+            self.id,
             self.files,
             self.writer.encoding.extension()
         );
         let names = directories.iter().map(String::as_str).chain([name.as_str()]);
-        let path =
-            names.fold(self.place.directory.as_ref().to_owned(), |path, name| format!("{path}/{name}"));
+        let path = names.fold(self.directory.as_ref().to_owned(), |path, name| format!("{path}/{name}"));
         Path::parse(path).map_err(|error| datafusion::error::DataFusionError::External(Box::new(error)))
     }
 

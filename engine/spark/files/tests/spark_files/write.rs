@@ -27,14 +27,14 @@ async fn write(context: &SessionContext, case: &Value, mode: SaveMode, root: &Pa
     let declared = DataType::from_json(case["declared"].as_str().expect("a schema"))?;
     let source = [root.join("in.json").display().to_string()];
     let scan = read(context, "json", Some(&declared), &Options::new(), &source).await?;
-    let writing = with_files(context, async |files| {
+    let plan = with_files(context, async |files| {
         files.write(scan.plan, &scan.schema, Default::default(), &write).await
     })
     .await?;
-    if let Some(plan) = writing.plan.clone() {
+    if let Some(plan) = plan {
         run(context, plan).await.map_err(|error| Condition::new("OTHER", "XX000", error.to_string()))?;
     }
-    writing.finish().await
+    Ok(())
 }
 
 /// Names as they are recorded, with the lines of each file in any order.

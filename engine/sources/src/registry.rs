@@ -1,0 +1,109 @@
+//! One list of the formats, codecs, functions and rules that an application's processes know.
+
+use crate::SourceError;
+use crate::codec::SourcesCodec;
+use crate::format::{TableFormat, TableSpec};
+use crate::table::FormatTable;
+use datafusion::catalog::{Session, TableProvider};
+use datafusion::error::Result;
+use datafusion::execution::SessionStateBuilder;
+use datafusion::prelude::SessionConfig;
+use datafusion_distributed::DistributedExt;
+use datafusion_proto::physical_plan::PhysicalExtensionCodec;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Adds something to a session that is being built.
+pub type Extension = fn(SessionStateBuilder) -> SessionStateBuilder;
+
+/// Drivers and executors build their sessions from the same registry. They have to: DataFusion finds a codec by its position in the list.
+#[derive(Default)]
+pub struct Registry {
+    formats: Vec<Arc<dyn TableFormat>>,
+    codecs: Vec<Arc<dyn PhysicalExtensionCodec>>,
+    functions: Vec<Extension>,
+    task_functions: Vec<Extension>,
+    rules: Vec<Extension>,
+    settings: BTreeMap<String, String>,
+}
+
+impl Registry {
+    /// `settings` are the application's `spark.*` settings, for formats.
+    pub fn new(settings: BTreeMap<String, String>) -> Self {
+        Self { settings, ..Self::default() }
+    }
+
+    pub fn add_format(&mut self, format: impl TableFormat + 'static) {
+        self.formats.push(Arc::new(format));
+    }
+
+    pub fn add_codec(&mut self, codec: impl PhysicalExtensionCodec + 'static) {
+        self.codecs.push(Arc::new(codec));
+    }
+
+    /// Functions that statements of the default dialect may name.
+    pub fn add_functions(&mut self, functions: Extension) {
+        self.functions.push(functions);
+    }
+
+    /// Functions that a front end puts into plans itself. They travel by name, so only tasks look them up.
+    pub fn add_task_functions(&mut self, functions: Extension) {
+        self.task_functions.push(functions);
+    }
+
+    /// Rules and handlers of planning.
+    pub fn add_rules(&mut self, rules: Extension) {
+        self.rules.push(rules);
+    }
+
+    /// For a session that plans queries.
+    pub fn for_planning(self: &Arc<Self>, builder: SessionStateBuilder) -> SessionStateBuilder {
+        self.rules.iter().fold(self.install(builder), |builder, add| add(builder))
+    }
+
+    /// For the session of a task.
+    pub fn for_tasks(self: &Arc<Self>, builder: SessionStateBuilder) -> SessionStateBuilder {
+        self.task_functions.iter().fold(self.install(builder), |builder, add| add(builder))
+    }
+
+    fn install(self: &Arc<Self>, mut builder: SessionStateBuilder) -> SessionStateBuilder {
+        builder.config().get_or_insert_default().set_extension(Arc::clone(self));
+        builder.set_distributed_user_codec(SourcesCodec);
+        for codec in &self.codecs {
+            builder.set_distributed_user_codec_arc(Arc::clone(codec));
+        }
+        self.functions.iter().fold(builder, |builder, add| add(builder))
+    }
+
+    /// The registry that a session was built from; an empty one if there was none.
+    pub fn of(session: &dyn Session) -> Arc<Self> {
+        Self::in_config(session.config())
+    }
+
+    pub fn in_config(config: &SessionConfig) -> Arc<Self> {
+        config.get_extension().unwrap_or_default()
+    }
+
+    pub fn settings(&self) -> &BTreeMap<String, String> {
+        &self.settings
+    }
+
+    /// The formats that users are told of. Those with a dot in their names are one dialect's variants.
+    pub fn format_names(&self) -> impl Iterator<Item = &str> {
+        self.formats.iter().map(|format| format.name()).filter(|name| !name.contains('.'))
+    }
+
+    /// Letter case does not matter.
+    pub fn format(&self, name: &str) -> Result<Arc<dyn TableFormat>, SourceError> {
+        let found = self.formats.iter().find(|format| format.name().eq_ignore_ascii_case(name));
+        found.cloned().ok_or_else(|| {
+            let known = self.format_names().collect::<Vec<_>>().join(", ");
+            SourceError::new("42K02", format!("the format {name} is not supported; use one of {known}"))
+        })
+    }
+
+    /// A table for DataFusion that can be read and inserted into. Each query sees the rows that it has then.
+    pub async fn table(&self, table: &TableSpec, session: &dyn Session) -> Result<Arc<dyn TableProvider>> {
+        Ok(Arc::new(FormatTable::open(self.format(&table.format)?, table.clone(), session).await?))
+    }
+}

@@ -1,0 +1,55 @@
+//! The one place that names every table format, codec, function library and rule. Drivers, executors, programs and the single process all
+//! build their sessions from it.
+
+use crate::spark;
+use datafusion::execution::SessionStateBuilder;
+use datafusion_distributed::DistributedExt;
+use firesteel_common::settings::TEST_FUNCTIONS;
+use firesteel_operators::{OperatorCodec, UnreadSteps};
+use firesteel_parquet::ParquetCodec;
+use firesteel_runtime::codec::PlanCodec;
+use firesteel_runtime::tables::write::FileType;
+use firesteel_runtime::{session, tables, test_functions};
+use firesteel_sources::Registry;
+use firesteel_sources::columnar::ArrowFiles;
+use firesteel_spark_files::{FileFormat, FilesCodec, KeysAsViews};
+use firesteel_spark_functions as functions;
+use firesteel_spark_python::{PythonCodec, python_tasks};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// For an application with these settings.
+pub fn registry(conf: &BTreeMap<String, String>) -> Arc<Registry> {
+    let mut registry = Registry::new(spark::settings_for_formats(conf));
+    FileFormat::all().for_each(|format| registry.add_format(format));
+    FileType::ALL.into_iter().for_each(|format| registry.add_format(format));
+    registry.add_codec(PlanCodec);
+    registry.add_codec(OperatorCodec);
+    registry.add_codec(ParquetCodec);
+    registry.add_codec(ArrowFiles);
+    registry.add_codec(FilesCodec);
+    registry.add_codec(PythonCodec);
+    registry.add_functions(session::with_extensions);
+    registry.add_task_functions(spark_functions);
+    registry.add_rules(tables::factory::register);
+    registry.add_rules(spark_rules);
+    if TEST_FUNCTIONS.read(conf) == Ok(true) {
+        registry.add_functions(test_functions::with_all);
+        registry.add_format(crate::test_format::TestLog);
+    }
+    Arc::new(registry)
+}
+
+fn spark_functions(mut builder: SessionStateBuilder) -> SessionStateBuilder {
+    builder.scalar_functions().get_or_insert_default().extend(functions::registry());
+    builder.aggregate_functions().get_or_insert_default().extend(functions::aggregate_registry());
+    builder.higher_order_functions().get_or_insert_default().extend(functions::higher_order_registry());
+    builder
+}
+
+fn spark_rules(builder: SessionStateBuilder) -> SessionStateBuilder {
+    builder
+        .with_optimizer_rule(Arc::new(UnreadSteps))
+        .with_optimizer_rule(Arc::new(KeysAsViews))
+        .with_distributed_desired_task_count_handler(python_tasks)
+}

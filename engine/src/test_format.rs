@@ -1,0 +1,256 @@
+//! `test_log`: a table format for tests, and the smallest example of one. It is there only with `firesteel.test.functions=true`.
+//!
+//! Tasks write Arrow files into `data/`, under new names. A commit creates `log/<number>` if absent, which names the files that it adds.
+
+use arrow::array::RecordBatch;
+use arrow::datatypes::SchemaRef;
+use arrow::ipc::reader::StreamReader;
+use arrow::ipc::writer::StreamWriter;
+use async_trait::async_trait;
+use datafusion::catalog::{Session, TableProvider};
+use datafusion::common::{not_impl_err, project_schema};
+use datafusion::datasource::listing::ListingTableUrl;
+use datafusion::error::Result;
+use datafusion::execution::runtime_env::RuntimeEnv;
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::logical_expr::{Expr, TableType};
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use firesteel_sources::codec::{decode_schema, encode_schema, from_json, to_json};
+use firesteel_sources::scan::{Split, SplitReader, SplitScanExec};
+use firesteel_sources::write::{
+    Attempt, CommitMessage, CommitProtocol, Committer, DataWriter, WritePlan, WriteRun,
+};
+use firesteel_sources::{Context, LoadedTable, SaveMode, SourceError, TableFormat, TableSpec};
+use futures::{TryStreamExt, stream};
+use object_store::path::Path;
+use object_store::{ObjectStore, ObjectStoreExt, PutMode};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+const NAME: &str = "test_log";
+
+#[derive(Debug)]
+pub struct TestLog;
+
+#[async_trait]
+impl TableFormat for TestLog {
+    fn name(&self) -> &str {
+        NAME
+    }
+
+    async fn read(&self, table: &TableSpec, cx: &Context<'_>) -> Result<LoadedTable> {
+        let location = Location::of(table)?;
+        let (mut schema, mut splits) = (table.schema.clone(), Vec::new());
+        for commit in location.commits(cx.state.runtime_env()).await? {
+            if commit.replaces {
+                splits.clear();
+            }
+            schema = Some(decode_schema(&commit.schema)?);
+            splits.extend(commit.files);
+        }
+        let schema = schema
+            .ok_or_else(|| SourceError::new("42K03", format!("there is no table at {}", location.0)))?;
+        Ok(LoadedTable {
+            provider: Arc::new(Snapshot { location, schema, splits }),
+            partition_by: Vec::new(),
+        })
+    }
+
+    async fn write(&self, table: &TableSpec, mode: &SaveMode, cx: &Context<'_>) -> Result<Option<WritePlan>> {
+        let (location, mut schema) = (Location::of(table)?, Arc::clone(table.write_schema()?));
+        match (mode, location.commits(cx.state.runtime_env()).await?.last()) {
+            (SaveMode::Ignore, Some(_)) => return Ok(None),
+            (SaveMode::ErrorIfExists, Some(_)) => {
+                return Err(SourceError::new("42K04", format!("{} exists", location.0)).into());
+            }
+            (SaveMode::Append, Some(last)) => schema = decode_schema(&last.schema)?,
+            _ => {}
+        }
+        let commit = LogCommitter {
+            location: location.clone(),
+            schema: Arc::clone(&schema),
+            replaces: *mode == SaveMode::Overwrite,
+        };
+        let commit = CommitProtocol::Committer(Arc::new(commit));
+        Ok(Some(WritePlan { schema, writer: Arc::new(location), commit, arrangement: Default::default() }))
+    }
+
+    fn decode_writer(&self, bytes: &[u8]) -> Result<Arc<dyn DataWriter>> {
+        Ok(Arc::new(from_json::<Location>(bytes)?))
+    }
+
+    fn decode_reader(&self, bytes: &[u8]) -> Result<Arc<dyn SplitReader>> {
+        Ok(Arc::new(from_json::<Location>(bytes)?))
+    }
+}
+
+/// A file of the log.
+#[derive(Serialize, Deserialize)]
+struct Commit {
+    schema: Vec<u8>,
+    replaces: bool,
+    files: Vec<Split>,
+}
+
+/// The table's directory: all that its writer and its reader have to know.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+struct Location(String);
+
+impl Location {
+    fn of(table: &TableSpec) -> Result<Self> {
+        if !table.partition_by.is_empty() || !table.options.is_empty() {
+            return not_impl_err!("{NAME} has no partitions and no options");
+        }
+        Ok(Self(table.path()?.to_owned()))
+    }
+
+    fn directory(&self, name: &str, runtime: &RuntimeEnv) -> Result<(Arc<dyn ObjectStore>, Path)> {
+        let url = ListingTableUrl::parse(&self.0)?;
+        Ok((runtime.object_store(&url)?, url.prefix().clone().join(name)))
+    }
+
+    async fn commits(&self, runtime: &RuntimeEnv) -> Result<Vec<Commit>> {
+        let ((store, log), mut commits) = (self.directory("log", runtime)?, Vec::new());
+        loop {
+            match store.get(&log.clone().join(commits.len().to_string())).await {
+                Ok(found) => commits.push(from_json(&found.bytes().await?)?),
+                Err(object_store::Error::NotFound { .. }) => return Ok(commits),
+                Err(error) => return Err(error.into()),
+            }
+        }
+    }
+}
+
+#[async_trait]
+impl DataWriter for Location {
+    fn format(&self) -> &str {
+        NAME
+    }
+
+    fn encode(&self) -> Result<Vec<u8>> {
+        to_json(self)
+    }
+
+    async fn write(
+        &self,
+        attempt: &Attempt,
+        mut rows: SendableRecordBatchStream,
+        context: &Arc<TaskContext>,
+    ) -> Result<CommitMessage> {
+        let (mut file, mut count) = (StreamWriter::try_new(Vec::new(), &rows.schema())?, 0);
+        while let Some(batch) = rows.try_next().await? {
+            count += batch.num_rows() as u64;
+            file.write(&batch)?;
+        }
+        let (bytes, (store, data)) = (file.into_inner()?, self.directory("data", &context.runtime_env())?);
+        let split = Split { bytes: bytes.len() as u64, address: attempt.unique_name() };
+        store.put(&data.join(split.address.as_str()), bytes.into()).await?;
+        Ok(CommitMessage::new(count, to_json(&split)?))
+    }
+}
+
+#[derive(Debug)]
+struct LogCommitter {
+    location: Location,
+    schema: SchemaRef,
+    replaces: bool,
+}
+
+#[async_trait]
+impl Committer for LogCommitter {
+    async fn begin(&self, _run: &WriteRun, _runtime: &RuntimeEnv) -> Result<()> {
+        Ok(())
+    }
+
+    async fn commit(&self, _run: &WriteRun, messages: &[CommitMessage], runtime: &RuntimeEnv) -> Result<()> {
+        let files = messages.iter().map(|message| from_json(&message.payload)).collect::<Result<_>>()?;
+        let commit =
+            to_json(&Commit { schema: encode_schema(&self.schema)?, replaces: self.replaces, files })?;
+        let (store, log) = self.location.directory("log", runtime)?;
+        loop {
+            let next = log.clone().join(self.location.commits(runtime).await?.len().to_string());
+            match store.put_opts(&next, commit.clone().into(), PutMode::Create.into()).await {
+                Err(object_store::Error::AlreadyExists { .. }) => {}
+                other => return Ok(other.map(drop)?),
+            }
+        }
+    }
+
+    async fn abort(&self, run: &WriteRun, runtime: &RuntimeEnv) {
+        let Ok((store, data)) = self.location.directory("data", runtime) else { return };
+        let files: Vec<_> = store.list(Some(&data)).try_collect().await.unwrap_or_default();
+        for file in files.iter().filter(|file| file.location.as_ref().contains(&run.id)) {
+            // What stays is in no commit, and harms nobody.
+            let _ = store.delete(&file.location).await;
+        }
+    }
+}
+
+#[derive(Debug)]
+struct Snapshot {
+    location: Location,
+    schema: SchemaRef,
+    splits: Vec<Split>,
+}
+
+#[async_trait]
+impl TableProvider for Snapshot {
+    fn schema(&self) -> SchemaRef {
+        Arc::clone(&self.schema)
+    }
+
+    fn table_type(&self) -> TableType {
+        TableType::Base
+    }
+
+    async fn scan(
+        &self,
+        session: &dyn Session,
+        projection: Option<&Vec<usize>>,
+        _filters: &[Expr],
+        _limit: Option<usize>,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        let (reader, schema) = (Arc::new(self.location.clone()), project_schema(&self.schema, projection)?);
+        Ok(Arc::new(SplitScanExec::new(
+            reader,
+            schema,
+            self.splits.clone(),
+            session.config().target_partitions(),
+        )))
+    }
+}
+
+#[async_trait]
+impl SplitReader for Location {
+    fn format(&self) -> &str {
+        NAME
+    }
+
+    fn encode(&self) -> Result<Vec<u8>> {
+        to_json(self)
+    }
+
+    fn table_name(&self) -> String {
+        self.0.trim_end_matches('/').rsplit('/').next().unwrap_or(NAME).to_owned()
+    }
+
+    fn is_repeatable(&self) -> bool {
+        true
+    }
+
+    async fn read(
+        &self,
+        split: &Split,
+        schema: &SchemaRef,
+        context: &Arc<TaskContext>,
+    ) -> Result<SendableRecordBatchStream> {
+        let (store, data) = self.directory("data", &context.runtime_env())?;
+        let bytes = store.get(&data.join(split.address.as_str())).await?.bytes().await?;
+        let file = StreamReader::try_new(std::io::Cursor::new(bytes), None)?;
+        let columns = schema.fields().iter().map(|field| file.schema().index_of(field.name()));
+        let columns = columns.collect::<Result<Vec<_>, _>>()?;
+        let batches = file.map(move |batch| Ok(RecordBatch::project(&batch?, &columns)?));
+        Ok(Box::pin(RecordBatchStreamAdapter::new(Arc::clone(schema), stream::iter(batches))))
+    }
+}

@@ -1,0 +1,131 @@
+//! Table formats on executors: one implementation serves both dialects and programs, all tasks write, and a write commits once.
+
+use firesteel_tests::cluster::{Cluster, Started, example};
+use firesteel_tests::{hold, procs};
+use rustix::process::Signal;
+use serde_json::Value;
+use std::collections::BTreeSet;
+use std::path::Path;
+
+const ROWS: u64 = 4000;
+/// So that a few kilobytes are worth several tasks.
+const FLAGS: [&str; 8] = [
+    "--conf",
+    "firesteel.test.functions=true",
+    "--conf",
+    "firesteel.scan.bytesPerPartition=1",
+    "-q",
+    "-o",
+    "csv",
+    "--num-executors=2",
+];
+
+/// The numbers below [`ROWS`] in four files.
+fn numbers(cluster: &Cluster) -> String {
+    let directory = cluster.dir().join("numbers");
+    std::fs::create_dir(&directory).unwrap();
+    for file in 0..4 {
+        let rows: String = (file..ROWS).step_by(4).map(|n| format!("{n}\n")).collect();
+        std::fs::write(directory.join(format!("{file}.csv")), format!("n\n{rows}")).unwrap();
+    }
+    format!("'{}/'", directory.display())
+}
+
+fn sql(cluster: &Cluster, dialect: &[&str], statements: &str) -> String {
+    let run = cluster.run(FLAGS.iter().chain(dialect).chain(&["-e", statements]));
+    assert_eq!(run.code, 0, "{statements}: {}\n{}", run.stderr, cluster.logs());
+    run.stdout
+}
+
+/// How many files each commit of a `test_log` table has added.
+fn commits(table: &Path) -> Vec<usize> {
+    let files = |number: usize| {
+        let commit: Value =
+            serde_json::from_slice(&std::fs::read(table.join(format!("log/{number}"))).ok()?).unwrap();
+        Some(commit["files"].as_array().unwrap().len())
+    };
+    (0..).map_while(files).collect()
+}
+
+fn totals(copies: u64) -> String {
+    format!("c,d,s\n{},{ROWS},{}\n", copies * ROWS, copies * ROWS * (ROWS - 1) / 2)
+}
+
+const TOTALS: &str = "SELECT count(*) AS c, count(DISTINCT n) AS d, sum(n) AS s FROM";
+
+#[test]
+fn a_format_of_the_registry_serves_both_dialects_and_programs() {
+    let cluster = Cluster::start(2, 1);
+    let (numbers, table) = (numbers(&cluster), cluster.dir().join("t"));
+    let (spark, at) = (["--dialect", "spark"], table.display());
+    let declare = format!("CREATE EXTERNAL TABLE t STORED AS TEST_LOG LOCATION '{at}/'");
+
+    let default = format!(
+        "COPY (SELECT * FROM {numbers}) TO '{at}/' STORED AS TEST_LOG; {declare}; INSERT INTO t SELECT * FROM t; {TOTALS} t;
+         EXPLAIN SELECT count(*) FROM t"
+    );
+    let printed = sql(&cluster, &[], &default);
+    assert!(printed.starts_with(&totals(2)), "{printed}");
+    assert!(
+        printed.contains("SplitScanExec: format=test_log, table=t") && printed.contains("t1:"),
+        "{printed}"
+    );
+
+    let in_spark = format!(
+        "CREATE TABLE shared USING test_log LOCATION '{at}'; INSERT INTO shared SELECT id FROM range({ROWS}); {TOTALS} test_log.`{at}`"
+    );
+    assert!(sql(&cluster, &spark, &in_spark).ends_with(&totals(3)));
+
+    let program = |statement: &str| {
+        let run = cluster.run(FLAGS[..4].iter().copied().chain([
+            example("total").to_str().unwrap(),
+            "2",
+            statement,
+        ]));
+        assert_eq!(run.code, 0, "{statement}: {}", run.stderr);
+        run.stdout
+    };
+    program(&format!("COPY (SELECT * FROM {numbers}) TO '{at}/' STORED AS TEST_LOG"));
+    assert_eq!(sql(&cluster, &[], &format!("{declare}; {TOTALS} t")), totals(4));
+
+    // Each task has two partitions, and each partition a file.
+    let commits = commits(&table);
+    assert!(matches!(commits[..], [(4..), (4..), _, (4..)]), "{commits:?}");
+}
+
+#[test]
+fn a_write_commits_once_although_an_executor_is_killed() {
+    let cluster = Cluster::start(2, 1);
+    let numbers = numbers(&cluster);
+    for (mode, format) in [("pipelined", "TEST_LOG"), ("staged", "TEST_LOG"), ("staged", "PARQUET")] {
+        let name = format!("{mode}-{format}");
+        let (table, signals) =
+            (cluster.dir().join(&name), hold::signals(&cluster, &format!("signals-{name}")));
+        let (at, mode) = (table.display(), format!("firesteel.execution.mode={mode}"));
+        let script = format!(
+            "COPY (SELECT test_hold(n, 7, '{}') AS n FROM {numbers}) TO '{at}/' STORED AS {format};
+             CREATE EXTERNAL TABLE t STORED AS {format} LOCATION '{at}/'; {TOTALS} t",
+            signals.display()
+        );
+        let submit = Started::of(&mut cluster.submit(FLAGS.iter().chain(&["--conf", &mode, "-e", &script])));
+        let victim = *hold::wait(&cluster, &signals, 1).first().unwrap();
+        procs::kill(cluster.executor(victim).pid, Signal::KILL);
+        hold::go(&signals);
+        let run = submit.finish();
+        assert_eq!(run.stdout, totals(1), "{name}: {}\n{}", run.stderr, cluster.logs());
+        if format == "TEST_LOG" {
+            assert_eq!(commits(&table).len(), 1, "{name}");
+        } else {
+            let names = std::fs::read_dir(&table)
+                .unwrap()
+                .map(|file| file.unwrap().file_name().into_string().unwrap());
+            let partitions: BTreeSet<String> =
+                names.map(|name| name[.."part-00000".len()].to_owned()).collect();
+            assert!(
+                partitions.len() > 2 && partitions.iter().all(|name| name.starts_with("part-")),
+                "{partitions:?}"
+            );
+        }
+        cluster.assert_clean();
+    }
+}
