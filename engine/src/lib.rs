@@ -1,6 +1,7 @@
 //! The engine's program, which puts its parts together; and [`client`], by which programs that are applications of their own run SQL on
 //! executors.
 
+mod catalog;
 pub mod cli;
 pub mod client;
 pub mod freed;

@@ -33,6 +33,7 @@ pub fn registry(conf: &BTreeMap<String, String>) -> Arc<Registry> {
     registry.add_task_functions(spark_functions);
     registry.add_rules(tables::factory::register);
     registry.add_rules(spark_rules);
+    registry.add_rules(crate::catalog::install);
     if TEST_FUNCTIONS.read(conf) == Ok(true) {
         registry.add_functions(test_functions::with_all);
         registry.add_format(crate::test_format::TestLog);

@@ -7,6 +7,7 @@ use firesteel_common::allocation::Allocation;
 use firesteel_common::settings::{self as table, About, DATAFUSION, Property, STORE, SchedulerMode};
 use firesteel_common::{MemorySize, redacted_value};
 use firesteel_engine_core::JobOrder;
+use firesteel_sources::warehouse::WarehouseSettings;
 use object_store::ClientConfigKey;
 use object_store::aws::AmazonS3ConfigKey;
 use object_store::azure::AzureConfigKey;
@@ -25,6 +26,7 @@ pub const MIN_TARGET_PARTITIONS: usize = 2;
 pub struct Settings {
     /// Relative paths in a script are relative to this: the directory in which the user ran `submit`.
     pub working_directory: Option<PathBuf>,
+    pub warehouse: WarehouseSettings,
     pub mode: Mode,
     /// `None`: the application keeps the executors that it has.
     pub allocation: Option<Allocation>,
@@ -128,6 +130,7 @@ impl Settings {
         check_datafusion(&datafusion)?;
         Ok(Self {
             working_directory: table::WORKING_DIRECTORY.given(conf)?.map(PathBuf::from),
+            warehouse: WarehouseSettings::of(conf),
             mode: table::EXECUTION_MODE.read(conf)?,
             allocation: Allocation::of(conf)?,
             task_bytes: table::STAGED_BYTES.read(conf)?,

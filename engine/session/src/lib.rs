@@ -1,5 +1,6 @@
 //! Sessions and what runs their queries: the driver on an application's executors, or one process.
 
+pub mod catalog;
 pub mod client;
 pub mod driver;
 pub mod error;

@@ -37,4 +37,5 @@ mod store;
 mod tables;
 mod tasks;
 mod tuned;
+mod warehouse;
 mod write;

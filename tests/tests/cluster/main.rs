@@ -2,6 +2,7 @@
 
 mod architecture;
 mod cached;
+mod catalog;
 mod cluster_warehouse;
 mod console;
 mod elastic;

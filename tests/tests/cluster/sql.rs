@@ -213,8 +213,12 @@ fn errors_name_the_place_and_the_cause() {
             "CREATE EXTERNAL TABLE t STORED AS PARQUET LOCATION '/no/such/place/'",
             "/no/such/place/",
         ),
-        ("memory.sql", "CREATE TABLE t AS SELECT 1", "hint: use CREATE VIEW"),
-        ("arrow.sql", "COPY (SELECT 1) TO '/no/such/place.arrow'", "hint: STORED AS PARQUET"),
+        ("keys.sql", "CREATE TABLE t (a INT PRIMARY KEY)", "hint: leave them out"),
+        (
+            "format.sql",
+            "COPY (SELECT 1) TO 'x.csv' STORED AS nonsense",
+            "the format NONSENSE is not supported",
+        ),
         (
             "catalog.sql",
             "SELECT * FROM information_schema.tables, range(2)",

@@ -7,6 +7,7 @@ pub mod rows;
 
 pub use firesteel_runtime::session::*;
 
+use crate::catalog::{bind, confirm_insert, names};
 use crate::error::RunError;
 use crate::session::backend::{Backend, Plans};
 use crate::session::rows::{Output, Outputs, outputs};
@@ -20,6 +21,9 @@ use datafusion::sql::parser::Statement;
 use futures::stream::BoxStream;
 use std::path::PathBuf;
 use std::sync::Arc;
+
+/// Names for completions and hints are not worth a longer wait for the warehouse.
+const LISTING_MAX: std::time::Duration = std::time::Duration::from_secs(2);
 
 /// Cloning shares it.
 pub struct Session<B> {
@@ -83,9 +87,10 @@ impl<B: Backend> Session<B> {
             .unwrap_or_default()
     }
 
-    /// The same with their columns.
+    /// The same and the warehouse's, with their columns.
     pub async fn tables(&self) -> firesteel_common::shell::Tables {
-        let mut tables = std::collections::BTreeMap::new();
+        let stored = tokio::time::timeout(LISTING_MAX, names::columns(&self.ctx.state())).await;
+        let mut tables = stored.unwrap_or_default();
         for name in self.table_names() {
             if let Ok(table) =
                 self.ctx.table_provider(datafusion::common::TableReference::bare(name.as_str())).await
@@ -112,6 +117,7 @@ impl<B: Backend> Session<B> {
     /// Again when it has failed because a cached table got lost.
     async fn run(&self, query: &LogicalPlan, job: u32, outputs: &Outputs) -> Result<(), RunError> {
         self.look_again();
+        let query = &*bind(&self.ctx.state(), query).await?;
         let mut reading = Reading::of(query)?;
         let outcome = loop {
             reading.begin(&*self.backend, &self.ctx, job).await?;
@@ -122,12 +128,13 @@ impl<B: Backend> Session<B> {
         };
         // Also after an error: a part of what it wrote may be there.
         self.cached.written(&self.ctx, query);
-        outcome
+        outcome?;
+        Ok(confirm_insert(query).await?)
     }
 
     /// The plans as they would run.
     pub async fn explain(&self, query: &LogicalPlan) -> Result<Plans, RunError> {
-        self.backend.explain(&self.ctx, query).await
+        self.backend.explain(&self.ctx, &*bind(&self.ctx.state(), query).await?).await
     }
 
     /// Runs the query for what its operators measure: see [`Backend::analyze`].
@@ -138,6 +145,7 @@ impl<B: Backend> Session<B> {
         by_task: bool,
     ) -> Result<Option<String>, RunError> {
         self.look_again();
+        let query = &*bind(&self.ctx.state(), query).await?;
         let mut reading = Reading::of(query)?;
         let outcome = loop {
             reading.begin(&*self.backend, &self.ctx, job).await?;

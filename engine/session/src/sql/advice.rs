@@ -4,6 +4,9 @@ use firesteel_common::{nearest, split_hint, with_hint};
 
 const SPARK: &str = "--dialect spark runs Spark's SQL as it is";
 
+/// What Spark's SQL takes before a path.
+const FORMATS: [&str; 8] = ["parquet", "csv", "json", "orc", "avro", "text", "binaryfile", "delta"];
+
 /// Spark's functions, each with what does the same here.
 const FUNCTIONS: [(&str, &str); 24] = [
     ("year", "extract(year FROM d)"),
@@ -53,9 +56,46 @@ pub fn for_spelling(statement: &str) -> Option<String> {
             "CREATE VIEW".to_owned()
         }
         _ if words.windows(2).any(|pair| pair == ["LATERAL", "VIEW"]) => "SELECT unnest(a) FROM …".to_owned(),
-        _ => return None,
+        _ => return only_in_spark(&words).map(|what| format!("{what} belongs to Spark's SQL; {SPARK}")),
     };
     Some(format!("write {here}; {SPARK}"))
+}
+
+/// What has no translation. `words` are in capitals.
+fn only_in_spark(words: &[&str]) -> Option<String> {
+    let has = |phrase: &[&str]| words.windows(phrase.len()).any(|part| part == phrase);
+    Some(match words {
+        ["MERGE" | "USE" | "TRUNCATE" | "REFRESH" | "MSCK" | "ANALYZE" | "COMMENT", ..] => {
+            words[0].to_owned()
+        }
+        ["ALTER", _, ..]
+        | ["SHOW", "VIEWS" | "DATABASES" | "SCHEMAS" | "TBLPROPERTIES" | "PARTITIONS" | "CATALOGS", ..]
+        | ["DESC" | "DESCRIBE", "EXTENDED" | "FORMATTED" | "DATABASE", ..]
+        | ["DROP", "DATABASE", ..] => words[..2].join(" "),
+        ["SHOW", "TABLE", "EXTENDED", ..] | ["SHOW", "TABLES", "IN" | "FROM" | "LIKE", ..] => {
+            words[..3].join(" ")
+        }
+        ["INSERT", ..] if words.iter().any(|word| *word == "PARTITION" || word.starts_with("PARTITION(")) => {
+            "INSERT … PARTITION".to_owned()
+        }
+        ["CREATE", ..] if !has(&["EXTERNAL"]) && has(&["PARTITIONED", "BY"]) => {
+            "CREATE TABLE … PARTITIONED BY".to_owned()
+        }
+        ["CREATE", ..] if !has(&["EXTERNAL"]) && has(&["STORED", "AS"]) => {
+            "CREATE TABLE … STORED AS".to_owned()
+        }
+        _ => {
+            let word = ["VERSION", "TIMESTAMP", "SYSTEM_TIME", "SYSTEM_VERSION"]
+                .into_iter()
+                .find(|word| has(&[word, "AS", "OF"]))?;
+            format!("{word} AS OF")
+        }
+    })
+}
+
+/// Whether [`for_plan`] may suggest a table for this message.
+pub fn needs_names(message: &str) -> bool {
+    message.contains("table 'datafusion.") && message.contains("' not found")
 }
 
 /// A better message for the planner's, if there is one. `names` gives the session's tables, and the files beside the script.
@@ -68,7 +108,9 @@ pub fn for_plan(
     if !split_hint(message).1.is_empty() {
         return None;
     }
-    if let Some(hint) = for_spelling(statement).filter(|_| message.contains("not implemented")) {
+    if let Some(hint) = for_spelling(statement).filter(|_| {
+        ["not implemented", "not supported", "not yet supported"].iter().any(|words| message.contains(words))
+    }) {
         return Some(with_hint(message, &hint));
     }
     if let Some(name) = between("Invalid function '", "'") {
@@ -96,7 +138,12 @@ pub fn for_plan(
             "convert the argument, as in CAST(x AS DOUBLE); TRY_CAST gives NULL for what does not fit",
         ));
     }
-    let table = between("table 'datafusion.public.", "' not found")?;
+    let name = between("table 'datafusion.", "' not found")?;
+    if let Some((format, path)) = name.split_once('.').filter(|(format, _)| FORMATS.contains(format)) {
+        let hint = format!("write FROM '{path}'; {format}.`…` belongs to Spark's SQL; {SPARK}");
+        return Some(with_hint(format!("table '{name}' not found"), &hint));
+    }
+    let table = name.strip_prefix("public.").unwrap_or(name);
     let (tables, files) = names();
     let stem = |file: &str| file.split(['.', '/']).next().unwrap_or_default().to_owned();
     let file = nearest(table, files.iter().map(|file| stem(file)))

@@ -64,6 +64,10 @@ pub enum CacheError {
     )]
     Unknown(TableReference),
     #[error(
+        "{0} is in the warehouse, and is cached only under a name of the session\nhint: CACHE TABLE hot AS SELECT * FROM {0}"
+    )]
+    Stored(TableReference),
+    #[error(
         "{0} exists already\nhint: CACHE TABLE {0} caches it as it is; choose another name for the rows of a query"
     )]
     Exists(TableReference),
@@ -337,6 +341,7 @@ async fn make<B: Backend>(
     table.invalidate();
     let (name, query, schema) = (table.0.name.to_string(), &table.0.query, table.schema());
     let ctx = &table.0.maker.clone().map_or_else(|| ctx.clone(), SessionContext::new_with_state);
+    let query = &*crate::catalog::bind(&ctx.state(), query).await?;
     // A cached table may read others.
     let mut reading = Reading::of(query)?;
     let kept = loop {
@@ -440,7 +445,8 @@ impl CachedTables {
             return Ok(known.clone());
         }
         if !ctx.table_exist(name.clone()).unwrap_or(false) {
-            return Err(CacheError::Unknown(name.clone()).into());
+            let is_stored = crate::catalog::names::is_stored(&ctx.state(), name).await;
+            return Err(if is_stored { CacheError::Stored } else { CacheError::Unknown }(name.clone()).into());
         }
         let original = ctx.table_provider(name.clone()).await?;
         let query = ctx.table(name.clone()).await?.into_unoptimized_plan();

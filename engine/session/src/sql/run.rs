@@ -1,6 +1,7 @@
 //! Runs the statements of a script in order: what changes the session happens here, what reads or writes data goes to
 //! the [`Session`]'s backend.
 
+use crate::catalog::{self, ddl::NewTable};
 use crate::error::RunError;
 use crate::output::Results;
 use crate::session::Session;
@@ -12,9 +13,12 @@ use arrow::array::{RecordBatch, StringArray, UInt64Array};
 use arrow::datatypes::SchemaRef;
 use datafusion::datasource::listing::ListingTableUrl;
 use datafusion::error::DataFusionError;
-use datafusion::logical_expr::{DdlStatement, ExplainFormat, LogicalPlan, Statement as PlanStatement};
+use datafusion::logical_expr::{
+    DdlStatement, DropTable, DropView, ExplainFormat, LogicalPlan, Statement as PlanStatement,
+};
 use datafusion::prelude::SessionContext;
 use firesteel_runtime::settings::{MIN_TARGET_PARTITIONS, TOO_FEW_PARTITIONS};
+use firesteel_runtime::tables::undeclared;
 use futures::TryStreamExt;
 use std::sync::Arc;
 
@@ -82,20 +86,17 @@ async fn run_statement<B: Backend, R: Results>(
     writer: &mut R,
 ) -> Result<u64, RunError> {
     let (ctx, cached) = (&session.ctx, &session.cached);
-    let names = || {
-        (
-            session.table_names(),
-            session
-                .directory
-                .as_deref()
-                .map(firesteel_runtime::tables::undeclared::candidates)
-                .unwrap_or_default(),
-        )
-    };
-    let advised = |error: RunError| match super::advice::for_plan(&error.to_string(), &statement.text, names)
-    {
-        Some(advice) => RunError::Advised { advice, error: Box::new(error) },
-        None => error,
+    let advised = async |error: RunError| {
+        let message = error.to_string();
+        let tables = match super::advice::needs_names(&message) {
+            true => session.tables().await.into_keys().collect(),
+            false => Vec::new(),
+        };
+        let files = || session.directory.as_deref().map(undeclared::candidates).unwrap_or_default();
+        match super::advice::for_plan(&message, &statement.text, || (tables, files())) {
+            Some(advice) => RunError::Advised { advice, error: Box::new(error) },
+            None => error,
+        }
     };
     let parsed = match statement.parsed {
         Parsed::Sql(parsed) => parsed,
@@ -106,21 +107,39 @@ async fn run_statement<B: Backend, R: Results>(
             return Ok(rows);
         }
     };
-    let logical = session.plan(parsed).await.map_err(advised)?;
+    let logical = match session.plan(parsed).await {
+        Ok(logical) => logical,
+        Err(error) => return Err(advised(error).await),
+    };
     match &logical {
-        LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(_)) => Err(RunError::Unsupported(
-            "CREATE TABLE would keep its rows in the driver's memory\nhint: use CREATE VIEW for a name, or COPY (…) TO \
-             '…' and CREATE EXTERNAL TABLE for a stored result"
-                .to_owned(),
-        )),
+        LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)) => {
+            let Some(table) = NewTable::plan(&ctx.state(), create).await? else { return Ok(0) };
+            let written = match &table.write {
+                Some(write) => Some(run_write(session, write, job).await?),
+                None => None,
+            };
+            table.store().await?;
+            written.map_or(Ok(0), |rows| note_written(writer, rows))
+        }
         LogicalPlan::Ddl(ddl) => {
+            if !statement.is_session_only && catalog::ddl::run(&ctx.state(), ddl).await? {
+                return Ok(0);
+            }
+            if let DdlStatement::DropTable(DropTable { name, .. })
+            | DdlStatement::DropView(DropView { name, .. }) = ddl
+                && catalog::names::is_stored(&ctx.state(), name).await
+            {
+                writer.note(&format!("the warehouse's {name} stays, because this script declares its own; DROP without IF EXISTS drops it"))?;
+            }
             if let DdlStatement::CreateExternalTable(table) = ddl {
                 check_locations(ctx, &table.locations)?;
             }
             let outcome = ctx.execute_logical_plan(logical).await;
             cached.follow_catalog(ctx).await;
-            outcome.map_err(|error| advised(error.into()))?.collect().await?;
-            Ok(0)
+            match outcome {
+                Ok(done) => Ok(done.collect().await.map(|_| 0)?),
+                Err(error) => Err(advised(error.into()).await),
+            }
         }
         // They would plan and run beside all that queries go through here.
         LogicalPlan::Statement(PlanStatement::Prepare(_) | PlanStatement::Execute(_)) => {
@@ -150,19 +169,29 @@ async fn run_statement<B: Backend, R: Results>(
             };
             Ok(rows)
         }
-        LogicalPlan::Copy(_) | LogicalPlan::Dml(_) => {
-            let (mut written, mut outputs) = (0, session.query(&logical, job));
-            while let Some(output) = outputs.try_next().await? {
-                if let Output::Batch(batch) = output {
-                    written += written_rows(&batch);
-                }
-            }
-            let plural = if written == 1 { "" } else { "s" };
-            writer.note(&format!("{written} row{plural} written"))?;
-            Ok(written)
-        }
+        LogicalPlan::Copy(_) | LogicalPlan::Dml(_) => match run_write(session, &logical, job).await {
+            Ok(rows) => note_written(writer, rows),
+            Err(error) if error.to_string().contains("not implemented") => Err(advised(error).await),
+            Err(error) => Err(error),
+        },
         _ => run_query(session, &logical, job, writer).await,
     }
+}
+
+/// Returns how many rows it has written.
+async fn run_write<B: Backend>(session: &Session<B>, write: &LogicalPlan, job: u32) -> Result<u64, RunError> {
+    let (mut written, mut outputs) = (0, session.query(write, job));
+    while let Some(output) = outputs.try_next().await? {
+        if let Output::Batch(batch) = output {
+            written += written_rows(&batch);
+        }
+    }
+    Ok(written)
+}
+
+fn note_written<R: Results>(writer: &mut R, rows: u64) -> Result<u64, RunError> {
+    writer.note(&format!("{rows} row{} written", if rows == 1 { "" } else { "s" }))?;
+    Ok(rows)
 }
 
 /// Runs a query and writes its rows.

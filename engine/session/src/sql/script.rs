@@ -4,10 +4,11 @@ use super::dialect::ScriptDialect;
 use super::secrets::without_secrets;
 use datafusion::error::DataFusionError;
 use datafusion::sql::parser::{DFParserBuilder, Statement as ParsedStatement};
-use datafusion::sql::sqlparser::ast::{ObjectName, Query};
+use datafusion::sql::sqlparser::ast::{ObjectName, Query, Statement as Sql};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer, Word};
+use std::collections::BTreeSet;
 use std::str::Chars;
 
 /// Brackets, subqueries and functions in each other. Programs that write SQL put each of a thousand conditions into a bracket more; what
@@ -26,6 +27,8 @@ pub struct ScriptStatement {
     /// Line of its first token, counted from 1.
     pub line: u64,
     pub parsed: Parsed,
+    /// A `DROP` that leaves the warehouse alone: see [`spare_the_warehouse`].
+    pub is_session_only: bool,
 }
 
 /// A statement as it was understood.
@@ -112,10 +115,41 @@ pub fn parse(file: &str, sql: &str) -> Result<Vec<ScriptStatement>, SyntaxError>
             })?;
 
         for parsed in parsed {
-            statements.push(ScriptStatement { text: text.to_owned(), line: first.start.line, parsed });
+            statements.push(ScriptStatement {
+                text: text.to_owned(),
+                line: first.start.line,
+                parsed,
+                is_session_only: false,
+            });
         }
     }
+    spare_the_warehouse(&mut statements);
     Ok(statements)
+}
+
+/// `DROP TABLE IF EXISTS t` in a script that declares a view or an external table `t` is about that one. It must not delete somebody's
+/// stored table of the same name.
+fn spare_the_warehouse(statements: &mut [ScriptStatement]) {
+    let key = |name: &ObjectName| {
+        name.0.last().and_then(|part| part.as_ident()).map(|name| name.value.to_lowercase())
+    };
+    let declared = statements.iter().filter_map(|statement| match &statement.parsed {
+        Parsed::Sql(ParsedStatement::CreateExternalTable(table)) => key(&table.name),
+        Parsed::Sql(ParsedStatement::Statement(sql)) if let Sql::CreateView(view) = &**sql => key(&view.name),
+        Parsed::Cache(CacheStatement::Cache { table, query: Some(_), .. }) => key(table),
+        _ => None,
+    });
+    let declared: BTreeSet<String> = declared.collect();
+    for statement in statements {
+        if let Parsed::Sql(ParsedStatement::Statement(sql)) = &statement.parsed
+            && let Sql::Drop { names, if_exists: true, .. } = &**sql
+        {
+            let is_declared = |name: &ObjectName| {
+                name.0.len() == 1 && key(name).is_some_and(|name| declared.contains(&name))
+            };
+            statement.is_session_only = names.iter().any(is_declared);
+        }
+    }
 }
 
 /// The script as others may read it; nothing of one in which secrets cannot be told from the rest.

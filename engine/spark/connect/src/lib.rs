@@ -8,6 +8,7 @@ mod catalog;
 mod commands;
 mod config;
 mod convert;
+mod embedded;
 mod engine;
 mod execute;
 mod faults;
@@ -27,9 +28,12 @@ mod tables;
 mod writes;
 
 pub use artifacts::Artifact;
+pub use catalog::columns as stored_columns;
+pub use embedded::plan_table;
 pub use engine::{Cache, Engine, EngineSession, Explained, Query};
 pub use script::{Batches, ScriptFault, ScriptSession};
 pub use sessions::Sessions;
+pub use tables::stored as stored_schema;
 
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;

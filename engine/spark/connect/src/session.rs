@@ -80,9 +80,15 @@ impl Session {
         }
     }
 
+    /// With these, whatever its settings would choose.
+    pub fn with_catalogs(self, catalogs: Catalogs) -> Self {
+        Self { catalogs: catalogs.into(), ..self }
+    }
+
     /// Another session that begins with this one's settings, views and files.
     pub fn clone_as(&self, id: &str) -> Self {
-        let copy = Self::new(id, &self.user, Arc::clone(&self.shared), &BTreeMap::new());
+        let mut copy = Self::new(id, &self.user, Arc::clone(&self.shared), &BTreeMap::new());
+        copy.catalogs = self.catalogs.clone();
         {
             let (from, mut to) = (self.state(), copy.state());
             to.settings = Settings::new(from.settings.all());
@@ -90,9 +96,6 @@ impl Session {
             to.database = from.database.clone();
             to.kept = from.kept.clone();
             to.python = from.python.clone();
-        }
-        if let Some(catalogs) = self.catalogs.get() {
-            copy.catalogs.get_or_init(|| catalogs.clone());
         }
         copy.artifacts.copy(&self.artifacts);
         copy

@@ -44,6 +44,8 @@ pub async fn logical_plan(state: &SessionState, mut statement: Statement) -> Res
     formats::check(state, &statement)?;
     let with_files = files::with_files(state, &mut statement).await?;
     let state = with_files.as_ref().unwrap_or(state);
+    let stored = crate::catalog::names::look_up(state, &statement).await?;
+    let state = stored.state.as_ref().unwrap_or(state);
     forms::as_known(&mut statement);
     dropped::refuse(state, &mut statement)?;
     using::merge_columns(&mut statement).map_err(|error| DataFusionError::External(Box::new(error)))?;
@@ -65,7 +67,7 @@ pub async fn logical_plan(state: &SessionState, mut statement: Statement) -> Res
         Ok(LogicalPlan::Ddl(DdlStatement::CreateView(view))) => {
             Ok(LogicalPlan::Ddl(DdlStatement::CreateView(CreateView { definition, ..view })))
         }
-        plan => plan,
+        plan => plan.map_err(|error| stored.error.unwrap_or(error)),
     }
 }
 

@@ -1,0 +1,56 @@
+//! What catalogs store, for the default dialect: Spark's types become Arrow's, and Spark's planner reads tables and views. So both
+//! dialects get the same rows.
+
+use arrow::datatypes::{Field as ArrowField, Schema, SchemaRef};
+use async_trait::async_trait;
+use datafusion::error::{DataFusionError, Result};
+use datafusion::execution::{SessionState, SessionStateBuilder};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
+use firesteel_session::catalog::{self, StoredDefinitions};
+use firesteel_sources::catalog::TableMetadata;
+use firesteel_sources::{Registry, SourceError};
+use firesteel_spark_functions::{arrow_type, spark_type};
+use firesteel_spark_tree::{Condition, DataType, Field};
+use std::sync::Arc;
+
+/// Gives a session the warehouse.
+pub fn install(builder: SessionStateBuilder) -> SessionStateBuilder {
+    catalog::install(builder, Arc::new(SparkDefinitions))
+}
+
+#[derive(Debug)]
+struct SparkDefinitions;
+
+#[async_trait]
+impl StoredDefinitions for SparkDefinitions {
+    fn schema(&self, table: &TableMetadata) -> Result<SchemaRef> {
+        let fields = firesteel_spark_connect::stored_columns(table).map_err(failed)?;
+        let fields =
+            fields.iter().map(|field| ArrowField::new(&field.name, arrow_type(&field.data_type), true));
+        Ok(Arc::new(Schema::new(fields.collect::<Vec<_>>())))
+    }
+
+    fn stored_schema(&self, columns: &Schema) -> Result<String> {
+        let field =
+            |field: &Arc<ArrowField>| Ok(Field::new(field.name(), spark_type(field.data_type())?, true));
+        let fields = columns.fields().iter().map(field).collect::<Result<Vec<_>, _>>().map_err(failed)?;
+        firesteel_spark_files::check_names(&fields, false).map_err(failed)?;
+        Ok(DataType::Struct(firesteel_spark_connect::stored_schema(&fields, &[])).json())
+    }
+
+    async fn plan(&self, catalog: &str, table: &TableMetadata, state: &SessionState) -> Result<LogicalPlan> {
+        let name = vec![catalog.to_owned(), table.database.clone(), table.name.clone()];
+        let settings = Registry::of(state).settings().clone();
+        let planned =
+            firesteel_spark_connect::plan_table(state.clone(), catalog::catalogs(state), settings, name);
+        let (fields, plan) = planned.await.map_err(failed)?;
+        let columns = plan.schema().columns().into_iter().zip(&fields);
+        let named: Vec<Expr> =
+            columns.map(|(column, field)| Expr::Column(column).alias(&field.name)).collect();
+        LogicalPlanBuilder::from(plan).project(named)?.build()
+    }
+}
+
+fn failed(condition: Condition) -> DataFusionError {
+    SourceError::new(condition.state, condition.message).into()
+}
