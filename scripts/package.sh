@@ -27,7 +27,7 @@ mkdir "$staging/$name"
 mv "$staging/bin" "$staging/$name/"
 ln -s "$root/scripts" "$root"/{LICENSE,README.md,CHANGELOG.md,docs} "$staging/$name/"
 # What links lead to, without what needs the sources.
-tar -chzf "$to/$name.tar.gz.new" --exclude={package,make-wheel,test,check-python}.sh --exclude='get-*.sh' --exclude=scripts/install \
+tar -chzf "$to/$name.tar.gz.new" --exclude={package,make-wheel,test}.sh --exclude={check,get}'-*.sh' --exclude=scripts/install \
     -C "$staging" "$name"
 mv "$to/$name.tar.gz.new" "$to/$name.tar.gz"
 echo "$to/$name.tar.gz"
