@@ -128,3 +128,52 @@ async fn a_parquet_download_has_all_rows_with_their_values() {
     assert_eq!(list[0]["user"], list[2]["user"], "the console and the command line are one person's");
     browser.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_table_of_sparks_dialect_is_browsed_and_read_by_the_other() {
+    let warehouse = tempfile::tempdir().unwrap();
+    let flags = ["--warehouse", warehouse.path().to_str().unwrap()];
+    // It starts a runtime of its own.
+    let cluster = tokio::task::block_in_place(|| Cluster::start_replicated_with(1, 1, 2, &flags));
+    let Some(mut browser) = open(&cluster, false).await else { return };
+    browser.eval("document.querySelector('[name=dialect]').value = 'spark'").await;
+    let typed = "CREATE DATABASE shop;
+CREATE TABLE shop.sales (region STRING COMMENT '<i>where</i>', amount DECIMAL(7, 2), day DATE) USING parquet PARTITIONED BY (day);
+INSERT INTO shop.sales VALUES (\"<b>north</b>\", 10.5, DATE '2026-01-05'), ('south', NULL, DATE '2026-01-05');
+CREATE VIEW shop.regions AS SELECT DISTINCT region FROM shop.sales;
+SELECT 1; SELECT amuont FROM shop.sales";
+    browser.write("#script", typed).await;
+    run(&mut browser, "failed").await;
+    assert_eq!(browser.eval(SELECTED).await, "amuont");
+    assert_eq!(browser.eval(ROWS).await, json!(["1"]));
+    assert_eq!(browser.eval("document.querySelector('[name=dialect]').value").await, "spark");
+    look_at(&mut browser, "spark").await;
+
+    // A slow script leads to a page that follows it.
+    const READ: &str = "!document.querySelector('main [role=status]')";
+    let texts =
+        |all: &str| format!("[...document.querySelectorAll('{all}')].map((one) => one.innerText.trim())");
+    for link in ["Catalog", "shop"] {
+        browser.follow(link).await;
+        browser.until(READ).await;
+    }
+    assert_eq!(browser.eval(&texts("#tables tbody tr")).await, json!(["regions\tview", "sales\ttable"]));
+    look_at(&mut browser, "catalog").await;
+    browser.follow("sales").await;
+    browser.until(READ).await;
+    assert_eq!(
+        browser.eval(&texts("#columns tbody tr")).await,
+        json!(["region\tstring\t<i>where</i>", "amount\tdecimal(7,2)", "day (partition)\tdate"])
+    );
+    let both = json!(["<b>north</b>\t10.50\t2026-01-05", "south\tNULL\t2026-01-05"]);
+    assert_eq!(browser.eval(&format!("{ROWS}.sort()")).await, both);
+    look_at(&mut browser, "table").await;
+
+    browser.follow("Query in the console").await;
+    browser.eval("document.querySelector('[name=dialect]').value = 'firesteel'").await;
+    browser.write("#script", "SELECT * FROM shop.sales ORDER BY region").await;
+    run(&mut browser, "finished").await;
+    assert_eq!(browser.eval(ROWS).await, both);
+    assert_eq!(browser.complaints(&cluster.ui()), [""; 0]);
+    browser.close().await;
+}
