@@ -74,7 +74,7 @@ impl Application {
             Work::Program { .. } => return false,
             Work::Shell => return true,
         };
-        ["s3://", "s3a://", ".amazonaws.com/"].iter().any(|part| text.contains(part))
+        crate::keys::names_s3(&text)
     }
 
     /// The script or program first, then its files.

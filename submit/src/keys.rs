@@ -1,4 +1,4 @@
-//! Keys of S3 that do not last: `aws configure export-credentials` tells in a variable of its own until when they do.
+//! Keys of S3: who needs them, and those that do not last (`aws configure export-credentials` tells until when they do).
 
 use crate::display;
 use std::time::{Duration, SystemTime};
@@ -27,6 +27,11 @@ pub fn expiry(
         )),
         Ok(_) => None,
     }
+}
+
+/// Whether a script or a location has an address in S3.
+pub fn names_s3(text: &str) -> bool {
+    ["s3://", "s3a://", ".amazonaws.com/"].iter().any(|part| text.contains(part))
 }
 
 #[cfg(test)]

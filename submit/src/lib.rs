@@ -108,26 +108,26 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
         submission.deploy_mode.get_or_insert(cli::DeployModeArg::Client);
     }
     let mut sources = sources(&common)?;
-    if !application.names_s3() {
-        // Masters and workers are given no keys that nobody needs there.
+    let resolve = |sources: &Sources| {
+        settings::resolve(&common, &submission, sources, application.kind(), &application.resource)
+    };
+    // Masters and workers are given no keys that nobody needs there.
+    let mut for_s3_warehouse = None;
+    if !application.names_s3() && !sources.aws.is_empty() {
+        for_s3_warehouse = application.kind().needs_executors().then(|| resolve(&sources)).transpose()?;
         sources.aws.clear();
     }
     let key =
         submission.idempotency_key.clone().unwrap_or_else(|| format!("{:032x}", rand::random::<u128>()));
-    let settings =
-        settings::resolve(&common, &submission, &sources, application.kind(), &application.resource)?;
+    let settings = resolve(&sources)?;
     application.check_mode(settings.spec.deploy_mode)?;
-    let token = settings.spec.conf.get("firesteel.store.aws_session_token").map(String::as_str);
-    if let Some(warning) = keys::expiry(token, |name| std::env::var(name).ok(), std::time::SystemTime::now())
-    {
-        exit::warn(&warning, "eval \"$(aws configure export-credentials --format env)\" takes new ones");
-    }
     let master = settings.master()?;
     // What is printed beside the id of a detached application would be noise.
     let security = Security::load(settings.security_dir.as_deref(), &master)?;
     let cluster = Cluster::new(&master, security.credentials, common.quiet || settings.detach);
     let run = run::Run {
         settings,
+        for_s3_warehouse,
         master,
         cluster,
         authorities: security.authorities,

@@ -373,6 +373,7 @@ pub fn list(cluster: &Cluster) -> v1::ListMembersResponse {
         term: view.term,
         committed: view.committed,
         members: members.collect(),
+        warehouse: warehouse::location(&state),
     }
 }
 

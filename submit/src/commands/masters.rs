@@ -224,6 +224,7 @@ mod tests {
             cluster_id: "c1".into(),
             term: 4,
             committed: 12_000,
+            warehouse: String::new(),
             members: vec![
                 member("a1b2c3d4e5f60718", MemberRole::Leader, 12_000, Some(0)),
                 member("b1b2c3d4e5f60718", MemberRole::Follower, 11_990, Some(120)),

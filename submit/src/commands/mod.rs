@@ -7,7 +7,7 @@ mod kill;
 mod list;
 mod logs;
 mod manual;
-mod masters;
+pub mod masters;
 mod queues;
 mod result;
 pub mod standing;

@@ -12,11 +12,12 @@ mod submission;
 use crate::application::Application;
 use crate::display;
 use crate::exit::{Exit, Failure};
+use crate::keys;
 use crate::master::{Cluster, RequestError, Sight, client as client_of};
 use crate::output::Reporter;
 use crate::settings::Settings;
 use crate::user;
-use firesteel_common::settings::{Property, WORKING_DIRECTORY};
+use firesteel_common::settings::{CLUSTER_WAREHOUSE, Property, WORKING_DIRECTORY};
 use firesteel_common::{Authorities, DeployMode, MasterUrl, redacted_value};
 use firesteel_proto::v1::{ApplicationState, ApplicationStatus, KillApplicationRequest};
 use std::io;
@@ -29,6 +30,8 @@ const REDRAW_INTERVAL: Duration = Duration::from_millis(200);
 /// A submission on its way.
 pub struct Run {
     pub settings: Settings,
+    /// The same with the `AWS_*` variables, for a script that needs them only if its warehouse is in S3.
+    pub for_s3_warehouse: Option<Settings>,
     pub master: MasterUrl,
     pub cluster: Cluster,
     /// Of a cluster with security.
@@ -44,7 +47,21 @@ pub struct Run {
 
 impl Run {
     /// Completes the specification with what is known only now.
-    fn complete(&mut self) -> Result<(), Failure> {
+    async fn complete(&mut self) -> Result<(), Failure> {
+        if let Some(with_keys) = self.for_s3_warehouse.take()
+            && keys::names_s3(&self.warehouse().await?)
+        {
+            self.settings = with_keys;
+        }
+        let token = self.settings.spec.conf.get("firesteel.store.aws_session_token").map(String::as_str);
+        if let Some(warning) =
+            keys::expiry(token, |name| std::env::var(name).ok(), std::time::SystemTime::now())
+        {
+            crate::exit::warn(
+                &warning,
+                "eval \"$(aws configure export-credentials --format env)\" takes new ones",
+            );
+        }
         let spec = &mut self.settings.spec;
         if !spec.conf.contains_key(WORKING_DIRECTORY.about.name)
             && let Ok(directory) = std::env::current_dir()
@@ -61,15 +78,24 @@ impl Run {
         spec.validate().map_err(Failure::usage)
     }
 
+    /// The one that its settings name, or else the cluster's; empty if there is none.
+    async fn warehouse(&self) -> Result<String, Failure> {
+        let names = ["spark.sql.warehouse.dir", CLUSTER_WAREHOUSE.about.name];
+        match names.iter().find_map(|name| self.settings.spec.conf.get(*name)) {
+            Some(named) => Ok(named.clone()),
+            None => Ok(crate::commands::masters::members(&self.cluster).await?.warehouse),
+        }
+    }
+
     /// Says what would become of it.
     pub async fn dry_run(mut self) -> Result<Exit, Failure> {
-        self.complete()?;
+        self.complete().await?;
         dry_run::run(&self).await
     }
 
     /// Runs it to its end, or to the point where `submit` has nothing more to do.
     pub async fn run(mut self) -> Result<Exit, Failure> {
-        self.complete()?;
+        self.complete().await?;
         // A line that changes would be in the way of what writes to the terminal itself.
         let live = !self.settings.spec.kind.writes_freely();
         let mut reporter = Reporter::new(self.quiet || self.settings.detach, live, self.started);

@@ -49,6 +49,7 @@ pub struct State {
     pub seen: watch::Sender<Seen>,
     /// The offsets at which logs were asked for.
     pub offsets: Mutex<Vec<u64>>,
+    pub warehouse: Mutex<String>,
     /// What it says about who leads, and its ticket.
     role: Mutex<WhoLeadsResponse>,
     /// Who leads once this master has been asked.
@@ -80,6 +81,7 @@ impl Fake {
             stderr: watch::Sender::default(),
             seen: watch::Sender::default(),
             offsets: Mutex::default(),
+            warehouse: Mutex::default(),
             role: Mutex::new(WhoLeadsResponse { leading: true, ticket: 41, ..Default::default() }),
             next_leader: Mutex::default(),
             no_members: AtomicBool::new(false),
@@ -570,7 +572,14 @@ impl Masters for State {
             ..Default::default()
         });
         let members = members.collect();
-        Ok(Response::new(ListMembersResponse { cluster_id: "c1".into(), term: 3, committed: 100, members }))
+        let warehouse = self.warehouse.lock().unwrap().clone();
+        Ok(Response::new(ListMembersResponse {
+            cluster_id: "c1".into(),
+            term: 3,
+            committed: 100,
+            members,
+            warehouse,
+        }))
     }
 
     async fn add_voter(&self, request: Request<AddVoterRequest>) -> Answer<AddVoterResponse> {

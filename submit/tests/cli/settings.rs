@@ -64,16 +64,36 @@ async fn every_setting_is_listed_with_what_it_may_be() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_keys_of_the_environment_go_along_with_scripts_that_name_s3() {
+async fn the_keys_of_the_environment_go_along_with_scripts_that_use_s3() {
     let directory = Directory::new();
-    for (text, expected) in [("SELECT * FROM 's3://b/t.parquet'", Some("mine")), ("SELECT 1", None)] {
+    for (text, warehouse, conf, expected) in [
+        ("SELECT * FROM 's3://b/t.parquet'", "", "spark.a=b", Some("mine")),
+        ("SELECT 1", "", "spark.a=b", None),
+        ("FROM t", "/tables", "spark.a=b", None),
+        ("FROM t", "s3://b/tables", "spark.a=b", Some("mine")),
+        ("FROM t", "/tables", "spark.sql.warehouse.dir=s3a://b/own", Some("mine")),
+        ("FROM t", "s3://b/tables", "spark.sql.warehouse.dir=/own", None),
+    ] {
         let fake = Fake::start().await;
+        *fake.state.warehouse.lock().unwrap() = warehouse.to_owned();
         let script = directory.file("q.sql", text);
-        let mut submit = command(&[&"--master", &fake.url(), &"--deploy-mode=cluster", &"--detach", &script]);
+        let mut submit = command(&[
+            &"--master",
+            &fake.url(),
+            &"--deploy-mode=cluster",
+            &"--detach",
+            &"-c",
+            &conf,
+            &script,
+        ]);
         submit.env("AWS_SECRET_ACCESS_KEY", "mine");
         Program::spawn(submit).done().await.assert(0, &[]);
         let key = "firesteel.store.aws_secret_access_key";
-        assert_eq!(fake.state.seen.borrow().specs[0].conf.get(key).map(String::as_str), expected, "{text}");
+        assert_eq!(
+            fake.state.seen.borrow().specs[0].conf.get(key).map(String::as_str),
+            expected,
+            "{text}, {warehouse}, {conf}"
+        );
     }
 }
 
