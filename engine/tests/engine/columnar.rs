@@ -125,14 +125,15 @@ fn with_statistics(file: &[u8], group: usize, column: usize, statistics: Statist
 
 #[tokio::test]
 async fn no_use_of_statistics_loses_nan() {
-    let values = [1.0, f64::NAN, 1.0, 2.0, 3.0, 4.0, 5.0, f64::NAN, 5.0];
+    let values = [1.0, f64::NAN, 1.0, 2.0, 3.0, 4.0, 5.0, -f64::NAN, 5.0];
     for data_type in [arrow::datatypes::DataType::Float32, arrow::datatypes::DataType::Float64] {
         let file = |rows: std::ops::Range<usize>| {
             let x =
                 arrow::compute::cast(&Float64Array::from(values[rows.clone()].to_vec()), &data_type).unwrap();
             let pages = in_groups_of(3).set_data_page_row_count_limit(2).set_write_batch_size(2);
+            let nested = Arc::new(StructArray::from(batch(&[("x", Arc::clone(&x))])));
             written(
-                &[("id", integers(rows.map(|id| id as i32))), ("x", x)],
+                &[("id", integers(rows.map(|id| id as i32))), ("x", x), ("s", nested)],
                 pages.set_bloom_filter_enabled(true),
             )
         };
@@ -144,7 +145,9 @@ async fn no_use_of_statistics_loses_nan() {
             ("SELECT id FROM of_a_program WHERE x > 100", "1 7"),
             ("SELECT id FROM t WHERE x <> 1 AND x <> 5", "1 3 4 5 7"),
             ("SELECT id FROM t WHERE x IN ('NaN'::double, 2)", "1 3 7"),
-            ("SELECT max(x) FROM t", "NaN"),
+            ("SELECT id FROM t WHERE s['x'] > 100", "1 7"),
+            ("SELECT x > 100 FROM t WHERE id = 7", "true"),
+            ("SELECT min(x), max(x) FROM t", "1.0,NaN"),
             ("SELECT x FROM t WHERE id < 3 LIMIT 10", "1.0 1.0 NaN"),
             ("SELECT x FROM t ORDER BY x DESC LIMIT 3", "NaN NaN 5.0"),
         ];

@@ -8,6 +8,7 @@ use arrow::array::ArrayRef;
 use arrow::buffer::{BooleanBuffer, NullBuffer};
 use arrow::datatypes::DataType;
 use bytes::Bytes;
+use firesteel_sources::columnar::canonical_nans;
 use parquet::basic::Encoding;
 use parquet::errors::{ParquetError, Result};
 use parquet::file::metadata::ColumnChunkMetaData;
@@ -142,7 +143,12 @@ impl Column {
             Some(rows) => BooleanBuffer::collect_bool(rows.len(), |at| self.slots[rows[at] as usize] != NULL),
         });
         let nulls = nulls.map(NullBuffer::new).filter(|nulls| nulls.null_count() > 0);
-        values::array(&parts, selection.len(), nulls, self.kind, &self.data_type)
+        self.decoded(&parts, selection.len(), nulls)
+    }
+
+    fn decoded(&self, parts: &[Part], rows: usize, nulls: Option<NullBuffer>) -> Result<ArrayRef> {
+        let array = values::array(parts, rows, nulls, self.kind, &self.data_type)?;
+        canonical_nans(&array).map_err(|error| ParquetError::External(Box::new(error)))
     }
 
     /// The size of the dictionary, if all loaded rows are in it.
@@ -158,13 +164,7 @@ impl Column {
         let slots: Vec<u32> =
             codes.map(|code| if code < values.len() { code as u32 } else { NULL }).collect();
         let nulls = (slots.last() == Some(&NULL)).then(|| slots.iter().map(|slot| *slot != NULL).collect());
-        values::array(
-            &[Part { values, slots: &slots, rows: None }],
-            slots.len(),
-            nulls,
-            self.kind,
-            &self.data_type,
-        )
+        self.decoded(&[Part { values, slots: &slots, rows: None }], slots.len(), nulls)
     }
 
     /// Keeps the rows whose [`entries`](Self::entries) pass.

@@ -1,4 +1,4 @@
-//! Columns that DataFusion's casts would get wrong or refuse: old calendars, names in another case, structs that have changed.
+//! Columns that DataFusion's casts would get wrong or refuse: old calendars, names in another case, structs that have changed, NaN.
 //!
 //! Such a column is wrapped in an expression. Filters on it then prune nothing, which is right: the statistics are of the stored values.
 
@@ -7,15 +7,15 @@ use crate::schema::leaf_types;
 use arrow::array::RecordBatch;
 use arrow::datatypes::{DataType, FieldRef, Fields, Schema, SchemaRef};
 use datafusion::common::internal_err;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
 use datafusion::logical_expr::ColumnarValue;
-use datafusion::physical_expr::expressions::Column;
-use datafusion::physical_expr::{PhysicalExpr, PhysicalExprRef};
+use datafusion::physical_expr::expressions::{CastExpr, Column};
+use datafusion::physical_expr::{PhysicalExpr, PhysicalExprRef, ScalarFunctionExpr};
 use datafusion::physical_expr_adapter::{
     DefaultPhysicalExprAdapter, PhysicalExprAdapter, PhysicalExprAdapterFactory,
 };
-use firesteel_sources::columnar::{Rebase, evolve, find_field, map_leaves};
+use firesteel_sources::columnar::{Rebase, canonical_nans, evolve, find_field, has_floats, map_leaves};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
@@ -39,8 +39,9 @@ impl Conversions {
     /// `None` if the library's adapter is right for the whole file.
     pub fn of(file: &ParquetFile, address: &str, table: &Fields, case_sensitive: bool) -> Option<Self> {
         let own = file.schema.fields();
+        let may_have_nans = own.iter().any(|field| has_floats(field.data_type()));
         if own == table && file.rebases.iter().all(Option::is_none) {
-            return None;
+            return may_have_nans.then(|| Self(BTreeMap::new()));
         }
         let mut leaves = file.rebases.iter().cloned();
         let rebases = own.iter().map(|field| {
@@ -60,7 +61,7 @@ impl Conversions {
             })
         };
         let all: BTreeMap<_, _> = table.iter().enumerate().filter_map(conversion).collect();
-        (!all.is_empty()).then_some(Self(all))
+        (may_have_nans || !all.is_empty()).then_some(Self(all))
     }
 
     pub fn has(&self, column: &str) -> bool {
@@ -114,8 +115,34 @@ impl PhysicalExprAdapter for Adapter {
                 false => Arc::new(ConvertExpr { input: [input], conversion: conversion.clone() }),
             }))
         };
-        self.library.rewrite(expr)?.transform_up(converted).data()
+        // As far out as the library still sees which fields of a struct are read.
+        let canonical = |part: PhysicalExprRef| {
+            if !is_stored(&part) {
+                return Ok(Transformed::no(part));
+            }
+            let to = part.return_field(&self.file)?;
+            // Integers that are cast to floats keep their pruning.
+            let stored = part.downcast_ref::<CastExpr>().map_or(&part, CastExpr::expr);
+            if !has_floats(to.data_type()) || !has_floats(&stored.data_type(&self.file)?) {
+                return Ok(Transformed::new(part, false, TreeNodeRecursion::Jump));
+            }
+            let conversion =
+                Conversion { to, rebases: Vec::new(), case_sensitive: true, file: String::new() };
+            Ok(Transformed::new(
+                Arc::new(ConvertExpr { input: [part], conversion }) as _,
+                true,
+                TreeNodeRecursion::Jump,
+            ))
+        };
+        self.library.rewrite(expr)?.transform_up(converted).data()?.transform_down(canonical).data()
     }
+}
+
+/// Whether it is a column or a field within one, perhaps cast.
+fn is_stored(expr: &PhysicalExprRef) -> bool {
+    let is_access = expr.is::<CastExpr>()
+        || expr.downcast_ref::<ScalarFunctionExpr>().is_some_and(|function| function.name() == "get_field");
+    expr.is::<Column>() || is_access && expr.children().first().is_some_and(|input| is_stored(input))
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
@@ -147,6 +174,7 @@ impl PhysicalExpr for ConvertExpr {
             false => Ok(stored),
         };
         let converted = rebased.and_then(|rebased| evolve(&rebased, to.data_type(), *case_sensitive));
+        let converted = converted.and_then(|converted| canonical_nans(&converted));
         converted.map(ColumnarValue::Array).map_err(|error| crate::file::named(file, error))
     }
 

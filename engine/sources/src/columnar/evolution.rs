@@ -66,6 +66,9 @@ pub fn map_leaves(
     let data = array.to_data();
     let child =
         |child: &arrow::array::ArrayData| Ok(map_leaves(&make_array(child.clone()), change)?.to_data());
-    let children = data.child_data().iter().map(child).collect::<Result<_>>()?;
+    let children: Vec<_> = data.child_data().iter().map(child).collect::<Result<_>>()?;
+    if children.iter().zip(data.child_data()).all(|(new, old)| new.ptr_eq(old)) {
+        return Ok(Arc::clone(array));
+    }
     Ok(make_array(data.into_builder().child_data(children).build()?))
 }

@@ -5,7 +5,7 @@ use arrow::array::*;
 use arrow::datatypes::{DataType as Arrow, SchemaRef};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
-use firesteel_sources::columnar::{CalendarOptions, RebaseMode, Zone, evolve, unreadable};
+use firesteel_sources::columnar::{CalendarOptions, RebaseMode, Zone, canonical_nans, evolve, unreadable};
 use firesteel_spark_functions::is_time_zone;
 use firesteel_spark_tree::{Condition, DataType, Field};
 use futures::StreamExt;
@@ -116,7 +116,8 @@ impl Typed {
         let unreadable = move |error| unreadable(&file, self.name(), error);
         let batches = self.own_batches(part).await.map_err(&unreadable)?;
         let fit = move |batch| {
-            Ok(evolve(&(Arc::new(StructArray::from(batch)) as _), &row, case_sensitive)?.as_struct().into())
+            let rows = evolve(&(Arc::new(StructArray::from(batch)) as _), &row, case_sensitive)?;
+            Ok(canonical_nans(&rows)?.as_struct().into())
         };
         Ok(batches.map(move |batch| batch.and_then(&fit).map_err(&unreadable)).boxed())
     }

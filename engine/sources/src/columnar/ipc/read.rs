@@ -1,6 +1,6 @@
 //! Reads both forms of Arrow's IPC format: files, which have a footer, and streams.
 
-use crate::columnar::{evolve, find_field};
+use crate::columnar::{canonical_nans, evolve, find_field};
 use crate::files::source::FileSplit;
 use arrow::array::{ArrayRef, AsArray, RecordBatch, StructArray};
 use arrow::buffer::Buffer;
@@ -47,7 +47,7 @@ pub async fn batches(split: FileSplit) -> Result<Batches> {
     };
     let of_table = move |rows: Result<RecordBatch>| {
         let rows: ArrayRef = Arc::new(StructArray::from(rows?));
-        Ok(evolve(&rows, &row, false)?.as_struct().into())
+        Ok(canonical_nans(&evolve(&rows, &row, false)?)?.as_struct().into())
     };
     Ok(batches.map(of_table).boxed())
 }

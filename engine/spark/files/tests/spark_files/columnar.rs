@@ -212,3 +212,35 @@ async fn parquets_own_types_count_and_not_arrows() {
         assert_eq!(rows("parquet", &[file], &[]).await, expected);
     }
 }
+
+#[tokio::test]
+async fn a_nan_with_a_sign_is_greater_than_all_numbers() {
+    use datafusion::common::tree_node::{Transformed, TreeNode};
+    use datafusion::functions::core::expr_ext::FieldAccessor;
+    use datafusion::logical_expr::{LogicalPlanBuilder, col, lit};
+
+    let values = || Float64Array::from(vec![1.0, -f64::NAN]);
+    let nested = StructArray::try_from(vec![("x", Arc::new(values()) as ArrayRef)]).expect("a struct");
+    let cases = [
+        ("parquet", parquet(values()), col("v")),
+        ("parquet", parquet(nested), col("v").field("x")),
+        ("avro", avro(r#""double""#, &[], 2, values().values().inner()), col("v")),
+    ];
+    let (context, directory) = (read::context(), tempfile::tempdir().expect("a directory"));
+    for (number, (format, file, value)) in cases.into_iter().enumerate() {
+        let path = [format!("{}/{number}.{format}", directory.path().display())];
+        std::fs::write(&path[0], file).expect("a file");
+        let scan = read::read(&context, format, None, &Options::new(), &path).await.expect("a scan");
+        let query = LogicalPlanBuilder::from(scan.plan).filter(value.clone().gt(lit(100.0)));
+        let query = query.and_then(|rows| rows.project([value])?.build()).expect("a query");
+        for is_selective in [false, true] {
+            let plan = context.state().create_physical_plan(&query).await.expect("a plan");
+            let plan = plan.transform_up(|node| {
+                let scan = firesteel_parquet::selective(&node, Vec::new()).filter(|_| is_selective);
+                Ok(scan.map_or(Transformed::no(node), Transformed::yes))
+            });
+            let batches = datafusion::physical_plan::collect(plan.expect("a plan").data, context.task_ctx());
+            assert_eq!(read::rows(&batches.await.expect("rows")), [["NaN"]], "case {number}");
+        }
+    }
+}
