@@ -38,9 +38,18 @@ impl Default for LocalDisk {
     }
 }
 
-/// Whether nothing has touched the file since this process first used a disk. File times come from a coarser clock, hence the margin.
-pub(super) fn is_older_than_process(file: &Metadata) -> bool {
-    file.ctime() + 1 < STARTED.timestamp()
+/// Whether a path has meant the same bytes since this process first used a disk: nothing has touched the file, and no link or directory
+/// on the way to it has been put in place since.
+pub(super) fn is_older_than_process(path: &std::path::Path) -> bool {
+    // File times come from a coarser clock, hence the margin.
+    let is_old = |entry: &Metadata| entry.ctime() + 1 < STARTED.timestamp();
+    // A new entry sets both times of its directory; a rename sets only one.
+    let has_stayed = |entry: Metadata| {
+        is_old(&entry)
+            || (entry.is_dir() && (entry.ctime(), entry.ctime_nsec()) == (entry.mtime(), entry.mtime_nsec()))
+    };
+    fs::metadata(path).is_ok_and(|file| is_old(&file))
+        && path.ancestors().all(|part| fs::symlink_metadata(part).is_ok_and(has_stayed))
 }
 
 pub(super) fn modified(file: &Metadata) -> DateTime<Utc> {

@@ -61,11 +61,11 @@ impl PinnedStore {
             Err(error) => return Err(error),
         };
         let is_same = match &answer.payload {
-            GetResultPayload::File(file, _) if self.is_local() => {
-                let is_copy = || file.metadata().is_ok_and(|metadata| disk::is_older_than_process(&metadata));
+            GetResultPayload::File(_, path) if self.is_local() => {
                 // Each machine may have its own copy, with another time.
                 answer.meta.size == listed.size
-                    && (answer.meta.last_modified == listed.last_modified || is_copy())
+                    && (answer.meta.last_modified == listed.last_modified
+                        || disk::is_older_than_process(path))
             }
             _ => version::is_same(listed, &answer.meta),
         };
