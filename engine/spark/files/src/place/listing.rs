@@ -14,9 +14,11 @@ use firesteel_sources::files::hive::Partition;
 use firesteel_sources::files::listing::{Listing as Root, PathKind, check_lake_tables, is_hidden, list};
 use firesteel_spark_functions::time::zone::Zone;
 use firesteel_spark_tree::{Condition, Field, Options};
-use futures::FutureExt;
+use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
+
+const LISTED_AT_ONCE: usize = 16;
 
 /// What to look for.
 pub struct Listing<'a> {
@@ -159,12 +161,17 @@ async fn matches(
         let mut paths = Vec::new();
         expand(store, Vec::new(), &address.names, &mut paths).await?;
         paths.sort();
-        let mut roots = Vec::new();
-        for path in paths {
-            let root = list(store, &address.store, &address::path(&path)?, PathKind::FileOrDirectory).await;
-            roots.extend(root.map_err(failed)?);
-        }
-        Ok(roots)
+        let listed = |names: Vec<String>| {
+            let root = async move {
+                list(store, &address.store, &address::path(&names)?, PathKind::FileOrDirectory)
+                    .await
+                    .map_err(failed)
+            };
+            root.boxed()
+        };
+        let lists: Vec<_> = paths.into_iter().map(listed).collect();
+        let roots: Vec<Option<Root>> = stream::iter(lists).buffered(LISTED_AT_ONCE).try_collect().await?;
+        Ok(roots.into_iter().flatten().collect())
     };
     let last = Mutex::new(Ok(Vec::new()));
     let files = || async {
@@ -230,6 +237,7 @@ fn divide(listing: &Listing<'_>, roots: &[Root], found: &mut Found) -> Result<bo
     let base = listing.options.get("basepath").map(|path| Address::parse(path)?.path()).transpose()?;
     // The columns of each directory, and the files there.
     let mut directories: BTreeMap<Path, Directory<'_>> = BTreeMap::new();
+    let mut seen = BTreeSet::new();
     for root in roots {
         let top = match (&base, root.is_file) {
             (Some(base), _) => base.clone(),
@@ -242,7 +250,7 @@ fn divide(listing: &Listing<'_>, roots: &[Root], found: &mut Found) -> Result<bo
                 let below = directory.prefix_match(&top).into_iter().flatten();
                 (below.filter_map(|name| Partition::parse(name.as_ref())).collect(), Vec::new())
             });
-            if !entry.1.iter().any(|known| known.location == file.location) {
+            if seen.insert(&file.location) {
                 entry.1.push(file);
             }
         }
