@@ -39,13 +39,13 @@ pub struct Findings {
 pub struct Inference {
     options: Options,
     nulls: Option<regex::Regex>,
-    columns: Vec<Seen>,
+    columns: Vec<ColumnSample>,
     /// Whose labels are compared.
     first_file: Option<String>,
 }
 
 #[derive(Debug, Default)]
-struct Seen {
+struct ColumnSample {
     name: String,
     values: usize,
     booleans: usize,
@@ -118,7 +118,7 @@ impl Inference {
         let found = layout.indexes_in(&known);
         let index = |(found, name): (Option<usize>, &String)| {
             found.unwrap_or_else(|| {
-                self.columns.push(Seen { name: name.clone(), ..Default::default() });
+                self.columns.push(ColumnSample { name: name.clone(), ..Default::default() });
                 self.columns.len() - 1
             })
         };
@@ -200,7 +200,8 @@ impl Inference {
 
     /// What stands before decimals in all columns, if one of them can only be read one way.
     fn decimal(&self) -> Option<Decimal> {
-        let most = |seen: &Seen, numbers: &Numbers| numbers.only > 0 && numbers.all * 3 >= seen.values * 2;
+        let most =
+            |seen: &ColumnSample, numbers: &Numbers| numbers.only > 0 && numbers.all * 3 >= seen.values * 2;
         let point = self.columns.iter().any(|seen| most(seen, &seen.point));
         let comma = self.columns.iter().any(|seen| most(seen, &seen.comma));
         match (point, comma) {
@@ -234,7 +235,7 @@ pub(super) fn body<'a>(
     Ok(text)
 }
 
-impl Seen {
+impl ColumnSample {
     fn look_at(&mut self, value: &str, options: &Options, example: impl Fn() -> Example) {
         let text = value.trim();
         if values::is_mark(text) {

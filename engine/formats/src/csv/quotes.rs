@@ -13,7 +13,7 @@ pub struct Quotes {
     escape: Option<u8>,
     delimiter: u8,
     terminator: Option<u8>,
-    place: Place,
+    place: State,
     /// The byte before the next one.
     before: u8,
     /// Counted for who wants to know where a quote opens. That takes a hundredth of the time of reading a file.
@@ -22,7 +22,7 @@ pub struct Quotes {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Place {
+enum State {
     Outside,
     Inside,
     /// After a quote that closes the value, unless another one follows.
@@ -39,7 +39,7 @@ impl Quotes {
             escape: options.escape,
             delimiter,
             terminator: options.terminator,
-            place: Place::Outside,
+            place: State::Outside,
             before: b'\n',
             lines: line,
             opened: 0,
@@ -50,38 +50,38 @@ impl Quotes {
         let (mut at, mut opened) = (0, None);
         while let Some(rest) = bytes.get(at..).filter(|rest| !rest.is_empty()) {
             at += match self.place {
-                Place::Outside => match memchr(self.quote, rest) {
+                State::Outside => match memchr(self.quote, rest) {
                     None => break,
                     Some(quote) => {
                         let before = quote.checked_sub(1).map_or(self.before, |before| rest[before]);
                         if self.begins_value(before) {
-                            self.place = Place::Inside;
+                            self.place = State::Inside;
                             opened = Some(at + quote);
                         }
                         self.before = self.quote;
                         quote + 1
                     }
                 },
-                Place::Inside => {
+                State::Inside => {
                     let end = match self.escape {
                         Some(escape) => memchr2(self.quote, escape, rest),
                         None => memchr(self.quote, rest),
                     };
                     let Some(end) = end else { break };
-                    self.place = if rest[end] == self.quote { Place::Closing } else { Place::Escaped };
+                    self.place = if rest[end] == self.quote { State::Closing } else { State::Escaped };
                     end + 1
                 }
-                Place::Closing if rest[0] == self.quote => {
-                    self.place = Place::Inside;
+                State::Closing if rest[0] == self.quote => {
+                    self.place = State::Inside;
                     1
                 }
-                Place::Closing => {
-                    self.place = Place::Outside;
+                State::Closing => {
+                    self.place = State::Outside;
                     self.before = self.quote;
                     0
                 }
-                Place::Escaped => {
-                    self.place = Place::Inside;
+                State::Escaped => {
+                    self.place = State::Inside;
                     1
                 }
             };
@@ -107,7 +107,7 @@ impl Quotes {
 
     /// Whether a value in quotes has not ended so far.
     pub fn are_open(&self) -> bool {
-        matches!(self.place, Place::Inside | Place::Escaped)
+        matches!(self.place, State::Inside | State::Escaped)
     }
 
     /// The line in which the last value in quotes begins, if lines are counted.

@@ -6,11 +6,11 @@ use super::Options;
 pub struct Unspaced {
     quote: u8,
     delimiter: u8,
-    place: Place,
+    place: State,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Place {
+enum State {
     Before,
     Within,
     Quoted,
@@ -18,22 +18,22 @@ enum Place {
 
 impl Unspaced {
     pub fn new(options: &Options, delimiter: u8) -> Self {
-        Self { quote: options.quote, delimiter, place: Place::Before }
+        Self { quote: options.quote, delimiter, place: State::Before }
     }
 
     /// A quote that is written as two closes and opens, which comes to the same.
     pub fn push(&mut self, bytes: &[u8], out: &mut Vec<u8>) {
         for &byte in bytes {
             self.place = match self.place {
-                Place::Before if byte == b' ' => continue,
-                Place::Before | Place::Quoted if byte == self.quote => match self.place {
-                    Place::Before => Place::Quoted,
-                    _ => Place::Within,
+                State::Before if byte == b' ' => continue,
+                State::Before | State::Quoted if byte == self.quote => match self.place {
+                    State::Before => State::Quoted,
+                    _ => State::Within,
                 },
-                Place::Quoted => Place::Quoted,
-                Place::Within if byte == self.quote && out.last() == Some(&self.quote) => Place::Quoted,
-                _ if byte == self.delimiter || byte == b'\n' || byte == b'\r' => Place::Before,
-                _ => Place::Within,
+                State::Quoted => State::Quoted,
+                State::Within if byte == self.quote && out.last() == Some(&self.quote) => State::Quoted,
+                _ if byte == self.delimiter || byte == b'\n' || byte == b'\r' => State::Before,
+                _ => State::Within,
             };
             out.push(byte);
         }

@@ -57,7 +57,7 @@ fn is_object(line: &[u8]) -> bool {
 /// stays in its line and column. What is no object between objects is an error.
 #[derive(Debug, Clone, Default)]
 pub struct Values {
-    place: Place,
+    place: State,
     depth: usize,
     in_text: bool,
     is_escaped: bool,
@@ -65,7 +65,7 @@ pub struct Values {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-enum Place {
+enum State {
     /// Nothing but spaces so far.
     #[default]
     Start,
@@ -116,11 +116,11 @@ impl Values {
     /// What stands between the objects.
     fn between(&mut self, byte: &mut u8) -> Result<(), Problem> {
         self.place = match (self.place, *byte) {
-            (Place::Start | Place::Sequence, b'{') => Place::Sequence,
-            (Place::ArrayStart | Place::AfterComma, b'{') => Place::AfterObject,
-            (Place::Start, b'[') => Place::ArrayStart,
-            (Place::AfterObject, b',') => Place::AfterComma,
-            (Place::ArrayStart | Place::AfterObject, b']') => Place::End,
+            (State::Start | State::Sequence, b'{') => State::Sequence,
+            (State::ArrayStart | State::AfterComma, b'{') => State::AfterObject,
+            (State::Start, b'[') => State::ArrayStart,
+            (State::AfterObject, b',') => State::AfterComma,
+            (State::ArrayStart | State::AfterObject, b']') => State::End,
             (place, byte) => return Err(self.unexpected(place, byte)),
         };
         match *byte {
@@ -130,16 +130,16 @@ impl Values {
         Ok(())
     }
 
-    fn unexpected(&self, place: Place, byte: u8) -> Problem {
+    fn unexpected(&self, place: State, byte: u8) -> Problem {
         let what = match (place, byte) {
-            (Place::Start | Place::Sequence, b'/' | b'#') => "there is a comment, which JSON does not have".to_owned(),
+            (State::Start | State::Sequence, b'/' | b'#') => "there is a comment, which JSON does not have".to_owned(),
             (_, b'`') => "there is a line of Markdown around the JSON\nhint: remove the lines with ```".to_owned(),
-            (Place::AfterComma, b']') => "there is a comma behind the last object\nhint: remove it".to_owned(),
-            (Place::AfterObject, b'{') => "a comma is missing between two objects of the array".to_owned(),
-            (Place::Sequence, b',') => {
+            (State::AfterComma, b']') => "there is a comma behind the last object\nhint: remove it".to_owned(),
+            (State::AfterObject, b'{') => "a comma is missing between two objects of the array".to_owned(),
+            (State::Sequence, b',') => {
                 "there is a comma between objects that are in no array\nhint: put [ and ] around all, or remove the commas".to_owned()
             }
-            (Place::End, _) => "something follows after the array".to_owned(),
+            (State::End, _) => "something follows after the array".to_owned(),
             (_, byte) => format!(
                 "a table's rows are JSON objects: '{{' is expected, not '{}'",
                 char::from(byte).escape_default()
@@ -152,7 +152,7 @@ impl Values {
     pub fn finish(&self) -> Result<(), Problem> {
         let is_cut = self.depth > 0
             || self.in_text
-            || matches!(self.place, Place::ArrayStart | Place::AfterComma | Place::AfterObject);
+            || matches!(self.place, State::ArrayStart | State::AfterComma | State::AfterObject);
         match is_cut {
             true => Err(Problem::Json {
                 line: self.lines + 1,

@@ -8,11 +8,11 @@ use std::collections::BTreeMap;
 /// Looks at the members of a file's objects.
 #[derive(Debug, Default)]
 pub struct Texts {
-    members: BTreeMap<String, Seen>,
+    members: BTreeMap<String, ColumnSample>,
 }
 
 #[derive(Debug, Default)]
-struct Seen {
+struct ColumnSample {
     /// Numbers, true and false.
     others: usize,
     texts: usize,
@@ -40,7 +40,7 @@ impl Texts {
         self.member(name).others += 1;
     }
 
-    fn member(&mut self, name: &str) -> &mut Seen {
+    fn member(&mut self, name: &str) -> &mut ColumnSample {
         self.members.entry(name.to_owned()).or_default()
     }
 
@@ -50,7 +50,7 @@ impl Texts {
     }
 }
 
-impl Seen {
+impl ColumnSample {
     fn note(&self, name: &str, file: &str) -> Option<String> {
         let (line, value) = self.first.as_ref()?;
         let because = format!("{file}: {name} is text because of line {line}: '{}'", shown(value));

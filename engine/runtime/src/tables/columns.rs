@@ -2,7 +2,7 @@
 
 use crate::tables::error::{TableError, WhyNothing};
 use crate::tables::factory::{self, format, is_text};
-use crate::tables::members::{Members, Place};
+use crate::tables::members::{Members, TableLocation};
 use crate::tables::schema;
 use datafusion::arrow::datatypes::{Schema, SchemaRef};
 use datafusion::datasource::file_format::FileFormat;
@@ -16,13 +16,13 @@ use std::path::Path;
 use std::slice::from_ref;
 use std::sync::Arc;
 
-pub struct Look<'a> {
+pub struct SchemaInference<'a> {
     pub session: &'a SessionState,
     pub statement: &'a CreateExternalTable,
-    pub place: &'a Place,
+    pub place: &'a TableLocation,
 }
 
-impl Look<'_> {
+impl SchemaInference<'_> {
     /// Of all files, by their names.
     pub async fn columns(&self, format: &Arc<dyn FileFormat>, members: &Members) -> Result<SchemaRef> {
         if members.files.is_empty() {

@@ -2,11 +2,11 @@
 
 use crate::notices;
 use crate::store::address;
-use crate::tables::columns::Look;
+use crate::tables::columns::SchemaInference;
 use crate::tables::copy::CopyAsInsert;
 use crate::tables::error::TableError;
 use crate::tables::listing::Unsaid;
-use crate::tables::members::{Members, Place};
+use crate::tables::members::{Members, TableLocation};
 use crate::tables::registered::RegisteredFormat;
 use crate::tables::table::{Declared, FileTable};
 use crate::tables::write::FileType;
@@ -81,7 +81,7 @@ impl FileTables {
         let state = state_of(session)?;
         let format = format(state, statement)?;
         let is_declared = !statement.schema.fields().is_empty();
-        let mut place = Place {
+        let mut place = TableLocation {
             locations: locations(statement)?,
             format: statement.file_type.clone(),
             unsaid: if is_declared { Unsaid::Taken } else { Unsaid::TakenAlone },
@@ -109,7 +109,7 @@ impl FileTables {
                 &format!("{table} has no rows: there is no file {written} where the driver runs"),
             );
         }
-        let look = Look { session: state, statement, place: &place };
+        let look = SchemaInference { session: state, statement, place: &place };
         let file_schema = match is_declared {
             true => declared_columns(statement)?,
             false => look.columns(&format, &members).await?,
@@ -141,7 +141,7 @@ pub(super) async fn directory_columns(
     statement: &CreateExternalTable,
 ) -> Result<Vec<String>> {
     let (locations, format) = (locations(statement)?, statement.file_type.clone());
-    let place = Place { locations, format, unsaid: Unsaid::Taken, partition_columns: Vec::new() };
+    let place = TableLocation { locations, format, unsaid: Unsaid::Taken, partition_columns: Vec::new() };
     Ok(place
         .members(session)
         .await?
@@ -202,7 +202,7 @@ fn locations(statement: &CreateExternalTable) -> Result<Vec<ListingTableUrl>> {
 /// Those of the statement, or of the directories' names. `all` are the files without regard to partitions.
 fn partition_columns(
     statement: &CreateExternalTable,
-    place: &Place,
+    place: &TableLocation,
     all: &Members,
     may_infer: bool,
 ) -> Result<Vec<(String, DataType)>> {

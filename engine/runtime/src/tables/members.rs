@@ -22,7 +22,7 @@ const PARTITIONS_AT_ONCE: usize = 8192;
 
 /// Where a table's files are and how they are told from others.
 #[derive(Debug, Clone)]
-pub struct Place {
+pub struct TableLocation {
     pub locations: Vec<ListingTableUrl>,
     /// What the table is `STORED AS`.
     pub format: String,
@@ -41,7 +41,7 @@ pub struct Members {
     pub passed_by: PassedBy,
 }
 
-impl Place {
+impl TableLocation {
     pub async fn members(&self, session: &dyn Session) -> Result<Members> {
         let mut members = Members::default();
         let mut seen = HashSet::new();
@@ -124,7 +124,7 @@ impl Place {
 }
 
 impl Members {
-    /// Leaves the files of those partitions for which all filters hold. Each is one that the table [decides](Place::decides).
+    /// Leaves the files of those partitions for which all filters hold. Each is one that the table [decides](TableLocation::decides).
     pub fn keep(
         &mut self,
         session: &dyn Session,

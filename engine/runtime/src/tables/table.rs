@@ -3,7 +3,7 @@
 use crate::store::address;
 use crate::tables::factory::{plain_options, state_of};
 use crate::tables::format::FileWrite;
-use crate::tables::members::Place;
+use crate::tables::members::TableLocation;
 use crate::tables::write::{FileType, single_file};
 use async_trait::async_trait;
 use datafusion::arrow::datatypes::{Field, SchemaBuilder, SchemaRef};
@@ -23,7 +23,7 @@ use std::sync::Arc;
 /// What `CREATE EXTERNAL TABLE` makes. Its files are looked up anew for each statement.
 #[derive(Debug)]
 pub struct FileTable {
-    pub(super) place: Place,
+    pub(super) place: TableLocation,
     pub(super) format: Arc<dyn FileFormat>,
     /// The columns that are in the files.
     pub(super) file_schema: SchemaRef,
@@ -47,7 +47,7 @@ pub struct Declared {
 
 impl FileTable {
     pub fn new(
-        place: Place,
+        place: TableLocation,
         format: Arc<dyn FileFormat>,
         file_schema: SchemaRef,
         order: Vec<Vec<SortExpr>>,

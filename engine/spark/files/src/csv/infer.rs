@@ -1,7 +1,7 @@
 //! What a CSV file's columns are called, and which types their values have: the narrowest that all of them fit.
 
 use super::records::Records;
-use super::{Reading, read};
+use super::{CsvReadOptions, read};
 use crate::instants;
 use crate::patterns::Clock;
 use crate::rows::Parser;
@@ -17,7 +17,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 /// Names from a first record. Those that repeat are numbered, and so are those that are missing.
-pub fn header<'a>(tokens: impl Iterator<Item = Token<'a>>, reading: &Reading) -> Vec<String> {
+pub fn header<'a>(tokens: impl Iterator<Item = Token<'a>>, reading: &CsvReadOptions) -> Vec<String> {
     let names: Vec<String> = tokens.map(|token| String::from_utf8_lossy(token.text).into_owned()).collect();
     if !reading.header {
         return (0..names.len()).map(|at| format!("_c{at}")).collect();
@@ -54,7 +54,7 @@ pub enum Guess {
 pub struct Columns(pub Vec<Guess>);
 
 impl Columns {
-    pub fn look_at(&mut self, text: &[u8], tokens: &Tokens, reading: &Reading, clock: &Clock) {
+    pub fn look_at(&mut self, text: &[u8], tokens: &Tokens, reading: &CsvReadOptions, clock: &Clock) {
         for (at, guess) in self.0.iter_mut().enumerate() {
             let Some(token) = tokens.get(text, at) else { break };
             let value = String::from_utf8_lossy(token.text);
@@ -96,7 +96,7 @@ impl Guess {
     }
 
     /// What one more value is. Types that were left behind are not tried again.
-    fn of(self, value: &str, reading: &Reading, clock: &Clock) -> Self {
+    fn of(self, value: &str, reading: &CsvReadOptions, clock: &Clock) -> Self {
         let begins = |at: Self| self.rank() <= at.rank();
         if begins(Self::Integer) && value.parse::<i32>().is_ok() {
             return Self::Integer;
@@ -165,8 +165,8 @@ impl Guess {
 }
 
 /// Reads a part of the files and says in one row what its columns are.
-pub struct Look {
-    reading: Arc<Reading>,
+pub struct SchemaInference {
+    reading: Arc<CsvReadOptions>,
     clock: Clock,
     records: Records,
     /// Records that equal the first are headers.
@@ -175,15 +175,15 @@ pub struct Look {
     is_told: bool,
 }
 
-impl Look {
-    pub fn new(reading: Arc<Reading>, first: Option<String>, width: usize) -> Self {
+impl SchemaInference {
+    pub fn new(reading: Arc<CsvReadOptions>, first: Option<String>, width: usize) -> Self {
         let records = Records::new(Arc::clone(&reading));
         let columns = Columns(vec![Guess::Nothing; width]);
         Self { clock: reading.patterns.clock(), reading, records, first, columns, is_told: false }
     }
 }
 
-impl Parser for Look {
+impl Parser for SchemaInference {
     fn read(&mut self, text: &[u8], last: bool) -> Result<usize> {
         let mut at = 0;
         while let Some(record) = self.records.next(text, at, last) {
@@ -209,7 +209,7 @@ impl Parser for Look {
 pub async fn first_record(
     store: &Arc<dyn ObjectStore>,
     file: &ObjectMeta,
-    reading: &Arc<Reading>,
+    reading: &Arc<CsvReadOptions>,
 ) -> Result<Option<(String, Vec<String>)>> {
     text::begin(store, file, &reading.encoding, |text, last| {
         let mut records = Records::new(Arc::clone(reading));

@@ -6,6 +6,6 @@ mod read;
 mod records;
 
 pub use firesteel_spark_functions::formats::options::Dialect;
-pub use infer::{Columns, Look, first_record};
-pub use options::Reading;
+pub use infer::{Columns, SchemaInference, first_record};
+pub use options::CsvReadOptions;
 pub use read::Reader;

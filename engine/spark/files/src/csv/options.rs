@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 /// What reading a file needs to know beside its columns.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Reading {
+pub struct CsvReadOptions {
     pub dialect: Dialect,
     pub header: bool,
     /// Values may have line breaks.
@@ -33,7 +33,7 @@ pub struct Reading {
     pub prefers_date: bool,
 }
 
-impl Reading {
+impl CsvReadOptions {
     pub fn of(
         options: &Options,
         settings: &std::collections::BTreeMap<String, String>,

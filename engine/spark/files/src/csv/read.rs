@@ -1,6 +1,6 @@
 //! Records of a CSV file as batches.
 
-use super::Reading;
+use super::CsvReadOptions;
 use super::records::{Record, Records};
 use crate::columns::Column;
 use crate::patterns::Clock;
@@ -15,7 +15,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 pub struct Reader {
-    reading: Arc<Reading>,
+    reading: Arc<CsvReadOptions>,
     clock: Clock,
     /// Which value of a record each column is; the column of malformed records has none.
     places: Vec<Option<usize>>,
@@ -31,7 +31,7 @@ pub struct Reader {
 impl Reader {
     /// `file` are the columns of a record, `wanted` those that are read.
     pub fn new(
-        reading: Arc<Reading>,
+        reading: Arc<CsvReadOptions>,
         file: &Schema,
         wanted: &[usize],
         batch_size: usize,
@@ -124,7 +124,7 @@ impl Parser for Reader {
 }
 
 /// Adds a value to its column; `false` if it does not fit there.
-fn value(column: &mut Column, token: Token<'_>, reading: &Reading, clock: &Clock) -> Result<bool> {
+fn value(column: &mut Column, token: Token<'_>, reading: &CsvReadOptions, clock: &Clock) -> Result<bool> {
     let text = match (token.text, token.is_quoted) {
         ([], false) => None,
         ([], true) => Some(Cow::Borrowed(reading.empty.as_str())),
@@ -187,7 +187,7 @@ fn add<T>(value: Option<T>, append: impl FnOnce(Option<T>)) -> bool {
 }
 
 /// Numbers that options name.
-pub fn unordinary(text: &str, reading: &Reading) -> Option<f64> {
+pub fn unordinary(text: &str, reading: &CsvReadOptions) -> Option<f64> {
     match text {
         text if text == reading.not_a_number => Some(f64::NAN),
         text if text == reading.infinity => Some(f64::INFINITY),

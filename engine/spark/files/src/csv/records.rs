@@ -1,12 +1,12 @@
 //! The records of a text, one after another.
 
-use super::Reading;
+use super::CsvReadOptions;
 use crate::rows;
 use firesteel_spark_functions::formats::csv::{Breaks, Tokens};
 use std::sync::Arc;
 
 pub struct Records {
-    reading: Arc<Reading>,
+    reading: Arc<CsvReadOptions>,
     breaks: Option<Breaks>,
     /// The values of the last record.
     pub tokens: Tokens,
@@ -21,7 +21,7 @@ pub struct Record {
 }
 
 impl Records {
-    pub fn new(reading: Arc<Reading>) -> Self {
+    pub fn new(reading: Arc<CsvReadOptions>) -> Self {
         let breaks = (!reading.multi_line).then_some(Breaks::None);
         Self { reading, breaks, tokens: Tokens::default() }
     }

@@ -1,6 +1,6 @@
 //! Which columns JSON records have, and of which types.
 
-use super::Reading;
+use super::JsonReadOptions;
 use crate::patterns::Clock;
 use crate::rows::{self, Parser};
 use arrow::record_batch::RecordBatch;
@@ -30,7 +30,7 @@ pub enum Guess {
 
 /// All records of a part of the files together.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Seen {
+pub struct InferredSchema {
     columns: BTreeMap<String, Guess>,
     /// A record that is no object.
     malformed: Option<String>,
@@ -38,7 +38,7 @@ pub struct Seen {
     repeated: Option<String>,
 }
 
-impl Seen {
+impl InferredSchema {
     pub fn merge(&mut self, other: Self) {
         merge(&mut self.columns, other.columns);
         self.malformed = self.malformed.take().or(other.malformed);
@@ -46,7 +46,7 @@ impl Seen {
     }
 
     /// In the order of their names.
-    pub fn schema(&self, reading: &Reading, case_sensitive: bool) -> Result<Vec<Field>, Condition> {
+    pub fn schema(&self, reading: &JsonReadOptions, case_sensitive: bool) -> Result<Vec<Field>, Condition> {
         let mut columns = fields(&self.columns, reading);
         match &self.malformed {
             Some(record) if reading.mode == crate::options::Mode::FailFast => {
@@ -78,12 +78,12 @@ fn field(name: String, data_type: DataType) -> Field {
 }
 
 /// Objects without any field are no columns.
-fn fields(columns: &BTreeMap<String, Guess>, reading: &Reading) -> Vec<Field> {
+fn fields(columns: &BTreeMap<String, Guess>, reading: &JsonReadOptions) -> Vec<Field> {
     columns.iter().filter_map(|(name, guess)| Some(field(name.clone(), guess.data_type(reading)?))).collect()
 }
 
 impl Guess {
-    fn data_type(&self, reading: &Reading) -> Option<DataType> {
+    fn data_type(&self, reading: &JsonReadOptions) -> Option<DataType> {
         Some(match self {
             Self::Null if reading.drops_nulls => return None,
             Self::Null | Self::Text => DataType::String,
@@ -150,18 +150,18 @@ fn merge(columns: &mut BTreeMap<String, Guess>, others: BTreeMap<String, Guess>)
 }
 
 /// Reads a part of the files and says in one row what its records are.
-pub struct Look {
-    reading: Arc<Reading>,
+pub struct SchemaInference {
+    reading: Arc<JsonReadOptions>,
     clock: Clock,
     tape: Tape,
-    seen: Seen,
+    seen: InferredSchema,
     is_told: bool,
 }
 
-impl Look {
-    pub fn new(reading: Arc<Reading>) -> Self {
+impl SchemaInference {
+    pub fn new(reading: Arc<JsonReadOptions>) -> Self {
         let clock = reading.patterns.clock();
-        Self { reading, clock, tape: Tape::default(), seen: Seen::default(), is_told: false }
+        Self { reading, clock, tape: Tape::default(), seen: InferredSchema::default(), is_told: false }
     }
 
     fn record(&mut self, text: &[u8]) {
@@ -238,7 +238,7 @@ impl Look {
     }
 }
 
-impl Parser for Look {
+impl Parser for SchemaInference {
     fn read(&mut self, text: &[u8], last: bool) -> Result<usize> {
         if self.reading.multi_line {
             if last {

@@ -4,6 +4,6 @@ mod infer;
 mod options;
 mod read;
 
-pub use infer::{Look, Seen};
-pub use options::Reading;
+pub use infer::{InferredSchema, SchemaInference};
+pub use options::JsonReadOptions;
 pub use read::Reader;

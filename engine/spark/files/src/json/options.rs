@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 /// What reading a file needs to know beside its columns.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Reading {
+pub struct JsonReadOptions {
     pub grammar: Grammar,
     /// A file is one value, not each line.
     pub multi_line: bool,
@@ -26,7 +26,7 @@ pub struct Reading {
     pub drops_nulls: bool,
 }
 
-impl Reading {
+impl JsonReadOptions {
     pub fn of(
         options: &Options,
         settings: &BTreeMap<String, String>,

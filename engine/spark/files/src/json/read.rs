@@ -1,6 +1,6 @@
 //! Records of a JSON file as batches.
 
-use super::Reading;
+use super::JsonReadOptions;
 use crate::columns::{Column, Named};
 use crate::patterns::Clock;
 use crate::rows::{self, Parser, Rows};
@@ -15,7 +15,7 @@ use firesteel_spark_tree::Condition;
 use std::sync::Arc;
 
 pub struct Reader {
-    reading: Arc<Reading>,
+    reading: Arc<JsonReadOptions>,
     clock: Clock,
     rows: Rows,
     tape: Tape,
@@ -36,7 +36,7 @@ enum Outcome {
 }
 
 impl Reader {
-    pub fn new(reading: Arc<Reading>, schema: SchemaRef, batch_size: usize) -> Result<Self> {
+    pub fn new(reading: Arc<JsonReadOptions>, schema: SchemaRef, batch_size: usize) -> Result<Self> {
         let corrupt = schema.fields().iter().position(|field| *field.name() == reading.corrupt);
         let mut rows = Rows::new(schema, corrupt, reading.mode, batch_size)?;
         rows.fields.places.remove(&reading.corrupt);

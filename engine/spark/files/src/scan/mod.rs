@@ -12,7 +12,7 @@ pub use schemas::{arrow, check_names, check_types, repeated};
 
 use crate::Files;
 use crate::place::{self, Found, Listing};
-use crate::text::{Format, Lines};
+use crate::text::{Format, TextReadOptions};
 use crate::typed::{self, Typed};
 use crate::{csv, infer, instants, json, options};
 use datafusion::datasource::provider_as_source;
@@ -155,7 +155,7 @@ pub async fn read(
                 metadata: None,
             };
             let columns = schema.map_or_else(|| vec![value], <[Field]>::to_vec);
-            (Content::Text(Format::Text(Lines::of(options)?)), columns)
+            (Content::Text(Format::Text(TextReadOptions::of(options)?)), columns)
         }
     };
     reader.scan(content, columns, schema.is_some())
@@ -199,7 +199,8 @@ impl Reader<'_> {
     }
 
     async fn csv(&self, schema: Option<&[Field]>) -> Result<(Content, Vec<Field>), Condition> {
-        let reading = Arc::new(csv::Reading::of(self.options, self.files.settings, self.files.session)?);
+        let reading =
+            Arc::new(csv::CsvReadOptions::of(self.options, self.files.settings, self.files.session)?);
         let content = Content::Text(Format::Csv(Arc::clone(&reading)));
         if let Some(schema) = schema {
             return Ok((content, schema.to_vec()));
@@ -232,13 +233,14 @@ impl Reader<'_> {
     }
 
     async fn json(&self, schema: Option<&[Field]>) -> Result<(Content, Vec<Field>), Condition> {
-        let reading = Arc::new(json::Reading::of(self.options, self.files.settings, self.files.session)?);
+        let reading =
+            Arc::new(json::JsonReadOptions::of(self.options, self.files.settings, self.files.session)?);
         let columns = match schema {
             Some(schema) => schema.to_vec(),
             None => {
-                let mut all = json::Seen::default();
+                let mut all = json::InferredSchema::default();
                 let look = Format::JsonTypes(Arc::clone(&reading));
-                self.look::<json::Seen>(look).await?.into_iter().for_each(|seen| all.merge(seen));
+                self.look::<json::InferredSchema>(look).await?.into_iter().for_each(|seen| all.merge(seen));
                 all.schema(&reading, self.files.session.case_sensitive)?
             }
         };

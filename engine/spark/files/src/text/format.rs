@@ -17,16 +17,16 @@ use std::sync::Arc;
 /// Travels with the scan.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Format {
-    Csv(Arc<csv::Reading>),
+    Csv(Arc<csv::CsvReadOptions>),
     /// Only looks which types the columns have. `first` is a header that is no row.
     CsvTypes {
-        reading: Arc<csv::Reading>,
+        reading: Arc<csv::CsvReadOptions>,
         first: Option<String>,
         width: usize,
     },
-    Json(Arc<json::Reading>),
-    JsonTypes(Arc<json::Reading>),
-    Text(lines::Reading),
+    Json(Arc<json::JsonReadOptions>),
+    JsonTypes(Arc<json::JsonReadOptions>),
+    Text(lines::TextReadOptions),
     /// No text, but it travels and is spread over tasks in the same way.
     Typed(Typed, crate::typed::Options),
 }
@@ -106,12 +106,12 @@ impl Format {
                 Box::new(csv::Reader::new(Arc::clone(reading), file, wanted, batch_size, at_start)?)
             }
             Self::CsvTypes { reading, first, width } => {
-                Box::new(csv::Look::new(Arc::clone(reading), first.clone(), *width))
+                Box::new(csv::SchemaInference::new(Arc::clone(reading), first.clone(), *width))
             }
             Self::Json(reading) => {
                 Box::new(json::Reader::new(Arc::clone(reading), Arc::new(file.project(wanted)?), batch_size)?)
             }
-            Self::JsonTypes(reading) => Box::new(json::Look::new(Arc::clone(reading))),
+            Self::JsonTypes(reading) => Box::new(json::SchemaInference::new(Arc::clone(reading))),
             Self::Text(reading) => {
                 Box::new(lines::Reader::new(reading.clone(), Arc::new(file.project(wanted)?), batch_size)?)
             }

@@ -10,26 +10,26 @@ use firesteel_spark_tree::{Condition, Options};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Reading {
+pub struct TextReadOptions {
     pub whole: bool,
     pub separator: Option<String>,
 }
 
-impl Reading {
+impl TextReadOptions {
     pub fn of(options: &Options) -> Result<Self, Condition> {
         Ok(Self { whole: flag(options, "wholetext", false)?, separator: options::line_separator(options)? })
     }
 }
 
 pub struct Reader {
-    reading: Reading,
+    reading: TextReadOptions,
     rows: Rows,
     has_begun: bool,
 }
 
 impl Reader {
     /// `schema` has the column, or nothing if only rows are counted.
-    pub fn new(reading: Reading, schema: SchemaRef, batch_size: usize) -> Result<Self> {
+    pub fn new(reading: TextReadOptions, schema: SchemaRef, batch_size: usize) -> Result<Self> {
         Ok(Self { reading, rows: Rows::new(schema, None, Mode::Permissive, batch_size)?, has_begun: false })
     }
 

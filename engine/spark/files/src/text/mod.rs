@@ -6,7 +6,7 @@ mod lines;
 
 pub use blocks::begin;
 pub use format::Format;
-pub use lines::Reading as Lines;
+pub use lines::TextReadOptions;
 
 pub type TextSource = firesteel_sources::files::source::ReaderSource<Format>;
 pub type PackedScan = firesteel_sources::files::source::PackedScan<Format>;
