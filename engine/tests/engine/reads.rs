@@ -17,7 +17,7 @@ use firesteel_runtime::error_text::friendly;
 use firesteel_runtime::store::Stores;
 use firesteel_runtime::tasks::classify;
 use firesteel_sources::files::compression::decompress;
-use firesteel_sources::files::error::is_transient;
+use firesteel_sources::files::error::{PERMANENT, is_transient};
 use firesteel_sources::files::pinned::PinnedStore;
 use firesteel_sources::files::version;
 use firesteel_spark_files::Files;
@@ -234,6 +234,10 @@ async fn a_damaged_file_is_named_and_not_retried() {
             "{dialect:?}: {error}"
         );
         assert_eq!(classify(&error).kind(), Kind::Fatal, "{dialect:?}");
+        // As it arrives from another executor.
+        assert!(error.to_string().contains(PERMANENT), "{dialect:?}: {error}");
+        let arrived = DataFusionError::External(friendly(&error).into()).context(PERMANENT);
+        assert_eq!(classify(&arrived).kind(), Kind::Fatal, "{dialect:?}");
     }
 }
 

@@ -25,7 +25,7 @@ use datafusion::physical_expr::expressions::{Column as ColumnExpr, lit};
 use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_optimizer::pruning::FilePruner;
 use datafusion::physical_plan::metrics::{Count, ExecutionPlanMetricsSet};
-use firesteel_sources::files::error::address;
+use firesteel_sources::files::error::{address, mark_permanent};
 use firesteel_sources::files::pinned::PinnedStore;
 use futures::future::{BoxFuture, ready};
 use futures::stream::{self, BoxStream};
@@ -80,11 +80,17 @@ impl FileOpener for Opener {
         let scan = Arc::clone(&self.0);
         Ok(Box::pin(async move {
             let address = address(&scan.config.object_store_url, &file.object_meta.location);
-            let batches = scan.open(file, &address).await.map_err(|error| named(&address, error))?;
+            let batches =
+                scan.open(file, &address).await.map_err(|error| mark_permanent(named(&address, error)))?;
             let mut columns = scan.source.projection().into_iter().flat_map(|projection| projection.iter());
             let computes = columns.any(|column| !column.expr.is::<ColumnExpr>());
-            let name =
-                move |error| if computes && !is_of_decoding(&error) { error } else { named(&address, error) };
+            let name = move |error| {
+                if computes && !is_of_decoding(&error) {
+                    error
+                } else {
+                    mark_permanent(named(&address, error))
+                }
+            };
             Ok(batches.map_err(name).boxed())
         }))
     }

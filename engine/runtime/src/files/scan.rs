@@ -6,7 +6,7 @@ use super::json::JsonScan;
 use super::options::{Format, ReadOptions};
 use datafusion::datasource::physical_plan::FileOpenFuture;
 use datafusion::error::Result;
-use firesteel_sources::files::error::in_scanned_file;
+use firesteel_sources::files::error::in_file;
 use firesteel_sources::files::source::{FileReader, FileSplit, PackedScan, ReaderSource};
 use futures::{FutureExt, StreamExt, TryStreamExt};
 use object_store::ObjectMeta;
@@ -78,7 +78,7 @@ impl FileReader for TextReader {
                 scan.open(store, file, range, bytes_read).boxed()
             }
         };
-        let named = move |error| in_scanned_file(&address, error);
+        let named = move |error| in_file(&address, error);
         Ok(Box::pin(async move { Ok(batches.await.map_err(&named)?.map_err(named).boxed()) }))
     }
 }

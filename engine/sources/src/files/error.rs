@@ -8,7 +8,7 @@ use std::error::Error;
 use std::fmt::Display;
 
 /// The context of errors that another attempt would meet again.
-pub const UNREADABLE: &str = "a file cannot be read";
+pub const PERMANENT: &str = "a file cannot be read";
 
 /// What is wrong with a file, and where. It is the same each time that the file is read, so no task is retried for it.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -70,11 +70,12 @@ pub fn in_file(file: impl Display, error: DataFusionError) -> DataFusionError {
     }
 }
 
-/// As [`in_file`], for the errors of a running scan. Between executors an error loses its type and keeps its context, so that says whether
-/// it is [the file's](UNREADABLE).
-pub fn in_scanned_file(file: impl Display, error: DataFusionError) -> DataFusionError {
-    let error = in_file(file, error);
-    if is_transient(&error) { error } else { error.context(UNREADABLE) }
+/// For the errors of a running scan. Between executors an error loses its type and keeps its context, so that says when a retry is useless.
+pub fn mark_permanent(error: DataFusionError) -> DataFusionError {
+    match SourceError::find(&error) {
+        Some(SourceError { is_retryable: false, .. }) => error.context(PERMANENT),
+        _ => error,
+    }
 }
 
 fn causes(error: &DataFusionError) -> impl Iterator<Item = &(dyn Error + 'static)> {

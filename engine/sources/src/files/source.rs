@@ -1,6 +1,6 @@
 //! DataFusion's `FileSource` for our own readers, and how such a scan is encoded.
 
-use super::error::address;
+use super::error::{address, mark_permanent};
 use super::pinned::PinnedStore;
 use arrow::datatypes::SchemaRef;
 use datafusion::common::internal_err;
@@ -24,6 +24,7 @@ use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, SendableRecordBatchStream,
 };
 use datafusion_proto::protobuf::PhysicalPlanNode;
+use futures::{StreamExt, TryStreamExt};
 use object_store::{ObjectMeta, ObjectStore};
 use std::fmt;
 use std::ops::Range;
@@ -221,7 +222,7 @@ struct Opener<F> {
 
 impl<F: FileReader> FileOpener for Opener<F> {
     fn open(&self, file: PartitionedFile) -> Result<FileOpenFuture> {
-        self.source.format.open(FileSplit {
+        let batches = self.source.format.open(FileSplit {
             store: PinnedStore::new(Arc::clone(&self.store), &self.url, [&file.object_meta]),
             store_url: self.url.clone(),
             range: file.range.map(|range| range.start.max(0) as u64..range.end.max(0) as u64),
@@ -230,7 +231,10 @@ impl<F: FileReader> FileOpener for Opener<F> {
             columns: self.source.projection.file_indices.clone(),
             batch_size: self.batch_size,
             bytes_read: self.bytes_read.clone(),
-        })
+        })?;
+        Ok(Box::pin(
+            async move { Ok(batches.await.map_err(mark_permanent)?.map_err(mark_permanent).boxed()) },
+        ))
     }
 }
 

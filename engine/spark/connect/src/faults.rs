@@ -181,7 +181,8 @@ pub fn internal(message: impl Into<String>) -> Condition {
 
 /// A fault of a row as Spark names it; others are the engine's own, with its sentence.
 pub fn of_engine(error: &datafusion::error::DataFusionError) -> Condition {
-    let text = error.message().into_owned();
+    let is_of_file = error.message().contains(firesteel_sources::files::error::PERMANENT);
+    let text = if is_of_file { error.find_root() } else { error }.message().into_owned();
     if let Some(traceback) = firesteel_spark_python::raised_in(&text) {
         return Condition::new("PYTHON_EXCEPTION", "38000", traceback).raised_as(PYTHON);
     }
@@ -193,7 +194,7 @@ pub fn of_engine(error: &datafusion::error::DataFusionError) -> Condition {
         _ if text.contains("stands for a value has more than one row") => {
             Condition::new("SCALAR_SUBQUERY_TOO_MANY_ROWS", "21000", text)
         }
-        _ if text.contains(firesteel_sources::columnar::UNREADABLE) => {
+        _ if is_of_file || text.contains(firesteel_sources::columnar::UNREADABLE) => {
             Condition::new("FAILED_READ_FILE.NO_HINT", "KD001", text)
                 .raised_as("org.apache.spark.SparkException")
         }
