@@ -88,6 +88,21 @@ impl NewTable {
         Ok(Some(Self { catalog: name.catalog, table, old, if_not_exists: create.if_not_exists, write }))
     }
 
+    /// Whether another application has created such a table since this one was planned.
+    pub async fn has_lost_its_name(&self) -> bool {
+        let now = self.catalog.load_table(&self.table.database, &self.table.name).await;
+        self.old.is_none() && matches!(now, Ok(Some(_)))
+    }
+
+    /// The statement's outcome when its name is taken.
+    pub fn exists(&self) -> Result<()> {
+        if self.if_not_exists {
+            Ok(())
+        } else {
+            Err(CatalogError::TableExists(self.table.full_name()).into())
+        }
+    }
+
     /// Enters the table, once its rows are written.
     pub async fn store(self) -> Result<()> {
         let Self { catalog, table, .. } = &self;
@@ -105,7 +120,7 @@ impl NewTable {
         if is_taken && self.write.is_some() {
             catalog.truncate_table(table, None).await?;
         }
-        if is_taken && self.if_not_exists { Ok(()) } else { Ok(outcome?) }
+        if is_taken { self.exists() } else { Ok(outcome?) }
     }
 }
 

@@ -115,7 +115,11 @@ async fn run_statement<B: Backend, R: Results>(
         LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)) => {
             let Some(table) = NewTable::plan(&ctx.state(), create).await? else { return Ok(0) };
             let written = match &table.write {
-                Some(write) => Some(run_write(session, write, job).await?),
+                Some(write) => match run_write(session, write, job).await {
+                    Ok(rows) => Some(rows),
+                    Err(_) if table.has_lost_its_name().await => return Ok(table.exists().map(|()| 0)?),
+                    Err(error) => return Err(error),
+                },
                 None => None,
             };
             table.store().await?;

@@ -118,7 +118,11 @@ impl Planner<'_> {
             options,
         });
         let outcome = match written {
-            Err(error) if error.name == "PATH_ALREADY_EXISTS" && self.load(&name)?.is_some() => {
+            // Another creator was faster, or the table was declared again with files that are still there.
+            Err(error)
+                if (old.is_none() || error.name == "PATH_ALREADY_EXISTS")
+                    && matches!(self.load(&name), Ok(Some(_))) =>
+            {
                 Err(exists(&name.name, false))
             }
             Err(error) => Err(error),
