@@ -20,6 +20,8 @@ pub const DEFAULT_DATABASE: &str = "default";
 const ATTEMPTS_MAX: usize = 100;
 
 pub type Properties = BTreeMap<String, String>;
+/// Tells the user something about a statement that succeeds all the same.
+pub type Notify = Arc<dyn Fn(String) + Send + Sync>;
 pub type Result<T, E = CatalogError> = std::result::Result<T, E>;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -165,6 +167,9 @@ impl From<CatalogError> for DataFusionError {
 pub trait Catalog: Debug + Send + Sync {
     fn name(&self) -> &str;
 
+    /// See [`Notify`].
+    fn notify(&self, notice: String);
+
     /// In lower case, sorted.
     async fn list_databases(&self) -> Result<Vec<String>>;
 
@@ -217,7 +222,7 @@ impl dyn Catalog {
                 futures::future::join_all(names.iter().map(|name| self.load_table(database, name))).await
             {
                 match loaded {
-                    Err(error @ CatalogError::Corrupt { .. }) => tracing::warn!("{error}"),
+                    Err(error @ CatalogError::Corrupt { .. }) => self.notify(error.to_string()),
                     loaded => tables.extend(loaded?),
                 }
             }
@@ -252,8 +257,8 @@ pub struct Catalogs(Vec<Arc<dyn Catalog>>);
 
 impl Catalogs {
     /// Creates no file and reaches no object store.
-    pub fn open(settings: &WarehouseSettings, runtime: Arc<RuntimeEnv>) -> Self {
-        Self(vec![Arc::new(Warehouse::open(settings, runtime))])
+    pub fn open(settings: &WarehouseSettings, runtime: Arc<RuntimeEnv>, notify: Notify) -> Self {
+        Self(vec![Arc::new(Warehouse::open(settings, runtime, notify))])
     }
 
     pub fn get(&self, name: &str) -> Result<&Arc<dyn Catalog>> {

@@ -17,7 +17,7 @@ mod storage;
 pub use location::{WAREHOUSE_DIR, WarehouseSettings, normalized};
 
 use crate::catalog::{
-    Catalog, CatalogError, DEFAULT_CATALOG, DEFAULT_DATABASE, DatabaseMetadata, Result, TableKind,
+    Catalog, CatalogError, DEFAULT_CATALOG, DEFAULT_DATABASE, DatabaseMetadata, Notify, Result, TableKind,
     TableMetadata,
 };
 use async_trait::async_trait;
@@ -48,7 +48,6 @@ fn is_hidden(path: &str) -> bool {
     path.split('/').any(|name| name.starts_with('.') || (name.starts_with('_') && !name.contains('=')))
 }
 
-#[derive(Debug)]
 pub struct Warehouse {
     /// Where new databases, and new tables of the default database, go.
     first: Root,
@@ -58,10 +57,17 @@ pub struct Warehouse {
     is_first_open: bool,
     /// Views, external tables and databases that a read-only warehouse could not take.
     unsaved: Root,
+    notify: Notify,
+}
+
+impl std::fmt::Debug for Warehouse {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_tuple("Warehouse").field(&firesteel_common::redacted(&self.first.location)).finish()
+    }
 }
 
 impl Warehouse {
-    pub fn open(settings: &WarehouseSettings, runtime: Arc<RuntimeEnv>) -> Self {
+    pub fn open(settings: &WarehouseSettings, runtime: Arc<RuntimeEnv>, notify: Notify) -> Self {
         let root = |location| Root { location, storage: Storage::Durable(Arc::clone(&runtime)) };
         let mut roots = settings.roots().into_iter();
         let first = root(roots.next().unwrap_or_default());
@@ -71,7 +77,7 @@ impl Warehouse {
                 .is_err_and(|error| error.kind() == ErrorKind::PermissionDenied);
         let unsaved =
             Root { location: first.location.clone(), storage: Storage::Memory(Arc::new(InMemory::new())) };
-        Self { first, second: roots.next().map(root), is_first_open: !is_closed, unsaved }
+        Self { first, second: roots.next().map(root), is_first_open: !is_closed, unsaved, notify }
     }
 
     fn roots(&self) -> Vec<&Root> {
@@ -194,14 +200,18 @@ impl Warehouse {
     }
 }
 
-fn warn_unsaved(name: &str, error: &CatalogError) {
-    tracing::warn!("{name} lasts only until this application ends: {error}");
+fn unsaved(name: &str, error: &CatalogError) -> String {
+    format!("{name} lasts only as long as this session: {}", error.to_string().replace("\nhint:", ";"))
 }
 
 #[async_trait]
 impl Catalog for Warehouse {
     fn name(&self) -> &str {
         DEFAULT_CATALOG
+    }
+
+    fn notify(&self, notice: String) {
+        (self.notify)(notice);
     }
 
     async fn list_databases(&self) -> Result<Vec<String>> {
@@ -225,7 +235,7 @@ impl Catalog for Warehouse {
         let is_created = self.find_database(&database.name).await?.is_none()
             && match self.first.write_database(database, None).await {
                 Err(error @ CatalogError::Storage { is_denied: true, .. }) => {
-                    warn_unsaved(&database.name, &error);
+                    self.notify(unsaved(&database.name, &error));
                     self.unsaved.write_database(database, None).await?
                 }
                 written => written?,
@@ -308,7 +318,7 @@ impl Catalog for Warehouse {
                 Err(error @ CatalogError::Storage { is_denied: true, .. })
                     if table.managed_location().is_none() =>
                 {
-                    warn_unsaved(&table.full_name(), &error);
+                    self.notify(unsaved(&table.full_name(), &error));
                     self.unsaved.write_table(table, None).await?
                 }
                 written => written?,

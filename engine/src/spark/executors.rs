@@ -146,6 +146,10 @@ impl EngineSession for OnExecutors {
         self.spread.context()
     }
 
+    fn notify(&self, notice: String) {
+        firesteel_runtime::notices::say(&self.context().state(), &notice);
+    }
+
     fn result_max(&self) -> Option<u64> {
         crate::session::settings_of(&self.context().state()).result_max.map(|size| size.bytes())
     }

@@ -45,7 +45,9 @@ impl Site {
     }
 
     fn open_with(&self, settings: &WarehouseSettings) -> Arc<dyn Catalog> {
-        Arc::clone(Catalogs::open(settings, Arc::clone(&self.runtime)).get(DEFAULT_CATALOG).unwrap())
+        Arc::clone(
+            Catalogs::open(settings, Arc::clone(&self.runtime), Arc::new(drop)).get(DEFAULT_CATALOG).unwrap(),
+        )
     }
 
     fn path(&self, name: &str) -> String {

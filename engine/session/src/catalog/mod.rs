@@ -91,7 +91,9 @@ impl StoredName {
 }
 
 pub fn catalogs(state: &SessionState) -> Catalogs {
-    Catalogs::open(&settings_of(state).warehouse, Arc::clone(state.runtime_env()))
+    let session = state.clone();
+    let notify = move |notice: String| firesteel_runtime::notices::say(&session, &notice);
+    Catalogs::open(&settings_of(state).warehouse, Arc::clone(state.runtime_env()), Arc::new(notify))
 }
 
 /// Whether the session has a table or view of its own under this name.

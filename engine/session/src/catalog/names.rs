@@ -43,7 +43,7 @@ pub async fn look_up(state: &SessionState, statement: &Statement) -> Result<Foun
     let Some(access) = (lists || !names.is_empty()).then(|| Access::of(state)).flatten() else {
         return Ok(Found::default());
     };
-    let mut schemas = if lists { all(&access).await } else { Schemas::new() };
+    let mut schemas = if lists { all(&access, state).await } else { Schemas::new() };
     let (defaults, mut error) = (&state.config_options().catalog, None);
     for name in names {
         match one(&access, state, &name).await {
@@ -86,7 +86,7 @@ pub async fn is_stored(state: &SessionState, name: &TableReference) -> bool {
 }
 
 /// The warehouse's tables and views. One that cannot be read does not keep a session from listing its own.
-async fn all(access: &Access) -> Schemas {
+async fn all(access: &Access, state: &SessionState) -> Schemas {
     let mut schemas = Schemas::new();
     let listing = async {
         let catalog = access.catalogs.get(DEFAULT_CATALOG)?;
@@ -101,7 +101,8 @@ async fn all(access: &Access) -> Schemas {
         Ok::<_, DataFusionError>(())
     };
     if let Err(error) = listing.await {
-        tracing::warn!("the warehouse's tables are not all listed: {}", error.find_root());
+        let why = firesteel_runtime::error_text::friendly(&error).replace("\nhint:", ";");
+        firesteel_runtime::notices::say(state, &format!("the warehouse's tables are not all listed: {why}"));
     }
     schemas
 }
@@ -115,7 +116,7 @@ pub async fn columns(state: &SessionState) -> shell::Tables {
             (name, table.schema().fields().iter().map(|field| field.name().clone()).collect())
         })
     };
-    all(&access).await.into_iter().flat_map(named).collect()
+    all(&access, state).await.into_iter().flat_map(named).collect()
 }
 
 /// The same session with more tables. Its own catalogs stay as they are.

@@ -43,6 +43,11 @@ impl EngineSession for InDriver {
         &self.0
     }
 
+    /// The catalogs that it is given tell their own session.
+    fn notify(&self, notice: String) {
+        tracing::warn!("{notice}");
+    }
+
     fn result_max(&self) -> Option<u64> {
         None
     }

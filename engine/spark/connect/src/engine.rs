@@ -40,6 +40,9 @@ pub trait EngineSession: Send + Sync {
     /// Its runtime has the object stores.
     fn context(&self) -> &SessionContext;
 
+    /// Tells the user something about a statement that succeeds all the same.
+    fn notify(&self, notice: String);
+
     /// The most bytes that a client may collect.
     fn result_max(&self) -> Option<u64>;
 

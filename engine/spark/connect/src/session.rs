@@ -8,7 +8,6 @@ use crate::operation::{Identity, Operation};
 use crate::session_cache::{SessionCache, Subject};
 use crate::settings::Settings;
 use datafusion::error::DataFusionError;
-use datafusion::execution::runtime_env::RuntimeEnv;
 use firesteel_sources::catalog::{Catalogs, DEFAULT_DATABASE};
 use firesteel_sources::warehouse::WarehouseSettings;
 use firesteel_spark_tree::{Condition, PythonFunction};
@@ -117,9 +116,15 @@ impl Session {
     }
 
     /// They are chosen when they are first needed, and stay.
-    pub fn catalogs(&self, runtime: impl FnOnce() -> Arc<RuntimeEnv>) -> &Catalogs {
+    pub fn catalogs(&self, engine: &Arc<dyn EngineSession>) -> &Catalogs {
         self.catalogs.get_or_init(|| {
-            Catalogs::open(&self.settings(|settings| WarehouseSettings::of(settings.all())), runtime())
+            let (settings, told) =
+                (self.settings(|settings| WarehouseSettings::of(settings.all())), Arc::clone(engine));
+            Catalogs::open(
+                &settings,
+                engine.context().runtime_env(),
+                Arc::new(move |notice| told.notify(notice)),
+            )
         })
     }
 

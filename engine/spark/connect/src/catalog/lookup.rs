@@ -18,7 +18,7 @@ pub struct TableName {
 
 impl Planner<'_> {
     pub fn catalogs(&self) -> &Catalogs {
-        self.session.catalogs(|| self.engine.context().runtime_env())
+        self.session.catalogs(&self.engine)
     }
 
     /// The catalog of this name, or that of names without one.
