@@ -138,6 +138,7 @@ fn run(command: Command, freed: FreedMemory) -> Result<u8, Box<dyn std::error::E
             log_to_stderr("info");
             let threads = launch.cores.max(1) as usize;
             freed.manage(launch.memory_mib);
+            abort_uploads_when_terminated()?;
             let (setup, shelf) = spark::for_executor(&launch);
             runtime(threads)?.block_on(executor::run(launch, ready, setup, shelf))?;
             Ok(0)
@@ -178,6 +179,29 @@ fn until_the_end<T>(driver: impl Future<Output = T>) -> std::io::Result<T> {
 fn runtime(threads: usize) -> std::io::Result<tokio::runtime::Runtime> {
     let mut builder = tokio::runtime::Builder::new_multi_thread();
     builder.worker_threads(threads).thread_stack_size(STACK_BYTES).enable_all().build()
+}
+
+/// SIGTERM still ends the executor, but only after its multipart uploads are aborted: nobody else knows them. On a thread of its own,
+/// because operators may hold all others.
+fn abort_uploads_when_terminated() -> std::io::Result<()> {
+    use rustix::process::{Signal, getpid, kill_process};
+    use tokio::signal::unix::{self, SignalKind};
+    const SIG_DFL: usize = 0;
+    unsafe extern "C" {
+        fn signal(number: std::ffi::c_int, handler: usize) -> usize;
+    }
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let mut signals = runtime.block_on(async { unix::signal(SignalKind::terminate()) })?;
+    std::thread::Builder::new().name("termination".to_owned()).spawn(move || {
+        runtime.block_on(async {
+            signals.recv().await;
+            firesteel_sources::directory::abort_uploads_below(&object_store::path::Path::default()).await;
+        });
+        // SAFETY: the default action runs no code of this process.
+        unsafe { signal(Signal::TERM.as_raw(), SIG_DFL) };
+        let _ = kill_process(getpid(), Signal::TERM);
+    })?;
+    Ok(())
 }
 
 /// A driver started by `submit` ends with it. (Under a worker the supervisor has arranged the same already.)

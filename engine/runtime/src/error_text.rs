@@ -1,9 +1,9 @@
 //! Errors as people read them, in a length that every way takes. A value that cannot be cast stands in them as a whole, and may be a
 //! document.
 
-use crate::plans::write::WRITABLE;
 use datafusion::error::DataFusionError;
 use firesteel_common::redacted;
+use firesteel_sources::directory::WRITABLE;
 use serde_json::Value;
 use std::borrow::Cow;
 

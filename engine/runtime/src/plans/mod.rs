@@ -1,4 +1,4 @@
-//! What plans do beyond DataFusion's own: rules, limits, partitions, scans and writes.
+//! What plans do beyond DataFusion's own: rules, limits, partitions and scans.
 
 mod codec;
 pub mod limits;
@@ -8,4 +8,3 @@ pub mod rules;
 pub mod scan;
 pub mod series;
 pub mod tuned;
-pub mod write;

@@ -42,6 +42,22 @@ enum PartError {
     Refused(StatusCode, String),
 }
 
+/// Aborts the upload of a copy that is cancelled. Its parts would cost for as long as the bucket exists.
+struct Unfinished {
+    store: AmazonS3,
+    to: Path,
+    id: Option<String>,
+}
+
+impl Drop for Unfinished {
+    fn drop(&mut self) {
+        if let (Some(id), Ok(runtime)) = (self.id.take(), tokio::runtime::Handle::try_current()) {
+            let (store, to) = (self.store.clone(), self.to.clone());
+            runtime.spawn(async move { store.abort_multipart(&to, &id).await });
+        }
+    }
+}
+
 impl PartCopier {
     /// Whether one request would be too much.
     pub fn is_for(&self, size: u64) -> bool {
@@ -49,18 +65,19 @@ impl PartCopier {
     }
 
     pub async fn copy(&self, from: &Path, to: &Path, size: u64) -> Result<()> {
-        let upload = self.store.create_multipart(to).await?;
+        let id = self.store.create_multipart(to).await?;
+        let mut unfinished = Unfinished { store: self.store.clone(), to: to.clone(), id: Some(id.clone()) };
         let copies = parts(size, self.part_bytes).enumerate();
-        let copies = copies.map(|(index, range)| self.copy_part(from, to, &upload, index, range));
+        let copies = copies.map(|(index, range)| self.copy_part(from, to, &id, index, range));
         let copied = async {
             let parts = stream::iter(copies).buffered(AT_ONCE).try_collect().await?;
-            self.store.complete_multipart(to, &upload, parts).await
+            self.store.complete_multipart(to, &id, parts).await
         };
         let copied = copied.await;
         if copied.is_err() {
-            // Else it would cost for as long as the bucket exists.
-            let _ = self.store.abort_multipart(to, &upload).await;
+            let _ = self.store.abort_multipart(to, &id).await;
         }
+        unfinished.id = None;
         copied.map(drop)
     }
 

@@ -4,7 +4,7 @@
 use crate::store::options::Patience;
 use async_trait::async_trait;
 use bytes::Bytes;
-use http::HeaderValue;
+use http::{HeaderValue, StatusCode};
 use http_body::{Body, Frame, SizeHint};
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpResponseBody,
@@ -32,6 +32,11 @@ pub struct Silence(Duration);
 #[derive(Debug, thiserror::Error)]
 #[error("nobody answers there")]
 struct Unanswered(#[source] HttpError);
+
+/// How stores without conditional puts answer one.
+#[derive(Debug, thiserror::Error)]
+#[error("the store answers 501 Not Implemented")]
+struct NotImplemented;
 
 /// Azure says so wherever one looks at the blob.
 #[derive(Debug, thiserror::Error)]
@@ -96,6 +101,10 @@ impl HttpService for Waiting {
         match answer {
             Ok(answer) => {
                 self.answered.store(true, Ordering::Relaxed);
+                // The library would repeat the request for minutes, as for a busy store.
+                if answer.status() == StatusCode::NOT_IMPLEMENTED {
+                    return Err(HttpError::new(HttpErrorKind::Unknown, NotImplemented));
+                }
                 let copy = answer.headers().get("x-ms-copy-status").map(HeaderValue::as_bytes);
                 if matches!(copy, Some(b"failed" | b"aborted")) {
                     return Err(HttpError::new(HttpErrorKind::Unknown, CopyFailed));

@@ -7,6 +7,7 @@ use crate::store::resume::Rest;
 use crate::store::upload::GrowingUpload;
 use crate::store::whole::WholeFiles;
 use async_trait::async_trait;
+use firesteel_sources::directory::GuardedUpload;
 use firesteel_sources::files::version;
 use futures::stream::{BoxStream, StreamExt, TryStreamExt};
 use object_store::path::Path;
@@ -94,8 +95,13 @@ impl ObjectStore for Remote {
         location: &Path,
         options: PutMultipartOptions,
     ) -> Result<Box<dyn MultipartUpload>> {
-        let upload = self.inner.put_multipart_opts(location, options).await.map_err(explained)?;
-        Ok(if self.has_equal_parts { upload } else { Box::new(GrowingUpload::new(upload)) })
+        let (store, path, has_equal_parts) =
+            (Arc::clone(&self.inner), location.clone(), self.has_equal_parts);
+        let request = async move {
+            let upload = store.put_multipart_opts(&path, options).await.map_err(explained)?;
+            Ok(if has_equal_parts { upload } else { Box::new(GrowingUpload::new(upload)) })
+        };
+        Ok(Box::new(GuardedUpload::begin(location.clone(), Box::pin(request)).await?))
     }
 
     async fn get_opts(&self, location: &Path, options: GetOptions) -> Result<GetResult> {

@@ -3,13 +3,13 @@
 use crate::cached::CachedReader;
 use crate::error_text::friendly;
 use crate::panics::Since;
-use crate::plans::write;
 use crate::tasks::runner::TaskRunner;
 use datafusion::error::DataFusionError;
+use datafusion::execution::runtime_env::RuntimeEnv;
 use firesteel_proto::v1;
 use firesteel_proto::v1::tasks_server::Tasks;
 use firesteel_sources::codec::from_json;
-use firesteel_sources::directory::Directory;
+use firesteel_sources::directory::{self, Directory};
 use futures::StreamExt;
 use futures::stream::BoxStream;
 use std::sync::Arc;
@@ -87,33 +87,54 @@ impl Tasks for TaskService {
         request: Request<v1::PrepareWriteRequest>,
     ) -> Result<Response<v1::PrepareWriteResponse>, Status> {
         let v1::PrepareWriteRequest { directories, is_first } = request.into_inner();
-        let unseen = write::prepare(self.runner.runtime(), &self::directories(directories)?, is_first).await;
-        Ok(Response::new(v1::PrepareWriteResponse { unseen: unseen.map_err(refused)? }))
+        let (runtime, mut unseen) = (self.runner.runtime(), Vec::new());
+        for target in decoded(&directories).map_err(refused)? {
+            if is_first {
+                directory::prepare(runtime, &target).await.map_err(refused)?;
+            } else if !directory::renew(runtime, &target).await.map_err(refused)? {
+                unseen.push(target.shown());
+            }
+        }
+        Ok(Response::new(v1::PrepareWriteResponse { unseen }))
     }
 
     async fn finish_write(
         &self,
         request: Request<v1::FinishWriteRequest>,
     ) -> Result<Response<v1::FinishWriteResponse>, Status> {
-        let v1::FinishWriteRequest { directories, moves, by_attempt, attempts } = request.into_inner();
-        let (runtime, directories) = (self.runner.runtime(), self::directories(directories)?);
-        // Whoever may not even look is not the one to do it.
-        let unseen =
-            write::unprepared(runtime, &directories).await.unwrap_or_else(|error| vec![friendly(&error)]);
-        match (unseen.is_empty(), moves) {
-            (false, _) => {}
-            (true, true) => write::commit(runtime, &directories, by_attempt.then_some(attempts.as_slice()))
-                .await
-                .map_err(refused)?,
-            (true, false) => write::abandon(runtime, &directories).await,
-        }
-        Ok(Response::new(v1::FinishWriteResponse { unseen }))
+        let runner = Arc::clone(&self.runner);
+        // It goes on when the driver dies: other programs would see a commit that stops half way.
+        let finished = tokio::spawn(async move { finish(runner.runtime(), request.into_inner()).await });
+        // After a panic the outcome is unknown, as after a broken connection.
+        let unseen = finished.await.map_err(|stopped| Status::unavailable(stopped.to_string()))?;
+        Ok(Response::new(v1::FinishWriteResponse { unseen: unseen.map_err(refused)? }))
     }
 }
 
-fn directories(told: Vec<v1::WriteDirectory>) -> Result<Vec<Directory>, Status> {
-    let directories = told.into_iter().map(|directory| from_json(&directory.json)).collect::<Result<_, _>>();
-    directories.map_err(refused)
+/// Returns the targets that this executor does not see.
+async fn finish(
+    runtime: &RuntimeEnv,
+    request: v1::FinishWriteRequest,
+) -> Result<Vec<String>, DataFusionError> {
+    let mut unseen = Vec::new();
+    for target in decoded(&request.directories)? {
+        if !target.is_local() {
+            // The driver does the rest.
+            directory::abort_uploads_below(&target.staging()).await;
+        } else if !directory::is_prepared(runtime, &target).await.unwrap_or(false) {
+            // An executor that may not even look is not the one to do it.
+            unseen.push(target.shown());
+        } else if request.moves {
+            directory::commit(runtime, &target, request.by_attempt.then_some(&request.attempts)).await?;
+        } else {
+            directory::abandon(runtime, &target).await;
+        }
+    }
+    Ok(unseen)
+}
+
+fn decoded(directories: &[v1::WriteDirectory]) -> Result<Vec<Directory>, DataFusionError> {
+    directories.iter().map(|directory| from_json(&directory.json)).collect()
 }
 
 fn refused(error: DataFusionError) -> Status {

@@ -166,7 +166,7 @@ impl ClusterBackend {
     /// When the application is stopped: removes what statements have written that were dropped, as far as there is time.
     pub async fn clear_up(&self, ctx: &SessionContext) {
         let runtime = ctx.runtime_env();
-        let _ = tokio::time::timeout(CLEAR_UP_TIMEOUT, self.writes.clear_up(&runtime)).await;
+        let _ = tokio::time::timeout(CLEAR_UP_TIMEOUT, self.writes.clear_up_all(&runtime)).await;
     }
 
     /// A failure together with why workers have killed executors meanwhile, which may well be its cause.

@@ -1,5 +1,5 @@
-//! Local directories that executors write for a statement. They also begin and end them: what they write belongs to their user, and
-//! lies where they see it. What goes to an object store the driver moves by itself.
+//! Chooses the process that runs the commit protocol of a directory. On a disk that is an executor: the files belong to its user, and the
+//! driver may not see them. In an object store it is the driver.
 
 use crate::driver::fleet::{Executor, LOOK_AGAIN};
 use crate::driver::reach::Reach;
@@ -9,15 +9,14 @@ use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion_distributed::grpc::BoxCloneSyncChannel;
 use firesteel_proto::v1;
 use firesteel_proto::v1::tasks_client::TasksClient;
-use firesteel_runtime::plans::write::{self, RENEWAL, WRITABLE};
 use firesteel_runtime::transport::ApplicationChannels;
 use firesteel_sources::codec::to_json;
-use firesteel_sources::directory::Directory;
+use firesteel_sources::directory::{self, Directory};
 use futures::future::join_all;
 use std::error::Error;
-use std::slice::from_ref;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use tonic::{Code, Response, Status};
+use std::time::Duration;
+use tonic::{Code, Status};
 
 /// Why a directory could not be written.
 #[derive(Debug, thiserror::Error)]
@@ -27,307 +26,294 @@ pub enum WriteError {
          shared mount or an object store, or with --num-executors 1 to the disk of one worker"
     )]
     NotShared { target: String, writer: String, reader: String },
-    #[error("nothing can be written to {target}: {reason}\nhint: {}", WRITABLE)]
-    NotWritable { target: String, reason: String },
     /// In the executor's words.
     #[error("{0}")]
-    Commit(String),
+    Refused(String),
     #[error(
-        "no executor that is left sees what was written for {0}: its worker is gone\nhint: run the statement again; a shared mount or \
-         an object store outlives workers"
+        "no executor that is left sees what was written for {0}: its worker is gone, or another program has deleted it\nhint: run the \
+         statement again; a shared mount or an object store outlives workers"
     )]
     Unseen(String),
     #[error(
-        "connections to executors broke while they moved what was written to {0}\nhint: look whether it is there before you run the \
-         statement again"
+        "connections to executors broke while they committed the write to {0}\nhint: the table has all of its rows or none; look before \
+         you run the statement again"
     )]
     Unreached(String),
 }
 
-/// How often executors are asked to move what was written into place: connections may break.
-const MOVE_TRIES: u32 = 10;
+/// How often executors are asked to commit: connections may break.
+const COMMIT_TRIES: u32 = 10;
+/// How often the marker file of a running write is renewed. Other writes delete one that is a day old.
+const RENEWAL: Duration = Duration::from_secs(3600);
+/// An executor that does not answer must not delay the error that says so.
+const ABORT_UPLOADS_TIMEOUT: Duration = Duration::from_secs(2);
+const DROP_POLL: Duration = Duration::from_millis(10);
 
-/// Staging directories that have not been removed, and whether the statement that writes there is still under way.
-#[derive(Clone, Default)]
-struct Unremoved(Arc<Mutex<Vec<(Directory, bool)>>>);
-
-impl Unremoved {
-    fn lock(&self) -> MutexGuard<'_, Vec<(Directory, bool)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
+/// A write whose own files have not been deleted yet.
+#[derive(Clone)]
+struct Unfinished {
+    directory: Directory,
+    /// Whether its statement is still under way.
+    is_open: bool,
 }
 
-/// A write that has begun. Dropped before its end, as with its statement, it is [cleared up](Writes::clear_up) later.
+/// A write that has begun; its steps do nothing for a query without a directory. Dropped before its end, as with its statement, it is
+/// [cleared up](Writes::clear_up) later.
 pub struct OpenWrite<'a> {
     writes: &'a Writes,
     runtime: Arc<RuntimeEnv>,
-    local: Vec<Directory>,
-    in_stores: Vec<Directory>,
+    directory: Option<Directory>,
     _renewing: Option<SpawnedTask<()>>,
 }
 
 impl Drop for OpenWrite<'_> {
     fn drop(&mut self) {
-        for (directory, is_open) in self.writes.unremoved.lock().iter_mut() {
-            *is_open &= !self.local.contains(directory) && !self.in_stores.contains(directory);
+        for write in self.writes.unfinished().iter_mut() {
+            write.is_open &= Some(&write.directory) != self.directory.as_ref();
         }
     }
 }
 
 impl OpenWrite<'_> {
-    /// `false`: an executor does not answer.
+    /// `false`: an executor does not answer. Nothing is left behind unless it returns `true`.
     pub async fn prepare(&self, executors: &[Executor]) -> Result<bool, RunError> {
         self.writes.clear_up(&self.runtime).await;
-        let prepared = match write::prepare(&self.runtime, &self.in_stores, true).await {
-            Ok(_) => {
-                self.writes.writers(executors).prepare(&self.local).await.transpose().map_err(RunError::from)
+        let Some(directory) = &self.directory else { return Ok(true) };
+        let prepared = match directory.is_local() {
+            true => self.writes.executors.prepare(executors, directory).await.map_err(RunError::from),
+            false => {
+                directory::prepare(&self.runtime, directory).await.map(|()| true).map_err(RunError::from)
             }
-            Err(error) => Err(error.into()),
         };
-        if matches!(prepared, Ok(None)) {
-            self.writes.reach.bury_the_dead(executors).await;
+        if matches!(prepared, Ok(false)) {
+            self.writes.executors.reach.bury_the_dead(executors).await;
         }
-        if !matches!(prepared, Ok(Some(()))) {
-            self.remove_unmoved().await;
+        if !matches!(prepared, Ok(true)) {
+            self.writes.finish(&self.runtime, directory).await;
         }
-        Ok(prepared?.is_some())
+        prepared
     }
 
     /// With `attempts`, only their files count.
     pub async fn commit(self, attempts: Option<&[String]>) -> Result<(), RunError> {
-        let moved = match write::commit(&self.runtime, &self.in_stores, attempts).await {
-            Ok(()) => self.writes.move_local(&self.local, attempts).await,
-            Err(error) => Err(error.into()),
+        let Some(directory) = &self.directory else { return Ok(()) };
+        let committed = match directory.is_local() {
+            true => self.writes.executors.commit(directory, attempts).await,
+            false => directory::commit(&self.runtime, directory, attempts).await.map_err(RunError::from),
         };
-        self.remove_unmoved().await;
-        moved
+        self.writes.finish(&self.runtime, directory).await;
+        committed
     }
 
     pub async fn abort(self) {
-        self.remove_unmoved().await;
-    }
-
-    async fn remove_unmoved(&self) {
-        for directory in self.in_stores.iter().chain(&self.local) {
-            if self.writes.remove(&self.runtime, directory).await {
-                self.writes.unremoved.lock().retain(|(other, _)| other != directory);
-            }
+        if let Some(directory) = &self.directory {
+            self.writes.finish(&self.runtime, directory).await;
         }
     }
 }
 
-/// Begins and ends the writes of an application's statements.
+/// Begins and ends the directory writes of an application's statements.
 pub struct Writes {
-    channels: ApplicationChannels,
-    reach: Reach,
-    unremoved: Unremoved,
+    executors: ExecutorSteps,
+    unfinished: Mutex<Vec<Unfinished>>,
 }
 
 impl Writes {
     pub fn new(channels: ApplicationChannels, reach: Reach) -> Self {
-        Self { channels, reach, unremoved: Unremoved::default() }
+        Self { executors: ExecutorSteps { channels, reach }, unfinished: Mutex::default() }
     }
 
-    fn writers<'a>(&'a self, executors: &'a [Executor]) -> Writers<'a> {
-        Writers { channels: &self.channels, executors }
+    fn unfinished(&self) -> MutexGuard<'_, Vec<Unfinished>> {
+        self.unfinished.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// For a plan that is about to run.
     pub fn open(&self, runtime: &Arc<RuntimeEnv>, directory: Option<&Directory>) -> OpenWrite<'_> {
-        let directories = directory.map_or(&[][..], from_ref);
-        self.unremoved.lock().extend(directories.iter().map(|directory| (directory.clone(), true)));
-        let (local, in_stores): (Vec<_>, Vec<_>) = directories.iter().cloned().partition(Directory::is_local);
-        let _renewing = (!directories.is_empty())
-            .then(|| self.renew(Arc::clone(runtime), local.clone(), in_stores.clone()));
-        OpenWrite { local, in_stores, writes: self, runtime: Arc::clone(runtime), _renewing }
+        let directory = directory.cloned();
+        self.unfinished().extend(directory.clone().map(|directory| Unfinished { directory, is_open: true }));
+        let _renewing = directory.clone().map(|directory| self.renew(Arc::clone(runtime), directory));
+        OpenWrite { writes: self, runtime: Arc::clone(runtime), directory, _renewing }
     }
 
-    /// Has the marks renewed, without which others would take the directories for left-overs in the end.
-    fn renew(
-        &self,
-        runtime: Arc<RuntimeEnv>,
-        local: Vec<Directory>,
-        in_stores: Vec<Directory>,
-    ) -> SpawnedTask<()> {
-        let (channels, reach) = (self.channels.clone(), self.reach.clone());
+    fn renew(&self, runtime: Arc<RuntimeEnv>, directory: Directory) -> SpawnedTask<()> {
+        let executors = self.executors.clone();
         SpawnedTask::spawn(async move {
             loop {
                 tokio::time::sleep(RENEWAL).await;
-                if let Err(error) = write::prepare(&runtime, &in_stores, false).await {
-                    tracing::warn!("the mark of a write could not be renewed: {error}");
-                }
-                let executors = reach.running();
-                if !local.is_empty() {
-                    Writers { channels: &channels, executors: &executors }.renew(&local).await;
+                let is_renewed = match directory.is_local() {
+                    true => executors.by_any(&directory, Step::Renew).await,
+                    false => directory::renew(&runtime, &directory).await.unwrap_or(false),
+                };
+                if !is_renewed {
+                    tracing::warn!(
+                        "the marker file of the write to {} could not be renewed",
+                        directory.shown()
+                    );
                 }
             }
         })
     }
 
-    async fn move_local(
-        &self,
-        directories: &[Directory],
-        attempts: Option<&[String]>,
-    ) -> Result<(), RunError> {
-        if directories.is_empty() {
-            return Ok(());
+    /// Ends writes that were dropped, or whose executors died before they could do it.
+    pub async fn clear_up(&self, runtime: &RuntimeEnv) {
+        let left: Vec<_> = self.unfinished().iter().filter(|write| !write.is_open).cloned().collect();
+        for Unfinished { directory, .. } in &left {
+            self.finish(runtime, directory).await;
+            // Not before: whoever ends the process waits for it.
+            self.forget(directory);
         }
-        let mut is_unsure = false;
-        for _ in 0..MOVE_TRIES {
-            let mut executors = self.reach.running();
-            if executors.is_empty() {
-                executors = self.reach.ready().await?;
-            }
-            match self.writers(&executors).commit(directories, attempts).await {
-                // Who does not answer may have moved it, and others may come in its place.
-                None => {
-                    is_unsure = true;
-                    self.reach.bury_the_dead(&executors).await;
-                }
-                Some(Err(WriteError::Unseen(_))) if is_unsure || self.reach.fleet().misses_any() => {
-                    is_unsure = true;
-                    tokio::time::sleep(LOOK_AGAIN).await;
-                }
-                Some(moved) => return Ok(moved?),
-            }
-        }
-        Err(WriteError::Unreached(shown(directories)).into())
     }
 
-    /// Removes what writes have left that were dropped, or whose executors died before they could do it.
-    pub async fn clear_up(&self, runtime: &RuntimeEnv) {
-        let left: Vec<_> = self.unremoved.lock().iter().filter(|(_, is_open)| !is_open).cloned().collect();
-        for (directory, _) in &left {
-            self.remove(runtime, directory).await;
-            // Not before: who ends the process waits for it.
-            self.unremoved.lock().retain(|(other, _)| other != directory);
+    /// As [`Self::clear_up`], until no write is under way either: another thread may be about to drop its statement.
+    pub async fn clear_up_all(&self, runtime: &RuntimeEnv) {
+        loop {
+            self.clear_up(runtime).await;
+            if self.are_clear() {
+                return;
+            }
+            tokio::time::sleep(DROP_POLL).await;
         }
     }
 
     /// Whether nothing is left to [clear up](Self::clear_up), nor will be when the statements under way are dropped.
     pub fn are_clear(&self) -> bool {
-        self.unremoved.lock().is_empty()
+        self.unfinished().is_empty()
     }
 
-    /// `false` when no executor has seen it: the next one may.
-    async fn remove(&self, runtime: &RuntimeEnv, directory: &Directory) -> bool {
-        let is_local = directory.is_local();
-        if is_local && self.writers(&self.reach.running()).remove(directory).await {
-            return true;
+    fn forget(&self, directory: &Directory) {
+        self.unfinished().retain(|write| write.directory != *directory);
+    }
+
+    /// Ends a write, committed or not. One that no executor has seen stays unfinished: the next executor may see it.
+    async fn finish(&self, runtime: &RuntimeEnv, directory: &Directory) {
+        if !directory.is_local() {
+            // First, so that no upload completes after the staged files are deleted.
+            self.executors.abort_uploads(directory).await;
+            directory::abandon(runtime, directory).await;
+        } else if !self.executors.by_any(directory, Step::Abandon).await {
+            // The driver may see the same disk.
+            return directory::abandon(runtime, directory).await;
         }
-        // Perhaps it is not too far away from here.
-        write::abandon(runtime, from_ref(directory)).await;
-        !is_local
+        self.forget(directory);
     }
 }
 
-/// Executors that are asked to do something with directories.
-struct Writers<'a> {
-    channels: &'a ApplicationChannels,
-    executors: &'a [Executor],
+#[derive(Clone, Copy)]
+enum Step<'a> {
+    Prepare,
+    Renew,
+    /// With the attempts that count.
+    Commit(Option<&'a [String]>),
+    /// In an object store, an executor only aborts its uploads.
+    Abandon,
 }
 
-impl Writers<'_> {
-    /// Fails at once where a statement would fail, or leave a part of its rows on each machine, after all its work. `None` when an
-    /// executor does not answer: nothing is known then. The directories have to be [removed](Self::remove) in any case.
-    async fn prepare(&self, directories: &[Directory]) -> Option<Result<(), WriteError>> {
-        if directories.is_empty() {
-            return Some(Ok(()));
+/// Has executors take steps of the protocol.
+#[derive(Clone)]
+struct ExecutorSteps {
+    channels: ApplicationChannels,
+    reach: Reach,
+}
+
+impl ExecutorSteps {
+    /// Fails at once where a statement would fail after all its work, or leave a part of its rows on each machine. `false` when an
+    /// executor does not answer.
+    async fn prepare(&self, executors: &[Executor], directory: &Directory) -> Result<bool, WriteError> {
+        let [first, others @ ..] = executors else { return Ok(false) };
+        if self.ask(first, directory, Step::Prepare).await?.is_none() {
+            return Ok(false);
         }
-        let [first, others @ ..] = self.executors else { return None };
-        let request = |is_first| v1::PrepareWriteRequest { directories: told(directories), is_first };
-        let not_writable = |status: &Status| WriteError::NotWritable {
-            target: shown(directories),
-            reason: status.message().to_owned(),
-        };
-        match self.ask(first, request(true)).await {
-            Ok(_) => {}
-            Err(status) if is_broken(&status) => return None,
-            Err(status) => return Some(Err(not_writable(&status))),
-        }
-        let looks = others.iter().map(|other| {
-            let look = self.ask(other, request(false));
-            async move { (other, look.await) }
-        });
-        for (other, look) in join_all(looks).await {
-            match look {
-                Ok(answer) => {
-                    if let Some(target) = answer.unseen.into_iter().next() {
-                        let (writer, reader) = (place(first), place(other));
-                        return Some(Err(WriteError::NotShared { target, writer, reader }));
-                    }
+        // Renewing shows that an executor sees the directory, and may write there.
+        let answers = join_all(others.iter().map(|other| self.ask(other, directory, Step::Renew))).await;
+        for (other, answer) in others.iter().zip(answers) {
+            match answer? {
+                Some(true) => {}
+                Some(false) => {
+                    let (writer, reader) = (described(first), described(other));
+                    return Err(WriteError::NotShared { target: directory.shown(), writer, reader });
                 }
-                Err(status) if is_broken(&status) => return None,
-                Err(status) => return Some(Err(not_writable(&status))),
+                None => return Ok(false),
             }
         }
-        Some(Ok(()))
+        Ok(true)
     }
 
-    /// Moves what was written into place; see [`firesteel_runtime::plans::write::commit`] for `attempts`. `None` when an executor that might have
-    /// done it does not answer.
-    async fn commit(
-        &self,
-        directories: &[Directory],
-        attempts: Option<&[String]>,
-    ) -> Option<Result<(), WriteError>> {
-        let request = v1::FinishWriteRequest {
-            directories: told(directories),
-            moves: true,
-            by_attempt: attempts.is_some(),
-            attempts: attempts.unwrap_or_default().to_vec(),
-        };
-        let mut all_answer = true;
-        for executor in self.executors {
-            match self.finish(executor, &request).await {
-                Ok(true) => return Some(Ok(())),
-                Ok(false) => {}
-                Err(status) if is_broken(&status) => all_answer = false,
-                Err(status) => return Some(Err(WriteError::Commit(status.message().to_owned()))),
+    async fn commit(&self, directory: &Directory, attempts: Option<&[String]>) -> Result<(), RunError> {
+        let mut may_have_committed = false;
+        for _ in 0..COMMIT_TRIES {
+            let mut executors = self.reach.running();
+            if executors.is_empty() {
+                executors = self.reach.ready().await?;
             }
-        }
-        all_answer.then(|| Err(WriteError::Unseen(shown(directories))))
-    }
-
-    /// By the first that sees them.
-    async fn renew(&self, directories: &[Directory]) {
-        for executor in self.executors {
-            let request = v1::PrepareWriteRequest { directories: told(directories), is_first: false };
-            if self.ask(executor, request).await.is_ok_and(|answer| answer.unseen.is_empty()) {
-                return;
+            let mut all_answer = true;
+            for executor in &executors {
+                match self.ask(executor, directory, Step::Commit(attempts)).await? {
+                    Some(true) => return Ok(()),
+                    Some(false) => {}
+                    None => all_answer = false,
+                }
             }
+            if !all_answer {
+                self.reach.bury_the_dead(&executors).await;
+            } else if may_have_committed || self.reach.fleet().misses_any() {
+                // An executor that sees the directory may still come.
+                tokio::time::sleep(LOOK_AGAIN).await;
+            } else {
+                return Err(WriteError::Unseen(directory.shown()).into());
+            }
+            may_have_committed = true;
         }
+        Err(WriteError::Unreached(directory.shown()).into())
     }
 
-    /// Removes what was not moved. Whether any executor has seen it.
-    async fn remove(&self, directory: &Directory) -> bool {
-        let directories = told(from_ref(directory));
-        let request = v1::FinishWriteRequest { directories, ..Default::default() };
-        for executor in self.executors {
-            if matches!(self.finish(executor, &request).await, Ok(true)) {
+    /// Whether an executor that sees the directory has taken the step.
+    async fn by_any(&self, directory: &Directory, step: Step<'_>) -> bool {
+        for executor in &self.reach.running() {
+            if matches!(self.ask(executor, directory, step).await, Ok(Some(true))) {
                 return true;
             }
         }
         false
     }
 
-    /// Whether the executor sees the directories.
-    async fn finish(&self, executor: &Executor, request: &v1::FinishWriteRequest) -> Result<bool, Status> {
-        let answer = self.tasks(executor).await?.finish_write(request.clone()).await?;
-        Ok(answer.into_inner().unseen.is_empty())
+    /// Cancelled tasks abort their own uploads, but the application may end before they have.
+    async fn abort_uploads(&self, directory: &Directory) {
+        let executors = self.reach.running();
+        let aborts = executors.iter().map(|executor| self.ask(executor, directory, Step::Abandon));
+        let _ = tokio::time::timeout(ABORT_UPLOADS_TIMEOUT, join_all(aborts)).await;
     }
 
+    /// Whether the executor sees the directory, and so has taken the step. `None` if it does not answer.
     async fn ask(
         &self,
         executor: &Executor,
-        request: v1::PrepareWriteRequest,
-    ) -> Result<v1::PrepareWriteResponse, Status> {
-        self.tasks(executor).await?.prepare_write(request).await.map(Response::into_inner)
-    }
-
-    async fn tasks(&self, executor: &Executor) -> Result<TasksClient<BoxCloneSyncChannel>, Status> {
-        let channel = self.channels.channel(&executor.address).await;
-        channel.map(TasksClient::new).map_err(|error| Status::unavailable(error.to_string()))
+        directory: &Directory,
+        step: Step<'_>,
+    ) -> Result<Option<bool>, WriteError> {
+        let json = to_json(directory).map_err(|error| WriteError::Refused(error.to_string()))?;
+        let directories = vec![v1::WriteDirectory { json }];
+        let Ok(channel) = self.channels.channel(&executor.address).await else { return Ok(None) };
+        let mut tasks = TasksClient::<BoxCloneSyncChannel>::new(channel);
+        let unseen = match step {
+            Step::Prepare | Step::Renew => {
+                let request =
+                    v1::PrepareWriteRequest { directories, is_first: matches!(step, Step::Prepare) };
+                tasks.prepare_write(request).await.map(|answer| answer.into_inner().unseen)
+            }
+            Step::Commit(_) | Step::Abandon => {
+                let mut request = v1::FinishWriteRequest { directories, ..Default::default() };
+                if let Step::Commit(attempts) = step {
+                    (request.moves, request.by_attempt) = (true, attempts.is_some());
+                    request.attempts = attempts.unwrap_or_default().to_vec();
+                }
+                tasks.finish_write(request).await.map(|answer| answer.into_inner().unseen)
+            }
+        };
+        match unseen {
+            Ok(unseen) => Ok(Some(unseen.is_empty())),
+            Err(status) if is_broken(&status) => Ok(None),
+            Err(status) => Err(WriteError::Refused(status.message().to_owned())),
+        }
     }
 }
 
@@ -337,18 +323,6 @@ fn is_broken(status: &Status) -> bool {
     status.source().is_some() || matches!(status.code(), Code::Unavailable | Code::Unauthenticated)
 }
 
-fn told(directories: &[Directory]) -> Vec<v1::WriteDirectory> {
-    // A directory has nothing that JSON lacks.
-    directories
-        .iter()
-        .map(|directory| v1::WriteDirectory { json: to_json(directory).unwrap_or_default() })
-        .collect()
-}
-
-fn place(executor: &Executor) -> String {
+fn described(executor: &Executor) -> String {
     format!("executor {} ({} on {})", executor.number, executor.worker, executor.host)
-}
-
-fn shown(directories: &[Directory]) -> String {
-    directories.iter().map(Directory::shown).collect::<Vec<_>>().join(", ")
 }

@@ -24,6 +24,11 @@ const TRIES: u32 = 100;
 /// The file system of this process.
 pub struct DiskStorage;
 
+/// Whether a write that has not ended has made this directory. If no file in it is committed, it does not exist for readers.
+pub fn is_made_by_unfinished_write(directory: &std::path::Path) -> bool {
+    directory.join(CONTROL_DIRECTORY).join(WAS_ABSENT).exists()
+}
+
 fn absolute(path: &str) -> String {
     format!("/{path}")
 }

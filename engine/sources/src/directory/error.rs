@@ -7,6 +7,10 @@ use std::error::Error;
 use std::io;
 use std::time::Duration;
 
+/// What a target on a disk has to be, for hints.
+pub const WRITABLE: &str = "it must be writable for the worker's user, and outside of what a worker's sandbox keeps read-only: system \
+                            directories, or all but its --data-dir";
+
 /// Why a step of the protocol failed.
 #[derive(Debug, thiserror::Error)]
 pub enum StorageError {
@@ -54,6 +58,22 @@ impl StorageError {
         }
     }
 
+    fn rights_hint(&self) -> String {
+        use io::ErrorKind::{NotFound, PermissionDenied, ReadOnlyFilesystem};
+        match self {
+            Self::Disk { source, .. }
+                if matches!(source.kind(), NotFound | PermissionDenied | ReadOnlyFilesystem) =>
+            {
+                format!("\nhint: {WRITABLE}")
+            }
+            Self::Store(error) if self.is_denied() && !error.to_string().contains("\nhint: ") => {
+                "\nhint: a write needs keys that may list, read, write and delete everything below its target"
+                    .to_owned()
+            }
+            _ => String::new(),
+        }
+    }
+
     /// Whether a request got no answer, so that the store may still carry it out.
     pub(super) fn is_unanswered(&self) -> bool {
         let first: &(dyn Error + 'static) = self;
@@ -88,9 +108,9 @@ impl From<StorageError> for DataFusionError {
 /// Why a write did not end as a whole commit. Each says what the table holds now.
 #[derive(Debug, thiserror::Error)]
 pub enum CommitError {
-    #[error("nothing can be written to {target}: {source}")]
+    #[error("nothing can be written to {target}: {source}{}", source.rights_hint())]
     NotWritable { target: String, source: StorageError },
-    #[error("the write to {target} failed, and the table is unchanged: {source}")]
+    #[error("the write to {target} failed, and the table is unchanged: {source}{}", source.rights_hint())]
     Failed { target: String, source: StorageError },
     #[error("the write to {target} was cancelled, and the table is unchanged")]
     Cancelled { target: String },

@@ -13,13 +13,15 @@ mod protocol;
 mod reader;
 mod record;
 mod storage;
+mod uploads;
 
-pub use disk::DiskStorage;
-pub use error::{CommitError, StorageError};
+pub use disk::{DiskStorage, is_made_by_unfinished_write};
+pub use error::{CommitError, StorageError, WRITABLE};
 pub use layout::{CONTROL_DIRECTORY, IF_EMPTY};
 pub use protocol::{DirectoryCommitter, Timing};
 pub use reader::{committed_files, exists};
 pub use storage::{Created, Entry, ObjectStorage, Storage};
+pub use uploads::{GuardedUpload, abort_dropped_uploads, abort_uploads_below};
 
 use datafusion::common::exec_err;
 use datafusion::error::Result;
@@ -193,6 +195,7 @@ pub fn commit<'a>(
 /// Ends a write, committed or not, and deletes its own files. What cannot be deleted is logged: a later write deletes it.
 pub fn abandon<'a>(runtime: &'a RuntimeEnv, directory: &'a Directory) -> BoxFuture<'a, ()> {
     Box::pin(async move {
+        abort_uploads_below(&directory.staging()).await;
         let ended: Result<()> = async { Ok(committer(runtime, directory)?.abandon().await?) }.await;
         if let Err(error) = ended {
             tracing::warn!("a write has left files in {}/{CONTROL_DIRECTORY}: {error}", directory.shown());

@@ -113,12 +113,15 @@ impl DirectoryCommitter {
         Ok(self.storage.size(&self.record().file(MARKER)).await?.is_some())
     }
 
-    pub async fn renew(&self) -> Result<bool> {
-        let is_prepared = self.is_prepared().await?;
-        if is_prepared {
-            lock::renew(self.record()).await?;
-        }
-        Ok(is_prepared)
+    pub async fn renew(&self) -> Result<bool, CommitError> {
+        let renewed = async {
+            let is_prepared = self.is_prepared().await?;
+            if is_prepared {
+                lock::renew(self.record()).await?;
+            }
+            Ok(is_prepared)
+        };
+        renewed.await.map_err(|source| CommitError::NotWritable { target: self.directory.shown(), source })
     }
 
     async fn sweep(&self) -> Result<()> {

@@ -9,6 +9,7 @@ use super::layout::{
 };
 use super::record::{WriteRecord, list_writes};
 use super::storage::{ObjectStorage, Result, is_file};
+use crate::files::listing::is_hidden;
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use futures::TryStreamExt;
@@ -44,7 +45,9 @@ where
         if !(is_quiet && views.last().is_some_and(|last| last.data == view.data)) {
             view = View::new(directory, &files, Journals::read(&storage, directory, &files).await?);
         }
-        saw_writes |= !view.journals.writes.is_empty();
+        let mut changed =
+            views.last().into_iter().flat_map(|last| last.data.symmetric_difference(&view.data));
+        saw_writes |= !view.journals.writes.is_empty() || changed.any(|file| write_id(file).is_some());
         views.push(view);
         if let Some(files) = confirmed(&mut views) {
             return Ok(files);
@@ -52,7 +55,7 @@ where
         if !saw_writes && listings >= LISTINGS_WITHOUT_WRITES_MAX {
             return Ok(views.pop().map(|view| view.files).unwrap_or_default());
         }
-        views.drain(..views.len().saturating_sub(2));
+        views.drain(..views.len().saturating_sub(3));
     }
     let text = format!("/{directory} was overwritten during each of {LISTINGS_MAX} listings; read it again");
     Err(object_store::Error::Generic { store: "directory", source: text.into() })
@@ -136,7 +139,6 @@ impl View {
         let mut files: Vec<_> =
             listed.iter().filter(|file| !journals.hides(file.location.as_ref())).cloned().collect();
         files.sort_unstable_by(|a, b| a.location.cmp(&b.location));
-        let is_hidden = |name: &str| name.starts_with('.') || (name.starts_with('_') && !name.contains('='));
         let is_data = |path: &&Path| {
             !path.as_ref().get(directory.len()..).unwrap_or_default().split('/').any(is_hidden)
         };
@@ -154,12 +156,14 @@ fn confirmed(views: &mut [View]) -> Option<Vec<ObjectMeta>> {
         {
             Some(std::mem::take(&mut second.files))
         }
-        // Only appends, which may never pause. The second listing may have a part of one: then the third has the rest.
-        [.., first, second, third]
-            if first.data.is_subset(&second.data) && second.data.is_subset(&third.data) =>
+        // Only appends, which may never pause. The third listing may have a part of one: then the fourth has the rest.
+        [first, second, third, fourth]
+            if first.data.is_subset(&second.data)
+                && second.data.is_subset(&third.data)
+                && third.data.is_subset(&fourth.data) =>
         {
-            let torn: HashSet<Uuid> = third.data.difference(&second.data).filter_map(write_id).collect();
-            let mut files = std::mem::take(&mut second.files);
+            let torn: HashSet<Uuid> = fourth.data.difference(&third.data).filter_map(write_id).collect();
+            let mut files = std::mem::take(&mut third.files);
             files.retain(|file| write_id(&file.location).is_none_or(|id| !torn.contains(&id)));
             Some(files)
         }

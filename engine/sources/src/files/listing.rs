@@ -3,7 +3,7 @@
 use super::error::address;
 use super::lake::LakeTable;
 use super::stream_log;
-use crate::directory::committed_files;
+use crate::directory::{committed_files, is_made_by_unfinished_write};
 use datafusion::error::Result;
 use datafusion::execution::object_store::ObjectStoreUrl;
 use futures::TryStreamExt;
@@ -74,7 +74,8 @@ pub async fn list(
     };
     let mut files = committed_files(store, root, below).await?;
     if files.is_empty() && !is_marked.into_inner() {
-        if is_local(url) && std::path::Path::new(&address(url, root)).is_dir() {
+        let directory = std::path::PathBuf::from(address(url, root));
+        if is_local(url) && directory.is_dir() && !is_made_by_unfinished_write(&directory) {
             return Ok(Some(Listing { root: root.clone(), is_file: false, files, uncommitted: Vec::new() }));
         }
         return Ok(file.map(as_file));

@@ -189,7 +189,12 @@ impl ExecutionPlan for WriteExec {
             if let Some(directory) = &attempt.run.directory {
                 directory::check_prepared(&context.runtime_env(), directory).await?;
             }
-            let message = writer.write(&attempt, rows, &context).await?;
+            let written = writer.write(&attempt, rows, &context).await;
+            if written.is_err() {
+                // The application may end as soon as it has the error.
+                directory::abort_dropped_uploads().await;
+            }
+            let message = written?;
             rows_written.add(usize::try_from(message.rows).unwrap_or(usize::MAX));
             CommitMessage { attempt: attempt.run.attempt, ..message }.into_batch()
         };
