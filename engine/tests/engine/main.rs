@@ -4,6 +4,7 @@
 mod allocator;
 mod cached;
 mod columnar;
+mod commit;
 mod directories;
 mod encoding;
 mod files;
