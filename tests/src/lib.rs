@@ -14,6 +14,7 @@ pub mod judge;
 pub mod kernel;
 mod long;
 pub mod matrix;
+pub mod minio;
 pub mod netns;
 mod parquet;
 pub mod port;

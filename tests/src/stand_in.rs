@@ -80,16 +80,6 @@ impl Answer {
         Self { is_cut: self.bytes.len() > 10_000, ..self }
     }
 
-    /// With the first four letters after each `mark` replaced.
-    pub fn with_after(mut self, mark: &str, letters: &[u8; 4]) -> Self {
-        let marks =
-            self.bytes.windows(mark.len()).enumerate().filter(|(_, window)| *window == mark.as_bytes());
-        for at in marks.map(|(at, _)| at + mark.len()).collect::<Vec<_>>() {
-            self.bytes[at..at + 4].copy_from_slice(letters);
-        }
-        self
-    }
-
     fn send(&self, stream: &mut TcpStream) -> std::io::Result<()> {
         let end = if self.is_cut { self.bytes.len() / 2 } else { self.bytes.len() };
         let head = self.bytes.windows(4).position(|end| end == b"\r\n\r\n").map_or(end, |at| end.min(at + 4));

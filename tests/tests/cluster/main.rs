@@ -4,6 +4,7 @@ mod architecture;
 mod cached;
 mod catalog;
 mod cluster_warehouse;
+mod commits;
 mod console;
 mod elastic;
 mod failures;

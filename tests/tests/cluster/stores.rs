@@ -1,12 +1,15 @@
 //! Tables in object stores: S3 as moto answers for it, and servers on a bad day.
 
 use firesteel_tests::azure::Container;
-use firesteel_tests::cluster::{Cluster, Run, binary};
+use firesteel_tests::cluster::{Cluster, Run, Started, binary};
+use firesteel_tests::procs::{self, wait_for};
 use firesteel_tests::s3::{self, S3};
 use firesteel_tests::stand_in::{Answer, Request, StandIn};
+use rustix::process::Signal;
 use std::path::Path;
 use std::process::Command;
-use std::sync::{Arc, LazyLock};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Barrier, LazyLock, Mutex};
 use std::time::{Duration, Instant};
 
 /// One for all tests, each with buckets of its own.
@@ -66,7 +69,7 @@ fn what_is_written_to_s3_is_read_from_there() {
         assert_eq!(rows(&run).replace("\n\n", "\n"), expected.repeat(2), "{mode}");
         let keys = s3.keys("written", "");
         assert!(keys.iter().any(|key| key.starts_with(&format!("{mode}/"))), "{keys:?}");
-        assert_eq!(keys.iter().filter(|key| key.contains(".firesteel-")).count(), 0, "{keys:?}");
+        assert_eq!(keys.iter().filter(|key| key.contains(".firesteel")).count(), 0, "{keys:?}");
     }
 }
 
@@ -97,28 +100,107 @@ fn a_file_that_is_too_large_for_one_copy_is_put_into_place_by_parts() {
         3,
         "11 MB"
     );
-    assert!(s3.keys("large", "").iter().all(|key| !key.contains(".firesteel-")));
+    assert!(s3.keys("large", "").iter().all(|key| !key.contains(".firesteel")));
 }
 
-/// Their drivers were killed.
+/// Keys for one table only, on a store without conditional puts, which then refuses one copy.
 #[test]
-fn what_writes_have_left_in_a_store_goes_with_the_next_to_the_same_target() {
+fn a_write_needs_no_rights_outside_its_target_and_a_failed_one_leaves_the_old_table() {
     let Some(s3) = &*S3 else { return };
-    s3.make_bucket("left");
-    let old = format!("x/.out.firesteel-{}/attempt-0-0-0/1.csv", "a".repeat(32));
-    let others = ["x/.out.firesteel-notes/1.csv", "x/.outer/1.csv", "x/in.csv"];
-    for key in others.into_iter().chain([old.as_str()]) {
-        s3.put(&format!("left/{key}"), b"a\n1\n");
-    }
-    let port = s3.port();
-    let in_2001 = StandIn::start(move |_, request| request.pass(port).with_after("<LastModified>", b"2001"));
+    s3.make_bucket("rights");
+    let (port, refuses_copies) = (s3.port(), Arc::new(AtomicBool::new(false)));
+    let refuses = Arc::clone(&refuses_copies);
+    let store = StandIn::start(move |_, request| {
+        let text = format!("{} {}", request.line.replace("%2F", "/"), String::from_utf8_lossy(&request.body));
+        let is_copy = request.header("x-amz-copy-source").is_some() && request.line.contains("2/part-");
+        if !text.contains("exports/sales/") || (is_copy && refuses.load(Ordering::SeqCst)) {
+            Answer::new(request, "403 Forbidden", "", b"<Error><Code>AccessDenied</Code></Error>")
+        } else if request.header("If-None-Match").is_some() {
+            Answer::new(request, "501 Not Implemented", "", b"")
+        } else {
+            request.pass(port)
+        }
+    });
     let cluster = Cluster::start(1, 1);
-    let script = cluster.script("left.sql", "COPY (SELECT 1 AS a) TO 's3://left/x/out/' STORED AS CSV");
-    for (endpoint, is_left) in [(s3.endpoint(), true), (in_2001.endpoint(), false)] {
-        rows(&submit(&cluster, &endpoint, &[], &script));
-        let keys = s3.keys("left", "x/");
-        assert_eq!(keys.contains(&old), is_left, "{keys:?}");
-        assert!(others.iter().all(|other| keys.iter().any(|key| key == other)), "{keys:?}");
+    let overwrite = |rows: u32| {
+        let warehouse = format!("spark.sql.warehouse.dir={}/warehouse", cluster.dir().display());
+        let sql = format!(
+            "CREATE TABLE IF NOT EXISTS t (id BIGINT, p BIGINT) USING parquet PARTITIONED BY (p) LOCATION 's3://rights/exports/sales/';
+             INSERT OVERWRITE t SELECT id, id % 3 FROM range({rows})"
+        );
+        let flags = ["--dialect", "spark", "--conf", &warehouse];
+        submit(&cluster, &store.endpoint(), &flags, &cluster.script("overwrite.sql", &sql))
+    };
+    rows(&overwrite(10));
+    let old = s3.keys("rights", "");
+    assert!(old[0] == "exports/sales/_SUCCESS" && old[1..].iter().all(|key| key.contains("/p=")), "{old:?}");
+    refuses_copies.store(true, Ordering::SeqCst);
+    let failed = overwrite(20);
+    assert!(failed.code == 1 && failed.stderr.contains("the table is unchanged"), "{}", failed.stderr);
+    assert_eq!(s3.keys("rights", ""), old);
+}
+
+#[test]
+fn a_write_that_fails_or_is_cancelled_leaves_no_open_upload() {
+    let Some(s3) = &*S3 else { return };
+    s3.make_bucket("uploads");
+    let (port, state) = (s3.port(), Arc::new(Mutex::new(None)));
+    let told = Arc::clone(&state);
+    // Refuses each part, or tells the test of it and holds it back.
+    let store = StandIn::start(move |_, request| {
+        if !request.line.contains("partNumber=") {
+            return request.pass(port);
+        }
+        let barrier: Option<Arc<Barrier>> = told.lock().unwrap().take();
+        if let Some(barrier) = barrier {
+            barrier.wait();
+            barrier.wait();
+        }
+        Answer::new(request, "403 Forbidden", "", b"")
+    });
+    let cluster = Cluster::start(1, 1);
+    let copy = |target| {
+        format!(
+            "COPY (SELECT repeat('x', 1500) AS t FROM range(8000)) TO 's3://uploads/{target}' STORED AS CSV"
+        )
+    };
+    let spark = "CREATE TABLE t USING text LOCATION 's3://uploads/t' AS SELECT repeat('x', 1000) AS t FROM range(0, 12000, 1, 1)";
+    let warehouse = format!("spark.sql.warehouse.dir={}/warehouse", cluster.dir().display());
+    let cases = [
+        ("firesteel", copy("d/"), false),
+        ("firesteel", copy("f.csv"), false),
+        ("spark", spark.to_owned(), false),
+        ("firesteel", copy("d/"), true),
+        ("firesteel", copy("f.csv"), true),
+        ("spark", spark.to_owned(), true),
+    ];
+    for (dialect, sql, is_cancelled) in cases {
+        let barrier = Arc::new(Barrier::new(2));
+        *state.lock().unwrap() = is_cancelled.then(|| Arc::clone(&barrier));
+        let begun = || store.asked().iter().filter(|request| request.line.contains("?uploads")).count();
+        let before = begun();
+        let mut submit = cluster.submit(["--dialect", dialect, "--conf", &warehouse, "-e", &sql]);
+        let mut running = Started::of(s3::reach(&mut submit, &store.endpoint()));
+        if is_cancelled {
+            wait_for("a part", Duration::from_secs(60), || {
+                state.lock().unwrap().is_none().then_some(()).ok_or(sql.clone())
+            });
+            barrier.wait();
+            procs::kill(running.pid(), Signal::INT);
+        }
+        let run = running.finish();
+        assert!(run.code != 0 && begun() > before, "{sql}: {}", run.stderr);
+        // `submit` does not wait for the executors' end.
+        cluster.assert_clean();
+        let open = s3.ask("GET", "uploads?uploads", b"");
+        assert!(
+            open.starts_with("HTTP/1.1 200") && !open.contains("<Upload>"),
+            "{sql}, {is_cancelled}: {open}"
+        );
+        assert_eq!(s3.keys("uploads", ""), [""; 0], "{sql}");
+        if is_cancelled {
+            barrier.wait();
+        }
     }
 }
 
@@ -304,15 +386,13 @@ fn a_copy_that_comes_later_is_waited_for_and_one_that_fails_is_an_error() {
             false => assert_eq!(rows(&run), "a\n5\n"),
             true => assert!(run.code == 1 && run.stderr.contains("copy"), "{}", run.stderr),
         }
-        assert!(
-            container.names().iter().all(|name| !name.contains(".firesteel-")),
-            "{:?}",
-            container.names()
-        );
+        // The journal of a copy with an unclear end stays, to hide the file should it still arrive.
+        let names = container.names();
+        assert!(names.iter().all(|name| name.starts_with("out/.firesteel/_writes/") == fails), "{names:?}");
     }
 }
 
-/// On a cluster, where directories are written beside their place first.
+/// On a cluster, where directories are staged first.
 fn submitted(options: &[&str], sql: &str) -> Run {
     let cluster = Cluster::start(1, 1);
     let script = cluster.script("script.sql", sql);

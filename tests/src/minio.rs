@@ -1,0 +1,104 @@
+//! A real S3 server of the tests' own: MinIO, which `scripts/get-minio.sh` puts beside what is built. Unlike moto, it checks signatures
+//! and lets only one of several conditional puts win.
+
+use crate::cluster::binary;
+use crate::port::Port;
+use crate::procs::wait_for;
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+use tempfile::TempDir;
+
+/// Set to anything: a test without MinIO fails.
+const REQUIRED: &str = "FIRESTEEL_REQUIRE_MINIO";
+const KEY: &str = "minio-test-key";
+pub const BUCKET: &str = "tables";
+
+/// A running server with one bucket.
+#[derive(Debug)]
+pub struct Minio {
+    server: Child,
+    port: Port,
+    home: TempDir,
+}
+
+impl Minio {
+    /// `None` where there is no MinIO, with a line on standard error that no test harness swallows.
+    ///
+    /// # Panics
+    /// Without it where it is required.
+    pub fn start() -> Option<Self> {
+        let engine = binary("firesteel-engine");
+        let target = engine.parent().and_then(Path::parent).expect("binaries lie in target/debug");
+        let program = target.join("conda/minio-server/bin/minio");
+        if !program.is_file() {
+            let text =
+                format!("NOT TESTED: MinIO: there is no {} (run scripts/get-minio.sh)", program.display());
+            assert!(std::env::var_os(REQUIRED).is_none(), "{text}");
+            let _ = writeln!(std::io::stderr(), "{text}");
+            return None;
+        }
+        let (home, port) = (tempfile::tempdir().expect("temporary directory"), Port::take());
+        std::fs::create_dir_all(home.path().join("data").join(BUCKET)).expect("a bucket");
+        let log = std::fs::File::create(home.path().join("log")).expect("log file");
+        let server = Command::new(program)
+            .args(["server", "--quiet", "--address", &format!("127.0.0.1:{}", port.number())])
+            .arg(home.path().join("data"))
+            .env_clear()
+            .env("HOME", home.path())
+            .envs([("MINIO_ROOT_USER", KEY), ("MINIO_ROOT_PASSWORD", KEY)])
+            // The last lets it use a directory on the root disk.
+            .envs([("MINIO_UPDATE", "off"), ("MINIO_BROWSER", "off"), ("MINIO_CI_CD", "on")])
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(log)
+            .spawn()
+            .expect("minio runs");
+        let minio = Self { server, port, home };
+        wait_for("MinIO ready", Duration::from_secs(60), || match minio.health() {
+            Ok(answer) if answer.starts_with("HTTP/1.1 200") => Ok(()),
+            other => Err(format!("{other:?}: {:?}", std::fs::read_to_string(minio.home.path().join("log")))),
+        });
+        Some(minio)
+    }
+
+    fn health(&self) -> std::io::Result<String> {
+        let mut stream = TcpStream::connect(("127.0.0.1", self.port.number()))?;
+        stream.write_all(
+            b"GET /minio/health/cluster HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n",
+        )?;
+        let mut answer = String::new();
+        stream.read_to_string(&mut answer).map(|_| answer)
+    }
+
+    /// Where the server keeps the bucket: each object is a directory with the name of its key.
+    pub fn bucket_directory(&self) -> PathBuf {
+        self.home.path().join("data").join(BUCKET)
+    }
+
+    /// Has `submit` reach this server and no other. Settings, because variables such as `AWS_ACCESS_KEY_ID` count only for a script with an
+    /// address in S3, and a store without keys asks the cloud's metadata service for some.
+    pub fn reach(&self, submit: &mut Command) {
+        let endpoint = format!("http://127.0.0.1:{}", self.port.number());
+        let options = [
+            ("aws_endpoint", endpoint.as_str()),
+            ("aws_metadata_endpoint", &endpoint),
+            ("aws_allow_http", "true"),
+            ("aws_region", "us-east-1"),
+            ("aws_access_key_id", KEY),
+            ("aws_secret_access_key", KEY),
+        ];
+        for (name, value) in options {
+            submit.arg("--conf").arg(format!("firesteel.store.{name}={value}"));
+        }
+    }
+}
+
+impl Drop for Minio {
+    fn drop(&mut self) {
+        let _ = self.server.kill();
+        let _ = self.server.wait();
+    }
+}
