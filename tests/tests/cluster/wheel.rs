@@ -104,6 +104,13 @@ fn the_wheel_starts_a_cluster_runs_scripts_and_stops() {
         }
     }
 
+    // The default warehouse lies in the home directory's `.firesteel`, which is also the name of a write's own directory.
+    let mut submit = home.command("env/bin/submit");
+    let sql = "CREATE TABLE t AS SELECT 7 AS n; SELECT n FROM t";
+    let found =
+        printed(submit.args(["--master", master, "--deploy-mode", "cluster", "-o", "csv", "-e", sql]));
+    assert!(found.ends_with("n\n7\n") && home.path(".firesteel/warehouse/t").is_dir(), "{found}");
+
     let stopped = printed(&mut home.command("env/bin/stop-all.sh"));
     assert!(stopped.contains("stopped worker-1") && stopped.contains("stopped master"), "{stopped}");
     assert_eq!(procs::under(home.0.path()), []);

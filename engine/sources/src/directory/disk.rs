@@ -1,7 +1,9 @@
 //! [`Storage`] on a file system. `object_store` neither syncs files nor tells links from directories.
 
 use super::error::StorageError;
-use super::layout::{CONTROL_DIRECTORY, STAGING, WRITES, control_path, file_name, join, parent};
+use super::layout::{
+    CONTROL_DIRECTORY, STAGING, WAS_ABSENT, WAS_FILE, WRITES, control_path, file_name, join, parent,
+};
 use super::storage::{AT_ONCE, Created, Entry, Result, Storage};
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -13,9 +15,6 @@ use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::MetadataExt;
 use std::time::SystemTime;
 
-/// In the control directory: what the target was before it became a directory, for the last write that leaves.
-const WAS_ABSENT: &str = "was-absent";
-const WAS_FILE: &str = "was-file";
 /// Ends the name of a directory that is being deleted.
 const DELETED: &str = ".deleted";
 /// How often a directory is made again that another write deletes because it is empty.

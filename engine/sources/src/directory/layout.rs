@@ -22,6 +22,9 @@ pub const IF_EMPTY: &str = "_firesteel_if_empty";
 pub const SUCCESS: &str = "_SUCCESS";
 pub const STAGING: &str = "_staging";
 pub const WRITES: &str = "_writes";
+/// In the control directory on a disk: what the target was before it became a directory, for the last write that leaves.
+pub const WAS_ABSENT: &str = "was-absent";
+pub const WAS_FILE: &str = "was-file";
 pub const MARKER: &str = "marker";
 pub const LOCK: &str = "lock-";
 pub const JOURNAL: &str = "journal";
@@ -73,8 +76,13 @@ pub fn enclosing_tables(directory: &str) -> impl Iterator<Item = &str> {
     std::iter::successors(Some(directory), |path| file_name(path).contains('=').then(|| parent(path)))
 }
 
+/// A control directory, or what a write keeps in one. The name alone is not enough: tables may lie below `~/.firesteel`.
 pub fn is_control(path: &str) -> bool {
-    path.split('/').any(|name| name == CONTROL_DIRECTORY)
+    let mut pairs = path.split('/').zip(path.split('/').skip(1));
+    file_name(path) == CONTROL_DIRECTORY
+        || pairs.any(|(name, next)| {
+            name == CONTROL_DIRECTORY && [STAGING, WRITES, WAS_ABSENT, WAS_FILE].contains(&next)
+        })
 }
 
 /// `area` is [`STAGING`] or [`WRITES`].

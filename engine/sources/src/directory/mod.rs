@@ -81,7 +81,7 @@ pub struct Directory {
 impl Directory {
     /// Each call gives another staging directory, so tasks of an earlier run cannot write into it.
     pub fn for_target(target: &DirectoryTarget) -> Result<Self> {
-        if target.path.parts().any(|part| part.as_ref() == CONTROL_DIRECTORY) {
+        if layout::is_control(target.path.as_ref()) {
             return exec_err!(
                 "cannot write to /{}: the name {CONTROL_DIRECTORY} is reserved for writes under way",
                 target.path
