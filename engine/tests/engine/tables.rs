@@ -16,7 +16,7 @@ use tempfile::TempDir;
 
 /// A session as scripts have it, in a directory of its own, and what it has told.
 pub struct Tables {
-    session: SessionContext,
+    pub session: SessionContext,
     pub directory: TempDir,
     told: Arc<Mutex<Vec<String>>>,
 }

@@ -1,7 +1,9 @@
 //! `COPY` and `INSERT` of the default dialect, in one process.
 
 use crate::tables::Tables;
+use object_store::memory::InMemory;
 use std::path::Path;
+use std::sync::Arc;
 
 /// The files below a directory, with their paths from there.
 fn files(directory: &Path) -> Vec<String> {
@@ -83,6 +85,29 @@ async fn a_failed_copy_leaves_the_old_file_and_the_old_directory() {
 }
 
 #[tokio::test]
+async fn a_failed_copy_leaves_the_old_object() {
+    // With a small buffer the object is uploaded in parts.
+    for buffer in [10 << 20, 100] {
+        let t = Tables::new(&[]);
+        t.session.register_object_store(&"s3://b".parse().unwrap(), Arc::new(InMemory::new()));
+        t.run(&format!("SET datafusion.execution.objectstore_writer_buffer_size = {buffer}")).await.unwrap();
+        t.run("COPY (SELECT value AS n FROM range(100)) TO 's3://b/old.csv'").await.unwrap();
+        // The query fails; CSV has no lists; the last date cannot be written.
+        for column in [
+            "10 / (20000 - value)",
+            "[value]",
+            "arrow_cast(CAST(CASE WHEN value = 29999 THEN 2147483647 ELSE 0 END AS INT), 'Date32')",
+        ] {
+            t.run(&format!("COPY (SELECT {column} AS n FROM range(30000)) TO 's3://b/old.csv'"))
+                .await
+                .unwrap_err();
+        }
+        t.run("CREATE EXTERNAL TABLE old STORED AS CSV LOCATION 's3://b/old.csv'").await.unwrap();
+        assert_eq!(t.rows("SELECT count(*), sum(n) FROM old").await, "100,4950");
+    }
+}
+
+#[tokio::test]
 async fn a_sorted_result_is_written_in_its_order() {
     let t = Tables::new(&[]);
     let groups = "SELECT value % 5 AS k, sum(value) AS s FROM range(10) GROUP BY k";
@@ -123,6 +148,7 @@ async fn what_a_format_cannot_follow_is_refused() {
     let t = Tables::new(&[]);
     t.run("CREATE EXTERNAL TABLE strict (a INT NOT NULL) STORED AS CSV LOCATION '$/strict/'").await.unwrap();
     for (sql, words) in [
+        ("COPY (SELECT 1 AS a) TO '/proc/no/a.csv'", "/proc/no/a.csv cannot be written"),
         ("COPY (SELECT 1 AS a) TO '$/a.orc'", "written as a directory"),
         ("COPY (SELECT 1 AS a) TO '$/a.csv' OPTIONS (overwrite false)", "always replaced"),
         ("COPY (SELECT 1 AS a) TO '$/a/' STORED AS CSV OPTIONS (delimeter ';')", "delimeter"),

@@ -2,6 +2,7 @@
 
 pub mod address;
 mod copy;
+pub mod deferred;
 mod explain;
 mod open;
 pub mod options;

@@ -2,12 +2,13 @@
 //! statement's options.
 
 use crate::files::TextFormatFactory;
+use crate::store::deferred::DeferredStore;
 use crate::tables::demux::Demux;
 use crate::tables::spread::{self, Files};
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
 use async_trait::async_trait;
-use datafusion::common::{exec_datafusion_err, internal_datafusion_err};
+use datafusion::common::internal_datafusion_err;
 use datafusion::datasource::file_format::arrow::ArrowFormatFactory;
 use datafusion::datasource::file_format::parquet::ParquetFormatFactory;
 use datafusion::datasource::file_format::{FileFormat, FileFormatFactory};
@@ -15,20 +16,23 @@ use datafusion::datasource::listing::ListingTableUrl;
 use datafusion::datasource::physical_plan::{FileGroup, FileOutputMode, FileSinkConfig};
 use datafusion::datasource::sink::DataSinkExec;
 use datafusion::error::{DataFusionError, Result};
-use datafusion::execution::object_store::ObjectStoreUrl;
+use datafusion::execution::object_store::{DefaultObjectStoreRegistry, ObjectStoreRegistry, ObjectStoreUrl};
+use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::execution::{SendableRecordBatchStream, SessionState, SessionStateBuilder, TaskContext};
 use datafusion::logical_expr::dml::InsertOp;
 use datafusion::physical_expr::LexOrdering;
 use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use firesteel_sources::SourceError;
 use firesteel_sources::codec::to_json;
-use firesteel_sources::directory::IF_EMPTY;
+use firesteel_sources::directory::{IF_EMPTY, WRITABLE};
 use firesteel_sources::write::{Attempt, CommitMessage, DataWriter};
 use futures::{StreamExt, TryStreamExt, stream};
 use object_store::path::Path;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::future::pending;
+use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::{ReceiverStream, UnboundedReceiverStream};
@@ -134,7 +138,10 @@ impl DataWriter for SinkWriter {
         let (schema, ordering) = (rows.schema(), attempt.ordering.clone());
         let mut sinks = Sinks { state, format, store, schema, ordering, context: Arc::clone(context) };
         let count = match &self.layout {
-            Layout::SingleFile { path, .. } => sinks.replace_file(&Path::parse(path)?, attempt, rows).await?,
+            Layout::SingleFile { path, .. } if sinks.store == ObjectStoreUrl::local_filesystem() => {
+                sinks.replace_file(&Path::parse(path)?, attempt, rows).await?
+            }
+            Layout::SingleFile { path, .. } => sinks.replace_object(&Path::parse(path)?, rows).await?,
             Layout::Directory { keeps_schema } => {
                 let (directory, partitions) = (attempt.staging()?.1, attempt.partitions);
                 let path = |number: usize| directory.clone().join(format!("{stem}-c{number:03}.{extension}"));
@@ -177,7 +184,7 @@ async fn in_turn(
     let at_once = options.minimum_parallel_output_files.get().div_ceil(partitions.max(1));
     let at_once = at_once.min(spread::FILES_OPEN_MAX);
     let rows_max = options.soft_max_rows_per_output_file.get();
-    let (mut open, mut opened) = (std::collections::VecDeque::new(), 0);
+    let (mut open, mut opened) = (VecDeque::new(), 0);
     while let Some(batch) = rows.try_next().await? {
         if batch.num_rows() == 0 {
             continue;
@@ -225,6 +232,22 @@ impl Sinks {
         Ok(futures::try_join!(written, filled)?.0)
     }
 
+    /// Readers see the old object or the whole new one.
+    async fn replace_object(&mut self, path: &Path, rows: SendableRecordBatchStream) -> Result<u64> {
+        let runtime = self.context.runtime_env();
+        let (store, stores) = (
+            Arc::new(DeferredStore::new(runtime.object_store(&self.store)?)),
+            DefaultObjectStoreRegistry::new(),
+        );
+        stores.register_store(self.store.as_ref(), Arc::clone(&store) as _);
+        let runtime = RuntimeEnv { object_store_registry: Arc::new(stores), ..RuntimeEnv::clone(&runtime) };
+        let context = TaskContext::default().with_session_config(self.context.session_config().clone());
+        self.context = Arc::new(context.with_runtime(Arc::new(runtime)));
+        let count = self.write_file(path, rows).await?;
+        store.commit().await?;
+        Ok(count)
+    }
+
     /// Readers see the old file or the whole new one, also after a crash of the machine.
     async fn replace_file(
         &self,
@@ -232,13 +255,17 @@ impl Sinks {
         attempt: &Attempt,
         rows: SendableRecordBatchStream,
     ) -> Result<u64> {
-        if self.store != ObjectStoreUrl::local_filesystem() {
-            return self.write_file(path, rows).await;
-        }
         let temporary =
             path.parent().unwrap_or_default().join(format!(".firesteel-{}", attempt.unique_name()));
-        let (from, to) =
-            (TemporaryFile(format!("/{temporary}").into()), std::path::PathBuf::from(format!("/{path}")));
+        let (from, to) = (TemporaryFile(format!("/{temporary}").into()), PathBuf::from(format!("/{path}")));
+        let refused = |error: std::io::Error| {
+            SourceError::new("58030", format!("/{path} cannot be written: {error}\nhint: {WRITABLE}"))
+        };
+        // Before the query's work, and in better words than the sink has.
+        to.parent()
+            .map_or(Ok(()), std::fs::create_dir_all)
+            .and_then(|()| std::fs::write(&from.0, []))
+            .map_err(refused)?;
         let count = self.write_file(&temporary, rows).await?;
         let rename = move || {
             std::fs::File::open(&from.0)?.sync_all()?;
@@ -251,7 +278,7 @@ impl Sinks {
         };
         let renamed =
             tokio::task::spawn_blocking(rename).await.map_err(|e| DataFusionError::External(e.into()))?;
-        renamed.map_err(|error| exec_datafusion_err!("/{path} cannot be written: {error}"))?;
+        renamed.map_err(refused)?;
         Ok(count)
     }
 
@@ -288,7 +315,7 @@ impl Sinks {
 }
 
 /// Removed unless it has been renamed.
-struct TemporaryFile(std::path::PathBuf);
+struct TemporaryFile(PathBuf);
 
 impl Drop for TemporaryFile {
     fn drop(&mut self) {

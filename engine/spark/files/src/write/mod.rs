@@ -63,8 +63,9 @@ pub async fn write(
     let input =
         LogicalPlanBuilder::from(input).project(named).and_then(LogicalPlanBuilder::build).map_err(failed)?;
     if Kind::named(format).is_some() {
-        // Our writer also reads the column that numbers a row's file, and its files say which columns have no NULLs.
-        plan.schema = Arc::clone(input.schema().inner());
+        // Our writer also reads the column that numbers a row's file.
+        let fields = input.schema().fields().iter().map(|field| field.as_ref().clone().with_nullable(true));
+        plan.schema = Arc::new(::arrow::datatypes::Schema::new(fields.collect::<Vec<_>>()));
     }
     Ok(Some(plan.logical(input)))
 }
