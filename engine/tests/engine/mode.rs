@@ -3,7 +3,7 @@
 use datafusion::arrow::error::ArrowError;
 use datafusion::error::DataFusionError;
 use datafusion::prelude::{ParquetReadOptions, SessionContext};
-use firesteel_engine::driver::mode::{Choice, Files, may_pass, stage_tasks, stages_would_help};
+use firesteel_engine::driver::mode::{Choice, Files, is_retryable, stage_tasks, stages_would_help};
 use firesteel_engine::settings::Mode;
 use firesteel_runtime::error_text::KEPT_WAITING;
 
@@ -57,7 +57,7 @@ async fn joins_hold_one_side_and_sorts_all_but_aggregates_little() {
 }
 
 #[test]
-fn what_may_pass_is_tried_again_and_what_stages_would_cure_in_stages() {
+fn what_is_retryable_is_tried_again_and_what_stages_would_cure_in_stages() {
     let external = |text: &str| DataFusionError::External(text.into());
     let divided = DataFusionError::ArrowError(Box::new(ArrowError::DivideByZero), None);
     for (error, passes, helps) in [
@@ -70,7 +70,7 @@ fn what_may_pass_is_tried_again_and_what_stages_would_cure_in_stages() {
         // Of a cached table.
         (external("map output 0/1-2-3 is lost: gone"), false, false),
     ] {
-        assert_eq!((may_pass(&error), stages_would_help(&error)), (passes, helps), "{error}");
+        assert_eq!((is_retryable(&error), stages_would_help(&error)), (passes, helps), "{error}");
     }
 }
 

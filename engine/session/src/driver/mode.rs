@@ -209,15 +209,15 @@ const COMPUTATIONS: [&str; 5] =
     ["spark:{", "Divide by zero", "Cast error", "Arithmetic overflow", "Compute error"];
 
 /// Whether a query that has failed with all stages at once may well pass stage by stage: an operator that cannot spill needed more
-/// memory than there is, a part of it has been kept waiting for too long, or what went wrong [may pass](may_pass).
+/// memory than there is, a part of it has been kept waiting for too long, or what went wrong [is retryable](is_retryable).
 pub fn stages_would_help(error: &DataFusionError) -> bool {
     let out_of_memory = matches!(error.find_root(), DataFusionError::ResourcesExhausted(_));
     let was_kept_waiting = error.to_string().contains(KEPT_WAITING);
-    find_shuffle_error(error).is_none() && (out_of_memory || was_kept_waiting || may_pass(error))
+    find_shuffle_error(error).is_none() && (out_of_memory || was_kept_waiting || is_retryable(error))
 }
 
 /// Whether the same query may well not fail again: a store has not answered, or a connection between two executors broke.
-pub fn may_pass(error: &DataFusionError) -> bool {
+pub fn is_retryable(error: &DataFusionError) -> bool {
     if let Some(error) = SourceError::find(error) {
         return error.is_retryable;
     }

@@ -89,11 +89,11 @@ impl Query<'_> {
             let call_broke =
                 find_error::<tonic::Status>(cause).is_some_and(|status| status.source().is_some());
             // In `auto` it goes on in stages, where only what has failed runs again.
-            let may_pass = self.settings.mode == Mode::Pipelined
+            let is_retryable = self.settings.mode == Mode::Pipelined
                 && !self.outputs.have_begun()
                 && restarts < self.settings.max_restarts
-                && mode::may_pass(cause);
-            if dead == 0 && !call_broke && !may_pass {
+                && mode::is_retryable(cause);
+            if dead == 0 && !call_broke && !is_retryable {
                 return Err(error);
             }
             restarts = self.restart(restarts, friendly(cause))?;
