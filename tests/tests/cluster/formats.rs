@@ -87,6 +87,7 @@ fn a_format_of_the_registry_serves_both_dialects_and_programs() {
     };
     program(&format!("COPY (SELECT * FROM {numbers}) TO '{at}/' STORED AS TEST_LOG"));
     assert_eq!(sql(&cluster, &[], &format!("{declare}; {TOTALS} t")), totals(4));
+    assert_eq!(program("SELECT count(n) FROM shared"), format!("{}\n", 4 * ROWS));
 
     // Each task has two partitions, and each partition a file.
     let commits = commits(&table);
