@@ -22,6 +22,14 @@ fn store(stores: &Stores, address: &str) -> datafusion::error::Result<Arc<dyn Ob
 }
 
 #[test]
+fn an_endpoint_has_to_be_a_url() {
+    for endpoint in ["", "localhost:9000", "127.0.0.1"] {
+        let refused = store(&stores(&[("aws_endpoint", endpoint)]), "s3://bucket/x").unwrap_err().to_string();
+        assert!(refused.contains("firesteel.store.aws_endpoint should be a URL"), "{refused}");
+    }
+}
+
+#[test]
 fn stores_are_made_once_per_bucket() {
     let stores = stores(&[("aws_region", "eu-1")]);
     let get = |address: &str| store(&stores, address);

@@ -41,6 +41,7 @@ impl Stores {
     }
 
     fn make(&self, root: &Url) -> Result<Arc<dyn ObjectStore>> {
+        options::check_endpoints(&self.options)?;
         let patience = Patience::parse(&self.options)?;
         let shown = || address::shown(root, "");
         let kind = Kind::of(root).ok_or_else(|| {

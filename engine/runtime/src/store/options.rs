@@ -13,6 +13,19 @@ pub fn is_own(name: &str) -> bool {
     [READ_TIMEOUT, RETRY_TIMEOUT, COPY_PART_SIZE].contains(&name)
 }
 
+/// `object_store` panics at its first request to an endpoint that is no URL.
+pub fn check_endpoints(options: &[(String, String)]) -> Result<()> {
+    let is_endpoint = |name: &str| name.contains("endpoint") && !name.contains("use_");
+    let is_url =
+        |value: &str| url::Url::parse(value).is_ok_and(|url| matches!(url.scheme(), "http" | "https"));
+    match options.iter().find(|(name, value)| is_endpoint(name) && !is_url(value)) {
+        Some((name, _)) => Err(DataFusionError::Configuration(format!(
+            "firesteel.store.{name} should be a URL such as https://host:9000"
+        ))),
+        None => Ok(()),
+    }
+}
+
 /// How stores are waited for, and how much is asked of them at once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Patience {
