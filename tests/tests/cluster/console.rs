@@ -171,6 +171,8 @@ SELECT 1; SELECT amuont FROM shop.sales";
 
     browser.follow("Query in the console").await;
     browser.eval("document.querySelector('[name=dialect]').value = 'firesteel'").await;
+    // The editor holds a query of the table already.
+    browser.eval("document.querySelector('#script').value = ''").await;
     browser.write("#script", "SELECT * FROM shop.sales ORDER BY region").await;
     run(&mut browser, "finished").await;
     assert_eq!(browser.eval(ROWS).await, both);

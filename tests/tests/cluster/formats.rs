@@ -55,7 +55,9 @@ const TOTALS: &str = "SELECT count(*) AS c, count(DISTINCT n) AS d, sum(n) AS s 
 
 #[test]
 fn a_format_of_the_registry_serves_both_dialects_and_programs() {
-    let cluster = Cluster::start(2, 1);
+    let warehouse = tempfile::tempdir().unwrap();
+    let cluster =
+        Cluster::start_replicated_with(1, 2, 1, &["--warehouse", warehouse.path().to_str().unwrap()]);
     let (numbers, table) = (numbers(&cluster), cluster.dir().join("t"));
     let (spark, at) = (["--dialect", "spark"], table.display());
     let declare = format!("CREATE EXTERNAL TABLE t STORED AS TEST_LOG LOCATION '{at}/'");
