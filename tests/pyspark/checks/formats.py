@@ -82,5 +82,5 @@ for kind, whole in [("orc", "zstd.orc"), ("avro", glob.glob("avro-snappy/part*")
     try:
         print(spark.read.load(f"cut.{kind}", kind).count(), "rows in a file that is cut off")
     except PySparkException as error:
-        assert f"cut.{kind} cannot be read as" in str(error), error
+        assert f"cut.{kind}: cannot be read as" in str(error), error
 print("all the same")

@@ -24,11 +24,7 @@ fn a_target_that_cannot_be_written_is_no_bug_of_datafusions() {
         let mode = format!("firesteel.execution.mode={mode}");
         let run = submit(&cluster, &["--conf", &mode], &script);
         assert_eq!(run.code, 1, "{}", run.stderr);
-        assert!(
-            run.stderr.contains("could not be written") && run.stderr.contains("hint: "),
-            "{}",
-            run.stderr
-        );
+        assert!(run.stderr.contains("cannot be written") && run.stderr.contains("hint: "), "{}", run.stderr);
         assert!(!run.stderr.contains("bug"), "{}", run.stderr);
     }
 }
