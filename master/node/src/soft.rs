@@ -55,6 +55,8 @@ struct DriverEntry {
     /// With how often a driver had been started when it was told.
     traffic: Option<(u32, Traffic)>,
     progress: watch::Sender<Option<Arc<v1::Progress>>>,
+    /// Until a driver attaches again.
+    has_final_progress: bool,
 }
 
 /// A worker's machine, as of its last heartbeat.
@@ -218,6 +220,7 @@ impl Soft {
         let mut inner = self.lock();
         let driver = inner.driver(id);
         driver.attached += 1;
+        driver.has_final_progress = false;
         driver.gone_since = None;
     }
 
@@ -241,7 +244,19 @@ impl Soft {
     }
 
     pub fn set_progress(&self, id: &ApplicationId, progress: v1::Progress) {
-        self.lock().driver(id).progress.send_replace(Some(Arc::new(progress)));
+        let mut inner = self.lock();
+        let driver = inner.driver(id);
+        if !driver.has_final_progress {
+            driver.progress.send_replace(Some(Arc::new(progress)));
+        }
+    }
+
+    /// Older reports may still be on their way, on the driver's stream. They do not replace this one.
+    pub fn set_final_progress(&self, id: &ApplicationId, progress: v1::Progress) {
+        let mut inner = self.lock();
+        let driver = inner.driver(id);
+        driver.has_final_progress = true;
+        driver.progress.send_replace(Some(Arc::new(progress)));
     }
 
     pub fn set_traffic(&self, id: &ApplicationId, driver_starts: u32, traffic: Traffic) {
@@ -305,6 +320,7 @@ impl Inner {
             gone_since: None,
             traffic: None,
             progress: watch::Sender::new(None),
+            has_final_progress: false,
         })
     }
 }

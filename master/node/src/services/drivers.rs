@@ -4,6 +4,7 @@ use super::client::stopping;
 use super::{Answers, first_message, gone, progress, stream};
 use crate::audit::By;
 use crate::cluster::{Cluster, now_ms, rejected};
+use crate::soft::Soft;
 use crate::status::driver_update;
 use crate::{actions, billing, level};
 use firesteel_common::ApplicationId;
@@ -66,7 +67,7 @@ impl v1::drivers_server::Drivers for DriversService {
         let state = self.cluster.state();
         let app = self.cluster.authorised(&by, "Drivers/Tell", &state, (&id, request.token.as_str()))?;
         if let Some(progress) = request.progress {
-            keep(&self.cluster, &id, progress);
+            keep(&self.cluster, &id, progress, Soft::set_progress);
             propose(&self.cluster, billing::meter(&self.cluster, app).into_iter().collect()).await?;
         }
         let spec = app
@@ -106,7 +107,7 @@ impl v1::drivers_server::Drivers for DriversService {
         let app = self.cluster.authorised(&by, "Drivers/Finish", &self.cluster.state(), proof)?.clone();
         // Before the end is committed: whoever sees the end sees the last picture, too.
         if let Some(progress) = request.progress {
-            keep(&self.cluster, &id, progress);
+            keep(&self.cluster, &id, progress, Soft::set_final_progress);
         }
         let command = Command::FinishApplication {
             application: id.clone(),
@@ -219,7 +220,12 @@ async fn serve(
     }
 }
 
-fn keep(cluster: &Cluster, id: &ApplicationId, mut progress: v1::Progress) {
+fn keep(
+    cluster: &Cluster,
+    id: &ApplicationId,
+    mut progress: v1::Progress,
+    set: fn(&Soft, &ApplicationId, v1::Progress),
+) {
     // What has ended has had its last picture: history is not written again, and its token stays known to its processes.
     let state = cluster.state();
     let Some(app) = state.application(id).filter(|app| !app.state.is_final()) else { return };
@@ -228,7 +234,7 @@ fn keep(cluster: &Cluster, id: &ApplicationId, mut progress: v1::Progress) {
     let traffic = Traffic { shuffle_bytes: progress.shuffle_bytes, storage_bytes: progress.storage_bytes };
     cluster.soft().set_traffic(id, app.driver_starts(), traffic);
     if bytes <= MAX_PROGRESS_BYTES {
-        cluster.soft().set_progress(id, progress);
+        set(cluster.soft(), id, progress);
     } else {
         tracing::warn!(application = %id, bytes, "a progress report is too large to keep");
     }
@@ -244,7 +250,7 @@ async fn hear(
         match message.kind {
             // Told on the way to another leader it would stay here, and get old.
             Some(Kind::Progress(progress)) if cluster.published().borrow().leader => {
-                keep(cluster, id, progress);
+                keep(cluster, id, progress, Soft::set_progress);
             }
             Some(Kind::Progress(_)) => {}
             Some(Kind::Heartbeat(_)) => {}

@@ -98,3 +98,18 @@ fn what_the_state_forgets_is_forgotten_here() {
     soft.retain(|_| false, |_| false);
     assert!(soft.latest_progress(&app).is_none());
 }
+
+#[test]
+fn a_late_report_does_not_replace_the_final_one() {
+    let soft = Soft::new();
+    let app: ApplicationId = "app-1".parse().unwrap();
+    let report = |at_ms| v1::Progress { at_ms, ..Default::default() };
+    soft.attach_driver(&app);
+    soft.set_final_progress(&app, report(8));
+    soft.set_progress(&app, report(7));
+    assert_eq!(soft.latest_progress(&app).unwrap().at_ms, 8);
+    // The end was not committed, and the driver is started again.
+    soft.attach_driver(&app);
+    soft.set_progress(&app, report(9));
+    assert_eq!(soft.latest_progress(&app).unwrap().at_ms, 9);
+}
