@@ -43,7 +43,7 @@ pub async fn file(
     Extension(slots): Extension<Slots>,
 ) -> Answer {
     let app = view.application(&id, "")?;
-    let progress = view.progress(&app.id).unwrap_or_default();
+    let progress = super::workplace::told(&view, &app).await.unwrap_or_default();
     let result = progress
         .console
         .iter()
