@@ -26,6 +26,8 @@ SET spark.sql.legacy.codingErrorAction=true;
 SET spark.sql.function.concatBinaryAsString=true;
 SET spark.sql.function.eltOutputAsString=true;
 SET spark.sql.chunkBase64String.enabled=false;
+SELECT hex(initcap('İI İSTANBUL')) a, hex(initcap('aİ')) b;
+SELECT map_from_arrays(array(1, 2), array('a'));
 SET spark.sql.legacy.truncateForEmptyRegexSplit=true;
 SELECT encode('é', 'US-ASCII') a, concat(X'41', X'42') b, elt(1, X'41') c, length(base64(repeat('a', 60))) d, split('abc', '', 2) e;
 SET spark.sql.timeType.enabled=true;

@@ -31,6 +31,12 @@ KNOWN = [
         r'^rows: .*Spark: .* \\+"\\.*here: ',
         r"write\.format\(.csv.\)\.options\((?![^)]*TrailingWhiteSpace=False)[^)]*LeadingWhiteSpace=False",
     ),
+    Known("Java 17 prints a float with one digit more", r"^rows: .*Spark: .*\d\.\d{8}E\d.*here: .*\d\.\d{7}E\d", '"float"'),
+    Known(
+        "Spark drops the sort below a limit where a correlated subquery reads the same view",
+        r"^rows: ",
+        r"(?s)(df\d+) = \w+\.orderBy\([^\n]*\.limit\(\d+\)\n(\1\.createOrReplaceTempView[^\n]*\n){2}[^\n]*\(SELECT max\(i\.[^\n]* > o\.",
+    ),
 ]
 
 

@@ -22,12 +22,8 @@ fn of(text: &str) -> DataType {
     if text.parse::<i64>().is_ok() {
         return DataType::Long;
     }
-    let digits = text.trim_start_matches(['+', '-']);
-    if text.len() - digits.len() <= 1 && !digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit()) {
-        let precision = digits.trim_start_matches('0').len().max(1);
-        if precision <= 38 {
-            return DataType::Decimal { precision: precision as u8, scale: 0 };
-        }
+    if let Some((_, precision)) = without_fraction(text) {
+        return DataType::Decimal { precision, scale: 0 };
     }
     if numbers::double(text).is_some() {
         return DataType::Double;
@@ -37,6 +33,19 @@ fn of(text: &str) -> DataType {
         19.. if text.as_bytes()[10] == b' ' && is_plain_timestamp(text) => DataType::Timestamp,
         _ => DataType::String,
     }
+}
+
+/// The value and precision of a number whose scale is not positive, such as `5.` or `1.5E3`. Spark infers decimals for these only.
+fn without_fraction(text: &str) -> Option<(i128, u8)> {
+    let (mantissa, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
+    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+    if !fraction.bytes().all(|b| b.is_ascii_digit()) {
+        return None;
+    }
+    let zeros = exponent.parse::<u32>().ok()?.checked_sub(u32::try_from(fraction.len()).ok()?)?;
+    let unscaled = format!("{whole}{fraction}").parse::<i128>().ok()?;
+    let precision = (unscaled.unsigned_abs().checked_ilog10().unwrap_or(0) + 1).checked_add(zeros)?;
+    (precision <= 38).then(|| (unscaled * 10_i128.pow(zeros), precision as u8))
 }
 
 /// `2024-01-05 10:11:12` and perhaps a fraction.
@@ -54,7 +63,10 @@ fn wider(one: DataType, other: DataType) -> DataType {
         (Null, other) | (other, Null) => other,
         (Integer, Long) | (Long, Integer) => Long,
         (Integer, Double) | (Double, Integer) => Double,
-        (Integer | Long, Decimal { precision, .. }) | (Decimal { precision, .. }, Integer | Long) => {
+        (Integer, Decimal { precision, .. }) | (Decimal { precision, .. }, Integer) => {
+            Decimal { precision: precision.max(10), scale: 0 }
+        }
+        (Long, Decimal { precision, .. }) | (Decimal { precision, .. }, Long) => {
             Decimal { precision: precision.max(20), scale: 0 }
         }
         (Decimal { precision: one, .. }, Decimal { precision: other, .. }) => {
@@ -81,6 +93,11 @@ pub fn value(text: Option<&str>, data_type: &DataType, zone: &Zone) -> Option<Sc
         }
         DataType::TimestampNtz => {
             ScalarValue::TimestampMicrosecond(Some(parse::timestamp(text)?.local), None)
+        }
+        DataType::Decimal { .. } => {
+            let plain =
+                without_fraction(text).map_or_else(|| text.to_owned(), |(value, _)| value.to_string());
+            ScalarValue::try_from_string(plain, &arrow).ok()?
         }
         _ => ScalarValue::try_from_string(text.to_owned(), &arrow).ok()?,
     };
