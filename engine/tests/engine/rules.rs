@@ -328,3 +328,12 @@ async fn tables_in_a_list_are_joined_by_their_keys_beside_a_subquery() {
         assert!(!plan.contains("Cross Join"), "{plan}");
     }
 }
+
+#[tokio::test]
+async fn a_sum_of_decimals_keeps_its_type_beside_a_distinct_count() {
+    check(&[(
+        "SELECT count(DISTINCT a) FROM (SELECT a, CAST(a AS DECIMAL(10, 2)) AS price FROM n) HAVING sum(price) = 13",
+        "3",
+    )])
+    .await;
+}

@@ -16,3 +16,5 @@ SET spark.sql.legacy.typeCoercion.datetimeToString.enabled=true;
 SET spark.sql.ansi.enabled=false;
 SELECT 1.0 / 3 AS a, coalesce(CAST(1 AS DECIMAL(38, 0)), 0.5) AS b, DATE'2020-01-01' < '2020-01-01 10' AS c, '1.54' = 1.5 AS d, 1 = true AS e,
 true <=> 2.0 AS f, round(127Y, -1) AS g, CAST(TIMESTAMP'2200-01-01' AS INT) AS h, coalesce(DATE'2020-01-01', 1, 'a') AS i;
+SELECT k, sum(d) AS total, count(DISTINCT id) AS n, sum(d) > 3 AS is_large, coalesce(sum(d), 0.00) AS known
+FROM (SELECT id, id % 2 AS k, CAST(id AS DECIMAL(10, 2)) AS d FROM range(5)) GROUP BY k HAVING sum(d) <> 1.5 ORDER BY k;

@@ -4,6 +4,7 @@ pub mod arithmetic;
 pub mod balanced;
 pub mod casts;
 pub mod columns_first;
+mod distinct_sums;
 mod empty_sets;
 pub mod frames;
 pub mod guards;
@@ -51,6 +52,7 @@ pub fn with_rules(mut builder: SessionStateBuilder) -> SessionStateBuilder {
     physical.insert(0, Arc::new(crate::files::limited::WholeBelowLimits));
     // Before all others, which would take long.
     builder.analyzer().get_or_insert_default().rules.insert(0, Arc::new(balanced::BalancedConditions));
+    let builder = distinct_sums::with_types_kept(builder);
     let builder =
         withheld::with_rules_withheld(columns_first::with_columns_first(wide::with_wide_plans(builder)));
     before_exchanges(firesteel_optimizer::with_settled_sides(builder), Arc::new(unsure::KnowLess))
