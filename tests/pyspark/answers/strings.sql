@@ -33,3 +33,4 @@ SELECT encode('é', 'US-ASCII') a, concat(X'41', X'42') b, elt(1, X'41') c, leng
 SET spark.sql.timeType.enabled=true;
 SELECT TIME'10:00:00' + INTERVAL 2 HOURS a, TIME'10:00:00' - TIME'09:00:01.5' b, CAST(TIME'00:01:52.7' AS INT) c, CAST('10:11:12.987' AS TIME(1)) d,
 CAST('10:11:12 PM' AS TIME) e, date_format(TIME'10:11:12.5', 'hh:mm a') f, CAST(TIMESTAMP'2024-01-01 10:11:12' AS TIME) g;
+SELECT format_string('%-6s|%6s|%1s', 'a😀b', '😀😀', '😀') AS padded;

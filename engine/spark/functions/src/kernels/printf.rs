@@ -43,8 +43,9 @@ impl<'a> Specifier<'a> {
     }
 
     fn padded(&self, text: &str) -> String {
-        let (text, width) =
-            (if self.conversion.is_uppercase() { text.to_uppercase() } else { text.to_owned() }, self.width);
+        let text = if self.conversion.is_uppercase() { text.to_uppercase() } else { text.to_owned() };
+        // Java counts a character beyond U+FFFF twice.
+        let width = self.width.saturating_sub(text.chars().filter(|c| c.len_utf16() > 1).count());
         if self.flags.contains('-') { format!("{text:<width$}") } else { format!("{text:>width$}") }
     }
 
