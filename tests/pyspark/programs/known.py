@@ -28,14 +28,18 @@ KNOWN = [
     ),
     Known(
         "Spark's CSV writer garbles a blank text that it trims only at the end",
-        r'^rows: .*Spark: .* \\+"\\.*here: ',
+        r'^rows: .*Spark: .*[ ']\\+"\\.*here: ',
         r"write\.format\(.csv.\)\.options\((?![^)]*TrailingWhiteSpace=False)[^)]*LeadingWhiteSpace=False",
     ),
-    Known("Java 17 prints a float with one digit more", r"^rows: .*Spark: .*\d\.\d{8}E\d.*here: .*\d\.\d{7}E\d", '"float"'),
     Known(
-        "Spark drops the sort below a limit where a correlated subquery reads the same view",
+        "Java 17 prints a float with one digit more",
+        r"^rows: .*Spark: .*(\d\.\d{6})\d\d(E\d+).*here: .*\1\d\2",
+        '"float"',
+    ),
+    Known(
+        "Spark drops the sort below a limit where a correlated subquery refers to the view",
         r"^rows: ",
-        r"(?s)(df\d+) = \w+\.orderBy\([^\n]*\.limit\(\d+\)\n(\1\.createOrReplaceTempView[^\n]*\n){2}[^\n]*\(SELECT max\(i\.[^\n]* > o\.",
+        r'(df\d+) = \w+\.orderBy\(.*\.limit\(\d+\)\n\1\.createOrReplaceTempView\("(\w+)"\)\n.*\n.*\(SELECT .* FROM \2 o"',
     ),
 ]
 
