@@ -3,7 +3,7 @@
 use datafusion::arrow::error::ArrowError;
 use datafusion::error::DataFusionError;
 use datafusion::prelude::{ParquetReadOptions, SessionContext};
-use firesteel_engine::driver::mode::{Choice, Files, is_retryable, stage_tasks, stages_would_help};
+use firesteel_engine::driver::mode::{Choice, Files, Risk, is_retryable, stage_tasks, stages_would_help};
 use firesteel_engine::settings::Mode;
 use firesteel_runtime::error_text::KEPT_WAITING;
 
@@ -19,6 +19,20 @@ fn auto_stages_what_is_large_or_long() {
     assert_eq!(mode(20 * GIB, 2, Some(100 * GIB)), Mode::Staged, "it takes minutes");
     assert_eq!(mode(20 * GIB, 64, Some(100 * GIB)), Mode::Pipelined, "many cores are quick");
     assert_eq!(mode(GIB, 0, None), Mode::Pipelined, "nothing is known yet");
+}
+
+#[test]
+fn auto_stages_what_may_be_preempted_or_runs_udfs_on_several_executors() {
+    let choice = |has_udfs, is_preemptible, executors, scanned| {
+        Choice::for_risk(Risk { has_udfs, is_preemptible, executors }, Files { scanned, held: 0 })
+    };
+    assert_eq!(choice(false, false, 3, GIB), None);
+    assert_eq!(choice(true, false, 1, GIB), None, "one executor takes all its work along in any mode");
+    assert_eq!(choice(true, false, 3, 1000), None);
+    let task_mib = |choice: Option<Choice>| choice.unwrap().task_bytes(128 << 20, 48 << 20, 3) >> 20;
+    assert_eq!(task_mib(choice(true, false, 3, GIB)), 128);
+    assert_eq!(task_mib(choice(false, true, 3, 0)), 128);
+    assert_eq!(task_mib(choice(true, true, 3, GIB)), 4, "a preempted executor loses a quarter of its work");
 }
 
 #[test]

@@ -17,7 +17,8 @@ pub struct Changes {
 
 /// Also turns `tenants`, the [`crate::shuffle_tenants`] of the old state, into those of the new one.
 pub fn changes(old: &ClusterState, new: &ClusterState, tenants: &mut ShuffleTenants) -> Changes {
-    let concern_all = old.members != new.members || old.feature_level != new.feature_level;
+    let concern_all =
+        old.members != new.members || old.queues != new.queues || old.feature_level != new.feature_level;
     let mut changes = Changes { concern_all, ..Changes::default() };
     for (id, before, after) in differences(&old.applications, &new.applications) {
         changes.applications.insert(id.clone());

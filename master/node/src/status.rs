@@ -188,6 +188,7 @@ pub fn driver_update(cluster: &Cluster, state: &Arc<ClusterState>, id: &Applicat
         shuffle_hosts: shuffle_hosts(state, app),
         elastic: state.feature_level() >= ELASTIC_LEVEL,
         ui_url: cluster.application_url(id),
+        is_preemptible: firesteel_master_core::is_preemptible(state, app),
     }
 }
 

@@ -207,7 +207,7 @@ impl ClusterBackend {
             return query.run_here(state, planned).await;
         }
         // Which mode fits depends on what the executors have, so they must be there.
-        let choice = choose(settings, &planned, &self.reach.ready().await?)?;
+        let choice = choose(settings, &planned, &self.reach.ready().await?, self.reach.is_preemptible())?;
         self.board.mode_chosen(job, choice.to_string());
         if choice.mode == Mode::Staged {
             return query.run_staged(&choice, Some(planned), Purpose::Deliver).await.map(drop);
@@ -282,7 +282,10 @@ impl ClusterBackend {
         let executors = self.reach.running();
         let (choice, purpose) = match choice {
             Some(choice) => (choice, Purpose::Keep),
-            None => (choose(&settings_of(state), planned, &executors)?, Purpose::Deliver),
+            None => (
+                choose(&settings_of(state), planned, &executors, self.reach.is_preemptible())?,
+                Purpose::Deliver,
+            ),
         };
         // Those that are still to come count, too.
         let (tasks, here) = (self.fleet().planned(), Room::on(&executors));

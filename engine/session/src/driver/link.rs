@@ -36,6 +36,8 @@ pub struct MasterView {
     pub target: u32,
     /// The masters take executors back.
     pub is_elastic: bool,
+    /// Another queue may take executors away.
+    pub is_preemptible: bool,
     pub waiting_reason: String,
     /// The application's page; empty from masters that do not say.
     pub ui_url: String,
@@ -294,6 +296,7 @@ fn read_update(update: v1::DriverUpdate) -> MasterView {
         draining,
         target: update.executor_target,
         is_elastic: update.elastic,
+        is_preemptible: update.is_preemptible,
         waiting_reason: update.waiting_reason,
         ui_url: update.ui_url,
         stop: update.stop.then_some(update.stop_reason),

@@ -23,12 +23,25 @@ const EXPANSION: u64 = 3;
 const BYTES_PER_CORE_SECOND: u64 = 50 << 20;
 /// A query that runs longer than this is worth writing its exchanges to disk: losing an executor would cost more.
 const LONG_SECONDS: u64 = 60;
+/// A UDF over less input than this is not worth a task of its own.
+const UDF_BYTES_MIN: u64 = 1 << 20;
+/// With one task for each slot, a preempted executor would lose all that it has done.
+const SHORT_TASK_WAVES: u64 = 4;
 
 /// How a query will run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Choice {
     pub mode: Mode,
     reason: String,
+    has_short_tasks: bool,
+}
+
+/// What makes the restart of a whole query likely or costly, whatever the size of its files.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Risk {
+    pub has_udfs: bool,
+    pub is_preemptible: bool,
+    pub executors: usize,
 }
 
 impl fmt::Display for Choice {
@@ -42,71 +55,91 @@ impl fmt::Display for Choice {
 }
 
 impl Choice {
+    fn new(mode: Mode, reason: impl Into<String>) -> Self {
+        Self { mode, reason: reason.into(), has_short_tasks: false }
+    }
+
+    /// Of `auto`. Bytes do not tell how long a UDF takes, and a preempted executor would take a whole pipelined query along.
+    pub fn for_risk(risk: Risk, files: Files) -> Option<Self> {
+        if risk.is_preemptible {
+            let choice = Self::new(Mode::Staged, "auto: another queue may preempt executors");
+            return Some(Self { has_short_tasks: risk.has_udfs, ..choice });
+        }
+        (risk.has_udfs && risk.executors > 1 && files.scanned >= UDF_BYTES_MIN)
+            .then(|| Self::new(Mode::Staged, "auto: Python UDFs may take long"))
+    }
+
+    /// Bytes of files for each task of a staged query; `usual` is the setting's value.
+    pub fn task_bytes(&self, usual: usize, scanned: u64, slots: usize) -> usize {
+        let short = (scanned / (SHORT_TASK_WAVES * slots.max(1) as u64)).max(UDF_BYTES_MIN);
+        if self.has_short_tasks { usual.min(usize::try_from(short).unwrap_or(usual)) } else { usual }
+    }
+
     /// `EXPLAIN ANALYZE` of a statement that writes: it runs once, and only in stages does every task report.
     pub fn for_measured_write() -> Self {
-        Self { mode: Mode::Staged, reason: "a write that is measured".to_owned() }
+        Self::new(Mode::Staged, "a write that is measured")
     }
 
     /// Of `auto`, for a query that needs less at once than it needed.
     pub fn after_failure() -> Self {
-        Self { mode: Mode::Staged, reason: "auto: it has failed while all stages ran at once".to_owned() }
+        Self::new(Mode::Staged, "auto: it has failed while all stages ran at once")
     }
 
     pub fn after_missing_measurements() -> Self {
-        Self { mode: Mode::Staged, reason: "a task of the pipelined run did not report".to_owned() }
+        Self::new(Mode::Staged, "a task of the pipelined run did not report")
     }
 
     pub fn for_kept_rows() -> Self {
-        Self { mode: Mode::Staged, reason: "rows to be cached stay in files".to_owned() }
+        Self::new(Mode::Staged, "rows to be cached stay in files")
     }
 
     pub fn for_accumulators() -> Self {
-        Self { mode: Mode::Staged, reason: "accumulators count one attempt of each task".to_owned() }
+        Self::new(Mode::Staged, "accumulators count one attempt of each task")
     }
 
     pub fn for_large_lists() -> Self {
-        Self { mode: Mode::Staged, reason: "large lists travel in files alone".to_owned() }
+        Self::new(Mode::Staged, "large lists travel in files alone")
     }
 
     pub fn for_shared_rows() -> Self {
-        Self {
-            mode: Mode::Staged,
-            reason: "rows that the query reads several times stay in files".to_owned(),
-        }
+        Self::new(Mode::Staged, "rows that the query reads several times stay in files")
     }
 
     /// Of `auto` with dynamic allocation: executors can only join a query that runs in stages.
     pub fn for_growth(files: Files, cores: usize, backlog_timeout: std::time::Duration) -> Option<Self> {
         let reason =
             format!("auto: {} MiB of files take long enough for more executors to join", files.scanned >> 20);
-        (files.seconds(cores) > backlog_timeout.as_secs()).then_some(Self { mode: Mode::Staged, reason })
+        (files.seconds(cores) > backlog_timeout.as_secs()).then_some(Self::new(Mode::Staged, reason))
     }
 
     /// `cores` is how many work at once, `memory` what their operators may use together, if that is known yet.
     pub fn of(mode: Mode, files: Files, cores: usize, memory: Option<u64>) -> Self {
         if mode != Mode::Auto {
-            return Self { mode, reason: "firesteel.execution.mode says so".to_owned() };
+            return Self::new(mode, "firesteel.execution.mode says so");
         }
         let seconds = files.seconds(cores);
         let mib = files.scanned >> 20;
         match memory {
-            Some(memory) if files.held.saturating_mul(EXPANSION) > memory => Self {
-                mode: Mode::Staged,
-                reason: format!(
+            Some(memory) if files.held.saturating_mul(EXPANSION) > memory => Self::new(
+                Mode::Staged,
+                format!(
                     "auto: what joins and sorts hold of {mib} MiB of files may need more than the {} MiB of memory for operators",
                     memory >> 20
                 ),
-            },
-            _ if seconds > LONG_SECONDS => Self {
-                mode: Mode::Staged,
-                reason: format!("auto: {mib} MiB of files will take long, about {seconds} s"),
-            },
-            _ => Self {
-                mode: Mode::Pipelined,
-                reason: format!("auto: {mib} MiB of files, short and small enough to start again if need be"),
-            },
+            ),
+            _ if seconds > LONG_SECONDS => {
+                Self::new(Mode::Staged, format!("auto: {mib} MiB of files will take long, about {seconds} s"))
+            }
+            _ => Self::new(
+                Mode::Pipelined,
+                format!("auto: {mib} MiB of files, short and small enough to start again if need be"),
+            ),
         }
     }
+}
+
+pub fn has_udfs(plan: &Arc<dyn ExecutionPlan>) -> Result<bool> {
+    plan.exists(|node| Ok(node.name() == firesteel_operators::USER_CODE))
 }
 
 /// Whether rows have a `LargeList`, as all lists are that Polars writes. The streams of a pipelined query would change them: arrow-flight

@@ -94,7 +94,12 @@ pub fn state_on(session: &SessionState, executors: &[Executor]) -> Result<Sessio
 }
 
 /// The mode for a query on these executors; none of them are known while an application waits.
-pub fn choose(settings: &Settings, planned: &Planned, executors: &[Executor]) -> Result<Choice> {
+pub fn choose(
+    settings: &Settings,
+    planned: &Planned,
+    executors: &[Executor],
+    is_preemptible: bool,
+) -> Result<Choice> {
     if firesteel_operators::has_accumulators(&planned.query)? {
         return Ok(Choice::for_accumulators());
     }
@@ -106,10 +111,12 @@ pub fn choose(settings: &Settings, planned: &Planned, executors: &[Executor]) ->
     let memory = (!executors.is_empty()).then_some(memory);
     let (slots, may_grow) =
         (Room::on(executors).slots, settings.allocation.filter(|rules| executors.len() < rules.max as usize));
-    let growing = may_grow
-        .filter(|_| settings.mode == Mode::Auto)
-        .and_then(|rules| Choice::for_growth(files, slots, rules.backlog_timeout));
-    Ok(growing.unwrap_or_else(|| Choice::of(settings.mode, files, slots, memory)))
+    let risk =
+        mode::Risk { has_udfs: mode::has_udfs(&planned.plan)?, is_preemptible, executors: executors.len() };
+    let staged = Choice::for_risk(risk, files)
+        .or_else(|| Choice::for_growth(files, slots, may_grow?.backlog_timeout))
+        .filter(|_| settings.mode == Mode::Auto);
+    Ok(staged.unwrap_or_else(|| Choice::of(settings.mode, files, slots, memory)))
 }
 
 /// Spreads a plan over the tasks that there is room for. `state` is the [session's](state_on).
@@ -123,7 +130,7 @@ pub async fn prepare(
     let settings = settings_of(&state);
     let by_stage = choice.mode == Mode::Staged;
     let tasks = match by_stage {
-        true => stage_tasks(&settings, &mut state, &planned.plan, room.slots)?,
+        true => stage_tasks(&settings, &mut state, &planned.plan, &choice, room.slots)?,
         false => {
             let bytes = settings.scan_bytes_per_partition.unwrap_or(PIPELINED_SCAN_BYTES);
             state.config_mut().set_distributed_file_scan_config_bytes_per_partition(bytes)?;
@@ -200,11 +207,14 @@ fn stage_tasks(
     settings: &Settings,
     state: &mut SessionState,
     plan: &Arc<dyn ExecutionPlan>,
+    choice: &Choice,
     slots: usize,
 ) -> Result<usize> {
+    let scanned = mode::scanned_bytes(plan)?;
     let partitions = state.config().target_partitions().max(1);
     let partition_bytes = settings.scan_bytes_per_partition;
-    let partition_bytes = partition_bytes.unwrap_or(settings.task_bytes / partitions).max(1);
+    let partition_bytes =
+        partition_bytes.unwrap_or(choice.task_bytes(settings.task_bytes, scanned, slots) / partitions).max(1);
     state.config_mut().set_distributed_file_scan_config_bytes_per_partition(partition_bytes)?;
     // Readers times producers is what a shuffle costs: more readers than that do not pay.
     let readers = settings.shuffle_tasks_max.max(slots);
@@ -212,7 +222,7 @@ fn stage_tasks(
         reads_shuffle(event.plan).then(|| Ok(DesiredTaskCountEventResponse::maximum(readers)))
     });
     let task_bytes = partition_bytes.saturating_mul(partitions) as u64;
-    Ok(mode::stage_tasks(mode::scanned_bytes(plan)?, task_bytes, slots, settings.stage_tasks_max))
+    Ok(mode::stage_tasks(scanned, task_bytes, slots, settings.stage_tasks_max))
 }
 
 /// Whether a shuffle ends right below the operator.

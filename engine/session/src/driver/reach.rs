@@ -67,6 +67,10 @@ impl Reach {
         self.fleet().running().cloned().collect()
     }
 
+    pub fn is_preemptible(&self) -> bool {
+        self.0.view.borrow().is_preemptible
+    }
+
     pub fn apply(&self, news: MasterView) {
         if let Some(executors) = news.executors {
             self.fleet().update(executors, news.target, news.waiting_reason, Instant::now());

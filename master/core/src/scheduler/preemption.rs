@@ -12,7 +12,7 @@ use super::rooms::{Place, Rooms};
 use super::terms::Terms;
 use crate::process::Process;
 use crate::state::{Application, ClusterState};
-use firesteel_common::queues::lineage;
+use firesteel_common::queues::{Quota, lineage};
 use firesteel_common::settings::DYNAMIC_MIN;
 use firesteel_common::{ProcessId, Resources};
 use std::cmp::Reverse;
@@ -45,6 +45,15 @@ pub(crate) fn spare(app: &Application) -> usize {
     let elastic_min = app.spec.said(&DYNAMIC_MIN).parse().ok().filter(|_| app.spec.is_elastic());
     app.executors.staying().saturating_sub(app.executor_range().min.max(elastic_min.unwrap_or(0)).max(1))
         as usize
+}
+
+/// Whether another queue's guarantee could take executors from the application. What the queues hold now is left out, because that may
+/// change during any query.
+pub fn is_preemptible(state: &ClusterState, app: &Application) -> bool {
+    let may_take = |queue: &&str| {
+        state.queue(queue).guaranteed != Quota::NONE && !lineage(app.queue()).any(|own| own == *queue)
+    };
+    state.has_queues() && spare(app) > 0 && state.queue_names().iter().any(may_take)
 }
 
 /// What a round knows of preemptions.
