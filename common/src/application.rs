@@ -44,6 +44,15 @@ impl ApplicationKind {
         }
     }
 
+    /// As [`Self::as_str`], but PySpark without a script is a `notebook` in cluster mode and a `shell` otherwise.
+    pub const fn type_name(&self, is_cluster_mode: bool) -> &'static str {
+        match (self.is_interactive(), is_cluster_mode) {
+            (true, true) => "notebook",
+            (true, false) => "shell",
+            (false, _) => self.as_str(),
+        }
+    }
+
     pub const fn is_pyspark(&self) -> bool {
         matches!(self, Self::Program(Program { pyspark: Some(_), .. }))
     }

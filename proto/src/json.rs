@@ -52,6 +52,12 @@ pub fn kind(spec: &ApplicationSpec) -> &'static str {
     if spec.program.is_some() { "program" } else { "sql" }
 }
 
+/// Finer than [`kind`], whose two values are released: `sql`, `pyspark`, `notebook`, `shell` or `program`.
+pub fn application_type(spec: &ApplicationSpec) -> &'static str {
+    let is_in_cluster = spec.deploy_mode() == DeployMode::Cluster;
+    crate::convert::application_kind(spec.program.clone()).type_name(is_in_cluster)
+}
+
 /// An answer of Spark's submission API, laid out as Spark does: Airflow splits its lines at ` : `.
 pub fn submission_text(answer: &Value) -> String {
     let fields = answer.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
@@ -70,6 +76,7 @@ pub fn application(status: &ApplicationStatus) -> Value {
         "deploy_mode": deploy_mode(&spec),
         "supervise": if spec.supervise { json!(true) } else { Value::Null },
         "kind": kind(&spec),
+        "type": application_type(&spec),
         "resource": text(&spec.resource),
         "program": spec.program.as_ref().map_or(Value::Null, |program| json!({
             "name": program.name,
@@ -142,7 +149,10 @@ fn job(job: &JobProgress) -> Value {
         "started_ms": time(job.started_ms),
         "ended_ms": time(job.ended_ms),
         "rows": job.rows,
+        "written_rows": job.written_rows,
         "restarts": job.restarts,
+        "restart_cause": text(&job.restart_cause),
+        "source_line": text(&job.source_line),
         "mode": text(&job.mode),
         "error": text(&job.error),
         "statement": text(&job.statement),

@@ -125,15 +125,21 @@ impl Tracker {
         let before = self.jobs.insert(job.id, (job.state(), job.restarts));
         let (state_before, restarts_before) = before.unwrap_or((TaskState::Unspecified, 0));
         if job.restarts > restarts_before {
-            lines.push(Line { text: format!("{name} started again"), keep: true });
+            let cause = if job.restart_cause.is_empty() {
+                String::new()
+            } else {
+                format!(": {}", one_line(&job.restart_cause))
+            };
+            lines.push(Line { text: format!("{name} started again{cause}"), keep: true });
         }
         // A failure is told once, as the application's error.
         if tells_end && job.state() == TaskState::Succeeded && state_before != TaskState::Succeeded {
             let time = between(job.started_ms, job.ended_ms);
             // Most statements without rows are no queries.
-            let text = match job.rows {
-                0 => format!("{name}: {time}"),
-                rows => format!("{name}: {} in {time}", plural(rows, "row")),
+            let text = match (job.written_rows, job.rows) {
+                (Some(rows), _) => format!("{name}: wrote {} in {time}", plural(rows, "row")),
+                (None, 0) => format!("{name}: {time}"),
+                (None, rows) => format!("{name}: {} in {time}", plural(rows, "row")),
             };
             lines.push(Line { text, keep: false });
         }

@@ -19,11 +19,12 @@ from typing import Any
 from urllib.parse import urlencode, urlparse
 
 import pyspark
+from pyspark.errors import PySparkException
 from pyspark.sql.connect.client.core import DefaultChannelBuilder, SparkConnectClient
 from pyspark.sql.session import SparkSession
 from pyspark.version import __version__
 
-from firesteel import binding, classic
+from firesteel import binding, classic, source_lines
 
 LIBRARIES: tuple[str, ...] = (os.path.dirname(pyspark.__file__) + os.sep, os.path.dirname(__file__) + os.sep)
 if "FIRESTEEL_DRIVER" in os.environ:
@@ -136,7 +137,10 @@ def _install() -> None:
             with contextlib.suppress(FileNotFoundError):
                 _driver.describe_script()
         message = plain_request(self, *args, **kwargs)
-        message.tags.append("firesteel.caller:" + _caller(getattr(self, "job_description", None)))
+        caller, source = _caller(getattr(self, "job_description", None))
+        message.tags.append("firesteel.caller:" + caller)
+        if source:
+            message.tags.append("firesteel.source:" + source.replace("%", "%25").replace(",", "%2C"))
         if properties := getattr(getattr(self, "local_properties", None), "__dict__", None):
             message.tags.append("firesteel.properties:" + urlencode(properties))
         if binder := binding.binder_of(self):
@@ -199,27 +203,46 @@ def _in_application(driver: Driver, begin: Any) -> Any:
     return wrapper
 
 
-def _caller(description: str | None) -> str:
-    """`show at job.py:12`: the method that the script has called, and where."""
+def _caller(description: str | None) -> tuple[str, str]:
+    """The method that the script has called and where, as in `show at job.py:12`, and the text of that line."""
     frame: FrameType | None = sys._getframe()
     action = "query"
     while frame is not None and _is_library(frame):
         action, frame = frame.f_code.co_name, frame.f_back
     place = "" if frame is None else f" at {os.path.basename(frame.f_code.co_filename)}:{frame.f_lineno}"
     # A tag has no commas.
-    return (f"{description}: " if description else "").replace(",", ";") + action + place
+    return (f"{description}: " if description else "").replace(",", ";") + action + place, source_lines.of(frame)
 
 
 def _failed(
     driver: Driver, show: Any, kind: type[BaseException], error: BaseException, trace: TracebackType | None
 ) -> None:
-    """Leaves one line for `submit status` and the pages."""
+    """Shows the exception, and leaves one line for `submit status` and the pages."""
+    is_interrupt = isinstance(error, KeyboardInterrupt)
+    own = _last_own_call(trace, before_libraries=is_interrupt)
+    place = f" ({os.path.basename(own.tb_frame.f_code.co_filename)}, line {own.tb_lineno})" if own else ""
+    if is_interrupt:
+        print(f"KeyboardInterrupt{place}", file=sys.stderr)
+        return
+    if own and isinstance(error, PySparkException):
+        # PySpark has raised it on purpose, so its own frames explain nothing.
+        own.tb_next = None
     show(kind, error, trace)
-    own = [frame for frame in traceback.extract_tb(trace) if not frame.filename.startswith(LIBRARIES)]
-    place = f" ({os.path.basename(own[-1].filename)}, line {own[-1].lineno})" if own else ""
     message = str(error).strip().partition("\n")[0][:500]
     try:
         with open(os.path.join(driver.directory, "failure"), "w", encoding="utf-8", errors="replace") as file:
             file.write(f"{kind.__name__}: {message}{place}")
     except OSError:
         pass  # The traceback has said it all.
+
+
+def _last_own_call(trace: TracebackType | None, before_libraries: bool) -> TracebackType | None:
+    """`before_libraries`: what PySpark calls in turn, such as gRPC, is not the script's either."""
+    own = None
+    while trace is not None:
+        if not _is_library(trace.tb_frame):
+            own = trace
+        elif before_libraries and own:
+            break
+        trace = trace.tb_next
+    return own

@@ -26,6 +26,16 @@ pub fn shortened(text: &str) -> Cow<'_, str> {
     Cow::Owned(cut_within_json(text).unwrap_or_else(|| cut(text, CUT_TO)))
 }
 
+/// An error of Spark's dialect as Spark shows it, `[DIVIDE_BY_ZERO] …`; any other as it is.
+pub fn with_plain_condition(text: &str) -> String {
+    let plain = || {
+        let json = &text[text.find(CONDITION)? + CONDITION.len() - 1..];
+        let value = serde_json::Deserializer::from_str(json).into_iter::<Value>().next()?.ok()?;
+        Some(format!("[{}] {}", value.get("condition")?.as_str()?, value.get("message")?.as_str()?))
+    };
+    plain().unwrap_or_else(|| text.to_owned())
+}
+
 /// Cuts the longest strings of a condition's JSON, which has to stay readable.
 fn cut_within_json(text: &str) -> Option<String> {
     let (before, json) = text.split_at(text.find(CONDITION)? + CONDITION.len() - 1);

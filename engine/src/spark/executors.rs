@@ -199,9 +199,15 @@ impl EngineSession for OnExecutors {
         crate::session::settings_of(&self.context().state()).result_max.map(|size| size.bytes())
     }
 
-    fn run(&self, query: Query, label: &str) -> BoxFuture<'static, Result<SendableRecordBatchStream>> {
+    fn run(
+        &self,
+        query: Query,
+        label: &str,
+        source_line: &str,
+    ) -> BoxFuture<'static, Result<SendableRecordBatchStream>> {
         let session = Arc::clone(self.session(&query));
         let (label, private) = (firesteel_common::redacted(label).into_owned(), self.private.clone());
+        let source_line = source_line.to_owned();
         let printer = self.has_python.load(Ordering::Relaxed).then(|| Arc::clone(&session));
         let show = move || {
             let printer = printer.clone();
@@ -213,7 +219,7 @@ impl EngineSession for OnExecutors {
         };
         Box::pin(async move {
             let plan = private_files::carried(query.plan, &private)?;
-            let rows = session.query_as(plan, &label).await;
+            let rows = session.query_from(plan, &label, &source_line).await;
             show().await;
             let rows = rows.map_err(external)?;
             let (schema, end) =

@@ -64,9 +64,6 @@ impl Server {
     pub async fn stop(self, failure: Option<String>) {
         drop(self.stop);
         self.executors.clear_up().await;
-        if let Some(failure) = &failure {
-            self.attached.board.notice(failure.clone());
-        }
         let _ =
             tokio::time::timeout(REPORT_PATIENCE, self.attached.report(failure.unwrap_or_default())).await;
     }

@@ -175,3 +175,19 @@ fn one_with_notice_is_offered_only_for_lack_of_others_and_a_released_one_cannot_
     f.release(&[1], t);
     assert_eq!(f.readiness(t + Duration::from_secs(9999)), Readiness::Wait(None), "nothing was lost");
 }
+
+#[test]
+fn losses_name_only_the_executors_that_a_query_has_used() {
+    use ExecutorState::{Failed, Running};
+    let t = Instant::now();
+    let mut f = fleet(t);
+    let noticed = Executor { has_notice: true, ..executor(2, Running) };
+    f.update(vec![executor(0, Running), executor(1, Failed), noticed], 3, String::new(), t);
+    let losses = |f: &Fleet, number| f.losses(&[executor(number, Running)]);
+    assert_eq!((losses(&f, 0), losses(&f, 2)), (None, None));
+    assert_eq!(losses(&f, 1).unwrap(), "executor 1 was killed by signal 9 (SIGKILL)");
+    f.lost(0, t);
+    f.lost(2, t);
+    assert_eq!(losses(&f, 0).unwrap(), "executor 0 does not answer");
+    assert_eq!(losses(&f, 2).unwrap(), "executor 2 was preempted, or its worker drained");
+}

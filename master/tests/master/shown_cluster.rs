@@ -190,6 +190,8 @@ impl Cluster {
             rows: 12_345,
             error: HOSTILE.into(),
             restarts: 1,
+            restart_cause: HOSTILE.into(),
+            source_line: HOSTILE.into(),
             ..Default::default()
         };
         let notices = vec![format!("out of reach {HOSTILE}")];

@@ -322,8 +322,11 @@ async fn conclude(
             if reports_result && !ended_by(sudden.report, &failure.message).await {
                 return Err(failure);
             }
-            // The master only repeats what it was told; this process saw it.
-            Err(Failure { hint: failure.hint, ..died(run, &sudden.end, driver, reporter).await })
+            // This process saw the end, and only the master knows a script's exception.
+            let seen = died(run, &sudden.end, driver, reporter).await;
+            let exception =
+                failure.message.strip_prefix(&format!("the program {}", sudden.end)).unwrap_or_default();
+            Err(Failure { message: format!("{}{exception}", seen.message), hint: failure.hint, ..seen })
         }
         (_, outcome) => outcome,
     }

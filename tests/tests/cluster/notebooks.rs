@@ -193,6 +193,7 @@ fn a_client_hears_why_it_has_no_session_and_gets_another() {
     let another = |name: &str| connect(&cluster, 0, &format!("name={name}"), "") + COUNT;
     let mut holder = Kernel::start(&cluster, Some("admin"));
     assert_eq!(holder.run(&another("holder")), "10");
+    holder.assert_raises("spark.read.csv('orders.csv').count()", &["set firesteel.submit.workingDirectory"]);
     let second = connect(&cluster, 0, "name=second", ".config('firesteel.session.waitTimeout', '5s')");
     kernel.assert_raises(&(second + COUNT), &["no executor was granted within 5 s", "free"]);
     let id = named_application(&cluster, "holder")["id"].as_str().unwrap().to_owned();

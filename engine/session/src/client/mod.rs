@@ -173,7 +173,18 @@ impl Session {
         plan: LogicalPlan,
         title: &str,
     ) -> BoxFuture<'static, Result<QueryRows, ClientError>> {
+        self.query_from(plan, title, "")
+    }
+
+    /// As [`Self::query_as`]; the pages also show the line of source code that has asked for it.
+    pub fn query_from(
+        &self,
+        plan: LogicalPlan,
+        title: &str,
+        source_line: &str,
+    ) -> BoxFuture<'static, Result<QueryRows, ClientError>> {
         let number = self.shared.job(title);
+        self.shared.board.called_from(number, source_line);
         Box::pin(QueryRows::of(self.session.clone(), plan, number, self.shared.view.clone()))
     }
 

@@ -258,6 +258,22 @@ impl Fleet {
         news.map(|e| format!("executor {} {}", e.number, e.message)).collect::<Vec<_>>().join("; ")
     }
 
+    /// What has become of those of these executors that are gone; `None` if all are there.
+    pub fn losses(&self, used: &[Executor]) -> Option<String> {
+        let loss = |e: &Executor| match e.state.is_final() {
+            true => Some(format!("executor {} {}", e.number, e.message)),
+            false if !self.misses(e.number) => None,
+            // The master has yet to say how it ended.
+            false if e.has_notice => {
+                Some(format!("executor {} was preempted, or its worker drained", e.number))
+            }
+            false => Some(format!("executor {} does not answer", e.number)),
+        };
+        let was_used = |e: &&Executor| used.iter().any(|other| other.number == e.number);
+        let losses: Vec<String> = self.executors.iter().filter(was_used).filter_map(loss).collect();
+        (!losses.is_empty()).then(|| losses.join("; "))
+    }
+
     /// Whether any executor is out of reach: how it ended, if it has, the master has yet to say.
     pub fn misses_any(&self) -> bool {
         !self.missed.is_empty()

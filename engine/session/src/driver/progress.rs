@@ -10,6 +10,7 @@ use firesteel_proto::v1::{
     CachedTable, ConsoleRun, Forecast, JobProgress, Progress, StageProgress, StageWork, TaskMeasurement,
     TaskProgress, TaskState,
 };
+use firesteel_runtime::error_text::with_plain_condition;
 use firesteel_runtime::notices::TOLD_MAX;
 use prost::Message;
 use std::borrow::Cow;
@@ -260,6 +261,20 @@ impl ProgressBoard {
         self.change_job(id, |job| job.mode = mode);
     }
 
+    pub fn restarting(&self, id: u32, cause: &str) {
+        self.change_job(id, |job| job.restart_cause = summary(cause, DESCRIPTION_CHARS_MAX));
+    }
+
+    pub fn committed(&self, id: u32, rows: u64) {
+        self.change_job(id, |job| job.written_rows = Some(rows));
+    }
+
+    pub fn called_from(&self, id: u32, source_line: &str) {
+        self.change_job(id, |job| {
+            job.source_line = redacted(source_line).chars().take(DESCRIPTION_CHARS_MAX).collect()
+        });
+    }
+
     pub fn job_ended(&self, id: u32, rows: u64, error: Option<&str>) {
         self.settle_job(id, |job| {
             let (done, open) = match error {
@@ -269,7 +284,7 @@ impl ProgressBoard {
             job.state = done.into();
             job.ended_ms = now_ms();
             job.rows = rows;
-            job.error = error.map(|e| summary(e, 1000)).unwrap_or_default();
+            job.error = error.map(|e| summary(&with_plain_condition(e), 1000)).unwrap_or_default();
             job.forecast = None;
             log_end(job);
             for stage in &mut job.stages {

@@ -96,7 +96,9 @@ impl Query<'_> {
             if dead == 0 && !call_broke && !is_retryable {
                 return Err(error);
             }
-            restarts = self.restart(restarts, friendly(cause))?;
+            // The error of a broken stream names no cause that a user could act on.
+            let losses = cluster.reach.fleet().losses(&executors);
+            restarts = self.restart(restarts, losses.unwrap_or_else(|| friendly(cause)))?;
         }
     }
 
@@ -198,6 +200,7 @@ impl Query<'_> {
     ) -> Result<(), RunError> {
         let Some(messages) = messages else { return Ok(()) };
         write.commit(&messages).await?;
+        self.cluster.board.committed(self.job, messages.iter().map(|message| message.rows).sum());
         let count = CommitMessage::count(&messages)?;
         self.outputs.send(Output::Schema(count.schema())).await?;
         Ok(self.outputs.send(Output::Batch(count)).await?)
@@ -248,6 +251,7 @@ impl Query<'_> {
             return Err(RunError::TooManyRestarts { restarts, last: cause });
         }
         tracing::warn!("starting the query again ({}): {cause}", restarts + 1);
+        self.cluster.board.restarting(self.job, &cause);
         Ok(restarts + 1)
     }
 }

@@ -49,6 +49,7 @@ pub trait EngineSession: Send + Sync {
         &self,
         query: Query,
         label: &str,
+        source_line: &str,
     ) -> BoxFuture<'static, Result<SendableRecordBatchStream, DataFusionError>>;
 
     /// What Python functions find in executors, with these files of the client among it. It may write them to disk.

@@ -10,6 +10,8 @@ use tonic::{Code, Status};
 const MESSAGE_MAX: usize = 2_048;
 const PARAMETERS_MAX: usize = 1_024;
 
+pub const WORKING_DIRECTORY: &str = "firesteel.submit.workingDirectory";
+
 #[derive(Clone, PartialEq, Message)]
 struct RpcStatus {
     #[prost(int32, tag = "1")]
@@ -63,6 +65,20 @@ pub fn status(condition: &Condition, id: &str) -> Status {
     };
     let rich = RpcStatus { code: Code::Internal.into(), message: message.clone(), details: vec![details] };
     Status::with_details(Code::Internal, message, rich.encode_to_vec().into())
+}
+
+/// Without a working directory, a notebook's relative paths lead into the driver's own directory, which nobody has meant.
+pub fn hint_at_working_directory(condition: &mut Condition) {
+    let Ok(own) = std::env::current_dir() else { return };
+    if condition.class != Some(PYTHON)
+        && own.parent().is_some()
+        && condition.message.contains(&format!("{}/", own.display()))
+    {
+        let cause = condition.message.split("\nhint: ").next().unwrap_or_default();
+        condition.message = format!(
+            "{cause}\nhint: a relative path is resolved on the worker; use an absolute path or an object store, or set {WORKING_DIRECTORY}"
+        );
+    }
 }
 
 /// A traceback stands as it is: the client puts its own words before it.

@@ -28,7 +28,12 @@ impl EngineSession for InDriver {
         None
     }
 
-    fn run(&self, query: Query, _label: &str) -> BoxFuture<'static, Result<SendableRecordBatchStream>> {
+    fn run(
+        &self,
+        query: Query,
+        _label: &str,
+        _source_line: &str,
+    ) -> BoxFuture<'static, Result<SendableRecordBatchStream>> {
         let context = self.context.clone();
         Box::pin(async move { context.execute_logical_plan(query.plan).await?.execute_stream().await })
     }

@@ -41,6 +41,8 @@ pub struct Planner<'a> {
     pub guard: Arc<Guard>,
     /// What the engine shows for the jobs of this plan.
     pub label: String,
+    /// The text of the script's line that `label` names; may be empty.
+    pub source_line: String,
     /// For [`Environment::properties`].
     pub properties: String,
     /// Whether the client binds each DataFrame when it is made.
@@ -71,6 +73,7 @@ impl<'a> Planner<'a> {
             settings,
             guard,
             label,
+            source_line: String::new(),
             properties: String::new(),
             client_binds: false,
             finds_relatives: false,
@@ -112,6 +115,7 @@ impl<'a> Planner<'a> {
         let new = Self::new(self.session, Arc::clone(&self.engine), self.work, self.label.clone());
         Self {
             answers: self.answers,
+            source_line: self.source_line.clone(),
             properties: self.properties.clone(),
             client_binds: self.client_binds,
             locals,
@@ -143,8 +147,9 @@ impl<'a> Planner<'a> {
     ) -> Result<impl Iterator<Item = Result<RecordBatch, Condition>>, Condition> {
         self.check_begun()?;
         self.analysis.as_deref().map_or(Ok(()), Analysis::check_runnable)?;
-        let mut batches =
-            self.wait(self.engine.run(query, &self.label))?.map_err(|error| of_engine(&error))?;
+        let mut batches = self
+            .wait(self.engine.run(query, &self.label, &self.source_line))?
+            .map_err(|error| of_engine(&error))?;
         Ok(std::iter::from_fn(move || {
             self.wait(batches.try_next())
                 .and_then(|batch| batch.map_err(|error| of_engine(&error)))
@@ -185,7 +190,7 @@ impl<'a> Planner<'a> {
     /// A relative path starts where the application was submitted, wherever its driver runs.
     pub fn absolute(&self, path: &str) -> String {
         let local = path.strip_prefix("file:").unwrap_or(path);
-        match self.setting("firesteel.submit.workingDirectory") {
+        match self.setting(crate::faults::WORKING_DIRECTORY) {
             Some(directory) if !(local.is_empty() || local.starts_with('/') || path.contains("://")) => {
                 format!("{}/{local}", directory.trim_end_matches('/'))
             }
@@ -255,7 +260,7 @@ impl<'a> Planner<'a> {
             if is_in_driver && !firesteel_spark_plans::is_small(&plan, &conf) {
                 return Box::pin(async { datafusion::common::not_impl_err!("large files need executors") });
             }
-            let stream = engine.run(Query { plan, in_order: false }, &label);
+            let stream = engine.run(Query { plan, in_order: false }, &label, "");
             Box::pin(async move { stream.await?.try_collect().await })
         }
     }

@@ -30,6 +30,8 @@ pub struct Service {
 
 /// Begins the tag by which our Python package names an action and its line: `show at job.py:12`.
 const CALLER: &str = "firesteel.caller:";
+/// Begins the tag with that line's text, in which `%` and `,` are percent-encoded.
+const SOURCE_LINE: &str = "firesteel.source:";
 /// Before what `sc.setLocalProperty` has set.
 const PROPERTIES: &str = "firesteel.properties:";
 
@@ -42,6 +44,7 @@ const OUTER: &str = "firesteel.outer";
 /// What a request says beside its plan.
 struct Caller {
     label: String,
+    source_line: String,
     properties: String,
     released: Option<String>,
 }
@@ -50,7 +53,8 @@ impl Caller {
     fn of(tags: &[String]) -> Self {
         let tag = |name: &str| tags.iter().find_map(|tag| tag.strip_prefix(name)).map(str::to_owned);
         let [label, properties] = [CALLER, PROPERTIES].map(|name| tag(name).unwrap_or_default());
-        Self { label, properties, released: tag(RELEASED) }
+        let source_line = tag(SOURCE_LINE).unwrap_or_default().replace("%2C", ",").replace("%25", "%");
+        Self { label, source_line, properties, released: tag(RELEASED) }
     }
 
     /// A planner on the engine, whose session begins now if it has not.
@@ -75,6 +79,7 @@ impl Caller {
         }
         let mut planner = Planner::new(session, engine, work, self.label.clone());
         (planner.properties, planner.client_binds) = (self.properties.clone(), self.released.is_some());
+        planner.source_line.clone_from(&self.source_line);
         planner
     }
 }

@@ -340,7 +340,10 @@ impl Session {
     }
 
     /// A failed call's status. The whole fault is kept until the client fetches it.
-    pub fn fault(&self, condition: Condition) -> tonic::Status {
+    pub fn fault(&self, mut condition: Condition) -> tonic::Status {
+        if !self.settings(|settings| settings.all().contains_key(faults::WORKING_DIRECTORY)) {
+            faults::hint_at_working_directory(&mut condition);
+        }
         let id = uuid::Uuid::new_v4().to_string();
         let status = faults::status(&condition, &id);
         let mut state = self.state();

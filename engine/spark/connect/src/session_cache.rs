@@ -171,6 +171,16 @@ impl SessionCache {
 }
 
 impl Subject {
+    /// For the web UI. A DataFrame has no name, so it is called after the directory of its first file.
+    fn title(&self, files: &[String]) -> String {
+        let directory =
+            files.first().and_then(|file| file.rsplit('/').skip(1).find(|part| !part.contains('=')));
+        match (self, directory) {
+            (Self::DataFrame(_), Some(directory)) => format!("DataFrame from {directory}"),
+            _ => self.name(),
+        }
+    }
+
     fn name(&self) -> String {
         match self {
             Self::DataFrame(number) => format!("DataFrame {number}"),
@@ -200,7 +210,7 @@ impl Planner<'_> {
                     None => {
                         let files = remembered.files_of(&plan)?;
                         let cache = self.engine.cache(
-                            &subject.name(),
+                            &subject.title(&files),
                             Query { in_order: is_small(&plan, &self.functions.conf), plan },
                         )?;
                         let table = cache.table();

@@ -145,6 +145,12 @@ struct JobLine {
     error: String,
     statement: String,
     plan: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    restart_cause: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    written_rows: Option<u64>,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    source_line: String,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -444,6 +450,9 @@ fn job_lines(job: &JobProgress, place: usize, picture_ms: u64, details: Details,
         error: job.error.clone(),
         statement: text(&job.statement),
         plan: text(&job.plan),
+        restart_cause: job.restart_cause.clone(),
+        written_rows: job.written_rows,
+        source_line: text(&job.source_line),
     };
     lines.push(Line { at_ms: job_told, event: Event::Job(Box::new(line)) });
 }
@@ -552,6 +561,9 @@ fn job_progress(line: JobLine) -> JobProgress {
         mode: line.mode,
         statement: line.statement,
         plan: line.plan,
+        restart_cause: line.restart_cause,
+        written_rows: line.written_rows,
+        source_line: line.source_line,
         forecast: None,
     }
 }

@@ -40,9 +40,12 @@ pub fn bound(progress: &mut Progress, now_ms: u64) {
             statement: _,
             plan: _,
             forecast,
+            restart_cause: _,
+            written_rows,
+            source_line: _,
         } = job;
         cut(latest_ms, [started_ms, ended_ms]);
-        cut(COUNT_MAX, [rows]);
+        cut(COUNT_MAX, written_rows.iter_mut().chain([rows]));
         if let Some(Forecast { permille, bytes_per_second, rows_per_second, least_ms, most_ms }) = forecast {
             *permille = 1000.min(*permille);
             cut(COUNT_MAX, [bytes_per_second, rows_per_second, least_ms, most_ms]);

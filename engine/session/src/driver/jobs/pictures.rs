@@ -57,7 +57,11 @@ fn told(
                 executor: a.executor.0,
                 started_ms: wall(a.started),
                 ended_ms: a.ended.map_or(0, wall),
-                error: job.errors.get(&attempt(n)).cloned().unwrap_or_default(),
+                error: job
+                    .errors
+                    .get(&attempt(n))
+                    .map(|error| firesteel_runtime::error_text::with_plain_condition(error))
+                    .unwrap_or_default(),
                 is_speculative: a.cause == Cause::Speculation,
             })
             .collect(),

@@ -105,7 +105,7 @@ fn details(kind: Kind, node: &Arc<dyn ExecutionPlan>) -> String {
         return format!("{} on {}", join.join_type().to_string().to_lowercase(), keys.join(" and "));
     }
     if let Some(aggregate) = node.downcast_ref::<AggregateExec>() {
-        let keys: Vec<_> = aggregate.group_expr().expr().iter().map(|(_, name)| name.as_str()).collect();
+        let keys: Vec<_> = aggregate.group_expr().expr().iter().map(|(_, name)| without_id(name)).collect();
         return if keys.is_empty() { "all rows".to_owned() } else { format!("by {}", keys.join(", ")) };
     }
     match kind {
@@ -119,7 +119,7 @@ fn details(kind: Kind, node: &Arc<dyn ExecutionPlan>) -> String {
             .fields()
             .iter()
             .take(30)
-            .map(|field| field.name().as_str())
+            .map(|field| without_id(field.name()))
             .collect::<Vec<_>>()
             .join(", "),
         _ => String::new(),
@@ -133,14 +133,24 @@ fn udf_name(node: &Arc<dyn ExecutionPlan>) -> String {
     summary(call.split('(').next().unwrap_or_default(), DETAILS_CHARS_MAX)
 }
 
-/// `price@3 > 5` becomes `price > 5`.
+/// `price#17@3 > 5` becomes `price > 5`.
 fn without_indexes(text: &str) -> String {
     let mut parts = text.split('@');
     let first = parts.next().unwrap_or_default().to_owned();
     parts.fold(first, |text, part| match part.trim_start_matches(|c: char| c.is_ascii_digit()) {
         rest if rest.len() == part.len() => text + "@" + part,
-        rest => text + rest,
+        rest => without_id(&text) + rest,
     })
+}
+
+/// Spark's dialect ends each column's name with a unique id, as in `price#17`. A computed column may have only that.
+fn without_id(text: &str) -> String {
+    let is_id = |id: &str| id.trim_end_matches('\'').parse::<u64>().is_ok();
+    match text.rsplit_once('#').filter(|(_, id)| is_id(id)) {
+        Some((name, _)) if name.ends_with(|c: char| c.is_alphanumeric() || c == '_') => name.to_owned(),
+        Some((before, _)) => format!("{before}expression"),
+        None => text.to_owned(),
+    }
 }
 
 /// The table that all rows of an input come from, through whatever stages.
