@@ -117,3 +117,11 @@ fn options_of_others_are_known_by_name_and_kind() {
         check("firesteel.store.regoin", "eu").unwrap_err().contains("did you mean firesteel.store.region?")
     );
 }
+
+#[test]
+fn only_a_near_miss_of_a_known_name_is_taken_for_a_typo() {
+    assert_eq!(settings::misspelt("spark.executor.memroy").unwrap(), "spark.executor.memory");
+    for key in ["spark.executor.memory", "spark.executor.memoryOverhead", "spark.serializer", "memroy"] {
+        assert_eq!(settings::misspelt(key), None, "{key}");
+    }
+}

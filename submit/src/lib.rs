@@ -122,6 +122,11 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
     let resolve = |sources: &Sources| {
         let mut settings =
             settings::resolve(&common, &submission, sources, application.kind(), &application.resource)?;
+        // A schedule is replaced by its name, which therefore must not follow the text.
+        let is_unnamed = settings.spec.name == application.resource && settings.every.is_none();
+        if let Some(name) = inline::default_name(&application).filter(|_| is_unnamed) {
+            settings.spec.name = name;
+        }
         settings.ignored.extend(ignored_flags.iter().cloned());
         if application.kind().is_pyspark() || submission.spark_command.is_some() {
             settings.default_to_local();

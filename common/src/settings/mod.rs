@@ -136,6 +136,15 @@ pub fn find(key: &str) -> Option<&'static dyn AnySetting> {
     ALL.iter().copied().find(|setting| setting.about().is_called(key))
 }
 
+/// The setting of a submission that one of Spark's unknown names is a likely typo of, such as `spark.executor.memroy`.
+pub fn misspelt(key: &str) -> Option<String> {
+    let short = key.strip_prefix("spark.").filter(|_| find(key).is_none())?;
+    let known = ALL.iter().map(|setting| setting.about()).filter(|about| about.reader == Reader::Submission);
+    let near = crate::nearest(short, known.map(About::short))?;
+    // Spark has many names that are three edits apart.
+    (crate::edit_distance(short, near) <= 2).then(|| format!("spark.{near}"))
+}
+
 /// Our name for a setting that travels, and that Spark has, too.
 pub fn from_spark(key: &str) -> Option<String> {
     let short = key

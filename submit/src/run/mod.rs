@@ -206,6 +206,14 @@ impl Run {
             let names = ignored.join(", ");
             reporter.note(&format!("ignored, as it has no equivalent here: {}", display::one_line(&names)));
         }
+        for key in ignored.iter().chain(self.settings.spec.conf.keys()) {
+            if let Some(meant) = firesteel_common::settings::misspelt(key) {
+                crate::exit::warn(
+                    &format!("{} is not a known setting", display::one_line(key)),
+                    &format!("did you mean {meant}?"),
+                );
+            }
+        }
         if self.verbose {
             for Property { key, value, origin } in &self.settings.report {
                 let value = redacted_value(key, value);

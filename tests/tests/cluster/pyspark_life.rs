@@ -3,6 +3,7 @@
 use firesteel_tests::cluster::{Cluster, Run, Started};
 use firesteel_tests::procs::{self, wait_for};
 use firesteel_tests::pyspark::{printed, submit, with_workers};
+use firesteel_tests::status::{ask, items};
 use rustix::process::{Pid, Signal, kill_process};
 use std::path::PathBuf;
 use std::process::Command;
@@ -149,6 +150,33 @@ fn the_builder_shapes_the_application_and_jobs_name_their_lines() {
             assert!(status.contains(part), "{mode}: {part} in {status}");
         }
     }
+}
+
+#[test]
+fn a_job_shows_its_source_line_without_strings_and_comments() {
+    let Some(cluster) = cluster() else { return };
+    let text = "spark.range(0, 7 % 4).count()  # hunter2
+k = f'hunter2{1}'; spark.range(1).count()
+k = \"\"\"
+hunter2\"\"\"; spark.range(5).write.parquet('out')";
+    printed(&mut submit(&cluster, &[], &job(&cluster, text)));
+    let status = ask(&cluster, &["status", ask(&cluster, &["list"])[0]["id"].as_str().unwrap()]);
+    let jobs: Vec<_> = items(&status, "jobs").collect();
+    assert_eq!(jobs[0]["source_line"], "spark.range(0, 7 % 4).count()");
+    assert_eq!(jobs[2]["source_line"], r#""…"; spark.range(5).write.parquet("…")"#);
+    assert_eq!((&jobs[2]["written_rows"], &status["type"]), (&5.into(), &"pyspark".into()));
+    assert!(!status.to_string().contains("hunter2"), "{status}");
+}
+
+#[test]
+fn an_error_of_pyspark_shows_the_scripts_frames_alone_and_is_the_last_line() {
+    let Some(cluster) = cluster() else { return };
+    let script = job(&cluster, "spark.range(1).select('idd')");
+    let run = Run::of(submit(&cluster, &["-c", "spark.executor.memroy=1g"], &script).output().unwrap());
+    assert_eq!(run.stderr.matches("  File \"").count(), 1, "{}", run.stderr);
+    let error = run.stderr.lines().rfind(|line| line.starts_with("error: ")).unwrap_or_default();
+    assert!(error.contains("UNRESOLVED_COLUMN") && error.ends_with("(job.py, line 2)"), "{}", run.stderr);
+    assert!(run.stderr.contains("did you mean spark.executor.memory?"), "{}", run.stderr);
 }
 
 #[test]
