@@ -170,6 +170,26 @@ pub async fn change(
     by.does(cluster.audit(), action, name, changing).await
 }
 
+/// Makes it due now. After that run it follows its calendar again.
+pub async fn run_now(cluster: &Cluster, by: &By, name: &str) -> Result<(), Status> {
+    let starting = async {
+        cluster.read_barrier().await?;
+        let state = cluster.state();
+        let standing = state.find_standing(name).map_err(|why| rejected(&why.into()))?;
+        Owned::standing(standing).check(cluster, &by.principal, "run it")?;
+        if standing.due_ms.is_none() {
+            return Err(status(
+                Code::FailedPrecondition,
+                "the schedule is paused".to_owned(),
+                "resume it first",
+            ));
+        }
+        let command = Command::SetStandingDue { name: name.to_owned(), due_ms: Some(now_ms()) };
+        cluster.change(command).await?.map(drop).map_err(|why| rejected(&why))
+    };
+    by.does(cluster.audit(), "run standing", name, starting).await
+}
+
 pub fn list(state: &ClusterState) -> v1::StandingList {
     let info = |standing: &Arc<Standing>| v1::StandingInfo {
         name: standing.spec.name.clone(),

@@ -82,18 +82,18 @@ pub fn error_text(error: &Status) -> Markup {
 }
 
 /// The page that asks whether something shall be done.
-struct Question<'a> {
-    title: &'a str,
-    text: Markup,
+pub struct Question<'a> {
+    pub title: &'a str,
+    pub text: Markup,
     /// On the button that does it.
-    act: &'a str,
+    pub act: &'a str,
     /// Where the form goes, and where to if not.
-    path: String,
-    back: String,
+    pub path: String,
+    pub back: String,
 }
 
 impl Question<'_> {
-    fn page(self, view: &View, section: Section) -> Response {
+    pub fn page(self, view: &View, section: Section) -> Response {
         let body = html! {
             h1 { (self.title) }
             section.card.question {

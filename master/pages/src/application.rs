@@ -1,12 +1,12 @@
 //! One application: its state and why, its jobs, its executors, what it has cost, how it was submitted.
 
-use super::figures::peak::peak_cores;
+use super::figures::allocation::peak_cores;
 use super::figures::submit_command::submit_command;
 use super::figures::timeline;
-use super::format::{bytes, count, decimal, duration, moment, plural, running_for};
+use super::format::{bytes, cost, count, decimal, duration, moment, plural, running_for};
 use super::layout::{
-    Live, Page, Section, application_state, cell, command, executor_state, fact, head, number_cell, on_page,
-    pager, parts_bar, path, task_state,
+    Live, Page, Section, application_link, application_state, cell, command, executor_state, fact, head,
+    number_cell, on_page, pager, parts_bar, path, task_state,
 };
 use super::{Answer, View, application_path, applications, events, run};
 use axum::extract::{Path, Query};
@@ -39,9 +39,10 @@ pub async fn page(view: View, Path(id): Path<String>, Query(asked): Query<Asked>
         .part("head", &heading(&view, &app))
         .part("why", &why(&view, &app))
         .part("facts", &facts(&view, &app))
+        .part("tabs", &tabs())
         .part("jobs", &jobs(&view, &app, asked.jobs))
-        .part("tasks", &run::tasks(&view, &app, &progress))
         .part("load", &run::load(&view.consumption(&app)))
+        .part("tasks", &run::tasks(&view, &app, &progress))
         .part("cached", &run::cached(&view, &app, &progress))
         .part("executors", &executors(&view, &app))
         .part("bill", &costs(&view, &app))
@@ -50,12 +51,24 @@ pub async fn page(view: View, Path(id): Path<String>, Query(asked): Query<Asked>
     Ok(view.page(page))
 }
 
+/// The style sheet shows the parts that the address names, so tabs need no script and all parts stay up to date.
+fn tabs() -> Markup {
+    const TABS: [(&str, &str); 5] = [
+        ("jobs", "Statements"),
+        ("executors", "Executors"),
+        ("bill", "Bill"),
+        ("submission", "Submission"),
+        ("events", "Events"),
+    ];
+    html! { nav.tabs.panels aria-label="Parts of this page" { @for (part, name) in TABS { a href=(format!("#part-{part}")) { (name) } } } }
+}
+
 fn heading(view: &View, app: &Application) -> Markup {
     let at = application_path(&app.id);
     html! {
-        (path(&[("/apps".into(), "Applications".into())], app.id.as_str()))
+        (path(&[("/apps".into(), "Applications".into())], &app.spec.name))
         (view.role_notice())
-        h1 { span.name { (app.spec.name) } " " (application_state(app.state)) }
+        h1 { span.name { (app.spec.name) } " " (application_state(app.state)) " " code.sub { (app.id) } }
         @if view.owns(app) { div.actions {
             @if app.is_cluster_mode() && let Some((attempt, _)) = app.driver() {
                 @let log = format!("{at}/log/driver-{attempt}");
@@ -206,7 +219,7 @@ fn jobs(view: &View, app: &Application, page: Option<usize>) -> Markup {
     let current = progress.jobs.iter().rposition(|job| job.started_ms > 0).unwrap_or(0) / JOBS_PER_PAGE;
     let (shown, page) = on_page(&progress.jobs, page.unwrap_or(current), JOBS_PER_PAGE);
     html! {
-        // A script's exception is in the box above already.
+        // Older drivers also tell a script's exception, which is in the box above.
         @for notice in progress.notices.iter().filter(|notice| !app.message.ends_with(notice.as_str())) { p.notice { (notice) } }
         section {
             h2 { "Statements " span.count { (count(progress.jobs.len() as u64)) } }
@@ -230,14 +243,20 @@ fn job_row(app: &Application, job: &JobProgress, now_ms: u64) -> Markup {
                 (task_state(job.state()))
                 @if job.restarts > 0 {
                     span.warn { " started again " @if job.restarts == 1 { "once" } @else { (job.restarts) " times" } }
+                    @if !job.restart_cause.is_empty() { p.why { (job.restart_cause) } }
                 }
             }))
             (cell("Statement", html! {
-                code.statement { (applications::first_line(&job.description)) }
+                @if job.source_line.is_empty() { code.statement { (applications::first_line(&job.description)) } }
+                @else { code.statement { (job.source_line) } div.id { (applications::first_line(&job.description)) } }
                 @if !job.error.is_empty() { p.error { (applications::first_line(&job.error)) } }
             }))
             (cell("Progress", applications::job_progress(job, now_ms, !app.state.is_final())))
-            (number_cell("Rows", if job.rows == 0 { "–".to_owned() } else { plural(job.rows, "row") }))
+            (number_cell("Rows", match (job.written_rows, job.rows) {
+                (Some(rows), _) => format!("{} written", count(rows)),
+                (None, 0) => "–".to_owned(),
+                (None, rows) => plural(rows, "row"),
+            }))
             (number_cell("Duration", took(job.started_ms, job.ended_ms, job.state() == TaskState::Running, now_ms)))
         }
     }
@@ -299,7 +318,7 @@ pub fn tasks_bar<'a>(stages: impl Iterator<Item = &'a StageProgress>, permille: 
 
 fn executors(view: &View, app: &Application) -> Markup {
     if app.executor_target() == 0 && app.executors.is_empty() {
-        return html! {};
+        return html! { p.note { "It has asked for no executors." } };
     }
     let (live, ended): (Vec<_>, Vec<_>) = app.executors.iter().partition(|(_, e)| e.is_live());
     // The newest ends are the interesting ones.
@@ -333,7 +352,7 @@ pub fn executor_row(
     let usage = view.usage(app, &ProcessId::Executor(id));
     html! {
         tr.gone[!executor.is_live()] id=(format!("{}-executor-{number}", app.id)) {
-            @if with_application { (cell("Application", html! { a href=(application_path(&app.id)) { code { (app.id) } } })) }
+            @if with_application { (cell("Application", application_link(app.id.as_str(), &app.spec.name))) }
             (cell("Executor", number))
             (cell("State", executor_state(executor.state)))
             (cell("Worker", worker_link(&view.published.state, &executor.worker)))
@@ -364,9 +383,10 @@ fn costs(view: &View, app: &Application) -> Markup {
         section {
             h2 { "Bill" }
             dl.facts {
+                @if let Some(prices) = view.published.state.prices() { (fact("Cost", cost(prices.cost(spent), &prices.currency))) }
                 (fact("Core-seconds", decimal(spent.core_seconds())))
                 (fact("GiB-seconds", decimal(spent.gib_seconds())))
-                (fact("Cores at most", peak_cores(app, view.now_ms)))
+                (fact("Cores at most", peak_cores(app)))
             }
             p.note { "What was granted counts, from grant to end, used or not." }
         }

@@ -1,6 +1,7 @@
 //! All applications, page by page.
 
-use super::figures::peak::peak_cores;
+use super::application::memory;
+use super::figures::allocation::peak_cores;
 use super::format::{count, decimal, duration, moment, plural, running_for};
 use super::layout::{
     Live, Page, Section, application_state, cell, head, number_cell, on_page, pager, parts_bar,
@@ -105,9 +106,21 @@ fn form(view: &View, filter: &Filter) -> Markup {
 }
 
 pub fn table(view: &View, caption: &str, apps: &[Arc<Application>]) -> Markup {
+    let mut columns = vec![
+        "Application",
+        "User",
+        "Queue",
+        "State",
+        "Progress or outcome",
+        "#Executors",
+        "#Bill",
+        "#Duration",
+        "",
+    ];
+    columns.retain(|column| *column != "Queue" || view.published.state.has_queues());
     html! {
         table.applications {
-            (head(caption, &["Application", "User", "State", "Progress or outcome", "#Executors", "#Bill", "#Duration", ""]))
+            (head(caption, &columns))
             tbody { @for app in apps { (row(view, app)) } }
         }
     }
@@ -116,14 +129,15 @@ pub fn table(view: &View, caption: &str, apps: &[Arc<Application>]) -> Markup {
 fn row(view: &View, app: &Application) -> Markup {
     let live = !app.state.is_final();
     let executors = app.live_executors().count();
-    let (spent, peak) = (spent(app, view.now_ms), peak_cores(app, view.now_ms));
+    let (spent, peak) = (spent(app, view.now_ms), peak_cores(app));
     html! {
         tr id=(app.id) {
             (cell("Application", html! {
-                a href=(application_path(&app.id)) { code { (app.id) } }
-                div.name { (app.spec.name) @if app.spec.program().is_some() { span.quiet { " · " (app.spec.kind.as_str()) } } }
+                a.name href=(application_path(&app.id)) { (app.spec.name) }
+                div.id { code { (app.id) } " · " (app.spec.kind.type_name(app.is_cluster_mode())) }
             }))
             (cell("User", html! { span.name { (app.spec.user) } }))
+            @if view.published.state.has_queues() { (cell("Queue", app.queue())) }
             (cell("State", state(view, app)))
             (cell("Progress", progress(view, app)))
             (number_cell("Executors", html! {
@@ -164,6 +178,10 @@ fn progress(view: &View, app: &Application) -> Markup {
         progress.as_ref().and_then(|p| p.jobs.iter().rev().find(|job| job.state() == TaskState::Running));
     html! {
         @if let Some(job) = job.filter(|_| app.state == ApplicationState::Running) { (job_progress(job, view.now_ms, true)) }
+        @if job.is_none() && app.state == ApplicationState::Running && app.spec.kind.is_interactive() && let Some(progress) = &progress {
+            @let since_ms = progress.jobs.iter().map(|job| job.ended_ms).chain(app.started_ms).max().unwrap_or(app.submitted_ms);
+            p.why { "Idle for " (running_for(since_ms, view.now_ms)) @if app.held().memory_mib > 0 { ", holding " (memory(app.held().memory_mib)) } }
+        }
         @if let Some(why) = view.why().summary(&app.id) { p.why { (why.text) } }
         @else if !app.message.is_empty() { p.why.brief { (first_line(&app.message)) } }
     }

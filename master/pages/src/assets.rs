@@ -8,6 +8,7 @@ use std::sync::LazyLock;
 const STYLE: &str = include_str!("style.css");
 const ICON: &str = include_str!("icon.svg");
 const SCRIPT: &str = include_str!("live.js");
+const EDITOR: &str = include_str!("editor.js");
 /// A year: another content has another name.
 const FOREVER: &str = "public, max-age=31536000, immutable";
 
@@ -28,6 +29,12 @@ static STYLE_ASSET: LazyLock<Asset> =
 static ICON_ASSET: LazyLock<Asset> = LazyLock::new(|| asset("icon", "svg", "image/svg+xml", ICON));
 static SCRIPT_ASSET: LazyLock<Asset> =
     LazyLock::new(|| asset("live", "js", "text/javascript; charset=utf-8", SCRIPT));
+static EDITOR_ASSET: LazyLock<Asset> =
+    LazyLock::new(|| asset("editor", "js", "text/javascript; charset=utf-8", EDITOR));
+
+pub fn editor_url() -> &'static str {
+    &EDITOR_ASSET.url
+}
 
 pub fn style_url() -> &'static str {
     &STYLE_ASSET.url
@@ -42,7 +49,7 @@ pub fn script_url() -> &'static str {
 }
 
 pub async fn serve(Path(name): Path<String>) -> Response {
-    for asset in [&*STYLE_ASSET, &*ICON_ASSET, &*SCRIPT_ASSET] {
+    for asset in [&*STYLE_ASSET, &*ICON_ASSET, &*SCRIPT_ASSET, &*EDITOR_ASSET] {
         if asset.name == name {
             let headers = [(header::CONTENT_TYPE, asset.content_type), (header::CACHE_CONTROL, FOREVER)];
             return (headers, asset.content).into_response();

@@ -83,6 +83,12 @@ pub fn running_for(started_ms: u64, now_ms: u64) -> Markup {
     html! { time data-since=(started_ms) { (duration(now_ms.saturating_sub(started_ms))) } }
 }
 
+/// Money. A single application may cost less than a cent.
+pub fn cost(amount: f64, currency: &str) -> String {
+    let digits = if amount > 0.0 && amount < 0.1 { 4 } else { 2 };
+    format!("{amount:.digits$} {currency}")
+}
+
 /// A number with one digit behind the point if it is below ten.
 pub fn decimal(number: f64) -> String {
     if number == 0.0 {

@@ -3,10 +3,9 @@
 use super::application::{job_path, stage_path, took};
 use super::applications::job_progress;
 use super::figures::gantt::{Scale, stage_span};
-use super::figures::graph::{Graph, Node, layout};
 use super::format::{bytes, count, duration, plural};
 use super::layout::{Live, Page, Section, cell, fact, head, number_cell, path, task_state};
-use super::{Answer, Refusal, View, application_path, work};
+use super::{Answer, Refusal, View, application_path, stage_graph, work};
 use axum::extract::Path;
 use firesteel_master_core::Application;
 use firesteel_proto::progress::{stage_done, statement_number};
@@ -68,7 +67,7 @@ impl Found {
     pub fn steps(&self) -> Vec<(String, String)> {
         vec![
             ("/apps".into(), "Applications".into()),
-            (application_path(&self.app.id), self.app.id.to_string()),
+            (application_path(&self.app.id), self.app.spec.name.clone()),
         ]
     }
 }
@@ -80,9 +79,9 @@ pub async fn page(view: View, Path((id, job)): Path<(String, u64)>) -> Answer {
     let page = Page::new(&title, Section::Applications, found.live())
         .part("head", &heading(&view, &found, job))
         .part("statement", &statement(job))
+        .part("graph", &stage_graph::section(&found, job))
         .part("stages", &stages(&found, job))
         .part("operators", &work::operators(&found, job, &job.stages))
-        .part("graph", &graph(&found, job))
         .part("times", &times(&found, job));
     Ok(view.page(page))
 }
@@ -91,20 +90,29 @@ fn heading(view: &View, found: &Found, job: &JobProgress) -> Markup {
     html! {
         (path(&found.steps(), &format!("Statement {}", statement_number(job.id))))
         (view.role_notice())
-        h1 { "Statement " (statement_number(job.id)) " " (task_state(job.state())) }
+        h1 {
+            @if job.description.is_empty() { "Statement " (statement_number(job.id)) } @else { span.name { (short(&job.description, 70)) } }
+            " " (task_state(job.state()))
+        }
         dl.facts {
             (fact("Duration", took(job.started_ms, job.ended_ms, found.live() == Live::Often, found.now_ms)))
-            @if job.rows > 0 { (fact("Rows", count(job.rows))) }
+            @if let Some(rows) = job.written_rows { (fact("Rows written", count(rows))) }
+            @else if job.rows > 0 { (fact("Rows", count(job.rows))) }
             @if !job.mode.is_empty() { div.wide { dt { "Mode" } dd { (job.mode) } } }
             @if !job.stages.is_empty() { div.wide { dt { "Progress" } dd { (job_progress(job, found.now_ms, found.live() == Live::Often)) } } }
-            @if job.restarts > 0 { (fact("Started again", plural(job.restarts.into(), "time"))) }
+            @if job.restarts > 0 { div.wide { dt { "Started again" } dd {
+                (plural(job.restarts.into(), "time")) @if !job.restart_cause.is_empty() { ": " (job.restart_cause) }
+            } } }
         }
         @if !job.error.is_empty() { section.card.final.bad { h2 { "Why it failed" } pre { (job.error) } } }
     }
 }
 
 fn statement(job: &JobProgress) -> Markup {
-    let text = if job.statement.is_empty() { &job.description } else { &job.statement };
+    let text = [&job.source_line, &job.statement]
+        .into_iter()
+        .find(|text| !text.is_empty())
+        .unwrap_or(&job.description);
     html! {
         section {
             h2.hidden { "Text" }
@@ -116,64 +124,7 @@ fn statement(job: &JobProgress) -> Markup {
     }
 }
 
-// The graph runs downwards: queries are deep rather than wide, and pages scroll that way.
-const NODE_WIDTH: usize = 230;
-const NODE_HEIGHT: usize = 62;
-const COLUMN: usize = 246;
-const ROW: usize = 94;
-
-fn graph(found: &Found, job: &JobProgress) -> Markup {
-    let Some(graph) = layout(job) else { return html! {} };
-    let (width, height) =
-        ((graph.columns - 1) * COLUMN + NODE_WIDTH + 8, (graph.rows - 1) * ROW + NODE_HEIGHT + 8);
-    html! {
-        section {
-            h2 { "Stage graph" }
-            div.drawing tabindex="0" role="group" aria-label="Graph of the stages, scrolls" {
-                svg.graph.fits[graph.columns <= 3].(if graph.columns <= 7 { "fits-wide" } else { "" }) width=(width) height=(height) viewBox=(format!("0 0 {width} {height}")) role="group"
-                    aria-label=(format!("{} stages, each below those that it reads; the table above has the same", job.stages.len())) {
-                    @for (from, to) in &graph.edges { (edge(&graph, *from, *to)) }
-                    @for node in &graph.nodes {
-                        @if let Some(stage) = job.stages.iter().find(|s| s.id == node.stage) { (node_box(found, job, stage, *node)) }
-                    }
-                }
-            }
-        }
-    }
-}
-
-fn corner(node: Node) -> (usize, usize) {
-    (node.column * COLUMN + 4, node.row * ROW + 4)
-}
-
-fn edge(graph: &Graph, from: usize, to: usize) -> Markup {
-    let (Some(from), Some(to)) = (graph.nodes.get(from), graph.nodes.get(to)) else { return html! {} };
-    let ((x1, y1), (x2, y2)) = (corner(*from), corner(*to));
-    let (x1, y1, x2, bend) =
-        (x1 + NODE_WIDTH / 2, y1 + NODE_HEIGHT, x2 + NODE_WIDTH / 2, y2.saturating_sub(ROW - NODE_HEIGHT));
-    html! { path.edge d=(format!("M{x1} {y1} V{bend} C{x1} {y2} {x2} {bend} {x2} {y2}")) {} }
-}
-
-fn node_box(found: &Found, job: &JobProgress, stage: &StageProgress, node: Node) -> Markup {
-    let (x, y) = corner(node);
-    let (done, total) = stage_done(stage);
-    let width = work::permille(stage) as f64 / 1000.0 * (NODE_WIDTH - 20) as f64;
-    let tone = tone(stage);
-    html! {
-        a href=(stage_path(&found.app, job.id, stage.id)) {
-            // This is its name for those who do not see it.
-            title { "Stage " (stage.id) ", " (done) " / " (total) " tasks: " (stage.description) }
-            rect.node.(tone) x=(x) y=(y) width=(NODE_WIDTH) height=(NODE_HEIGHT) rx="8" {}
-            text.title x=(x + 10) y=(y + 19) { "Stage " (stage.id) }
-            text.tasks x=(x + NODE_WIDTH - 10) y=(y + 19) text-anchor="end" { (done) " / " (total) }
-            text.what x=(x + 10) y=(y + 37) { (short(&stage.description, 34)) }
-            rect.track x=(x + 10) y=(y + 47) width=(NODE_WIDTH - 20) height="5" rx="2" {}
-            rect.(tone) x=(x + 10) y=(y + 47) width=(format!("{width:.1}")) height="5" rx="2" {}
-        }
-    }
-}
-
-fn tone(stage: &StageProgress) -> &'static str {
+pub fn tone(stage: &StageProgress) -> &'static str {
     let any = |state| stage.tasks.iter().any(|task| task.state() == state);
     let (done, total) = stage_done(stage);
     match () {
@@ -191,8 +142,16 @@ pub fn short(text: &str, chars_max: usize) -> String {
     text.chars().take(chars_max - 1).chain(['…']).collect()
 }
 
+/// All tasks of a pipelined query last as long as the query, so a picture of their times says nothing.
+pub fn is_pipelined(job: &JobProgress) -> bool {
+    job.mode.starts_with("pipelined")
+}
+
 /// When each stage ran.
 fn times(found: &Found, job: &JobProgress) -> Markup {
+    if is_pipelined(job) {
+        return html! {};
+    }
     let spans: Vec<_> = job
         .stages
         .iter()
@@ -257,7 +216,10 @@ fn stage_row(found: &Found, job: &JobProgress, stage: &StageProgress) -> Markup 
             }))
             (cell("Tasks", work::stage_progress(stage)))
             (cell("Input", work::input(stage)))
-            (cell("Output", output(stage)))
+            (cell("Output", match work::written_rows(job, stage) {
+                Some(rows) => html! { div.used { (plural(rows, "row")) " written" } },
+                None => output(stage),
+            }))
             (number_cell("Computed", stage.work.as_ref().map_or("–".to_owned(), |work| duration(work.compute_ms))))
             (number_cell("Waited", stage.work.as_ref().map_or("–".to_owned(), |work| duration(work.waited_ms))))
             (number_cell("Duration", stage_duration(stage, found)))

@@ -31,6 +31,7 @@ pub enum Section {
     Overview,
     Applications,
     Queues,
+    Schedules,
     Executors,
     Workers,
     Usage,
@@ -42,10 +43,11 @@ pub enum Section {
     None,
 }
 
-const NAVIGATION: [(Section, &str, &str); 11] = [
+const NAVIGATION: [(Section, &str, &str); 12] = [
     (Section::Overview, "/", "Overview"),
     (Section::Applications, "/apps", "Applications"),
     (Section::Queues, "/queues", "Queues"),
+    (Section::Schedules, super::schedules::PATH, "Schedules"),
     (Section::Executors, "/executors", "Executors"),
     (Section::Workers, "/workers", "Workers"),
     (Section::Usage, "/usage", "Usage"),
@@ -132,6 +134,7 @@ impl Page {
                     link rel="icon" href=(assets::icon_url());
                     link rel="stylesheet" href=(assets::style_url());
                     script type="module" src=(assets::script_url()) {}
+                    @if self.section == Section::Sql { script type="module" src=(assets::editor_url()) {} }
                 }
                 body {
                     a.skip href="#main" { "Skip to the content" }
@@ -277,6 +280,11 @@ pub fn memory_used_of(used_mib: u64, total_mib: u64) -> Markup {
         span.used { @if used_mib == 0 { "0" } @else { (used) } " / " (total) }
         (bar(used_mib, total_mib, &format!("{used} of {total} used")))
     }
+}
+
+/// An application by its name, with its id below.
+pub fn application_link(id: &str, name: &str) -> Markup {
+    html! { a.name href=(format!("/app/{id}")) { (name) } div.id { code { (id) } } }
 }
 
 /// A command to copy: one click selects the whole of it.

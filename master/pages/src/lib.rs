@@ -29,8 +29,10 @@ pub mod panics;
 mod queue_form;
 mod queues;
 mod run;
+mod schedules;
 pub mod security;
 mod stage;
+mod stage_graph;
 mod task;
 mod usage;
 mod work;
@@ -153,6 +155,7 @@ fn pages(context: &WebContext) -> Router<WebContext> {
         .route("/workers", get(workers::list_page))
         .route("/worker/{id}", get(workers::page))
         .route("/queues", get(queues::page))
+        .route(schedules::PATH, get(schedules::page))
         .route("/usage", get(usage::page))
         .route("/masters", get(masters::page))
         .route("/events", get(events::page))
@@ -181,6 +184,8 @@ fn actions() -> Router<WebContext> {
         .route("/worker/{id}/drain", get(actions::drain_page).merge(post(actions::drain)))
         .route("/worker/{id}/undrain", get(actions::undrain_page).merge(post(actions::undrain)))
         .route("/queues/edit", get(queue_form::page).merge(post(queue_form::save)))
+        .route(schedules::PATH, post(schedules::change))
+        .route("/schedules/remove", get(schedules::remove_page).merge(post(schedules::remove)))
         .route("/sql", get(console::page).merge(post(console::submit)))
         // It only reads, but starts an application for that: no page to be kept up to date.
         .route(console::catalog::PATH, get(console::catalog::page))

@@ -192,25 +192,3 @@ if (log && log.dataset.follow) {
   label();
   log.scrollTop = log.scrollHeight;
 }
-
-// The console's editor.
-const editor = document.getElementById("script");
-if (editor) {
-  editor.addEventListener("keydown", (event) => {
-    if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) editor.form.requestSubmit();
-  });
-  editor.selectionStart = editor.value.length;
-  // A mistake is selected once, and only while the text is still the one that ran.
-  const watch = new MutationObserver(() => select());
-  const select = () => {
-    const mistake = document.getElementById("mistake");
-    if (!mistake) return;
-    watch.disconnect();
-    if (editor.value !== editor.defaultValue) return;
-    const above = editor.value.split("\n").slice(0, mistake.dataset.line - 1);
-    const start = above.reduce((sum, line) => sum + line.length + 1, mistake.firstChild.textContent.length);
-    editor.setSelectionRange(start, start + mistake.querySelector("mark").textContent.length);
-  };
-  watch.observe(main, { subtree: true, childList: true });
-  select();
-}

@@ -1,5 +1,7 @@
 //! The first page: what the cluster has, what it does, what needs attention.
 
+use super::curve::{Curve, curve};
+use super::figures::allocation::peak_cores_by_minute;
 use super::figures::attention::{Item, attention};
 use super::format::{count, plural};
 use super::layout::{Live, Page, Section, bar, command, mark};
@@ -23,6 +25,7 @@ pub async fn page(view: View) -> Response {
     let page = Page::new("Overview", Section::Overview, live)
         .part("head", &html! { h1.hidden { "Cluster overview" } (view.role_notice()) })
         .part("tiles", &tiles(&view))
+        .part("trend", &trend(&view))
         .part("attention", &needs_attention(&view))
         .part("begin", &begin(&view))
         .part("active", &active(&view))
@@ -66,6 +69,29 @@ fn tiles(view: &View) -> Markup {
                 h2 { a href="/apps" { "Applications" } }
                 p.big { (count(running)) span.of { " running" } }
                 p.note { (count(queued)) " waiting in the queue" }
+            }
+        }
+    }
+}
+
+/// The last hour, and where clients connect.
+fn trend(view: &View) -> Markup {
+    let state = &view.published.state;
+    let peaks = peak_cores_by_minute(state.applications().map(|app| &**app), view.now_ms, 60);
+    let points: Vec<_> =
+        peaks.iter().enumerate().map(|(minute, cores)| (minute as f64, *cores as f64)).collect();
+    let connect = view
+        .environment
+        .settings
+        .iter()
+        .find(|(name, value)| *name == "connect-port" && value.starts_with("sc://"));
+    html! {
+        div.trend {
+            (curve(&Curve { title: "Cores in use, the most of each minute", points: &points, ends: ("1 h ago", "now"), label: &|cores| count(cores as u64) }))
+            div.card {
+                p.note { "Scripts and schedulers" }
+                (command(&view.master_url))
+                @if let Some((_, url)) = connect { p.note { "Notebooks" } (command(url)) }
             }
         }
     }

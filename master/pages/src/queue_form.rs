@@ -10,13 +10,61 @@ use axum::response::{IntoResponse, Redirect, Response};
 use firesteel_common::queues::QueueSpec;
 use firesteel_master_node::access::Access;
 use firesteel_master_node::queues;
-use maud::html;
+use maud::{Markup, html};
 use std::collections::BTreeMap;
 use tonic::Status;
 
 const PATH: &str = "/queues/edit";
 
 type Fields = BTreeMap<String, String>;
+
+/// The groups of the form, with the key and the label of each setting.
+const GROUPS: [(&str, &[(&str, &str)]); 4] = [
+    (
+        "Share",
+        &[
+            ("weight", "Weight"),
+            ("priority", "Priority"),
+            ("guaranteed-cores", "Guaranteed cores"),
+            ("guaranteed-memory", "Guaranteed memory"),
+            ("order", "Order"),
+            ("placement", "Placement"),
+        ],
+    ),
+    (
+        "Limits",
+        &[
+            ("max-cores", "Cores"),
+            ("max-memory", "Memory"),
+            ("user-max-cores", "Cores for each user"),
+            ("user-max-memory", "Memory for each user"),
+            ("max-running", "Running at a time"),
+            ("max-waiting", "Waiting at a time"),
+            ("max-minutes", "Minutes for each run"),
+        ],
+    ),
+    ("People", &[("users", "Users"), ("admins", "Administrators")]),
+    ("History", &[("keep-days", "Days kept"), ("keep-applications", "Applications kept")]),
+];
+
+pub fn label(key: &str) -> &str {
+    GROUPS
+        .iter()
+        .flat_map(|(_, settings)| *settings)
+        .find(|(known, _)| *known == key)
+        .map_or(key, |(_, label)| label)
+}
+
+/// The control follows from the words for what the setting may be.
+fn control(key: &str, value: Option<&str>) -> Markup {
+    let expected = QueueSpec::keys().find(|(known, _)| *known == key).map_or("", |(_, expected)| expected);
+    html! {
+        @if expected.starts_with("a whole number") { input type="number" name=(key) value=[value] title=(expected); }
+        @else if expected.starts_with("a size") { input name=(key) value=[value] placeholder="like 8g"; }
+        @else if expected.starts_with("names") { input name=(key) value=[value] placeholder="like ana,bo"; }
+        @else { select name=(key) { @for word in expected.split(" or ") { option selected[value == Some(word)] { (word) } } } }
+    }
+}
 
 pub async fn page(view: View, Query(mut query): Query<Fields>) -> Answer {
     before(&view, Access::Admin, &view.path)?;
@@ -49,10 +97,11 @@ fn form(view: &View, name: &str, settings: &Fields, error: Option<&Status>) -> R
         h1 { (title) }
         @if let Some(error) = error { section.card.bad { (error_text(error)) } }
         form.card.queue method="post" action=(PATH) {
-            label { code { "name" } input name="name" value=(name) required readonly[exists]; span { "a dot puts it within another queue, as in etl.nightly" } }
-            @for (key, expected) in QueueSpec::keys() {
-                label { code { (key) } input name=(key) value=[settings.get(key)]; span { (expected) } }
-            }
+            label { "Name" input name="name" value=(name) required readonly[exists]; span.id { "A dot puts it within another queue, as in etl.nightly." } }
+            @for (group, keys) in GROUPS { fieldset {
+                legend { (group) }
+                @for (key, label) in keys { label { (label) (control(key, settings.get(*key).map(String::as_str))) code.id { (key) } } }
+            } }
             p.note { "An empty field means the default: no limit, no guarantee, weight 1, everybody." }
             p.actions {
                 button.button.primary type="submit" { "Save" }
@@ -62,4 +111,16 @@ fn form(view: &View, name: &str, settings: &Fields, error: Option<&Status>) -> R
         }
     };
     view.page(Page::new(&title, Section::Queues, Live::Never).part("form", &body))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_setting_of_a_queue_has_a_field() {
+        for (key, _) in QueueSpec::keys() {
+            assert_ne!(label(key), key);
+        }
+    }
 }

@@ -1,10 +1,11 @@
-//! Pictures of a whole application: all its tasks by executor, its processor time and memory, its cached tables.
+//! Pictures of a whole application: the tasks of its staged queries by executor, its processor time and memory, its cached tables.
 
 use super::View;
 use super::application::{executor_host, job_path, worker_link};
 use super::curve::{Curve, curve};
 use super::figures::gantt::{Scale, lanes};
 use super::format::{bytes, count, decimal, duration};
+use super::job::is_pipelined;
 use super::layout::{cell, head, number_cell};
 use firesteel_master_core::Application;
 use firesteel_master_node::consumption::{Consumption, Sample};
@@ -23,8 +24,11 @@ const NAMED_MAX: usize = 12;
 pub fn tasks(view: &View, app: &Application, progress: &Progress) -> Markup {
     let now_ms = app.ended_ms.unwrap_or(view.now_ms);
     let mut bars = Vec::new();
-    for (job, stage) in
-        progress.jobs.iter().flat_map(|job| job.stages.iter().map(move |stage| (job.id, stage)))
+    for (job, stage) in progress
+        .jobs
+        .iter()
+        .filter(|job| !is_pipelined(job))
+        .flat_map(|job| job.stages.iter().map(move |stage| (job.id, stage)))
     {
         for task in stage.tasks.iter().filter(|task| task.started_ms > 0) {
             let to_ms = if task.ended_ms == 0 { now_ms } else { task.ended_ms };
@@ -62,6 +66,7 @@ pub fn tasks(view: &View, app: &Application, progress: &Progress) -> Markup {
                 @if jobs.len() <= NAMED_MAX { p.facts-line { @for job in jobs {
                     span { span.(colour(job)) aria-hidden="true" { "■ " } a href=(job_path(app, job)) { "Statement " (statement_number(job)) } }
                 } } }
+                @if progress.jobs.iter().any(is_pipelined) { p.note { "Pipelined statements are left out: all their tasks run at once." } }
                 @if all > BARS_MAX || executors.len() > EXECUTORS_MAX {
                     p.note { "At most the longest " (count(BARS_MAX as u64)) " tasks, on the first " (EXECUTORS_MAX) " executors, are drawn." }
                 }

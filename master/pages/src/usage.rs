@@ -2,7 +2,7 @@
 
 use super::actions::failure;
 use super::format::{bytes, count, decimal};
-use super::layout::{Live, Page, Section, bar, cell, head, number_cell, on_page, pager};
+use super::layout::{Live, Page, Section, application_link, bar, cell, head, number_cell, on_page, pager};
 use super::{Answer, Refusal, View};
 use axum::extract::Query;
 use axum::http::header;
@@ -127,7 +127,7 @@ fn table(by: Grouping, lines: &[UsageRow], all: &[UsageRow]) -> Markup {
                 (number_cell("GiB-seconds", decimal(line.gib_seconds)))
                 (number_cell("Shuffled", bytes(line.shuffle_bytes)))
                 (number_cell("Read", bytes(line.storage_bytes)))
-                @if let Some(cost) = line.cost { (number_cell("Cost", format!("{cost:.2} {}", line.currency))) }
+                @if let Some(cost) = line.cost { (number_cell("Cost", super::format::cost(cost, &line.currency))) }
                 @let share = format!("{:.0} %", core_ms(line) as f64 * 100.0 / whole.max(1) as f64);
                 (cell("Share", html! { span.used { (share) } (bar(core_ms(line), whole, &share)) }))
             } } }
@@ -138,7 +138,7 @@ fn table(by: Grouping, lines: &[UsageRow], all: &[UsageRow]) -> Markup {
 fn key(by: Grouping, line: &UsageRow) -> Markup {
     html! {
         @if by == Grouping::Application {
-            a href=(format!("/app/{}", line.key)) { code { (line.key) } } div.name { (line.name) }
+            (application_link(&line.key, &line.name))
         } @else { span.name { (line.key) } }
     }
 }

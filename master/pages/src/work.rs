@@ -11,6 +11,8 @@ use maud::{Markup, html};
 
 const OPERATORS_SHOWN: usize = 500;
 const DEPTH_SHOWN: u32 = 12;
+/// The name of the operator that writes.
+const WRITE: &str = "write";
 
 /// How much of a stage is done, of 1000: by its rows where the driver tells them, else by its tasks.
 pub fn permille(stage: &StageProgress) -> u64 {
@@ -20,6 +22,12 @@ pub fn permille(stage: &StageProgress) -> u64 {
 
 pub fn stage_progress(stage: &StageProgress) -> Markup {
     tasks_bar(std::iter::once(stage), Some(permille(stage)))
+}
+
+/// Of the stage that writes. What it hands on are commit messages.
+pub fn written_rows(job: &JobProgress, stage: &StageProgress) -> Option<u64> {
+    job.written_rows
+        .filter(|_| stage.work.iter().flat_map(|work| &work.operators).any(|operator| operator.name == WRITE))
 }
 
 /// From tables and from other stages.
@@ -53,7 +61,7 @@ pub fn operators(found: &Found, job: &JobProgress, stages: &[StageProgress]) -> 
                             @if operator.spilled_bytes > 0 { span.warn { " " (bytes(operator.spilled_bytes)) " spilled" } }
                         }
                     } }))
-                    (number_cell("Rows out", count(operator.rows)))
+                    (number_cell("Rows out", count(job.written_rows.filter(|_| operator.name == WRITE).unwrap_or(operator.rows))))
                     (number_cell("Computed", duration(operator.compute_ms)))
                     (cell("Share", bar(operator.compute_ms, whole_ms, &format!("of {}", duration(whole_ms)))))
                 } } }

@@ -3,8 +3,8 @@
 use super::application::{executor_row, memory};
 use super::format::{count, duration, moment};
 use super::layout::{
-    Live, Page, Section, bar, cell, fact, head, mark, memory_used_of, number_cell, on_page, pager, path,
-    used_of, worker_status,
+    Live, Page, Section, application_link, bar, cell, fact, head, mark, memory_used_of, number_cell, on_page,
+    pager, path, used_of, worker_status,
 };
 use super::{View, application_path};
 use axum::extract::{Path, Query};
@@ -204,7 +204,7 @@ fn processes(view: &View, worker: &Worker) -> Markup {
                     tbody { @for (id, process, app) in &drivers {
                         @let usage = view.soft.process_usage(&worker.id, id);
                         tr {
-                            (cell("Application", html! { a href=(application_path(&app.id)) { code { (app.id) } } }))
+                            (cell("Application", application_link(app.id.as_str(), &app.spec.name)))
                             (cell("Process", id.name()))
                             (cell("State", super::layout::executor_state(process.state)))
                             (number_cell("Memory", memory(process.resources.memory_mib)))
@@ -289,7 +289,7 @@ fn map_outputs(view: &View, worker: &Worker) -> Markup {
     html! {
         section {
             h2 { "Keeps map outputs of" }
-            ul.plain { @for app in tenants { li { a href=(application_path(&app.id)) { code { (app.id) } } } } }
+            ul.plain { @for app in tenants { li { (application_link(app.id.as_str(), &app.spec.name)) } } }
         }
     }
 }

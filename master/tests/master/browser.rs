@@ -70,6 +70,7 @@ impl Served {
             ("workers", "/workers".into()),
             ("worker", format!("/worker/{}", self.demo.worker)),
             ("queues", "/queues".into()),
+            ("schedules", "/schedules".into()),
             ("usage", "/usage?by=application".into()),
             ("events", "/events".into()),
             ("masters", "/masters".into()),

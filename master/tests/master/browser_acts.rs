@@ -117,6 +117,26 @@ async fn a_page_that_is_open_goes_on_after_a_restart_of_the_master() {
     master.stop().await;
 }
 
+#[tokio::test]
+async fn the_editor_colours_text_and_completes_with_tab() {
+    let Some(program) = program("the editor in a browser") else { return };
+    let master = Master::start_patient().await;
+    let mut browser = Browser::start(&program).await;
+    browser.look(SCRIPTED).await;
+    browser.open(&format!("{}/sql", master.ui_url())).await;
+    browser.until("document.querySelector('.colours') !== null").await;
+    browser.write("#script", "SELECT '<b>' AS revenue ORDER BY rev").await;
+    browser.key("Tab", false).await;
+    let script = browser.eval("document.getElementById('script').value").await;
+    assert_eq!(script, "SELECT '<b>' AS revenue ORDER BY revenue");
+    assert_eq!(browser.eval("document.querySelector('.colours .string').textContent").await, "'<b>'");
+    browser.key("Tab", false).await;
+    assert_eq!(browser.eval("document.activeElement.innerText").await, "Run", "Tab leaves a whole word");
+    assert_eq!(browser.complaints(master.ui_url()), Vec::<String>::new());
+    browser.close().await;
+    master.stop().await;
+}
+
 const RESULT: &str = "n_name,revenue\n<b>PERU</b>,12\n";
 
 /// From the empty form to the downloaded result, with a driver of 0.1.0, which does not tell where its results are.

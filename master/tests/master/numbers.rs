@@ -83,6 +83,9 @@ fn extreme(n: u64, early: bool, on: bool) -> Progress {
         stages: vec![stage(u32::MAX - 2), stage(u32::MAX - 1), stage(u32::MAX)],
         rows: n,
         restarts: small,
+        restart_cause: String::new(),
+        written_rows: None,
+        source_line: String::new(),
         forecast: early.then_some(v1::Forecast {
             permille: small,
             bytes_per_second: n,
@@ -129,10 +132,20 @@ fn addresses(id: &str) -> Vec<String> {
     let spark_stage = u64::from(job) * 10_000 + u64::from(stage);
     let app = format!("/app/{id}");
     let api = format!("/api/v1/applications/{id}");
-    let mut all: Vec<String> =
-        ["/", "/apps", "/executors", "/queues", "/workers", "/usage", "/events", "/metrics", "/json/"]
-            .map(str::to_owned)
-            .into();
+    let mut all: Vec<String> = [
+        "/",
+        "/apps",
+        "/executors",
+        "/queues",
+        "/schedules",
+        "/workers",
+        "/usage",
+        "/events",
+        "/metrics",
+        "/json/",
+    ]
+    .map(str::to_owned)
+    .into();
     all.extend([
         app.clone(),
         format!("{app}/statement/4294967296"),

@@ -50,7 +50,14 @@ fn a_guarantee_is_taken_from_a_query_that_floods_the_cluster_and_both_get_their_
         let preempted = items(&status, "executors")
             .filter(|e| e["message"] == "was preempted for the guarantee of queue reports");
         assert_eq!(preempted.count(), 1, "{status}");
+        let job = &status["jobs"][0];
+        match mode {
+            "auto" => assert_eq!(job["mode"], "staged (auto: another queue may preempt executors)"),
+            "pipelined" => assert!(job["restart_cause"].to_string().contains("was preempted"), "{job}"),
+            _ => assert_eq!(job["restarts"], 0),
+        }
     }
+    named_application(&cluster, "SELECT sum(value) AS s FROM range(10)");
     assert_eq!(ask(&cluster, &["usage", "--by", "queue"]).as_array().unwrap().len(), 2);
     cluster.assert_clean();
 }
@@ -170,7 +177,35 @@ fn applications_start_at_a_time_after_each_other_and_again_and_again() {
     });
     assert!(cluster.run(["standing", "stop", "tock"]).stderr.contains("did you mean tick?"));
     assert!(cluster.run(["standing", "stop", "tick"]).stdout.contains("stopped"));
-    assert!(cluster.get(&cluster.ui(), "/queues").unwrap().contains("Standing applications"));
+    let schedules = cluster.get(&cluster.ui(), "/schedules").unwrap();
+    assert!(
+        ["tick", "paused", "finished", "Resume"].iter().all(|part| schedules.contains(part)),
+        "{schedules}"
+    );
     assert_eq!(cluster.run(["standing", "remove", "tick"]).code, 0);
     assert_eq!(ask(&cluster, &["standing"]), serde_json::json!([]));
+}
+
+#[test]
+fn a_schedule_is_run_paused_resumed_and_removed_on_its_page() {
+    let cluster = Cluster::start(1, 1);
+    let job = program(&cluster, "job.sh", "true");
+    let made = cluster.run(["--deploy-mode", "cluster", "--name", "a&b", "--every", "0 0 29 2 *", &job]);
+    assert_eq!(made.code, 0, "{made:?}");
+    let send = |path: &str, fields: &str| {
+        cluster.send_form(&cluster.ui(), &format!("{path}?name=a%26b"), fields).unwrap()
+    };
+    let page = || cluster.get(&cluster.ui(), "/schedules").unwrap();
+    assert!(page().contains("none yet"));
+    send("/schedules", "act=run");
+    wait_for("its run", Duration::from_secs(60), || {
+        Some(page()).filter(|page| !page.contains("finished")).map_or(Ok(()), Err)
+    });
+    send("/schedules", "act=stop");
+    assert!(send("/schedules", "act=run").contains("the schedule is paused"));
+    send("/schedules", "act=start");
+    assert!(page().contains("-02-29"), "it follows its calendar again: {}", page());
+    send("/schedules/remove", "");
+    assert!(page().contains("Nothing is scheduled"));
+    assert_eq!(ask(&cluster, &["list"]).as_array().unwrap().len(), 1);
 }

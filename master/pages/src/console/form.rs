@@ -135,13 +135,16 @@ impl Form {
         html! {
             form.console method="post" action="/sql" {
                 label.hidden for="script" { "Statements, separated by semicolons" }
-                // Browsers drop a first line break.
-                textarea #script name="script" rows=(rows) placeholder=(EXAMPLE) spellcheck="false" autocomplete="off" autocapitalize="off"
-                    required autofocus { "\n" (self.script) }
+                div.editor {
+                    // Browsers drop a first line break.
+                    textarea #script name="script" rows=(rows) placeholder=(EXAMPLE) spellcheck="false" autocomplete="off" autocapitalize="off"
+                        required autofocus { "\n" (self.script) }
+                    div #completions {}
+                }
                 div.actions {
                     button.button.primary type="submit" name="act" value="run" aria-keyshortcuts="Control+Enter" { "Run" }
                     button.button type="submit" name="act" value="explain" { "Explain" }
-                    span.quiet.keys { kbd { "Ctrl" } " " kbd { "Enter" } " runs" }
+                    span.quiet.keys { kbd { "Ctrl" } " " kbd { "Enter" } " runs, " kbd { "Tab" } " completes" }
                     label.dialect { "Dialect " select name="dialect" {
                         option value="firesteel" selected[!self.is_spark] { "Default" }
                         option value=(SPARK) selected[self.is_spark] { "Spark" }

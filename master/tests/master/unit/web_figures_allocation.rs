@@ -2,7 +2,7 @@ use crate::small_cluster::{SmallCluster, spec};
 use firesteel_common::{
     ApplicationSpec, ExecutorCount, ExecutorId, ExecutorState, ProcessEnd, ProcessId, Resources,
 };
-use firesteel_master::web::figures::peak::*;
+use firesteel_master::web::figures::allocation::*;
 use firesteel_master_core::Command;
 
 /// 2026-11-21 12:00 UTC.
@@ -19,5 +19,7 @@ fn what_ran_at_one_time_counts() {
     let (state, end) = (ExecutorState::Exited, ProcessEnd::Exited { code: 0 });
     cluster.apply(Command::ProcessEnded { process, state, end, at_ms: NOON + 1000 });
     let app = cluster.state.application(&id).unwrap();
-    assert_eq!(peak_cores(app, NOON + 3000), 4);
+    assert_eq!(peak_cores(app), 4);
+    let by_minute = peak_cores_by_minute(std::iter::once(&**app), NOON + 2 * MINUTE_MS, 4);
+    assert_eq!(by_minute, [0, 4, 2, 2]);
 }
