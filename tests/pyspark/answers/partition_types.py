@@ -7,7 +7,17 @@ from pyspark.sql import SparkSession
 
 spark = SparkSession.builder.getOrCreate()
 
-cases = [["5."], ["5.", ".5"], ["1.0E10", "7"], ["1.5E1", "3000000000"], ["1.25E1", "2"], ["-1E3"], ["9" * 19, "1"], ["1E40"], ["."]]
+cases = [
+    ["5."],
+    ["5.", ".5"],
+    ["1.0E10", "7"],
+    ["1.5E1", "3000000000"],
+    ["1.25E1", "2"],
+    ["-1E3"],
+    ["9" * 19, "1"],
+    ["1E40"],
+    ["."],
+]
 for number, values in enumerate(cases):
     table = Path(sys.argv[1], f"types{number}")
     for value in values:
