@@ -28,7 +28,7 @@ KNOWN = [
     ),
     Known(
         "Spark's CSV writer garbles a blank text that it trims only at the end",
-        r'^rows: .*Spark: .*[ ']\\+"\\.*here: ',
+        r"""^rows: .*Spark: .*[ ']\\+"\\.*here: """,
         r"write\.format\(.csv.\)\.options\((?![^)]*TrailingWhiteSpace=False)[^)]*LeadingWhiteSpace=False",
     ),
     Known(
