@@ -7,6 +7,7 @@ use datafusion::datasource::physical_plan::parquet::metadata::DFParquetMetadata;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::cache::cache_manager::{CachedFileMetadataEntry, FileMetadata, FileMetadataCache};
 use firesteel_sources::columnar::{CalendarOptions, Rebase, Stored, unreadable};
+use firesteel_sources::files::deletion_vector::RowMask;
 use firesteel_sources::files::error::is_transient;
 use firesteel_sources::files::ignored::IgnoredFiles;
 
@@ -17,6 +18,7 @@ use parquet::file::metadata::{ColumnChunkMetaData, PageIndexPolicy, ParquetMetaD
 use parquet::file::statistics::Statistics;
 use serde::{Deserialize, Serialize};
 use std::any::Any;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// What a scan is told beyond DataFusion's options.
@@ -33,6 +35,9 @@ pub struct ReadOptions {
     pub ignored: IgnoredFiles,
     #[serde(default)]
     pub field_ids: Option<FieldIds>,
+    /// By the paths of the files that have one.
+    #[serde(default)]
+    pub row_masks: Arc<BTreeMap<String, RowMask>>,
 }
 
 pub struct ParquetFile {

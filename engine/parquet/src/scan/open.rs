@@ -15,7 +15,7 @@ use bytes::Bytes;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::common::{ScalarValue, internal_datafusion_err};
 use datafusion::datasource::listing::PartitionedFile;
-use datafusion::datasource::physical_plan::parquet::DefaultParquetFileReaderFactory;
+use datafusion::datasource::physical_plan::parquet::{DefaultParquetFileReaderFactory, ParquetRowSelection};
 use datafusion::datasource::physical_plan::{
     FileOpenFuture, FileOpener, FileScanConfig, FileSource, ParquetFileMetrics, ParquetFileReaderFactory,
     ParquetSource,
@@ -134,7 +134,7 @@ impl Scan {
         batches.flatten().boxed()
     }
 
-    async fn open(&self, file: PartitionedFile, address: &str, is_lossy: bool) -> Result<Batches> {
+    async fn open(&self, mut file: PartitionedFile, address: &str, is_lossy: bool) -> Result<Batches> {
         let table = self.source.table_schema().file_schema();
         let constant = |expr| with_partition_values(expr, table.fields().len(), &file.partition_values);
         let predicate = self.source.filter().map(constant).transpose()?;
@@ -153,7 +153,13 @@ impl Scan {
             (Conversions::of(loaded, address, table.fields(), options.case_sensitive), readers)
         };
         let (conversions, readers) = prepare(&loaded);
+        let mask = options.row_masks.get(file.path().as_ref());
+        if let Some(mask) = mask {
+            let rows = loaded.footer.row_groups().iter().map(|group| group.num_rows().unsigned_abs()).sum();
+            file = file.with_extension(ParquetRowSelection::new(mask.selection(store.as_ref(), rows).await?));
+        }
         if !is_lossy
+            && mask.is_none()
             && let Some(reader) =
                 self.selective(&file, &loaded, conversions.as_ref(), &readers, predicate).await?
         {
@@ -225,6 +231,10 @@ impl Scan {
         readers: Readers,
     ) -> Result<Batches> {
         let mut config = self.config.clone();
+        if file.extensions.get::<ParquetRowSelection>().is_some() {
+            // For a limit the library picks row groups by their numbers of rows, the deleted ones included.
+            config.limit = None;
+        }
         if let Some(conversions) = conversions {
             // The library asks no adapter about a file whose schema equals the table's.
             let marked = [("firesteel.converted".to_owned(), String::new())].into();

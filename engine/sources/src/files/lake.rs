@@ -6,6 +6,8 @@ use crate::SourceError;
 use object_store::ObjectMeta;
 use object_store::path::Path;
 
+pub const DELTA_LAKE: &str = "Delta Lake";
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LakeTable {
     pub format: &'static str,
@@ -35,6 +37,13 @@ impl LakeTable {
 
     /// `address` is that of the table's directory.
     pub fn refusal(&self, address: &str) -> SourceError {
+        if self.format == DELTA_LAKE {
+            let message = format!(
+                "{address} is a table of Delta Lake: its files may hold deleted and replaced rows\nhint: read it with format(\"delta\"), or \
+                 STORED AS DELTA"
+            );
+            return SourceError::new("0A000", message);
+        }
         let message = format!(
             "{address} is a table of {format}, which is not supported: its files may hold deleted and replaced rows\nhint: export it with a \
              tool that reads {format}; a pattern such as '…/*.parquet' reads the files as they are",
@@ -48,7 +57,7 @@ impl LakeTable {
 fn format(path: &[&str]) -> Option<&'static str> {
     let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     match path {
-        ["_delta_log", _, ..] => Some("Delta Lake"),
+        ["_delta_log", _, ..] => Some(DELTA_LAKE),
         [".hoodie", _, ..] => Some("Hudi"),
         ["metadata", name] => {
             let version = name.trim_start_matches('v').split(['.', '-']).next()?;

@@ -2,6 +2,7 @@
 
 pub mod chunks;
 pub mod compression;
+pub mod deletion_vector;
 pub mod disk;
 pub mod error;
 pub mod hive;

@@ -62,6 +62,7 @@ impl PinnedStore {
             Err(error) => return Err(error),
         };
         let is_same = match &answer.payload {
+            _ if version::is_immutable(listed) => answer.meta.size == listed.size,
             GetResultPayload::File(_, path) if self.is_local() => {
                 // Each machine may have its own copy, with another time.
                 answer.meta.size == listed.size

@@ -3,7 +3,7 @@
 //! Plans carry a file's path, size and modification time, but no ETag, and DataFusion keys its cache of footers by the same three. Stores
 //! tell whole seconds, within which a file may be replaced. So the fraction of the second holds a hash of the ETag.
 
-use chrono::Timelike;
+use chrono::{DateTime, Timelike, Utc};
 use object_store::ObjectMeta;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
@@ -27,4 +27,17 @@ pub fn is_same(listed: &ObjectMeta, found: &ObjectMeta) -> bool {
             true => one.nanosecond() == other.nanosecond(),
             false => one.timestamp() == other.timestamp(),
         }
+}
+
+/// The nanoseconds within a millisecond that mark a file as [`immutable`].
+const IMMUTABLE: u32 = 999_998;
+
+/// The time for a file that a table's log names. Such a file is never replaced, and the log's time need not be the store's.
+pub fn immutable(millis: i64) -> DateTime<Utc> {
+    let time = DateTime::from_timestamp_millis(millis).unwrap_or_default();
+    time.with_nanosecond(time.nanosecond() + IMMUTABLE).unwrap_or(time)
+}
+
+pub fn is_immutable(listed: &ObjectMeta) -> bool {
+    listed.last_modified.nanosecond() % 1_000_000 == IMMUTABLE
 }
