@@ -1,0 +1,164 @@
+//! The table properties that begin with `delta.`. Pure.
+
+use crate::{DeltaError, Metadata, Result};
+
+pub const APPEND_ONLY: &str = "delta.appendOnly";
+pub const CHANGE_DATA_FEED: &str = "delta.enableChangeDataFeed";
+pub const COLUMN_MAPPING: &str = "delta.columnMapping.mode";
+pub const MAX_COLUMN_ID: &str = "delta.columnMapping.maxColumnId";
+/// Before a constraint's name.
+pub const CONSTRAINTS: &str = "delta.constraints.";
+pub const TARGET_FILE_SIZE: &str = "delta.targetFileSize";
+pub(crate) const DELETION_VECTORS: &str = "delta.enableDeletionVectors";
+pub(crate) const IN_COMMIT_TIMESTAMPS: &str = "delta.enableInCommitTimestamps";
+pub(crate) const MIN_READER: &str = "delta.minReaderVersion";
+pub(crate) const MIN_WRITER: &str = "delta.minWriterVersion";
+/// Before the name of a table feature.
+pub(crate) const FEATURE: &str = "delta.feature.";
+const CHECKPOINT_INTERVAL: &str = "delta.checkpointInterval";
+const INDEXED_COLUMNS: &str = "delta.dataSkippingNumIndexedCols";
+const RETENTION: &str = "delta.deletedFileRetentionDuration";
+
+const DAY_MS: i64 = 86_400_000;
+
+#[derive(Clone, Copy)]
+enum Kind {
+    Flag,
+    Number { least: i64 },
+    Interval,
+    OneOf(&'static [&'static str]),
+    Text,
+}
+
+/// Those that can be set. From `DELETION_VECTORS` on they tune other writers, and are only kept.
+const SETTABLE: [(&str, Kind); 22] = [
+    (APPEND_ONLY, Kind::Flag),
+    (CHANGE_DATA_FEED, Kind::Flag),
+    (COLUMN_MAPPING, Kind::OneOf(&["none", "name", "id"])),
+    (CHECKPOINT_INTERVAL, Kind::Number { least: 1 }),
+    (INDEXED_COLUMNS, Kind::Number { least: -1 }),
+    (RETENTION, Kind::Interval),
+    (TARGET_FILE_SIZE, Kind::Text),
+    (MIN_READER, Kind::OneOf(&["1", "2", "3"])),
+    (MIN_WRITER, Kind::OneOf(&["1", "2", "3", "4", "5", "6", "7"])),
+    (DELETION_VECTORS, Kind::Flag),
+    ("delta.autoOptimize.autoCompact", Kind::Text),
+    ("delta.autoOptimize.optimizeWrite", Kind::Flag),
+    ("delta.checkpoint.writeStatsAsJson", Kind::Flag),
+    ("delta.checkpoint.writeStatsAsStruct", Kind::Flag),
+    ("delta.dataSkippingStatsColumns", Kind::Text),
+    ("delta.enableExpiredLogCleanup", Kind::Flag),
+    ("delta.isolationLevel", Kind::OneOf(&["Serializable", "WriteSerializable"])),
+    ("delta.logRetentionDuration", Kind::Interval),
+    ("delta.randomPrefixLength", Kind::Number { least: 1 }),
+    ("delta.randomizeFilePrefixes", Kind::Flag),
+    ("delta.setTransactionRetentionDuration", Kind::Interval),
+    ("delta.tuneFileSizesForRewrites", Kind::Flag),
+];
+
+/// A property that a user sets, in the spelling that all readers know.
+pub fn checked(key: &str, value: &str) -> Result<(String, String)> {
+    let lower = key.to_lowercase();
+    if !lower.starts_with("delta.") || lower.starts_with(FEATURE) {
+        return Ok((key.to_owned(), value.to_owned()));
+    }
+    let Some((key, kind)) = SETTABLE.into_iter().find(|(known, _)| known.eq_ignore_ascii_case(key)) else {
+        let hint = match firesteel_common::nearest(key, SETTABLE.iter().map(|(known, _)| *known)) {
+            _ if lower.starts_with(CONSTRAINTS) => "; use ALTER TABLE … ADD CONSTRAINT".to_owned(),
+            Some(near) => format!("; did you mean {near}?"),
+            None => String::new(),
+        };
+        let message = format!("the table property {key} is unknown or not supported{hint}");
+        return Err(DeltaError::new("DELTA_UNKNOWN_CONFIGURATION", "F0000", message));
+    };
+    let one_of = |words: &[&str]| {
+        let word = words.iter().find(|word| word.eq_ignore_ascii_case(value.trim()));
+        word.map(|word| (*word).to_owned()).ok_or_else(|| words.join(" or "))
+    };
+    let valid = |is_valid: bool, expected: String| is_valid.then(|| value.trim().to_owned()).ok_or(expected);
+    let checked = match kind {
+        Kind::Flag => one_of(&["true", "false"]),
+        Kind::OneOf(words) => one_of(words),
+        Kind::Number { least } => valid(
+            value.trim().parse().is_ok_and(|number: i64| number >= least),
+            format!("a number from {least} on"),
+        ),
+        Kind::Interval => valid(interval_ms(value).is_some(), "like 'interval 7 days'".to_owned()),
+        Kind::Text => Ok(value.to_owned()),
+    };
+    checked.map(|value| (key.to_owned(), value)).map_err(|expected| {
+        DeltaError::new(
+            "DELTA_INVALID_PROPERTY_VALUE",
+            "22023",
+            format!("{key} is '{value}', and has to be {expected}"),
+        )
+    })
+}
+
+pub fn get<'m>(metadata: &'m Metadata, key: &str) -> Option<&'m str> {
+    metadata.configuration.get(key).map(|value| value.trim())
+}
+
+pub fn is_on(metadata: &Metadata, key: &str) -> bool {
+    get(metadata, key).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+}
+
+/// Carries over what the earlier commits rely on: no column id is given twice, and their timestamps keep their meaning.
+pub fn keep_lasting(old: &Metadata, new: &mut Metadata) {
+    let lasts = |key: &str| {
+        [MAX_COLUMN_ID, IN_COMMIT_TIMESTAMPS].contains(&key) || key.starts_with("delta.inCommitTimestamp")
+    };
+    new.configuration.retain(|key, _| !lasts(key));
+    new.configuration.extend(old.configuration.clone().into_iter().filter(|(key, _)| lasts(key)));
+}
+
+/// `name` or `id`, if columns have physical names.
+pub fn column_mapping(metadata: &Metadata) -> Option<&'static str> {
+    ["name", "id"]
+        .into_iter()
+        .find(|mode| get(metadata, COLUMN_MAPPING).is_some_and(|set| set.eq_ignore_ascii_case(mode)))
+}
+
+/// The names and conditions of the CHECK constraints.
+pub fn constraints(metadata: &Metadata) -> impl Iterator<Item = (&str, &str)> {
+    metadata
+        .configuration
+        .iter()
+        .filter_map(|(key, sql)| Some((key.strip_prefix(CONSTRAINTS)?, sql.as_str())))
+}
+
+pub(crate) fn checkpoint_interval(metadata: &Metadata) -> u64 {
+    get(metadata, CHECKPOINT_INTERVAL)
+        .and_then(|text| text.parse().ok())
+        .filter(|every| *every > 0)
+        .unwrap_or(10)
+}
+
+/// For how many columns files get statistics.
+pub fn indexed_columns(metadata: &Metadata) -> usize {
+    get(metadata, INDEXED_COLUMNS).map_or(32, |text| text.parse().unwrap_or(usize::MAX))
+}
+
+/// How long removed files are kept. A value that cannot be read keeps them for good.
+pub fn retention_ms(metadata: &Metadata) -> i64 {
+    get(metadata, RETENTION).map_or(7 * DAY_MS, |text| interval_ms(text).unwrap_or(i64::MAX))
+}
+
+/// `interval 1 week 2 days`
+fn interval_ms(text: &str) -> Option<i64> {
+    let lower = text.to_lowercase();
+    let words: Vec<&str> = lower.split_whitespace().skip_while(|word| *word == "interval").collect();
+    let part = |pair: &[&str]| {
+        let unit = match pair.get(1)?.trim_end_matches('s') {
+            "millisecond" => 1,
+            "second" => 1000,
+            "minute" => 60_000,
+            "hour" => 3_600_000,
+            "day" => DAY_MS,
+            "week" => 7 * DAY_MS,
+            _ => return None,
+        };
+        i64::from(pair[0].parse::<u32>().ok()?).checked_mul(unit)
+    };
+    words.chunks(2).map(part).reduce(|sum, part| sum?.checked_add(part?))?
+}
