@@ -12,6 +12,7 @@ use firesteel_runtime::tables::write::FileType;
 use firesteel_runtime::{session, tables, test_functions};
 use firesteel_sources::Registry;
 use firesteel_sources::columnar::ArrowFiles;
+use firesteel_spark_files::delta::DeltaFormat;
 use firesteel_spark_files::{FileFormat, FilesCodec, KeysAsViews};
 use firesteel_spark_functions as functions;
 use firesteel_spark_python::{PythonCodec, python_tasks};
@@ -23,6 +24,7 @@ pub fn registry(conf: &BTreeMap<String, String>) -> Arc<Registry> {
     let mut registry = Registry::new(spark::settings_for_formats(conf));
     FileFormat::all().for_each(|format| registry.add_format(format));
     FileType::ALL.into_iter().for_each(|format| registry.add_format(format));
+    registry.add_format(DeltaFormat);
     registry.add_codec(PlanCodec);
     registry.add_codec(OperatorCodec);
     registry.add_codec(ParquetCodec);

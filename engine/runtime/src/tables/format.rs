@@ -2,6 +2,7 @@
 
 use crate::store::address;
 use crate::tables::factory::{FileTables, directory_columns};
+use crate::tables::undeclared::has_delta_log;
 use crate::tables::write::{FileType, Layout, SinkWriter, single_file};
 use async_trait::async_trait;
 use datafusion::arrow::datatypes::SchemaRef;
@@ -95,6 +96,12 @@ impl FileWrite<'_> {
         let (commit, is_one_task) = match layout {
             Layout::SingleFile { .. } => (CommitProtocol::ByWriter, true),
             _ => {
+                let objects = state.runtime_env().object_store(&store)?;
+                if *mode != SaveMode::Overwrite && has_delta_log(objects.as_ref(), self.location).await {
+                    return plan_err!(
+                        "the target is a Delta table, which would never show these rows\nhint: write them STORED AS DELTA"
+                    );
+                }
                 let target = DirectoryTarget { store, path, write: directory_write(mode, false) };
                 // This is how DataFusion's users ask for one file in a directory.
                 let wants_one = state.config_options().execution.minimum_parallel_output_files.get() == 1;

@@ -12,6 +12,8 @@ use datafusion::datasource::listing::ListingTableUrl;
 use datafusion::error::Result;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::CreateExternalTable;
+use futures::StreamExt;
+use object_store::ObjectStore;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
@@ -22,7 +24,16 @@ const ENTRIES_MAX: usize = 10_000;
 pub async fn table(session: &SessionState, name: &str, location: String) -> Result<Arc<dyn TableProvider>> {
     let name = TableReference::bare(name);
     let url = ListingTableUrl::parse(&location)?.with_table_ref(name.clone());
-    let objects = listing::objects(session, &session.runtime_env().object_store(&url)?, &url).await?;
+    let store = session.runtime_env().object_store(&url)?;
+    let objects = match listing::objects(session, &store, &url).await {
+        // A listing refuses the directory of a lake table.
+        Err(_) if has_delta_log(store.as_ref(), &url).await => {
+            let statement =
+                CreateExternalTable::builder(name, location, "DELTA", Arc::new(DFSchema::empty()));
+            return RegisteredFormat("delta".to_owned()).create(session, &statement.build()).await;
+        }
+        objects => objects?,
+    };
     let of_format = |format| listing::select(&url, &objects, format, Unsaid::TakenAlone, false).data;
     let files: Vec<_> = super::names::formats().flat_map(of_format).collect();
     let formats: BTreeSet<_> =
@@ -43,6 +54,11 @@ pub async fn table(session: &SessionState, name: &str, location: String) -> Resu
         Some(_) => FileTables.create(session, &statement).await,
         None => RegisteredFormat((*format).to_owned()).create(session, &statement).await,
     }
+}
+
+pub(super) async fn has_delta_log(store: &dyn ObjectStore, url: &ListingTableUrl) -> bool {
+    let log = url.prefix().clone().join("_delta_log");
+    url.get_glob().is_none() && matches!(store.list(Some(&log)).next().await, Some(Ok(_)))
 }
 
 /// What may be a table in a local directory: directories, with a slash, and files of a known format.

@@ -67,11 +67,15 @@ fn shows_settings(statement: &Statement) -> bool {
 async fn one(access: &Access, state: &SessionState, name: &TableReference) -> Result<Option<StoredTable>> {
     let Some(name) = access.qualify(state, name)? else { return Ok(None) };
     let Some(metadata) = name.load().await? else { return Ok(None) };
-    // The columns of such a view follow its query.
-    let schema = match metadata.view().is_some_and(|view| view.schema_mode.ends_with("EVOLUTION")) {
-        true => {
-            Arc::clone(access.definitions.plan(name.catalog.name(), &metadata, state).await?.schema().inner())
-        }
+    // The columns of such a view follow its query, and those of a Delta table its log.
+    let evolves = metadata.view().is_some_and(|view| view.schema_mode.ends_with("EVOLUTION"));
+    let schema = match evolves || metadata.files().is_some_and(|files| files.format == "delta") {
+        true => match access.definitions.plan(name.catalog.name(), &metadata, state).await {
+            Ok(plan) => Arc::clone(plan.schema().inner()),
+            // A table whose log is lost can still be dropped.
+            Err(_) if !evolves => access.definitions.schema(&metadata)?,
+            Err(error) => return Err(error),
+        },
         false => access.definitions.schema(&metadata)?,
     };
     Ok(Some(StoredTable::new(access, &name.catalog, metadata, &schema)))

@@ -83,7 +83,7 @@ impl TableFormat for FileFormat {
     }
 }
 
-fn session(cx: &Context<'_>) -> functions::Session {
+pub(crate) fn session(cx: &Context<'_>) -> functions::Session {
     let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
     functions::Session {
         now: i64::try_from(since.as_micros()).unwrap_or(i64::MAX),
@@ -91,13 +91,13 @@ fn session(cx: &Context<'_>) -> functions::Session {
     }
 }
 
-fn files<'a>(cx: &Context<'a>, session: &'a functions::Session) -> Files<'a> {
+pub(crate) fn files<'a>(cx: &Context<'a>, session: &'a functions::Session) -> Files<'a> {
     const NO_RUN: &Run<'static> =
         &|_| async { not_impl_err!("these files' columns cannot be inferred here; declare them") }.boxed();
     Files { session, state: cx.state, settings: cx.settings, run: cx.run.unwrap_or(NO_RUN) }
 }
 
-fn fields(schema: &SchemaRef) -> Result<Vec<Field>> {
+pub(crate) fn fields(schema: &SchemaRef) -> Result<Vec<Field>> {
     let fields = schema
         .fields()
         .iter()
@@ -105,7 +105,7 @@ fn fields(schema: &SchemaRef) -> Result<Vec<Field>> {
     fields.collect::<Result<_, _>>().map_err(source_error)
 }
 
-fn source_error(condition: Condition) -> DataFusionError {
+pub(crate) fn source_error(condition: Condition) -> DataFusionError {
     SourceError::new(condition.state, condition.message).into()
 }
 

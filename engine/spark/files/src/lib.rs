@@ -6,6 +6,7 @@ mod avro;
 mod codec;
 mod columns;
 mod csv;
+pub mod delta;
 mod format;
 mod infer;
 mod instants;

@@ -2,7 +2,7 @@
 
 use crate::Files;
 use crate::scan::{FILE, FILE_FIELDS, Scan, arrow, check_names, failed};
-use crate::write::{Output, STATIC_PARTITION};
+use crate::write::{Output, STATIC_PARTITION, partition_indexes};
 use ::arrow::datatypes::DataType as ArrowType;
 use datafusion::common::{Column, ScalarValue};
 use datafusion::datasource::provider_as_source;
@@ -16,7 +16,7 @@ use firesteel_spark_tree::{Condition, Field, Options};
 use std::sync::Arc;
 
 /// Formats that Spark's users have, and we do not.
-const UNSUPPORTED: [&str; 7] = ["xml", "delta", "iceberg", "paimon", "hudi", "jdbc", "kafka"];
+const UNSUPPORTED: [&str; 6] = ["xml", "iceberg", "paimon", "hudi", "jdbc", "kafka"];
 
 pub fn format(files: &Files<'_>, name: &str) -> Result<Arc<dyn TableFormat>, Condition> {
     Registry::of(files.state).format(name).map_err(|unknown| {
@@ -70,7 +70,7 @@ pub async fn write(
 ) -> Result<Option<WritePlan>, Condition> {
     let format = format(files, name)?;
     check_names(output.columns, files.session.case_sensitive)?;
-    let partition_by = output.partitions(output.columns, files.session.case_sensitive)?;
+    let partition_by = partition_indexes(output.partition_by, output.columns, files.session.case_sensitive)?;
     let spec = TableSpec {
         // Spark writes directories, whatever they are called.
         paths: vec![format!("{}/", output.path.trim_end_matches('/'))],

@@ -8,12 +8,14 @@ use datafusion::error::{DataFusionError, Result};
 use datafusion::object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
 use firesteel_parquet::FieldIds;
 use firesteel_sources::columnar::{CalendarOptions, RebaseMode, Zone, canonical_nans, evolve, unreadable};
+use firesteel_sources::files::deletion_vector::RowMask;
 use firesteel_sources::files::ignored::IgnoredFiles;
 use firesteel_spark_functions::is_time_zone;
 use firesteel_spark_tree::{Condition, DataType, Field};
 use futures::StreamExt;
 use futures::stream::BoxStream;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -38,6 +40,12 @@ pub struct Options {
     pub avro_schema: Option<String>,
     #[serde(default)]
     pub field_ids: Option<FieldIds>,
+    /// Whether a table's log vouches for the columns of the files.
+    #[serde(skip)]
+    pub is_listed_by_log: bool,
+    /// By the paths of the files that have deleted rows.
+    #[serde(skip)]
+    pub row_masks: Arc<BTreeMap<String, RowMask>>,
 }
 
 impl Options {
@@ -72,6 +80,8 @@ impl Options {
             ignored: options::ignored_files(given, files)?,
             avro_schema: given.get("avroschema").cloned(),
             field_ids: None,
+            is_listed_by_log: false,
+            row_masks: Arc::default(),
         })
     }
 }

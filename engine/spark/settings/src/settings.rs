@@ -6,6 +6,14 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 const PREFIX: &str = "spark.sql.";
+/// How the names of Delta Lake's settings go on that are followed.
+const OF_DELTA: [&str; 5] = [
+    "commitInfo.userMetadata",
+    "optimize.maxFileSize",
+    "properties.defaults.",
+    "retentionDurationCheck.enabled",
+    "schema.autoMerge.enabled",
+];
 
 static TABLE: LazyLock<BTreeMap<&'static str, Setting>> = LazyLock::new(|| {
     let (mut table, mut heading) = (BTreeMap::new(), "");
@@ -104,6 +112,10 @@ impl Setting {
 
 /// What to tell a user who has set this.
 pub fn warning(key: &str, value: &str) -> Option<String> {
+    if let Some(name) = key.strip_prefix("spark.databricks.delta.") {
+        let is_followed = OF_DELTA.iter().any(|known| name.starts_with(known));
+        return (!is_followed).then(|| format!("{key} is not supported and is ignored"));
+    }
     let Some(setting) = Setting::covering(key) else {
         // Without their common beginning, short names are not near each other.
         let name = key.strip_prefix(PREFIX)?;

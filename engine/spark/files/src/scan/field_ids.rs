@@ -14,9 +14,12 @@ pub fn for_reading(files: &Files<'_>, columns: &[Field]) -> Option<FieldIds> {
     if !files.flag("spark.sql.parquet.fieldId.read.enabled", false) {
         return None;
     }
-    let columns: Vec<_> = columns.iter().map(table_field).collect();
-    let allows_missing = files.flag("spark.sql.parquet.fieldId.read.ignoreMissing", false);
-    columns.iter().any(has_ids).then_some(FieldIds { columns, allows_missing })
+    let ids = by_ids(columns, files.flag("spark.sql.parquet.fieldId.read.ignoreMissing", false));
+    ids.columns.iter().any(has_ids).then_some(ids)
+}
+
+pub fn by_ids(columns: &[Field], allows_missing: bool) -> FieldIds {
+    FieldIds { columns: columns.iter().map(table_field).collect(), allows_missing }
 }
 
 fn has_ids(field: &TableField) -> bool {

@@ -8,7 +8,7 @@ mod schemas;
 mod table;
 mod views;
 
-pub use field_ids::field_id;
+pub use field_ids::{by_ids, field_id};
 pub use keys::KeysAsViews;
 pub use parquet::ROW_METADATA;
 pub use schemas::{arrow, check_names, check_types, repeated};
@@ -25,8 +25,7 @@ use firesteel_spark_tree::{Condition, DataType, Field, Options};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use std::sync::Arc;
-use table::{Content, FilesTable};
-pub use table::{FILE, FILE_FIELDS, files_of};
+pub use table::{Content, FILE, FILE_FIELDS, FilesTable, files_of};
 
 /// Rows of files.
 #[derive(Debug, Clone)]
@@ -111,6 +110,9 @@ pub async fn read(
     let one = options.get("path").cloned();
     let paths = if paths.is_empty() { one.as_slice() } else { paths };
     let format = files.format_or_default(format);
+    if crate::delta::is_delta(format) {
+        return crate::delta::read(files, options, paths).await;
+    }
     let Some(kind) = Kind::named(format) else {
         return crate::registered::read(files, format, schema, options, paths).await;
     };

@@ -39,7 +39,7 @@ fn format(session: &dyn Session, given: &Options) -> ParquetFileFormat {
     options.global.coerce_int96 = Some("us".to_owned());
     options.global.coerce_int96_tz = Some("UTC".to_owned());
     options.global.skip_metadata = false;
-    let Options { calendar, case_sensitive, ignored, field_ids, .. } = given.clone();
+    let Options { calendar, case_sensitive, ignored, field_ids, row_masks, .. } = given.clone();
     let own = ReadOptions {
         calendar,
         case_sensitive,
@@ -47,6 +47,7 @@ fn format(session: &dyn Session, given: &Options) -> ParquetFileFormat {
         has_lossy_text: true,
         ignored,
         field_ids,
+        row_masks,
     };
     ParquetFileFormat::new(options, own)
 }
@@ -234,7 +235,11 @@ impl Scan<'_> {
         limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let store = session.runtime_env().object_store(&self.store)?;
-        let format = format(session, self.options);
+        // Only the deletion vectors of these files go to the tasks.
+        let masks =
+            files.iter().filter_map(|file| self.options.row_masks.get_key_value(file.path().as_ref()));
+        let row_masks = Arc::new(masks.map(|(path, mask)| (path.clone(), mask.clone())).collect());
+        let format = format(session, &Options { row_masks, ..self.options.clone() });
         let table = self.table.table_schema();
         let measures = session.config().collect_statistics()
             && files.len().saturating_mul(table.fields().len()) <= MEASUREMENTS_MAX;
@@ -272,6 +277,9 @@ impl Scan<'_> {
         projection: Option<&Vec<usize>>,
         measures: bool,
     ) -> Result<Option<PartitionedFile>> {
+        if self.options.is_listed_by_log && !measures {
+            return Ok(Some(file));
+        }
         let (meta, columns) = (&file.object_meta, self.table.file_schema());
         let refused = |condition: Condition| DataFusionError::Execution(condition.carried());
         let schema = match format.infer_schema(session, store, from_ref(meta)).await {
@@ -291,8 +299,10 @@ impl Scan<'_> {
             return Ok(Some(file));
         }
         let statistics = format.infer_stats(session, store, Arc::clone(columns), meta).await?;
-        // Rows that the footer counts may turn out to be damaged.
-        let statistics = if self.options.ignored.corrupt { statistics.to_inexact() } else { statistics };
+        // Rows that the footer counts may be deleted, or turn out to be damaged.
+        let has_fewer =
+            self.options.ignored.corrupt || self.options.row_masks.contains_key(meta.location.as_ref());
+        let statistics = if has_fewer { statistics.to_inexact() } else { statistics };
         Ok(Some(file.with_statistics(Arc::new(statistics))))
     }
 

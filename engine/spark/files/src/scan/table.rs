@@ -2,6 +2,7 @@
 
 use super::partitions::FixedSplits;
 use super::{parquet, views};
+use crate::delta::FileIndex;
 use crate::place::Found;
 use crate::text::{Format, TextSource};
 use arrow::array::StructArray;
@@ -82,6 +83,7 @@ pub struct FilesTable {
     /// The columns of files, then those of directories, then the [`HIDDEN`] ones.
     pub(super) table: TableSchema,
     splits: Arc<FixedSplits>,
+    index: Option<Arc<FileIndex>>,
 }
 
 impl FilesTable {
@@ -101,7 +103,11 @@ impl FilesTable {
         let partitions: Vec<FieldRef> = partitions.iter().map(field).chain([file]).chain(numbers).collect();
         let table = TableSchema::builder(columns).with_table_partition_cols(partitions).build();
         let splits = Arc::new(FixedSplits::new(Arc::clone(&found), content.clone(), conf));
-        Self { found, content, table, splits }
+        Self { found, content, table, splits, index: None }
+    }
+
+    pub fn with_index(self, index: FileIndex) -> Self {
+        Self { index: Some(Arc::new(index)), ..self }
     }
 
     /// The same table with a text column of its Parquet files as views; `None` for any other column.
@@ -109,8 +115,8 @@ impl FilesTable {
         let (at, field) = self.table.file_schema().column_with_name(name)?;
         let suits = matches!(self.content, Content::Parquet(_)) && *field.data_type() == DataType::Utf8;
         let (found, content) = (Arc::clone(&self.found), self.content.clone());
-        let splits = Arc::clone(&self.splits);
-        suits.then(|| Self { found, content, table: views::with_views(&self.table, &[at]), splits })
+        let (splits, index) = (Arc::clone(&self.splits), self.index.clone());
+        suits.then(|| Self { found, content, table: views::with_views(&self.table, &[at]), splits, index })
     }
 
     fn directories(&self) -> &[FieldRef] {
@@ -162,8 +168,17 @@ impl FilesTable {
             && !filter.exists(is_of_elsewhere).unwrap_or(true)
     }
 
+    /// The files that may have rows for these filters.
+    pub fn files(&self, session: &dyn Session, filters: &[Expr]) -> Result<Vec<PartitionedFile>> {
+        let mut files = self.of_partitions(session, filters)?;
+        if let Some(index) = &self.index {
+            index.prune(session, self.table.file_schema(), filters, &mut files);
+        }
+        Ok(files)
+    }
+
     /// The files in whose directories all these filters hold.
-    fn files(&self, session: &dyn Session, filters: &[Expr]) -> Result<Vec<PartitionedFile>> {
+    fn of_partitions(&self, session: &dyn Session, filters: &[Expr]) -> Result<Vec<PartitionedFile>> {
         let filters = filters.iter().filter(|filter| self.is_decided(filter)).cloned();
         let files = self.found.files.iter();
         let file = |(file, values): &(_, Arc<Vec<ScalarValue>>)| {

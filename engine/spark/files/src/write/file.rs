@@ -20,6 +20,7 @@ use datafusion::object_store::ObjectStore;
 use datafusion::object_store::buffered::BufWriter;
 use datafusion::object_store::path::Path;
 use datafusion::parquet::basic::{Compression, GzipLevel, ZstdLevel};
+use datafusion::parquet::file::metadata::ParquetMetaData;
 use firesteel_spark_tree::{Condition, DataType, Field, Options};
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
@@ -359,10 +360,10 @@ impl OpenFile {
         }
     }
 
-    /// Only now others can see it.
-    pub async fn close(self) -> Result<()> {
+    /// Only now others can see it. Of a Parquet file it gives the footer and the size.
+    pub async fn close(self) -> Result<Option<(ParquetMetaData, u64)>> {
         let (mut output, rest): (Box<dyn AsyncWrite + Send + Unpin>, _) = match self {
-            Self::Parquet(writer) => return writer.close().await,
+            Self::Parquet(writer) => return writer.close().await.map(Some),
             Self::Orc { writer, mut pending, output } => {
                 writer.close(&mut pending)?;
                 (output, pending)
@@ -374,7 +375,8 @@ impl OpenFile {
             }
         };
         output.write_all(&rest).await?;
-        Ok(output.shutdown().await?)
+        output.shutdown().await?;
+        Ok(None)
     }
 }
 

@@ -9,7 +9,7 @@ mod parquet;
 mod values;
 mod writer;
 
-pub use writer::FileWriter;
+pub use writer::{ClosedFile, Destination, FileWriter};
 
 use crate::place::{self, Address};
 use crate::scan::{Kind, arrow, check_names, check_types, failed};
@@ -57,7 +57,15 @@ pub async fn write(
         Some(kind) => output.plan(files, kind).await?,
         None => registered::write(files, format, output).await?,
     };
-    let Some(mut plan) = plan else { return Ok(None) };
+    plan.map(|plan| with_names(plan, input, Kind::named(format).is_some())).transpose()
+}
+
+/// The statement that writes `input`. A [`FileWriter`] also reads the column that numbers a row's file.
+pub fn with_names(
+    mut plan: WritePlan,
+    input: LogicalPlan,
+    has_file_writer: bool,
+) -> Result<LogicalPlan, Condition> {
     // Columns get the names that readers shall see. Those behind them arrange the rows.
     let named = |(at, column): (usize, Column)| match plan.schema.fields().get(at) {
         Some(field) => Expr::Column(column).alias(field.name()),
@@ -74,27 +82,31 @@ pub async fn write(
         DFSchema::new_with_metadata(fields.collect(), input.schema().metadata().clone()).map_err(failed)?;
     let input = Projection::try_new_with_schema(named, Arc::new(input), Arc::new(schema)).map_err(failed)?;
     let input = LogicalPlan::Projection(input);
-    if Kind::named(format).is_some() {
-        // Our writer also reads the column that numbers a row's file.
+    if has_file_writer {
         let fields = input.schema().fields().iter().map(|field| field.as_ref().clone().with_nullable(true));
         plan.schema = Arc::new(::arrow::datatypes::Schema::new(fields.collect::<Vec<_>>()));
     }
-    Ok(Some(plan.logical(input)))
+    Ok(plan.logical(input))
+}
+
+impl Files<'_> {
+    /// Whether an overwrite replaces only the partitions that get rows.
+    pub fn overwrites_dynamically(&self, options: &Options) -> Result<bool, Condition> {
+        let mode = options.get("partitionoverwritemode");
+        let mode = mode.or_else(|| self.settings.get("spark.sql.sources.partitionOverwriteMode"));
+        // Taken for static, a mistyped mode would delete all other partitions.
+        match mode.map(|mode| mode.trim().to_lowercase()).as_deref() {
+            None | Some("static") => Ok(false),
+            Some("dynamic") => Ok(true),
+            Some(other) => Err(options::invalid(format!(
+                "partitionOverwriteMode is {other}, and can be static or dynamic"
+            ))),
+        }
+    }
 }
 
 fn save_mode(files: &Files<'_>, write: &Write) -> Result<SaveMode, Condition> {
-    let dynamic = write.options.get("partitionoverwritemode");
-    let dynamic = dynamic.or_else(|| files.settings.get("spark.sql.sources.partitionOverwriteMode"));
-    // Taken for static, a mistyped mode would delete all other partitions.
-    let is_dynamic = match dynamic.map(|mode| mode.trim().to_lowercase()).as_deref() {
-        None | Some("static") => false,
-        Some("dynamic") => true,
-        Some(other) => {
-            return Err(options::invalid(format!(
-                "partitionOverwriteMode is {other}, and can be static or dynamic"
-            )));
-        }
-    };
+    let is_dynamic = files.overwrites_dynamically(&write.options)?;
     let fixed = |name: &String| {
         let value = write.options.get(&format!("{STATIC_PARTITION}{}", name.to_lowercase()))?;
         Some((name.clone(), value.clone()))
@@ -138,8 +150,15 @@ impl Output<'_> {
                 format!("{path} exists; mode(\"overwrite\") replaces it, mode(\"append\") adds to it");
             return Err(Condition::new("PATH_ALREADY_EXISTS", "42K04", message).with("outputPath", path));
         }
+        if *self.mode != SaveMode::Overwrite && files.delta_log(self.path)?.exists().await.unwrap_or(false) {
+            let message = format!(
+                "{} is a Delta table, which would never show these rows; write them with format(\"delta\")",
+                address.shown()
+            );
+            return Err(Condition::new("DELTA_INVALID_FORMAT", "42000", message));
+        }
         let mut columns = self.columns.to_vec();
-        let partition_by = self.partitions(&columns, files.session.case_sensitive)?;
+        let partition_by = partition_indexes(self.partition_by, &columns, files.session.case_sensitive)?;
         let is_data = |at: &usize| !partition_by.contains(at);
         let data: Vec<Field> = (0..columns.len()).filter(is_data).map(|at| columns[at].clone()).collect();
         check_names(&columns, files.session.case_sensitive)?;
@@ -163,43 +182,46 @@ impl Output<'_> {
         let commit = CommitProtocol::Directory(DirectoryTarget { store: address.store, path, write });
         Ok(Some(WritePlan { schema: arrow(&columns), writer, commit, arrangement }))
     }
+}
 
-    /// Which columns become directories.
-    pub fn partitions(&self, columns: &[Field], case_sensitive: bool) -> Result<Vec<usize>, Condition> {
-        let place = |name: &String| {
-            let same = |field: &Field| match case_sensitive {
-                true => field.name == *name,
-                false => field.name.to_lowercase() == name.to_lowercase(),
-            };
-            columns.iter().position(same).ok_or_else(|| {
-                let names: Vec<&str> = columns.iter().map(|field| field.name.as_str()).collect();
-                let message =
-                    format!("there is no column {name} for partitionBy; there are {}", names.join(", "));
-                Condition::new("_LEGACY_ERROR_TEMP_1155", "42000", message).with("col", name.as_str())
-            })
+/// Which columns become directories.
+pub fn partition_indexes(
+    names: &[String],
+    columns: &[Field],
+    case_sensitive: bool,
+) -> Result<Vec<usize>, Condition> {
+    let place = |name: &String| {
+        let same = |field: &Field| match case_sensitive {
+            true => field.name == *name,
+            false => field.name.to_lowercase() == name.to_lowercase(),
         };
-        let places = self.partition_by.iter().map(place).collect::<Result<Vec<_>, _>>()?;
-        if !places.is_empty() && places.len() == columns.len() {
-            let message = "all columns are in partitionBy, and files need one";
-            return Err(Condition::new("ALL_PARTITION_COLUMNS_NOT_ALLOWED", "KD005", message));
+        columns.iter().position(same).ok_or_else(|| {
+            let names: Vec<&str> = columns.iter().map(|field| field.name.as_str()).collect();
+            let message =
+                format!("there is no column {name} for partitionBy; there are {}", names.join(", "));
+            Condition::new("_LEGACY_ERROR_TEMP_1155", "42000", message).with("col", name.as_str())
+        })
+    };
+    let places = names.iter().map(place).collect::<Result<Vec<_>, _>>()?;
+    if !places.is_empty() && places.len() == columns.len() {
+        let message = "all columns are in partitionBy, and files need one";
+        return Err(Condition::new("ALL_PARTITION_COLUMNS_NOT_ALLOWED", "KD005", message));
+    }
+    let is_simple = |at: &&usize| {
+        !matches!(
+            columns[**at].data_type,
+            DataType::Array { .. }
+                | DataType::Map { .. }
+                | DataType::Struct(_)
+                | DataType::Binary
+                | DataType::UserDefined(_)
+        )
+    };
+    match places.iter().find(|at| !is_simple(at)) {
+        Some(at) => {
+            let message = format!("the column {} has no text for the name of a directory", columns[*at].name);
+            Err(Condition::new("INVALID_PARTITION_COLUMN_DATA_TYPE", "0A000", message))
         }
-        let is_simple = |at: &&usize| {
-            !matches!(
-                columns[**at].data_type,
-                DataType::Array { .. }
-                    | DataType::Map { .. }
-                    | DataType::Struct(_)
-                    | DataType::Binary
-                    | DataType::UserDefined(_)
-            )
-        };
-        match places.iter().find(|at| !is_simple(at)) {
-            Some(at) => {
-                let message =
-                    format!("the column {} has no text for the name of a directory", columns[*at].name);
-                Err(Condition::new("INVALID_PARTITION_COLUMN_DATA_TYPE", "0A000", message))
-            }
-            None => Ok(places),
-        }
+        None => Ok(places),
     }
 }

@@ -10,7 +10,7 @@ use datafusion::object_store::buffered::BufWriter;
 use datafusion::parquet::arrow::arrow_writer::ArrowWriterOptions;
 use datafusion::parquet::arrow::{ArrowSchemaConverter, AsyncArrowWriter, PARQUET_FIELD_ID_META_KEY};
 use datafusion::parquet::basic::{Compression, ConvertedType, Type as Physical};
-use datafusion::parquet::file::metadata::KeyValue;
+use datafusion::parquet::file::metadata::{KeyValue, ParquetMetaData};
 use datafusion::parquet::file::properties::WriterProperties;
 use datafusion::parquet::schema::types::{SchemaDescriptor, Type, TypePtr};
 use firesteel_parquet::footer::rebuilt;
@@ -150,8 +150,9 @@ impl Writer {
         Ok(())
     }
 
-    pub async fn close(self) -> Result<()> {
-        Ok(self.writer.close().await.map(drop)?)
+    /// Gives the footer and the size.
+    pub async fn close(mut self) -> Result<(ParquetMetaData, u64)> {
+        Ok((self.writer.finish().await?, self.writer.bytes_written() as u64))
     }
 }
 

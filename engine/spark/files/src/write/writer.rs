@@ -16,6 +16,7 @@ use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::object_store::ObjectStore;
 use datafusion::object_store::path::Path;
+use datafusion::parquet::file::metadata::ParquetMetaData;
 use firesteel_sources::codec::to_json;
 use firesteel_sources::directory::IF_EMPTY;
 use firesteel_sources::write::{Attempt, CommitMessage, DataWriter};
@@ -23,6 +24,7 @@ use firesteel_spark_functions::time::zone::Zone;
 use firesteel_spark_tree::{Condition, Field, Options};
 use futures::TryStreamExt;
 use serde::{Deserialize, Serialize};
+use std::collections::HashMap;
 use std::sync::Arc;
 
 /// Travels with the plan.
@@ -90,15 +92,57 @@ impl DataWriter for FileWriter {
     async fn write(
         &self,
         attempt: &Attempt,
-        mut rows: SendableRecordBatchStream,
+        rows: SendableRecordBatchStream,
         context: &Arc<TaskContext>,
     ) -> Result<CommitMessage> {
         let (store, staging) = attempt.staging()?;
         let (store, schema) = (context.runtime_env().object_store(store)?, rows.schema());
-        let kept: Vec<usize> = (0..self.width).filter(|at| !self.partition_by.contains(at)).collect();
         let id = self.tag.iter().fold(attempt.run.id.as_str().to_owned(), |id, tag| format!("{id}-{tag}"));
-        let (id, number) = (id.as_str(), attempt.partition);
-        let mut output = Output { writer: self, store, directory: staging, id, number, files: 0, open: None };
+        let to = |directory| Destination {
+            store: Arc::clone(&store),
+            directory,
+            id: &id,
+            number: attempt.partition,
+            on_close: None,
+        };
+        let count = self.write_to(to(staging.clone()), rows).await?;
+        // A result without rows has a file, too: it says which columns there are.
+        if attempt.partition == 0 && count == 0 && self.partition_by.is_empty() {
+            let mut output = Output::new(self, to(staging.join(IF_EMPTY)));
+            output.file(&[], &RecordBatch::new_empty(schema).project(&self.stored_columns())?).await?;
+            output.close().await?;
+        }
+        Ok(CommitMessage::new(count, Vec::new()))
+    }
+}
+
+/// Where the files of one partition of the plan go.
+pub struct Destination<'a> {
+    pub store: Arc<dyn ObjectStore>,
+    pub directory: Path,
+    /// Of the write.
+    pub id: &'a str,
+    pub number: usize,
+    /// Is told of each Parquet file.
+    pub on_close: Option<&'a mut (dyn FnMut(ClosedFile<'_>) + Send)>,
+}
+
+pub struct ClosedFile<'a> {
+    pub path: &'a Path,
+    /// The names of its partition's directories.
+    pub directories: &'a [String],
+    pub size: u64,
+    pub footer: &'a ParquetMetaData,
+}
+
+impl FileWriter {
+    fn stored_columns(&self) -> Vec<usize> {
+        (0..self.width).filter(|at| !self.partition_by.contains(at)).collect()
+    }
+
+    /// Returns how many rows there were.
+    pub async fn write_to(&self, to: Destination<'_>, mut rows: SendableRecordBatchStream) -> Result<u64> {
+        let (schema, kept, mut output) = (rows.schema(), self.stored_columns(), Output::new(self, to));
         let (mut count, zone) = (0, instants::zone(&self.zone).unwrap_or(Zone::UTC));
         while let Some(batch) = rows.try_next().await? {
             count += batch.num_rows() as u64;
@@ -124,39 +168,37 @@ impl DataWriter for FileWriter {
                 output.write(&directories, &data.slice(range.start, range.len())).await?;
             }
         }
-        // A result without rows has a file, too: it says which columns there are.
-        if number == 0 && count == 0 && self.partition_by.is_empty() {
-            output.directory = output.directory.join(IF_EMPTY);
-            output.file(&[], &RecordBatch::new_empty(schema).project(&kept)?).await?;
-        }
         output.close().await?;
-        Ok(CommitMessage::new(count, Vec::new()))
+        Ok(count)
     }
 }
 
 /// The files of one partition of the plan, one after another.
-struct Output<'a> {
-    writer: &'a FileWriter,
-    store: Arc<dyn ObjectStore>,
-    directory: Path,
-    /// Of the write.
-    id: &'a str,
-    number: usize,
-    files: usize,
+struct Output<'w, 'a> {
+    writer: &'w FileWriter,
+    to: Destination<'a>,
+    /// How many files each directory has under this number. One may come twice: NULL and the empty string share theirs.
+    files: HashMap<Vec<String>, usize>,
     open: Option<Open>,
 }
 
 struct Open {
+    path: Path,
     directories: Vec<String>,
     file: OpenFile,
     rows: u64,
 }
 
-impl Output<'_> {
+impl<'w, 'a> Output<'w, 'a> {
+    fn new(writer: &'w FileWriter, to: Destination<'a>) -> Self {
+        Self { writer, to, files: HashMap::new(), open: None }
+    }
+
     async fn turn_to(&mut self, number: usize) -> Result<()> {
-        if number != self.number {
+        if number != self.to.number {
             self.close().await?;
-            (self.number, self.files) = (number, 0);
+            self.to.number = number;
+            self.files.clear();
         }
         Ok(())
     }
@@ -179,39 +221,38 @@ impl Output<'_> {
     async fn file(&mut self, directories: &[String], rows: &RecordBatch) -> Result<&mut Open> {
         let limit = self.writer.rows_max;
         let fits = |open: &Open| open.directories == directories && (limit == 0 || open.rows < limit);
-        let file = match self.open.take() {
-            Some(open) if fits(&open) => open,
-            other => {
-                if let Some(Open { directories: last, file, .. }) = other {
-                    file.close().await?;
-                    self.files = if last == directories { self.files + 1 } else { 0 };
-                }
-                let path = self.path(directories)?;
-                let file = self.writer.encoding.open(&self.store, &path, rows).await?;
-                Open { directories: directories.to_vec(), file, rows: 0 }
+        let file = match self.open.take_if(|open| fits(open)) {
+            Some(open) => open,
+            None => {
+                self.close().await?;
+                let path = self.next_path(directories)?;
+                let file = self.writer.encoding.open(&self.to.store, &path, rows).await?;
+                Open { path, directories: directories.to_vec(), file, rows: 0 }
             }
         };
         Ok(self.open.insert(file))
     }
 
-    fn path(&self, directories: &[String]) -> Result<Path> {
+    fn next_path(&mut self, directories: &[String]) -> Result<Path> {
+        let earlier = *self.files.entry(directories.to_vec()).and_modify(|files| *files += 1).or_default();
         let dash = if directories.is_empty() { '-' } else { '.' };
         let name = format!(
             "part-{:05}-{}{dash}c{:03}{}",
-            self.number,
-            self.id,
-            self.files,
+            self.to.number,
+            self.to.id,
+            earlier,
             self.writer.encoding.extension()
         );
         let names = directories.iter().map(String::as_str).chain([name.as_str()]);
-        let path = names.fold(self.directory.as_ref().to_owned(), |path, name| format!("{path}/{name}"));
+        let path = names.fold(self.to.directory.as_ref().to_owned(), |path, name| format!("{path}/{name}"));
         Path::parse(path).map_err(|error| datafusion::error::DataFusionError::External(Box::new(error)))
     }
 
     async fn close(&mut self) -> Result<()> {
-        match self.open.take() {
-            Some(open) => open.file.close().await,
-            None => Ok(()),
+        let Some(Open { path, directories, file, .. }) = self.open.take() else { return Ok(()) };
+        if let (Some((footer, size)), Some(on_close)) = (file.close().await?, &mut self.to.on_close) {
+            on_close(ClosedFile { path: &path, directories: &directories, size, footer: &footer });
         }
+        Ok(())
     }
 }

@@ -57,9 +57,10 @@ fn settings_are_followed_where_the_code_reads_them() {
 
 #[test]
 fn followed_options_are_read() {
-    let read = literals_in(&["../files", "../functions/src/formats"]);
-    let is_unread =
-        |row: &&FormatOption| row.class == Class::Followed && !read.contains(&row.name.to_lowercase());
+    let read = literals_in(&["../files", "../functions/src/formats", "../connect/src/delta"]);
+    let is_unread = |row: &&FormatOption| {
+        row.class == Class::Followed && !read.contains(row.name.to_lowercase().trim_end_matches('*'))
+    };
     let unread: Vec<_> = FormatOption::all().iter().filter(is_unread).map(|row| row.name).collect();
     assert!(unread.is_empty(), "options.tsv calls these followed, and no code reads them: {unread:#?}");
 }
