@@ -29,8 +29,8 @@ BIND_PLAN = "/spark.connect.SparkConnectService/BindPlan"
 # Begins the tag that lists the DataFrames which were dropped since the last request.
 RELEASED = "firesteel.released:"
 OUTER = "firesteel.outer"
-# These relations run as soon as they are made, or are on the driver already.
-NEVER_BOUND = {"catalog", "show_string", "html_string", "tail", "cov", "corr", "approx_quantile"}
+# These relations run as soon as they are made, or are on the driver already. Extensions are DeltaTable's, which may change a table.
+NEVER_BOUND = {"catalog", "extension", "show_string", "html_string", "tail", "cov", "corr", "approx_quantile"}
 
 
 class _ThreadState(threading.local):

@@ -33,6 +33,8 @@ pub fn execute(
         }
         CommandType::WriteOperation(write) => planner.execute(reader.write(write)?).map(drop),
         CommandType::WriteOperationV2(write) => planner.execute(reader.write_to(write)?).map(drop),
+        CommandType::MergeIntoTableCommand(merge) => planner.execute(reader.merge_into(&merge)?).map(drop),
+        CommandType::Extension(extension) => planner.execute(convert::delta_command(&extension)?).map(drop),
         CommandType::CheckpointCommand(command) => {
             let relation = reader.child(&command.relation)?;
             checkpoint(planner, &relation, command.eager, answers)
@@ -57,7 +59,6 @@ pub fn execute(
             answers.send(ResponseType::GetResourcesCommandResult(GetResourcesCommandResult::default()))
         }
         other => Err(Condition::unsupported(match other {
-            CommandType::MergeIntoTableCommand(_) => "mergeInto",
             CommandType::MlCommand(_) => "pyspark.ml",
             CommandType::PipelineCommand(_) => "pyspark.pipelines",
             CommandType::CreateResourceProfileCommand(_) => "a resource profile",

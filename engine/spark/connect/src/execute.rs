@@ -43,6 +43,11 @@ pub fn execute(
     let outcome = match plan {
         Plan::Rows(relation) => rows(planner, &relation, answers, delivery),
         Plan::Command(command) => commands::execute(planner, reader, *command, answers),
+        Plan::Change(statement) => planner.execute(*statement).and_then(|output| {
+            let mut sender = Sender::begin(planner, &output.schema, answers, delivery)?;
+            output.batches.iter().try_for_each(|batch| sender.send(batch))?;
+            sender.end()
+        }),
     };
     // The tasks that have succeeded count, even if their query has not.
     outcome.and(planner.report_accumulators(answers))
@@ -52,6 +57,7 @@ fn action(plan: &Plan) -> &'static str {
     match plan {
         Plan::Rows(Relation { node: Node::ShowString { .. } | Node::HtmlString { .. }, .. }) => "show",
         Plan::Rows(_) => "collect",
+        Plan::Change(_) => "write",
         Plan::Command(command) => match **command {
             CommandType::SqlCommand(_) => "sql",
             CommandType::CheckpointCommand(_) => "checkpoint",

@@ -40,7 +40,7 @@ impl Planner<'_> {
             Statement::CreateTable(_) | Statement::SaveAsTable(..) => "create-table",
             Statement::CreateView(_) => "create-view",
             Statement::AlterTable { .. } => "alter-table",
-            Statement::Write(_) | Statement::OverwriteWhere(..) => "insert",
+            Statement::Write(_) | Statement::OverwriteWhere(..) | Statement::Lake(_) => "insert",
             Statement::CreateFunction(_) => "create-function",
             // `SET` has to be able to correct an invalid value.
             _ => return Ok(()),

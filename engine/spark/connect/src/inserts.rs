@@ -31,6 +31,9 @@ impl Planner<'_> {
             let column = crate::catalog::partition_column(table, name)?;
             fixed.extend(value.clone().map(|value| (column.name.clone(), value)));
         }
+        if table.delta_location().is_some() {
+            return self.insert_into_delta(write, table, target, &fixed, None);
+        }
         for (name, value) in fixed.iter().chain(replaced) {
             let text = self.partition_value(&columns[column_index(&table.name, &columns, name)?], value)?;
             write.options.insert(
@@ -72,6 +75,12 @@ impl Planner<'_> {
     pub fn overwrite_where(&self, mut write: Write, condition: Expression) -> Result<(), Condition> {
         let WriteTarget::Insert(target) = write.target.clone() else { return self.save(write) };
         let table = self.table(&target.table)?;
+        if table.delta_location().is_some() && target.partition.is_empty() {
+            write.options.insert("partitionoverwritemode".to_owned(), "static".to_owned());
+            let condition =
+                Some(condition).filter(|holds| *holds != Expression::Literal(Literal::Boolean(true)));
+            return self.insert_into_delta(write, &table, &target, &[], condition);
+        }
         let is_partition = |(name, _): &(String, _)| crate::catalog::partition_column(&table, name).is_ok();
         let replaced = equalities(condition).filter(|pairs| {
             let names: Vec<String> = pairs.iter().map(|(name, _)| name.to_lowercase()).collect();
@@ -83,6 +92,40 @@ impl Planner<'_> {
         })?;
         write.options.insert("partitionoverwritemode".to_owned(), "static".to_owned());
         self.insert(write, &table, &target, &replaced)
+    }
+
+    /// `fixed` are the values in `PARTITION (…)`, and `replaced` the rows that an overwrite replaces, if not all.
+    fn insert_into_delta(
+        &self,
+        mut write: Write,
+        table: &Table,
+        target: &InsertTarget,
+        fixed: &[(String, Expression)],
+        mut replaced: Option<Expression>,
+    ) -> Result<(), Condition> {
+        let is_dynamic = self.with_files(async |files| files.overwrites_dynamically(&write.options))?;
+        if write.mode != SaveMode::Overwrite {
+            write.mode = SaveMode::Append;
+        } else if !is_dynamic || fixed.len() == table.partition_by().len() {
+            let equals = |(name, value): &(String, Expression)| {
+                let column = &table.schema[column_index(&table.name, &table.schema, name)?];
+                Ok(Expression::call("<=>", vec![Expression::column(name), self.as_partition(column, value)]))
+            };
+            let all =
+                fixed.iter().map(equals).collect::<Result<Vec<_>, Condition>>()?.into_iter().chain(replaced);
+            replaced = all.reduce(|one, other| Expression::call("and", vec![one, other]));
+            write.options.insert("partitionoverwritemode".to_owned(), "static".to_owned());
+        }
+        let input = match target.by_name && fixed.is_empty() && self.evolves_by_name(&write.options)? {
+            true => self.resolve(&write.input)?,
+            false => {
+                let assignment =
+                    Assignment { table: &table.name, columns: &table.schema, by_name: target.by_name };
+                let input = self.resolve(&self.in_table_order(&write.input, table, target, fixed)?)?;
+                input.assigned(assignment, &Names::of(self), &self.functions)?
+            }
+        };
+        self.save_delta(&input, table.delta_location().unwrap_or_default(), &write, replaced)
     }
 
     /// The query with a column for each of the table's, in its order.

@@ -12,6 +12,7 @@ mod commands;
 mod config;
 mod constants;
 mod convert;
+mod delta;
 mod dynamic;
 mod embedded;
 mod engine;

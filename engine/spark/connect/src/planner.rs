@@ -2,6 +2,7 @@
 
 use crate::analysis::Analysis;
 use crate::catalog::{Locals, Names};
+use crate::delta::OpenTables;
 use crate::engine::{Engine, EngineSession, Query};
 use crate::faults::of_engine;
 use crate::features::warn_of_settings;
@@ -54,6 +55,7 @@ pub struct Planner<'a> {
     pub analysis: Option<Arc<Analysis>>,
     /// The variables of the script that this statement is in.
     pub locals: Locals,
+    pub delta_tables: OpenTables,
 }
 
 impl<'a> Planner<'a> {
@@ -80,6 +82,7 @@ impl<'a> Planner<'a> {
             reads_cached_frames: true,
             analysis: None,
             locals: Locals::default(),
+            delta_tables: OpenTables::default(),
         }
     }
 
@@ -221,15 +224,13 @@ impl<'a> Planner<'a> {
         for key in ["path", "basepath"] {
             options.entry(key.to_owned()).and_modify(|path| *path = self.absolute(path));
         }
-        // The keys of stores are settings of the application.
-        if paths
-            .iter()
-            .chain(options.get("path"))
-            .any(|path| path.contains("://") && !path.starts_with("file:"))
-        {
-            self.check_begun()?;
-        }
+        paths.iter().chain(options.get("path")).try_for_each(|path| self.check_store(path))?;
         self.with_files(async |files| files.read(format, schema, &options, &paths).await)
+    }
+
+    /// The keys of stores are settings of the application, so it has to have begun.
+    pub fn check_store(&self, path: &str) -> Result<(), Condition> {
+        if path.contains("://") && !path.starts_with("file:") { self.check_begun() } else { Ok(()) }
     }
 
     /// Fails unless there is a format of this name.

@@ -60,6 +60,7 @@ impl Planner<'_> {
             Statement::OverwriteWhere(write, condition) => {
                 self.overwrite_where(write, condition).map(|()| done)?
             }
+            Statement::Lake(statement) => return self.lake_statement(statement),
             Statement::Variable(statement) => self.variable_statement(statement).map(|()| done)?,
             Statement::CreateFunction(function) => self.create_function(function).map(|()| done)?,
             Statement::Script(script) => return self.run_script(&script),

@@ -15,6 +15,9 @@ impl Planner<'_> {
         if new.temporary_view {
             return self.create_view_of_files(new);
         }
+        if self.is_delta_format(new.format.as_deref()) {
+            return self.create_delta_table(new, None);
+        }
         if new.query.is_some() {
             let mode = if new.replace { SaveMode::Overwrite } else { SaveMode::ErrorIfExists };
             return self.create_table_as(new, mode);
@@ -208,7 +211,7 @@ impl Planner<'_> {
     /// A managed table's files go with it.
     pub fn drop_stored(&self, table: &Table) -> Result<(), Condition> {
         if let Definition::Stored(catalog, metadata) = &table.definition {
-            self.in_catalog(catalog.drop_table(metadata))?;
+            self.in_catalog(catalog.drop_table(&self.as_stored(catalog, metadata)?))?;
         }
         self.forget(table)
     }
@@ -222,6 +225,7 @@ impl Planner<'_> {
     pub fn truncate(&self, name: &[String]) -> Result<(), Condition> {
         let table = self.table(name)?;
         match table.files().map(|files| files.is_managed) {
+            _ if table.delta_location().is_some() => self.truncate_delta(name),
             Some(true) => self.delete_rows(&table, None),
             Some(false) => Err(Condition::unsupported("TRUNCATE of an external table")),
             None => Err(not_a_table(&table.name, "TRUNCATE TABLE", "the table that it reads")),
@@ -269,7 +273,7 @@ pub fn stored(schema: &[Field], partition_by: &[String]) -> Vec<Field> {
     all
 }
 
-fn loosened(data_type: &DataType) -> DataType {
+pub fn loosened(data_type: &DataType) -> DataType {
     match data_type {
         DataType::Array { element, .. } => {
             DataType::Array { element: Box::new(loosened(element)), contains_null: true }

@@ -42,6 +42,11 @@ impl Planner<'_> {
 
     /// `input` stands for that of `write`.
     pub fn write_files(&self, input: &Resolved, write: &Write) -> Result<(), Condition> {
+        if let WriteTarget::Path(path) = &write.target
+            && self.is_delta_format(write.format.as_deref())
+        {
+            return self.save_delta(input, path, write, None);
+        }
         self.check_files(Direction::Write, write.format.as_deref(), &write.options)?;
         // The write may replace the files that the metrics are of.
         self.report(&input.observed)?;
@@ -60,8 +65,19 @@ impl Planner<'_> {
 
     /// `saveAsTable`. A temporary view of the same name is in nobody's way.
     pub fn save_table(&self, mut new: TableDefinition, mode: SaveMode) -> Result<(), Condition> {
+        (new.if_not_exists, new.replace) = (mode == SaveMode::Ignore, mode == SaveMode::Overwrite);
+        let old = self.load(&self.qualify(&new.name)?)?;
+        let is_delta = match &old {
+            Some(old) if mode == SaveMode::Append || new.format.is_none() => old.delta_location().is_some(),
+            _ => false,
+        };
+        if is_delta
+            || (self.is_delta_format(new.format.as_deref()) && (old.is_none() || mode != SaveMode::Append))
+        {
+            return self.create_delta_table(new, Some(mode));
+        }
         if mode == SaveMode::Append
-            && let Some(table) = self.load(&self.qualify(&new.name)?)?
+            && let Some(table) = old
             && let Some(input) = new.query.take()
         {
             if let Some((path, files)) = new.options.remove("path").zip(table.files())
@@ -92,7 +108,6 @@ impl Planner<'_> {
             };
             return self.insert(write, &table, &target, &[]);
         }
-        (new.if_not_exists, new.replace) = (mode == SaveMode::Ignore, mode == SaveMode::Overwrite);
         self.create_table_as(new, mode)
     }
 

@@ -1,12 +1,14 @@
 //! One query, from the tree to a plan.
 
 use crate::faults::{Fault, Result};
+use crate::lower::has;
 use crate::scope::{Frame, Scope};
 use crate::show::Drawing;
 use crate::{Finish, Part, ResolverContext, Rows};
-use datafusion::logical_expr::LogicalPlan;
+use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::logical_expr::{Expr, LogicalPlan};
 use firesteel_operators::Arrangement;
-use firesteel_spark_functions::Session;
+use firesteel_spark_functions::{Session, seed_position};
 use firesteel_spark_tree::{Condition, DataType, Field, Node, Relation, SqlConf};
 
 /// A query that can run.
@@ -45,6 +47,26 @@ impl Resolved {
     /// Its columns are the [fields](Self::fields), in their order, unless the last step makes others of them.
     pub fn plan(&self) -> std::result::Result<LogicalPlan, Condition> {
         Ok(self.rows.clone().result(&self.conf)?)
+    }
+
+    /// How many of its expressions may have another value the next time that it runs, as `rand()` has.
+    pub fn nondeterministic_expressions(&self) -> std::result::Result<usize, Condition> {
+        let mut count = 0;
+        // With a seed such a function is immutable, but each resolution draws another seed.
+        let is_seeded = |part: &Expr| {
+            let Expr::ScalarFunction(call) = part else { return false };
+            call.name()
+                .strip_prefix("spark_")
+                .and_then(|name| seed_position(name.strip_suffix("_of")?))
+                .is_some()
+        };
+        let is_nondeterministic = |expr: &&Expr| expr.is_volatile() || has(expr, is_seeded);
+        let visited = self.plan()?.apply_with_subqueries(|node| {
+            count += node.expressions().iter().filter(is_nondeterministic).count();
+            Ok(TreeNodeRecursion::Continue)
+        });
+        visited.map_err(Fault::from)?;
+        Ok(count)
     }
 
     /// The plan for a writer of files: behind the fields stand the columns that the arrangement names.

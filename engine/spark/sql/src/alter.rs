@@ -2,7 +2,9 @@
 
 use crate::parser::Parser;
 use crate::statement::{question, written};
-use firesteel_spark_tree::{ColumnChange, Condition, MetadataChange, Statement, TableChange};
+use firesteel_spark_tree::{
+    ColumnChange, ColumnPosition, Condition, MetadataChange, NewColumn, Statement, TableChange,
+};
 
 impl Parser<'_> {
     pub fn alter_table(&mut self, view: bool) -> Result<Statement, Condition> {
@@ -37,7 +39,8 @@ impl Parser<'_> {
             return Ok(query.map(|(query, text)| TableChange::SetQuery { query: Box::new(query), text }));
         }
         if self.take_all(&["ADD", "COLUMNS"]) || self.take_all(&["ADD", "COLUMN"]) {
-            let columns = if self.sees("(") { self.columns()? } else { self.items(Self::column)? };
+            let all = |p: &mut Self| p.items(Self::new_column);
+            let columns = if self.sees("(") { self.in_brackets(all)? } else { all(self)? };
             return Ok(Some(TableChange::AddColumns(columns)));
         }
         if self.take_all(&["CLUSTER", "BY"]) {
@@ -52,10 +55,28 @@ impl Parser<'_> {
             self.take("COLUMN");
             return self.alter_columns().map(Some);
         }
-        let refused = [("RENAME", "RENAME COLUMN"), ("DROP", "DROP COLUMN"), ("REPLACE", "REPLACE COLUMNS")];
-        let is_of_columns = self.sees_any_at(1, &["COLUMN", "COLUMNS"]);
-        let operation = refused.into_iter().find(|(word, _)| is_of_columns && self.sees(word));
-        Ok(operation.map(|(_, operation)| self.refused_change(operation)))
+        if self.sees_all(&["REPLACE", "COLUMNS"]) {
+            return Ok(Some(self.refused_change("REPLACE COLUMNS")));
+        }
+        self.lake_change()
+    }
+
+    /// `address.zip INT AFTER city`
+    fn new_column(&mut self) -> Result<NewColumn, Condition> {
+        let mut parent = Vec::new();
+        while self.sees_at(1, ".") {
+            parent.push(self.name()?);
+            self.expect(".")?;
+        }
+        let field = self.column_before(&["FIRST", "AFTER"])?;
+        let position = if self.take("FIRST") {
+            ColumnPosition::First
+        } else if self.take("AFTER") {
+            ColumnPosition::After(self.name()?)
+        } else {
+            ColumnPosition::Last
+        };
+        Ok(NewColumn { parent, field, position })
     }
 
     /// Skips the rest of the statement.

@@ -154,6 +154,9 @@ impl Parser<'_> {
         if self.take("LIKE") {
             return self.table_like(&name, if_not_exists);
         }
+        if self.sees("CLONE") || self.sees_at(1, "CLONE") {
+            return Err(self.unsupported("CLONE").instead("CREATE TABLE … AS SELECT"));
+        }
         let mut columns = if self.sees("(") && !self.sees_query_at(1) { self.columns()? } else { Vec::new() };
         let written = !columns.is_empty();
         let mut table = TableDefinition { name, if_not_exists, replace, ..TableDefinition::default() };
@@ -248,6 +251,11 @@ impl Parser<'_> {
 
     /// `a INT NOT NULL DEFAULT 1 COMMENT 'x'`
     pub fn column(&mut self) -> Result<Field> {
+        self.column_before(&[])
+    }
+
+    /// A column that may end at one of these words.
+    pub fn column_before(&mut self, words: &[&str]) -> Result<Field> {
         let name = self.name()?;
         let data_type = self.data_type()?;
         let mut field = Field::new(name, data_type, true);
@@ -258,7 +266,7 @@ impl Parser<'_> {
                 field = field.with_comment(&self.string()?);
             } else if self.take("DEFAULT") {
                 field = field.with_default(Some(&self.with_text(Self::expression)?.1));
-            } else if self.token().kind == Kind::Word {
+            } else if self.token().kind == Kind::Word && !self.sees_any(words) {
                 let what = self.text_of(self.token()).to_ascii_uppercase();
                 return Err(match what.as_str() {
                     "FIRST" | "AFTER" | "GENERATED" | "PRIMARY" | "UNIQUE" | "REFERENCES" | "CHECK"

@@ -2,7 +2,7 @@
 
 use firesteel_spark_tree::tokens::Kind;
 use firesteel_spark_tree::{
-    Condition, Expression, JoinCondition, JoinKind, Literal, Node, Options, Relation, Sampling,
+    Condition, Expression, JoinCondition, JoinKind, Literal, Node, Relation, Sampling,
 };
 
 use crate::parser::Parser;
@@ -127,6 +127,11 @@ impl Parser<'_> {
 
     pub fn relation_primary(&mut self) -> Result<Relation> {
         if self.sees("(") {
+            if self.sees_lake_description_at(1)
+                && let Some(description) = self.in_brackets(Self::lake_description)?
+            {
+                return self.aliased(description, Some(UNNAMED));
+            }
             if self.sees_query_in_brackets() {
                 let query = self.in_brackets(Self::query)?;
                 let sampled = self.sampled(query)?;
@@ -155,18 +160,11 @@ impl Parser<'_> {
             let function = self.table_function(name.join("."))?;
             return self.aliased(function, None);
         }
-        let travels = self.sees_any(&["VERSION", "SYSTEM_VERSION", "TIMESTAMP", "SYSTEM_TIME"])
-            && self.sees_at(1, "AS")
-            && self.sees_at(2, "OF");
-        if travels || (self.sees("FOR") && self.sees_at(2, "AS")) {
-            return Err(self.unsupported("an earlier version of a table").instead("the present one"));
-        }
-        let options = if self.sees_all(&["WITH", "("]) {
+        let mut options = self.time_travel()?.unwrap_or_default();
+        if self.sees_all(&["WITH", "("]) {
             self.advance();
-            self.properties()?
-        } else {
-            Options::new()
-        };
+            options.extend(self.properties()?);
+        }
         let table = Node::Table { name, options }.into();
         if !self.sees_all(&["TABLESAMPLE", "("]) {
             return self.aliased(table, None);
@@ -192,6 +190,9 @@ impl Parser<'_> {
         };
         if name.eq_ignore_ascii_case("unnest") && !arguments.is_empty() {
             return Ok(crate::unnest::unnest(arguments, self.take_all(&["WITH", "ORDINALITY"])));
+        }
+        if ["table_changes", "table_changes_by_path"].iter().any(|known| name.eq_ignore_ascii_case(known)) {
+            return self.table_changes(&name, &arguments);
         }
         let integers: Option<Vec<i64>> = arguments.iter().map(integer).collect();
         let range = match integers.as_deref() {

@@ -12,7 +12,12 @@ type Result<T> = std::result::Result<T, Condition>;
 
 impl Parser<'_> {
     pub fn insert(&mut self) -> Result<Statement> {
-        self.insert_from(None).map(Statement::Write)
+        Ok(match self.insert_or_replace(None)? {
+            (write, Some(condition)) => {
+                Statement::OverwriteWhere(Write { mode: SaveMode::Overwrite, ..write }, condition)
+            }
+            (write, None) => Statement::Write(write),
+        })
     }
 
     /// Whether `INSERT INTO` or `INSERT OVERWRITE` stands anywhere in the rest of the text.
@@ -54,6 +59,16 @@ impl Parser<'_> {
     }
 
     fn insert_from(&mut self, source: Option<&Relation>) -> Result<Write> {
+        match self.insert_or_replace(source)? {
+            (write, None) => Ok(write),
+            _ => Err(self
+                .unsupported("REPLACE WHERE behind WITH or FROM")
+                .instead("WITH behind the condition")),
+        }
+    }
+
+    /// With the condition of `REPLACE WHERE`.
+    fn insert_or_replace(&mut self, source: Option<&Relation>) -> Result<(Write, Option<Expression>)> {
         self.expect("INSERT")?;
         let overwrite = self.take("OVERWRITE");
         if !overwrite {
@@ -62,7 +77,7 @@ impl Parser<'_> {
         if overwrite
             && (self.sees_all(&["LOCAL", "DIRECTORY"]) || (self.sees("DIRECTORY") && !self.sees_query_at(1)))
         {
-            return self.insert_directory(source);
+            return Ok((self.insert_directory(source)?, None));
         }
         if self.sees("TABLE") && !self.sees_query_at(1) {
             self.advance();
@@ -82,27 +97,18 @@ impl Parser<'_> {
         if self.sees_all(&["IF", "NOT", "EXISTS"]) {
             return Err(self.unsupported("INSERT … IF NOT EXISTS"));
         }
-        if self.sees_all(&["REPLACE", "WHERE"])
-            || self.sees_all(&["REPLACE", "USING"])
-            || self.sees_all(&["REPLACE", "ON"])
-        {
-            return Err(self.unsupported("INSERT … REPLACE WHERE").instead("INSERT OVERWRITE … PARTITION"));
-        }
         let by_name = self.take_all(&["BY", "NAME"]);
+        if self.sees("REPLACE") && self.sees_any_at(1, &["USING", "ON"]) {
+            return Err(self.unsupported("INSERT … REPLACE USING or ON").instead("REPLACE WHERE, and MERGE"));
+        }
+        let replaced = self.take_all(&["REPLACE", "WHERE"]).then(|| self.expression()).transpose()?;
         let columns =
             if !by_name && self.sees("(") && !self.sees_query_at(1) { self.name_list()? } else { Vec::new() };
         let input = self.inserted_rows(source)?;
         let target = WriteTarget::Insert(InsertTarget { table, columns, partition, by_name });
         let mode = if overwrite { SaveMode::Overwrite } else { SaveMode::Append };
-        Ok(Write {
-            input,
-            target,
-            format: None,
-            mode,
-            partition_by: Vec::new(),
-            sort_by: Vec::new(),
-            options,
-        })
+        let (partition_by, sort_by) = Default::default();
+        Ok((Write { input, target, format: None, mode, partition_by, sort_by, options }, replaced))
     }
 
     /// `d = '2020-01-01'`, or `d` whose values come with the rows.

@@ -14,6 +14,7 @@ mod hint;
 mod identifier;
 mod insert;
 mod interval;
+mod lake;
 mod literal;
 mod parser;
 mod partition;
@@ -144,6 +145,11 @@ pub fn parse_name(text: &str) -> Result<Vec<String>, Condition> {
     }
     reader.expect_end()?;
     Ok(parts)
+}
+
+/// The name of the Delta table in a directory: `` delta.`/data/t` ``. A slash tells it from a table in a database `delta`.
+pub fn delta_path_name(path: &str) -> Vec<String> {
+    vec!["delta".to_owned(), if path.contains('/') { path.to_owned() } else { format!("{path}/") }]
 }
 
 /// Texts shorter than this cannot nest deeply enough for a thread's usual stack of 2 MiB.

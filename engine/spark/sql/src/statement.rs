@@ -1,7 +1,9 @@
 //! Statements by their first words.
 
 use firesteel_spark_tree::tokens::unescape;
-use firesteel_spark_tree::{Condition, Node, Options, Statement, VariableStatement, quoted_if_needed};
+use firesteel_spark_tree::{
+    Condition, LakeStatement, Node, Options, Statement, VariableStatement, quoted_if_needed,
+};
 
 use crate::parser::Parser;
 
@@ -32,18 +34,15 @@ const FOREIGN: [&[&str]; 8] = [
     &["DFS"],
 ];
 
-/// What only tables of lakes do. Spark refuses it for others, too.
-const LAKE_TABLES: [(&[&str], &str); 4] = [
-    (&["DELETE", "FROM"], "DELETE"),
-    (&["UPDATE"], "UPDATE TABLE"),
-    (&["MERGE", "WITH", "SCHEMA", "EVOLUTION", "INTO"], "MERGE INTO TABLE"),
-    (&["MERGE", "INTO"], "MERGE INTO TABLE"),
-];
-
 impl Parser<'_> {
     pub fn statement(&mut self) -> Result<Statement> {
         if self.sees("WITH") && self.has_insert() {
             return self.insert_with_tables();
+        }
+        if self.sees("WITH") && self.has_merge() {
+            let (tables, mut merge) = (self.common_tables()?, self.merge()?);
+            merge.source = Node::With { tables, input: Box::new(merge.source) }.into();
+            return Ok(Statement::Lake(LakeStatement::Merge(Box::new(merge))));
         }
         if self.sees("FROM") && self.has_insert() {
             return self.multi_insert();
@@ -56,10 +55,8 @@ impl Parser<'_> {
             let message = format!("There is no statement {what}.");
             return Err(self.fault("INVALID_STATEMENT_OR_CLAUSE", "42601", message).with("operation", what));
         }
-        for (words, operation) in LAKE_TABLES {
-            if self.take_all(words) {
-                return Err(self.only_in_lakes(operation));
-            }
+        if let Some(statement) = self.lake_statement()? {
+            return Ok(statement);
         }
         for (word, view) in [("TABLE", false), ("VIEW", true)] {
             if self.take_all(&["ALTER", word]) {
@@ -135,21 +132,6 @@ impl Parser<'_> {
                 Ok(question("recover_partitions", [("table", Some(written(&table)))]))
             }
             _ => Err(self.unexpected()),
-        }
-    }
-
-    fn only_in_lakes(&mut self, operation: &str) -> Condition {
-        match self.identifier() {
-            Ok(table) => {
-                let table = table.iter().map(|part| format!("`{part}`")).collect::<Vec<_>>().join(".");
-                let message = format!(
-                    "{table} is no table that {operation} can change. Write it anew: INSERT OVERWRITE {table} SELECT …."
-                );
-                Condition::new("UNSUPPORTED_FEATURE.TABLE_OPERATION", "0A000", message)
-                    .with("tableName", table)
-                    .with("operation", operation)
-            }
-            Err(fault) => fault,
         }
     }
 

@@ -11,6 +11,7 @@ mod data_type;
 mod ddl;
 mod expression;
 mod json;
+mod lake;
 mod literal;
 mod procedural;
 mod python;
@@ -26,6 +27,9 @@ pub use data_type::{DataType, Field, IntervalUnit, UserDefined};
 pub use expression::{
     CastMode, Expression, Frame, FrameBound, FrameUnit, SortOrder, SubqueryKind, TableArgument,
 };
+pub use lake::{
+    ColumnAssignment, LakeStatement, Merge, MergeAction, MergeClause, TIME_TRAVEL, TIMESTAMP_EXPRESSION,
+};
 pub use literal::Literal;
 pub use procedural::{
     Catch, Compound, DeferredStatement, ExecuteImmediate, FunctionDefinition, Handler, LoopKind, ScriptStep,
@@ -38,6 +42,6 @@ pub use relation::{
 };
 pub use spelling::{quote_text, quoted_if_needed};
 pub use statement::{
-    Buckets, ColumnChange, InsertTarget, MetadataChange, SaveMode, Statement, TableChange, TableDefinition,
-    ViewDefinition, Write, WriteTarget,
+    Buckets, ColumnChange, ColumnPosition, InsertTarget, MetadataChange, NewColumn, SaveMode, Statement,
+    TableChange, TableDefinition, ViewDefinition, Write, WriteTarget,
 };

@@ -2,8 +2,8 @@
 
 use crate::relation::Options;
 use crate::{
-    Compound, DataType, DeferredStatement, ExecuteImmediate, Expression, Field, FunctionDefinition, Relation,
-    SortOrder, VariableStatement,
+    Compound, DataType, DeferredStatement, ExecuteImmediate, Expression, Field, FunctionDefinition,
+    LakeStatement, Relation, SortOrder, VariableStatement,
 };
 
 #[derive(Debug, Clone, PartialEq)]
@@ -48,8 +48,9 @@ pub enum Statement {
     Write(Write),
     /// `saveAsTable`: creates the table of its query, or else does what the mode says.
     SaveAsTable(TableDefinition, SaveMode),
-    /// `writeTo(table).overwrite(condition)`
+    /// `writeTo(table).overwrite(condition)`, `INSERT … REPLACE WHERE`
     OverwriteWhere(Write, Expression),
+    Lake(LakeStatement),
     /// A key without a value asks; without a key all are shown.
     Set {
         key: Option<String>,
@@ -95,16 +96,48 @@ pub enum MetadataChange {
 }
 
 #[derive(Debug, Clone, PartialEq)]
+pub struct NewColumn {
+    /// The struct that gets the field; empty for a column.
+    pub parent: Vec<String>,
+    pub field: Field,
+    pub position: ColumnPosition,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub enum ColumnPosition {
+    First,
+    After(String),
+    Last,
+}
+
+#[derive(Debug, Clone, PartialEq)]
 pub enum TableChange {
     Metadata(MetadataChange),
     Rename(Vec<String>),
-    AddColumns(Vec<Field>),
+    AddColumns(Vec<NewColumn>),
     AlterColumns(Vec<(String, ColumnChange)>),
     /// No columns for `CLUSTER BY NONE`.
     ClusterBy(Vec<Vec<String>>),
     /// `ALTER VIEW … WITH SCHEMA`.
     SetSchemaMode(String),
-    /// What tables of plain files cannot do, such as `DROP COLUMN`.
+    RenameColumn {
+        column: Vec<String>,
+        to: String,
+    },
+    DropColumns {
+        columns: Vec<Vec<String>>,
+        if_exists: bool,
+    },
+    /// `ADD CONSTRAINT name CHECK (sql)`
+    AddConstraint {
+        name: String,
+        sql: String,
+    },
+    DropConstraint {
+        name: String,
+        if_exists: bool,
+    },
+    /// What no table can do here, such as `REPLACE COLUMNS`.
     Unsupported(&'static str),
     /// `ALTER VIEW … AS`.
     SetQuery {

@@ -5,7 +5,8 @@ use super::{Definition, Table, TableName, column_index, columns, not_a_table, no
 use crate::planner::Planner;
 use firesteel_sources::catalog::{Properties, TableKind, TableMetadata};
 use firesteel_spark_tree::{
-    ColumnChange, Condition, DataType, Field, MetadataChange, TableChange, TableDefinition, ViewDefinition,
+    ColumnChange, ColumnPosition, Condition, DataType, Field, MetadataChange, TableChange, TableDefinition,
+    ViewDefinition,
 };
 
 impl Planner<'_> {
@@ -23,11 +24,16 @@ impl Planner<'_> {
         let Definition::Stored(catalog, metadata) = &table.definition else {
             return self.alter_temporary(name, &table, change);
         };
+        let is_of_entry =
+            matches!(change, TableChange::Rename(_) | TableChange::Metadata(MetadataChange::SetLocation(_)));
+        if table.delta_location().is_some() && !is_of_entry {
+            return self.alter_delta(name, &change);
+        }
         let name = self.qualify(name)?;
         match &change {
             TableChange::Rename(to) => {
                 let to = self.new_name(&name, to)?;
-                self.in_catalog(catalog.rename_table(metadata, to))?;
+                self.in_catalog(catalog.rename_table(&self.as_stored(catalog, metadata)?, to))?;
                 self.forget(&table)
             }
             TableChange::SetQuery { text, .. } => self.set_query(&name, text),
@@ -39,7 +45,15 @@ impl Planner<'_> {
                 let mut new = old.clone();
                 change_properties(change, &mut new.properties, &mut new.comment).map(|()| new)
             }),
-            TableChange::AddColumns(added) => self.add_columns(&name, &table, added),
+            TableChange::AddColumns(added) => {
+                if added.iter().any(|new| !new.parent.is_empty() || new.position != ColumnPosition::Last) {
+                    return Err(of_plain_files(
+                        &table,
+                        "ADD COLUMN of a nested field, or with FIRST or AFTER",
+                    ));
+                }
+                self.add_columns(&name, &table, &Vec::from_iter(added.iter().map(|new| new.field.clone())))
+            }
             TableChange::AlterColumns(changes) => self.alter_columns(&name, &table, changes),
             TableChange::ClusterBy(cluster_by) => self.update(&name, |old| {
                 let mut new = old.clone();
@@ -53,16 +67,11 @@ impl Planner<'_> {
                 }
                 Ok(new)
             }),
-            TableChange::Unsupported(operation) => {
-                let message = format!(
-                    "`{}` is a table of plain files, which does not support {operation}; CREATE OR REPLACE TABLE … AS SELECT rewrites it",
-                    table.name
-                );
-                Err(Condition::new("UNSUPPORTED_FEATURE.TABLE_OPERATION", "0A000", message)
-                    .raised_as("org.apache.spark.sql.AnalysisException")
-                    .with("tableName", format!("`{}`", table.name))
-                    .with("operation", *operation))
-            }
+            TableChange::RenameColumn { .. } => Err(of_plain_files(&table, "RENAME COLUMN")),
+            TableChange::DropColumns { .. } => Err(of_plain_files(&table, "DROP COLUMN")),
+            TableChange::AddConstraint { .. } => Err(of_plain_files(&table, "ADD CONSTRAINT")),
+            TableChange::DropConstraint { .. } => Err(of_plain_files(&table, "DROP CONSTRAINT")),
+            TableChange::Unsupported(operation) => Err(of_plain_files(&table, operation)),
         }
     }
 
@@ -134,13 +143,26 @@ impl Planner<'_> {
                 replace: true,
                 if_not_exists: false,
             }),
-            TableChange::AlterColumns(_) | TableChange::AddColumns(_) | TableChange::Unsupported(_) => {
-                Err(not_a_table(&view.name, "ALTER TABLE", "ALTER VIEW … AS"))
-            }
+            TableChange::AlterColumns(_)
+            | TableChange::AddColumns(_)
+            | TableChange::RenameColumn { .. }
+            | TableChange::DropColumns { .. }
+            | TableChange::Unsupported(_) => Err(not_a_table(&view.name, "ALTER TABLE", "ALTER VIEW … AS")),
             _ => Err(Condition::unsupported("this change of a temporary view")
                 .instead("RENAME TO, and ALTER VIEW … AS")),
         }
     }
+}
+
+fn of_plain_files(table: &Table, operation: &str) -> Condition {
+    let message = format!(
+        "`{}` is a table of plain files, which does not support {operation}; CREATE OR REPLACE TABLE … AS SELECT rewrites it",
+        table.name
+    );
+    Condition::new("UNSUPPORTED_FEATURE.TABLE_OPERATION", "0A000", message)
+        .raised_as("org.apache.spark.sql.AnalysisException")
+        .with("tableName", format!("`{}`", table.name))
+        .with("operation", operation)
 }
 
 fn changed_column(table: &Table, field: Field, change: &ColumnChange) -> Result<Field, Condition> {

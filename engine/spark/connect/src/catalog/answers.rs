@@ -26,6 +26,12 @@ pub fn answer(planner: &Planner<'_>, question: &str, arguments: &Arguments) -> R
     let catalogs = || planner.catalogs().names().into_iter().filter(|name| matches(name));
     let one = Answer::default;
     let yes_or_no = |answer: bool| one().flags("value", [answer]);
+    let is_of_directories =
+        question.ends_with("_partition") || ["show_partitions", "list_partitions"].contains(&question);
+    if is_of_directories && table()?.delta_location().is_some() {
+        return Err(Condition::unsupported("managing the partitions of a Delta table")
+            .instead("SELECT DISTINCT, and DELETE"));
+    }
     Ok(match question {
         "current_catalog" => one().text("value", [planner.catalog(None)?.name().to_owned()]),
         "current_database" => one().text("value", [session.database()]),

@@ -57,7 +57,22 @@ impl Planner<'_> {
     /// The table as its catalog has it now.
     pub fn load(&self, name: &TableName) -> Result<Option<Table>, Condition> {
         let metadata = self.in_catalog(name.catalog.load_table(&name.database, &name.name))?;
-        metadata.map(|metadata| Table::stored(&name.catalog, metadata)).transpose()
+        metadata.map(|metadata| Ok(self.with_log(Table::stored(&name.catalog, metadata)?))).transpose()
+    }
+
+    /// The catalog's own entry of a loaded table. That of a Delta table lacks what its log has added.
+    pub fn as_stored(
+        &self,
+        catalog: &Arc<dyn Catalog>,
+        table: &TableMetadata,
+    ) -> Result<TableMetadata, Condition> {
+        if !table.files().is_some_and(|files| crate::delta::is_delta(&files.format)) {
+            return Ok(table.clone());
+        }
+        let entry = self.in_catalog(catalog.load_table(&table.database, &table.name))?;
+        entry
+            .filter(|entry| entry.created == table.created)
+            .ok_or_else(|| no_table(std::slice::from_ref(&table.name)))
     }
 
     pub fn temporary_view(&self, name: &[String]) -> Option<Arc<Table>> {
@@ -75,6 +90,7 @@ impl Planner<'_> {
     pub fn find(&self, name: &[String]) -> Result<Option<Arc<Table>>, Condition> {
         match self.temporary_view(name) {
             Some(view) => Ok(Some(view)),
+            None if let Some(table) = self.table_by_path(name)? => Ok(Some(Arc::new(table))),
             None => Ok(self.load(&self.qualify(name)?)?.map(Arc::new)),
         }
     }

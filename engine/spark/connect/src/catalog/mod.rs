@@ -20,7 +20,7 @@ mod table_scan;
 mod variables;
 mod views;
 
-pub use alter::reserved;
+pub use alter::{change_properties, reserved};
 pub use answers::answer;
 pub use binding::{Binding, BoundQuery, BoundRead, CachedRelation};
 pub use clustering::record_clustering;

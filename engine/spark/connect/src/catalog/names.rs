@@ -14,7 +14,9 @@ use datafusion::logical_expr::LogicalPlan;
 use firesteel_sources::catalog::{TableKind, ViewDefinition};
 use firesteel_spark_plans::{self as plans, Resolved, ResolverContext, Source, in_memory};
 use firesteel_spark_python::Environment;
-use firesteel_spark_tree::{Condition, DataType, Expression, Field, Node, Options, PythonFunction, Relation};
+use firesteel_spark_tree::{
+    Condition, DataType, Expression, Field, Node, Options, PythonFunction, Relation, TIME_TRAVEL,
+};
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -102,6 +104,10 @@ impl ResolverContext for Names<'_> {
                 CachedRelation::DataFrame(query) => self.enter(&query, self.nesting)?.rows,
                 CachedRelation::Checkpoint(rows) => plans::Rows::clone(&rows),
             },
+            Node::Catalog { question, arguments } if crate::delta::QUESTIONS.contains(&question.as_str()) => {
+                let mut answer = planner.describe_delta(question, arguments)?;
+                in_memory(answer.batches.swap_remove(0), &answer.schema)?
+            }
             Node::Catalog { question, arguments } => {
                 let answer = super::answer(planner, question, arguments)?;
                 in_memory(answer.batch()?, &answer.schema())?
@@ -254,6 +260,9 @@ impl<'a> Names<'a> {
         let Node::Read { format, schema, options, paths } = node else {
             return Err(crate::convert::invalid("a relation is no read"));
         };
+        if planner.is_delta_format(format.as_deref()) {
+            return self.read_delta(schema.as_ref(), options, paths);
+        }
         // A plain client sends the same read with each action.
         let resent = relation.plan_id.filter(|_| !planner.client_binds);
         let conf = &planner.functions.conf;
@@ -285,6 +294,32 @@ impl<'a> Names<'a> {
         inputs.reads.retain(|known| known.node != *node);
         inputs.reads.push(read);
         Ok(rows)
+    }
+
+    /// Each action reads the newest version, with the columns that the first has found.
+    fn read_delta(
+        &self,
+        given: Option<&DataType>,
+        options: &Options,
+        paths: &[String],
+    ) -> Result<plans::Rows, Condition> {
+        let scan = self.planner.read_delta(options, paths)?;
+        if given.is_some_and(|given| {
+            given.simple_string() != DataType::Struct(scan.schema.clone()).simple_string()
+        }) {
+            let message = "a Delta table has its own schema; leave out .schema(…)";
+            return Err(Condition::new("DELTA_UNSUPPORTED_SCHEMA_DURING_READ", "0AKDC", message));
+        }
+        let bound =
+            self.binding.remember("columns of a Delta table", &format!("{paths:?} {options:?}"), || {
+                scan.schema.clone()
+            });
+        let rows = plans::Rows::of(scan.with_files, &scan.schema)?;
+        if bound == scan.schema {
+            Ok(rows)
+        } else {
+            self.as_bound(rows, &paths.join(""), &scan.schema, &bound)
+        }
     }
 
     fn stored_view(
@@ -352,14 +387,20 @@ impl<'a> Names<'a> {
     }
 
     /// The columns that a table had when it was bound, from its rows as they are now.
-    fn as_bound(&self, rows: plans::Rows, table: &Table, schema: &[Field]) -> Result<plans::Rows, Condition> {
+    fn as_bound(
+        &self,
+        rows: plans::Rows,
+        table: &str,
+        now: &[Field],
+        schema: &[Field],
+    ) -> Result<plans::Rows, Condition> {
         let column = |old: &Field| {
             let is_same =
                 |new: &Field| new.name.eq_ignore_ascii_case(&old.name) && new.data_type == old.data_type;
-            table.schema.iter().any(is_same).then(|| Expression::column(&old.name)).ok_or_else(|| {
+            now.iter().any(is_same).then(|| Expression::column(&old.name)).ok_or_else(|| {
                 let message = format!(
-                    "the column `{}` of the table `{}` has changed since the DataFrame was made; read the table again",
-                    old.name, table.name
+                    "the column `{}` of the table `{table}` has changed since the DataFrame was made; read the table again",
+                    old.name
                 );
                 Condition::new("INCOMPATIBLE_TABLE_CHANGE_AFTER_ANALYSIS.COLUMNS_MISMATCH", "51024", message)
                     .raised_as("org.apache.spark.sql.AnalysisException")
@@ -370,7 +411,7 @@ impl<'a> Names<'a> {
     }
 
     /// Resolves one more step over rows that are resolved.
-    pub(super) fn above(
+    pub fn above(
         &self,
         rows: plans::Rows,
         step: impl FnOnce(Box<Relation>) -> Node,
@@ -395,6 +436,10 @@ impl<'a> Names<'a> {
             (Some(table), _) => table,
             // `` parquet.`/data/x` ``
             (None, [format, path]) if known.is_none() && self.planner.check_format(format).is_ok() => {
+                if !crate::delta::is_delta(format) && TIME_TRAVEL.iter().any(|key| options.contains_key(*key))
+                {
+                    return Err(Condition::unsupported(format!("an earlier version of {format} files")));
+                }
                 let (format, paths) = (Some(format.clone()), vec![path.clone()]);
                 let read = Node::Read { format, schema: None, options: options.clone(), paths };
                 return Ok(Source { rows: self.read(&read.into())?, name: Vec::new() });
@@ -406,6 +451,13 @@ impl<'a> Names<'a> {
             }
             (None, _) => return Err(super::no_table(name)),
         };
+        let travels = TIME_TRAVEL.iter().any(|key| options.contains_key(*key));
+        if travels && table.delta_location().is_none() {
+            return Err(Condition::unsupported(format!(
+                "an earlier version of `{}`, which is no Delta table,",
+                table.name
+            )));
+        }
         let (schema, binding) = match known {
             Some(known) => (known.table.schema.clone(), known.binding),
             None => (table.schema.clone(), self.bind_table(key, &table)),
@@ -431,11 +483,11 @@ impl<'a> Names<'a> {
         {
             self.planner.session.cache().comes_from(&table.subject(), &view.query.binding);
             rows = self.planner.cached(&table.subject(), rows)?;
-        } else if !table.is_temporary() {
+        } else if !table.is_temporary() && !travels {
             rows = self.planner.cached(&table.subject(), rows)?;
         }
-        if table.schema != schema {
-            rows = self.as_bound(rows, &table, &schema)?;
+        if table.schema != schema && !travels {
+            rows = self.as_bound(rows, &table.name, &table.schema, &schema)?;
         }
         let name = match &table.database {
             Some(database) => {

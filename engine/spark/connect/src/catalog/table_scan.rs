@@ -17,6 +17,10 @@ impl Names<'_> {
         options: &Options,
     ) -> Result<Rows, Condition> {
         let files = metadata.files().ok_or_else(|| super::not_a_table(&table.name, "a scan", "its query"))?;
+        if let Some(location) = table.delta_location() {
+            let scan = self.planner.read_delta(options, &[location.to_owned()])?;
+            return Rows::of(scan.with_files, &scan.schema);
+        }
         let options = files.options.clone().into_iter().chain(options.clone()).collect();
         let declared = stored(&table.schema, &[]);
         let schema =

@@ -4,6 +4,7 @@
 
 mod catalog;
 mod data_type;
+mod delta;
 mod expression;
 mod literal;
 mod python;
@@ -13,6 +14,7 @@ mod statement;
 mod zip;
 
 pub use data_type::{schema_to_wire, to_wire, tree_type};
+pub use delta::delta_command;
 pub use python::{python_function, python_table_function};
 pub use relation::{plan_id, relation_id};
 pub use sources::schema;
@@ -55,6 +57,8 @@ pub struct Reader<'a> {
 pub enum Plan {
     Rows(Relation),
     Command(Box<wire::command::CommandType>),
+    /// A change of a Delta table, which its client sends as a relation. It runs when it is executed, never when it is analysed.
+    Change(Box<Statement>),
 }
 
 impl<'a> Reader<'a> {
@@ -72,7 +76,15 @@ impl<'a> Reader<'a> {
     pub fn plan(&mut self, plan: Option<wire::Plan>) -> Result<Plan, Condition> {
         use wire::plan::OpType;
         match plan.and_then(|plan| plan.op_type).ok_or_else(|| missing("Plan.op_type"))? {
-            OpType::Root(relation) => Ok(Plan::Rows(self.relation(&relation)?)),
+            OpType::Root(relation) => {
+                if let Some(wire::relation::RelType::Extension(extension)) =
+                    decode::<wire::Relation>(&relation, "Relation")?.rel_type
+                    && let change @ Statement::Lake(_) = self.delta_relation(&extension)?
+                {
+                    return Ok(Plan::Change(Box::new(change)));
+                }
+                Ok(Plan::Rows(self.relation(&relation)?))
+            }
             OpType::Command(command) => {
                 let command = command.command_type.ok_or_else(|| missing("Command.command_type"))?;
                 Ok(Plan::Command(Box::new(command)))
@@ -85,7 +97,9 @@ impl<'a> Reader<'a> {
     pub fn query(&mut self, plan: Option<wire::Plan>) -> Result<Relation, Condition> {
         match self.plan(plan)? {
             Plan::Rows(relation) => Ok(relation),
-            Plan::Command(_) => Err(invalid("a relation was expected, and this is a command")),
+            Plan::Command(_) | Plan::Change(_) => {
+                Err(invalid("a relation was expected, and this is a command"))
+            }
         }
     }
 

@@ -26,6 +26,10 @@ impl Reader<'_> {
                 name: function.function_name,
                 arguments: self.expressions(&function.arguments)?,
             },
+            RelType::Extension(extension) => match self.delta_relation(&extension)? {
+                Statement::Query(relation) => return Ok(relation),
+                _ => return Err(invalid("a change of a Delta table is no input of a query")),
+            },
             RelType::Catalog(catalog) => super::catalog::question(catalog)?,
             other => match self.python_node(other)? {
                 Ok(node) => node,

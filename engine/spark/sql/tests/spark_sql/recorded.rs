@@ -1,5 +1,5 @@
 //! Texts of ours that Spark 4.3 has read, with its tree as it shows it: without quotes and numbers of columns. `! CONDITION` is what it
-//! refuses, `- CONDITION` what it reads and we refuse.
+//! refuses, `- CONDITION` what it reads and we refuse. `VACUUM` and `OPTIMIZE` count as read, as they are with Delta's extension.
 
 use firesteel_spark_sql::{parse_expression, parse_statement};
 use firesteel_spark_tree::{Condition, Statement};

@@ -1,0 +1,243 @@
+//! `DeltaTable` of the package delta-spark, and `df.mergeInto`.
+
+use super::{Reader, decode, invalid, missing, tree_type};
+use crate::protocol as wire;
+use crate::protocol::delta_command::CommandType;
+use crate::protocol::delta_relation::RelationType;
+use firesteel_spark_sql::{delta_path_name, parse_expression_with, parse_name};
+use firesteel_spark_tree::{
+    ColumnAssignment, Condition, DataType, Expression, Field, LakeStatement, Merge, MergeAction, MergeClause,
+    MetadataChange, Node, Options, Relation, Statement, TableChange, TableDefinition, quoted_if_needed,
+};
+use prost::Message;
+use prost::bytes::Bytes;
+
+fn unpacked<M: Message + Default>(extension: &wire::Extension, name: &str) -> Result<M, Condition> {
+    match extension.type_url.rsplit('/').next().unwrap_or_default() {
+        found if found == name => decode(&extension.value, name),
+        other => Err(Condition::unsupported(format!("the extension {other}"))),
+    }
+}
+
+fn table_name(table: Option<wire::DeltaTable>) -> Result<Vec<String>, Condition> {
+    let table = table.ok_or_else(|| missing("DeltaTable"))?;
+    table.path.map_or_else(|| parse_name(&table.table_or_view_name), |path| Ok(delta_path_name(&path.path)))
+}
+
+fn question(question: &str, table: &[String]) -> Statement {
+    let table = table.iter().map(|part| quoted_if_needed(part)).collect::<Vec<_>>().join(".");
+    Statement::Query(
+        Node::Catalog { question: question.to_owned(), arguments: [("table".to_owned(), table)].into() }
+            .into(),
+    )
+}
+
+fn set_properties(table: Option<wire::DeltaTable>, properties: Options) -> Result<Statement, Condition> {
+    let change = TableChange::Metadata(MetadataChange::SetProperties(properties));
+    Ok(Statement::AlterTable { name: table_name(table)?, view: false, change })
+}
+
+impl Reader<'_> {
+    /// Changes arrive as relations, too.
+    pub(super) fn delta_relation(&mut self, extension: &wire::Extension) -> Result<Statement, Condition> {
+        let relation: wire::DeltaRelation = unpacked(extension, "delta.connect.DeltaRelation")?;
+        Ok(Statement::Lake(
+            match relation.relation_type.ok_or_else(|| missing("DeltaRelation.relation_type"))? {
+                RelationType::Scan(scan) => {
+                    return Ok(Statement::Query(
+                        Node::Table { name: table_name(scan.table)?, options: Options::new() }.into(),
+                    ));
+                }
+                RelationType::DescribeHistory(of) => {
+                    return Ok(question("describe_history", &table_name(of.table)?));
+                }
+                RelationType::DescribeDetail(of) => {
+                    return Ok(question("describe_detail", &table_name(of.table)?));
+                }
+                RelationType::IsDeltaTable(of) => {
+                    return Ok(question("is_delta_table", &delta_path_name(&of.path)));
+                }
+                RelationType::ConvertToDelta(_) => {
+                    return Err(
+                        Condition::unsupported("convertToDelta").instead("df.write.format(\"delta\")")
+                    );
+                }
+                RelationType::RestoreTable(restore) => {
+                    let version =
+                        restore.version.map(|version| ("versionasof".to_owned(), version.to_string()));
+                    let version = [version.unwrap_or(("timestampasof".to_owned(), restore.timestamp))].into();
+                    LakeStatement::Restore { table: table_name(restore.table)?, version }
+                }
+                RelationType::DeleteFromTable(delete) => LakeStatement::Delete {
+                    target: self.relation(&delete.target)?,
+                    condition: self.perhaps(&delete.condition)?,
+                },
+                RelationType::UpdateTable(update) => LakeStatement::Update {
+                    target: self.relation(&update.target)?,
+                    condition: self.perhaps(&update.condition)?,
+                    assignments: self.assignments(&update.assignments)?,
+                },
+                RelationType::MergeIntoTable(merge) => LakeStatement::Merge(Box::new(Merge {
+                    target: self.relation(&merge.target)?,
+                    source: self.relation(&merge.source)?,
+                    condition: self.expression(&merge.condition)?,
+                    matched: self.delta_clauses(&merge.matched_actions)?,
+                    not_matched: self.delta_clauses(&merge.not_matched_actions)?,
+                    not_matched_by_source: self.delta_clauses(&merge.not_matched_by_source_actions)?,
+                    evolves_schema: merge.with_schema_evolution,
+                })),
+                RelationType::OptimizeTable(optimize) => {
+                    let filters = optimize
+                        .partition_filters
+                        .iter()
+                        .map(|sql| parse_expression_with(sql, &self.conf.clone().into()));
+                    let filters = filters.collect::<Result<Vec<_>, _>>()?.into_iter();
+                    LakeStatement::Optimize {
+                        table: table_name(optimize.table)?,
+                        partitions: filters.reduce(|one, other| Expression::call("and", vec![one, other])),
+                        order_by: optimize
+                            .zorder_columns
+                            .iter()
+                            .map(|name| parse_name(name))
+                            .collect::<Result<_, _>>()?,
+                    }
+                }
+            },
+        ))
+    }
+
+    fn delta_clauses(
+        &mut self,
+        clauses: &[wire::delta_relation::Clause],
+    ) -> Result<Vec<MergeClause>, Condition> {
+        use wire::delta_relation::clause::ActionType;
+        let read = |clause: &wire::delta_relation::Clause| {
+            let action = match clause
+                .action_type
+                .as_ref()
+                .ok_or_else(|| missing("MergeIntoTable.Action.action_type"))?
+            {
+                ActionType::Delete(_) => MergeAction::Delete,
+                ActionType::Update(set) | ActionType::Insert(set) => {
+                    MergeAction::Assign(self.assignments(&set.assignments)?)
+                }
+                ActionType::UpdateStar(_) | ActionType::InsertStar(_) => MergeAction::AssignAll,
+            };
+            Ok(MergeClause { condition: self.perhaps(&clause.condition)?, action })
+        };
+        clauses.iter().map(read).collect()
+    }
+
+    fn assignments(&mut self, assignments: &[wire::Assignment]) -> Result<Vec<ColumnAssignment>, Condition> {
+        let read = |assignment: &wire::Assignment| match self.expression(&assignment.column)? {
+            Expression::Column { parts, .. } => {
+                Ok(ColumnAssignment { column: parts, value: self.expression(&assignment.value)? })
+            }
+            _ => Err(invalid("only a column or a field can be assigned a value")),
+        };
+        assignments.iter().map(read).collect()
+    }
+
+    /// `df.mergeInto(table, condition)`
+    pub fn merge_into(&mut self, merge: &wire::MergeIntoTableCommand) -> Result<Statement, Condition> {
+        Ok(Statement::Lake(LakeStatement::Merge(Box::new(Merge {
+            target: Relation::from(Node::Table {
+                name: parse_name(&merge.target_table_name)?,
+                options: Options::new(),
+            }),
+            source: self.relation(&merge.source_table_plan)?,
+            condition: self.expression(&merge.merge_condition)?,
+            matched: self.clauses(&merge.match_actions)?,
+            not_matched: self.clauses(&merge.not_matched_actions)?,
+            not_matched_by_source: self.clauses(&merge.not_matched_by_source_actions)?,
+            evolves_schema: merge.with_schema_evolution,
+        }))))
+    }
+
+    fn clauses(&mut self, expressions: &[Bytes]) -> Result<Vec<MergeClause>, Condition> {
+        use wire::merge_action::ActionType;
+        let read = |bytes: &Bytes| {
+            let Some(wire::expression::ExprType::MergeAction(clause)) =
+                decode::<wire::Expression>(bytes, "Expression")?.expr_type
+            else {
+                return Err(missing("MergeAction"));
+            };
+            let clause: wire::MergeAction = decode(&clause, "MergeAction")?;
+            let action = match clause.action_type() {
+                ActionType::Delete => MergeAction::Delete,
+                ActionType::Insert | ActionType::Update => {
+                    MergeAction::Assign(self.assignments(&clause.assignments)?)
+                }
+                ActionType::InsertStar | ActionType::UpdateStar => MergeAction::AssignAll,
+                ActionType::Invalid => return Err(missing("MergeAction.action_type")),
+            };
+            Ok(MergeClause { condition: self.perhaps(&clause.condition)?, action })
+        };
+        expressions.iter().map(read).collect()
+    }
+}
+
+pub fn delta_command(extension: &wire::Extension) -> Result<Statement, Condition> {
+    let command: wire::DeltaCommand = unpacked(extension, "delta.connect.DeltaCommand")?;
+    match command.command_type.ok_or_else(|| missing("DeltaCommand.command_type"))? {
+        CommandType::VacuumTable(vacuum) => {
+            let (table, retain_hours) = (table_name(vacuum.table)?, vacuum.retention_hours);
+            Ok(Statement::Lake(LakeStatement::Vacuum { table, retain_hours, is_dry_run: false }))
+        }
+        CommandType::UpgradeTableProtocol(upgrade) => {
+            let versions = [
+                ("delta.minReaderVersion", upgrade.reader_version),
+                ("delta.minWriterVersion", upgrade.writer_version),
+            ];
+            set_properties(
+                upgrade.table,
+                versions.map(|(key, version)| (key.to_owned(), version.to_string())).into(),
+            )
+        }
+        CommandType::AddFeatureSupport(add) => set_properties(
+            add.table,
+            [(format!("delta.feature.{}", add.feature_name), "supported".to_owned())].into(),
+        ),
+        CommandType::CreateDeltaTable(create) => create_table(create).map(Statement::CreateTable),
+        CommandType::CloneTable(_) => {
+            Err(Condition::unsupported("clone").instead("CREATE TABLE … AS SELECT"))
+        }
+        CommandType::Generate(_) => Err(Condition::unsupported("generating a manifest")),
+        CommandType::DropFeatureSupport(_) => Err(Condition::unsupported("dropFeatureSupport")),
+    }
+}
+
+fn create_table(create: wire::delta_command::Create) -> Result<TableDefinition, Condition> {
+    use wire::delta_command::create::{Column, Mode};
+    let field = |column: &Column| {
+        if column.generated_always_as.is_some() || column.identity_info.is_some() {
+            return Err(Condition::unsupported(format!("the generated column `{}`", column.name)));
+        }
+        let data_type = tree_type(column.data_type.as_ref().ok_or_else(|| missing("Column.data_type"))?)?;
+        let field = Field::new(&column.name, data_type, column.nullable);
+        Ok(column.comment.iter().fold(field, |field, comment| field.with_comment(comment)))
+    };
+    let fields = create.columns.iter().map(field).collect::<Result<Vec<_>, _>>()?;
+    let (name, location) = match (&create.table_name, &create.location) {
+        (Some(name), location) => (parse_name(name)?, location.clone()),
+        (None, Some(path)) => (delta_path_name(path), None),
+        (None, None) => return Err(invalid("a table needs a name or a location")),
+    };
+    Ok(TableDefinition {
+        name,
+        location,
+        schema: (!fields.is_empty()).then_some(DataType::Struct(fields)),
+        format: Some("delta".to_owned()),
+        cluster_by: create
+            .clustering_columns
+            .iter()
+            .map(|name| parse_name(name))
+            .collect::<Result<_, _>>()?,
+        if_not_exists: create.mode() == Mode::CreateIfNotExists,
+        replace: matches!(create.mode(), Mode::Replace | Mode::CreateOrReplace),
+        partition_by: create.partitioning_columns,
+        comment: create.comment,
+        properties: create.properties,
+        ..TableDefinition::default()
+    })
+}

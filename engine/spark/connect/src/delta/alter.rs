@@ -1,0 +1,216 @@
+//! `ALTER TABLE` of a Delta table: a commit with new metadata.
+
+use super::create::check_no_secrets;
+use super::trees::{self, filter};
+use crate::catalog::{change_properties, column_index};
+use crate::planner::Planner;
+use firesteel_delta::{Metadata, properties};
+use firesteel_spark_files::delta::condition;
+use firesteel_spark_files::delta::schema::{self, DeltaSchema, PhysicalNames, find};
+use firesteel_spark_tree::{
+    ColumnChange, ColumnPosition, Condition, DataType, Field, MetadataChange, NewColumn, Node, Options,
+    TableChange,
+};
+
+impl Planner<'_> {
+    pub fn alter_delta(&self, name: &[String], change: &TableChange) -> Result<(), Condition> {
+        let (stored, table) = self.delta_table(name, "ALTER TABLE")?;
+        let old = &table.snapshot.metadata;
+        let (mut metadata, mut columns) = (Metadata::clone(old), DeltaSchema::of(old)?.stored);
+        let operation = match change {
+            TableChange::Metadata(change) => set_properties(&mut metadata, change)?,
+            TableChange::AddColumns(added) => {
+                added.iter().try_for_each(|new| add(&mut columns, new))?;
+                "ADD COLUMNS"
+            }
+            TableChange::AlterColumns(changes) => {
+                for (column, change) in changes {
+                    let at = column_index(&stored.name, &columns, column)?;
+                    columns[at] = changed(columns[at].clone(), change)?;
+                    self.check_default(&columns[at])?;
+                }
+                "CHANGE COLUMN"
+            }
+            TableChange::RenameColumn { column, to } => {
+                require_mapping(old, "RENAME")?;
+                let (fields, at) = locate(&mut columns, column).ok_or_else(|| no_column(column))?;
+                let from = std::mem::replace(&mut fields[at].name, to.clone());
+                let partition =
+                    metadata.partition_columns.iter_mut().find(|name| column.len() == 1 && **name == from);
+                partition.into_iter().for_each(|name| name.clone_from(to));
+                "RENAME COLUMN"
+            }
+            TableChange::DropColumns { columns: dropped, if_exists } => {
+                require_mapping(old, "DROP")?;
+                for column in dropped {
+                    match locate(&mut columns, column) {
+                        Some((fields, at)) => drop(fields.remove(at)),
+                        None if *if_exists => {}
+                        None => return Err(no_column(column)),
+                    }
+                }
+                "DROP COLUMNS"
+            }
+            TableChange::AddConstraint { name: constraint, sql } => {
+                if metadata.configuration.insert(constraint_key(constraint), sql.clone()).is_some() {
+                    let message = format!("there is a constraint {constraint} already; drop it first");
+                    return Err(Condition::new("DELTA_CONSTRAINT_ALREADY_EXISTS", "42710", message));
+                }
+                self.check_rows(name, constraint, sql)?;
+                "ADD CONSTRAINT"
+            }
+            TableChange::DropConstraint { name, if_exists } => {
+                if metadata.configuration.remove(&constraint_key(name)).is_none() && !if_exists {
+                    return Err(Condition::new(
+                        "DELTA_CONSTRAINT_DOES_NOT_EXIST",
+                        "42704",
+                        format!("there is no constraint {name}"),
+                    ));
+                }
+                "DROP CONSTRAINT"
+            }
+            TableChange::Unsupported(operation) => {
+                return Err(Condition::unsupported(format!("{operation} of a Delta table")));
+            }
+            _ => return Err(Condition::unsupported("this ALTER TABLE of a Delta table")),
+        };
+        let names = match (properties::column_mapping(old), properties::column_mapping(&metadata)) {
+            (None, Some("name")) => PhysicalNames::Logical,
+            (before, after) if before == after => PhysicalNames::Random,
+            _ => {
+                return Err(Condition::unsupported("this change of delta.columnMapping.mode")
+                    .instead("the one from none to name"));
+            }
+        };
+        schema::set_columns(&mut metadata, &columns, names)?;
+        self.check_constraints_resolve(&metadata)?;
+        let mut transaction = self.begin(&table.log, operation)?;
+        transaction.set_metadata(metadata).map_err(condition)?;
+        self.commit_after(transaction, |_| Ok(()))
+    }
+
+    /// Fails if a row of the table violates a new constraint.
+    fn check_rows(&self, table: &[String], constraint: &str, sql: &str) -> Result<(), Condition> {
+        let rows = Node::Table { name: table.to_vec(), options: Options::new() }.into();
+        let violations =
+            trees::project(filter(rows, trees::is_not_true(self.parse_sql(sql)?)), vec![trees::TRUE]);
+        if self.first_rows(&violations)?.1.is_empty() {
+            return Ok(());
+        }
+        let message = format!("the table has rows that violate the new constraint {constraint} ({sql})");
+        Err(Condition::new("DELTA_NEW_CHECK_CONSTRAINT_VIOLATION", "23512", message)
+            .raised_as(super::ANALYSIS))
+    }
+}
+
+fn constraint_key(name: &str) -> String {
+    format!("{}{}", properties::CONSTRAINTS, name.to_lowercase())
+}
+
+fn set_properties(metadata: &mut Metadata, change: &MetadataChange) -> Result<&'static str, Condition> {
+    let (change, operation) = match change {
+        MetadataChange::SetProperties(new) => {
+            let new = new
+                .iter()
+                .map(|(key, value)| properties::checked(key, value))
+                .collect::<Result<_, _>>()
+                .map_err(condition)?;
+            let new = Metadata { configuration: new, ..Metadata::default() };
+            check_no_secrets(&new)?;
+            (MetadataChange::SetProperties(new.configuration), "SET TBLPROPERTIES")
+        }
+        MetadataChange::UnsetProperties(keys) => {
+            let spelt = |key: &String| {
+                let is_it = |own: &&String| own.starts_with("delta.") && own.eq_ignore_ascii_case(key);
+                metadata.configuration.keys().find(is_it).unwrap_or(key).clone()
+            };
+            (MetadataChange::UnsetProperties(keys.iter().map(spelt).collect()), "UNSET TBLPROPERTIES")
+        }
+        other => (other.clone(), "SET TBLPROPERTIES"),
+    };
+    let old = metadata.clone();
+    change_properties(&change, &mut metadata.configuration, &mut metadata.description)?;
+    properties::keep_lasting(&old, metadata);
+    Ok(operation)
+}
+
+fn changed(column: Field, change: &ColumnChange) -> Result<Field, Condition> {
+    match change {
+        ColumnChange::Comment(comment) => Ok(column.with_comment(comment)),
+        ColumnChange::Default(sql) => Ok(column.with_default(sql.as_deref())),
+        ColumnChange::Type(to)
+            if to.simple_string() == column.clone().with_lengths_in_type().data_type.simple_string() =>
+        {
+            Ok(column)
+        }
+        ColumnChange::Type(to) => {
+            let message = format!(
+                "`{}` cannot become {}; overwrite the table with overwriteSchema=true",
+                column.name,
+                to.sql()
+            );
+            Err(Condition::new("DELTA_UNSUPPORTED_ALTER_TABLE_CHANGE_COL_OP", "0AKDC", message))
+        }
+    }
+}
+
+fn add(columns: &mut Vec<Field>, NewColumn { parent, field, position }: &NewColumn) -> Result<(), Condition> {
+    if !field.nullable || field.default_sql().is_some() {
+        let what =
+            format!("adding `{}` with NOT NULL or DEFAULT, which the rows that are there lack,", field.name);
+        return Err(Condition::unsupported(what));
+    }
+    let fields = fields_of(columns, parent).ok_or_else(|| no_column(parent))?;
+    let at = match position {
+        ColumnPosition::First => 0,
+        ColumnPosition::After(name) => {
+            find(fields, name).ok_or_else(|| no_column(std::slice::from_ref(name)))? + 1
+        }
+        ColumnPosition::Last => fields.len(),
+    };
+    fields.insert(at, field.clone());
+    Ok(())
+}
+
+/// The fields among which the named one is, and its index.
+fn locate<'f>(columns: &'f mut Vec<Field>, path: &[String]) -> Option<(&'f mut Vec<Field>, usize)> {
+    let (name, parent) = path.split_last()?;
+    let fields = fields_of(columns, parent)?;
+    let at = find(fields, name)?;
+    Some((fields, at))
+}
+
+/// The fields of the struct at this path, which may lead through arrays and maps.
+fn fields_of<'f>(columns: &'f mut Vec<Field>, path: &[String]) -> Option<&'f mut Vec<Field>> {
+    let Some((name, mut rest)) = path.split_first() else { return Some(columns) };
+    let at = find(columns, name)?;
+    let mut inner = &mut columns[at].data_type;
+    loop {
+        inner = match (inner, rest.first().map(|part| part.to_lowercase()).as_deref()) {
+            (DataType::Struct(fields), _) => return fields_of(fields, rest),
+            (DataType::Array { element: part, .. }, Some("element"))
+            | (DataType::Map { key: part, .. }, Some("key"))
+            | (DataType::Map { value: part, .. }, Some("value")) => part,
+            _ => return None,
+        };
+        rest = &rest[1..];
+    }
+}
+
+fn no_column(path: &[String]) -> Condition {
+    Condition::new(
+        "UNRESOLVED_COLUMN.WITHOUT_SUGGESTION",
+        "42703",
+        format!("the table has no column `{}`", path.join(".")),
+    )
+}
+
+/// Without column mapping the files know a column by its name.
+fn require_mapping(metadata: &Metadata, verb: &str) -> Result<(), Condition> {
+    let message = format!(
+        "{verb} COLUMN needs column mapping: ALTER TABLE … SET TBLPROPERTIES ('delta.columnMapping.mode' = 'name')"
+    );
+    let name =
+        if verb == "DROP" { "DELTA_UNSUPPORTED_DROP_COLUMN" } else { "DELTA_UNSUPPORTED_RENAME_COLUMN" };
+    properties::column_mapping(metadata).map(drop).ok_or_else(|| Condition::new(name, "0AKDC", message))
+}
