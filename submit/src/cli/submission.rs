@@ -162,10 +162,13 @@ impl ForeignFlags {
     pub fn check(&self) -> Result<Vec<String>, Failure> {
         const CLASSES: &str = "there is no JVM to load classes into";
         const USER: &str = "an application belongs to the user whose token submits it\nhint: --security-dir names another token";
+        let foreign = |list: &Option<OsString>| {
+            list.clone().filter(|list| !list.to_string_lossy().split(',').all(is_built_in))
+        };
         let refused = [
             ("class", &self.class, CLASSES),
-            ("jars", &self.jars, CLASSES),
-            ("packages", &self.packages, CLASSES),
+            ("jars", &foreign(&self.jars), CLASSES),
+            ("packages", &foreign(&self.packages), CLASSES),
             ("proxy-user", &self.proxy_user, USER),
             ("principal", &self.principal, USER),
             ("keytab", &self.keytab, USER),
@@ -187,4 +190,12 @@ impl ForeignFlags {
         ];
         Ok(ignored.iter().filter(|(_, given)| given.is_some()).map(|(flag, _)| (*flag).to_owned()).collect())
     }
+}
+
+/// Whether a Maven coordinate or the path of a jar is Delta Lake's, which needs no classes here.
+fn is_built_in(package: &str) -> bool {
+    let name = package.trim().rsplit('/').next().unwrap_or_default().trim_start_matches("io.delta:");
+    // Writers that commit through DynamoDB would not notice ours.
+    ["delta-spark", "delta-core", "delta-storage"].iter().any(|artifact| name.starts_with(artifact))
+        && !name.contains("dynamodb")
 }
