@@ -58,3 +58,5 @@ done
 # The test of the wheel makes it without a registry.
 fill "$dir/hatchling" download "hatchling>=1.27,<2" --dest
 fill "$dir/pytest" install "pytest>=8,<10" "pytest-xdist>=3,<4" --target
+# Delta's Python API, and a second implementation of the format. With its dependencies, delta-spark would bring a full PySpark.
+fill "$dir/delta" install --no-deps delta-spark==4.4.1 importlib_metadata zipp deltalake==1.7.0 arro3-core Deprecated wrapt --target

@@ -57,6 +57,11 @@ def run_sql(spark, path, directory):
         except PySparkException as error:
             print("error", error.getCondition())
             print(f"{statement}\n  {str(error)[:300]}", file=sys.stderr)
+        except Exception as error:
+            # Classic PySpark passes some errors of Delta's connector on as Py4J's.
+            if not (condition := re.search(r"[\['](DELTA_[A-Z_.]+)", str(error))):
+                raise
+            print("error", condition[1])
 
 
 def run_script(spark, path, directory, arguments):

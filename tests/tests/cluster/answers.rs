@@ -1,9 +1,9 @@
-//! The files of `tests/pyspark/answers` print what they have printed on classic Spark.
+//! The files of `tests/pyspark/answers` and `tests/pyspark/delta` print what they have printed on classic Spark.
 
 use firesteel_tests::Share;
 use firesteel_tests::cluster::Cluster;
 use firesteel_tests::matrix::SPREAD;
-use firesteel_tests::pyspark::{file, printed, submit, with_workers};
+use firesteel_tests::pyspark::{environment, file, printed, submit, with_workers};
 use std::fs::read_to_string;
 use std::path::PathBuf;
 
@@ -13,14 +13,16 @@ const STAGED: [&str; 2] = ["--conf", "firesteel.execution.mode=staged"];
 
 fn assert_sparks_answers(flags: &[&str], share: Share) {
     let Some(cluster) = with_workers(Cluster::start(0, 1), 2) else { return };
-    let files = std::fs::read_dir(file("answers")).unwrap().map(|entry| entry.unwrap().path());
+    let entries = ["answers", "delta"].into_iter().flat_map(|dir| std::fs::read_dir(file(dir)).unwrap());
+    let files = entries.map(|entry| entry.unwrap().path());
     let mut files: Vec<PathBuf> =
         files.filter(|path| path.extension().is_some_and(|end| end == "py" || end == "sql")).collect();
     files.sort();
     let files: Vec<PathBuf> = share.take(files).collect();
     assert!(!files.is_empty());
     let output = tempfile::tempdir_in(cluster.dir()).unwrap();
-    printed(submit(&cluster, flags, &file("checks/run_answers.py")).arg(output.path()).args(&files));
+    let mut runner = submit(&cluster, flags, &file("checks/run_answers.py"));
+    printed(runner.env("PYTHONPATH", environment().join("delta")).arg(output.path()).args(&files));
 
     let mut differences = Vec::new();
     for answers in files.iter().map(|path| path.with_extension("txt")) {
