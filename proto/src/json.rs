@@ -150,6 +150,7 @@ fn job(job: &JobProgress) -> Value {
         "ended_ms": time(job.ended_ms),
         "rows": job.rows,
         "written_rows": job.written_rows,
+        "files": Some(&job.files).filter(|files| !files.is_empty()),
         "restarts": job.restarts,
         "restart_cause": text(&job.restart_cause),
         "source_line": text(&job.source_line),

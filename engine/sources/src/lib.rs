@@ -5,6 +5,7 @@ pub mod codec;
 pub mod columnar;
 pub mod directory;
 pub mod error;
+pub mod file_counts;
 pub mod files;
 pub mod format;
 pub mod registry;

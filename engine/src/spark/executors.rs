@@ -14,6 +14,8 @@ use datafusion::prelude::SessionContext;
 use firesteel_common::settings::{self, Property, Reader};
 use firesteel_common::{Program, ProgramLaunch, local, pyspark};
 use firesteel_runtime::notices::{self, Notices};
+use firesteel_runtime::panics::lock;
+use firesteel_sources::file_counts::CommittedFiles;
 use firesteel_spark_connect::protocol::execute_plan_response::ExecutionProgress;
 use firesteel_spark_connect::{Artifact, Cache, Engine, EngineSession, Explained, InDriver, Query};
 use firesteel_spark_python::Environment;
@@ -23,8 +25,8 @@ use std::collections::BTreeMap;
 use std::future::ready;
 use std::io::Write;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use tokio::sync::OnceCell;
 
 type Settings = BTreeMap<String, String>;
@@ -139,7 +141,8 @@ impl Engine for Executors {
                 attached: self.attached.clone(),
                 private: self.launch.scratch_dir.clone(),
                 surroundings: Arc::clone(&self.surroundings),
-                has_python: AtomicBool::new(false),
+                has_python: Arc::default(),
+                last_job: Arc::default(),
             }) as _)
         })
     }
@@ -169,6 +172,7 @@ async fn show_printed(session: &client::Session) {
     let _ = std::io::stderr().write_all(&text);
 }
 
+#[derive(Clone)]
 struct OnExecutors {
     spread: Arc<client::Session>,
     in_order: Arc<client::Session>,
@@ -177,7 +181,9 @@ struct OnExecutors {
     private: PathBuf,
     surroundings: Arc<Surroundings>,
     /// Whether a function may have printed something.
-    has_python: AtomicBool,
+    has_python: Arc<AtomicBool>,
+    /// Of the operation that this is for, since its last commit.
+    last_job: Arc<Mutex<Option<u32>>>,
 }
 
 impl OnExecutors {
@@ -187,6 +193,10 @@ impl OnExecutors {
 }
 
 impl EngineSession for OnExecutors {
+    fn for_operation(self: Arc<Self>) -> Arc<dyn EngineSession> {
+        Arc::new(Self { last_job: Arc::default(), ..Self::clone(&self) })
+    }
+
     fn context(&self) -> &SessionContext {
         self.spread.context()
     }
@@ -207,7 +217,7 @@ impl EngineSession for OnExecutors {
     ) -> BoxFuture<'static, Result<SendableRecordBatchStream>> {
         let session = Arc::clone(self.session(&query));
         let (label, private) = (firesteel_common::redacted(label).into_owned(), self.private.clone());
-        let source_line = source_line.to_owned();
+        let (source_line, last_job) = (source_line.to_owned(), Arc::clone(&self.last_job));
         let printer = self.has_python.load(Ordering::Relaxed).then(|| Arc::clone(&session));
         let show = move || {
             let printer = printer.clone();
@@ -219,13 +229,24 @@ impl EngineSession for OnExecutors {
         };
         Box::pin(async move {
             let plan = private_files::carried(query.plan, &private)?;
-            let rows = session.query_from(plan, &label, &source_line).await;
+            let (job, rows) = session.query_from(plan, &label, &source_line);
+            *lock(&last_job) = Some(job);
+            let rows = rows.await;
             show().await;
             let rows = rows.map_err(external)?;
             let (schema, end) =
                 (Arc::clone(rows.schema()), stream::once(show()).filter_map(|()| ready(None)));
             Ok(Box::pin(RecordBatchStreamAdapter::new(schema, rows.map_err(external).chain(end))) as _)
         })
+    }
+
+    fn committed(&self, files: CommittedFiles<'_>, label: &str, source_line: &str) {
+        let job = match lock(&self.last_job).take() {
+            Some(job) => job,
+            None if files.added == 0 && files.removed == 0 => return,
+            None => self.spread.job_without_query(&firesteel_common::redacted(label), source_line),
+        };
+        self.attached.board.files_committed(job, files);
     }
 
     fn environment(&self, artifacts: &[Artifact]) -> Result<Environment> {

@@ -79,6 +79,7 @@ pub async fn page(view: View, Path((id, job)): Path<(String, u64)>) -> Answer {
     let page = Page::new(&title, Section::Applications, found.live())
         .part("head", &heading(&view, &found, job))
         .part("statement", &statement(job))
+        .part("files", &files(job))
         .part("graph", &stage_graph::section(&found, job))
         .part("stages", &stages(&found, job))
         .part("operators", &work::operators(&found, job, &job.stages))
@@ -122,6 +123,30 @@ fn statement(job: &JobProgress) -> Markup {
             }
         }
     }
+}
+
+/// What it has read and changed of lake tables.
+fn files(job: &JobProgress) -> Markup {
+    let shown = |number: u64, applies: bool| if applies { count(number) } else { "–".to_owned() };
+    html! { @if !job.files.is_empty() {
+        section #files {
+            h2 { "Files of lake tables" }
+            table {
+                (head("Files of lake tables", &["Table", "#Read", "#Skipped", "#Added", "#Removed", "#New version"]))
+                tbody { @for files in &job.files {
+                    @let (has_scanned, has_committed) = (files.read > 0 || files.skipped > 0, !files.version.is_empty());
+                    tr {
+                        (cell("Table", html! { span.name { (files.table) } }))
+                        (number_cell("Read", shown(files.read, has_scanned)))
+                        (number_cell("Skipped", shown(files.skipped, has_scanned)))
+                        (number_cell("Added", shown(files.added, has_committed)))
+                        (number_cell("Removed", shown(files.removed, has_committed)))
+                        (number_cell("New version", if has_committed { files.version.as_str() } else { "–" }))
+                    }
+                } }
+            }
+        }
+    } }
 }
 
 pub fn tone(stage: &StageProgress) -> &'static str {

@@ -101,6 +101,7 @@ fn everything() -> ApplicationStatus {
         restart_cause: "lost".into(),
         written_rows: Some(1),
         source_line: "df.show()".into(),
+        files: vec![Default::default()],
         mode: "staged".into(),
         statement: "SELECT 1".into(),
         plan: "Scan".into(),

@@ -173,19 +173,29 @@ impl Session {
         plan: LogicalPlan,
         title: &str,
     ) -> BoxFuture<'static, Result<QueryRows, ClientError>> {
-        self.query_from(plan, title, "")
+        self.query_from(plan, title, "").1
     }
 
-    /// As [`Self::query_as`]; the pages also show the line of source code that has asked for it.
+    /// As [`Self::query_as`]; the pages also show the line of source code that has asked for it. Returns the job's id, too.
     pub fn query_from(
         &self,
         plan: LogicalPlan,
         title: &str,
         source_line: &str,
-    ) -> BoxFuture<'static, Result<QueryRows, ClientError>> {
+    ) -> (u32, BoxFuture<'static, Result<QueryRows, ClientError>>) {
         let number = self.shared.job(title);
         self.shared.board.called_from(number, source_line);
-        Box::pin(QueryRows::of(self.session.clone(), plan, number, self.shared.view.clone()))
+        (number, Box::pin(QueryRows::of(self.session.clone(), plan, number, self.shared.view.clone())))
+    }
+
+    /// Lists a job that has needed no query and is over, and returns its id.
+    #[doc(hidden)]
+    pub fn job_without_query(&self, title: &str, source_line: &str) -> u32 {
+        let (job, board) = (self.shared.job(title), &self.shared.board);
+        board.called_from(job, source_line);
+        board.job_started(job);
+        board.job_ended(job, 0, None);
+        job
     }
 
     /// The same tables and settings, for queries that one task runs: their rows come in the same order each time.

@@ -35,7 +35,7 @@ use firesteel_runtime::plans::optimized::{Improved, Sharing, after_shared, logic
 use firesteel_runtime::settings::{Mode, Settings};
 use firesteel_runtime::shuffle::OutputReader;
 use firesteel_runtime::transport::ApplicationChannels;
-use firesteel_sources::Registry;
+use firesteel_sources::{Registry, file_counts};
 use std::collections::BTreeSet;
 use std::sync::{Arc, MutexGuard};
 use std::time::{Duration, Instant};
@@ -123,6 +123,12 @@ impl ClusterBackend {
         let (board, context) = (self.board.clone(), planning_session(settings, runtime, &self.registry, 1)?);
         Notices::attach(&context, move |notice| board.notice(notice));
         Ok(context)
+    }
+
+    /// After the optimizer, which may plan scans for its estimates. A restart plans with a state of its own, so no scan counts twice.
+    fn count_files(&self, state: &mut SessionState, job: u32) {
+        let board = self.board.clone();
+        file_counts::listen(state, move |files| board.files_scanned(job, files));
     }
 
     fn fleet(&self) -> MutexGuard<'_, Fleet> {
@@ -316,8 +322,9 @@ impl Backend for ClusterBackend {
         let (_under_way, killed) = (self.begin_query(), self.fleet().killed_so_far());
         // It is planned while the executors still start.
         let session = &ctx.state();
-        let state = state_on(session, &self.reach.running())?;
+        let mut state = state_on(session, &self.reach.running())?;
         let mut improved = optimized(&state, query, Sharing::On).await?;
+        self.count_files(&mut state, job);
         let settings = &settings_of(session);
         let query = Query { cluster: self, session, settings, query, optimized_by: None, job, outputs };
         let mut restarts = 0;
@@ -330,6 +337,7 @@ impl Backend for ClusterBackend {
                     tracing::warn!("shared rows were lost, so the query runs again: {error}");
                     (improved, restarts) =
                         (optimized(&state, query.query, Sharing::Required).await?, restarts + 1);
+                    self.board.forget_files(job);
                 }
                 outcome => return self.with_killings(&killed, outcome).await,
             }
@@ -381,8 +389,9 @@ impl Backend for ClusterBackend {
         job: u32,
     ) -> Result<Kept, RunError> {
         let session = &ctx.state();
-        let state = state_on(session, &self.reach.running())?;
+        let mut state = state_on(session, &self.reach.running())?;
         let improved = optimized(&state, query, Sharing::Required).await?;
+        self.count_files(&mut state, job);
         let (_under_way, killed) = (self.begin_query(), self.fleet().killed_so_far());
         let (settings, outputs, mut shared) = (&settings_of(session), &Outputs::nowhere(), Vec::new());
         let mut query = Query { cluster: self, session, settings, query, optimized_by: None, job, outputs };

@@ -7,11 +7,12 @@ use firesteel_common::redacted;
 use firesteel_common::words::plural;
 use firesteel_proto::progress::statement_number;
 use firesteel_proto::v1::{
-    CachedTable, ConsoleRun, Forecast, JobProgress, Progress, StageProgress, StageWork, TaskMeasurement,
-    TaskProgress, TaskState,
+    CachedTable, ConsoleRun, FileCounts, Forecast, JobProgress, Progress, StageProgress, StageWork,
+    TaskMeasurement, TaskProgress, TaskState,
 };
 use firesteel_runtime::error_text::with_plain_condition;
 use firesteel_runtime::notices::TOLD_MAX;
+use firesteel_sources::file_counts::{CommittedFiles, ScannedFiles};
 use prost::Message;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -269,6 +270,37 @@ impl ProgressBoard {
         self.change_job(id, |job| job.written_rows = Some(rows));
     }
 
+    pub fn files_scanned(&self, id: u32, files: ScannedFiles<'_>) {
+        self.change_files(id, files.table, |counts| {
+            counts.read += files.read;
+            counts.skipped += files.skipped;
+        });
+    }
+
+    /// For a query that is planned anew.
+    pub fn forget_files(&self, id: u32) {
+        self.change_job(id, |job| job.files.clear());
+    }
+
+    pub fn files_committed(&self, id: u32, files: CommittedFiles<'_>) {
+        self.change_files(id, files.table, |counts| {
+            counts.added += files.added;
+            counts.removed += files.removed;
+            counts.version = files.version.to_string();
+        });
+    }
+
+    fn change_files(&self, id: u32, table: &str, f: impl FnOnce(&mut FileCounts)) {
+        let table = redacted(table);
+        self.change_job(id, |job| {
+            let at = job.files.iter().position(|counts| counts.table == table).unwrap_or_else(|| {
+                job.files.push(FileCounts { table: table.into_owned(), ..Default::default() });
+                job.files.len() - 1
+            });
+            f(&mut job.files[at]);
+        });
+    }
+
     pub fn called_from(&self, id: u32, source_line: &str) {
         self.change_job(id, |job| {
             job.source_line = redacted(source_line).chars().take(DESCRIPTION_CHARS_MAX).collect()
@@ -368,7 +400,8 @@ fn keep_small(progress: &mut Progress) {
     let tasks = |job: &JobProgress| job.stages.iter().map(|stage| stage.tasks.len()).sum::<usize>();
     let operators = |stage: &StageProgress| stage.work.as_ref().map_or(0, Message::encoded_len);
     let texts = |job: &JobProgress| {
-        job.statement.len() + job.plan.len() + job.stages.iter().map(operators).sum::<usize>()
+        let files = job.files.iter().map(Message::encoded_len).sum::<usize>();
+        job.statement.len() + job.plan.len() + files + job.stages.iter().map(operators).sum::<usize>()
     };
     let mut tasks_left = TASKS_TOLD_IN_ALL;
     let mut texts_left = TEXTS_BYTES_IN_ALL;
@@ -385,7 +418,7 @@ fn keep_small(progress: &mut Progress) {
             Some(left) => texts_left = left,
             None => {
                 texts_left = 0;
-                (job.statement, job.plan) = (String::new(), String::new());
+                (job.statement, job.plan, job.files) = Default::default();
                 job.stages
                     .iter_mut()
                     .flat_map(|stage| &mut stage.work)

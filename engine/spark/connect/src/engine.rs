@@ -6,6 +6,7 @@ use datafusion::error::DataFusionError;
 use datafusion::execution::SendableRecordBatchStream;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::SessionContext;
+use firesteel_sources::file_counts::CommittedFiles;
 use firesteel_spark_python::Environment;
 use futures::future::BoxFuture;
 use std::collections::BTreeMap;
@@ -34,6 +35,9 @@ pub struct Query {
 
 /// One client's session on the engine. Dropped when the client has gone.
 pub trait EngineSession: Send + Sync {
+    /// The same session for one operation of its client, whose commits are shown with that operation's jobs.
+    fn for_operation(self: Arc<Self>) -> Arc<dyn EngineSession>;
+
     /// Its runtime has the object stores.
     fn context(&self) -> &SessionContext;
 
@@ -51,6 +55,9 @@ pub trait EngineSession: Send + Sync {
         label: &str,
         source_line: &str,
     ) -> BoxFuture<'static, Result<SendableRecordBatchStream, DataFusionError>>;
+
+    /// Shows a commit with the operation's last job. One that has changed files without a query gets a job of its own.
+    fn committed(&self, files: CommittedFiles<'_>, label: &str, source_line: &str);
 
     /// What Python functions find in executors, with these files of the client among it. It may write them to disk.
     fn environment(&self, artifacts: &[crate::Artifact]) -> Result<Environment, DataFusionError>;

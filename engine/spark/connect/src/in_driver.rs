@@ -6,6 +6,7 @@ use datafusion::common::not_impl_err;
 use datafusion::error::Result;
 use datafusion::execution::SendableRecordBatchStream;
 use datafusion::prelude::SessionContext;
+use firesteel_sources::file_counts::CommittedFiles;
 use firesteel_spark_python::Environment;
 use futures::future::BoxFuture;
 use std::sync::Arc;
@@ -16,6 +17,10 @@ pub struct InDriver {
 }
 
 impl EngineSession for InDriver {
+    fn for_operation(self: Arc<Self>) -> Arc<dyn EngineSession> {
+        self
+    }
+
     fn context(&self) -> &SessionContext {
         &self.context
     }
@@ -37,6 +42,8 @@ impl EngineSession for InDriver {
         let context = self.context.clone();
         Box::pin(async move { context.execute_logical_plan(query.plan).await?.execute_stream().await })
     }
+
+    fn committed(&self, _files: CommittedFiles<'_>, _label: &str, _source_line: &str) {}
 
     fn environment(&self, _artifacts: &[crate::Artifact]) -> Result<Environment> {
         not_impl_err!("Python functions need executors")

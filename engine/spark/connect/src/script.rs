@@ -110,7 +110,8 @@ fn run(
         return show(Outcome::Set { key, value });
     }
     let engine = work.wait(session.engine(engine))?.map_err(|error| of_engine(&error))?;
-    let (planner, statement) = Planner::new(session, Arc::clone(engine), work, text).prepare(statement)?;
+    let (planner, statement) =
+        Planner::new(session, Arc::clone(engine).for_operation(), work, text).prepare(statement)?;
     let is_query =
         matches!(&statement, Statement::Query(query) if !matches!(query.node, Node::Catalog { .. }));
     let (fields, mut batches): (_, Box<dyn Iterator<Item = _>>) = match statement {

@@ -77,7 +77,7 @@ impl Caller {
         if let Some(released) = self.released.as_deref().filter(|ids| !ids.is_empty()) {
             session.forget(released.split(' '));
         }
-        let mut planner = Planner::new(session, engine, work, self.label.clone());
+        let mut planner = Planner::new(session, engine.for_operation(), work, self.label.clone());
         (planner.properties, planner.client_binds) = (self.properties.clone(), self.released.is_some());
         planner.source_line.clone_from(&self.source_line);
         planner

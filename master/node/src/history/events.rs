@@ -10,8 +10,8 @@ use crate::status::shown_spec;
 use firesteel_common::ApplicationKind;
 use firesteel_master_core::{Application, ClusterState, Process};
 use firesteel_proto::v1::{
-    AttemptProgress, ConsoleRun, JobProgress, Progress, Resources, StageProgress, StageWork, TaskProgress,
-    TaskState,
+    AttemptProgress, ConsoleRun, FileCounts, JobProgress, Progress, Resources, StageProgress, StageWork,
+    TaskProgress, TaskState,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -151,6 +151,8 @@ struct JobLine {
     written_rows: Option<u64>,
     #[serde(skip_serializing_if = "String::is_empty")]
     source_line: String,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    files: Vec<FileCounts>,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -453,6 +455,7 @@ fn job_lines(job: &JobProgress, place: usize, picture_ms: u64, details: Details,
         restart_cause: job.restart_cause.clone(),
         written_rows: job.written_rows,
         source_line: text(&job.source_line),
+        files: job.files.clone(),
     };
     lines.push(Line { at_ms: job_told, event: Event::Job(Box::new(line)) });
 }
@@ -564,6 +567,7 @@ fn job_progress(line: JobLine) -> JobProgress {
         restart_cause: line.restart_cause,
         written_rows: line.written_rows,
         source_line: line.source_line,
+        files: line.files,
         forecast: None,
     }
 }

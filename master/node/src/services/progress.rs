@@ -1,8 +1,8 @@
 //! What a driver tells of its work, within bounds: a program's numbers are its own affair, the pages that add them up are everybody's.
 
 use firesteel_proto::v1::{
-    AttemptProgress, Forecast, JobProgress, OperatorWork, Progress, Scanned, StageProgress, StageWork,
-    TaskProgress,
+    AttemptProgress, FileCounts, Forecast, JobProgress, OperatorWork, Progress, Scanned, StageProgress,
+    StageWork, TaskProgress,
 };
 
 /// Clocks differ, but not by more.
@@ -43,9 +43,14 @@ pub fn bound(progress: &mut Progress, now_ms: u64) {
             restart_cause: _,
             written_rows,
             source_line: _,
+            files,
         } = job;
         cut(latest_ms, [started_ms, ended_ms]);
         cut(COUNT_MAX, written_rows.iter_mut().chain([rows]));
+        files.truncate(TABLES_MAX);
+        for FileCounts { table: _, read, skipped, added, removed, version: _ } in files {
+            cut(COUNT_MAX, [read, skipped, added, removed]);
+        }
         if let Some(Forecast { permille, bytes_per_second, rows_per_second, least_ms, most_ms }) = forecast {
             *permille = 1000.min(*permille);
             cut(COUNT_MAX, [bytes_per_second, rows_per_second, least_ms, most_ms]);

@@ -81,6 +81,11 @@ fn work(tasks: u32) -> Progress {
         restart_cause: "executor 1 does not answer".into(),
         written_rows: Some(7),
         source_line: "orders.show()".into(),
+        files: vec![firesteel_proto::v1::FileCounts {
+            table: "/lake/t".into(),
+            skipped: 3,
+            ..Default::default()
+        }],
         mode: "staged".into(),
         statement: "SELECT 1".into(),
         plan: "Scan".into(),
