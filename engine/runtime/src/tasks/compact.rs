@@ -2,7 +2,9 @@
 //!
 //! Text that comes from Parquet is views into the pages it was read from. A batch that looks at a few rows of a page is charged
 //! with all of it, in whatever pieces it is cut: smaller batches would take more memory, not less. So the text is copied.
+//! All columns of a cached table's batch lie in one buffer, with which each of them is charged. So those that are read are copied.
 
+use crate::cached::CachedScanExec;
 use arrow::array::{Array, ArrayRef, AsArray, MutableArrayData, RecordBatch, RecordBatchOptions, make_array};
 use arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TreeNode};
@@ -19,10 +21,11 @@ use std::sync::Arc;
 
 /// Lets the scans of a fragment hand on nothing but the rows themselves.
 pub fn compact_scans(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
-    let plan = plan.transform_up(|node| match node.is::<DataSourceExec>() {
-        true => Ok(Transformed::yes(Arc::new(CompactExec { input: node }) as Arc<dyn ExecutionPlan>)),
-        false => Ok(Transformed::no(node)),
-    })?;
+    let plan =
+        plan.transform_up(|node| match node.is::<DataSourceExec>() || node.is::<CachedScanExec>() {
+            true => Ok(Transformed::yes(Arc::new(CompactExec { input: node }) as Arc<dyn ExecutionPlan>)),
+            false => Ok(Transformed::no(node)),
+        })?;
     Ok(plan.data)
 }
 
@@ -106,7 +109,17 @@ impl ExecutionPlan for CompactExec {
     }
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
-        let batches = self.input.execute(partition, context)?.map(|batch| compact(&batch?));
+        let rows = context.session_config().batch_size();
+        let batches = self.input.execute(partition, context)?;
+        let batches = match self.input.is::<CachedScanExec>() {
+            true => {
+                // `in_pieces` copies the larger ones.
+                let own =
+                    move |batch: RecordBatch| if batch.num_rows() > rows { Ok(batch) } else { copy(&batch) };
+                in_pieces(batches.map(move |batch| own(batch?)).boxed(), rows)
+            }
+            false => batches.map(|batch| compact(&batch?)).boxed(),
+        };
         Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), batches)))
     }
 }
