@@ -626,6 +626,10 @@ impl Started {
         self.child().id() as i32
     }
 
+    pub fn stdin(&mut self) -> std::process::ChildStdin {
+        self.child().stdin.take().expect("a pipe, once")
+    }
+
     pub fn stdout(&mut self) -> std::process::ChildStdout {
         self.child().stdout.take().expect("once")
     }

@@ -12,6 +12,7 @@ pub mod history;
 pub mod hold;
 pub mod judge;
 pub mod kernel;
+pub mod lake;
 mod long;
 pub mod matrix;
 pub mod minio;

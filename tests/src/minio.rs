@@ -81,10 +81,18 @@ impl Minio {
     /// Has `submit` reach this server and no other. Settings, because variables such as `AWS_ACCESS_KEY_ID` count only for a script with an
     /// address in S3, and a store without keys asks the cloud's metadata service for some.
     pub fn reach(&self, submit: &mut Command) {
-        let endpoint = format!("http://127.0.0.1:{}", self.port.number());
+        Self::reach_at(&format!("http://127.0.0.1:{}", self.port()), submit);
+    }
+
+    pub fn port(&self) -> u16 {
+        self.port.number()
+    }
+
+    /// As [`Self::reach`], through a proxy at this endpoint.
+    pub fn reach_at(endpoint: &str, submit: &mut Command) {
         let options = [
-            ("aws_endpoint", endpoint.as_str()),
-            ("aws_metadata_endpoint", &endpoint),
+            ("aws_endpoint", endpoint),
+            ("aws_metadata_endpoint", endpoint),
             ("aws_allow_http", "true"),
             ("aws_region", "us-east-1"),
             ("aws_access_key_id", KEY),

@@ -1,13 +1,10 @@
 //! Delta tables. Spark with Delta's connector has recorded the answers and made the tables of `tests/pyspark/delta`.
 
 use firesteel_tests::cluster::{Cluster, Run};
-use firesteel_tests::minio::{BUCKET, Minio};
-use firesteel_tests::pyspark::{environment, file, installed, printed, submit, with_workers};
-use firesteel_tests::s3::{self, S3};
-use firesteel_tests::stand_in::{Answer, StandIn};
+use firesteel_tests::pyspark::{file, installed, printed, submit, with_workers};
+use firesteel_tests::s3;
 use std::path::Path;
 use std::process::Command;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// The endpoint for statements that name no store.
 const NO_STORE: &str = "http://127.0.0.1:1";
@@ -23,9 +20,9 @@ fn check(cluster: &Cluster, name: &str) -> Command {
     with_delta(cluster, &file(&format!("delta/checks/{name}.py")))
 }
 
-fn sql(cluster: &Cluster, dialect: &str, endpoint: &str, statements: &str) -> Run {
+fn sql(cluster: &Cluster, dialect: &str, statements: &str) -> Run {
     let mut submit = cluster.submit(["-o", "csv", "--dialect", dialect, "-e", statements]);
-    Run::of(s3::reach(&mut submit, endpoint).current_dir(cluster.dir()).output().expect("submit runs"))
+    Run::of(s3::reach(&mut submit, NO_STORE).current_dir(cluster.dir()).output().expect("submit runs"))
 }
 
 /// The last result of a script that has to succeed.
@@ -58,50 +55,9 @@ fn tables_that_spark_has_made_are_read_and_changed() {
 }
 
 #[test]
-fn a_reader_sees_whole_versions_while_four_writers_race() {
-    let (Some(cluster), Some(minio)) = (with_workers(Cluster::start(0, 1), 2), Minio::start()) else {
-        return;
-    };
-    for table in [format!("{}/raced", cluster.dir().display()), format!("s3://{BUCKET}/raced")] {
-        let mut racing = cluster.submit([format!("--python={}/bin/python", environment().display())]);
-        minio.reach(&mut racing);
-        assert_eq!(printed(racing.arg(file("delta/checks/racing.py")).arg(table)), "48 rows\n");
-    }
-}
-
-#[test]
-fn a_commit_whose_answer_is_lost_or_that_is_refused_without_a_winner_counts_once() {
-    let Some(s3) = S3::start() else { return };
-    s3.make_bucket("lake");
-    let (port, lost, refused) = (s3.port(), AtomicUsize::new(0), AtomicUsize::new(0));
-    let store = StandIn::start(move |_, request| {
-        let commits = |version: u8| {
-            request.line.starts_with("PUT ") && request.line.contains(&format!("0{version}.json"))
-        };
-        if commits(1) && lost.fetch_add(1, Ordering::SeqCst) == 0 {
-            request.pass(port);
-            Answer::new(request, "500 Internal Server Error", "", b"")
-        } else if commits(2) && refused.fetch_add(1, Ordering::SeqCst) == 0 {
-            Answer::new(request, "409 Conflict", "", b"")
-        } else {
-            request.pass(port)
-        }
-    });
-    let statements = "CREATE TABLE delta.`s3://lake/t` USING delta AS SELECT 1 AS n;
-        INSERT INTO delta.`s3://lake/t` VALUES (10); INSERT INTO delta.`s3://lake/t` VALUES (100);
-        SELECT sum(n) AS total FROM delta.`s3://lake/t`";
-    assert_eq!(last_rows(&sql(&Cluster::start(1, 1), "spark", &store.endpoint(), statements)), "total\n111");
-    let commits = store
-        .asked()
-        .into_iter()
-        .filter(|request| request.line.starts_with("PUT ") && request.line.contains(".json"));
-    assert_eq!((commits.count(), s3.keys("lake", "t/_delta_log/").len()), (5, 3));
-}
-
-#[test]
 fn the_default_dialect_reads_and_appends_and_no_parquet_write_bypasses_the_log() {
     let cluster = Cluster::start(2, 1);
-    let run = |dialect, statements| sql(&cluster, dialect, NO_STORE, statements);
+    let run = |dialect, statements| sql(&cluster, dialect, statements);
     last_rows(&run(
         "firesteel",
         "COPY (SELECT value AS n FROM generate_series(1, 4)) TO 'lake/t/' STORED AS DELTA",
@@ -141,9 +97,15 @@ fn the_example_can_be_run_again() {
 }
 
 #[test]
+fn dbts_incremental_models_and_snapshots_run_twice() {
+    let Some(cluster) = with_workers(Cluster::start(0, 1), 1) else { return };
+    assert_eq!(printed(&mut submit(&cluster, &[], &file("dbt/twice.py"))), "both runs are right\n");
+}
+
+#[test]
 fn a_value_that_does_not_fit_and_a_random_condition_change_nothing() {
     let cluster = Cluster::start(1, 1);
-    let run = |statements| sql(&cluster, "spark", NO_STORE, statements);
+    let run = |statements| sql(&cluster, "spark", statements);
     last_rows(&run(
         "CREATE TABLE delta.`lake/t` (n INT, s VARCHAR(3)) USING delta; INSERT INTO delta.`lake/t` VALUES (1, 'a')",
     ));
@@ -175,5 +137,5 @@ fn a_condition_that_is_null_through_a_subquery_deletes_nothing() {
         DELETE FROM delta.`lake/t` WHERE n NOT IN (SELECT * FROM VALUES (1), (NULL));
         DELETE FROM delta.`lake/t` WHERE n NOT IN (SELECT 1) AND n < (SELECT max(n) FROM delta.`lake/t`);
         SELECT count(*) AS rows, sum(n) AS total FROM delta.`lake/t`";
-    assert_eq!(last_rows(&sql(&Cluster::start(1, 1), "spark", NO_STORE, statements)), "rows,total\n3,5");
+    assert_eq!(last_rows(&sql(&Cluster::start(1, 1), "spark", statements)), "rows,total\n3,5");
 }

@@ -16,6 +16,7 @@ mod flow;
 mod formats;
 mod functions;
 mod judge;
+mod lake_faults;
 mod local_mode;
 mod masters;
 mod notebooks;

@@ -1,4 +1,4 @@
-"""Four writers race for one table while a reader counts: racing.py TABLE_DIRECTORY
+"""Four writers race for one table while a reader counts: racing.py FORMAT DATABASE ROUNDS
 
 Each commit moves amounts that add up to zero, so that a part of one shows in the sum.
 """
@@ -9,12 +9,15 @@ from concurrent.futures import ThreadPoolExecutor
 from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
 
-WRITERS, ROUNDS = 4, 6
+FORMAT, DATABASE = sys.argv[1:3]
+WRITERS, ROUNDS = 4, int(sys.argv[3])
 
 spark = SparkSession.builder.getOrCreate()
-table = f"delta.`{sys.argv[1]}`"
+table = f"{DATABASE}.raced"
+spark.sql(f"CREATE DATABASE {DATABASE}")
 spark.sql(
-    f"CREATE TABLE {table} USING delta PARTITIONED BY (side) AS SELECT -1 AS writer, 0L AS amount, id AS side FROM range(2)"
+    f"CREATE TABLE {table} USING {FORMAT} PARTITIONED BY (side) "
+    "AS SELECT -1 AS writer, 0L AS amount, id AS side FROM range(2)"
 )
 
 
@@ -27,7 +30,7 @@ def write(writer):
             session.sql(f"UPDATE {table} SET amount = amount + 2 * side - 1 WHERE writer = -1")
             updates += 1
         except PySparkException as error:
-            assert error.getCondition().startswith("DELTA_CONCURRENT_"), error
+            assert error.getCondition().startswith(("DELTA_CONCURRENT_", "LAKE_COMMIT_CONFLICT")), error
     return updates
 
 

@@ -1,0 +1,14 @@
+show databases;
+show table extended in shop like '*';
+create or replace table shop.newest using delta partitioned by (region) comment 'Each order\'s newest state' as select id, region, status, status as first_status, changed_at from shop.orders;
+describe extended shop.newest;
+alter table shop.newest change column id comment 'The order\'s number';
+create or replace table shop.widened using delta comment '' as select id, status from shop.orders;
+show databases;
+create or replace table shop.by_status using delta as select *, md5(coalesce(cast(id as string ), '') || '|' || coalesce(cast( current_timestamp() as string ), '') ) as dbt_scd_id, current_timestamp() as dbt_updated_at, current_timestamp() as dbt_valid_from, coalesce(nullif( current_timestamp() , current_timestamp() ), null) as dbt_valid_to from ( select * from shop.orders ) sbq;
+show databases;
+create or replace table shop.by_time using delta as select *, md5(coalesce(cast(id as string ), '') || '|' || coalesce(cast(changed_at as string ), '') ) as dbt_scd_id, changed_at as dbt_updated_at, changed_at as dbt_valid_from, coalesce(nullif(changed_at, changed_at), null) as dbt_valid_to from ( select * from shop.orders ) sbq;
+select count(*) as failures, count(*) != 0 as should_warn, count(*) != 0 as should_error from ( select id from shop.newest where id is null ) dbt_internal_test;
+select count(*) as failures, count(*) != 0 as should_warn, count(*) != 0 as should_error from ( select id as unique_field, count(*) as n_records from shop.newest where id is not null group by id having count(*) > 1 ) dbt_internal_test;
+drop table if exists shop.totals;
+create or replace table shop.totals using delta comment '' as select region, count(*) as orders from shop.newest group by region;

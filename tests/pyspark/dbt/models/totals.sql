@@ -1,0 +1,2 @@
+{{ config(materialized='table') }}
+select region, count(*) as orders from {{ ref('newest') }} group by region

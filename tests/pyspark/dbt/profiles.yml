@@ -1,0 +1,4 @@
+shop:
+  target: firesteel
+  outputs:
+    firesteel: { type: spark, method: session, host: unused, schema: shop }
