@@ -7,6 +7,7 @@ mod elastic;
 mod frames;
 mod functions;
 mod growth;
+mod lake;
 mod latency;
 mod launches;
 mod masters;
@@ -86,6 +87,9 @@ struct Args {
     /// Numbers of synthetic workers for the scheduler.
     #[arg(long, value_delimiter = ',', default_values_t = [100, 1000, 10_000])]
     fleets: Vec<u32>,
+    /// Formats for `lake`.
+    #[arg(long, value_delimiter = ',', value_parser = ["delta", "iceberg"], default_values = ["delta", "iceberg"])]
+    formats: Vec<String>,
     /// Only these queries, such as 1,6,11.
     #[arg(long, value_delimiter = ',')]
     queries: Vec<u32>,
@@ -122,6 +126,8 @@ enum Part {
     Frames,
     /// Python functions of three kinds and a word count through RDDs, beside Spark in local mode.
     Functions,
+    /// Delta and Iceberg: TPC-H beside the same Parquet files; commits, plans, append and MERGE beside deltalake and pyiceberg.
+    Lake,
     /// What a task costs besides its work.
     Tasks,
     /// A large CSV file beside DataFusion's own reader.
@@ -152,6 +158,7 @@ impl std::fmt::Display for Part {
             Self::Functions => "functions",
             Self::Tpcds => "tpcds",
             Self::Wide => "wide",
+            Self::Lake => "lake",
             Self::Tasks => "tasks",
             Self::Csv => "csv",
             Self::Growth => "growth",
@@ -185,6 +192,7 @@ fn main() {
             Part::Functions => functions::run(&args),
             Part::Tpcds => queries::run(TPCDS, &args),
             Part::Wide => queries::run(WIDE, &args),
+            Part::Lake => lake::run(&args),
             Part::Tasks => tasks::run(args.workers, args.cores),
             Part::Csv => csv::run(args.scale, args.rounds),
             Part::Growth => growth::run(),
