@@ -82,7 +82,13 @@ fn bound(value: &Value, data_type: &DataType, is_max: bool) -> Option<ScalarValu
             // Old writers mark a maximum that they have cut with a character that is not the largest.
             let prefix: String = text.trim_end_matches('\u{FFFD}').chars().take(PREFIX_CHARS).collect();
             let is_cut = is_max && (prefix != text || prefix.chars().count() == PREFIX_CHARS);
-            parsed(if is_cut { format!("{prefix}{0}{0}", char::MAX) } else { text.to_owned() })
+            if !is_cut {
+                return parsed(text.to_owned());
+            }
+            // The next text that does not begin with the prefix.
+            let mut above = prefix.trim_end_matches(char::MAX).to_owned();
+            let next = (above.pop()?..=char::MAX).nth(1)?;
+            parsed(format!("{above}{next}"))
         }
         _ => None,
     }
