@@ -14,6 +14,9 @@ pub struct FieldIds {
     pub columns: Vec<TableField>,
     /// Whether a file without any id gives NULLs instead of an error.
     pub allows_missing: bool,
+    /// The ids of the fields in a file without any, by their names. One id may have several names.
+    #[serde(default)]
+    pub name_mapping: Option<Vec<TableField>>,
 }
 
 /// A column, a field of a struct, the element of a list, or the key or value of a map.
@@ -28,12 +31,14 @@ pub struct TableField {
 impl FieldIds {
     pub(crate) fn apply(&self, footer: &ParquetMetaData, case_sensitive: bool) -> Result<ParquetMetaData> {
         let root = footer.file_metadata().schema();
-        if !self.allows_missing && !root.get_fields().iter().any(has_ids) {
+        let lacks_ids = !root.get_fields().iter().any(has_ids);
+        let mapping = self.name_mapping.as_deref().filter(|_| lacks_ids);
+        if !self.allows_missing && lacks_ids && mapping.is_none() {
             return exec_err!(
                 "the schema has field ids, and the file has none\nhint: spark.sql.parquet.fieldId.read.ignoreMissing=true reads NULLs"
             );
         }
-        Ok(with_schema(footer, renamed(root, root.name(), &self.columns, case_sensitive)?))
+        Ok(with_schema(footer, renamed(root, root.name(), &self.columns, mapping, case_sensitive)?))
     }
 }
 
@@ -41,13 +46,20 @@ fn has_ids(node: &TypePtr) -> bool {
     node.get_basic_info().has_id() || node.is_group() && node.get_fields().iter().any(has_ids)
 }
 
-/// `table` are the children of the table's field that the node holds.
-fn renamed(node: &Type, name: &str, table: &[TableField], case_sensitive: bool) -> Result<TypePtr> {
+/// `table` are the children of the table's field that the node holds, and `mapping` those of its entry in the name mapping.
+fn renamed(
+    node: &Type,
+    name: &str,
+    table: &[TableField],
+    mapping: Option<&[TableField]>,
+    case_sensitive: bool,
+) -> Result<TypePtr> {
     if node.is_primitive() {
         return Ok(rebuilt(node, name, Vec::new())?);
     }
     let part = |node: &Type, at: usize| {
-        renamed(node, node.name(), table.get(at).map_or(&[][..], |field| &field.children), case_sensitive)
+        let mapping = mapping.map(|fields| children(fields.get(at)));
+        renamed(node, node.name(), children(table.get(at)), mapping, case_sensitive)
     };
     let is_collection = matches!(
         node.get_basic_info().converted_type(),
@@ -62,20 +74,26 @@ fn renamed(node: &Type, name: &str, table: &[TableField], case_sensitive: bool) 
             return Ok(rebuilt(child, child.name(), parts.collect::<Result<_>>()?)?);
         }
         let id = Some(child.get_basic_info()).filter(|info| info.has_id()).map(|info| info.id());
+        let mapped = mapping.map(|fields| fields.iter().find(|field| field.name == child.name()));
+        let id = mapped.map_or(id, |field| field?.id);
         let has_name = |field: &&TableField| match case_sensitive {
             true => field.name == child.name(),
             false => field.name.to_lowercase() == child.name().to_lowercase(),
         };
         match (table.iter().find(|field| id.is_some() && field.id == id), table.iter().find(has_name)) {
             (Some(field), _) | (None, Some(field @ TableField { id: None, .. })) => {
-                renamed(child, &field.name, &field.children, case_sensitive)
+                renamed(child, &field.name, &field.children, mapped.map(children), case_sensitive)
             }
             // The table means another field by this name.
-            (None, Some(_)) => renamed(child, &format!("{}\0", child.name()), &[], case_sensitive),
+            (None, Some(_)) => renamed(child, &format!("{}\0", child.name()), &[], None, case_sensitive),
             (None, None) => Ok(Arc::clone(child)),
         }
     };
     Ok(rebuilt(node, name, node.get_fields().iter().map(child).collect::<Result<_>>()?)?)
+}
+
+fn children(field: Option<&TableField>) -> &[TableField] {
+    field.map_or(&[], |field| &field.children)
 }
 
 /// In old lists, the repeated field is the element itself.

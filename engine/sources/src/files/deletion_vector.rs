@@ -1,10 +1,15 @@
 //! Deletion vectors: the positions of a data file's deleted rows, as a Roaring bitmap.
 
 use crate::SourceError;
+use arrow::array::{AsArray, RecordBatch};
+use arrow::compute::cast;
+use arrow::datatypes::{DataType, Int64Type};
 use datafusion::error::Result;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt};
-use parquet::arrow::arrow_reader::{RowSelection, RowSelector};
+use parquet::arrow::ProjectionMask;
+use parquet::arrow::arrow_reader::{ParquetRecordBatchReaderBuilder, RowSelection, RowSelector};
+use parquet::file::metadata::RowGroupMetaData;
 use roaring::RoaringTreemap;
 use serde::{Deserialize, Serialize};
 
@@ -19,6 +24,11 @@ pub enum DeletionVector {
         path: String,
         offset: u64,
         size: u64,
+    },
+    /// Iceberg's position delete files, in the store of the data file. They know that as `data_file`.
+    PositionDeletes {
+        paths: Vec<String>,
+        data_file: String,
     },
 }
 
@@ -62,6 +72,17 @@ impl DeletionVector {
         let stored;
         let bytes = match self {
             Self::Inline(bytes) => bytes.as_slice(),
+            Self::PositionDeletes { paths, data_file } => {
+                let mut deleted = RoaringTreemap::new();
+                for path in paths {
+                    add_positions(
+                        store.get(&Path::parse(path)?).await?.bytes().await?,
+                        data_file,
+                        &mut deleted,
+                    )?;
+                }
+                return Ok(deleted);
+            }
             Self::Stored { path, offset, size } => {
                 let range = offset.saturating_add(4)..offset.saturating_add(*size).saturating_add(8);
                 stored = store.get_range(&Path::parse(path)?, range).await?;
@@ -74,6 +95,33 @@ impl DeletionVector {
         let bitmap = bytes.strip_prefix(&MAGIC).ok_or_else(|| damaged("it has an unknown format"))?;
         Ok(RoaringTreemap::deserialize_from(bitmap).map_err(|error| damaged(&error.to_string()))?)
     }
+}
+
+/// The file's first two columns are `file_path` and `pos`.
+fn add_positions(file: bytes::Bytes, data_file: &str, deleted: &mut RoaringTreemap) -> Result<()> {
+    let reader = ParquetRecordBatchReaderBuilder::try_new(file)?;
+    let names: Vec<&str> = reader.schema().fields().iter().map(|field| field.name().as_str()).collect();
+    if !names.starts_with(&["file_path", "pos"]) {
+        return Err(damaged("a position delete file has other columns than file_path and pos").into());
+    }
+    let may_have = |group: &RowGroupMetaData| {
+        let statistics = group.column(0).statistics().filter(|all| !all.is_min_max_deprecated());
+        let bounds = statistics.and_then(|all| all.min_bytes_opt().zip(all.max_bytes_opt()));
+        bounds.is_none_or(|(min, max)| (min..=max).contains(&data_file.as_bytes()))
+    };
+    let groups = reader.metadata().row_groups().iter().enumerate();
+    let groups = groups.filter(|(_, group)| may_have(group)).map(|(at, _)| at).collect();
+    let columns = ProjectionMask::roots(reader.parquet_schema(), [0, 1]);
+    for batch in reader.with_row_groups(groups).with_projection(columns).build()? {
+        let batch: RecordBatch = batch?;
+        let (paths, positions) =
+            (cast(batch.column(0), &DataType::Utf8)?, cast(batch.column(1), &DataType::Int64)?);
+        let rows = paths.as_string::<i32>().iter().zip(positions.as_primitive::<Int64Type>());
+        deleted.extend(
+            rows.filter(|(path, _)| *path == Some(data_file)).filter_map(|(_, at)| u64::try_from(at?).ok()),
+        );
+    }
+    Ok(())
 }
 
 fn damaged(why: &str) -> SourceError {

@@ -19,7 +19,7 @@ pub fn for_reading(files: &Files<'_>, columns: &[Field]) -> Option<FieldIds> {
 }
 
 pub fn by_ids(columns: &[Field], allows_missing: bool) -> FieldIds {
-    FieldIds { columns: columns.iter().map(table_field).collect(), allows_missing }
+    FieldIds { columns: columns.iter().map(table_field).collect(), allows_missing, name_mapping: None }
 }
 
 fn has_ids(field: &TableField) -> bool {
