@@ -43,7 +43,15 @@ pub fn our_name(key: &str) -> Option<String> {
         "hadoop.fs.s3a.session.token" => store("aws_session_token"),
         "hadoop.fs.s3a.endpoint" => store("aws_endpoint"),
         "hadoop.fs.s3a.endpoint.region" => store("aws_region"),
-        _ => settings::from_spark(key),
+        name => match name.strip_prefix("sql.catalog.").and_then(|rest| rest.split_once('.')) {
+            // As the catalogs of Iceberg and Paimon call them.
+            Some((_, "s3.access-key-id" | "s3.access-key")) => store("aws_access_key_id"),
+            Some((_, "s3.secret-access-key" | "s3.secret-key")) => store("aws_secret_access_key"),
+            Some((_, "s3.session-token")) => store("aws_session_token"),
+            Some((_, "s3.endpoint")) => store("aws_endpoint"),
+            Some((_, "client.region" | "s3.region")) => store("aws_region"),
+            _ => settings::from_spark(key),
+        },
     }
 }
 

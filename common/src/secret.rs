@@ -93,6 +93,7 @@ pub fn names_a_secret(setting: &str) -> bool {
         "saskey",
         "masterkey",
         "customerkey",
+        "authorization",
     ]
     .iter()
     .any(|word| name.contains(word))
