@@ -1,0 +1,362 @@
+//! Avro container files as trees of values, for manifests. Pure.
+//!
+//! Manifests need metadata in the header, a schema that keeps its `field-id`s, and records without fields. `arrow-avro` writes none of these.
+
+use serde_json::Value as Json;
+use std::collections::HashMap;
+use std::io::{Read, Write};
+use std::sync::Arc;
+
+const MAGIC: &[u8] = b"Obj\x01";
+const BLOCK_BYTES: usize = 1 << 20;
+/// A block that unpacks to more is damaged.
+const UNPACKED_BYTES_MAX: u64 = 1 << 30;
+
+type Result<T> = std::result::Result<T, String>;
+
+#[derive(Debug, Clone, Default, PartialEq)]
+pub enum Value {
+    #[default]
+    Null,
+    Boolean(bool),
+    Long(i64),
+    Double(f64),
+    Bytes(Vec<u8>),
+    Text(String),
+    List(Vec<Value>),
+    /// Also a map.
+    Record(Vec<(Arc<str>, Value)>),
+}
+
+impl Value {
+    pub fn record<const N: usize>(fields: [(&str, Value); N]) -> Self {
+        Self::Record(fields.into_iter().map(|(name, value)| (name.into(), value)).collect())
+    }
+
+    /// `Null` if there is no such field.
+    pub fn get(&self, name: &str) -> &Self {
+        self.fields().iter().find(|(own, _)| &**own == name).map_or(&Self::Null, |(_, value)| value)
+    }
+
+    pub fn set(&mut self, name: &str, value: Self) {
+        if let Self::Record(fields) = self {
+            fields.retain(|(own, _)| &**own != name);
+            fields.push((name.into(), value));
+        }
+    }
+
+    pub fn fields(&self) -> &[(Arc<str>, Self)] {
+        if let Self::Record(fields) = self { fields } else { &[] }
+    }
+
+    pub fn items(&self) -> &[Self] {
+        if let Self::List(items) = self { items } else { &[] }
+    }
+
+    pub fn long(&self) -> Option<i64> {
+        if let Self::Long(number) = self { Some(*number) } else { None }
+    }
+
+    pub fn count(&self) -> Option<u64> {
+        self.long()?.try_into().ok()
+    }
+
+    pub fn int(&self) -> Option<i32> {
+        self.long()?.try_into().ok()
+    }
+
+    pub fn text(&self) -> Option<&str> {
+        if let Self::Text(text) = self { Some(text) } else { None }
+    }
+
+    pub fn bytes(&self) -> Option<&[u8]> {
+        if let Self::Bytes(bytes) = self { Some(bytes) } else { None }
+    }
+}
+
+macro_rules! from {
+    ($($from:ty => $convert:expr),*) => {$(
+        impl From<$from> for Value {
+            fn from(value: $from) -> Self {
+                $convert(value)
+            }
+        }
+    )*};
+}
+from!(
+    bool => Value::Boolean,
+    i64 => Value::Long,
+    i32 => |number: i32| Value::Long(number.into()),
+    u64 => |count: u64| Value::Long(count.cast_signed()),
+    &str => |text: &str| Value::Text(text.to_owned()),
+    Vec<u8> => Value::Bytes,
+    Vec<Value> => Value::List
+);
+
+impl<T: Into<Value>> From<Option<T>> for Value {
+    fn from(value: Option<T>) -> Self {
+        value.map_or(Self::Null, Into::into)
+    }
+}
+
+#[derive(Debug)]
+enum Schema {
+    Null,
+    Boolean,
+    /// Also `int` and `enum`.
+    Long,
+    Float,
+    Double,
+    Bytes,
+    Text,
+    Fixed(usize),
+    Array(Arc<Schema>),
+    Map(Arc<Schema>),
+    Union(Vec<Arc<Schema>>),
+    Record(Vec<(Arc<str>, Arc<Schema>)>),
+}
+
+impl Schema {
+    fn parse(json: &Json, named: &mut HashMap<String, Arc<Self>>) -> Result<Arc<Self>> {
+        let last_part = |name: &str| name.rsplit('.').next().unwrap_or_default().to_owned();
+        let list = |json: &Json| json.as_array().cloned().unwrap_or_default();
+        if json.is_array() {
+            let branches =
+                list(json).iter().map(|branch| Self::parse(branch, named)).collect::<Result<_>>()?;
+            return Ok(Arc::new(Self::Union(branches)));
+        }
+        let schema =
+            Arc::new(match json.as_str().or(json["type"].as_str()).ok_or("its schema lacks a type")? {
+                "null" => Self::Null,
+                "boolean" => Self::Boolean,
+                "int" | "long" | "enum" => Self::Long,
+                "float" => Self::Float,
+                "double" => Self::Double,
+                "bytes" => Self::Bytes,
+                "string" => Self::Text,
+                "fixed" => Self::Fixed(json["size"].as_u64().ok_or("a fixed type lacks its size")? as usize),
+                "array" => Self::Array(Self::parse(&json["items"], named)?),
+                "map" => Self::Map(Self::parse(&json["values"], named)?),
+                "record" => {
+                    let field = |field: &Json| {
+                        Ok((
+                            field["name"].as_str().unwrap_or_default().into(),
+                            Self::parse(&field["type"], named)?,
+                        ))
+                    };
+                    Self::Record(list(&json["fields"]).iter().map(field).collect::<Result<_>>()?)
+                }
+                name => {
+                    return named
+                        .get(&last_part(name))
+                        .cloned()
+                        .ok_or(format!("its schema has an unknown type {name}"));
+                }
+            });
+        named.extend(json["name"].as_str().map(|name| (last_part(name), Arc::clone(&schema))));
+        Ok(schema)
+    }
+
+    fn encode(&self, value: &Value, out: &mut Vec<u8>) -> Result<()> {
+        match (self, value) {
+            (Self::Null, Value::Null) => {}
+            (Self::Boolean, Value::Boolean(on)) => out.push(u8::from(*on)),
+            (Self::Long, Value::Long(number)) => put_long(*number, out),
+            (Self::Float, Value::Double(number)) => out.extend((*number as f32).to_le_bytes()),
+            (Self::Double, Value::Double(number)) => out.extend(number.to_le_bytes()),
+            (Self::Bytes, Value::Bytes(bytes)) => put_bytes(bytes, out),
+            (Self::Text, Value::Text(text)) => put_bytes(text.as_bytes(), out),
+            (Self::Fixed(size), Value::Bytes(bytes)) if bytes.len() == *size => out.extend(bytes),
+            (Self::Array(item), Value::List(items)) => {
+                if !items.is_empty() {
+                    put_long(items.len() as i64, out);
+                    items.iter().try_for_each(|value| item.encode(value, out))?;
+                }
+                out.push(0);
+            }
+            (Self::Union(branches), value) => {
+                let fits =
+                    |branch: &Arc<Self>| matches!(**branch, Self::Null) == matches!(value, Value::Null);
+                let at = branches.iter().position(fits).ok_or("a value fits no branch of its union")?;
+                put_long(at as i64, out);
+                branches[at].encode(value, out)?;
+            }
+            (Self::Record(fields), Value::Record(_)) => {
+                for (name, schema) in fields {
+                    schema.encode(value.get(name), out).map_err(|why| format!("{name}: {why}"))?;
+                }
+            }
+            _ => return Err("a value is missing, or has another type than its schema says".to_owned()),
+        }
+        Ok(())
+    }
+}
+
+fn put_long(number: i64, out: &mut Vec<u8>) {
+    let mut rest = ((number << 1) ^ (number >> 63)).cast_unsigned();
+    while rest >= 0x80 {
+        out.push(rest as u8 | 0x80);
+        rest >>= 7;
+    }
+    out.push(rest as u8);
+}
+
+fn put_bytes(bytes: &[u8], out: &mut Vec<u8>) {
+    put_long(bytes.len() as i64, out);
+    out.extend(bytes);
+}
+
+struct Input<'a>(&'a [u8]);
+
+impl<'a> Input<'a> {
+    fn take(&mut self, count: usize) -> Result<&'a [u8]> {
+        self.0.split_off(..count).ok_or_else(|| "it ends too early".to_owned())
+    }
+
+    fn array<const N: usize>(&mut self) -> Result<[u8; N]> {
+        self.take(N).map(|bytes| std::array::from_fn(|at| bytes[at]))
+    }
+
+    fn long(&mut self) -> Result<i64> {
+        let mut number = 0u64;
+        for shift in (0..64).step_by(7) {
+            let [byte] = self.array()?;
+            number |= u64::from(byte & 0x7f) << shift;
+            if byte < 0x80 {
+                return Ok((number >> 1).cast_signed() ^ -(number & 1).cast_signed());
+            }
+        }
+        Err("a number is too long".to_owned())
+    }
+
+    fn bytes(&mut self) -> Result<&'a [u8]> {
+        let length = self.long()?;
+        self.take(usize::try_from(length).unwrap_or(usize::MAX))
+    }
+
+    fn text(&mut self) -> Result<&'a str> {
+        std::str::from_utf8(self.bytes()?).map_err(|error| error.to_string())
+    }
+
+    /// No item of a manifest is empty, so there are no more of them than bytes.
+    fn repeat<T>(
+        &mut self,
+        count: u64,
+        items: &mut Vec<T>,
+        item: &impl Fn(&mut Self) -> Result<T>,
+    ) -> Result<()> {
+        if count > self.0.len() as u64 {
+            return Err("it counts more items than it has".to_owned());
+        }
+        (0..count).try_for_each(|_| item(self).map(|value| items.push(value)))
+    }
+
+    fn blocks<T>(&mut self, item: impl Fn(&mut Self) -> Result<T>) -> Result<Vec<T>> {
+        let mut items = Vec::new();
+        loop {
+            let count = self.long()?;
+            match count {
+                0 => return Ok(items),
+                // The block's size in bytes follows.
+                ..0 => drop(self.long()?),
+                _ => {}
+            }
+            self.repeat(count.unsigned_abs(), &mut items, &item)?;
+        }
+    }
+
+    fn value(&mut self, schema: &Schema) -> Result<Value> {
+        Ok(match schema {
+            Schema::Null => Value::Null,
+            Schema::Boolean => Value::Boolean(self.array()? != [0]),
+            Schema::Long => Value::Long(self.long()?),
+            Schema::Float => Value::Double(f32::from_le_bytes(self.array()?).into()),
+            Schema::Double => Value::Double(f64::from_le_bytes(self.array()?)),
+            Schema::Bytes => Value::Bytes(self.bytes()?.to_vec()),
+            Schema::Text => self.text()?.into(),
+            Schema::Fixed(size) => Value::Bytes(self.take(*size)?.to_vec()),
+            Schema::Array(item) => Value::List(self.blocks(|input| input.value(item))?),
+            Schema::Map(item) => {
+                Value::Record(self.blocks(|input| Ok((input.text()?.into(), input.value(item)?)))?)
+            }
+            Schema::Union(branches) => {
+                let branch = usize::try_from(self.long()?).ok().and_then(|at| branches.get(at));
+                self.value(branch.ok_or("a union has no such branch")?)?
+            }
+            Schema::Record(fields) => {
+                let field =
+                    |(name, schema): &(Arc<str>, Arc<Schema>)| Ok((Arc::clone(name), self.value(schema)?));
+                Value::Record(fields.iter().map(field).collect::<Result<_>>()?)
+            }
+        })
+    }
+}
+
+/// The records of a file.
+pub fn read(file: &[u8]) -> Result<Vec<Value>> {
+    let mut input = Input(file.strip_prefix(MAGIC).ok_or("it is no Avro file")?);
+    let header: HashMap<_, _> =
+        input.blocks(|input| Ok((input.text()?, input.bytes()?)))?.into_iter().collect();
+    let schema = serde_json::from_slice(header.get("avro.schema").unwrap_or(&&[][..]))
+        .map_err(|error| error.to_string())?;
+    let (schema, marker) = (Schema::parse(&schema, &mut HashMap::new())?, input.array::<16>()?);
+    let (codec, mut records) = (header.get("avro.codec").copied().unwrap_or(b"null"), Vec::new());
+    while !input.0.is_empty() {
+        let (count, block) = (input.long()?, unpacked(codec, input.bytes()?)?);
+        if input.array()? != marker {
+            return Err("a block does not end with the file's marker".to_owned());
+        }
+        Input(&block).repeat(count.unsigned_abs(), &mut records, &|input| input.value(&schema))?;
+    }
+    Ok(records)
+}
+
+fn unpacked(codec: &[u8], block: &[u8]) -> Result<Vec<u8>> {
+    let all = |reader: &mut dyn Read| {
+        let mut bytes = Vec::new();
+        reader.take(UNPACKED_BYTES_MAX).read_to_end(&mut bytes).map(|_| bytes)
+    };
+    let bytes = match codec {
+        b"null" => Ok(block.to_vec()),
+        b"deflate" => all(&mut flate2::bufread::DeflateDecoder::new(block)),
+        b"zstandard" => zstd::Decoder::new(block).and_then(|mut decoder| all(&mut decoder)),
+        // A checksum follows.
+        b"snappy" => snap::raw::Decoder::new()
+            .decompress_vec(&block[..block.len().saturating_sub(4)])
+            .map_err(Into::into),
+        other => return Err(format!("its codec {} is not supported", String::from_utf8_lossy(other))),
+    };
+    bytes.map_err(|error| error.to_string())
+}
+
+/// A file of these records. Their fields are found by name, and a missing one is NULL.
+pub fn write(
+    schema: &Json,
+    metadata: &[(&str, String)],
+    records: impl IntoIterator<Item = Value>,
+) -> Result<Vec<u8>> {
+    let own = [("avro.schema", schema.to_string()), ("avro.codec", "deflate".to_owned())];
+    let (mut file, marker) = (MAGIC.to_vec(), uuid::Uuid::new_v4().into_bytes());
+    put_long((own.len() + metadata.len()) as i64, &mut file);
+    for (key, value) in own.iter().chain(metadata) {
+        put_bytes(key.as_bytes(), &mut file);
+        put_bytes(value.as_bytes(), &mut file);
+    }
+    file.push(0);
+    file.extend(marker);
+    let (schema, mut records) = (Schema::parse(schema, &mut HashMap::new())?, records.into_iter().peekable());
+    while records.peek().is_some() {
+        let (mut block, mut count) = (Vec::new(), 0);
+        while let Some(record) = records.next_if(|_| block.len() < BLOCK_BYTES) {
+            schema.encode(&record, &mut block)?;
+            count += 1;
+        }
+        let mut encoder = flate2::write::DeflateEncoder::new(Vec::new(), flate2::Compression::default());
+        let packed =
+            encoder.write_all(&block).and_then(|()| encoder.finish()).map_err(|error| error.to_string())?;
+        put_long(count, &mut file);
+        put_bytes(&packed, &mut file);
+        file.extend(marker);
+    }
+    Ok(file)
+}

@@ -1,0 +1,224 @@
+//! A table's columns, partitioning and properties. Pure.
+//!
+//! Columns are Spark's fields. Each has its id in its metadata, and there also the ids of the list elements, keys and values in its type.
+
+use crate::error::invalid;
+use crate::{Properties, Result, Transform};
+use firesteel_spark_tree::{Condition, DataType, Field, PartitionTransform};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+const ID: &str = "parquet.field.id";
+const NESTED_IDS: &str = "parquet.field.nested.ids";
+/// The property with a table's comment.
+pub const COMMENT: &str = "comment";
+
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Definition {
+    pub columns: Vec<Field>,
+    /// No field has ever had a higher one.
+    pub last_id: i32,
+    pub partitioning: Vec<PartitionField>,
+    pub properties: Properties,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct PartitionField {
+    pub source_id: i32,
+    pub transform: Transform,
+    pub name: String,
+}
+
+impl Definition {
+    /// Fields that have no id get new ones.
+    pub fn set_columns(&mut self, mut columns: Vec<Field>) {
+        assign_ids(&mut columns, &mut self.last_id);
+        self.columns = columns;
+    }
+
+    /// Whether they differ in properties at most.
+    pub fn has_layout_of(&self, other: &Self) -> bool {
+        self.columns == other.columns && self.partitioning == other.partitioning
+    }
+
+    /// The names down to the field, through structs alone, and the field.
+    pub fn find(&self, id: i32) -> Option<(Vec<String>, &Field)> {
+        find(&self.columns, id)
+    }
+
+    /// The field that `PARTITIONED BY` means by this, under its usual name.
+    pub fn partition_field(&self, given: &PartitionTransform) -> Result<PartitionField> {
+        let (mut fields, mut found) = (self.columns.as_slice(), Vec::<&Field>::new());
+        for name in &given.column {
+            let field = fields
+                .iter()
+                .find(|field| field.name == *name)
+                .or(fields.iter().find(|field| field.name.to_lowercase() == name.to_lowercase()));
+            found.push(field.ok_or_else(|| {
+                let message = format!(
+                    "the table is to be partitioned by `{}`, and has no such column",
+                    given.column.join(".")
+                );
+                Condition::new("COLUMN_NOT_DEFINED_IN_TABLE", "42703", message)
+            })?);
+            fields = if let Some(DataType::Struct(inner)) = field.map(|field| &field.data_type) {
+                inner
+            } else {
+                &[]
+            };
+        }
+        let column = found.iter().map(|field| field.name.as_str()).collect::<Vec<_>>().join(".");
+        let transform = Transform::of_function(&given.function, given.width).ok_or_else(|| {
+            invalid(format!("{} of `{column}` is no partition transform; there are years, months, days, hours, bucket(N, …) and truncate(N, …)", given.function))
+        })?;
+        match found
+            .last()
+            .filter(|source| transform.result_type(&source.data_type).is_some())
+            .and_then(|source| id_of(source))
+        {
+            Some(source_id) => {
+                Ok(PartitionField { source_id, name: transform.field_name(&column), transform })
+            }
+            None => Err(invalid(format!(
+                "the table cannot be partitioned by {}: the column has another type",
+                transform.sql(&column)
+            ))),
+        }
+    }
+
+    pub fn add_partition_field(&mut self, given: &PartitionTransform, name: Option<String>) -> Result<()> {
+        let mut new = self.partition_field(given)?;
+        new.name = name.unwrap_or(new.name);
+        let is_time = |field: &PartitionField| {
+            matches!(field.transform, Transform::Year | Transform::Month | Transform::Day | Transform::Hour)
+        };
+        let repeats = |old: &&PartitionField| {
+            old.name == new.name
+                || old.source_id == new.source_id
+                    && (old.transform == new.transform || is_time(old) && is_time(&new))
+        };
+        if let Some(old) = self.partitioning.iter().find(repeats) {
+            return Err(invalid(format!(
+                "the partition field {} repeats {}; a table has only one of them",
+                new.name, old.name
+            )));
+        }
+        self.partitioning.push(new);
+        self.check_partition_names()
+    }
+
+    /// Other engines cannot open a table in which a partition field has the name of another column than its own.
+    pub fn check_partition_names(&self) -> Result<()> {
+        let is_taken = |field: &&PartitionField| {
+            let is_own = |column: &Field| {
+                id_of(column) == Some(field.source_id)
+                    && matches!(field.transform, Transform::Identity | Transform::Void)
+            };
+            self.columns.iter().any(|column| column.name == field.name && !is_own(column))
+        };
+        match self.partitioning.iter().find(is_taken) {
+            Some(field) => Err(invalid(format!(
+                "`{}` would name both a column and a partition field; choose another name",
+                field.name
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    /// Each field as `PARTITIONED BY` has it.
+    pub fn partitioning_sql(&self) -> Vec<String> {
+        let live = self.partitioning.iter().filter(|field| field.transform != Transform::Void);
+        live.filter_map(|field| Some(field.transform.sql(&self.find(field.source_id)?.0.join(".")))).collect()
+    }
+
+    pub fn property(&self, key: &str) -> Option<&str> {
+        self.properties.get(key).map(|value| value.trim())
+    }
+
+    pub fn is_on(&self, key: &str) -> bool {
+        self.property(key).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+    }
+}
+
+pub fn find(fields: &[Field], id: i32) -> Option<(Vec<String>, &Field)> {
+    fields.iter().find_map(|field| match &field.data_type {
+        _ if id_of(field) == Some(id) => Some((vec![field.name.clone()], field)),
+        DataType::Struct(inner) => {
+            find(inner, id).map(|(path, found)| ([vec![field.name.clone()], path].concat(), found))
+        }
+        _ => None,
+    })
+}
+
+fn entries(field: &Field) -> Map<String, Value> {
+    field.metadata.as_deref().and_then(|json| serde_json::from_str(json).ok()).unwrap_or_default()
+}
+
+pub fn id_of(field: &Field) -> Option<i32> {
+    entries(field).get(ID)?.as_i64()?.try_into().ok()
+}
+
+/// From the outside in, and those of a key before those of a value. The fields of structs have their own.
+pub fn nested_ids(field: &Field) -> Vec<i32> {
+    entries(field).remove(NESTED_IDS).and_then(|ids| serde_json::from_value(ids).ok()).unwrap_or_default()
+}
+
+pub fn with_ids(field: Field, id: i32, nested: Vec<i32>) -> Field {
+    let mut entries = entries(&field);
+    entries.insert(ID.to_owned(), id.into());
+    if !nested.is_empty() {
+        entries.insert(NESTED_IDS.to_owned(), nested.into());
+    }
+    Field { metadata: Some(Value::Object(entries).to_string()), ..field }
+}
+
+/// Calls `visit` with each type in this one, itself first, but with none inside a struct.
+fn each_part(data_type: &mut DataType, visit: &mut dyn FnMut(&mut DataType)) {
+    visit(data_type);
+    match data_type {
+        DataType::Array { element, .. } => each_part(element, visit),
+        DataType::Map { key, value, .. } => [key, value].into_iter().for_each(|part| each_part(part, visit)),
+        _ => {}
+    }
+}
+
+/// Changes each field at every depth.
+pub fn each_field(fields: &mut [Field], change: &mut dyn FnMut(&mut Field)) {
+    fields.iter_mut().for_each(&mut *change);
+    for field in fields {
+        each_part(&mut field.data_type, &mut |part| {
+            if let DataType::Struct(inner) = part {
+                each_field(inner, change);
+            }
+        });
+    }
+}
+
+/// Changes each type at every depth.
+pub fn each_type(fields: &mut [Field], change: &mut dyn FnMut(&mut DataType)) {
+    each_field(fields, &mut |field| each_part(&mut field.data_type, change));
+}
+
+fn assign_ids(fields: &mut [Field], last: &mut i32) {
+    let mut next = || {
+        *last = last.saturating_add(1);
+        *last
+    };
+    each_field(fields, &mut |field| {
+        if id_of(field).is_none() {
+            let mut ids = Vec::new();
+            each_part(&mut field.data_type, &mut |_| ids.push(next()));
+            *field = with_ids(field.clone(), ids.remove(0), ids);
+        }
+    });
+}
+
+/// With nothing in their metadata but comments.
+pub fn without_ids(fields: &[Field]) -> Vec<Field> {
+    let mut fields = fields.to_vec();
+    each_field(&mut fields, &mut |field| {
+        let (comment, plain) = (field.comment(), Field { metadata: None, ..field.clone() });
+        *field = comment.iter().fold(plain, |field, comment| field.with_comment(comment));
+    });
+    fields
+}

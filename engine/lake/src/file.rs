@@ -1,0 +1,83 @@
+//! The files of a snapshot.
+
+use crate::{ColumnStatistics, Datum, PartitionField, Transform};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// A Parquet file. As a task's commit message it lacks what the driver knows.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct DataFile {
+    /// Absolute, and as the metadata spells it.
+    pub path: String,
+    pub size: u64,
+    pub rows: u64,
+    /// That of the table when the file was written.
+    #[serde(skip)]
+    pub partitioning: Arc<[PartitionField]>,
+    pub partition: Vec<Datum>,
+    pub statistics: Vec<ColumnStatistics>,
+    /// Of the commit whose rows it has. Equality deletes apply to files with a lower one.
+    #[serde(skip)]
+    pub sequence_number: i64,
+}
+
+impl DataFile {
+    /// The value that this column has in all its rows, if the file is partitioned by it.
+    pub fn identity(&self, id: i32) -> Option<&Datum> {
+        let is_it = |field: &PartitionField| field.source_id == id && field.transform == Transform::Identity;
+        self.partition.get(self.partitioning.iter().position(is_it)?)
+    }
+
+    pub fn is_partitioned(&self) -> bool {
+        self.partitioning.iter().any(|field| field.transform != Transform::Void)
+    }
+
+    /// Equal for the files of one partition.
+    pub fn partition_key(&self) -> (&[PartitionField], &[Datum]) {
+        (&self.partitioning, &self.partition)
+    }
+}
+
+#[derive(Debug, Clone)]
+pub struct DeleteFile {
+    pub file: Arc<DataFile>,
+    pub kind: DeleteKind,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum DeleteKind {
+    Positions,
+    /// A deletion vector in a Puffin file.
+    Vector {
+        offset: u64,
+        size: u64,
+    },
+    /// By the values of the fields with these ids.
+    Equality(Vec<i32>),
+}
+
+/// The id of a field in a file that has none.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct MappedField {
+    #[serde(rename = "field-id", default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<i32>,
+    pub names: Vec<String>,
+    /// Of a struct; the element of a list; the key and the value of a map.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub fields: Vec<MappedField>,
+}
+
+/// A data file, and what is needed to read its live rows.
+#[derive(Debug, Clone)]
+pub struct FileScanTask {
+    pub file: Arc<DataFile>,
+    pub deletes: Vec<Arc<DeleteFile>>,
+    pub name_mapping: Option<Arc<[MappedField]>>,
+}
+
+impl FileScanTask {
+    /// `None` if they have to be counted.
+    pub fn rows(&self) -> Option<u64> {
+        self.deletes.is_empty().then_some(self.file.rows)
+    }
+}

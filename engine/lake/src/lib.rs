@@ -1,0 +1,45 @@
+//! What Iceberg and Paimon have in common: tables with field ids and snapshots, their catalogs, and optimistic commits. It touches no rows.
+
+pub mod avro;
+mod cache;
+pub mod catalog;
+mod datum;
+pub mod definition;
+mod directory_catalog;
+pub mod error;
+mod file;
+mod io;
+mod layout;
+pub mod statistics;
+mod table;
+mod transaction;
+mod transform;
+
+pub use cache::FileCache;
+pub use catalog::{CatalogAdapter, LakeCatalog, LakeFormat};
+pub use datum::Datum;
+pub use definition::{Definition, PartitionField};
+pub use directory_catalog::DirectoryCatalog;
+pub use file::{DataFile, DeleteFile, DeleteKind, FileScanTask, MappedField};
+pub use io::{FileIO, Location};
+pub use layout::{FileLayout, PathStyle};
+pub use statistics::ColumnStatistics;
+pub use table::{Attempt, LakeTable, Maintenance, MetadataRows, SnapshotInfo, Version};
+pub use transaction::{Committed, Overwrite, PreparedCommit, ReadSet, Transaction, commit_all};
+pub use transform::Transform;
+
+pub type Result<T, E = firesteel_spark_tree::Condition> = std::result::Result<T, E>;
+pub type Properties = std::collections::BTreeMap<String, String>;
+
+pub const REQUESTS_AT_ONCE: usize = 16;
+
+/// Since 1970.
+pub fn now_ms() -> i64 {
+    chrono::DateTime::<chrono::Utc>::from(std::time::SystemTime::now()).timestamp_millis()
+}
+
+/// Runs the calls side by side, and gives their results in order.
+pub async fn all<T: Send>(calls: Vec<futures::future::BoxFuture<'_, Result<T>>>) -> Result<Vec<T>> {
+    use futures::{StreamExt, TryStreamExt};
+    futures::stream::iter(calls).buffered(REQUESTS_AT_ONCE).boxed().try_collect().await
+}

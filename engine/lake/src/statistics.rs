@@ -1,0 +1,142 @@
+//! The statistics of data files: made from a Parquet footer, and used for data skipping. Pure.
+
+use crate::{DataFile, Datum, Transform};
+use arrow::array::{ArrayRef, BooleanArray, UInt64Array};
+use arrow::datatypes::{DataType, Schema};
+use datafusion::common::pruning::PruningStatistics;
+use datafusion::common::{Column, ScalarValue};
+use parquet::basic::ConvertedType;
+use parquet::file::metadata::ParquetMetaData;
+use parquet::file::statistics::Statistics;
+use parquet::schema::types::ColumnDescriptor;
+use serde::{Deserialize, Serialize};
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct ColumnStatistics {
+    pub id: i32,
+    pub nulls: Option<u64>,
+    /// No value is outside of them. Floats have none, because writers leave NaN out.
+    pub bounds: Option<(Datum, Datum)>,
+}
+
+/// Of the columns, and fields of structs, that have one value in each row.
+pub fn of_footer(footer: &ParquetMetaData) -> Vec<ColumnStatistics> {
+    let of_column = |(leaf, column): (usize, &Arc<ColumnDescriptor>)| {
+        let info = Some(column.self_type().get_basic_info())
+            .filter(|info| info.has_id() && column.max_rep_level() == 0)?;
+        let chunks = footer
+            .row_groups()
+            .iter()
+            .map(|group| Some((group.column(leaf).statistics()?, group.num_rows())));
+        let mut chunks = chunks.collect::<Option<Vec<_>>>()?;
+        let nulls = chunks.iter().map(|(chunk, _)| chunk.null_count_opt()).sum();
+        chunks.retain(|(chunk, rows)| chunk.null_count_opt() != u64::try_from(*rows).ok());
+        let all =
+            |is_max| chunks.iter().map(|(chunk, _)| bound(chunk, column, is_max)).collect::<Option<Vec<_>>>();
+        let bounds = || Some((all(false)?.into_iter().min()?, all(true)?.into_iter().max()?));
+        Some(ColumnStatistics { id: info.id(), nulls, bounds: bounds() })
+    };
+    footer.file_metadata().schema_descr().columns().iter().enumerate().filter_map(of_column).collect()
+}
+
+fn bound(chunk: &Statistics, column: &ColumnDescriptor, is_max: bool) -> Option<Datum> {
+    let bytes = if is_max { chunk.max_bytes_opt() } else { chunk.min_bytes_opt() }?;
+    let number = |number: i64| match column.converted_type() {
+        ConvertedType::DECIMAL => Some(Datum::Decimal(number.into())),
+        ConvertedType::TIMESTAMP_MILLIS => None,
+        _ => Some(Datum::Long(number)),
+    };
+    match (chunk, column.converted_type()) {
+        (Statistics::Boolean(_), _) => Some(Datum::Boolean(*bytes.first()? != 0)),
+        (Statistics::Int32(_), _) => number(i32::from_le_bytes(bytes.try_into().ok()?).into()),
+        (Statistics::Int64(_), _) => number(i64::from_le_bytes(bytes.try_into().ok()?)),
+        (Statistics::FixedLenByteArray(_), ConvertedType::DECIMAL) => Datum::decimal(bytes),
+        (Statistics::ByteArray(_), ConvertedType::UTF8) => {
+            Some(Datum::Text(std::str::from_utf8(bytes).ok()?.to_owned()))
+        }
+        _ => None,
+    }
+}
+
+/// The statistics and partition values of some files, for a `PruningPredicate`.
+pub struct DataSkipping<'a> {
+    pub files: Vec<&'a DataFile>,
+    pub schema: &'a Schema,
+    /// By the names in `schema`.
+    pub ids: &'a HashMap<String, i32>,
+}
+
+impl DataSkipping<'_> {
+    fn column(&self, column: &Column) -> Option<(i32, &DataType)> {
+        let data_type = self.schema.field_with_name(&column.name).ok()?.data_type();
+        Some((*self.ids.get(&column.name)?, data_type)).filter(|_| !data_type.is_nested())
+    }
+
+    fn bounds(&self, column: &Column, is_max: bool) -> Option<ArrayRef> {
+        let (id, data_type) = self.column(column).filter(|(_, data_type)| !data_type.is_floating())?;
+        let unknown = ScalarValue::try_new_null(data_type).ok()?;
+        let of_file = |file: &&DataFile| {
+            let bounds = of(file, id).and_then(|all| all.bounds.as_ref());
+            let bound = file.identity(id).or(bounds.map(|(min, max)| if is_max { max } else { min }));
+            bound.and_then(|bound| bound.scalar(data_type)).unwrap_or(unknown.clone())
+        };
+        ScalarValue::iter_to_array(self.files.iter().map(of_file)).ok()
+    }
+}
+
+fn of(file: &DataFile, id: i32) -> Option<&ColumnStatistics> {
+    file.statistics.iter().find(|column| column.id == id)
+}
+
+impl PruningStatistics for DataSkipping<'_> {
+    fn min_values(&self, column: &Column) -> Option<ArrayRef> {
+        self.bounds(column, false)
+    }
+
+    fn max_values(&self, column: &Column) -> Option<ArrayRef> {
+        self.bounds(column, true)
+    }
+
+    fn num_containers(&self) -> usize {
+        self.files.len()
+    }
+
+    fn null_counts(&self, column: &Column) -> Option<ArrayRef> {
+        let (id, _) = self.column(column)?;
+        Some(Arc::new(UInt64Array::from_iter(self.files.iter().map(|file| of(file, id)?.nulls))))
+    }
+
+    fn row_counts(&self) -> Option<ArrayRef> {
+        Some(Arc::new(UInt64Array::from_iter_values(self.files.iter().map(|file| file.rows))))
+    }
+
+    /// A file has none of the values if none of them belongs in its bucket.
+    fn contained(&self, column: &Column, values: &HashSet<ScalarValue>) -> Option<BooleanArray> {
+        let (id, data_type) = self.column(column)?;
+        let datum = |value: &ScalarValue| {
+            Datum::of(&value.to_array().ok().filter(|array| array.data_type() == data_type)?, 0)
+        };
+        let values: Vec<Datum> = values.iter().map(datum).collect::<Option<_>>()?;
+        let mut buckets = HashMap::<u32, Option<HashSet<Datum>>>::new();
+        let of_file = |file: &&DataFile| {
+            let lacks_all =
+                file.partitioning.iter().zip(&file.partition).any(|(field, own)| match field.transform {
+                    Transform::Bucket(count) if field.source_id == id => {
+                        let all = || {
+                            values.iter().map(|value| field.transform.apply(value.clone(), false)).collect()
+                        };
+                        buckets
+                            .entry(count)
+                            .or_insert_with(all)
+                            .as_ref()
+                            .is_some_and(|all| !all.contains(own))
+                    }
+                    _ => false,
+                });
+            lacks_all.then_some(false)
+        };
+        Some(self.files.iter().map(of_file).collect())
+    }
+}

@@ -1,0 +1,135 @@
+//! One version of a table, whatever its format.
+
+use crate::{Definition, FileIO, FileLayout, FileScanTask, PreparedCommit, Properties, Result};
+use async_trait::async_trait;
+use firesteel_spark_tree::Field;
+use std::any::Any;
+use std::fmt::Debug;
+use std::sync::Arc;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Version {
+    /// A snapshot's id, or the name of a branch or tag.
+    Named(String),
+    AtMillis(i64),
+}
+
+#[derive(Debug, Clone)]
+pub struct SnapshotInfo {
+    pub id: i64,
+    pub parent_id: Option<i64>,
+    pub timestamp_ms: i64,
+    pub operation: String,
+    pub summary: Properties,
+    pub writer: Option<String>,
+}
+
+/// What became of one try to commit.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Attempt {
+    Committed,
+    /// Another commit was first. It may be this one, if an answer was lost.
+    Lost,
+    /// With the cause.
+    Unclear(String),
+}
+
+/// The rows of a metadata table or of a procedure.
+pub struct MetadataRows {
+    /// As in `CREATE TABLE`.
+    pub columns: &'static str,
+    pub rows: Vec<serde_json::Value>,
+}
+
+#[derive(Debug, Clone)]
+pub enum Maintenance {
+    ExpireSnapshots {
+        older_than_ms: Option<i64>,
+        retain_last: Option<usize>,
+    },
+    RemoveOrphanFiles {
+        older_than_ms: Option<i64>,
+        is_dry_run: bool,
+    },
+    /// Makes another snapshot the current one. A rollback takes only an ancestor.
+    SetSnapshot {
+        version: Version,
+        is_rollback: bool,
+    },
+}
+
+#[async_trait]
+pub trait LakeTable: Any + Debug + Send + Sync {
+    /// As after `USING`.
+    fn format(&self) -> &'static str;
+
+    /// `catalog.database.table`, or the directory.
+    fn name(&self) -> &str;
+
+    fn location(&self) -> &str;
+
+    fn io(&self) -> &FileIO;
+
+    /// Tells it from an earlier table of its name.
+    fn id(&self) -> String;
+
+    /// False until the commit that creates it.
+    fn exists(&self) -> bool;
+
+    fn definition(&self) -> &Arc<Definition>;
+
+    /// Also a column that has been dropped.
+    fn any_column(&self, id: i32) -> Option<Field> {
+        self.definition().find(id).filter(|(path, _)| path.len() == 1).map(|(_, field)| field.clone())
+    }
+
+    /// Whether files have this column, which is a string, as the 16 bytes of a UUID.
+    fn is_uuid(&self, _id: i32) -> bool {
+        false
+    }
+
+    fn snapshot(&self) -> Option<SnapshotInfo>;
+
+    /// The snapshots that lead to this version, the newest first.
+    async fn history(&self, limit: usize) -> Result<Vec<SnapshotInfo>>;
+
+    /// To be read, not changed.
+    async fn as_of(&self, version: &Version) -> Result<Arc<dyn LakeTable>>;
+
+    async fn files(&self) -> Result<Arc<[FileScanTask]>>;
+
+    /// `None` if the format has none of this name.
+    async fn metadata_table(&self, name: &str) -> Result<Option<MetadataRows>>;
+
+    /// The newest version; `None` if there is no table now.
+    async fn refresh(&self) -> Result<Option<Arc<dyn LakeTable>>>;
+
+    /// The definition as it would be read after it was committed.
+    fn normalized(&self, definition: Definition) -> Result<Definition>;
+
+    /// Fails if the table cannot be written, or cannot get this definition.
+    fn check_change(&self, definition: &Definition, replaces_table: bool) -> Result<()>;
+
+    /// Fails if no rows can be written for this definition.
+    fn layout(&self, definition: &Definition) -> Result<FileLayout>;
+
+    /// The highest `txnVersion` that was committed with this `txnAppId`.
+    async fn write_version(&self, app_id: &str) -> Result<Option<i64>>;
+
+    /// The id of the snapshot that this commit would add.
+    fn next_snapshot_id(&self, commit_id: uuid::Uuid) -> i64;
+
+    /// Whether the commit with this id is among the snapshots after `since`.
+    async fn has_snapshot(&self, commit_id: uuid::Uuid, since: Option<i64>) -> Result<bool>;
+
+    /// Fails unless one commit can change both.
+    fn check_joinable(&self, other: &dyn LakeTable) -> Result<()> {
+        Err(crate::error::not_joinable(self.name(), other.name()))
+    }
+
+    /// Makes all changes visible in one step, if their tables are still as they have them. The first is of this table. `written` gets
+    /// the files that serve only this attempt.
+    async fn try_commit(&self, commits: &[PreparedCommit<'_>], written: &mut Vec<String>) -> Result<Attempt>;
+
+    async fn maintain(&self, task: &Maintenance) -> Result<MetadataRows>;
+}
