@@ -1,0 +1,237 @@
+//! Requests to a REST catalog: its configuration, and the login.
+
+use firesteel_lake::error::{self, invalid};
+use firesteel_lake::{Properties, Result};
+use firesteel_spark_tree::Condition;
+use http::header::{AUTHORIZATION, CONTENT_TYPE};
+use http::{Method, StatusCode};
+use object_store::ClientOptions;
+use object_store::client::{HttpClient, HttpConnector, ReqwestConnector};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+/// By the properties of their catalogs, so that a statement needs no login of its own.
+static SESSIONS: Mutex<BTreeMap<Properties, Arc<Session>>> = Mutex::new(BTreeMap::new());
+
+struct Session {
+    http: HttpClient,
+    token: Option<String>,
+    /// Of all requests but the first two.
+    base: String,
+}
+
+#[derive(Clone)]
+pub struct RestClient {
+    pub name: String,
+    uri: String,
+    properties: Arc<Properties>,
+}
+
+/// Its properties hold secrets.
+impl std::fmt::Debug for RestClient {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "RestClient({})", self.name)
+    }
+}
+
+pub struct Response {
+    pub status: StatusCode,
+    /// `Null` if it is no JSON.
+    pub body: Value,
+}
+
+pub fn encoded(text: &str) -> String {
+    const RESERVED: &percent_encoding::AsciiSet =
+        &percent_encoding::NON_ALPHANUMERIC.remove(b'_').remove(b'-');
+    percent_encoding::utf8_percent_encode(text, RESERVED).to_string()
+}
+
+impl RestClient {
+    pub fn new(name: &str, uri: String, properties: Properties) -> Result<Self> {
+        if !url::Url::parse(&uri).is_ok_and(|url| ["http", "https"].contains(&url.scheme())) {
+            return Err(invalid(format!(
+                "spark.sql.catalog.{name}.uri has to begin with http:// or https://"
+            )));
+        }
+        let other_login = properties
+            .get("rest.auth.type")
+            .filter(|kind| !["none", "oauth2"].contains(&kind.to_lowercase().as_str()));
+        if other_login.is_some()
+            || properties.get("rest.sigv4-enabled").is_some_and(|on| on.eq_ignore_ascii_case("true"))
+        {
+            return Err(Condition::unsupported(format!("this login of the catalog {name}"))
+                .instead("`token`, or OAuth2 with `credential`"));
+        }
+        Ok(Self { name: name.to_owned(), uri, properties: Arc::new(properties) })
+    }
+
+    fn unreachable(&self, error: &(dyn std::error::Error + 'static)) -> Condition {
+        let cause = std::iter::successors(Some(error), |&error| error.source()).last().unwrap_or(error);
+        error::catalog(&self.name, format!("cannot be reached at {}: {cause}", self.uri))
+    }
+
+    /// The error for an answer that was not expected.
+    pub fn refusal(&self, response: &Response) -> Condition {
+        let said = [
+            &response.body["error"]["message"],
+            &response.body["error_description"],
+            &response.body["error"],
+        ];
+        let mut said =
+            said.iter().find_map(|text| text.as_str()).map(|text| format!(": {text}")).unwrap_or_default();
+        // A server may repeat what it has refused.
+        for secret in ["token", "credential"]
+            .iter()
+            .filter_map(|key| self.properties.get(*key)?.rsplit(':').next())
+            .filter(|secret| !secret.is_empty())
+        {
+            said = said.replace(secret, "***");
+        }
+        let hint = match response.status {
+            StatusCode::UNAUTHORIZED => {
+                format!("\nhint: check spark.sql.catalog.{}.token or .credential", self.name)
+            }
+            _ => String::new(),
+        };
+        error::catalog(&self.name, format!("has answered {}{said}{hint}", response.status))
+    }
+
+    async fn send(
+        &self,
+        session: &Session,
+        method: Method,
+        url: &str,
+        (kind, body): (&str, String),
+    ) -> Result<Response> {
+        let mut request = http::Request::builder().method(method).uri(url).header(CONTENT_TYPE, kind);
+        for (name, value) in
+            self.properties.iter().filter_map(|(key, value)| Some((key.strip_prefix("header.")?, value)))
+        {
+            request = request.header(name, value);
+        }
+        if let Some(token) = &session.token {
+            request = request.header(AUTHORIZATION, format!("Bearer {token}"));
+        }
+        let request = request.body(body.into()).map_err(|error| {
+            invalid(format!("the catalog {} has an invalid address, header or token: {error}", self.name))
+        })?;
+        let response = session.http.execute(request).await.map_err(|error| self.unreachable(&error))?;
+        let (status, body) = (
+            response.status(),
+            response.into_body().bytes().await.map_err(|error| self.unreachable(&error))?,
+        );
+        Ok(Response { status, body: serde_json::from_slice(&body).unwrap_or_default() })
+    }
+
+    async fn log_in(&self) -> Result<Session> {
+        let property = |key: &str| self.properties.get(key).map(String::as_str);
+        let options = ClientOptions::new().with_allow_http(true).with_timeout(Duration::from_secs(120));
+        let http = ReqwestConnector::default().connect(&options).map_err(|error| self.unreachable(&error))?;
+        let mut session =
+            Session { http, token: property("token").map(str::to_owned), base: format!("{}/v1", self.uri) };
+        if let (None, Some(credential)) = (&session.token, property("credential")) {
+            let (id, secret) =
+                credential.split_once(':').map_or((None, credential), |(id, secret)| (Some(id), secret));
+            let pairs = [
+                ("grant_type", Some("client_credentials")),
+                ("client_id", id),
+                ("client_secret", Some(secret)),
+                ("scope", property("scope").or(Some("catalog"))),
+                ("audience", property("audience")),
+                ("resource", property("resource")),
+            ];
+            let form: Vec<String> = pairs
+                .iter()
+                .filter_map(|(key, value)| Some(format!("{key}={}", encoded((*value)?))))
+                .collect();
+            let url =
+                property("oauth2-server-uri").map_or(format!("{}/oauth/tokens", session.base), str::to_owned);
+            let response = self
+                .send(&session, Method::POST, &url, ("application/x-www-form-urlencoded", form.join("&")))
+                .await?;
+            session.token = Some(
+                response.body["access_token"].as_str().ok_or_else(|| self.refusal(&response))?.to_owned(),
+            );
+        }
+        let query = property("warehouse")
+            .map(|warehouse| format!("?warehouse={}", encoded(warehouse)))
+            .unwrap_or_default();
+        let config = self
+            .send(
+                &session,
+                Method::GET,
+                &format!("{}/config{query}", session.base),
+                ("application/json", String::new()),
+            )
+            .await?;
+        if !config.status.is_success() {
+            return Err(self.refusal(&config));
+        }
+        let prefix = config.body["overrides"]["prefix"]
+            .as_str()
+            .or(property("prefix"))
+            .or(config.body["defaults"]["prefix"].as_str());
+        if let Some(prefix) =
+            prefix.map(|prefix| prefix.trim_matches('/')).filter(|prefix| !prefix.is_empty())
+        {
+            session.base = format!("{}/{}", session.base, prefix.replace('|', "%7C"));
+        }
+        Ok(session)
+    }
+
+    /// Fails only if no answer has come. `path` follows the catalog's prefix.
+    pub async fn request(&self, method: Method, path: &str, body: Option<&Value>) -> Result<Response> {
+        let sessions = || SESSIONS.lock().unwrap_or_else(PoisonError::into_inner);
+        let send = async |session: &Session| {
+            let body = ("application/json", body.map(Value::to_string).unwrap_or_default());
+            self.send(session, method.clone(), &format!("{}/{path}", session.base), body).await
+        };
+        let known = sessions().get(&*self.properties).cloned();
+        if let Some(session) = known {
+            let response = send(&session).await?;
+            // Otherwise the token has expired.
+            if ![401, 419].contains(&response.status.as_u16()) {
+                return Ok(response);
+            }
+        }
+        let session = Arc::new(self.log_in().await?);
+        sessions().insert(Properties::clone(&self.properties), Arc::clone(&session));
+        send(&session).await
+    }
+
+    /// The answer's body; `None` if the server says `absent` instead.
+    pub async fn call(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<Value>,
+        absent: Option<StatusCode>,
+    ) -> Result<Option<Value>> {
+        match self.request(method, path, body.as_ref()).await? {
+            response if response.status.is_success() => Ok(Some(response.body)),
+            response if Some(response.status) == absent => Ok(None),
+            response => Err(self.refusal(&response)),
+        }
+    }
+
+    /// The items of all pages.
+    pub async fn list(&self, path: &str, key: &str) -> Result<Vec<Value>> {
+        let (mut items, mut query) = (Vec::new(), String::new());
+        while let Some(page) =
+            self.call(Method::GET, &format!("{path}{query}"), None, Some(StatusCode::NOT_FOUND)).await?
+        {
+            items.extend(page[key].as_array().into_iter().flatten().cloned());
+            match page["next-page-token"]
+                .as_str()
+                .filter(|token| !token.is_empty())
+                .map(|token| format!("?pageToken={}", encoded(token)))
+            {
+                Some(next) if next != query => query = next,
+                _ => break,
+            }
+        }
+        Ok(items)
+    }
+}

@@ -1,0 +1,86 @@
+//! Apache Iceberg's metadata and catalogs. It touches no rows.
+
+mod catalog;
+mod commit;
+mod maintenance;
+mod manifest;
+mod metadata;
+mod metadata_tables;
+mod scan;
+mod schema;
+mod snapshot;
+mod table;
+
+use async_trait::async_trait;
+use firesteel_lake::error::invalid;
+use firesteel_lake::{
+    Definition, DirectoryCatalog, FileIO, LakeCatalog, LakeFormat, LakeTable, Properties, Result,
+};
+use firesteel_spark_tree::{Condition, Field};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use table::{IcebergTable, TableOperations};
+
+pub const FORMAT: &str = "iceberg";
+
+#[derive(Debug)]
+pub struct Iceberg;
+
+#[async_trait]
+impl LakeFormat for Iceberg {
+    fn name(&self) -> &'static str {
+        FORMAT
+    }
+
+    fn catalog(&self, name: &str, properties: Properties, io: FileIO) -> Result<Arc<dyn LakeCatalog>> {
+        let class = properties
+            .get("catalog-impl")
+            .map(|class| class.rsplit('.').next().unwrap_or_default().trim_end_matches("Catalog"));
+        let kind = properties.get("type").map(String::as_str).or(class).unwrap_or("hive").to_lowercase();
+        let wanted = |key: &str| {
+            let value = properties.get(key).map(|value| value.trim().trim_end_matches('/').to_owned());
+            value.filter(|value| !value.is_empty()).ok_or_else(|| {
+                invalid(format!("the catalog {name} needs the setting spark.sql.catalog.{name}.{key}"))
+            })
+        };
+        Ok(match kind.as_str() {
+            "hadoop" => Arc::new(DirectoryCatalog {
+                name: name.to_owned(),
+                format: &Self,
+                io,
+                warehouse: wanted("warehouse")?,
+                suffix: None,
+            }),
+            "jdbc" => Arc::new(catalog::SqlCatalog::new(name, &wanted("uri")?, wanted("warehouse")?, io)?),
+            "rest" => Arc::new(catalog::RestCatalog::new(name, wanted("uri")?, properties, io)?),
+            _ => {
+                let what = format!("the type {kind} of the Iceberg catalog {name}");
+                return Err(Condition::unsupported(what)
+                    .instead(&format!("spark.sql.catalog.{name}.type=hadoop, jdbc or rest")));
+            }
+        })
+    }
+
+    async fn open(&self, io: &FileIO, location: &str, name: &str) -> Result<Option<Arc<dyn LakeTable>>> {
+        Ok(catalog::hadoop::open(io, location, name).await?.map(|table| Arc::new(table) as _))
+    }
+
+    fn stage(
+        &self,
+        io: &FileIO,
+        location: &str,
+        name: &str,
+        definition: Definition,
+    ) -> Result<Arc<dyn LakeTable>> {
+        let operations = TableOperations::Hadoop { directory: location.to_owned(), version: 0 };
+        Ok(Arc::new(IcebergTable::staged(name, io, operations, location, &definition)?))
+    }
+
+    fn is_table(&self, children: &BTreeSet<String>) -> bool {
+        children.contains("metadata")
+    }
+
+    fn stored_columns(&self, columns: Vec<Field>) -> Vec<Field> {
+        schema::stored_columns(columns)
+    }
+}

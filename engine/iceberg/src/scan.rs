@@ -1,0 +1,105 @@
+//! The live files of a snapshot, each with the delete files that apply to it.
+
+use crate::manifest::{ManifestCodec, ManifestEntry, ManifestFile};
+use crate::metadata::Snapshot;
+use crate::table::IcebergTable;
+use firesteel_lake::error::damaged;
+use firesteel_lake::{DeleteFile, DeleteKind, FileCache, FileScanTask, MappedField, Result};
+use firesteel_spark_tree::Condition;
+use futures::FutureExt;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+const NAME_MAPPING: &str = "schema.name-mapping.default";
+
+static LISTS: FileCache<ManifestFile> = FileCache::empty();
+static MANIFESTS: FileCache<ManifestEntry> = FileCache::empty();
+
+impl IcebergTable {
+    pub async fn manifests(&self, snapshot: Option<&Snapshot>) -> Result<Arc<[ManifestFile]>> {
+        let Some(Snapshot { manifest_list: path, .. }) = snapshot else { return Ok(Arc::default()) };
+        let load = async {
+            let records = self.io.read_avro(path).await?.into_iter();
+            records.map(|record| ManifestFile::of(record).map_err(|why| damaged(path, why))).collect()
+        };
+        LISTS.get(path, load).await
+    }
+
+    /// For each manifest its live files.
+    pub async fn entries(&self, manifests: &[ManifestFile]) -> Result<Vec<Arc<[ManifestEntry]>>> {
+        let load = async |manifest: &ManifestFile| {
+            let damaged = |why| damaged(&manifest.path, why);
+            let codec = ManifestCodec::new(&self.metadata, &self.types, manifest.spec_id).map_err(damaged)?;
+            let records = if manifest.may_have_live_files() {
+                self.io.read_avro(&manifest.path).await?
+            } else {
+                Vec::new()
+            };
+            manifest.live(records).iter().map(|entry| codec.decode(entry).map_err(damaged)).collect()
+        };
+        firesteel_lake::all(
+            manifests.iter().map(|manifest| MANIFESTS.get(&manifest.path, load(manifest)).boxed()).collect(),
+        )
+        .await
+    }
+
+    pub async fn plan_files(&self) -> Result<Arc<[FileScanTask]>> {
+        let refused =
+            |what: &str| Condition::unsupported(format!("reading {}, which has {what},", self.name));
+        match (&self.limits.unreadable, self.metadata.format_version) {
+            (Some(what), _) => return Err(refused(what)),
+            (None, version @ 4..) => return Err(refused(&format!("the format version {version}"))),
+            _ => {}
+        }
+        let entries = self.entries(&self.manifests(self.current()).await?).await?;
+        let entries: Vec<&ManifestEntry> = entries.iter().flat_map(|entries| entries.iter()).collect();
+        if let Some(what) = entries.iter().find_map(|entry| entry.unsupported.as_ref()) {
+            return Err(refused(what));
+        }
+        let mapping = self
+            .metadata
+            .properties
+            .get(NAME_MAPPING)
+            .map(|json| serde_json::from_str::<Vec<MappedField>>(json));
+        Ok(with_deletes(
+            &entries,
+            mapping.transpose().map_err(|error| damaged(NAME_MAPPING, error))?.map(Into::into),
+        ))
+    }
+}
+
+fn with_deletes(entries: &[&ManifestEntry], name_mapping: Option<Arc<[MappedField]>>) -> Arc<[FileScanTask]> {
+    let (mut of_path, mut of_partition, mut global) =
+        (HashMap::<_, Vec<_>>::new(), HashMap::<_, Vec<_>>::new(), Vec::new());
+    for entry in entries {
+        let Some(kind) = entry.deletes.clone() else { continue };
+        let all = match (&kind, &entry.referenced) {
+            (DeleteKind::Equality(_), _) if !entry.file.is_partitioned() => &mut global,
+            (DeleteKind::Equality(_), _) | (_, None) => {
+                of_partition.entry(entry.file.partition_key()).or_default()
+            }
+            (_, Some(path)) => of_path.entry(path).or_default(),
+        };
+        all.push(Arc::new(DeleteFile { file: Arc::clone(&entry.file), kind }));
+    }
+    let task = |entry: &&ManifestEntry| {
+        let file = &entry.file;
+        // A commit may delete rows of its own files by position, but not by value.
+        let applies = |delete: &&Arc<DeleteFile>| match delete.kind {
+            DeleteKind::Equality(_) => file.sequence_number < delete.file.sequence_number,
+            _ => file.sequence_number <= delete.file.sequence_number,
+        };
+        let own =
+            of_path.get(&file.path).into_iter().chain(of_partition.get(&file.partition_key())).flatten();
+        let mut deletes: Vec<_> = own.chain(&global).filter(applies).cloned().collect();
+        // A deletion vector has all earlier position deletes.
+        if deletes.iter().any(|delete| matches!(delete.kind, DeleteKind::Vector { .. })) {
+            deletes.retain(|delete| delete.kind != DeleteKind::Positions);
+        }
+        FileScanTask { file: Arc::clone(file), deletes, name_mapping: name_mapping.clone() }
+    };
+    let mut tasks: Vec<_> = entries.iter().filter(|entry| entry.deletes.is_none()).map(task).collect();
+    // Rows come in the order in which they were written.
+    tasks.sort_by_key(|task| task.file.sequence_number);
+    tasks.into()
+}
