@@ -1,0 +1,159 @@
+//! A commit: the next schema file if the definition changes, and then the next snapshot.
+
+use crate::manifest::{self, DELETE};
+use crate::schema::{self, Schema};
+use crate::snapshot::Snapshot;
+use crate::table::PaimonTable;
+use firesteel_lake::avro::Value;
+use firesteel_lake::error::{damaged, storage};
+use firesteel_lake::{Attempt, LakeTable, PreparedCommit, Result, now_ms};
+use futures::FutureExt;
+use std::collections::HashSet;
+use std::sync::Arc;
+
+/// From so many small manifests at the end of the list on they are merged, as Paimon does by default.
+const MERGE_FROM: usize = 30;
+const MERGED_BYTES_MAX: u64 = 8 << 20;
+/// The `commitIdentifier` of a batch job.
+const BATCH: i64 = i64::MAX;
+
+pub async fn commit(
+    table: &PaimonTable,
+    commit: &PreparedCommit<'_>,
+    written: &mut Vec<String>,
+) -> Result<Attempt> {
+    let (directory, mut schema) = (&table.directory, Arc::clone(&table.schema));
+    if !table.exists() || commit.definition != **table.definition() {
+        let file = if table.exists() {
+            schema::next(Some(&schema), &commit.definition, now_ms())?
+        } else {
+            schema.file.clone()
+        };
+        let (path, json) =
+            (directory.numbered("schema", file.id), serde_json::to_vec_pretty(&file).map_err(storage)?);
+        schema = Arc::new(Schema::of(file).ok_or_else(|| damaged(&path, "a partition key is no column"))?);
+        match directory.io.try_create(&path, json).await? {
+            Attempt::Committed if commit.has_snapshot() => {}
+            attempt => return Ok(attempt),
+        }
+    }
+    let (snapshot, files) = next_snapshot(table, commit, &schema).await?;
+    written.extend(files.iter().map(|(path, _)| path.clone()));
+    let create = async |(path, content): (String, Vec<u8>)| directory.io.create(&path, content).await;
+    firesteel_lake::all(files.into_iter().map(|file| create(file).boxed()).collect()).await?;
+    let json = serde_json::to_vec_pretty(&snapshot).map_err(storage)?;
+    let attempt = directory.io.try_create(&directory.numbered("snapshot", snapshot.id), json).await?;
+    for hint in ["LATEST", "EARLIEST"]
+        .into_iter()
+        .take(1 + usize::from(snapshot.id == 1))
+        .filter(|_| attempt == Attempt::Committed)
+    {
+        // Readers list the directory if a hint is missing or lags.
+        let _ = directory.io.replace(&directory.hint(hint), snapshot.id.to_string().into_bytes()).await;
+    }
+    Ok(attempt)
+}
+
+/// With the manifests and lists to be written, by their addresses.
+async fn next_snapshot(
+    table: &PaimonTable,
+    commit: &PreparedCommit<'_>,
+    schema: &Arc<Schema>,
+) -> Result<(Snapshot, Vec<(String, Vec<u8>)>)> {
+    let (transaction, id, mut files) = (commit.transaction, uuid::Uuid::new_v4(), Vec::new());
+    let failed = |why: String| damaged(table.name(), why);
+    let mut new_manifest = |entries: Vec<Value>| {
+        let name = format!("manifest-{id}-{}", files.len());
+        let encoded = (!entries.is_empty())
+            .then(|| manifest::encode(&name, entries, schema))
+            .transpose()
+            .map_err(failed)?;
+        Ok::<_, firesteel_spark_tree::Condition>(encoded.map(|(content, listed)| {
+            files.push((table.directory.manifest(&name), content));
+            listed
+        }))
+    };
+    let mut base = table.manifests().await?;
+    let sizes = base.iter().rev().scan(0u64, |bytes, manifest| {
+        *bytes = bytes.saturating_add(manifest.get("_FILE_SIZE").count()?);
+        (*bytes <= MERGED_BYTES_MAX).then_some(())
+    });
+    let small = sizes.count();
+    if small >= MERGE_FROM {
+        let entries = table.entries(&base.split_off(base.len() - small)).await?;
+        base.extend(new_manifest(
+            manifest::merged(entries.iter().flat_map(|entries| entries.iter()))
+                .into_iter()
+                .cloned()
+                .collect(),
+        )?);
+    }
+    let mut entries = deletes(table, commit).await?;
+    // Readers find the files' columns by their names in this schema.
+    let own = if schema.definition.columns == transaction.definition().columns {
+        Arc::clone(schema)
+    } else {
+        table.schema_with(transaction.definition()).await?
+    };
+    entries.extend(
+        transaction
+            .added
+            .iter()
+            .map(|file| manifest::added(file, &own, transaction.is_compaction(), now_ms())),
+    );
+    let delta = Vec::from_iter(new_manifest(entries)?);
+    let [base_list, delta_list] = [0, 1].map(|number| format!("manifest-list-{id}-{number}"));
+    for (name, manifests) in [(&base_list, base), (&delta_list, delta)] {
+        files.push((table.directory.manifest(name), manifest::encode_list(manifests).map_err(failed)?));
+    }
+    let added: u64 = transaction.added.iter().map(|file| file.rows).sum();
+    let removed = commit.removed.iter().map(|task| task.file.rows).fold(0, u64::saturating_add);
+    let (parent, change) =
+        (table.snapshot.clone().unwrap_or_default(), added.cast_signed().saturating_sub_unsigned(removed));
+    let (commit_user, commit_identifier) =
+        transaction.write_id.clone().unwrap_or((transaction.id.to_string(), BATCH));
+    let kind = match commit.removed.is_empty() && transaction.overwrite.is_none() {
+        true => "APPEND",
+        false if transaction.is_compaction() => "COMPACT",
+        false => "OVERWRITE",
+    };
+    let snapshot = Snapshot {
+        version: Some(3),
+        uuid: Some(transaction.id.to_string()),
+        id: table.next_snapshot_id(transaction.id),
+        schema_id: schema.file.id,
+        base_manifest_list: base_list,
+        delta_manifest_list: delta_list,
+        commit_user,
+        writer_version: Some(concat!("firesteel-", env!("CARGO_PKG_VERSION")).to_owned()),
+        commit_identifier,
+        commit_kind: kind.to_owned(),
+        time_millis: now_ms().max(parent.time_millis.saturating_add(1)),
+        total_record_count: Some(parent.total_record_count.unwrap_or(0).saturating_add(change)),
+        delta_record_count: Some(change),
+        ..parent
+    };
+    Ok((snapshot, files))
+}
+
+/// A delete repeats the entry that has added its file.
+async fn deletes(table: &PaimonTable, commit: &PreparedCommit<'_>) -> Result<Vec<Value>> {
+    if commit.removed.is_empty() {
+        return Ok(Vec::new());
+    }
+    let paths: HashSet<&str> = commit.removed.iter().map(|task| task.file.path.as_str()).collect();
+    let (entries, files) = (table.entries(&table.manifests().await?).await?, table.files().await?);
+    let live = manifest::merged(entries.iter().flat_map(|entries| entries.iter()))
+        .into_iter()
+        .filter(|entry| !manifest::is_delete(entry));
+    let delete = |(entry, _): (&Value, _)| {
+        let mut entry = entry.clone();
+        entry.set("_KIND", DELETE.into());
+        entry
+    };
+    Ok(live
+        .zip(files.iter())
+        .filter(|(_, task)| paths.contains(task.file.path.as_str()))
+        .map(delete)
+        .collect())
+}

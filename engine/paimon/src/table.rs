@@ -1,0 +1,513 @@
+//! One version of a Paimon table.
+
+use crate::schema::{self, Schema, SchemaFile};
+use crate::snapshot::{Directory, Snapshot};
+use crate::{FORMAT, manifest};
+use async_trait::async_trait;
+use firesteel_lake::avro::Value;
+use firesteel_lake::definition::id_of;
+use firesteel_lake::error::{damaged, invalid, not_joinable};
+use firesteel_lake::{
+    Attempt, DataFile, Datum, Definition, FileCache, FileIO, FileLayout, FileScanTask, LakeTable,
+    Maintenance, MetadataRows, PathStyle, PreparedCommit, REQUESTS_AT_ONCE, Result, SnapshotInfo, Version,
+    now_ms,
+};
+use firesteel_spark_tree::{Condition, DataType, SqlConf};
+use futures::FutureExt;
+use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+static MANIFESTS: FileCache<Value> = FileCache::empty();
+
+/// Options with which a table is more than its data files, and the value, if any, with which it is not.
+const UNREADABLE: [(&str, &str); 6] = [
+    ("primary-key", ""),
+    ("type", "table"),
+    ("deletion-vectors.enabled", "false"),
+    ("data-evolution.enabled", "false"),
+    ("scan.fallback-branch", ""),
+    ("branch", "main"),
+];
+/// The same for what a writer has to do.
+const UNWRITABLE: [(&str, &str); 6] = [
+    ("bucket", "-1"),
+    ("file.format", "parquet"),
+    ("manifest.format", "avro"),
+    ("row-tracking.enabled", "false"),
+    ("metadata.iceberg.storage", "disabled"),
+    ("data-file.external-paths", ""),
+];
+/// Readers find the files that are there by these.
+const IMMUTABLE: [&str; 3] = ["partition.default-name", "partition.legacy-name", "data-file.path-directory"];
+
+pub struct PaimonTable {
+    name: String,
+    pub directory: Directory,
+    /// The time of its first schema.
+    created_ms: i64,
+    exists: bool,
+    pub schema: Arc<Schema>,
+    pub snapshot: Option<Snapshot>,
+    files: tokio::sync::OnceCell<Arc<[FileScanTask]>>,
+}
+
+impl std::fmt::Debug for PaimonTable {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "PaimonTable({})", self.name)
+    }
+}
+
+fn first_option(definition: &Definition, options: &[(&str, &str)]) -> Option<String> {
+    options.iter().find_map(|(key, usual)| {
+        Some(format!(
+            "{key}={}",
+            definition.property(key).filter(|value| !value.eq_ignore_ascii_case(usual))?
+        ))
+    })
+}
+
+async fn load_schema(directory: &Directory, id: i64) -> Result<Arc<Schema>> {
+    let path = directory.numbered("schema", id);
+    let file: Option<SchemaFile> = directory.find(&path).await?;
+    file.and_then(Schema::of)
+        .map(Arc::new)
+        .ok_or_else(|| damaged(path, "it is missing, or a partition key is no column"))
+}
+
+impl PaimonTable {
+    pub async fn open(io: &FileIO, location: &str, name: &str) -> Result<Option<Self>> {
+        let directory = Directory { io: io.clone(), location: location.trim_end_matches('/').to_owned() };
+        // The snapshot first: its schema is then among those that are listed.
+        let (snapshot, ids) = (directory.latest_snapshot().await?, directory.ids("schema").await?);
+        let Some((first, last)) = ids.first().zip(ids.last()) else { return Ok(None) };
+        let schema = load_schema(&directory, *last).await?;
+        let created_ms = if first == last {
+            schema.file.time_millis
+        } else {
+            load_schema(&directory, *first).await?.file.time_millis
+        };
+        Ok(Some(Self {
+            name: name.to_owned(),
+            directory,
+            created_ms,
+            exists: true,
+            schema,
+            snapshot,
+            files: Default::default(),
+        }))
+    }
+
+    /// A table that its first commit creates.
+    pub fn staged(io: &FileIO, location: &str, name: &str, definition: &Definition) -> Result<Self> {
+        let directory = Directory { io: io.clone(), location: location.trim_end_matches('/').to_owned() };
+        let schema = Schema::of(schema::next(None, definition, now_ms())?)
+            .ok_or_else(|| invalid("a partition key is no column"))?;
+        let (name, created_ms) = (name.to_owned(), schema.file.time_millis);
+        let table = Self {
+            name,
+            directory,
+            created_ms,
+            exists: false,
+            schema: Arc::new(schema),
+            snapshot: None,
+            files: Default::default(),
+        };
+        table.layout(table.definition()).map(|_| table)
+    }
+
+    /// The entries of the snapshot's two manifest lists.
+    pub async fn manifests(&self) -> Result<Vec<Value>> {
+        let Some(snapshot) = &self.snapshot else { return Ok(Vec::new()) };
+        let [base, delta] = [&snapshot.base_manifest_list, &snapshot.delta_manifest_list]
+            .map(|name| self.directory.manifest(name));
+        let (base, delta) =
+            futures::try_join!(self.directory.io.read_avro(&base), self.directory.io.read_avro(&delta))?;
+        Ok([base, delta].concat())
+    }
+
+    pub async fn entries(&self, manifests: &[Value]) -> Result<Vec<Arc<[Value]>>> {
+        let load = async |manifest: &Value| {
+            let path = self.directory.manifest(manifest.get("_FILE_NAME").text().unwrap_or_default());
+            MANIFESTS.get(&path, self.directory.io.read_avro(&path)).await
+        };
+        firesteel_lake::all(manifests.iter().map(|manifest| load(manifest).boxed()).collect()).await
+    }
+
+    /// The newest schema with these columns.
+    pub async fn schema_with(&self, definition: &Definition) -> Result<Arc<Schema>> {
+        for id in (0..=self.schema.file.id).rev() {
+            let schema = load_schema(&self.directory, id).await?;
+            if schema.definition.columns == definition.columns {
+                return Ok(schema);
+            }
+        }
+        Err(damaged(&self.name, "the schema of the new files is gone"))
+    }
+
+    fn check_readable(&self, definition: &Definition) -> Result<()> {
+        let keys = (!self.schema.file.primary_keys.is_empty()).then(|| "a primary key".to_owned());
+        match keys.or(self.schema.unreadable.clone()).or(first_option(definition, &UNREADABLE)) {
+            Some(what) => {
+                Err(Condition::unsupported(format!("the Paimon table {}, which has {what},", self.name))
+                    .instead("append tables"))
+            }
+            None => Ok(()),
+        }
+    }
+
+    fn data_directory(&self, definition: &Definition) -> (String, PathStyle) {
+        let below = definition
+            .property("data-file.path-directory")
+            .map(|below| format!("/{below}"))
+            .unwrap_or_default();
+        let null_name =
+            definition.property("partition.default-name").unwrap_or("__DEFAULT_PARTITION__").to_owned();
+        let has_iso_dates =
+            definition.property("partition.legacy-name").is_some_and(|on| on.eq_ignore_ascii_case("false"));
+        (format!("{}{below}", self.directory.location), PathStyle::Paimon { null_name, has_iso_dates })
+    }
+
+    /// Manifests have only a file's name.
+    fn partition_directory(&self, partition: &[Datum]) -> Result<String> {
+        let (mut directory, style) = self.data_directory(self.definition());
+        for ((field, value), own) in
+            self.schema.partitioning.iter().zip(partition).zip(self.schema.partition_types())
+        {
+            let refused = || {
+                Condition::unsupported(format!(
+                    "a Paimon table that is partitioned by a {}",
+                    own.data_type.sql()
+                ))
+                .instead("strings, integers, dates and booleans")
+            };
+            directory =
+                format!("{directory}/{}", style.directory(field, value, &own.data_type).ok_or_else(refused)?);
+        }
+        Ok(directory)
+    }
+
+    /// In the order of their entries.
+    async fn plan_files(&self) -> Result<Arc<[FileScanTask]>> {
+        self.check_readable(self.definition())?;
+        let entries = self.entries(&self.manifests().await?).await?;
+        let mut live = manifest::merged(entries.iter().flat_map(|entries| entries.iter()));
+        live.retain(|entry| !manifest::is_delete(entry));
+        let mut schemas = BTreeMap::new();
+        for id in live.iter().map(|entry| manifest::schema_id(entry)).collect::<BTreeSet<_>>() {
+            let own = if id == self.schema.file.id {
+                Arc::clone(&self.schema)
+            } else {
+                load_schema(&self.directory, id).await?
+            };
+            // Files that only lack later columns can be read together with the newest.
+            let is_part = own.name_mapping.iter().all(|field| self.schema.name_mapping.contains(field));
+            let mapping = Arc::clone(if is_part { &self.schema.name_mapping } else { &own.name_mapping });
+            schemas.insert(id, (own, mapping));
+        }
+        let task = |entry: &&Value| {
+            let (meta, name, (own, mapping)) =
+                (entry.get("_FILE"), manifest::file_name(entry), &schemas[&manifest::schema_id(entry)]);
+            if !name.ends_with(".parquet") {
+                return Err(Condition::unsupported(format!(
+                    "reading {}, which has the file {name},",
+                    self.name
+                ))
+                .instead("Parquet files"));
+            }
+            let all = || {
+                Some((
+                    manifest::partition(entry, &self.schema)?,
+                    entry.get("_BUCKET").long()?,
+                    meta.get("_FILE_SIZE").count()?,
+                    meta.get("_ROW_COUNT").count()?,
+                ))
+            };
+            let (partition, bucket, size, rows) =
+                all().ok_or_else(|| damaged(name, "its entry is incomplete"))?;
+            let path = match meta.get("_EXTERNAL_PATH").text() {
+                Some(path) => path.to_owned(),
+                None => format!("{}/bucket-{bucket}/{name}", self.partition_directory(&partition)?),
+            };
+            let (partitioning, statistics) =
+                (Arc::clone(&self.schema.partitioning), manifest::statistics(entry, own));
+            let file = Arc::new(DataFile {
+                path,
+                size,
+                rows,
+                partitioning,
+                partition,
+                statistics,
+                sequence_number: 0,
+            });
+            Ok(FileScanTask { file, deletes: Vec::new(), name_mapping: Some(Arc::clone(mapping)) })
+        };
+        live.iter().map(task).collect()
+    }
+
+    /// The snapshots after `since` that have not expired, the newest first, until `is_enough` holds for one.
+    async fn snapshots(
+        &self,
+        since: i64,
+        mut is_enough: impl FnMut(&Snapshot) -> bool + Send,
+    ) -> Result<Vec<Snapshot>> {
+        let (mut found, mut next) = (Vec::new(), self.snapshot.as_ref().map_or(0, |snapshot| snapshot.id));
+        while next > since.max(0) {
+            let ids = (since.max(0) + 1..=next).rev().take(REQUESTS_AT_ONCE);
+            for snapshot in
+                firesteel_lake::all(ids.map(|id| self.directory.snapshot(id).boxed()).collect()).await?
+            {
+                let Some(snapshot) = snapshot else { return Ok(found) };
+                let is_last = is_enough(&snapshot);
+                found.push(snapshot);
+                if is_last {
+                    return Ok(found);
+                }
+                next -= 1;
+            }
+        }
+        Ok(found)
+    }
+
+    async fn newest_with(
+        &self,
+        since: i64,
+        is_it: impl Fn(&Snapshot) -> bool + Send + Sync,
+    ) -> Result<Option<Snapshot>> {
+        Ok(self.snapshots(since, &is_it).await?.pop().filter(is_it))
+    }
+}
+
+#[async_trait]
+impl LakeTable for PaimonTable {
+    fn format(&self) -> &'static str {
+        FORMAT
+    }
+
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn location(&self) -> &str {
+        &self.directory.location
+    }
+
+    fn io(&self) -> &FileIO {
+        &self.directory.io
+    }
+
+    fn id(&self) -> String {
+        self.created_ms.to_string()
+    }
+
+    fn exists(&self) -> bool {
+        self.exists
+    }
+
+    fn definition(&self) -> &Arc<Definition> {
+        &self.schema.definition
+    }
+
+    fn snapshot(&self) -> Option<SnapshotInfo> {
+        self.snapshot.as_ref().map(Snapshot::info)
+    }
+
+    async fn history(&self, limit: usize) -> Result<Vec<SnapshotInfo>> {
+        let since =
+            self.snapshot.as_ref().map_or(0, |snapshot| snapshot.id.saturating_sub_unsigned(limit as u64));
+        Ok(self.snapshots(since, |_| false).await?.iter().map(Snapshot::info).collect())
+    }
+
+    async fn as_of(&self, version: &Version) -> Result<Arc<dyn LakeTable>> {
+        let (snapshot, missing) = match version {
+            Version::Named(name) => {
+                let tag = format!("{}/tag/tag-{}", self.location(), name.replace('/', ""));
+                let found = match (self.directory.find(&tag).await?, name.trim().parse()) {
+                    (None, Ok(id)) => self.directory.snapshot(id).await?,
+                    (tagged, _) => tagged,
+                };
+                (found, format!("no snapshot or tag {name}"))
+            }
+            Version::AtMillis(time) => (
+                self.newest_with(0, |snapshot| snapshot.time_millis <= *time).await?,
+                "no snapshot of that time or before".to_owned(),
+            ),
+        };
+        let snapshot = snapshot
+            .ok_or_else(|| invalid(format!("{} has {missing}; DESCRIBE HISTORY lists them", self.name)))?;
+        let (name, directory, schema) = (
+            self.name.clone(),
+            self.directory.clone(),
+            load_schema(&self.directory, snapshot.schema_id).await?,
+        );
+        Ok(Arc::new(Self {
+            name,
+            directory,
+            schema,
+            snapshot: Some(snapshot),
+            files: Default::default(),
+            ..*self
+        }))
+    }
+
+    async fn files(&self) -> Result<Arc<[FileScanTask]>> {
+        self.files.get_or_try_init(|| self.plan_files()).await.cloned()
+    }
+
+    async fn metadata_table(&self, name: &str) -> Result<Option<MetadataRows>> {
+        let (columns, rows) = match name {
+            "snapshots" => {
+                let row = |own: &Snapshot| {
+                    json!({
+                        "snapshot_id": own.id, "schema_id": own.schema_id, "commit_user": own.commit_user,
+                        "commit_identifier": own.commit_identifier, "commit_kind": own.commit_kind,
+                        "commit_time": own.time_millis.saturating_mul(1000), "base_manifest_list": own.base_manifest_list,
+                        "delta_manifest_list": own.delta_manifest_list, "total_record_count": own.total_record_count,
+                        "delta_record_count": own.delta_record_count,
+                    })
+                };
+                let columns = "snapshot_id BIGINT, schema_id BIGINT, commit_user STRING, commit_identifier BIGINT, commit_kind STRING, \
+                    commit_time TIMESTAMP, base_manifest_list STRING, delta_manifest_list STRING, total_record_count BIGINT, \
+                    delta_record_count BIGINT";
+                (columns, self.snapshots(0, |_| false).await?.iter().rev().map(row).collect())
+            }
+            "options" => (
+                "key STRING, value STRING",
+                self.schema
+                    .file
+                    .options
+                    .iter()
+                    .map(|(key, value)| json!({ "key": key, "value": value }))
+                    .collect(),
+            ),
+            _ => return Ok(None),
+        };
+        Ok(Some(MetadataRows { columns, rows }))
+    }
+
+    async fn refresh(&self) -> Result<Option<Arc<dyn LakeTable>>> {
+        Ok(Self::open(self.io(), self.location(), &self.name).await?.map(|table| Arc::new(table) as _))
+    }
+
+    fn normalized(&self, definition: Definition) -> Result<Definition> {
+        let stored = Schema::of(schema::next(Some(&self.schema), &definition, 0)?);
+        stored
+            .map(|stored| Definition::clone(&stored.definition))
+            .ok_or_else(|| invalid("a partition key is no column"))
+    }
+
+    fn check_change(&self, definition: &Definition, replaces_table: bool) -> Result<()> {
+        let (old, refused) = (self.definition(), |what: &str| {
+            Condition::unsupported(format!("{what} of the Paimon table {}", self.name))
+        });
+        self.check_readable(old).and(self.check_readable(definition))?;
+        if let Some(what) = self
+            .schema
+            .unwritable
+            .clone()
+            .or(first_option(old, &UNWRITABLE))
+            .or(first_option(definition, &UNWRITABLE))
+        {
+            return Err(Condition::unsupported(format!(
+                "changing the Paimon table {}, which has {what},",
+                self.name
+            )));
+        }
+        let keys = schema::next(Some(&self.schema), definition, 0)?.partition_keys;
+        if replaces_table && !definition.has_layout_of(old) {
+            // A new schema and a new snapshot are two steps, between which readers would see neither table.
+            return Err(refused("replacing the columns").instead("DROP TABLE first"));
+        }
+        if keys != self.schema.file.partition_keys || definition.partitioning != old.partitioning {
+            return Err(refused("changing the partition keys"));
+        }
+        let key_type =
+            |definition: &Definition, id: i32| definition.find(id).map(|(_, field)| field.data_type.clone());
+        if old
+            .partitioning
+            .iter()
+            .any(|field| key_type(old, field.source_id) != key_type(definition, field.source_id))
+        {
+            return Err(refused("changing the type of a partition key"));
+        }
+        match IMMUTABLE
+            .iter()
+            .find(|key| self.snapshot.is_some() && old.property(key) != definition.property(key))
+        {
+            Some(key) => Err(refused(&format!("changing {key}"))),
+            None => Ok(()),
+        }
+    }
+
+    fn layout(&self, definition: &Definition) -> Result<FileLayout> {
+        use DataType as T;
+        self.check_change(definition, false)?;
+        let has_spelling = |own: &T| {
+            matches!(
+                own,
+                T::Boolean
+                    | T::Byte
+                    | T::Short
+                    | T::Integer
+                    | T::Long
+                    | T::Date
+                    | T::String
+                    | T::Char(_)
+                    | T::VarChar(_)
+            )
+        };
+        if let Some(own) = self.schema.partition_types().into_iter().find(|own| !has_spelling(&own.data_type))
+        {
+            return Err(Condition::unsupported(format!(
+                "partitioning a Paimon table by a {}",
+                own.data_type.sql()
+            ))
+            .instead("strings, integers, dates and booleans"));
+        }
+        let ((directory, style), columns) =
+            (self.data_directory(definition), self.definition().columns.iter().zip(&self.schema.types));
+        let target =
+            definition.property("target-file-size").map(|size| ("size".to_owned(), size.replace(' ', "")));
+        Ok(FileLayout {
+            directory,
+            style,
+            compression: definition.property("file.compression").unwrap_or("zstd").to_owned(),
+            target_bytes: SqlConf::new(target.into_iter().collect()).bytes("size", 256 << 20),
+            shuffles: definition
+                .property("partition.sink-strategy")
+                .is_some_and(|strategy| strategy.eq_ignore_ascii_case("hash")),
+            millisecond_ids: columns
+                .filter(|(_, own)| own.has_only_millis)
+                .filter_map(|(column, _)| id_of(column))
+                .collect(),
+        })
+    }
+
+    async fn write_version(&self, app_id: &str) -> Result<Option<i64>> {
+        Ok(self
+            .newest_with(0, |snapshot| snapshot.commit_user == app_id)
+            .await?
+            .map(|snapshot| snapshot.commit_identifier))
+    }
+
+    fn next_snapshot_id(&self, _: uuid::Uuid) -> i64 {
+        self.snapshot.as_ref().map_or(1, |snapshot| snapshot.id.saturating_add(1))
+    }
+
+    async fn has_snapshot(&self, commit_id: uuid::Uuid, since: Option<i64>) -> Result<bool> {
+        let id = Some(commit_id.to_string());
+        Ok(self.newest_with(since.unwrap_or(0), |snapshot| snapshot.uuid == id).await?.is_some())
+    }
+
+    async fn try_commit(&self, commits: &[PreparedCommit<'_>], written: &mut Vec<String>) -> Result<Attempt> {
+        match commits {
+            [] => Ok(Attempt::Committed),
+            [commit] => crate::commit::commit(self, commit, written).await,
+            [_, other, ..] => Err(not_joinable(&self.name, other.table.name())),
+        }
+    }
+
+    async fn maintain(&self, _: &Maintenance) -> Result<MetadataRows> {
+        Err(Condition::unsupported("expiry, rollback and removal of orphan files of a Paimon table"))
+    }
+}
