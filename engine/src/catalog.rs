@@ -7,7 +7,7 @@ use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
 use firesteel_session::catalog::{self, StoredDefinitions};
-use firesteel_sources::catalog::TableMetadata;
+use firesteel_sources::catalog::{Catalog, TableMetadata};
 use firesteel_sources::{Registry, SourceError};
 use firesteel_spark_functions::{arrow_type, spark_type};
 use firesteel_spark_tree::{Condition, DataType, Field};
@@ -24,6 +24,10 @@ struct SparkDefinitions;
 
 #[async_trait]
 impl StoredDefinitions for SparkDefinitions {
+    fn catalogs(&self, state: &SessionState) -> Vec<Arc<dyn Catalog>> {
+        firesteel_spark_files::lake::catalogs(Registry::of(state).settings(), state.runtime_env())
+    }
+
     fn schema(&self, table: &TableMetadata) -> Result<SchemaRef> {
         let fields = firesteel_spark_connect::stored_columns(table).map_err(failed)?;
         let fields =

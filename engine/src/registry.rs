@@ -13,7 +13,7 @@ use firesteel_runtime::{session, tables, test_functions};
 use firesteel_sources::Registry;
 use firesteel_sources::columnar::ArrowFiles;
 use firesteel_spark_files::delta::DeltaFormat;
-use firesteel_spark_files::{FileFormat, FilesCodec, KeysAsViews};
+use firesteel_spark_files::{FileFormat, FilesCodec, KeysAsViews, lake};
 use firesteel_spark_functions as functions;
 use firesteel_spark_python::{PythonCodec, python_tasks};
 use std::collections::BTreeMap;
@@ -25,6 +25,7 @@ pub fn registry(conf: &BTreeMap<String, String>) -> Arc<Registry> {
     FileFormat::all().for_each(|format| registry.add_format(format));
     FileType::ALL.into_iter().for_each(|format| registry.add_format(format));
     registry.add_format(DeltaFormat);
+    lake::FORMATS.into_iter().for_each(|format| registry.add_format(lake::RegisteredFormat(format)));
     registry.add_codec(PlanCodec);
     registry.add_codec(OperatorCodec);
     registry.add_codec(ParquetCodec);
@@ -44,7 +45,10 @@ pub fn registry(conf: &BTreeMap<String, String>) -> Arc<Registry> {
 }
 
 fn spark_functions(mut builder: SessionStateBuilder) -> SessionStateBuilder {
-    builder.scalar_functions().get_or_insert_default().extend(functions::registry());
+    builder
+        .scalar_functions()
+        .get_or_insert_default()
+        .extend(functions::registry().into_iter().chain(lake::functions()));
     builder.aggregate_functions().get_or_insert_default().extend(functions::aggregate_registry());
     builder.higher_order_functions().get_or_insert_default().extend(functions::higher_order_registry());
     builder

@@ -159,6 +159,9 @@ pub enum CatalogError {
         "cannot {action} {location}: {why}\nhint: --conf spark.sql.warehouse.dir=PATH chooses another warehouse"
     )]
     Storage { action: &'static str, location: String, why: String, is_denied: bool },
+    /// Of a catalog that settings have configured.
+    #[error("{message}")]
+    External { condition: String, sqlstate: &'static str, message: String },
 }
 
 impl CatalogError {
@@ -176,6 +179,7 @@ impl CatalogError {
             Self::Secret(_) => "42939",
             Self::Corrupt { .. } => "KD001",
             Self::Storage { .. } => "58030",
+            Self::External { sqlstate, .. } => sqlstate,
         }
     }
 }
@@ -189,6 +193,11 @@ impl From<CatalogError> for DataFusionError {
 #[async_trait]
 pub trait Catalog: Debug + Send + Sync {
     fn name(&self) -> &str;
+
+    /// Whether names of databases keep their case.
+    fn is_case_sensitive(&self) -> bool {
+        false
+    }
 
     /// See [`Notify`].
     fn notify(&self, notice: String);
@@ -298,6 +307,16 @@ impl Catalogs {
     /// Creates no file and reaches no object store.
     pub fn open(settings: &WarehouseSettings, runtime: Arc<RuntimeEnv>, notify: Notify) -> Self {
         Self(vec![Arc::new(Warehouse::open(settings, runtime, notify))])
+    }
+
+    /// With these, too, unless their names are taken.
+    pub fn with(mut self, more: impl IntoIterator<Item = Arc<dyn Catalog>>) -> Self {
+        for catalog in more {
+            if self.get(catalog.name()).is_err() {
+                self.0.push(catalog);
+            }
+        }
+        self
     }
 
     pub fn get(&self, name: &str) -> Result<&Arc<dyn Catalog>> {

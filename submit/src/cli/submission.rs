@@ -192,10 +192,20 @@ impl ForeignFlags {
     }
 }
 
-/// Whether a Maven coordinate or the path of a jar is Delta Lake's, which needs no classes here.
+/// Whether a Maven coordinate or the path of a jar is that of a lake format, which needs no classes here.
 fn is_built_in(package: &str) -> bool {
-    let name = package.trim().rsplit('/').next().unwrap_or_default().trim_start_matches("io.delta:");
+    const ARTIFACTS: [&str; 8] = [
+        "delta-spark",
+        "delta-core",
+        "delta-storage",
+        "iceberg-spark",
+        "iceberg-aws-bundle",
+        "paimon-spark",
+        "paimon-s3",
+        "sqlite-jdbc",
+    ];
+    let last = package.trim().rsplit('/').next().unwrap_or_default();
+    let name = last.split(':').nth(1).unwrap_or(last);
     // Writers that commit through DynamoDB would not notice ours.
-    ["delta-spark", "delta-core", "delta-storage"].iter().any(|artifact| name.starts_with(artifact))
-        && !name.contains("dynamodb")
+    ARTIFACTS.iter().any(|artifact| name.starts_with(artifact)) && !name.contains("dynamodb")
 }

@@ -2,7 +2,7 @@
 
 use crate::store::address;
 use crate::tables::factory::{FileTables, directory_columns};
-use crate::tables::undeclared::has_delta_log;
+use crate::tables::undeclared::lake_table;
 use crate::tables::write::{FileType, Layout, SinkWriter, single_file};
 use async_trait::async_trait;
 use datafusion::arrow::datatypes::SchemaRef;
@@ -97,9 +97,13 @@ impl FileWrite<'_> {
             Layout::SingleFile { .. } => (CommitProtocol::ByWriter, true),
             _ => {
                 let objects = state.runtime_env().object_store(&store)?;
-                if *mode != SaveMode::Overwrite && has_delta_log(objects.as_ref(), self.location).await {
+                if *mode != SaveMode::Overwrite
+                    && let Some(table) = lake_table(objects.as_ref(), self.location).await
+                {
                     return plan_err!(
-                        "the target is a Delta table, which would never show these rows\nhint: write them STORED AS DELTA"
+                        "the target is a table of {}, which would never show these rows\nhint: write them STORED AS {}",
+                        table.format,
+                        table.format_name().to_uppercase()
                     );
                 }
                 let target = DirectoryTarget { store, path, write: directory_write(mode, false) };

@@ -12,7 +12,7 @@ use datafusion::datasource::listing::ListingTableUrl;
 use datafusion::error::Result;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::CreateExternalTable;
-use futures::StreamExt;
+use firesteel_sources::files::lake::LakeTable;
 use object_store::ObjectStore;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -27,10 +27,15 @@ pub async fn table(session: &SessionState, name: &str, location: String) -> Resu
     let store = session.runtime_env().object_store(&url)?;
     let objects = match listing::objects(session, &store, &url).await {
         // A listing refuses the directory of a lake table.
-        Err(_) if has_delta_log(store.as_ref(), &url).await => {
-            let statement =
-                CreateExternalTable::builder(name, location, "DELTA", Arc::new(DFSchema::empty()));
-            return RegisteredFormat("delta".to_owned()).create(session, &statement.build()).await;
+        Err(_) if let Some(table) = lake_table(store.as_ref(), &url).await => {
+            let format = table.format_name();
+            let statement = CreateExternalTable::builder(
+                name,
+                location,
+                format.to_uppercase(),
+                Arc::new(DFSchema::empty()),
+            );
+            return RegisteredFormat(format).create(session, &statement.build()).await;
         }
         objects => objects?,
     };
@@ -56,9 +61,8 @@ pub async fn table(session: &SessionState, name: &str, location: String) -> Resu
     }
 }
 
-pub(super) async fn has_delta_log(store: &dyn ObjectStore, url: &ListingTableUrl) -> bool {
-    let log = url.prefix().clone().join("_delta_log");
-    url.get_glob().is_none() && matches!(store.list(Some(&log)).next().await, Some(Ok(_)))
+pub(super) async fn lake_table(store: &dyn ObjectStore, url: &ListingTableUrl) -> Option<LakeTable> {
+    LakeTable::at(store, url.prefix()).await.filter(|_| url.get_glob().is_none())
 }
 
 /// What may be a table in a local directory: directories, with a slash, and files of a known format.

@@ -29,6 +29,9 @@ const SESSION_SCHEMA: &str = "public";
 /// Catalogs store schemas and views in Spark's terms, which this crate does not know.
 #[async_trait]
 pub trait StoredDefinitions: Debug + Send + Sync {
+    /// Those that the application's settings configure.
+    fn catalogs(&self, state: &SessionState) -> Vec<Arc<dyn Catalog>>;
+
     /// The columns that the catalog has stored.
     fn schema(&self, table: &TableMetadata) -> Result<SchemaRef>;
 
@@ -70,7 +73,7 @@ struct StoredName {
 impl Access {
     fn of(state: &SessionState) -> Option<Self> {
         let definitions = Arc::clone(&state.config().get_extension::<Installed>()?.0);
-        Some(Self { catalogs: catalogs(state), definitions })
+        Some(Self { catalogs: catalogs(state).with(definitions.catalogs(state)), definitions })
     }
 
     /// `t`, `public.t` and `default.t` are in the default database. `None` for a catalog that only the session has.
@@ -84,7 +87,9 @@ impl Access {
             other => other,
         };
         let catalog = Arc::clone(self.catalogs.get(catalog)?);
-        Ok(Some(StoredName { catalog, database: database.to_lowercase(), name: name.table.to_string() }))
+        let database =
+            if catalog.is_case_sensitive() { database.to_owned() } else { database.to_lowercase() };
+        Ok(Some(StoredName { catalog, database, name: name.table.to_string() }))
     }
 }
 

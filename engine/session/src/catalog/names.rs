@@ -67,9 +67,11 @@ fn shows_settings(statement: &Statement) -> bool {
 async fn one(access: &Access, state: &SessionState, name: &TableReference) -> Result<Option<StoredTable>> {
     let Some(name) = access.qualify(state, name)? else { return Ok(None) };
     let Some(metadata) = name.load().await? else { return Ok(None) };
-    // The columns of such a view follow its query, and those of a Delta table its log.
+    // The columns of such a view follow its query, and those of a lake table its own metadata.
     let evolves = metadata.view().is_some_and(|view| view.schema_mode.ends_with("EVOLUTION"));
-    let schema = match evolves || metadata.files().is_some_and(|files| files.format == "delta") {
+    let schema = match evolves
+        || metadata.files().is_some_and(|files| ["delta", "iceberg", "paimon"].contains(&&*files.format))
+    {
         true => match access.definitions.plan(name.catalog.name(), &metadata, state).await {
             Ok(plan) => Arc::clone(plan.schema().inner()),
             // A table whose log is lost can still be dropped.

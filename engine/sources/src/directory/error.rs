@@ -48,7 +48,7 @@ impl StorageError {
         }
     }
 
-    pub(super) fn is_denied(&self) -> bool {
+    pub fn is_denied(&self) -> bool {
         match self {
             Self::Disk { source, .. } => source.kind() == io::ErrorKind::PermissionDenied,
             Self::Store(object_store::Error::PermissionDenied { .. }) => true,

@@ -1,12 +1,14 @@
-//! Recognizes tables of Delta Lake, Iceberg, Paimon and Hudi by their metadata. Pure.
+//! Recognizes tables of Delta Lake, Iceberg, Paimon and Hudi by their metadata.
 //!
 //! Their directories keep the files of deleted and replaced rows, so reading all files gives wrong rows.
 
 use crate::SourceError;
-use object_store::ObjectMeta;
+use futures::StreamExt;
 use object_store::path::Path;
+use object_store::{ObjectMeta, ObjectStore};
 
-pub const DELTA_LAKE: &str = "Delta Lake";
+const DELTA_LAKE: &str = "Delta Lake";
+const HUDI: &str = "Hudi";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LakeTable {
@@ -31,16 +33,38 @@ impl LakeTable {
         tables
     }
 
+    /// The table whose directory this is, if it is of a supported format.
+    pub async fn at(store: &dyn ObjectStore, directory: &Path) -> Option<Self> {
+        let of_metadata = async |name: &str| {
+            let mut files = store.list(Some(&directory.clone().join(name)));
+            while let Some(Ok(file)) = files.next().await {
+                if let Some(table) = Self::find(directory, &[file]).pop() {
+                    return Some(table).filter(|table| table.directory == *directory);
+                }
+            }
+            None
+        };
+        let found = futures::join!(of_metadata("_delta_log"), of_metadata("metadata"), of_metadata("schema"));
+        found.0.or(found.1).or(found.2)
+    }
+
+    /// As `format(…)` takes it.
+    pub fn format_name(&self) -> String {
+        self.format.trim_end_matches(" Lake").to_lowercase()
+    }
+
     pub fn contains(&self, file: &Path) -> bool {
         file.prefix_matches(&self.directory)
     }
 
     /// `address` is that of the table's directory.
     pub fn refusal(&self, address: &str) -> SourceError {
-        if self.format == DELTA_LAKE {
+        if self.format != HUDI {
+            let (format, name) = (self.format, self.format_name());
             let message = format!(
-                "{address} is a table of Delta Lake: its files may hold deleted and replaced rows\nhint: read it with format(\"delta\"), or \
-                 STORED AS DELTA"
+                "{address} is a table of {format}: its files may hold deleted and replaced rows\nhint: read it with format(\"{name}\"), or \
+                 STORED AS {}",
+                name.to_uppercase()
             );
             return SourceError::new("0A000", message);
         }
@@ -58,7 +82,7 @@ fn format(path: &[&str]) -> Option<&'static str> {
     let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     match path {
         ["_delta_log", _, ..] => Some(DELTA_LAKE),
-        [".hoodie", _, ..] => Some("Hudi"),
+        [".hoodie", _, ..] => Some(HUDI),
         ["metadata", name] => {
             let version = name.trim_start_matches('v').split(['.', '-']).next()?;
             let is_metadata = name.trim_end_matches(".gz").ends_with(".metadata.json");

@@ -31,8 +31,8 @@ impl Planner<'_> {
             let column = crate::catalog::partition_column(table, name)?;
             fixed.extend(value.clone().map(|value| (column.name.clone(), value)));
         }
-        if table.delta_location().is_some() {
-            return self.insert_into_delta(write, table, target, &fixed, None);
+        if table.is_lake_table() {
+            return self.insert_into_lake_table(write, table, target, &fixed, None);
         }
         for (name, value) in fixed.iter().chain(replaced) {
             let text = self.partition_value(&columns[column_index(&table.name, &columns, name)?], value)?;
@@ -75,11 +75,11 @@ impl Planner<'_> {
     pub fn overwrite_where(&self, mut write: Write, condition: Expression) -> Result<(), Condition> {
         let WriteTarget::Insert(target) = write.target.clone() else { return self.save(write) };
         let table = self.table(&target.table)?;
-        if table.delta_location().is_some() && target.partition.is_empty() {
+        if table.is_lake_table() && target.partition.is_empty() {
             write.options.insert("partitionoverwritemode".to_owned(), "static".to_owned());
             let condition =
                 Some(condition).filter(|holds| *holds != Expression::Literal(Literal::Boolean(true)));
-            return self.insert_into_delta(write, &table, &target, &[], condition);
+            return self.insert_into_lake_table(write, &table, &target, &[], condition);
         }
         let is_partition = |(name, _): &(String, _)| crate::catalog::partition_column(&table, name).is_ok();
         let replaced = equalities(condition).filter(|pairs| {
@@ -95,7 +95,7 @@ impl Planner<'_> {
     }
 
     /// `fixed` are the values in `PARTITION (…)`, and `replaced` the rows that an overwrite replaces, if not all.
-    fn insert_into_delta(
+    fn insert_into_lake_table(
         &self,
         mut write: Write,
         table: &Table,
@@ -103,6 +103,11 @@ impl Planner<'_> {
         fixed: &[(String, Expression)],
         mut replaced: Option<Expression>,
     ) -> Result<(), Condition> {
+        if let Some(mode) =
+            write.options.get("overwrite-mode").filter(|_| table.lake_format().is_some()).cloned()
+        {
+            write.options.entry("partitionoverwritemode".to_owned()).or_insert(mode);
+        }
         let is_dynamic = self.with_files(async |files| files.overwrites_dynamically(&write.options))?;
         if write.mode != SaveMode::Overwrite {
             write.mode = SaveMode::Append;
@@ -116,7 +121,14 @@ impl Planner<'_> {
             replaced = all.reduce(|one, other| Expression::call("and", vec![one, other]));
             write.options.insert("partitionoverwritemode".to_owned(), "static".to_owned());
         }
-        let input = match target.by_name && fixed.is_empty() && self.evolves_by_name(&write.options)? {
+        let open = self.lake_table(table)?;
+        let evolves = match open {
+            Some(_) => crate::lake::merges_schema(&write.options)?,
+            None => {
+                crate::write_options::flag(&write.options, "mergeschema")?.unwrap_or(self.merges_schemas())
+            }
+        };
+        let input = match target.by_name && fixed.is_empty() && evolves {
             true => self.resolve(&write.input)?,
             false => {
                 let assignment =
@@ -125,7 +137,10 @@ impl Planner<'_> {
                 input.assigned(assignment, &Names::of(self), &self.functions)?
             }
         };
-        self.save_delta(&input, table.delta_location().unwrap_or_default(), &write, replaced)
+        match open {
+            Some(open) => self.insert_into_lake(open, &input, &write, replaced),
+            None => self.save_delta(&input, table.delta_location().unwrap_or_default(), &write, replaced),
+        }
     }
 
     /// The query with a column for each of the table's, in its order.

@@ -2,16 +2,18 @@
 
 use crate::analysis::Analysis;
 use crate::catalog::{Locals, Names};
-use crate::delta::OpenTables;
 use crate::engine::{Engine, EngineSession, Query};
 use crate::faults::of_engine;
 use crate::features::warn_of_settings;
+use crate::lake::OpenTables;
 use crate::operation::{Answering, Work};
 use crate::session::Session;
 use crate::settings::Settings;
 use arrow::array::RecordBatch;
 use datafusion::error::DataFusionError;
 use datafusion::logical_expr::LogicalPlan;
+use firesteel_spark_files::delta::DeltaTable;
+use firesteel_spark_files::lake::OpenTable;
 use firesteel_spark_files::{Files, Scan};
 use firesteel_spark_functions as functions;
 use firesteel_spark_plans::Resolved;
@@ -55,7 +57,8 @@ pub struct Planner<'a> {
     pub analysis: Option<Arc<Analysis>>,
     /// The variables of the script that this statement is in.
     pub locals: Locals,
-    pub delta_tables: OpenTables,
+    pub delta_tables: OpenTables<DeltaTable>,
+    pub lake_tables: OpenTables<OpenTable>,
 }
 
 impl<'a> Planner<'a> {
@@ -83,6 +86,7 @@ impl<'a> Planner<'a> {
             analysis: None,
             locals: Locals::default(),
             delta_tables: OpenTables::default(),
+            lake_tables: OpenTables::default(),
         }
     }
 

@@ -5,12 +5,14 @@ use crate::artifacts::Artifacts;
 use crate::catalog::{ApplicationCatalog, BoundQuery, CachedRelation, Table, VariableScope};
 use crate::engine::{Engine, EngineSession};
 use crate::faults;
+use crate::lake::OpenTransaction;
 use crate::operation::{Identity, Operation};
 use crate::session_cache::SessionCache;
 use crate::settings::Settings;
 use datafusion::error::DataFusionError;
 use firesteel_sources::catalog::{Catalogs, DEFAULT_DATABASE, FunctionMetadata};
 use firesteel_sources::warehouse::WarehouseSettings;
+use firesteel_spark_files::lake::default_namespace;
 use firesteel_spark_tree::{Condition, PythonFunction};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -22,6 +24,9 @@ use tokio::time::Instant;
 const ABANDONED: Duration = Duration::from_secs(300);
 /// Of so many faults clients can still fetch the details.
 const FAULTS_MAX: usize = 64;
+
+/// The setting with the catalog of names that have none. `USE` changes it, so views and DataFrames keep it like other settings.
+pub const CURRENT_CATALOG: &str = "spark.sql.defaultCatalog";
 
 pub struct Session {
     pub id: String,
@@ -38,6 +43,7 @@ pub struct Session {
     state: Mutex<State>,
     cache: Mutex<SessionCache>,
     outlines: Mutex<Outlines>,
+    transaction: Mutex<Option<OpenTransaction>>,
 }
 
 /// What a session has in Python. Each kind has names of its own.
@@ -53,7 +59,7 @@ struct State {
     settings: Settings,
     /// Temporary views, by their names in lower case.
     views: BTreeMap<String, Arc<Table>>,
-    /// `spark_catalog`, and the database that `USE` chose.
+    /// The one that `USE` chose. Its catalog is in the settings.
     database: Option<String>,
     operations: BTreeMap<String, Arc<Operation>>,
     /// Checkpoints and bound DataFrames, by their ids.
@@ -84,6 +90,7 @@ impl Session {
             catalogs: OnceLock::new(),
             cache: Mutex::default(),
             outlines: Mutex::default(),
+            transaction: Mutex::default(),
             state: Mutex::new(State { settings: Settings::new(initial), ..State::default() }),
         }
     }
@@ -232,11 +239,19 @@ impl Session {
     }
 
     pub fn database(&self) -> String {
-        self.state().database.clone().unwrap_or_else(|| DEFAULT_DATABASE.to_owned())
+        let state = self.state();
+        let settings = state.settings.all();
+        let of_catalog = || default_namespace(settings, settings.get(CURRENT_CATALOG)?);
+        state.database.clone().or_else(of_catalog).unwrap_or_else(|| DEFAULT_DATABASE.to_owned())
+    }
+
+    /// What `START TRANSACTION` has begun.
+    pub fn transaction(&self) -> MutexGuard<'_, Option<OpenTransaction>> {
+        self.transaction.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub fn use_database(&self, name: &str) {
-        self.state().database = Some(name.to_lowercase());
+        self.state().database = Some(name.to_owned());
     }
 
     pub fn keep(&self, id: &str, relation: CachedRelation) {

@@ -36,8 +36,8 @@ impl Planner<'_> {
             Statement::AlterTable { name, view, change } => {
                 self.alter_table(&name, view, change).map(|()| done)?
             }
-            Statement::DropTable { name, if_exists, view } => {
-                self.drop_table(&name, if_exists, view).map(|()| done)?
+            Statement::DropTable { name, if_exists, view, purge } => {
+                self.drop_table(&name, if_exists, view, purge).map(|()| done)?
             }
             Statement::TruncateTable { name } => self.truncate(&name).map(|()| done)?,
             Statement::CreateDatabase { name, if_not_exists, location, comment, properties } => {

@@ -15,6 +15,14 @@ impl Planner<'_> {
         if new.temporary_view {
             return self.create_view_of_files(new);
         }
+        if let Some(format) = self.new_lake_format(&new)? {
+            return self.create_lake_table(format, new);
+        }
+        self.check_no_transaction("CREATE TABLE")?;
+        if !new.partition_transforms.is_empty() {
+            return Err(Condition::unsupported("PARTITIONED BY a function")
+                .instead("a column with its value, or USING iceberg"));
+        }
         if self.is_delta_format(new.format.as_deref()) {
             return self.create_delta_table(new, None);
         }
@@ -192,7 +200,13 @@ impl Planner<'_> {
     }
 
     /// `DROP TABLE` and `DROP VIEW`.
-    pub fn drop_table(&self, name: &[String], if_exists: bool, only_view: bool) -> Result<(), Condition> {
+    pub fn drop_table(
+        &self,
+        name: &[String],
+        if_exists: bool,
+        only_view: bool,
+        purge: bool,
+    ) -> Result<(), Condition> {
         if self.drop_temporary(name) {
             return Ok(());
         }
@@ -200,7 +214,7 @@ impl Planner<'_> {
             Some(table) if only_view && !table.is_view() => {
                 Err(not_a_view(&table.name, "DROP VIEW", "DROP TABLE"))
             }
-            Some(table) => self.drop_stored(&table),
+            Some(table) => self.drop_stored(&table, purge),
             None => Err(no_table(name)),
         };
         dropped.or_else(|error| {
@@ -209,8 +223,11 @@ impl Planner<'_> {
     }
 
     /// A managed table's files go with it.
-    pub fn drop_stored(&self, table: &Table) -> Result<(), Condition> {
-        if let Definition::Stored(catalog, metadata) = &table.definition {
+    pub fn drop_stored(&self, table: &Table, purge: bool) -> Result<(), Condition> {
+        self.check_no_transaction("DROP")?;
+        if let Definition::Stored(catalog, metadata) = &table.definition
+            && !self.drop_from_lake_catalog(table, purge)?
+        {
             self.in_catalog(catalog.drop_table(&self.as_stored(catalog, metadata)?))?;
         }
         self.forget(table)
@@ -225,7 +242,13 @@ impl Planner<'_> {
     pub fn truncate(&self, name: &[String]) -> Result<(), Condition> {
         let table = self.table(name)?;
         match table.files().map(|files| files.is_managed) {
-            _ if table.delta_location().is_some() => self.truncate_delta(name),
+            _ if table.is_lake_table() => self
+                .delete(
+                    &Node::Table { name: name.to_vec(), options: Options::new() }.into(),
+                    None,
+                    "TRUNCATE",
+                )
+                .map(drop),
             Some(true) => self.delete_rows(&table, None),
             Some(false) => Err(Condition::unsupported("TRUNCATE of an external table")),
             None => Err(not_a_table(&table.name, "TRUNCATE TABLE", "the table that it reads")),
@@ -234,6 +257,7 @@ impl Planner<'_> {
 
     /// Deletes the files of a managed table, or of one of its partitions.
     pub fn delete_rows(&self, table: &Table, partition: Option<&str>) -> Result<(), Condition> {
+        self.check_no_transaction("deleting the files of a table")?;
         let Definition::Stored(catalog, metadata) = &table.definition else { return Ok(()) };
         self.in_catalog(catalog.truncate_table(metadata, partition))?;
         metadata.managed_location().map_or(Ok(()), |location| self.changed(location))

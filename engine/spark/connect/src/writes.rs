@@ -7,6 +7,7 @@ use crate::planner::Planner;
 use firesteel_sources::catalog::TableFiles;
 use firesteel_sources::replacement::{FILE_TAG, file_tag};
 use firesteel_sources::warehouse::normalized;
+use firesteel_spark_files::lake::format_named;
 use firesteel_spark_plans::Resolved;
 use firesteel_spark_settings::Direction;
 use firesteel_spark_tree::{
@@ -18,7 +19,16 @@ impl Planner<'_> {
     pub fn save(&self, write: Write) -> Result<(), Condition> {
         let format = write.format.as_deref().unwrap_or_default();
         if let Some(source) = self.session.registered(crate::session::Registered::Source, format) {
+            self.check_no_transaction("a write to a data source in Python")?;
             return self.write_to_python(&source, write);
+        }
+        if let (Some(format), WriteTarget::Path(path)) = (
+            format_named(
+                write.format.as_deref().or(self.setting("spark.sql.sources.default")).unwrap_or_default(),
+            ),
+            write.target.clone(),
+        ) {
+            return self.save_lake(format, &path, write);
         }
         match write.target.clone() {
             WriteTarget::None if write.format.as_deref() == Some("noop") => self.save_files(&write),
@@ -47,6 +57,7 @@ impl Planner<'_> {
         {
             return self.save_delta(input, path, write, None);
         }
+        self.check_no_transaction("a write of plain files")?;
         self.check_files(Direction::Write, write.format.as_deref(), &write.options)?;
         // The write may replace the files that the metrics are of.
         self.report(&input.observed)?;
@@ -67,6 +78,32 @@ impl Planner<'_> {
     pub fn save_table(&self, mut new: TableDefinition, mode: SaveMode) -> Result<(), Condition> {
         (new.if_not_exists, new.replace) = (mode == SaveMode::Ignore, mode == SaveMode::Overwrite);
         let old = self.load(&self.qualify(&new.name)?)?;
+        let old_lake = old.as_ref().filter(|old| old.lake_format().is_some());
+        match (old_lake, new.query.clone()) {
+            (Some(table), Some(input)) if mode == SaveMode::Append => {
+                let TableDefinition { name, partition_by, options, .. } = new;
+                let write = Write {
+                    input,
+                    target: WriteTarget::None,
+                    format: None,
+                    mode,
+                    partition_by,
+                    sort_by: Vec::new(),
+                    options,
+                };
+                return self.append_by_name(write, table, name);
+            }
+            _ => {
+                new.format = new
+                    .format
+                    .or(old_lake.and_then(Table::lake_format).map(|format| format.name().to_owned()))
+            }
+        }
+        if let Some(format) =
+            self.new_lake_format(&new)?.filter(|_| old.is_none() || mode != SaveMode::Append)
+        {
+            return self.create_lake_table(format, new);
+        }
         let is_delta = match &old {
             Some(old) if mode == SaveMode::Append || new.format.is_none() => old.delta_location().is_some(),
             _ => false,

@@ -11,6 +11,7 @@ mod format;
 mod infer;
 mod instants;
 mod json;
+pub mod lake;
 mod options;
 mod orc;
 mod patterns;
@@ -25,7 +26,7 @@ mod write;
 pub use codec::FilesCodec;
 pub use format::FileFormat;
 pub use place::directory;
-pub use scan::{KeysAsViews, Scan, check_names, files_of};
+pub use scan::{FILE_NUMBER, KeysAsViews, Scan, check_names, files_of};
 pub use write::STATIC_PARTITION;
 
 use datafusion::execution::SessionState;

@@ -89,7 +89,7 @@ impl Session {
             last_key_wins: conf.is("spark.sql.mapKeyDedupPolicy", "LAST_WIN"),
             now: 0,
             user: String::new(),
-            catalog: "spark_catalog".to_owned(),
+            catalog: conf.get("spark.sql.defaultCatalog").unwrap_or("spark_catalog").to_owned(),
             database: "default".to_owned(),
             conf,
         }

@@ -15,6 +15,12 @@ const OF_DELTA: [&str; 5] = [
     "schema.autoMerge.enabled",
 ];
 
+/// The settings below the name of an Iceberg or Paimon catalog that are followed or change nothing. A dot at the end stands for more.
+const OF_CATALOGS: &str = "type catalog-impl metastore warehouse uri default-namespace defaultDatabase table-default. table-override. \
+    token credential scope audience resource oauth2-server-uri prefix header. rest.auth.type rest.sigv4-enabled \
+    s3.endpoint s3.access-key-id s3.access-key s3.secret-access-key s3.secret-key s3.session-token s3.region client.region \
+    io-impl s3.path-style-access s3.path.style.access cache-enabled cache. jdbc.schema-version token-refresh-enabled";
+
 static TABLE: LazyLock<BTreeMap<&'static str, Setting>> = LazyLock::new(|| {
     let (mut table, mut heading) = (BTreeMap::new(), "");
     for line in include_str!("../data/settings.tsv").lines() {
@@ -92,8 +98,12 @@ impl Setting {
     }
 
     pub(crate) fn supports(&self, value: &str) -> bool {
+        let is_supported = |value: &str| {
+            self.supported_values().any(|supported| supported.eq_ignore_ascii_case(value.trim()))
+        };
         self.class != Class::Unsupported
-            || self.supported_values().any(|supported| supported.eq_ignore_ascii_case(value.trim()))
+            || is_supported(value)
+            || self.key == "spark.sql.extensions" && value.split(',').all(is_supported)
     }
 
     /// Names a value only if it is one of a few: free text may be a password.
@@ -115,6 +125,20 @@ pub fn warning(key: &str, value: &str) -> Option<String> {
     if let Some(name) = key.strip_prefix("spark.databricks.delta.") {
         let is_followed = OF_DELTA.iter().any(|known| name.starts_with(known));
         return (!is_followed).then(|| format!("{key} is not supported and is ignored"));
+    }
+    let of_catalog = key.strip_prefix("spark.sql.catalog.").and_then(|rest| rest.split_once('.'));
+    let is_followed = |name: &str| {
+        OF_CATALOGS
+            .split_whitespace()
+            .any(|known| known == name || known.ends_with('.') && name.starts_with(known))
+    };
+    match of_catalog {
+        // What else it has configures a metastore that is not used.
+        Some(("spark_catalog", "type")) if value.eq_ignore_ascii_case("hive") => return None,
+        Some(("spark_catalog", _)) | None => {}
+        Some((_, name)) => {
+            return (!is_followed(name)).then(|| format!("{key} is not supported and is ignored"));
+        }
     }
     let Some(setting) = Setting::covering(key) else {
         // Without their common beginning, short names are not near each other.

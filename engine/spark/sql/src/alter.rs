@@ -99,10 +99,12 @@ impl Parser<'_> {
                 ColumnChange::Default(Some(self.with_text(Self::expression)?.1))
             } else if self.take_all(&["DROP", "DEFAULT"]) {
                 ColumnChange::Default(None)
+            } else if self.take_all(&["DROP", "NOT", "NULL"]) {
+                ColumnChange::DropNotNull
             } else if self.sees_any(&["FIRST", "AFTER"]) {
                 return Ok(self.refused_change("ALTER COLUMN ... FIRST | AFTER"));
-            } else if self.sees_any(&["SET", "DROP"]) && self.sees_at(1, "NOT") {
-                return Ok(self.refused_change("ALTER COLUMN ... SET | DROP NOT NULL"));
+            } else if self.sees_all(&["SET", "NOT"]) {
+                return Ok(self.refused_change("ALTER COLUMN ... SET NOT NULL"));
             } else {
                 // Hive's `CHANGE a a INT COMMENT 'x'`.
                 let field = self.column()?;

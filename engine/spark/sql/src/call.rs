@@ -184,7 +184,7 @@ impl Parser<'_> {
     }
 
     /// `a`, `name => a`
-    fn argument(&mut self) -> Result<Expression> {
+    pub fn argument(&mut self) -> Result<Expression> {
         if matches!(self.token().kind, Kind::Word | Kind::Quoted) && self.sees_at(1, "=>") {
             let name = self.name()?;
             self.expect("=>")?;

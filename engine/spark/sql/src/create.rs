@@ -2,7 +2,8 @@
 
 use firesteel_spark_tree::tokens::Kind;
 use firesteel_spark_tree::{
-    Buckets, Condition, DataType, Field, Options, Relation, Statement, TableDefinition, ViewDefinition,
+    Buckets, Condition, DataType, Field, Options, PartitionTransform, Relation, Statement, TableDefinition,
+    ViewDefinition,
 };
 
 use crate::parser::Parser;
@@ -196,10 +197,9 @@ impl Parser<'_> {
             table.comment = Some(self.string()?);
         } else if self.take_all(&["PARTITIONED", "BY"]) {
             let parts = self.in_brackets(|p| p.items(Self::partition_column))?;
-            for (name, field) in parts {
-                table.partition_by.push(name);
-                columns.extend(field);
-            }
+            let (transforms, fields): (Vec<_>, Vec<_>) = parts.into_iter().unzip();
+            table.set_partitioning(transforms);
+            columns.extend(fields.into_iter().flatten());
         } else if self.take_all(&["CLUSTERED", "BY"]) {
             table.buckets = Some(self.buckets()?);
         } else if self.take_all(&["CLUSTER", "BY"]) {
@@ -230,19 +230,19 @@ impl Parser<'_> {
         Ok(Buckets { count, columns, sorted_by })
     }
 
-    /// `d`, or `d DATE`, which is a new column.
-    fn partition_column(&mut self) -> Result<(String, Option<Field>)> {
-        if self.sees_at(1, "(") && !self.sees("IDENTIFIER") {
-            return Err(self.unsupported("PARTITIONED BY a function").instead("a column with its value"));
+    /// `d`, `days(d)`, or `d DATE`, which is a new column.
+    fn partition_column(&mut self) -> Result<(PartitionTransform, Option<Field>)> {
+        if self.sees_any_at(1, &["(", "."]) && !self.sees("IDENTIFIER") {
+            return Ok((self.partition_transform()?, None));
         }
         let start = self.position();
         let name = self.name()?;
         if self.ends_at(0) {
-            return Ok((name, None));
+            return Ok((PartitionTransform::identity(vec![name]), None));
         }
         self.back_to(start);
         let field = self.column()?;
-        Ok((field.name.clone(), Some(field)))
+        Ok((PartitionTransform::identity(vec![field.name.clone()]), Some(field)))
     }
 
     pub fn columns(&mut self) -> Result<Vec<Field>> {

@@ -4,7 +4,7 @@ use crate::parser::Parser;
 use crate::statement::{question, written};
 use firesteel_spark_tree::{
     ColumnAssignment, Condition, Expression, LakeStatement, Literal, Merge, MergeAction, MergeClause, Node,
-    Options, Relation, Statement, TIMESTAMP_EXPRESSION, TableChange,
+    Options, PartitionTransform, Relation, Statement, TIMESTAMP_EXPRESSION, TableChange,
 };
 
 type Result<T> = std::result::Result<T, Condition>;
@@ -39,6 +39,17 @@ impl Parser<'_> {
             let version =
                 version.ok_or_else(|| self.unexpected_with("VERSION AS OF or TIMESTAMP AS OF is missing"))?;
             LakeStatement::Restore { table, version }
+        } else if self.take("CALL") {
+            let procedure = self.identifier()?;
+            let arguments =
+                self.in_brackets(|p| if p.sees(")") { Ok(Vec::new()) } else { p.items(Self::argument) })?;
+            LakeStatement::Call { procedure, arguments }
+        } else if self.take_all(&["START", "TRANSACTION"]) {
+            LakeStatement::StartTransaction
+        } else if self.take("COMMIT") {
+            LakeStatement::Commit
+        } else if self.take("ROLLBACK") {
+            LakeStatement::Rollback
         } else if self.sees_all(&["CONVERT", "TO"]) {
             return Err(self.unsupported("CONVERT TO DELTA").instead("CREATE TABLE … USING delta AS SELECT"));
         } else {
@@ -205,6 +216,19 @@ impl Parser<'_> {
         Ok(Node::Table { name, options }.into())
     }
 
+    /// `id`, `days(ts)`, `bucket(16, id)`
+    pub fn partition_transform(&mut self) -> Result<PartitionTransform> {
+        if !self.sees_at(1, "(") {
+            return self.qualified_name().map(PartitionTransform::identity);
+        }
+        let function = self.name()?;
+        PartitionTransform::of(Expression::call(function, self.in_brackets(|p| p.items(Self::expression))?))
+    }
+
+    fn named_transform(&mut self) -> Result<Option<(PartitionTransform, Option<String>)>> {
+        Ok(Some((self.partition_transform()?, self.take("AS").then(|| self.name()).transpose()?)))
+    }
+
     /// The forms of `ALTER TABLE` that tables of plain files lack.
     pub fn lake_change(&mut self) -> Result<Option<TableChange>> {
         Ok(Some(if self.take_all(&["RENAME", "COLUMN"]) {
@@ -221,6 +245,14 @@ impl Parser<'_> {
             let name = self.name()?;
             self.advance();
             TableChange::AddConstraint { name, sql: self.in_brackets(|p| p.with_text(Self::expression))?.1 }
+        } else if self.take_all(&["ADD", "PARTITION", "FIELD"]) {
+            TableChange::PartitionField { dropped: None, added: self.named_transform()? }
+        } else if self.take_all(&["DROP", "PARTITION", "FIELD"]) {
+            TableChange::PartitionField { dropped: Some(self.partition_transform()?), added: None }
+        } else if self.take_all(&["REPLACE", "PARTITION", "FIELD"]) {
+            let dropped = Some(self.partition_transform()?);
+            self.expect("WITH")?;
+            TableChange::PartitionField { dropped, added: self.named_transform()? }
         } else if self.take_all(&["DROP", "CONSTRAINT"]) {
             let if_exists = self.take_all(&["IF", "EXISTS"]);
             TableChange::DropConstraint { name: self.name()?, if_exists }

@@ -10,12 +10,11 @@ use crate::parser::Parser;
 type Result<T> = std::result::Result<T, Condition>;
 
 /// What Spark reads and we do not offer, by its first words, with the nearest that exists.
-const REFUSED: [(&[&str], &str, &str); 9] = [
+const REFUSED: [(&[&str], &str, &str); 8] = [
     (&["ALTER"], "ALTER", "ALTER TABLE, ALTER VIEW and ALTER DATABASE"),
     (&["ADD"], "ADD", "spark.addArtifact"),
     (&["LIST"], "LIST of files", ""),
     (&["LOAD", "DATA"], "LOAD DATA", "INSERT INTO t SELECT * FROM parquet.`path`"),
-    (&["CALL"], "a procedure of SQL", ""),
     (&["CREATE", "INDEX"], "an index", "PARTITIONED BY"),
     (&["DROP", "INDEX"], "an index", ""),
     (&["LOCK"], "LOCK", ""),
@@ -23,16 +22,7 @@ const REFUSED: [(&[&str], &str, &str); 9] = [
 ];
 
 /// Statements of other systems, which Spark knows only to refuse them.
-const FOREIGN: [&[&str]; 8] = [
-    &["GRANT"],
-    &["REVOKE"],
-    &["COMMIT"],
-    &["ROLLBACK"],
-    &["START", "TRANSACTION"],
-    &["EXPORT", "TABLE"],
-    &["IMPORT", "TABLE"],
-    &["DFS"],
-];
+const FOREIGN: [&[&str]; 5] = [&["GRANT"], &["REVOKE"], &["EXPORT", "TABLE"], &["IMPORT", "TABLE"], &["DFS"]];
 
 impl Parser<'_> {
     pub fn statement(&mut self) -> Result<Statement> {
@@ -165,10 +155,7 @@ impl Parser<'_> {
             }
             return Ok(Statement::DropDatabase { name, if_exists, cascade });
         }
-        if !view {
-            self.take("PURGE");
-        }
-        Ok(Statement::DropTable { name, if_exists, view })
+        Ok(Statement::DropTable { name, if_exists, view, purge: !view && self.take("PURGE") })
     }
 
     fn choose(&mut self) -> Result<Statement> {

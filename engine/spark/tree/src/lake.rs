@@ -1,6 +1,6 @@
 //! Statements that only lake tables have.
 
-use crate::{Expression, Options, Relation};
+use crate::{Condition, Expression, Literal, Options, Relation, TableDefinition};
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum LakeStatement {
@@ -30,13 +30,83 @@ pub enum LakeStatement {
         table: Vec<String>,
         version: Options,
     },
+    /// `CALL catalog.system.expire_snapshots(…)`. An argument may be a `NamedArgument`.
+    Call {
+        procedure: Vec<String>,
+        arguments: Vec<Expression>,
+    },
+    StartTransaction,
+    Commit,
+    Rollback,
+}
+
+/// A field of hidden partitioning: `days(ts)`, `bucket(16, id)`, or a column itself.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PartitionTransform {
+    /// In lower case; `identity` for a column itself.
+    pub function: String,
+    pub width: Option<u32>,
+    pub column: Vec<String>,
+}
+
+impl PartitionTransform {
+    const IDENTITY: &str = "identity";
+
+    pub fn identity(column: Vec<String>) -> Self {
+        Self { function: Self::IDENTITY.to_owned(), width: None, column }
+    }
+
+    pub fn of(expression: Expression) -> Result<Self, Condition> {
+        let invalid = || {
+            let message = "a table is partitioned by columns, or by years, months, days, hours, bucket or truncate of one column";
+            Condition::new("INVALID_PARTITION_TRANSFORM", "42601", message)
+        };
+        let (function, arguments) = match expression {
+            Expression::Column { parts, .. } => return Ok(Self::identity(parts)),
+            Expression::Function { name, arguments, .. } => (name.to_lowercase(), arguments),
+            _ => return Err(invalid()),
+        };
+        let (mut column, mut width) = (None, None);
+        for argument in arguments {
+            match argument {
+                Expression::Column { parts, .. } if column.is_none() => column = Some(parts),
+                Expression::Literal(Literal::Integer(number @ 1..)) if width.is_none() => {
+                    width = Some(number.unsigned_abs())
+                }
+                _ => return Err(invalid()),
+            }
+        }
+        Ok(Self { function, width, column: column.ok_or_else(invalid)? })
+    }
+}
+
+impl TableDefinition {
+    pub fn set_partitioning(&mut self, fields: Vec<PartitionTransform>) {
+        (self.partition_by, self.partition_transforms) = Default::default();
+        match fields.iter().all(|field| field.function == PartitionTransform::IDENTITY) {
+            true => self.partition_by.extend(fields.iter().map(|field| field.column.join("."))),
+            false => self.partition_transforms = fields,
+        }
+    }
 }
 
 /// The option of a table or a read with the SQL behind `TIMESTAMP AS OF`, where that is no string.
 pub const TIMESTAMP_EXPRESSION: &str = "timestamp as of";
 /// The options that read something else than a table's present rows.
-pub const TIME_TRAVEL: [&str; 5] =
-    ["versionasof", "timestampasof", TIMESTAMP_EXPRESSION, "readchangefeed", "readchangedata"];
+pub const TIME_TRAVEL: [&str; 12] = [
+    "versionasof",
+    "timestampasof",
+    TIMESTAMP_EXPRESSION,
+    "readchangefeed",
+    "readchangedata",
+    "snapshot-id",
+    "as-of-timestamp",
+    "branch",
+    "tag",
+    "scan.snapshot-id",
+    "scan.timestamp-millis",
+    "scan.tag-name",
+];
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct ColumnAssignment {

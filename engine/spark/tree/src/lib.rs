@@ -28,7 +28,8 @@ pub use expression::{
     CastMode, Expression, Frame, FrameBound, FrameUnit, SortOrder, SubqueryKind, TableArgument,
 };
 pub use lake::{
-    ColumnAssignment, LakeStatement, Merge, MergeAction, MergeClause, TIME_TRAVEL, TIMESTAMP_EXPRESSION,
+    ColumnAssignment, LakeStatement, Merge, MergeAction, MergeClause, PartitionTransform, TIME_TRAVEL,
+    TIMESTAMP_EXPRESSION,
 };
 pub use literal::Literal;
 pub use procedural::{

@@ -3,7 +3,7 @@
 use crate::relation::Options;
 use crate::{
     Compound, DataType, DeferredStatement, ExecuteImmediate, Expression, Field, FunctionDefinition,
-    LakeStatement, Relation, SortOrder, VariableStatement,
+    LakeStatement, PartitionTransform, Relation, SortOrder, VariableStatement,
 };
 
 #[derive(Debug, Clone, PartialEq)]
@@ -15,6 +15,7 @@ pub enum Statement {
         name: Vec<String>,
         if_exists: bool,
         view: bool,
+        purge: bool,
     },
     /// `ALTER TABLE`, `ALTER VIEW`, `COMMENT ON`.
     AlterTable {
@@ -137,6 +138,11 @@ pub enum TableChange {
         name: String,
         if_exists: bool,
     },
+    /// `ADD`, `DROP` and `REPLACE PARTITION FIELD`. The new one may have a name.
+    PartitionField {
+        dropped: Option<PartitionTransform>,
+        added: Option<(PartitionTransform, Option<String>)>,
+    },
     /// What no table can do here, such as `REPLACE COLUMNS`.
     Unsupported(&'static str),
     /// `ALTER VIEW … AS`.
@@ -152,6 +158,7 @@ pub enum ColumnChange {
     Type(DataType),
     /// The text behind `SET DEFAULT`, or none for `DROP DEFAULT`.
     Default(Option<String>),
+    DropNotNull,
 }
 
 /// `CLUSTERED BY … SORTED BY … INTO … BUCKETS`
@@ -188,6 +195,8 @@ pub struct TableDefinition {
     pub format: Option<String>,
     pub options: Options,
     pub partition_by: Vec<String>,
+    /// In the place of `partition_by`, if any field is more than a column.
+    pub partition_transforms: Vec<PartitionTransform>,
     pub buckets: Option<Buckets>,
     /// `CLUSTER BY`: columns, or fields of them.
     pub cluster_by: Vec<Vec<String>>,

@@ -24,10 +24,19 @@ impl Planner<'_> {
         let Definition::Stored(catalog, metadata) = &table.definition else {
             return self.alter_temporary(name, &table, change);
         };
+        self.check_no_transaction("ALTER")?;
         let is_of_entry =
             matches!(change, TableChange::Rename(_) | TableChange::Metadata(MetadataChange::SetLocation(_)));
         if table.delta_location().is_some() && !is_of_entry {
             return self.alter_delta(name, &change);
+        }
+        if !is_of_entry && let Some(open) = self.lake_table(&table)? {
+            return self.alter_lake(open, &change);
+        }
+        if let TableChange::Rename(to) = &change
+            && self.rename_in_lake_catalog(&table, to)?
+        {
+            return Ok(());
         }
         let name = self.qualify(name)?;
         match &change {
@@ -69,6 +78,7 @@ impl Planner<'_> {
             }),
             TableChange::RenameColumn { .. } => Err(of_plain_files(&table, "RENAME COLUMN")),
             TableChange::DropColumns { .. } => Err(of_plain_files(&table, "DROP COLUMN")),
+            TableChange::PartitionField { .. } => Err(of_plain_files(&table, "PARTITION FIELD")),
             TableChange::AddConstraint { .. } => Err(of_plain_files(&table, "ADD CONSTRAINT")),
             TableChange::DropConstraint { .. } => Err(of_plain_files(&table, "DROP CONSTRAINT")),
             TableChange::Unsupported(operation) => Err(of_plain_files(&table, operation)),
@@ -169,6 +179,7 @@ fn changed_column(table: &Table, field: Field, change: &ColumnChange) -> Result<
     match change {
         ColumnChange::Comment(comment) => Ok(field.with_comment(comment)),
         _ if table.is_view() => Err(not_a_table(&table.name, "ALTER COLUMN", "ALTER VIEW … AS")),
+        ColumnChange::DropNotNull => Err(of_plain_files(table, "ALTER COLUMN ... DROP NOT NULL")),
         ColumnChange::Default(sql) => Ok(field.with_default(sql.as_deref())),
         ColumnChange::Type(to) if to.simple_string() == field.data_type.simple_string() => Ok(field),
         ColumnChange::Type(to) => {

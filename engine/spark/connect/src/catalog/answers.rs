@@ -28,14 +28,14 @@ pub fn answer(planner: &Planner<'_>, question: &str, arguments: &Arguments) -> R
     let yes_or_no = |answer: bool| one().flags("value", [answer]);
     let is_of_directories =
         question.ends_with("_partition") || ["show_partitions", "list_partitions"].contains(&question);
-    if is_of_directories && table()?.delta_location().is_some() {
-        return Err(Condition::unsupported("managing the partitions of a Delta table")
-            .instead("SELECT DISTINCT, and DELETE"));
+    if is_of_directories && table()?.is_lake_table() {
+        return Err(Condition::unsupported("managing the partitions of a lake table")
+            .instead("SELECT * FROM t.partitions, and DELETE"));
     }
     Ok(match question {
         "current_catalog" => one().text("value", [planner.catalog(None)?.name().to_owned()]),
         "current_database" => one().text("value", [session.database()]),
-        "set_current_catalog" => planner.catalog(Some(wanted("catalog")?)).map(|_| one())?,
+        "set_current_catalog" => planner.use_catalog(wanted("catalog")?).map(|()| one())?,
         "set_current_database" => planner.use_database(&database).map(|()| one())?,
         "list_catalogs" => one().text("name", catalogs()).perhaps("description", catalogs().map(|_| None)),
         "show_catalogs" => one().text("catalog", catalogs()),
@@ -143,10 +143,12 @@ pub fn answer(planner: &Planner<'_>, question: &str, arguments: &Arguments) -> R
         "drop_global_temp_view" => {
             yes_or_no(planner.drop_temporary(&[GLOBAL.to_owned(), last(wanted("view")?)]))
         }
-        "drop_table" => planner.drop_table(&name(arguments)?, flag("if_exists"), false).map(|()| one())?,
-        "drop_view" => {
-            planner.drop_table(&parse_name(wanted("view")?)?, flag("if_exists"), true).map(|()| one())?
+        "drop_table" => {
+            planner.drop_table(&name(arguments)?, flag("if_exists"), false, false).map(|()| one())?
         }
+        "drop_view" => planner
+            .drop_table(&parse_name(wanted("view")?)?, flag("if_exists"), true, false)
+            .map(|()| one())?,
         "create_table" => planner.create_table(definition(arguments)?).map(|()| one())?,
         "create_table_like" => {
             let like = planner.table(&parse_name(wanted("like")?)?)?;

@@ -4,19 +4,38 @@ use super::alter::{change_properties, reserved};
 use super::errors::of_catalog;
 use super::{GLOBAL, Table};
 use crate::planner::Planner;
+use crate::session::CURRENT_CATALOG;
 use firesteel_sources::catalog::{Catalog, CatalogError, DEFAULT_DATABASE, DatabaseMetadata};
 use firesteel_sources::warehouse::normalized;
+use firesteel_spark_files::lake::default_namespace;
 use firesteel_spark_tree::{Condition, MetadataChange};
 use std::sync::Arc;
 
 impl Planner<'_> {
-    /// The catalog, and the name in lower case. Without a name it is the current database.
+    /// The catalog, and the name as that has it. Without a name it is the current database.
     pub fn qualify_database(&self, name: &[String]) -> Result<(Arc<dyn Catalog>, String), Condition> {
-        match name {
-            [] => Ok((self.catalog(None)?, self.session.database())),
-            [name] => Ok((self.catalog(None)?, name.to_lowercase())),
-            [catalog, rest @ ..] => Ok((self.catalog(Some(catalog))?, rest.join(".").to_lowercase())),
-        }
+        let of_catalog = |catalog: &str| default_namespace(self.functions.conf.all(), catalog);
+        let (catalog, levels) = match name {
+            [] => return Ok((self.catalog(None)?, self.session.database())),
+            [catalog] if let Some(namespace) = of_catalog(catalog) => {
+                return Ok((self.catalog(Some(catalog))?, namespace));
+            }
+            [_] => (self.catalog(None)?, name),
+            [first, rest @ ..] => match self.catalog(Some(first)) {
+                Ok(catalog) => (catalog, rest),
+                // Namespaces of a lake catalog nest.
+                Err(error) => (
+                    self.catalog(None)
+                        .ok()
+                        .filter(|current| of_catalog(current.name()).is_some())
+                        .ok_or(error)?,
+                    name,
+                ),
+            },
+        };
+        let name =
+            if catalog.is_case_sensitive() { levels.join(".") } else { levels.join(".").to_lowercase() };
+        Ok((catalog, name))
     }
 
     pub fn database(&self, name: &[String]) -> Result<(Arc<dyn Catalog>, DatabaseMetadata), Condition> {
@@ -27,11 +46,26 @@ impl Planner<'_> {
 
     /// `USE`, of a database or of a catalog.
     pub fn use_database(&self, name: &[String]) -> Result<(), Condition> {
-        match (self.database(name), name) {
-            (Ok((_, database)), _) => self.session.use_database(&database.name),
-            (Err(_), [catalog]) if self.catalogs().get(catalog).is_ok() => {}
+        let (catalog, database) = match (self.database(name), name) {
+            (Ok((catalog, database)), _) => (catalog, database.name),
+            (Err(_), [catalog]) if self.catalogs().get(catalog).is_ok() => return self.use_catalog(catalog),
             (Err(error), _) => return Err(error),
+        };
+        self.use_catalog(catalog.name())?;
+        self.session.use_database(&database);
+        Ok(())
+    }
+
+    /// The current database stays if it is of this catalog.
+    pub fn use_catalog(&self, name: &str) -> Result<(), Condition> {
+        let catalog = self.catalog(Some(name))?;
+        if self.catalog(None).is_ok_and(|current| current.name() == catalog.name()) {
+            return Ok(());
         }
+        self.session.set(CURRENT_CATALOG, catalog.name())?;
+        self.session.use_database(
+            default_namespace(self.functions.conf.all(), name).as_deref().unwrap_or(DEFAULT_DATABASE),
+        );
         Ok(())
     }
 
@@ -51,6 +85,7 @@ impl Planner<'_> {
         new: DatabaseMetadata,
         if_not_exists: bool,
     ) -> Result<(), Condition> {
+        self.check_no_transaction("CREATE DATABASE")?;
         let (catalog, name) = self.qualify_database(name)?;
         if name == GLOBAL {
             return Err(of_catalog(CatalogError::InvalidName(name)));
@@ -58,7 +93,7 @@ impl Planner<'_> {
         reserved(&new.properties)?;
         let location = new.location.as_deref().map(|path| self.location(path)).transpose()?;
         let new = DatabaseMetadata { name, location, owner: self.owner(), ..new };
-        let is_first = self.session.shared.declare(&new.name);
+        let is_first = !catalog.is_case_sensitive() && self.session.shared.declare(&new.name);
         match self.wait(catalog.create_database(&new))? {
             Err(CatalogError::DatabaseExists(_)) if if_not_exists => Ok(()),
             Err(CatalogError::DatabaseExists(_)) if is_first && self.repeats(catalog.as_ref(), &new)? => {
@@ -96,11 +131,16 @@ impl Planner<'_> {
             Err(error) if if_exists && error.name == "SCHEMA_NOT_FOUND" => return Ok(()),
             found => found?,
         };
+        self.check_no_transaction("DROP DATABASE")?;
+        if database.name.is_empty() {
+            return Err(Condition::unsupported("dropping a whole catalog")
+                .instead("DROP NAMESPACE catalog.namespace"));
+        }
         if database.name == DEFAULT_DATABASE {
             return Err(Condition::unsupported("dropping the schema `default`"));
         }
         if cascade {
-            self.tables(name)?.iter().try_for_each(|table| self.drop_stored(table))?;
+            self.tables(name)?.iter().try_for_each(|table| self.drop_stored(table, false))?;
             for function in self.in_catalog(catalog.list_functions(&database.name))? {
                 self.in_catalog(catalog.drop_function(&database.name, &function))?;
             }

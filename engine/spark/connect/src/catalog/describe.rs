@@ -20,7 +20,12 @@ pub fn table(table: &Table, extended: bool, partition: Option<&str>) -> Answer {
         (name.to_owned(), value.to_owned(), Some(comment.to_owned()))
     };
     let heading = |title: &str| [row(title, "", ""), row("# col_name", "data_type", "comment")];
-    if !table.partition_by().is_empty() {
+    if table.partition_by().iter().any(|part| !is_column(table, part)) && table.lake_format().is_some() {
+        rows.extend([row("", "", ""), row("# Partitioning", "", "")]);
+        rows.extend(
+            table.partition_by().iter().enumerate().map(|(at, part)| row(&format!("Part {at}"), part, "")),
+        );
+    } else if !table.partition_by().is_empty() {
         rows.extend(heading("# Partition Information"));
         rows.extend(declared.iter().filter(|field| table.partition_by().contains(&field.name)).map(column));
     }
@@ -59,6 +64,11 @@ pub fn table(table: &Table, extended: bool, partition: Option<&str>) -> Answer {
         declared.iter().filter(|_| !table.is_view()).filter_map(default).collect(),
     );
     columns(&rows)
+}
+
+/// A lake table may be partitioned by more, such as `days(ts)`.
+fn is_column(table: &Table, name: &str) -> bool {
+    table.schema.iter().any(|field| field.name.eq_ignore_ascii_case(name))
 }
 
 fn some_details(table: &Table, names: &[&str]) -> Vec<(&'static str, String)> {
@@ -288,7 +298,10 @@ pub fn create_table(table: &Table) -> Result<Answer, Condition> {
                 Some(format!("CREATE TABLE {} (\n{columns})", full_name(table))),
                 Some(format!("USING {}", files.format)),
                 pairs("OPTIONS", &files.options),
-                list("PARTITIONED BY", &files.partition_by),
+                match files.partition_by.iter().all(|part| is_column(table, part)) {
+                    true => list("PARTITIONED BY", &files.partition_by),
+                    false => Some(format!("PARTITIONED BY ({})", files.partition_by.join(", "))),
+                },
                 buckets.as_ref().and_then(|buckets| list("CLUSTERED BY", &buckets.columns)),
                 buckets.as_ref().and_then(|buckets| list("SORTED BY", &buckets.sorted_by)),
                 buckets.as_ref().map(|buckets| format!("INTO {} BUCKETS", buckets.count)),

@@ -23,6 +23,7 @@ pub fn of_catalog(error: CatalogError) -> Condition {
         CatalogError::Conflict(_) => named("CONCURRENT_CATALOG_CHANGE"),
         CatalogError::Secret(_) => named("SECRET_IN_CATALOG"),
         CatalogError::Corrupt { .. } => named("FAILED_READ_FILE.NO_HINT"),
+        CatalogError::External { condition, .. } => named(condition),
         CatalogError::Storage { .. } => named("FAILED_CATALOG_ACCESS"),
     }
 }

@@ -4,7 +4,9 @@ use super::errors::{Failure, no_table, of_catalog, quoted};
 use super::variables::is_session;
 use super::{GLOBAL, Table};
 use crate::planner::Planner;
+use crate::session::CURRENT_CATALOG;
 use firesteel_sources::catalog::{Catalog, CatalogError, Catalogs, DEFAULT_CATALOG, TableMetadata};
+use firesteel_spark_files::lake;
 use firesteel_spark_tree::Condition;
 use std::sync::Arc;
 
@@ -12,20 +14,25 @@ use std::sync::Arc;
 #[derive(Debug, Clone)]
 pub struct TableName {
     pub catalog: Arc<dyn Catalog>,
-    /// In lower case.
+    /// In lower case, unless its catalog tells cases apart. The levels of a namespace have dots between them.
     pub database: String,
     pub name: String,
 }
 
 impl Planner<'_> {
-    pub fn catalogs(&self) -> &Catalogs {
+    /// The warehouse, and those that the settings configure.
+    pub fn catalogs(&self) -> Catalogs {
         // If the engine cannot begin, the session's next query says why.
-        self.session.catalogs(&self.begun_engine().unwrap_or_else(|_| Arc::clone(&self.engine)))
+        let engine = self.begun_engine().unwrap_or_else(|_| Arc::clone(&self.engine));
+        self.session
+            .catalogs(&engine)
+            .clone()
+            .with(lake::catalogs(self.functions.conf.all(), &engine.context().runtime_env()))
     }
 
     /// The catalog of this name, or that of names without one.
     pub fn catalog(&self, name: Option<&str>) -> Result<Arc<dyn Catalog>, Condition> {
-        let name = name.or(self.setting("spark.sql.defaultCatalog")).unwrap_or(DEFAULT_CATALOG);
+        let name = name.or(self.setting(CURRENT_CATALOG)).unwrap_or(DEFAULT_CATALOG);
         self.catalogs().get(name).cloned().map_err(of_catalog)
     }
 
@@ -35,38 +42,37 @@ impl Planner<'_> {
     }
 
     pub fn qualify(&self, name: &[String]) -> Result<TableName, Condition> {
-        let (catalog, database, last) = match name {
-            [] => return Err(crate::convert::invalid("a table needs a name")),
-            [name] => (self.catalog(None)?, self.session.database(), name),
-            [database, name] => (self.catalog(None)?, database.to_lowercase(), name),
-            [catalog, rest @ ..] => match (self.catalogs().get(catalog), rest) {
-                (Ok(catalog), [database, name]) => (Arc::clone(catalog), database.to_lowercase(), name),
-                (found, _) => {
-                    let why =
-                        found.map_or_else(|error| error.to_string(), |_| "it has too many parts".to_owned());
-                    let message = format!("{} names no table: {why}", quoted(name));
-                    return Err(Condition::new("REQUIRES_SINGLE_PART_NAMESPACE", "42K05", message)
-                        .with("sessionCatalog", DEFAULT_CATALOG)
-                        .with("identifier", quoted(name)));
-                }
-            },
-        };
+        let (last, namespace) =
+            name.split_last().ok_or_else(|| crate::convert::invalid("a table needs a name"))?;
+        let (catalog, database) = self.qualify_database(namespace).map_err(|error| {
+            if namespace.len() > 1 { too_many_parts(name, &error.message) } else { error }
+        })?;
+        if namespace.len() > 2 && !catalog.is_case_sensitive() {
+            return Err(too_many_parts(name, "it has too many parts"));
+        }
         Ok(TableName { catalog, database, name: last.clone() })
     }
 
     /// The table as its catalog has it now.
     pub fn load(&self, name: &TableName) -> Result<Option<Table>, Condition> {
+        if let Some(catalog) = self.lake_catalog(name.catalog.name())? {
+            return self.load_from(catalog.as_ref(), name);
+        }
         let metadata = self.in_catalog(name.catalog.load_table(&name.database, &name.name))?;
-        metadata.map(|metadata| Ok(self.with_log(Table::stored(&name.catalog, metadata)?))).transpose()
+        metadata
+            .map(|metadata| self.with_lake_metadata(self.with_log(Table::stored(&name.catalog, metadata)?)))
+            .transpose()
     }
 
-    /// The catalog's own entry of a loaded table. That of a Delta table lacks what its log has added.
+    /// The catalog's own entry of a loaded table. That of a lake table lacks what its own metadata has added.
     pub fn as_stored(
         &self,
         catalog: &Arc<dyn Catalog>,
         table: &TableMetadata,
     ) -> Result<TableMetadata, Condition> {
-        if !table.files().is_some_and(|files| crate::delta::is_delta(&files.format)) {
+        if !table.files().is_some_and(|files| {
+            crate::delta::is_delta(&files.format) || lake::format_named(&files.format).is_some()
+        }) {
             return Ok(table.clone());
         }
         let entry = self.in_catalog(catalog.load_table(&table.database, &table.name))?;
@@ -137,6 +143,16 @@ impl Planner<'_> {
             Ok(table)
         })
     }
+}
+
+fn too_many_parts(name: &[String], why: &str) -> Condition {
+    Condition::new(
+        "REQUIRES_SINGLE_PART_NAMESPACE",
+        "42K05",
+        format!("{} names no table: {why}", quoted(name)),
+    )
+    .with("sessionCatalog", DEFAULT_CATALOG)
+    .with("identifier", quoted(name))
 }
 
 /// A view never replaces a table, whose files would go, nor a table a view.

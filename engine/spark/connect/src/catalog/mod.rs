@@ -10,9 +10,11 @@ mod describe;
 mod describe_json;
 mod errors;
 mod functions;
+mod lake_reads;
 mod local;
 mod lookup;
 mod names;
+pub mod nested_columns;
 mod partitions;
 mod rows;
 mod sql_objects;
@@ -71,7 +73,12 @@ impl Table {
 
     /// What its cached rows are known by.
     pub fn subject(&self) -> Subject {
-        let name = self.database.iter().chain([&self.name]).map(|part| part.to_lowercase());
+        let catalog = self.catalog_name().filter(|name| *name != firesteel_sources::catalog::DEFAULT_CATALOG);
+        let name = catalog
+            .into_iter()
+            .chain(self.database.as_deref())
+            .chain([self.name.as_str()])
+            .map(str::to_lowercase);
         Subject::Table(name.collect::<Vec<_>>().join("."))
     }
 

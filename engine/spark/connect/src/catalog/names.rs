@@ -11,7 +11,8 @@ use crate::session::Registered;
 use crate::session_cache::Subject;
 use arrow::array::RecordBatch;
 use datafusion::logical_expr::LogicalPlan;
-use firesteel_sources::catalog::{TableKind, ViewDefinition};
+use firesteel_sources::catalog::{DEFAULT_CATALOG, TableKind, ViewDefinition};
+use firesteel_spark_files::lake::format_named;
 use firesteel_spark_plans::{self as plans, Resolved, ResolverContext, Source, in_memory};
 use firesteel_spark_python::Environment;
 use firesteel_spark_tree::{
@@ -261,7 +262,12 @@ impl<'a> Names<'a> {
             return Err(crate::convert::invalid("a relation is no read"));
         };
         if planner.is_delta_format(format.as_deref()) {
-            return self.read_delta(schema.as_ref(), options, paths);
+            return self.newest(planner.read_delta(options, paths)?, schema.as_ref(), options, paths);
+        }
+        if let Some(format) =
+            format.as_deref().or(planner.setting("spark.sql.sources.default")).and_then(format_named)
+        {
+            return self.read_lake(format, schema.as_ref(), options, paths);
         }
         // A plain client sends the same read with each action.
         let resent = relation.plan_id.filter(|_| !planner.client_binds);
@@ -296,32 +302,6 @@ impl<'a> Names<'a> {
         Ok(rows)
     }
 
-    /// Each action reads the newest version, with the columns that the first has found.
-    fn read_delta(
-        &self,
-        given: Option<&DataType>,
-        options: &Options,
-        paths: &[String],
-    ) -> Result<plans::Rows, Condition> {
-        let scan = self.planner.read_delta(options, paths)?;
-        if given.is_some_and(|given| {
-            given.simple_string() != DataType::Struct(scan.schema.clone()).simple_string()
-        }) {
-            let message = "a Delta table has its own schema; leave out .schema(…)";
-            return Err(Condition::new("DELTA_UNSUPPORTED_SCHEMA_DURING_READ", "0AKDC", message));
-        }
-        let bound =
-            self.binding.remember("columns of a Delta table", &format!("{paths:?} {options:?}"), || {
-                scan.schema.clone()
-            });
-        let rows = plans::Rows::of(scan.with_files, &scan.schema)?;
-        if bound == scan.schema {
-            Ok(rows)
-        } else {
-            self.as_bound(rows, &paths.join(""), &scan.schema, &bound)
-        }
-    }
-
     fn stored_view(
         &self,
         table: &Table,
@@ -346,7 +326,7 @@ impl<'a> Names<'a> {
     }
 
     /// What the name means now.
-    fn current(&self, name: &[String]) -> Result<Option<Arc<Table>>, Condition> {
+    pub(super) fn current(&self, name: &[String]) -> Result<Option<Arc<Table>>, Condition> {
         if let Some(view) = self.planner.temporary_view(name).filter(|_| !self.is_stored) {
             return Ok(Some(view));
         }
@@ -387,7 +367,7 @@ impl<'a> Names<'a> {
     }
 
     /// The columns that a table had when it was bound, from its rows as they are now.
-    fn as_bound(
+    pub(super) fn as_bound(
         &self,
         rows: plans::Rows,
         table: &str,
@@ -421,7 +401,7 @@ impl<'a> Names<'a> {
         Ok(names.resolve(&step(input).into())?.rows)
     }
 
-    fn table(&self, name: &[String], options: &Options) -> Result<Source, Condition> {
+    pub(super) fn table(&self, name: &[String], options: &Options) -> Result<Source, Condition> {
         if let Some(key) = options.keys().find(|key| firesteel_common::names_a_secret(key)) {
             self.uses.borrow_mut().secret_option = Some(key.clone());
         }
@@ -429,14 +409,21 @@ impl<'a> Names<'a> {
         let known = self.binding.inputs().tables.get(&key).cloned();
         let nesting = self.nesting + usize::from(known.is_none());
         let found = match &known {
-            Some(known) => self.now(&known.table)?,
-            None => self.current(name)?,
+            Some(known) => self.now(&known.table),
+            None => self.current(name),
         };
-        let table = match (found, name) {
+        if !matches!(found, Ok(Some(_)))
+            && let Some(source) = self.below_table(name, options)?
+        {
+            return Ok(source);
+        }
+        let table = match (found?, name) {
             (Some(table), _) => table,
             // `` parquet.`/data/x` ``
             (None, [format, path]) if known.is_none() && self.planner.check_format(format).is_ok() => {
-                if !crate::delta::is_delta(format) && TIME_TRAVEL.iter().any(|key| options.contains_key(*key))
+                if !crate::delta::is_delta(format)
+                    && format_named(format).is_none()
+                    && TIME_TRAVEL.iter().any(|key| options.contains_key(*key))
                 {
                     return Err(Condition::unsupported(format!("an earlier version of {format} files")));
                 }
@@ -452,9 +439,9 @@ impl<'a> Names<'a> {
             (None, _) => return Err(super::no_table(name)),
         };
         let travels = TIME_TRAVEL.iter().any(|key| options.contains_key(*key));
-        if travels && table.delta_location().is_none() {
+        if travels && !table.is_lake_table() {
             return Err(Condition::unsupported(format!(
-                "an earlier version of `{}`, which is no Delta table,",
+                "an earlier version of `{}`, which is no lake table,",
                 table.name
             )));
         }
@@ -468,8 +455,10 @@ impl<'a> Names<'a> {
                 self.uses.borrow_mut().temporary.get_or_insert_with(|| ("view", table.name.clone()));
                 self.enter(&BoundQuery { binding, ..view.query.clone() }, nesting)?.rows
             }
-            Definition::Stored(_, metadata) => {
-                self.uses.borrow_mut().stored.insert((metadata.database.clone(), table.name.to_lowercase()));
+            Definition::Stored(catalog, metadata) => {
+                let in_warehouse = (catalog.name() == DEFAULT_CATALOG)
+                    .then(|| (metadata.database.clone(), table.name.to_lowercase()));
+                self.uses.borrow_mut().stored.extend(in_warehouse);
                 self.planner.session.cache().follow(&table.subject(), metadata);
                 match &metadata.kind {
                     TableKind::Table(_) => self.files(&table, metadata, options)?,
@@ -492,7 +481,12 @@ impl<'a> Names<'a> {
         let name = match &table.database {
             Some(database) => {
                 let catalog = table.catalog_name().unwrap_or(&self.planner.functions.catalog);
-                vec![catalog.to_owned(), database.clone(), table.name.clone()]
+                [catalog]
+                    .into_iter()
+                    .chain(database.split_terminator('.'))
+                    .chain([table.name.as_str()])
+                    .map(str::to_owned)
+                    .collect()
             }
             None => vec![table.name.clone()],
         };

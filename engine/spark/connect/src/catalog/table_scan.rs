@@ -21,6 +21,10 @@ impl Names<'_> {
             let scan = self.planner.read_delta(options, &[location.to_owned()])?;
             return Rows::of(scan.with_files, &scan.schema);
         }
+        if let Some(open) = self.planner.lake_table(table)? {
+            let scan = self.planner.read_lake(&open, options)?;
+            return Rows::of(scan.with_files, &scan.schema);
+        }
         let options = files.options.clone().into_iter().chain(options.clone()).collect();
         let declared = stored(&table.schema, &[]);
         let schema =

@@ -22,9 +22,10 @@ const ALWAYS_CAPTURED: [&str; 6] = [
 ];
 
 /// Those that begin so change what a text means, too. They are kept where the creator has set them.
-const CAPTURED_PREFIXES: [&str; 9] = [
+const CAPTURED_PREFIXES: [&str; 10] = [
     "spark.sql.ansi.",
     "spark.sql.decimalOperations.",
+    crate::session::CURRENT_CATALOG,
     "spark.sql.function.",
     "spark.sql.groupBy",
     "spark.sql.jsonGenerator.",

@@ -5,8 +5,8 @@ use crate::protocol as wire;
 use crate::protocol::relation::RelType;
 use firesteel_spark_sql::parse_name;
 use firesteel_spark_tree::{
-    Buckets, Condition, Expression, InsertTarget, Relation, SaveMode, SortOrder, Statement, TableDefinition,
-    Write, WriteTarget,
+    Buckets, Condition, Expression, InsertTarget, PartitionTransform, Relation, SaveMode, SortOrder,
+    Statement, TableDefinition, Write, WriteTarget,
 };
 use prost::bytes::Bytes;
 
@@ -125,14 +125,10 @@ impl Reader<'_> {
             Mode::Overwrite => (Some(insert()), SaveMode::Overwrite),
             Mode::Unspecified => return Err(missing("WriteOperationV2.mode")),
         };
-        let partition = |column: Expression| match column {
-            Expression::Column { parts, .. } => Ok(parts.join(".")),
-            _ => Err(Condition::unsupported(
-                "a partition by an expression (withColumn, and partition by that)",
-            )),
-        };
-        let partition_by = self.expressions(&write.partitioning_columns)?;
-        let partition_by = partition_by.into_iter().map(partition).collect::<Result<_, _>>()?;
+        let mut table = TableDefinition::default();
+        let partitioning =
+            self.expressions(&write.partitioning_columns)?.into_iter().map(PartitionTransform::of);
+        table.set_partitioning(partitioning.collect::<Result<_, _>>()?);
         let (input, format) =
             (self.relation(&write.input)?, write.provider.filter(|format| !format.is_empty()));
         Ok(match target {
@@ -140,16 +136,22 @@ impl Reader<'_> {
                 name,
                 format,
                 options: own,
-                partition_by,
                 cluster_by: clustering(&write.clustering_columns)?,
                 query: Some(input),
                 properties: write.table_properties.into_iter().collect(),
                 replace: mode == SaveMode::Overwrite,
-                ..TableDefinition::default()
+                ..table
             }),
             Some(target) => {
-                let write =
-                    Write { input, target, format, mode, partition_by, sort_by: Vec::new(), options: own };
+                let write = Write {
+                    input,
+                    target,
+                    format,
+                    mode,
+                    partition_by: table.partition_by,
+                    sort_by: Vec::new(),
+                    options: own,
+                };
                 match condition {
                     Some(condition) => Statement::OverwriteWhere(write, condition),
                     None => Statement::Write(write),

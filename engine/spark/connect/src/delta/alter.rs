@@ -1,16 +1,14 @@
 //! `ALTER TABLE` of a Delta table: a commit with new metadata.
 
 use super::create::check_no_secrets;
-use super::trees::{self, filter};
+use crate::catalog::nested_columns::{add, locate, no_column};
 use crate::catalog::{change_properties, column_index};
 use crate::planner::Planner;
+use crate::row_level::trees::{self, filter};
 use firesteel_delta::{Metadata, properties};
 use firesteel_spark_files::delta::condition;
-use firesteel_spark_files::delta::schema::{self, DeltaSchema, PhysicalNames, find};
-use firesteel_spark_tree::{
-    ColumnChange, ColumnPosition, Condition, DataType, Field, MetadataChange, NewColumn, Node, Options,
-    TableChange,
-};
+use firesteel_spark_files::delta::schema::{self, DeltaSchema, PhysicalNames};
+use firesteel_spark_tree::{ColumnChange, Condition, Field, MetadataChange, Node, Options, TableChange};
 
 impl Planner<'_> {
     pub fn alter_delta(&self, name: &[String], change: &TableChange) -> Result<(), Condition> {
@@ -86,7 +84,7 @@ impl Planner<'_> {
         self.check_constraints_resolve(&metadata)?;
         let mut transaction = self.begin(&table.log, operation)?;
         transaction.set_metadata(metadata).map_err(condition)?;
-        self.commit_after(transaction, |_| Ok(()))
+        self.commit_after(&mut transaction, |_| Ok(()))
     }
 
     /// Fails if a row of the table violates a new constraint.
@@ -137,6 +135,7 @@ fn set_properties(metadata: &mut Metadata, change: &MetadataChange) -> Result<&'
 fn changed(column: Field, change: &ColumnChange) -> Result<Field, Condition> {
     match change {
         ColumnChange::Comment(comment) => Ok(column.with_comment(comment)),
+        ColumnChange::DropNotNull => Ok(Field { nullable: true, ..column }),
         ColumnChange::Default(sql) => Ok(column.with_default(sql.as_deref())),
         ColumnChange::Type(to)
             if to.simple_string() == column.clone().with_lengths_in_type().data_type.simple_string() =>
@@ -152,57 +151,6 @@ fn changed(column: Field, change: &ColumnChange) -> Result<Field, Condition> {
             Err(Condition::new("DELTA_UNSUPPORTED_ALTER_TABLE_CHANGE_COL_OP", "0AKDC", message))
         }
     }
-}
-
-fn add(columns: &mut Vec<Field>, NewColumn { parent, field, position }: &NewColumn) -> Result<(), Condition> {
-    if !field.nullable || field.default_sql().is_some() {
-        let what =
-            format!("adding `{}` with NOT NULL or DEFAULT, which the rows that are there lack,", field.name);
-        return Err(Condition::unsupported(what));
-    }
-    let fields = fields_of(columns, parent).ok_or_else(|| no_column(parent))?;
-    let at = match position {
-        ColumnPosition::First => 0,
-        ColumnPosition::After(name) => {
-            find(fields, name).ok_or_else(|| no_column(std::slice::from_ref(name)))? + 1
-        }
-        ColumnPosition::Last => fields.len(),
-    };
-    fields.insert(at, field.clone());
-    Ok(())
-}
-
-/// The fields among which the named one is, and its index.
-fn locate<'f>(columns: &'f mut Vec<Field>, path: &[String]) -> Option<(&'f mut Vec<Field>, usize)> {
-    let (name, parent) = path.split_last()?;
-    let fields = fields_of(columns, parent)?;
-    let at = find(fields, name)?;
-    Some((fields, at))
-}
-
-/// The fields of the struct at this path, which may lead through arrays and maps.
-fn fields_of<'f>(columns: &'f mut Vec<Field>, path: &[String]) -> Option<&'f mut Vec<Field>> {
-    let Some((name, mut rest)) = path.split_first() else { return Some(columns) };
-    let at = find(columns, name)?;
-    let mut inner = &mut columns[at].data_type;
-    loop {
-        inner = match (inner, rest.first().map(|part| part.to_lowercase()).as_deref()) {
-            (DataType::Struct(fields), _) => return fields_of(fields, rest),
-            (DataType::Array { element: part, .. }, Some("element"))
-            | (DataType::Map { key: part, .. }, Some("key"))
-            | (DataType::Map { value: part, .. }, Some("value")) => part,
-            _ => return None,
-        };
-        rest = &rest[1..];
-    }
-}
-
-fn no_column(path: &[String]) -> Condition {
-    Condition::new(
-        "UNRESOLVED_COLUMN.WITHOUT_SUGGESTION",
-        "42703",
-        format!("the table has no column `{}`", path.join(".")),
-    )
 }
 
 /// Without column mapping the files know a column by its name.

@@ -115,7 +115,7 @@ impl Planner<'_> {
         columns.iter().try_for_each(|column| self.check_default(column).map(drop))?;
         let mut transaction = self.begin(&log, write.operation)?;
         self.define(&mut transaction, columns, write)?;
-        self.commit_after(transaction, |transaction| {
+        self.commit_after(&mut transaction, |transaction| {
             self.scanner(transaction)?.overwrite(transaction, Overwrite::All)
         })
     }

@@ -1,6 +1,7 @@
 //! `DESCRIBE HISTORY` and `DESCRIBE DETAIL`, with the columns that Delta has for them.
 
-use super::{output, path_in};
+use super::path_in;
+use crate::output::output;
 use crate::planner::Planner;
 use crate::statements::Output;
 use firesteel_delta::Commit;
@@ -34,6 +35,15 @@ impl Planner<'_> {
             return output("isDeltaTable BOOLEAN", &[json!({ "isDeltaTable": exists })]);
         }
         let is_history = question == "describe_history";
+        let limit = arguments.get("limit").and_then(|limit| limit.parse().ok()).unwrap_or(usize::MAX);
+        if let Some(open) = self.find(&name)?.map(|table| self.lake_table(&table)).transpose()?.flatten() {
+            return match (is_history, self.analysis.is_some()) {
+                (true, true) => output(HISTORY, &[]),
+                (true, false) => output(HISTORY, &self.lake_history(&open, limit)?),
+                (false, true) => output(DETAIL, &[]),
+                (false, false) => output(DETAIL, &[self.lake_detail(&open)?]),
+            };
+        }
         let (stored, table) =
             self.delta_table(&name, if is_history { "DESCRIBE HISTORY" } else { "DESCRIBE DETAIL" })?;
         // Analysis needs the columns alone.
@@ -43,7 +53,6 @@ impl Planner<'_> {
         let (log, snapshot) = (&table.log, &table.snapshot);
         let times = self.wait(log.timestamps(snapshot))?.map_err(condition)?;
         if is_history {
-            let limit = arguments.get("limit").and_then(|limit| limit.parse().ok()).unwrap_or(usize::MAX);
             let first =
                 times.keys().rev().take(limit).next_back().map_or(snapshot.version + 1, |first| *first);
             let commits = self

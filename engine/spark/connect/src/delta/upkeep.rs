@@ -1,103 +1,46 @@
 //! `OPTIMIZE`, `VACUUM` and `RESTORE`.
 
-use super::rewrite::{Rewrite, check_written};
-use super::row_changes::Target;
-use super::trees::{self, filter};
-use super::{SETTINGS, counts_output, output};
+use super::SETTINGS;
+use crate::output::{counts_output, output};
 use crate::planner::Planner;
+use crate::row_level::trees::{self, filter};
+use crate::row_level::{Compacted, Compaction, FileFacts};
 use crate::statements::Output;
-use arrow::compute::SortOptions;
 use firesteel_delta::{AddFile, Metadata, Transaction, properties};
-use firesteel_operators::{Arrangement, Spread};
-use firesteel_spark_files::delta::{DeltaScanner, FILE_NUMBER, FileKind, Overwrite, condition};
-use firesteel_spark_plans::{Resolved, Rows};
-use firesteel_spark_tree::{Condition, Expression, Node, Options, Relation, SqlConf};
+use firesteel_spark_files::delta::{Overwrite, condition};
+use firesteel_spark_tree::{Condition, Expression, Options};
 use serde_json::{Value, json};
-use std::collections::HashMap;
 use std::sync::Arc;
 
 const HOUR_MS: f64 = 3_600_000.0;
 const SIZES: &str = "STRUCT<min: BIGINT, max: BIGINT, avg: DOUBLE, totalFiles: BIGINT, totalSize: BIGINT>";
 
 impl Planner<'_> {
-    /// Compacts the small files of each partition. With `order_by` all files are written anew, each sorted by these columns.
-    pub(super) fn optimize(
+    /// Of any lake table. With `order_by` all files are written anew, each sorted by these columns.
+    pub fn optimize(
         &self,
         name: &[String],
         partitions: Option<Expression>,
-        order_by: &[Vec<String>],
+        order_by: Vec<Vec<String>>,
     ) -> Result<Output, Condition> {
-        let target = Relation::from(Node::Table { name: name.to_vec(), options: Options::new() });
-        let Target { name, table, mut transaction } = self.target(&target, "OPTIMIZE")?;
-        if table.snapshot.protocol.features().contains("clustering") {
-            return Err(Condition::unsupported("OPTIMIZE of a table with liquid clustering"));
-        }
-        let (path, scanner) = (table.log.shown(), self.scanner(&transaction)?);
-        let rewrite = Rewrite::new(self, target, name, table, &transaction)?;
-        let mut considered: Vec<usize> = (0..rewrite.files.len()).collect();
-        if let Some(holds) = partitions {
-            let columns = scanner.schema.partition_by.iter().map(|at| rewrite.columns[*at].clone());
-            self.resolve(&filter(trees::without_rows(columns.collect()), holds.clone())).map_err(
-                |error| {
-                    let message = format!(
-                        "the condition of OPTIMIZE can only name partition columns. {}",
-                        error.message
-                    );
-                    Condition::new("DELTA_NON_PARTITION_COLUMN_REFERENCE", "42P10", message)
-                },
-            )?;
-            let files = trees::grouped(
-                filter(rewrite.only(&considered)?, holds),
-                &[FILE_NUMBER],
-                vec![trees::count()],
-            );
-            considered = rewrite.numbers::<1>(&files)?.into_iter().map(|[file]| file as usize).collect();
-        }
-        let bins = bins(
-            &scanner,
-            &rewrite.files,
-            &considered,
-            self.target_file_bytes(transaction.metadata()),
-            !order_by.is_empty(),
-        )?;
-        let compacted = bins.concat();
-        let numbered =
-            bins.iter().enumerate().flat_map(|(bin, files)| files.iter().map(move |at| (bin, *at)));
-        let scan = scanner.numbered(numbered.map(|(bin, at)| (bin, &rewrite.files[at])), None)?;
-        let keys = order_by.iter().map(|parts| Expression::Column { parts: parts.clone(), plan_id: None });
-        let columns = scan.schema.iter().map(|field| Expression::column(&field.name));
-        let columns = columns
-            .chain((0..).zip(keys).map(|(at, key): (usize, _)| trees::named(key, &format!("sort key {at}"))))
-            .collect();
-        let rows = self.above(Resolved::from(Rows::of(scan.plan, &scan.schema)?), |input| {
-            trees::project(input, columns)
-        })?;
-        let mut added = Vec::new();
-        if !bins.is_empty() {
-            let bin = rewrite.columns.len();
-            let order = (bin + 1..=bin + order_by.len()).map(|at| (at, SortOptions::default())).collect();
-            let arrangement = Arrangement { spread: Spread::By(vec![bin]), order, file: Some(bin) };
-            transaction.changes_data = false;
-            transaction.removed = compacted.iter().map(|at| Arc::clone(&rewrite.files[*at])).collect();
-            added = self.commit_after(transaction, |transaction| {
-                let plan = rows.arranged(&crate::catalog::Names::of(self), &self.functions)?.0;
-                let added =
-                    self.write_plan(transaction, plan, arrangement, (FileKind::Data, &Options::new()))?;
-                check_written(added.iter().filter_map(AddFile::rows).sum(), rewrite.rows_in(&compacted)?)?;
-                transaction.metrics.extend([
-                    ("numAddedFiles", added.len() as u64),
-                    ("numRemovedFiles", compacted.len() as u64),
-                ]);
-                Ok(added)
-            })?;
-        }
+        let path = match self.find(name)?.map(|table| self.lake_table(&table)).transpose()?.flatten() {
+            Some(open) => open.table.location().to_owned(),
+            None => self.check_optimize(name, partitions.as_ref())?,
+        };
+        let how = Compaction {
+            filter: partitions,
+            least_files: if order_by.is_empty() { 2 } else { 1 },
+            order_by,
+            target_bytes: None,
+        };
+        let Compacted { considered, removed, added } = self.compact(name, &how)?;
         let metrics = json!({
             "numFilesAdded": added.len(),
-            "numFilesRemoved": compacted.len(),
-            "filesAdded": sizes(added.iter().map(|file| file.size).collect()),
-            "filesRemoved": sizes(compacted.iter().map(|at| rewrite.files[*at].size).collect()),
-            "totalConsideredFiles": considered.len(),
-            "totalFilesSkipped": considered.len() - compacted.len(),
+            "numFilesRemoved": removed.len(),
+            "filesAdded": sizes(&added),
+            "filesRemoved": sizes(&removed),
+            "totalConsideredFiles": considered,
+            "totalFilesSkipped": considered - removed.len(),
         });
         let columns = format!(
             "path STRING, metrics STRUCT<numFilesAdded: BIGINT, numFilesRemoved: BIGINT, filesAdded: {SIZES}, filesRemoved: {SIZES}, \
@@ -106,17 +49,28 @@ impl Planner<'_> {
         output(&columns, &[json!({ "path": path, "metrics": metrics })])
     }
 
-    fn target_file_bytes(&self, metadata: &Metadata) -> u64 {
-        let of_session = self.functions.conf.bytes(&format!("{SETTINGS}optimize.maxFileSize"), 1 << 30);
-        SqlConf::new(metadata.configuration.clone()).bytes(properties::TARGET_FILE_SIZE, of_session)
+    /// What Delta refuses. Returns the table's directory.
+    fn check_optimize(&self, name: &[String], partitions: Option<&Expression>) -> Result<String, Condition> {
+        let (stored, table) = self.delta_table(name, "OPTIMIZE")?;
+        if table.snapshot.protocol.features().contains("clustering") {
+            return Err(Condition::unsupported("OPTIMIZE of a table with liquid clustering"));
+        }
+        if let Some(holds) = partitions {
+            let columns = stored.schema.iter().filter(|column| stored.partition_by().contains(&column.name));
+            self.resolve(&filter(trees::without_rows(columns.cloned().collect()), holds.clone())).map_err(
+                |error| {
+                    let message = format!(
+                        "the condition of OPTIMIZE can only name partition columns. {}",
+                        error.message
+                    );
+                    Condition::new("DELTA_NON_PARTITION_COLUMN_REFERENCE", "42P10", message)
+                },
+            )?;
+        }
+        Ok(table.log.shown())
     }
 
-    pub(super) fn vacuum(
-        &self,
-        name: &[String],
-        hours: Option<f64>,
-        is_dry_run: bool,
-    ) -> Result<Output, Condition> {
+    pub fn vacuum(&self, name: &[String], hours: Option<f64>, is_dry_run: bool) -> Result<Output, Condition> {
         let (_, table) = self.delta_table(name, "VACUUM")?;
         let own = properties::retention_ms(&table.snapshot.metadata);
         if hours.is_some_and(|hours| hours.is_nan() || hours < 0.0) {
@@ -150,7 +104,7 @@ impl Planner<'_> {
         output("path STRING", &[json!({ "path": log.shown() })])
     }
 
-    pub(super) fn restore(&self, name: &[String], version: &Options) -> Result<Output, Condition> {
+    pub fn restore(&self, name: &[String], version: &Options) -> Result<Output, Condition> {
         let ((_, table), version) = (self.delta_table(name, "RESTORE")?, self.with_timestamp(version)?);
         let then = self.with_files(async |files| table.as_of(&files, &version).await)?.snapshot;
         let mut transaction = self.begin(&table.log, "RESTORE")?;
@@ -170,7 +124,7 @@ impl Planner<'_> {
             ("restored_files_size", "restoredFilesSize", bytes(&transaction.restored)),
         ];
         transaction.metrics.extend(counts.map(|(_, metric, count)| (metric, count)));
-        self.commit_after(transaction, |_| Ok(()))?;
+        self.commit_after(&mut transaction, |_| Ok(()))?;
         counts_output(&counts.map(|(column, _, count)| (column, count)))
     }
 }
@@ -181,41 +135,8 @@ fn restore_metadata(transaction: &mut Transaction, then: &Metadata) -> Result<()
     transaction.set_metadata(metadata).map_err(condition)
 }
 
-/// The groups of files that each become one. A group has one partition, and about `bytes_max` at most.
-fn bins(
-    scanner: &DeltaScanner,
-    files: &[Arc<AddFile>],
-    considered: &[usize],
-    bytes_max: u64,
-    takes_all: bool,
-) -> Result<Vec<Vec<usize>>, Condition> {
-    let mut bins = Vec::<(u64, Vec<usize>)>::new();
-    #[allow(clippy::mutable_key_type)]
-    let mut open = HashMap::new();
-    let mut by_size = considered.to_vec();
-    by_size.sort_by_key(|at| (files[*at].size, *at));
-    for at in by_size {
-        let (size, partition) = (files[at].size, scanner.partition_values(&files[at])?);
-        match open
-            .get(&partition)
-            .map(|bin: &usize| &mut bins[*bin])
-            .filter(|(bytes, _)| bytes + size <= bytes_max)
-        {
-            Some((bytes, bin)) => {
-                *bytes += size;
-                bin.push(at);
-            }
-            None => {
-                open.insert(partition, bins.len());
-                bins.push((size, vec![at]));
-            }
-        }
-    }
-    let gains = |bin: &Vec<usize>| takes_all || bin.len() > 1 || files[bin[0]].deletion_vector.is_some();
-    Ok(bins.into_iter().map(|(_, bin)| bin).filter(gains).collect())
-}
-
-fn sizes(sizes: Vec<u64>) -> Value {
+fn sizes(files: &[FileFacts]) -> Value {
+    let sizes: Vec<u64> = files.iter().map(|file| file.size).collect();
     let total: u64 = sizes.iter().sum();
     json!({
         "min": sizes.iter().min().unwrap_or(&0),

@@ -1,21 +1,19 @@
 //! New rows for a Delta table: appends and overwrites, with the checks of its schema and its constraints.
 
-use super::trees::{call, case, conformed, filter, named, project, text};
-use super::{ANALYSIS, trees};
+use super::ANALYSIS;
 use crate::catalog::Names;
 use crate::engine::Query;
 use crate::planner::Planner;
+use crate::row_level::trees::{self, call, case, filter, text};
+use crate::write_options::{flag, invalid_option, write_id};
 use datafusion::logical_expr::LogicalPlan;
 use firesteel_delta::{AddFile, Metadata, Transaction, properties};
 use firesteel_operators::Arrangement;
 use firesteel_spark_files::delta::schema::{self, DeltaSchema, OtherTypes, PhysicalNames};
 use firesteel_spark_files::delta::{CHANGE_TYPE, DeltaScanner, FORMAT, FileKind, Overwrite, condition};
-use firesteel_spark_functions as functions;
-use firesteel_spark_plans::{Assignment, Resolved};
+use firesteel_spark_plans::Resolved;
 use firesteel_spark_settings::Direction;
-use firesteel_spark_tree::{
-    Condition, DataType, Expression, Field, Node, Options, Relation, SaveMode, SqlConf,
-};
+use firesteel_spark_tree::{Condition, DataType, Expression, Field, Options, SaveMode};
 
 /// Begins the text of the error that a task raises for a row which fails a check. The condition's name follows.
 const FAILED_CHECK: &str = "failed check of a Delta table ";
@@ -127,7 +125,7 @@ impl Planner<'_> {
         let rows = self.in_column_order(input, transaction.metadata())?;
         self.report(&input.observed)?;
         let checks = checks.collect();
-        self.commit_after(transaction, |transaction| {
+        self.commit_after(&mut transaction, |transaction| {
             let new = self.write_rows(transaction, rows, (FileKind::Data, options), checks)?;
             transaction.metrics.extend([
                 ("numFiles", new.len() as u64),
@@ -223,7 +221,7 @@ impl Planner<'_> {
         transaction.set_metadata(metadata).map_err(condition)
     }
 
-    pub(super) fn merges_schemas(&self) -> bool {
+    pub fn merges_schemas(&self) -> bool {
         self.delta_setting("schema.autoMerge.enabled").is_some_and(|on| on.eq_ignore_ascii_case("true"))
     }
 
@@ -238,27 +236,7 @@ impl Planner<'_> {
             return Err(Condition::new("DELTA_NON_PARTITION_COLUMN_ABSENT", "KD005", message)
                 .raised_as(super::ANALYSIS));
         }
-        let column = |field: &Field| {
-            let value = match schema::find(&given, &field.name).map(|at| &given[at]) {
-                Some(own) => {
-                    conformed(Expression::column(&own.name), &own.data_type, &field.data_type, &field.name)?
-                }
-                None => self.column_default(field)?,
-            };
-            Ok(named(value, &field.name))
-        };
-        let columns =
-            DeltaSchema::of(metadata)?.columns().iter().map(column).collect::<Result<_, Condition>>()?;
-        self.above(input.clone(), |input| project(input, columns))
-    }
-
-    pub(super) fn above(
-        &self,
-        mut rows: Resolved,
-        step: impl FnOnce(Relation) -> Relation,
-    ) -> Result<Resolved, Condition> {
-        rows.rows = Names::of(self).above(rows.rows, |input| step(*input).node)?;
-        Ok(rows)
+        self.by_column_names(input, &DeltaSchema::of(metadata)?.columns())
     }
 
     /// Writes files for the transaction, and returns them. The rows have the table's columns, in its order.
@@ -271,11 +249,7 @@ impl Planner<'_> {
     ) -> Result<Vec<AddFile>, Condition> {
         let mut columns = DeltaSchema::of(transaction.metadata())?.declared();
         columns.extend((kind == FileKind::Changes).then(|| Field::new(CHANGE_TYPE, DataType::String, true)));
-        let mut conf = self.functions.conf.all().clone();
-        conf.insert("spark.sql.fileSource.insert.enforceNotNull".to_owned(), "true".to_owned());
-        let session = functions::Session { conf: SqlConf::new(conf), ..self.functions.clone() };
-        let assignment = Assignment { table: &transaction.log().shown(), columns: &columns, by_name: false };
-        let mut rows = rows.assigned(assignment, &Names::of(self), &session)?;
+        let mut rows = self.with_checked_nulls(rows, &transaction.log().shown(), &columns)?;
         checks.extend(self.constraints(transaction.metadata())?);
         if let Some(first) = columns.first().filter(|_| !checks.is_empty()) {
             // In a filter the optimizer could move a check below a join, to rows that are never written.
@@ -345,17 +319,6 @@ impl Planner<'_> {
             DeltaScanner::new(&files, transaction.log(), transaction.metadata(), &Options::new())
         })
     }
-
-    /// `INSERT`, `insertInto` and `writeTo`, where the columns are matched by name and may be new ones.
-    pub fn evolves_by_name(&self, options: &Options) -> Result<bool, Condition> {
-        Ok(flag(options, "mergeschema")?.unwrap_or(self.merges_schemas()))
-    }
-
-    /// `TRUNCATE TABLE`
-    pub fn truncate_delta(&self, name: &[String]) -> Result<(), Condition> {
-        self.delete(&Node::Table { name: name.to_vec(), options: Options::new() }.into(), None, "TRUNCATE")
-            .map(drop)
-    }
 }
 
 fn of_check(error: Condition) -> Condition {
@@ -373,22 +336,4 @@ fn of_check(error: Condition) -> Condition {
         }
         None => error,
     }
-}
-
-fn flag(options: &Options, name: &str) -> Result<Option<bool>, Condition> {
-    options.contains_key(name).then(|| functions::formats::options::flag(options, name, false)).transpose()
-}
-
-fn write_id(options: &Options) -> Result<Option<(String, i64)>, Condition> {
-    match (options.get("txnappid"), options.get("txnversion").map(|version| version.trim().parse())) {
-        (None, None) => Ok(None),
-        (Some(app_id), Some(Ok(version @ 0..))) => Ok(Some((app_id.clone(), version))),
-        _ => {
-            Err(invalid_option("an idempotent write needs both txnAppId and txnVersion, a number from 0 on"))
-        }
-    }
-}
-
-fn invalid_option(message: &str) -> Condition {
-    Condition::new("DELTA_ILLEGAL_OPTION", "42616", message).raised_as("java.lang.IllegalArgumentException")
 }

@@ -7,16 +7,15 @@ pub mod schema;
 mod write;
 
 pub use format::DeltaFormat;
-pub(crate) use scan::FileIndex;
-pub use scan::{DeltaScanner, FILE_NUMBER};
+pub use scan::DeltaScanner;
 pub use write::{FileKind, Overwrite, WrittenFiles};
 
 use crate::place::{self, Address};
+use crate::scan::ScanFilters;
 use crate::{Files, Scan, instants, options};
 use firesteel_delta::{DeltaError, DeltaLog, ReadSet, Snapshot};
 use firesteel_spark_functions::time::parse;
 use firesteel_spark_tree::{Condition, Options};
-use scan::ScanFilters;
 use std::sync::Arc;
 
 pub const FORMAT: &str = "delta";
@@ -64,7 +63,7 @@ impl Files<'_> {
     }
 
     /// An option that is a time, in milliseconds.
-    fn instant_ms(&self, options: &Options, name: &str) -> Result<Option<i64>, Condition> {
+    pub(crate) fn instant_ms(&self, options: &Options, name: &str) -> Result<Option<i64>, Condition> {
         let instant = |text: &String| {
             let (moment, zone) = (parse::timestamp(text), instants::zone(&self.session.time_zone));
             let micros = moment
@@ -131,7 +130,7 @@ impl DeltaTable {
     /// What the scans of it have looked for so far; `None` if there were none.
     pub fn read_set(&self, files: &Files<'_>) -> Result<Option<Arc<dyn ReadSet>>, Condition> {
         let scanner = DeltaScanner::new(files, &self.log, &self.snapshot.metadata, &Options::new())?;
-        Ok(self.scans.read_set(scanner, files.state))
+        Ok(scan::read_set(&self.scans, scanner, files.state))
     }
 }
 

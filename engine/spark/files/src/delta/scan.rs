@@ -3,20 +3,20 @@
 use super::schema::DeltaSchema;
 use super::{DeltaTable, condition};
 use crate::place::{self, Found};
-use crate::scan::{Content, FILE, FilesTable, Kind, Scan, arrow, by_ids, failed};
+use crate::scan::{
+    Content, FILE, FILE_NUMBER, FileIndex, FileStatistics, FilesTable, Kind, Scan, ScanFilters, arrow,
+    by_ids, failed,
+};
 use crate::{Files, instants, typed};
-use ::arrow::datatypes::SchemaRef;
-use datafusion::catalog::Session;
-use datafusion::common::{Column, DFSchema, ScalarValue};
+use ::arrow::datatypes::Schema;
+use datafusion::common::{Column, ScalarValue};
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::provider_as_source;
 use datafusion::execution::SessionState;
-use datafusion::logical_expr::expr_rewriter::unnormalize_col;
 use datafusion::logical_expr::{Expr, LogicalPlanBuilder};
 use datafusion::object_store::ObjectMeta;
 use datafusion::object_store::path::Path;
-use datafusion::physical_expr::utils::conjunction_opt;
-use datafusion::physical_optimizer::pruning::PruningPredicateBuilder;
+use datafusion::physical_optimizer::pruning::PruningPredicate;
 use firesteel_delta::statistics::DataSkipping;
 use firesteel_delta::{AddFile, DeltaLog, Metadata, ReadSet, properties};
 use firesteel_sources::files::deletion_vector::RowMask;
@@ -25,65 +25,40 @@ use firesteel_spark_functions::time::zone::Zone;
 use firesteel_spark_functions::{self as functions, Typed};
 use firesteel_spark_tree::{CastMode, Condition, DataType, Field, Options};
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
-/// The column that [`DeltaScanner::numbered`] adds.
-pub const FILE_NUMBER: &str = "number of the file";
-
-/// The filters of each scan of a table. They decide which commits of others conflict with a statement.
-#[derive(Debug, Default)]
-pub(super) struct ScanFilters(Mutex<Vec<Vec<Expr>>>);
-
-impl ScanFilters {
-    pub fn read_set(&self, scanner: DeltaScanner, state: &SessionState) -> Option<Arc<dyn ReadSet>> {
-        let scans = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let (has_scans, state) = (!scans.is_empty(), state.clone());
-        let may_match = move |files: &[Arc<AddFile>]| {
-            let files = files.iter().map(|file| scanner.file(file, Vec::new())).collect::<Result<_, _>>();
-            let Ok(table) = files.and_then(|files| scanner.table(files, &Extras::default(), Arc::default()))
-            else {
-                return true;
-            };
-            scans.iter().any(|filters| !table.files(&state, filters).is_ok_and(|files| files.is_empty()))
+/// What scans with these filters would have read; `None` if there were none.
+pub(super) fn read_set(
+    scans: &ScanFilters,
+    scanner: DeltaScanner,
+    state: &SessionState,
+) -> Option<Arc<dyn ReadSet>> {
+    let scans = scans.all();
+    let (has_scans, state) = (!scans.is_empty(), state.clone());
+    let may_match = move |files: &[Arc<AddFile>]| {
+        let files = files.iter().map(|file| scanner.file(file, Vec::new())).collect::<Result<_, _>>();
+        let Ok(table) = files.and_then(|files| scanner.table(files, &Extras::default(), Arc::default()))
+        else {
+            return true;
         };
-        has_scans.then(|| Arc::new(may_match) as _)
-    }
+        scans.iter().any(|filters| !table.files(&state, filters).is_ok_and(|files| files.is_empty()))
+    };
+    has_scans.then(|| Arc::new(may_match) as _)
 }
 
-/// What the log knows of the files of a scan.
 #[derive(Debug)]
-pub struct FileIndex {
-    files: HashMap<Path, Arc<AddFile>>,
-    scans: Arc<ScanFilters>,
-}
+struct LoggedFiles(HashMap<Path, Arc<AddFile>>);
 
-impl FileIndex {
-    /// Data skipping: leaves out the files in which no row can pass the filters. `columns` are those of the files.
-    pub fn prune(
+impl FileStatistics for LoggedFiles {
+    fn prune(
         &self,
-        session: &dyn Session,
-        columns: &SchemaRef,
-        filters: &[Expr],
-        files: &mut Vec<PartitionedFile>,
-    ) {
-        self.scans.0.lock().unwrap_or_else(PoisonError::into_inner).push(filters.to_vec());
-        let kept = || {
-            let schema = DFSchema::try_from(Arc::clone(columns)).ok()?;
-            // A filter with a subquery or a partition column cannot be planned here, and prunes nothing.
-            let plan =
-                |filter: &Expr| session.create_physical_expr(unnormalize_col(filter.clone()), &schema).ok();
-            let filter =
-                conjunction_opt(filters.iter().filter(|filter| !filter.is_volatile()).filter_map(plan))?;
-            let predicate =
-                PruningPredicateBuilder::new().with_file_schema(Arc::clone(columns)).build(filter)?;
-            let known: Option<Vec<_>> =
-                files.iter().map(|file| self.files.get(file.path()).map(Arc::as_ref)).collect();
-            predicate.prune(&DataSkipping::new(known?.into_iter(), columns)).ok()
-        };
-        if let Some(kept) = kept() {
-            let mut kept = kept.into_iter();
-            files.retain(|_| kept.next().unwrap_or(true));
-        }
+        predicate: &PruningPredicate,
+        columns: &Schema,
+        files: &[PartitionedFile],
+    ) -> Option<Vec<bool>> {
+        let known: Option<Vec<_>> =
+            files.iter().map(|file| self.0.get(file.path()).map(Arc::as_ref)).collect();
+        predicate.prune(&DataSkipping::new(known?.into_iter(), columns)).ok()
     }
 }
 
@@ -222,7 +197,11 @@ impl DeltaScanner {
             Found { store: self.log.url.clone(), files: listed, partition_columns: partitions.clone() };
         let content = Content::Parquet(typed::Options { row_masks: Arc::new(masks), ..self.options.clone() });
         let table = FilesTable::new(Arc::new(found), content, arrow(&stored), partitions, &self.session.conf);
-        Ok(table.with_index(FileIndex { files: index, scans }))
+        Ok(table.with_index(FileIndex {
+            table: self.log.shown(),
+            statistics: Box::new(LoggedFiles(index)),
+            scans,
+        }))
     }
 
     /// No path may be among the files twice.

@@ -1,6 +1,7 @@
 //! From what the user says of files to a plan that reads them.
 
 mod field_ids;
+mod file_index;
 mod keys;
 mod parquet;
 mod partitions;
@@ -9,6 +10,7 @@ mod table;
 mod views;
 
 pub use field_ids::{by_ids, field_id};
+pub use file_index::{FILE_NUMBER, FileIndex, FileStatistics, ScanFilters};
 pub use keys::KeysAsViews;
 pub use parquet::ROW_METADATA;
 pub use schemas::{arrow, check_names, check_types, repeated};

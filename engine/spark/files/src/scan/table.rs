@@ -1,8 +1,7 @@
 //! Files as a table of DataFusion's. They were listed before: what a plan says of its columns is of the same files.
 
 use super::partitions::FixedSplits;
-use super::{parquet, views};
-use crate::delta::FileIndex;
+use super::{FileIndex, parquet, views};
 use crate::place::Found;
 use crate::text::{Format, TextSource};
 use arrow::array::StructArray;
@@ -30,6 +29,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::scalar::ScalarValue;
 use firesteel_operators::{PARTITION_COLUMN, SPLIT_COLUMN};
+use firesteel_sources::file_counts::{self, ScannedFiles};
 use firesteel_spark_functions::arrow_type;
 use firesteel_spark_tree::{Field, SqlConf};
 use std::sync::{Arc, LazyLock};
@@ -265,6 +265,10 @@ impl TableProvider for FilesTable {
         limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let mut files = self.files(session, filters)?;
+        if let Some(index) = &self.index {
+            let (read, skipped) = (files.len() as u64, (self.found.files.len() - files.len()) as u64);
+            file_counts::scanned(session, ScannedFiles { table: &index.table, read, skipped });
+        }
         // There is nothing in them, and no footer either.
         files.retain(|file| file.object_meta.size > 0);
         if files.is_empty() {

@@ -83,7 +83,7 @@ pub enum Codec {
 }
 
 impl Codec {
-    fn of(kind: Kind, options: &Options, files: &Files<'_>) -> Result<Self, Condition> {
+    pub fn of(kind: Kind, options: &Options, files: &Files<'_>) -> Result<Self, Condition> {
         let session = match kind {
             Kind::Parquet => files.settings.get("spark.sql.parquet.compression.codec"),
             Kind::Typed(Typed::Orc) => files.settings.get("spark.sql.orc.compression.codec"),
@@ -172,7 +172,7 @@ impl Codec {
         }
     }
 
-    fn of_parquet(self) -> Compression {
+    pub fn of_parquet(self) -> Compression {
         match self {
             Self::None | Self::Bzip2 => Compression::UNCOMPRESSED,
             Self::Snappy => Compression::SNAPPY,

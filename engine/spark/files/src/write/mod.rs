@@ -5,10 +5,11 @@ mod csv;
 mod file;
 mod json;
 mod packing;
-mod parquet;
+pub mod parquet;
 mod values;
 mod writer;
 
+pub use file::Codec;
 pub use writer::{ClosedFile, Destination, FileWriter};
 
 use crate::place::{self, Address};
@@ -20,6 +21,7 @@ use datafusion::logical_expr::{Expr, LogicalPlan, Projection};
 use firesteel_operators::Arrangement;
 use firesteel_sources::SaveMode;
 use firesteel_sources::directory::DirectoryTarget;
+use firesteel_sources::files::lake::LakeTable;
 use firesteel_sources::write::{CommitProtocol, WritePlan, directory_write};
 use firesteel_spark_tree::{
     self as tree, Condition, DataType, Field, InsertTarget, Options, Write, WriteTarget,
@@ -138,7 +140,7 @@ impl Output<'_> {
     /// For files in a directory.
     pub async fn plan(self, files: &Files<'_>, kind: Kind) -> Result<Option<WritePlan>, Condition> {
         let address = Address::parse(self.path)?;
-        place::store(files.state, &address.store)?;
+        let store = place::store(files.state, &address.store)?;
         if matches!(self.mode, SaveMode::ErrorIfExists | SaveMode::Ignore)
             && place::exists(files.state, &address).await?
         {
@@ -150,12 +152,18 @@ impl Output<'_> {
                 format!("{path} exists; mode(\"overwrite\") replaces it, mode(\"append\") adds to it");
             return Err(Condition::new("PATH_ALREADY_EXISTS", "42K04", message).with("outputPath", path));
         }
-        if *self.mode != SaveMode::Overwrite && files.delta_log(self.path)?.exists().await.unwrap_or(false) {
+        if *self.mode != SaveMode::Overwrite
+            && let Some(table) = LakeTable::at(store.as_ref(), &address.path()?).await
+        {
+            let (path, format, name) = (address.shown(), table.format, table.format_name());
             let message = format!(
-                "{} is a Delta table, which would never show these rows; write them with format(\"delta\")",
-                address.shown()
+                "{path} is a table of {format}, which would never show these rows; write them with format(\"{name}\")"
             );
-            return Err(Condition::new("DELTA_INVALID_FORMAT", "42000", message));
+            return Err(Condition::new(
+                if name == "delta" { "DELTA_INVALID_FORMAT" } else { "LAKE_INVALID_FORMAT" },
+                "42000",
+                message,
+            ));
         }
         let mut columns = self.columns.to_vec();
         let partition_by = partition_indexes(self.partition_by, &columns, files.session.case_sensitive)?;

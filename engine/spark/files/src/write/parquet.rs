@@ -56,6 +56,11 @@ impl Layout {
         })
     }
 
+    /// For a table format, which says itself how types are stored.
+    pub fn with_standard_types(self) -> Self {
+        Self { has_millis: false, is_legacy: false, ..self }
+    }
+
     fn stored_fields(&self, fields: &[FieldRef], columns: &[Field]) -> Vec<FieldRef> {
         let stored = |(field, column): (&FieldRef, &Field)| {
             let id = field_id(column).filter(|_| self.has_field_ids);
@@ -112,10 +117,21 @@ impl Writer {
     ) -> Result<Self> {
         let schema = Arc::new(Schema::new(layout.stored_fields(rows.fields(), &columns)));
         let row = KeyValue::new(ROW_METADATA.to_owned(), DataType::Struct(columns).json());
+        Self::with_schema(output, schema, Some(vec![row]), compression, layout)
+    }
+
+    /// `schema` is that of the file, with its field ids.
+    pub fn with_schema(
+        output: BufWriter,
+        schema: SchemaRef,
+        metadata: Option<Vec<KeyValue>>,
+        compression: Compression,
+        layout: &Layout,
+    ) -> Result<Self> {
         let mut properties = WriterProperties::builder()
             .set_compression(compression)
             .set_dictionary_enabled(!layout.lacks_dictionaries)
-            .set_key_value_metadata(Some(vec![row]));
+            .set_key_value_metadata(metadata);
         if let Some(bytes) = layout.page_bytes {
             properties = properties.set_data_page_size_limit(bytes);
         }
@@ -148,6 +164,11 @@ impl Writer {
             self.writer.flush().await?;
         }
         Ok(())
+    }
+
+    /// About how large the file would be if it were closed now.
+    pub fn bytes(&self) -> u64 {
+        (self.writer.bytes_written() + self.writer.in_progress_size()) as u64
     }
 
     /// Gives the footer and the size.

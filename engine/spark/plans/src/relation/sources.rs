@@ -40,6 +40,14 @@ impl Resolver<'_> {
             }
             _ => None,
         };
+        if let (Some((name, _)), Node::Table { options, .. }) = (common, &relation.node)
+            && firesteel_spark_tree::TIME_TRAVEL.iter().any(|key| options.contains_key(*key))
+        {
+            let message = format!(
+                "`{name}` is defined by WITH, and has no earlier versions; put AS OF behind its table"
+            );
+            return Err(Fault::new("UNSUPPORTED_FEATURE.TIME_TRAVEL", "0A000", message));
+        }
         let source = match common {
             Some((name, rows)) => crate::Source { rows: rows.clone(), name: vec![name.clone()] },
             None => self.catalog.source(relation)?,

@@ -1,15 +1,13 @@
 //! `MERGE`. The new rows come from three joins: matched rows, target rows without a match, and source rows without one. So each kind of
 //! clause sees only the tables that it may name, and no join has to hold the target.
 
-use super::counts_output;
 use super::rewrite::{Branch, CLAUSE, Effect, NO_CLAUSE, Rewrite, check_written, locate};
-use super::row_changes::Target;
 use super::trees::{self, TRUE, call, count, grouped, join, named};
+use super::{RowLevelWrite, Target};
 use crate::planner::Planner;
 use crate::statements::Output;
-use firesteel_delta::{Metadata, Transaction};
-use firesteel_spark_files::delta::schema::{self, DeltaSchema, OtherTypes, PhysicalNames};
-use firesteel_spark_files::delta::{FILE_NUMBER, condition};
+use firesteel_spark_files::FILE_NUMBER;
+use firesteel_spark_files::delta::schema;
 use firesteel_spark_tree::{
     ColumnAssignment, Condition, Expression, Field, JoinKind, Merge, MergeAction, MergeClause, Relation,
 };
@@ -47,15 +45,17 @@ struct Merging<'a> {
 }
 
 impl Planner<'_> {
-    pub(super) fn merge(&self, merge: Merge) -> Result<Output, Condition> {
+    pub fn merge(&self, merge: Merge) -> Result<Output, Condition> {
         check_clauses(&merge)?;
-        let Target { name, table, mut transaction } = self.target(&merge.target, "MERGE")?;
-        let (source_columns, evolves) =
-            (self.resolve(&merge.source)?.fields(), merge.evolves_schema || self.merges_schemas());
+        let Target { name, mut transaction } = self.target(&merge.target, "MERGE")?;
+        let (source_columns, evolves) = (
+            self.resolve(&merge.source)?.fields(),
+            merge.evolves_schema || transaction.evolves_by_default(self),
+        );
         if evolves {
-            evolve(&mut transaction, &merge, &source_columns)?;
+            evolve(transaction.as_mut(), &merge, &source_columns)?;
         }
-        let rewrite = Rewrite::new(self, merge.target, name, table, &transaction)?;
+        let rewrite = Rewrite::new(self, merge.target, name, transaction.as_mut())?;
         // Several queries read the source, which may give other rows each time.
         let (source, no_rows) = (rewrite.computed_once(merge.source), rewrite.only(&[])?);
         let star = |column: &Field| match schema::find(&source_columns, &column.name) {
@@ -101,8 +101,8 @@ impl Planner<'_> {
             on: merge.condition,
         };
         let Changed { updated, deleted, inserted } =
-            self.commit_after(transaction, |transaction| merging.run(transaction))?;
-        counts_output(&[
+            self.commit_after(transaction.as_mut(), |transaction| merging.run(transaction))?;
+        transaction.output(&[
             ("num_affected_rows", updated + deleted + inserted),
             ("num_updated_rows", updated),
             ("num_deleted_rows", deleted),
@@ -133,7 +133,7 @@ impl Planner<'_> {
 }
 
 impl Merging<'_> {
-    fn run(mut self, transaction: &mut Transaction) -> Result<Changed, Condition> {
+    fn run(mut self, transaction: &mut dyn RowLevelWrite) -> Result<Changed, Condition> {
         let (rewrite, mut changed) = (self.rewrite, Changed::default());
         let source_rows = rewrite.count(self.source.clone())?;
         if self.not_matched.is_empty() && self.not_matched_by_source.is_empty() {
@@ -148,7 +148,7 @@ impl Merging<'_> {
         let touched = self.touched_files(&mut changed)?;
         let (target, mut branches) = (rewrite.only(&touched)?, Vec::new());
         if !touched.is_empty() {
-            transaction.check_removable().map_err(condition)?;
+            transaction.check_removal()?;
             branches.push(self.without_match(target.clone()));
             branches.push(self.with_match(target.clone()));
             self.count_matches(target.clone(), &mut changed)?;
@@ -166,14 +166,14 @@ impl Merging<'_> {
         changed.inserted =
             if self.not_matched.is_empty() { 0 } else { written.saturating_sub(kept).min(source_rows) };
         check_written(written, kept + changed.inserted)?;
-        transaction.metrics.extend([
+        transaction.record(&[
             ("numSourceRows", source_rows),
             ("numOutputRows", written),
             ("numTargetRowsUpdated", changed.updated),
             ("numTargetRowsDeleted", changed.deleted),
             ("numTargetRowsInserted", changed.inserted),
             ("numTargetRowsCopied", kept.saturating_sub(changed.updated)),
-            ("numTargetFilesAdded", transaction.added.len() as u64),
+            ("numTargetFilesAdded", transaction.file_counts().0),
             ("numTargetFilesRemoved", touched.len() as u64),
         ]);
         Ok(changed)
@@ -267,7 +267,7 @@ fn check_clauses(merge: &Merge) -> Result<(), Condition> {
 }
 
 /// Schema evolution: the table gets the source's columns and fields that a clause assigns.
-fn evolve(transaction: &mut Transaction, merge: &Merge, source: &[Field]) -> Result<(), Condition> {
+fn evolve(transaction: &mut dyn RowLevelWrite, merge: &Merge, source: &[Field]) -> Result<(), Condition> {
     let is_assigned = |column: &&Field| {
         merge.matched.iter().chain(&merge.not_matched).any(|clause| match &clause.action {
             MergeAction::Delete => false,
@@ -278,15 +278,7 @@ fn evolve(transaction: &mut Transaction, merge: &Merge, source: &[Field]) -> Res
             }),
         })
     };
-    let old = DeltaSchema::of(transaction.metadata())?.stored;
-    let merged =
-        schema::merged(&old, &Vec::from_iter(source.iter().filter(is_assigned).cloned()), OtherTypes::Cast)?;
-    if merged == old {
-        return Ok(());
-    }
-    let mut metadata = Metadata::clone(transaction.metadata());
-    schema::set_columns(&mut metadata, &merged, PhysicalNames::Random)?;
-    transaction.set_metadata(metadata).map_err(condition)
+    transaction.evolve(&Vec::from_iter(source.iter().filter(is_assigned).cloned()))
 }
 
 fn not_in_source(column: &str) -> Condition {

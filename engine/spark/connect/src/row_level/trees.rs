@@ -1,4 +1,4 @@
-//! The expressions and relations from which statements on Delta tables are put together. Pure.
+//! The expressions and relations from which statements on lake tables are put together. Pure.
 
 use firesteel_spark_files::delta::schema::find;
 use firesteel_spark_tree::{

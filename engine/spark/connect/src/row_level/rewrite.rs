@@ -1,19 +1,18 @@
 //! Copy on write: a statement finds the files that have rows to change, and writes these files anew.
 
 use super::trees::{self, TRUE, call, case, conformed, filter, named, number, project, text};
+use super::{FileFacts, RowLevelWrite, TargetFiles};
 use crate::catalog::CachedRelation;
 use crate::faults::internal;
 use crate::planner::Planner;
 use crate::session_cache::{MEMORY_AND_DISK, Subject};
 use arrow::array::AsArray;
 use arrow::datatypes::{DataType as Arrow, Int64Type};
-use firesteel_delta::{AddFile, Transaction, properties};
+use firesteel_spark_files::Scan;
 use firesteel_spark_files::delta::schema::find;
-use firesteel_spark_files::delta::{CHANGE_TYPE, DeltaScanner, DeltaTable, FileKind};
+use firesteel_spark_files::delta::{CHANGE_TYPE, FileKind};
 use firesteel_spark_plans::Rows;
-use firesteel_spark_tree::{
-    ColumnAssignment, Condition, DataType, Expression, Field, Node, Options, Relation,
-};
+use firesteel_spark_tree::{ColumnAssignment, Condition, DataType, Expression, Field, Node, Relation};
 use std::cell::RefCell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -119,10 +118,9 @@ pub struct Rewrite<'p> {
     target: Relation,
     /// By which its columns can be qualified without an alias.
     name: Vec<String>,
-    table: DeltaTable,
-    scanner: DeltaScanner,
+    pub target_files: Box<dyn TargetFiles>,
     /// Of the version that is read. Their indexes are their numbers.
-    pub files: Vec<Arc<AddFile>>,
+    pub files: Vec<FileFacts>,
     pub columns: Vec<Field>,
     plan_id: i64,
     kept: RefCell<Vec<String>>,
@@ -156,47 +154,31 @@ impl<'p> Rewrite<'p> {
         planner: &'p Planner<'p>,
         target: Relation,
         name: Vec<String>,
-        table: DeltaTable,
-        transaction: &Transaction,
+        transaction: &mut dyn RowLevelWrite,
     ) -> Result<Self, Condition> {
-        let scanner = planner.scanner(transaction)?;
+        let target_files = transaction.target_files(planner)?;
         let frames = std::iter::successors(Some(&target), |relation| relation.node.input());
         let mut suspended: Vec<Subject> =
             frames.filter_map(|relation| relation.plan_id.map(Subject::DataFrame)).collect();
         suspended.retain(|subject| planner.session.cache().level(subject).is_some());
         suspended.iter().for_each(|subject| planner.session.cache().unpersist(subject));
-        let (files, columns) = (table.snapshot.files().cloned().collect(), scanner.schema.columns());
+        let (files, columns) = (target_files.facts(), target_files.columns());
         let (plan_id, (kept, persisted)) = (new_plan_id(), Default::default());
-        Ok(Self {
-            planner,
-            target,
-            name,
-            table,
-            scanner,
-            files,
-            columns,
-            plan_id,
-            kept,
-            persisted,
-            suspended,
-        })
+        Ok(Self { planner, target, name, target_files, files, columns, plan_id, kept, persisted, suspended })
     }
 
     /// The target with all its files. What is looked for in it decides which commits of others conflict.
     pub fn all(&self) -> Result<Relation, Condition> {
-        self.of(self.files.iter().enumerate(), Some(&self.table))
+        self.over(self.target_files.scan(&Vec::from_iter((0..self.files.len()).map(|at| (at, at))), true)?)
     }
 
     /// The target with only these of its files.
     pub fn only(&self, numbers: &[usize]) -> Result<Relation, Condition> {
-        self.of(numbers.iter().map(|at| (*at, &self.files[*at])), None)
+        self.over(self.target_files.scan(&Vec::from_iter(numbers.iter().map(|at| (*at, *at))), false)?)
     }
 
-    pub fn of<'f>(
-        &self,
-        files: impl IntoIterator<Item = (usize, &'f Arc<AddFile>)>,
-        table: Option<&DeltaTable>,
-    ) -> Result<Relation, Condition> {
+    /// The target with these rows.
+    pub fn over(&self, scan: Scan) -> Result<Relation, Condition> {
         fn above(target: &Relation, rows: Relation) -> Relation {
             let node = match &target.node {
                 Node::Alias { input, name, .. } => Node::Alias {
@@ -208,7 +190,7 @@ impl<'p> Rewrite<'p> {
             };
             Relation { plan_id: target.plan_id, node }
         }
-        let (scan, id) = (self.scanner.numbered(files, table)?, uuid::Uuid::new_v4().to_string());
+        let id = uuid::Uuid::new_v4().to_string();
         self.planner
             .session
             .keep(&id, CachedRelation::Checkpoint(Arc::new(Rows::of(scan.with_files, &scan.schema)?)));
@@ -243,7 +225,7 @@ impl<'p> Rewrite<'p> {
         let message =
             "the condition has to be deterministic; compute such values in the source of a MERGE instead";
         Err(Condition::new("DELTA_NON_DETERMINISTIC_FUNCTION_NOT_SUPPORTED", "0AKDC", message)
-            .raised_as(super::ANALYSIS))
+            .raised_as(crate::delta::ANALYSIS))
     }
 
     /// Runs a query whose columns are numbers.
@@ -268,7 +250,7 @@ impl<'p> Rewrite<'p> {
 
     /// How many rows these files have.
     pub fn rows_in(&self, numbers: &[usize]) -> Result<u64, Condition> {
-        let known: Option<u64> = numbers.iter().map(|at| self.files[*at].rows()).sum();
+        let known: Option<u64> = numbers.iter().map(|at| self.files[*at].rows).sum();
         known.map_or_else(|| self.count(self.only(numbers)?), Ok)
     }
 
@@ -310,36 +292,29 @@ impl<'p> Rewrite<'p> {
     /// Replaces the touched files by the rows of the branches. Returns how many rows the new files have.
     pub fn write(
         &self,
-        transaction: &mut Transaction,
+        transaction: &mut dyn RowLevelWrite,
         touched: &[usize],
         branches: &[Branch],
     ) -> Result<u64, Condition> {
-        transaction.removed.extend(touched.iter().map(|at| Arc::clone(&self.files[*at])));
+        transaction.remove(touched);
         // Readers of the feed take the files of a commit that only adds some for inserts.
-        let has_feed =
-            properties::is_on(transaction.metadata(), properties::CHANGE_DATA_FEED) && !touched.is_empty();
+        let has_feed = transaction.has_change_feed() && !touched.is_empty();
         let outputs = branches
             .iter()
             .flat_map(|branch| branch.outputs(&self.columns, |field| self.old(&field.name), has_feed));
         let Some(mut rows) = trees::union_all(outputs.collect()) else { return Ok(0) };
-        let (planner, options) = (self.planner, Options::new());
+        let planner = self.planner;
         if has_feed {
             let (all, kind) = (self.computed_once(rows), || Expression::column(CHANGE_TYPE));
             let changes = planner.resolve(&filter(all.clone(), call("isnotnull", [kind()])))?;
-            planner.write_rows(transaction, changes, (FileKind::Changes, &options), Vec::new())?;
+            transaction.write(planner, changes, FileKind::Changes)?;
             let is_new = trees::is_not_true(call("in", [kind(), text("delete"), text("update_preimage")]));
             rows = project(
                 filter(all, is_new),
                 self.columns.iter().map(|field| Expression::column(&field.name)).collect(),
             );
         }
-        let files = planner.write_rows(
-            transaction,
-            planner.resolve(&rows)?,
-            (FileKind::Data, &options),
-            Vec::new(),
-        )?;
-        Ok(files.iter().filter_map(AddFile::rows).sum())
+        transaction.write(planner, planner.resolve(&rows)?, FileKind::Data)
     }
 }
 

@@ -1,0 +1,70 @@
+//! Data skipping: what a lake table's metadata knows of the files of a scan.
+
+use arrow::datatypes::{Schema, SchemaRef};
+use datafusion::catalog::Session;
+use datafusion::common::DFSchema;
+use datafusion::datasource::listing::PartitionedFile;
+use datafusion::logical_expr::Expr;
+use datafusion::logical_expr::expr_rewriter::unnormalize_col;
+use datafusion::physical_expr::utils::conjunction_opt;
+use datafusion::physical_optimizer::pruning::{PruningPredicate, PruningPredicateBuilder};
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// The column that tells a statement which rewrites files from which of them a row is.
+pub const FILE_NUMBER: &str = "number of the file";
+
+/// The filters of each scan of a table. They decide which commits of others conflict with a statement.
+#[derive(Debug, Default)]
+pub struct ScanFilters(Mutex<Vec<Vec<Expr>>>);
+
+impl ScanFilters {
+    pub fn all(&self) -> Vec<Vec<Expr>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+}
+
+pub trait FileStatistics: std::fmt::Debug + Send + Sync {
+    /// For each file, whether it may have rows for the predicate. `None` if that is not known.
+    fn prune(
+        &self,
+        predicate: &PruningPredicate,
+        columns: &Schema,
+        files: &[PartitionedFile],
+    ) -> Option<Vec<bool>>;
+}
+
+#[derive(Debug)]
+pub struct FileIndex {
+    /// Its location, as the web UI shows it.
+    pub table: String,
+    pub statistics: Box<dyn FileStatistics>,
+    pub scans: Arc<ScanFilters>,
+}
+
+impl FileIndex {
+    /// Leaves out the files in which no row can pass the filters. `columns` are those of the files.
+    pub fn prune(
+        &self,
+        session: &dyn Session,
+        columns: &SchemaRef,
+        filters: &[Expr],
+        files: &mut Vec<PartitionedFile>,
+    ) {
+        self.scans.0.lock().unwrap_or_else(PoisonError::into_inner).push(filters.to_vec());
+        let kept = || {
+            let schema = DFSchema::try_from(Arc::clone(columns)).ok()?;
+            // A filter with a subquery or a partition column cannot be planned here, and prunes nothing.
+            let plan =
+                |filter: &Expr| session.create_physical_expr(unnormalize_col(filter.clone()), &schema).ok();
+            let filter =
+                conjunction_opt(filters.iter().filter(|filter| !filter.is_volatile()).filter_map(plan))?;
+            let predicate =
+                PruningPredicateBuilder::new().with_file_schema(Arc::clone(columns)).build(filter)?;
+            self.statistics.prune(&predicate, columns, files)
+        };
+        if let Some(kept) = kept() {
+            let mut kept = kept.into_iter();
+            files.retain(|_| kept.next().unwrap_or(true));
+        }
+    }
+}
