@@ -3,12 +3,18 @@
 use firesteel_tests::axe::Axe;
 use firesteel_tests::chromium::{Browser, Look, program};
 use firesteel_tests::cluster::Cluster;
-use firesteel_tests::status::ask;
+use firesteel_tests::status::{ask, items, named_application};
 use serde_json::{Value, json};
 use std::path::Path;
 
 const ROWS: &str = "[...document.querySelectorAll('#result tbody tr')].map((row) => row.innerText)";
 const SELECTED: &str = "(({ value, selectionStart, selectionEnd }) => value.slice(selectionStart, selectionEnd))(document.activeElement)";
+/// A slow script of the catalog leads to a page that follows it.
+const READ: &str = "!document.querySelector('main [role=status]')";
+
+fn texts(all: &str) -> String {
+    format!("[...document.querySelectorAll('{all}')].map((one) => one.innerText.trim())")
+}
 
 async fn open(cluster: &Cluster, by_keyboard: bool) -> Option<Browser> {
     let mut browser = Browser::start(&program("the console")?).await;
@@ -149,10 +155,6 @@ SELECT 1; SELECT amuont FROM shop.sales";
     assert_eq!(browser.eval("document.querySelector('[name=dialect]').value").await, "spark");
     look_at(&mut browser, "spark").await;
 
-    // A slow script leads to a page that follows it.
-    const READ: &str = "!document.querySelector('main [role=status]')";
-    let texts =
-        |all: &str| format!("[...document.querySelectorAll('{all}')].map((one) => one.innerText.trim())");
     for link in ["Catalog", "shop"] {
         browser.follow(link).await;
         browser.until(READ).await;
@@ -178,4 +180,62 @@ SELECT 1; SELECT amuont FROM shop.sales";
     assert_eq!(browser.eval(ROWS).await, both);
     assert_eq!(browser.complaints(&cluster.ui()), [""; 0]);
     browser.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lake_table_shows_its_history_and_files_and_a_job_the_files_that_it_has_touched() {
+    let warehouse = tempfile::tempdir().unwrap();
+    let flags = ["--warehouse", warehouse.path().to_str().unwrap()];
+    let cluster = tokio::task::block_in_place(|| Cluster::start_replicated_with(1, 1, 2, &flags));
+    let Some(mut browser) = open(&cluster, false).await else { return };
+    for format in firesteel_tests::rounds(vec!["iceberg"], vec!["delta", "iceberg", "paimon"]) {
+        let statements = format!(
+            "CREATE TABLE {format} USING {format} PARTITIONED BY (region) AS SELECT 1 AS id, 'south' AS region;
+             INSERT INTO {format} VALUES (2, '<b>north'), (3, '<b>north');
+             UPDATE {format} SET id = 4 WHERE region = 'south';
+             SELECT * FROM {format} WHERE id = 4"
+        );
+        let run = cluster.run(["--dialect", "spark", "--name", format, "-e", &statements]);
+        assert_eq!(run.code, 0, "{}", run.stderr);
+        let status = named_application(&cluster, format);
+        let jobs: Vec<&Value> = items(&status, "jobs").collect();
+        let [.., update, select] = jobs[..] else { panic!("{status:#}") };
+        for (job, one_each) in [(update, ["Added", "Removed"]), (select, ["Read", "Skipped"])] {
+            let id = status["id"].as_str().unwrap();
+            browser.open(&format!("{}/app/{id}/statement/{}", cluster.ui(), job["number"])).await;
+            let cells = one_each.map(|label| format!("#files [data-label={label}]")).join(", ");
+            assert_eq!(browser.eval(&texts(&cells)).await, json!(["1", "1"]), "{job:#}");
+        }
+
+        browser.open(&format!("{}/sql/catalog?table={format}", cluster.ui())).await;
+        let partitions = json!(["region = <b>north", "region = south"]);
+        for (tab, column, expected) in [
+            ("Files", "Partition", &partitions),
+            ("Files", "Rows", &json!(["1", "2"])),
+            ("Partitions", "Partition", &partitions),
+            ("Partitions", "Files", &json!(["1", "1"])),
+        ] {
+            show(&mut browser, tab).await;
+            let cells = texts(&format!("#listed [data-label={column}]"));
+            assert_eq!(&browser.eval(&format!("{cells}.sort()")).await, expected, "{format}, {tab}");
+        }
+        show(&mut browser, "History").await;
+        assert_eq!(browser.eval("document.querySelectorAll('#listed tbody tr').length").await, 3, "{format}");
+    }
+    look_at(&mut browser, "history").await;
+    assert_eq!(browser.complaints(&cluster.ui()), [""; 0]);
+    browser.close().await;
+}
+
+/// Goes to a tab of a table's page, unless it is open.
+async fn show(browser: &mut Browser, tab: &str) {
+    browser.until(READ).await;
+    if browser.eval(&texts("main .tabs [aria-current]")).await != json!([tab]) {
+        let link = format!(
+            "[...document.querySelectorAll('main .tabs a')].find((a) => a.innerText == '{tab}').href"
+        );
+        let link = browser.eval(&link).await;
+        browser.open(link.as_str().expect("there is such a tab")).await;
+        browser.until(READ).await;
+    }
 }

@@ -2,8 +2,7 @@
 //! script in Spark's dialect as the reader's application, as the console does.
 
 use super::catalog_script::{Answers, Target};
-use super::rows::Row;
-use super::{results, workplace};
+use super::{catalog_lake, results, workplace};
 use crate::actions::{cluster, error_text, failure, must_be_able_to, must_lead};
 use crate::format::moment;
 use crate::layout::{self, Live, Page, Section, cell, fact};
@@ -143,7 +142,7 @@ async fn render(view: &View, app: &Arc<Application>, target: &Target, live: Live
     };
     let content = match &target.table {
         None => tables(target, &answers),
-        Some(_) => table(target, &answers, places.get(Answers::SAMPLE).copied()),
+        Some(_) => table(target, &answers, &places),
     };
     let page = Page::new(&format!("Catalog: {}", target.name()), Section::Catalog, live)
         .part("head", &head)
@@ -177,10 +176,16 @@ fn tables(target: &Target, answers: &Answers<'_>) -> Markup {
     }
 }
 
-fn table(target: &Target, answers: &Answers<'_>, sample: Option<&ResultPlace>) -> Markup {
+fn table(target: &Target, answers: &Answers<'_>, places: &[&ResultPlace]) -> Markup {
     let Some(description) = answers.description() else { return html! {} };
-    let sample: Option<(&ResultPlace, &[Row])> = sample.zip(answers.sample());
+    let result = |at: usize| places.get(at).copied().zip(answers.rows(at));
+    let tabs = catalog_lake::tabs(target, &description);
+    if let Some(tab) = target.tab {
+        let results = result(Answers::DETAIL).zip(result(Answers::LISTED));
+        return html! { (tabs) @if let Some((detail, listed)) = results { (catalog_lake::content(tab, detail, listed)) } };
+    }
     html! {
+        (tabs)
         @if !description.details.is_empty() {
             section #details { dl.facts { @for (name, value) in &description.details { (fact(name, html! { span.long[value.len() > SHORT_BYTES] { (value) } })) } } }
         }
@@ -200,7 +205,7 @@ fn table(target: &Target, answers: &Answers<'_>, sample: Option<&ResultPlace>) -
                 h2 { "Sample rows" }
                 div.actions { a.button href=(target.url("/sql")) { "Query in the console" } }
             }
-            @match sample {
+            @match result(Answers::SAMPLE) {
                 Some((_, [])) => p.note { "It has no rows." },
                 Some((place, rows)) => (results::plain_table(&place.columns, rows)),
                 None => {},

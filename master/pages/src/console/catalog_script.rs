@@ -11,6 +11,8 @@ use url::form_urlencoded;
 
 const RESOURCE: &str = "catalog.sql";
 const SAMPLE_ROWS: usize = 20;
+/// Of a lake table's versions, files and partitions.
+pub const LISTED_ROWS: usize = 100;
 /// The page says these elsewhere.
 const HIDDEN_DETAILS: [&str; 5] =
     ["Catalog", "Database", "Table", "View Original Text", "View Query Output Columns"];
@@ -21,6 +23,39 @@ const HIDDEN_DETAILS: [&str; 5] =
 pub struct Target {
     pub database: String,
     pub table: Option<String>,
+    /// Of a lake table, instead of its columns and sample rows.
+    pub tab: Option<Tab>,
+}
+
+/// Each has a script of its own: the master does not know a table's format beforehand, and these statements fail for other tables.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Tab {
+    History,
+    Files,
+    Partitions,
+}
+
+impl Tab {
+    fn name(self) -> &'static str {
+        match self {
+            Self::History => "history",
+            Self::Files => "files",
+            Self::Partitions => "partitions",
+        }
+    }
+
+    /// One row more than is shown tells whether there are others.
+    fn statement(self, table: &str) -> String {
+        let all = match self {
+            Self::History => format!("DESCRIBE HISTORY {table}"),
+            Self::Files => format!("SELECT * FROM {table}.files ORDER BY file_size_in_bytes DESC, file_path"),
+            Self::Partitions => {
+                format!("SELECT * FROM {table}.partitions ORDER BY total_data_file_size_in_bytes DESC")
+            }
+        };
+        format!("{all} LIMIT {}", LISTED_ROWS + 1)
+    }
 }
 
 impl Default for Target {
@@ -31,13 +66,14 @@ impl Default for Target {
 
 impl Target {
     pub fn of(database: &str, table: Option<&str>) -> Self {
-        Self { database: database.to_owned(), table: table.map(str::to_owned) }
+        Self { database: database.to_owned(), table: table.map(str::to_owned), tab: None }
     }
 
     pub fn url(&self, path: &str) -> String {
         let mut query = form_urlencoded::Serializer::new(String::new());
         query.append_pair("database", &self.database);
         query.extend_pairs(self.table.iter().map(|table| ("table", table)));
+        query.extend_pairs(self.tab.map(|tab| ("tab", tab.name())));
         format!("{path}?{}", query.finish())
     }
 
@@ -57,7 +93,10 @@ impl Target {
         let database = quoted(&self.database);
         let mut script = format!("SHOW DATABASES;\nSHOW TABLES IN {database};\nSHOW VIEWS IN {database};\n");
         if let Some(sample) = self.first_rows(SAMPLE_ROWS) {
-            script += &format!("DESCRIBE TABLE EXTENDED {};\n{sample};\n", self.name());
+            let name = self.name();
+            let rest =
+                self.tab.map_or(sample, |tab| format!("DESCRIBE DETAIL {name};\n{}", tab.statement(&name)));
+            script += &format!("DESCRIBE TABLE EXTENDED {name};\n{rest};\n");
         }
         script + CONSOLE_TABLES + "[]"
     }
@@ -92,7 +131,8 @@ impl Target {
     }
 
     fn application_name(&self) -> String {
-        format!("catalog {}", self.name())
+        let tab = self.tab.map(|tab| format!(" {}", tab.name())).unwrap_or_default();
+        format!("catalog {}{tab}", self.name())
     }
 }
 
@@ -123,6 +163,9 @@ impl<'a> Answers<'a> {
     const VIEWS: usize = 2;
     const DESCRIPTION: usize = 3;
     pub const SAMPLE: usize = 4;
+    /// These two take the sample's place in the script of a [`Tab`].
+    pub const DETAIL: usize = 4;
+    pub const LISTED: usize = 5;
 
     pub fn new(results: &'a [Vec<Row>]) -> Self {
         Self(results)
@@ -176,8 +219,8 @@ impl<'a> Answers<'a> {
         Some(description)
     }
 
-    pub fn sample(&self) -> Option<&'a [Row]> {
-        self.0.get(Self::SAMPLE).map(Vec::as_slice)
+    pub fn rows(&self, result: usize) -> Option<&'a [Row]> {
+        self.0.get(result).map(Vec::as_slice)
     }
 }
 

@@ -2,6 +2,7 @@
 //! the results are in its output, and which tables the user has afterwards.
 
 pub mod catalog;
+mod catalog_lake;
 mod catalog_script;
 mod chart;
 pub mod download;
