@@ -30,7 +30,9 @@ impl Request {
         let head = format!("{}\r\n{headers}Connection: close\r\n\r\n", self.line);
         let mut bytes = Vec::new();
         stream.write_all(head.as_bytes()).and_then(|()| stream.write_all(&self.body)).expect("sent");
-        stream.read_to_end(&mut bytes).expect("an answer");
+        // A server that refuses a request without reading its body resets the connection after its answer.
+        let end = stream.read_to_end(&mut bytes);
+        assert!(end.is_ok() || !bytes.is_empty(), "no answer: {end:?}");
         Answer { bytes, pauses: Duration::ZERO, is_cut: false }
     }
 }

@@ -118,6 +118,7 @@ def bounds_that_are_cut_or_rounded(t):
         "at <= TIMESTAMP '1969-12-31 23:59:59.999999'",
         f"text = '{long}a'",
         f"text > '{long}b'",
+        "text >= '" + "\U0010ffff" * 40 + "'",
         f"amount = {big}1",
         f"amount > {big}1",
         f"amount < -{big}2",

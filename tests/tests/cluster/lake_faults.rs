@@ -7,7 +7,7 @@ use firesteel_tests::procs::{self, wait_for};
 use firesteel_tests::pyspark::{environment, file, printed, with_workers};
 use firesteel_tests::stand_in::{Answer, StandIn};
 use firesteel_tests::status::{named_application, spilled_bytes};
-use firesteel_tests::{is_long, rounds};
+use firesteel_tests::{Share, is_long, rounds};
 use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
 use rustix::process::Signal;
 use std::collections::BTreeSet;
@@ -25,6 +25,8 @@ const EXECUTOR: &str = "firesteel-engine executor";
 macro_rules! for_each_format {
     ($($test:ident),* $(,)?) => {
         for_each_format!(@ delta Delta $($test)*);
+        for_each_format!(@ iceberg Iceberg $($test)*);
+        for_each_format!(@ paimon Paimon $($test)*);
     };
     (@ $module:ident $format:ident $($test:ident)*) => {
         mod $module {
@@ -258,7 +260,9 @@ impl Kills {
     /// Kills a driver at each step, and then an executor. Returns what has become of the drivers' writes.
     fn at_each_step(&mut self, round: fn(&mut Self, &'static str, usize) -> Outcome) -> Vec<Outcome> {
         let mut outcomes = Vec::new();
-        for step in 0.. {
+        // On a disk a file takes several steps, and the short run tries every third.
+        let stride = if self.lake.minio.is_some() { 1 } else { rounds(3, 1) };
+        for step in (0..).step_by(stride) {
             let outcome = round(self, DRIVER, step);
             assert!(outcome.has_committed || !outcome.has_succeeded, "step {step}: {outcome:?}");
             if !outcome.has_reached_step {
@@ -272,7 +276,7 @@ impl Kills {
             outcomes.push(outcome);
         }
         // Executors take only the first steps, one for each partition. The rest is the driver's.
-        for step in (0..outcomes.len()).filter(|step| is_long() || *step < 2 || step + 1 == outcomes.len()) {
+        for step in rounds(vec![0, (outcomes.len() - 1) * stride], (0..outcomes.len()).collect()) {
             let outcome = round(self, EXECUTOR, step);
             assert!(
                 outcome.has_succeeded && outcome.has_committed,
@@ -303,7 +307,8 @@ fn a_reader_in_minio_sees_whole_versions_whoever_is_killed_at_each_step(format: 
 }
 
 fn a_reader_sees_whole_versions_while_four_writers_race(format: Format) {
-    for lake in [Lake::on_disk, Lake::in_minio].into_iter().filter_map(|start| start(format)) {
+    let stores = Share::of(usize::from(format != Format::Iceberg), 2).take([Lake::on_disk, Lake::in_minio]);
+    for lake in stores.filter_map(|start| start(format)) {
         let rounds = rounds(2, 25);
         assert_eq!(
             printed(lake.script("racing", "2").arg(rounds.to_string())),
@@ -345,7 +350,10 @@ fn merges_partitions_bounds_and_changed_columns_keep_their_rows(format: Format) 
 fn a_merge_into_a_table_larger_than_memory_rewrites_only_the_files_with_matches(format: Format) {
     let Some(lake) = Lake::on_disk(format) else { return };
     // A row has 256 bytes. In the short run the table is larger than the operators' share; in the long one, than the executor.
-    let (table, (rows, share)) = (&lake.table, rounds((128_000, 0.1), (2_400_000, 0.7)));
+    // The joins are the same for all formats, so the short run has a large table of only one.
+    let is_large = format == Format::Delta || is_long();
+    let (table, (rows, share)) =
+        (&lake.table, rounds((if is_large { 128_000 } else { 800 }, 0.1), (2_400_000, 0.7)));
     let text = "repeat(md5(string(id)) || md5(string(-id)), 4)";
     let all = format!("SELECT id, {text} AS text, 0 AS n FROM range({rows})");
     let in_files = format!("SET spark.sql.files.maxRecordsPerFile = {};", rows / 8);
@@ -368,8 +376,7 @@ fn a_merge_into_a_table_larger_than_memory_rewrites_only_the_files_with_matches(
     assert_eq!(files(), before);
     assert_eq!(merge("one", "SELECT 7L AS id, '' AS text"), format!("{rows},{rows},1,{}", rows - 1));
     assert_eq!(before.difference(&files()).count(), 1);
-    // The joins are the same for all formats.
-    if format != Format::Delta && !is_long() {
+    if !is_large {
         return;
     }
     assert_eq!(merge("all", &all), format!("{rows},{rows},{},{rows}", rows + 1));
@@ -415,7 +422,9 @@ fn a_clean_up_beside_a_write_deletes_no_live_file(format: Format) {
 
 fn opening_a_table_takes_no_more_requests_after_many_commits(format: Format) {
     let Some(lake) = Lake::in_minio(format) else { return };
-    let (port, table, many) = (lake.minio_port(), &lake.table, rounds(20, 6000));
+    // Paimon adds a manifest with each commit, and merges them when there are 30.
+    let (short, unmerged) = if format == Format::Paimon { (35, 20) } else { (20, 0) };
+    let (port, table, many) = (lake.minio_port(), &lake.table, rounds(short, 6000));
     let requests_after = |first: &str, commits: std::ops::RangeInclusive<u32>| {
         let (last, proxy) = (*commits.end(), StandIn::start(move |_, request| request.pass(port)));
         let commits: String = commits.map(|n| format!("INSERT OVERWRITE {table} VALUES ({n});\n")).collect();
@@ -429,5 +438,5 @@ fn opening_a_table_takes_no_more_requests_after_many_commits(format: Format) {
     };
     let (young, old) =
         (requests_after(&lake.create("AS SELECT 0 AS n"), 1..=10), requests_after("", 11..=many));
-    assert!(old.len() <= young.len(), "after 10 commits: {young:#?}\nafter {many}: {old:#?}");
+    assert!(old.len() <= young.len() + unmerged, "after 10 commits: {young:#?}\nafter {many}: {old:#?}");
 }
