@@ -1,4 +1,4 @@
-"""What has cost the users of other engines rows: traps.py FORMAT DATABASE
+"""What has cost the users of other engines rows: traps.py FORMAT DATABASE [--merges]
 
 Each function checks itself, on a table of its name.
 """
@@ -12,7 +12,7 @@ from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
 
 spark = SparkSession.builder.getOrCreate()
-FORMAT, DATABASE = sys.argv[1:]
+FORMAT, DATABASE = sys.argv[1:3]
 
 
 def rows(statement):
@@ -159,10 +159,13 @@ def columns_that_are_renamed_or_dropped_and_added_again(t):
 
 
 spark.sql(f"CREATE DATABASE {DATABASE}")
-for trap in [
+MERGES = [
     merge_into_a_file_of_one_row_more_than_a_batch,
     merge_into_a_file_that_is_cut_among_tasks,
     merge_of_a_random_source,
+]
+for trap in [
+    *(MERGES if "--merges" in sys.argv else []),
     conditions_that_are_null_and_two_matches,
     partition_values,
     bounds_that_are_cut_or_rounded,

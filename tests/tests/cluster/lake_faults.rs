@@ -39,15 +39,18 @@ macro_rules! for_each_format {
 }
 
 for_each_format!(
-    a_reader_on_a_disk_sees_whole_versions_whoever_is_killed_at_each_step,
     a_reader_in_minio_sees_whole_versions_whoever_is_killed_at_each_step,
     a_reader_sees_whole_versions_while_four_writers_race,
     a_commit_whose_answer_is_lost_or_that_is_refused_without_a_winner_counts_once,
     merges_partitions_bounds_and_changed_columns_keep_their_rows,
-    a_merge_into_a_table_larger_than_memory_rewrites_only_the_files_with_matches,
     a_clean_up_beside_a_write_deletes_no_live_file,
     opening_a_table_takes_no_more_requests_after_many_commits,
 );
+
+/// All formats create files on a disk and join rows with the same code, so the short run tests that with one.
+fn formats_for_shared_code() -> impl Iterator<Item = Format> {
+    [Format::Delta, Format::Iceberg, Format::Paimon].into_iter().take(rounds(1, 3))
+}
 
 /// A cluster, and a catalog on its disk or in MinIO.
 struct Lake {
@@ -288,7 +291,12 @@ impl Kills {
     }
 }
 
-fn a_reader_on_a_disk_sees_whole_versions_whoever_is_killed_at_each_step(format: Format) {
+#[test]
+fn a_reader_on_a_disk_sees_whole_versions_whoever_is_killed_at_each_step() {
+    formats_for_shared_code().for_each(kill_on_disk);
+}
+
+fn kill_on_disk(format: Format) {
     let Some(mut kills) = Lake::on_disk(format).map(Kills::new) else { return };
     let mut outcomes = kills.at_each_step(Kills::on_disk);
     // A run in which all kills came too late has shown nothing, and goes on.
@@ -344,16 +352,19 @@ fn a_commit_whose_answer_is_lost_or_that_is_refused_without_a_winner_counts_once
 
 fn merges_partitions_bounds_and_changed_columns_keep_their_rows(format: Format) {
     let Some(lake) = Lake::on_disk(format) else { return };
-    assert_eq!(printed(&mut lake.script("traps", "2")), "all hold\n");
+    let merges = formats_for_shared_code().any(|tested| tested == format).then_some("--merges");
+    assert_eq!(printed(lake.script("traps", "2").args(merges)), "all hold\n");
 }
 
-fn a_merge_into_a_table_larger_than_memory_rewrites_only_the_files_with_matches(format: Format) {
+#[test]
+fn a_merge_into_a_table_larger_than_memory_rewrites_only_the_files_with_matches() {
+    formats_for_shared_code().for_each(merge_into_large_table);
+}
+
+fn merge_into_large_table(format: Format) {
     let Some(lake) = Lake::on_disk(format) else { return };
     // A row has 256 bytes. In the short run the table is larger than the operators' share; in the long one, than the executor.
-    // The joins are the same for all formats, so the short run has a large table of only one.
-    let is_large = format == Format::Delta || is_long();
-    let (table, (rows, share)) =
-        (&lake.table, rounds((if is_large { 128_000 } else { 800 }, 0.1), (2_400_000, 0.7)));
+    let (table, (rows, share)) = (&lake.table, rounds((128_000, 0.1), (2_400_000, 0.7)));
     let text = "repeat(md5(string(id)) || md5(string(-id)), 4)";
     let all = format!("SELECT id, {text} AS text, 0 AS n FROM range({rows})");
     let in_files = format!("SET spark.sql.files.maxRecordsPerFile = {};", rows / 8);
@@ -376,9 +387,6 @@ fn a_merge_into_a_table_larger_than_memory_rewrites_only_the_files_with_matches(
     assert_eq!(files(), before);
     assert_eq!(merge("one", "SELECT 7L AS id, '' AS text"), format!("{rows},{rows},1,{}", rows - 1));
     assert_eq!(before.difference(&files()).count(), 1);
-    if !is_large {
-        return;
-    }
     assert_eq!(merge("all", &all), format!("{rows},{rows},{},{rows}", rows + 1));
     let status = named_application(&lake.cluster, "all");
     // The long run has so many tasks that each may fit.
