@@ -120,6 +120,9 @@ fn sorted(layers: &[Vec<Property>], speaks_spark: bool) -> (Layers, BTreeMap<Str
         let mut deciding = BTreeMap::new();
         for property in layer {
             let key = property.key.as_str();
+            // Both dialects have the same tables.
+            let is_understood =
+                speaks_spark || key == "spark.sql.warehouse.dir" || key.starts_with("spark.sql.catalog.");
             match settings::find(key).map(|setting| setting.about()) {
                 Some(about) if about.reader == Reader::Submission => {
                     deciding.insert(about.name, property.clone());
@@ -131,16 +134,13 @@ fn sorted(layers: &[Vec<Property>], speaks_spark: bool) -> (Layers, BTreeMap<Str
                     travelling.extend(speaks_spark.then(|| (key.to_owned(), property.clone())));
                     travelling.insert(ours.clone(), Property { key: ours, ..property.clone() });
                 }
-                _ if speaks_spark && crate::pyspark::our_name(key).is_some() => {
+                _ if is_understood && crate::pyspark::our_name(key).is_some() => {
                     for (key, value) in crate::pyspark::translated(key, &property.value) {
                         travelling
                             .insert(key.clone(), Property { key, value, origin: property.origin.clone() });
                     }
                 }
-                // Both dialects have the same tables.
-                _ if key.starts_with("spark.") && !speaks_spark && key != "spark.sql.warehouse.dir" => {
-                    ignored.push(key.to_owned())
-                }
+                _ if key.starts_with("spark.") && !is_understood => ignored.push(key.to_owned()),
                 _ => {
                     travelling.insert(key.to_owned(), property.clone());
                 }
