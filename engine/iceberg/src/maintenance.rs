@@ -2,7 +2,7 @@
 
 use crate::commit::{TableCommit, publish};
 use crate::metadata::{MAIN, Snapshot, TableMetadata, TableUpdate};
-use crate::table::{IcebergTable, TableOperations};
+use crate::table::IcebergTable;
 use firesteel_lake::error::{conflict, invalid, unknown_state};
 use firesteel_lake::{
     Attempt, DeleteKind, LakeTable, Location, Maintenance, MetadataRows, Result, Version, now_ms,
@@ -230,14 +230,6 @@ async fn remove_orphan_files(
         ));
     }
     let root = Location::parse(table.location())?;
-    if let TableOperations::Hadoop { directory, .. } = &table.operations
-        && Location::parse(directory)?.key() != root.key()
-    {
-        return Err(invalid(format!(
-            "{directory} is a copy of the table in {}, whose files it uses",
-            root.address()
-        )));
-    }
     // The files are listed first, so the metadata knows each one that was committed by then.
     let listed = table.io.list(table.location()).await?;
     let now = Newest::of(table).await?;

@@ -12,8 +12,8 @@ use std::sync::Arc;
 
 const NAME_MAPPING: &str = "schema.name-mapping.default";
 
-static LISTS: FileCache<ManifestFile> = FileCache::empty();
-static MANIFESTS: FileCache<ManifestEntry> = FileCache::empty();
+static LISTS: FileCache<ManifestFile> = FileCache::new(10_000);
+static MANIFESTS: FileCache<ManifestEntry> = FileCache::new(200_000);
 
 impl IcebergTable {
     pub async fn manifests(&self, snapshot: Option<&Snapshot>) -> Result<Arc<[ManifestFile]>> {

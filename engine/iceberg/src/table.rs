@@ -9,8 +9,8 @@ use async_trait::async_trait;
 use firesteel_lake::definition::id_of;
 use firesteel_lake::error::{damaged, invalid};
 use firesteel_lake::{
-    Attempt, Definition, FileIO, FileLayout, FileScanTask, LakeCatalog, LakeTable, Maintenance, MetadataRows,
-    PathStyle, PreparedCommit, Result, SnapshotInfo, Transform, Version, now_ms,
+    Attempt, Definition, FileIO, FileLayout, FileScanTask, LakeCatalog, LakeTable, Location, Maintenance,
+    MetadataRows, PathStyle, PreparedCommit, Result, SnapshotInfo, Transform, Version, now_ms,
 };
 use firesteel_spark_tree::{Condition, DataType, Field};
 use std::any::Any;
@@ -149,6 +149,24 @@ impl IcebergTable {
 
     fn unwritable(&self, what: &str) -> Condition {
         Condition::unsupported(format!("changing {}, which has {what},", self.name))
+    }
+
+    /// A change of a copied directory would write and delete files of the original.
+    fn check_is_no_copy(&self) -> Result<()> {
+        let TableOperations::Hadoop { directory, .. } = &self.operations else { return Ok(()) };
+        let (own, named) = (Location::parse(directory)?, Location::parse(self.location())?);
+        let real = |place: &Location| {
+            place.is_local().then(|| std::fs::canonicalize(place.address()).ok()).flatten()
+        };
+        if own.key() == named.key() || real(&own).is_some_and(|own| Some(own) == real(&named)) {
+            return Ok(());
+        }
+        let what = format!(
+            "changing {}, which is a copy of {} and names the files there,",
+            self.name,
+            named.address()
+        );
+        Err(Condition::unsupported(what).instead("CREATE TABLE … AS SELECT"))
     }
 
     /// The ids of the fields that something else in the metadata needs, and what that is.
@@ -292,6 +310,7 @@ impl LakeTable for IcebergTable {
         if let Some(what) = self.limits.unreadable.as_ref().or(self.limits.unwritable.as_ref()) {
             return Err(self.unwritable(what));
         }
+        self.check_is_no_copy()?;
         if definition.properties.contains_key("encryption.key-id") {
             return Err(self.unwritable("encryption"));
         }

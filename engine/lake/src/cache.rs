@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Entries of manifests, in each of the two generations.
-const ENTRIES_MAX: usize = 200_000;
-
-pub struct FileCache<T>(Mutex<Generations<T>>);
+pub struct FileCache<T> {
+    generations: Mutex<Generations<T>>,
+    /// Of all files together, in each of the two generations.
+    entries_max: usize,
+}
 
 struct Generations<T> {
     young: BTreeMap<String, Arc<[T]>>,
@@ -16,8 +17,11 @@ struct Generations<T> {
 }
 
 impl<T> FileCache<T> {
-    pub const fn empty() -> Self {
-        Self(Mutex::new(Generations { young: BTreeMap::new(), entries: 0, old: BTreeMap::new() }))
+    pub const fn new(entries_max: usize) -> Self {
+        Self {
+            generations: Mutex::new(Generations { young: BTreeMap::new(), entries: 0, old: BTreeMap::new() }),
+            entries_max,
+        }
     }
 
     pub async fn get(
@@ -25,7 +29,7 @@ impl<T> FileCache<T> {
         path: &str,
         load: impl Future<Output = crate::Result<Vec<T>>>,
     ) -> crate::Result<Arc<[T]>> {
-        let lock = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let lock = || self.generations.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(known) = lock().young.get(path) {
             return Ok(Arc::clone(known));
         }
@@ -35,7 +39,7 @@ impl<T> FileCache<T> {
             None => load.await?.into(),
         };
         let mut all = lock();
-        if all.entries > ENTRIES_MAX {
+        if all.entries > self.entries_max {
             (all.old, all.entries) = (std::mem::take(&mut all.young), 0);
         }
         all.entries += entries.len() + 1;

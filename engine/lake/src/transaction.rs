@@ -248,8 +248,17 @@ impl Transaction {
         let known: HashSet<&str> = before.iter().map(|task| task.file.path.as_str()).collect();
         let new: Vec<_> =
             now.iter().filter(|task| !known.contains(task.file.path.as_str())).cloned().collect();
-        (!new.is_empty() && self.reads.iter().any(|reads| reads(&new)))
-            .then(|| "has added rows that this statement might have to read".to_owned())
+        let was_read =
+            |files: &[FileScanTask]| !files.is_empty() && self.reads.iter().any(|reads| reads(files));
+        if was_read(&new) {
+            return Some("has added rows that this statement might have to read".to_owned());
+        }
+        // An overwrite would bring them back.
+        let has_lost_rows = |task: &&FileScanTask| {
+            live.get(task.file.path.as_str()).is_none_or(|now| deletes(now) != deletes(task))
+        };
+        (self.overwrite.is_some() && was_read(&Vec::from_iter(before.iter().filter(has_lost_rows).cloned())))
+            .then(|| "has deleted rows that this statement has read".to_owned())
     }
 
     /// Who was faster.
@@ -309,6 +318,7 @@ async fn race(transactions: &[Transaction], may_have_committed: &mut bool) -> Re
             tables.push(table);
         }
         *may_have_committed = unclear > 0;
+        first.base.io().discard(std::mem::take(&mut lost)).await;
         let mut commits = Vec::new();
         for (transaction, table) in transactions.iter().zip(tables) {
             if transaction.is_repeated_in(table.as_ref()).await? {
@@ -319,7 +329,6 @@ async fn race(transactions: &[Transaction], may_have_committed: &mut bool) -> Re
         commits.retain(|commit| !commit.is_empty());
         tried = commits.iter().filter_map(PreparedCommit::outcome).collect();
         let Some(commit) = commits.first() else { return Ok(Some(tried)) };
-        first.base.io().discard(std::mem::take(&mut lost)).await;
         let mut written = Vec::new();
         match commit.table.try_commit(&commits, &mut written).await? {
             Attempt::Committed => return Ok(Some(tried)),

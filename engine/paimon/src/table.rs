@@ -18,7 +18,7 @@ use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-static MANIFESTS: FileCache<Value> = FileCache::empty();
+static MANIFESTS: FileCache<Value> = FileCache::new(100_000);
 
 /// Options with which a table is more than its data files, and the value, if any, with which it is not.
 const UNREADABLE: [(&str, &str); 6] = [

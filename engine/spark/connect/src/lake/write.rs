@@ -181,8 +181,8 @@ impl RowLevelWrite for LakeWrite {
         planner.lake_tables.all().remove(self.open.table.name());
         let operation = self.transaction.operation.to_lowercase();
         let level = self.transaction.definition().property(&format!("write.{operation}.isolation-level"));
-        // As in Spark, a write that has only read its table to make new rows conflicts with nothing.
-        let is_checked = !["write", "create"].contains(&operation.as_str());
+        // As in Spark, an append conflicts with nothing, even if it has read its table.
+        let is_checked = operation != "write" || self.transaction.overwrite.is_some();
         if is_checked && !level.is_some_and(|level| level.eq_ignore_ascii_case("snapshot")) {
             let reads = planner.with_files(async |files| self.open.read_set(&files));
             self.transaction.reads.extend(reads.inspect_err(|_| self.abort_now(planner))?);
@@ -215,7 +215,7 @@ impl Planner<'_> {
         let name = super::named_by_path(format, path)?;
         write.options.remove("path");
         if !write.sort_by.is_empty() {
-            return Err(Condition::unsupported(format!("sortBy for a {} table", format.name()))
+            return Err(Condition::unsupported(format!("sortBy for {} tables", format.name()))
                 .instead("sortWithinPartitions"));
         }
         match (self.find(&name)?, write.mode) {
