@@ -4,7 +4,7 @@
 
 use crate::error::invalid;
 use crate::{Properties, Result, Transform};
-use firesteel_spark_tree::{Condition, DataType, Field, PartitionTransform};
+use firesteel_spark_tree::{Condition, DataType, Field, PartitionTransform, quoted_if_needed};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -125,10 +125,18 @@ impl Definition {
         }
     }
 
-    /// Each field as `PARTITIONED BY` has it.
+    /// For each field the name of its column, or else its SQL as `PARTITIONED BY` has it.
     pub fn partitioning_sql(&self) -> Vec<String> {
         let live = self.partitioning.iter().filter(|field| field.transform != Transform::Void);
-        live.filter_map(|field| Some(field.transform.sql(&self.find(field.source_id)?.0.join(".")))).collect()
+        let sql = |field: &PartitionField| match &self.find(field.source_id)?.0[..] {
+            [name] if field.transform == Transform::Identity => Some(name.clone()),
+            path => Some(
+                field
+                    .transform
+                    .sql(&Vec::from_iter(path.iter().map(|name| quoted_if_needed(name))).join(".")),
+            ),
+        };
+        live.filter_map(sql).collect()
     }
 
     pub fn property(&self, key: &str) -> Option<&str> {

@@ -65,13 +65,13 @@ fn the_default_dialect_reads_and_appends_and_no_parquet_write_bypasses_the_log()
     last_rows(&run("spark", "DELETE FROM delta.`lake/t` WHERE n = 2"));
     let append = "CREATE EXTERNAL TABLE t STORED AS DELTA LOCATION 'lake/t/'; INSERT INTO t VALUES (10); SELECT sum(n) AS total FROM t";
     assert_eq!(last_rows(&run("firesteel", append)), "total\n18");
-    for (dialect, statement) in [
-        ("firesteel", "COPY (SELECT 1 AS n) TO 'lake/t/' STORED AS PARQUET"),
-        ("spark", "SELECT * FROM parquet.`lake/t`"),
-        ("spark", "CREATE TEMP VIEW v AS SELECT 1; SELECT * FROM v VERSION AS OF 0"),
+    for (dialect, statement, cause) in [
+        ("firesteel", "COPY (SELECT 1 AS n) TO 'lake/t/' STORED AS PARQUET", "Delta"),
+        ("spark", "SELECT * FROM parquet.`lake/t`", "Delta"),
+        ("spark", "CREATE TEMP VIEW v AS SELECT 1; SELECT * FROM v VERSION AS OF 0", "no lake table"),
     ] {
         let refused = run(dialect, statement);
-        assert!(refused.code == 1 && refused.stderr.contains("Delta"), "{statement}: {}", refused.stderr);
+        assert!(refused.code == 1 && refused.stderr.contains(cause), "{statement}: {}", refused.stderr);
     }
     assert_eq!(last_rows(&run("firesteel", "SELECT sum(n) AS total FROM 'lake/t/'")), "total\n18");
 }

@@ -58,6 +58,19 @@ impl Parser<'_> {
         if self.sees_all(&["REPLACE", "COLUMNS"]) {
             return Ok(Some(self.refused_change("REPLACE COLUMNS")));
         }
+        let of_iceberg = [
+            ("a sort order or distribution by WRITE", self.sees("WRITE")),
+            (
+                "a change of branches or tags",
+                (1..4).any(|n| self.sees_any_at(n, &["BRANCH", "TAG"]))
+                    && self.sees_any(&["CREATE", "REPLACE"])
+                    || self.sees_any_at(1, &["BRANCH", "TAG"]) && self.sees("DROP"),
+            ),
+            ("a change of identifier fields", self.sees_at(1, "IDENTIFIER") && self.sees_at(2, "FIELDS")),
+        ];
+        if let Some((operation, _)) = of_iceberg.into_iter().find(|(_, is_it)| *is_it) {
+            return Ok(Some(self.refused_change(operation)));
+        }
         self.lake_change()
     }
 

@@ -5,8 +5,8 @@ use super::{Definition, Table, TableName, column_index, columns, not_a_table, no
 use crate::planner::Planner;
 use firesteel_sources::catalog::{Properties, TableKind, TableMetadata};
 use firesteel_spark_tree::{
-    ColumnChange, ColumnPosition, Condition, DataType, Field, MetadataChange, TableChange, TableDefinition,
-    ViewDefinition,
+    ColumnChange, ColumnPosition, Condition, DataType, Field, MetadataChange, PartitionTransform,
+    TableChange, TableDefinition, ViewDefinition,
 };
 
 impl Planner<'_> {
@@ -256,13 +256,18 @@ pub fn reserved(properties: &Properties) -> Result<(), Condition> {
 }
 
 /// `CREATE TABLE … LIKE`: `new` with the columns, format and partitions of `like`.
-pub fn like(new: TableDefinition, like: &Table) -> TableDefinition {
-    TableDefinition {
+pub fn like(new: TableDefinition, like: &Table) -> Result<TableDefinition, Condition> {
+    let mut new = TableDefinition {
         schema: Some(DataType::Struct(like.schema.clone())),
         format: new.format.or_else(|| like.files().map(|files| files.format.clone())),
         options: like.files().map(|files| files.options.clone()).unwrap_or_default(),
-        partition_by: like.partition_by().to_vec(),
         buckets: like.buckets(),
         ..new
-    }
+    };
+    let field = |part: &String| match column_index(&like.name, &like.schema, part) {
+        Ok(_) => Ok(PartitionTransform::identity(vec![part.clone()])),
+        Err(_) => PartitionTransform::of(firesteel_spark_sql::parse_expression(part)?),
+    };
+    new.set_partitioning(like.partition_by().iter().map(field).collect::<Result<_, _>>()?);
+    Ok(new)
 }

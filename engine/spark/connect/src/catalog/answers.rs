@@ -152,7 +152,7 @@ pub fn answer(planner: &Planner<'_>, question: &str, arguments: &Arguments) -> R
         "create_table" => planner.create_table(definition(arguments)?).map(|()| one())?,
         "create_table_like" => {
             let like = planner.table(&parse_name(wanted("like")?)?)?;
-            planner.create_table(alter::like(definition(arguments)?, &like)).map(|()| one())?
+            planner.create_table(alter::like(definition(arguments)?, &like)?).map(|()| one())?
         }
         "add_partition" => planner.add_partition(&*table()?, arguments).map(|()| one())?,
         "drop_partition" | "truncate_partition" => {

@@ -275,7 +275,8 @@ pub fn create_table(table: &Table) -> Result<Answer, Condition> {
         let data_type = if table.is_view() { String::new() } else { format!(" {}", field.data_type.sql()) };
         let comment = field.comment().map(|comment| format!(" COMMENT {}", quote_text(&comment)));
         let default = field.default_sql().filter(|_| !table.is_view()).map(|sql| format!(" DEFAULT {sql}"));
-        let clauses: String = default.into_iter().chain(comment).collect();
+        let required = (!field.nullable && table.is_lake_table()).then(|| " NOT NULL".to_owned());
+        let clauses: String = required.into_iter().chain(default).chain(comment).collect();
         format!("  {}{data_type}{clauses}", quoted_if_needed(&field.name))
     };
     let columns = table.schema.iter().map(column).collect::<Vec<_>>().join(",\n");

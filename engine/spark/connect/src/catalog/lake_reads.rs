@@ -44,7 +44,7 @@ impl Names<'_> {
     ) -> Result<Rows, Condition> {
         let (([path], _) | ([], Some(path))) = (paths, options.get("path")) else {
             return Err(firesteel_lake::error::invalid(format!(
-                "a {} table is read by one name or path",
+                "{} tables are read by one name or path",
                 format.name()
             )));
         };

@@ -77,9 +77,9 @@ impl Planner<'_> {
                 }
             }
             TableChange::Unsupported(operation) => {
-                return Err(Condition::unsupported(format!("{operation} of a {format} table")));
+                return Err(Condition::unsupported(format!("{operation} of this {format} table")));
             }
-            _ => return Err(Condition::unsupported(format!("this ALTER TABLE of a {format} table"))),
+            _ => return Err(Condition::unsupported(format!("this change of the {format} table {name}"))),
         }
         check_unique(&columns, self.functions.case_sensitive)?;
         definition.set_columns(columns);

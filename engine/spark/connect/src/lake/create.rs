@@ -29,7 +29,7 @@ impl Planner<'_> {
                 if !given.eq_ignore_ascii_case(own.name()) && !given.eq_ignore_ascii_case("parquet") =>
             {
                 Err(Condition::unsupported(format!(
-                    "a {given} table in this place, which has {} tables,",
+                    "USING {given} in this place, which has {} tables,",
                     own.name()
                 ))
                 .instead("spark_catalog"))
@@ -63,7 +63,7 @@ impl Planner<'_> {
         };
         if let Some(column) = columns.iter().find(|column| column.default_sql().is_some()) {
             return Err(Condition::unsupported(format!(
-                "the DEFAULT of `{}` in a {} table",
+                "the DEFAULT of `{}` in this {} table",
                 column.name,
                 format.name()
             )));
@@ -191,7 +191,7 @@ impl Planner<'_> {
     ) -> Result<LakeWrite, Condition> {
         let open = self.lake_table(old)?.filter(|open| open.table.format() == format.name());
         let open = open.ok_or_else(|| {
-            Condition::unsupported(format!("replacing `{}` by a {} table", old.name, format.name()))
+            Condition::unsupported(format!("replacing `{}` by a table USING {}", old.name, format.name()))
                 .instead("DROP first")
         })?;
         let key = |path: &str| {

@@ -70,7 +70,7 @@ impl Planner<'_> {
         );
         let refused = || {
             let format = table.files().map(|files| files.format.as_str()).unwrap_or_default();
-            Condition::unsupported(format!("the metadata table {name} of a {format} table"))
+            Condition::unsupported(format!("the metadata table {name} of this {format} table"))
                 .instead("files, partitions, and DESCRIBE HISTORY")
         };
         let (partition, mut files) = match (self.lake_table(table)?, table.delta_location()) {
