@@ -60,3 +60,7 @@ fill "$dir/hatchling" download "hatchling>=1.27,<2" --dest
 fill "$dir/pytest" install "pytest>=8,<10" "pytest-xdist>=3,<4" --target
 # Delta's Python API, and a second implementation of the format. With its dependencies, delta-spark would bring a full PySpark.
 fill "$dir/delta" install --no-deps delta-spark==4.4.1 importlib_metadata zipp deltalake==1.7.0 arro3-core Deprecated wrapt --target
+# Second implementations of Iceberg and Paimon. Both use the environment's pyarrow, of which pypaimon would bring an older one.
+fill "$dir/iceberg" install "pyiceberg[sql-sqlite,pyiceberg-core]==0.12.0" --target
+fill "$dir/paimon" install --no-deps pypaimon==2.1.0 polars==1.44.2 polars-runtime-32==1.44.2 backports.zstd "cachetools<6" cramjam \
+    fastavro fsspec isal packaging pyroaring readerwriterlock requests certifi charset-normalizer idna urllib3 --target

@@ -13,6 +13,7 @@ mod fleet;
 mod forecast;
 mod hosts;
 mod joins;
+mod lake;
 mod memory;
 mod mode;
 mod network;

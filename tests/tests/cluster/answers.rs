@@ -1,4 +1,4 @@
-//! The files of `tests/pyspark/answers` and `tests/pyspark/delta` print what they have printed on classic Spark.
+//! The files of `tests/pyspark/answers`, and those of each lake format beside it, print what they have printed on classic Spark.
 
 use firesteel_tests::Share;
 use firesteel_tests::cluster::Cluster;
@@ -13,7 +13,9 @@ const STAGED: [&str; 2] = ["--conf", "firesteel.execution.mode=staged"];
 
 fn assert_sparks_answers(flags: &[&str], share: Share) {
     let Some(cluster) = with_workers(Cluster::start(0, 1), 2) else { return };
-    let entries = ["answers", "delta"].into_iter().flat_map(|dir| std::fs::read_dir(file(dir)).unwrap());
+    let entries = ["answers", "delta", "iceberg", "paimon"]
+        .into_iter()
+        .flat_map(|dir| std::fs::read_dir(file(dir)).unwrap());
     let files = entries.map(|entry| entry.unwrap().path());
     let mut files: Vec<PathBuf> =
         files.filter(|path| path.extension().is_some_and(|end| end == "py" || end == "sql")).collect();

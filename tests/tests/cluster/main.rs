@@ -15,6 +15,7 @@ mod filters;
 mod flow;
 mod formats;
 mod functions;
+mod iceberg;
 mod judge;
 mod lake_faults;
 mod local_mode;
