@@ -101,9 +101,8 @@ impl Setting {
         let is_supported = |value: &str| {
             self.supported_values().any(|supported| supported.eq_ignore_ascii_case(value.trim()))
         };
-        self.class != Class::Unsupported
-            || is_supported(value)
-            || self.key == "spark.sql.extensions" && value.split(',').all(is_supported)
+        // Extensions come as a list.
+        self.class != Class::Unsupported || is_supported(value) || value.split(',').all(is_supported)
     }
 
     /// Names a value only if it is one of a few: free text may be a password.
@@ -137,7 +136,9 @@ pub fn warning(key: &str, value: &str) -> Option<String> {
         Some(("spark_catalog", "type")) if value.eq_ignore_ascii_case("hive") => return None,
         Some(("spark_catalog", _)) | None => {}
         Some((_, name)) => {
-            return (!is_followed(name)).then(|| format!("{key} is not supported and is ignored"));
+            return (!is_followed(name)).then(|| {
+                format!("{key} is ignored: catalog plugins are not loaded, and the built-in catalogs lack it")
+            });
         }
     }
     let Some(setting) = Setting::covering(key) else {
