@@ -230,3 +230,18 @@ pub fn without_ids(fields: &[Field]) -> Vec<Field> {
     });
     fields
 }
+
+/// Whether each value of the first type is the same one in the second, so that files and their bounds can stay.
+pub fn is_widened(from: &DataType, to: &DataType) -> bool {
+    use DataType as T;
+    match (from, to) {
+        (T::Decimal { precision, scale }, T::Decimal { precision: wider, scale: same }) => {
+            precision <= wider && scale == same
+        }
+        (T::VarChar(length), T::VarChar(wider)) => length <= wider,
+        (T::Byte, T::Short)
+        | (T::Byte | T::Short, T::Integer)
+        | (T::Byte | T::Short | T::Integer, T::Long) => true,
+        _ => matches!((from, to), (T::Float, T::Double) | (T::VarChar(_), T::String)),
+    }
+}

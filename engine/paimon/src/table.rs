@@ -5,14 +5,14 @@ use crate::snapshot::{Directory, Snapshot};
 use crate::{FORMAT, manifest};
 use async_trait::async_trait;
 use firesteel_lake::avro::Value;
-use firesteel_lake::definition::id_of;
+use firesteel_lake::definition::{id_of, is_widened};
 use firesteel_lake::error::{damaged, invalid, not_joinable};
 use firesteel_lake::{
     Attempt, DataFile, Datum, Definition, FileCache, FileIO, FileLayout, FileScanTask, LakeTable,
     Maintenance, MetadataRows, PathStyle, PreparedCommit, REQUESTS_AT_ONCE, Result, SnapshotInfo, Version,
     now_ms,
 };
-use firesteel_spark_tree::{Condition, DataType, SqlConf};
+use firesteel_spark_tree::{Condition, DataType, Field, SqlConf};
 use futures::FutureExt;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -65,6 +65,26 @@ fn first_option(definition: &Definition, options: &[(&str, &str)]) -> Option<Str
             definition.property(key).filter(|value| !value.eq_ignore_ascii_case(usual))?
         ))
     })
+}
+
+/// A field whose old values Paimon would convert by its own rules, which their bounds do not follow.
+fn converted_column<'f>(before: &[Field], now: &'f [Field]) -> Option<&'f str> {
+    fn is_converted(before: &DataType, now: &DataType) -> bool {
+        match (before, now) {
+            (DataType::Struct(before), DataType::Struct(now)) => converted_column(before, now).is_some(),
+            (DataType::Array { element: before, .. }, DataType::Array { element: now, .. }) => {
+                is_converted(before, now)
+            }
+            (DataType::Map { key, value, .. }, DataType::Map { key: new_key, value: new_value, .. }) => {
+                is_converted(key, new_key) || is_converted(value, new_value)
+            }
+            _ => before != now && !is_widened(before, now),
+        }
+    }
+    let was_converted = |field: &&Field| {
+        before.iter().any(|old| id_of(old) == id_of(field) && is_converted(&old.data_type, &field.data_type))
+    };
+    now.iter().find(was_converted).map(|field| field.name.as_str())
 }
 
 async fn load_schema(directory: &Directory, id: i64) -> Result<Arc<Schema>> {
@@ -200,6 +220,13 @@ impl PaimonTable {
             } else {
                 load_schema(&self.directory, id).await?
             };
+            if let Some(column) = converted_column(&own.definition.columns, &self.definition().columns) {
+                let what = format!(
+                    "reading {}, whose column `{column}` has got another type than a wider one,",
+                    self.name
+                );
+                return Err(Condition::unsupported(what));
+            }
             // Files that only lack later columns can be read together with the newest.
             let is_part = own.name_mapping.iter().all(|field| self.schema.name_mapping.contains(field));
             let mapping = Arc::clone(if is_part { &self.schema.name_mapping } else { &own.name_mapping });

@@ -208,3 +208,17 @@ fn what_is_not_supported_is_refused_by_name_and_changes_nothing() {
         assert_eq!(last_rows(sql(&cluster, format, "spark", "SELECT * FROM lake.db.t")), "n,p\n1,a");
     }
 }
+
+#[test]
+fn old_files_of_a_paimon_column_are_read_only_if_its_type_was_widened() {
+    let cluster = Cluster::start(1, 1);
+    let run = |statements| sql(&cluster, Format::Paimon, "spark", statements);
+    let widened = run("CREATE DATABASE lake.db; CREATE TABLE lake.db.t AS SELECT 7 AS n;
+        ALTER TABLE lake.db.t ALTER COLUMN n TYPE BIGINT; SELECT * FROM lake.db.t WHERE n > 6");
+    assert_eq!(last_rows(widened), "n\n7");
+    // Paimon itself allows this change.
+    let schema = cluster.dir().join("paimon/db.db/t/schema/schema-1");
+    std::fs::write(&schema, std::fs::read_to_string(&schema).unwrap().replace("BIGINT", "STRING")).unwrap();
+    let refused = run("SELECT * FROM lake.db.t WHERE n > '10'");
+    assert!(refused.code == 1 && refused.stderr.contains("column `n`"), "{}", refused.stderr);
+}

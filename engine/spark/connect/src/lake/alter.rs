@@ -4,7 +4,7 @@ use crate::catalog::nested_columns::{add, locate, no_column};
 use crate::catalog::{Table, change_properties, column_index, of_catalog};
 use crate::planner::Planner;
 use firesteel_lake::catalog::check_no_secrets;
-use firesteel_lake::definition::COMMENT;
+use firesteel_lake::definition::{COMMENT, is_widened};
 use firesteel_lake::error::invalid;
 use firesteel_lake::{Definition, PartitionField, Transform};
 use firesteel_spark_files::lake::OpenTable;
@@ -155,20 +155,14 @@ fn drop_partition_field(definition: &mut Definition, given: &PartitionTransform)
 }
 
 fn changed(column: Field, change: &ColumnChange) -> Result<Field, Condition> {
-    use DataType as T;
-    let widens = |to: &T| match (&column.data_type, to) {
-        (T::Decimal { precision, scale }, T::Decimal { precision: wider, scale: same }) => {
-            precision <= wider && scale == same
-        }
-        (T::Byte | T::Short, T::Integer | T::Long) | (T::Integer, T::Long) | (T::Float, T::Double) => true,
-        _ => false,
-    };
     match change {
         ColumnChange::Comment(comment) => Ok(column.with_comment(comment)),
         ColumnChange::DropNotNull => Ok(Field { nullable: true, ..column }),
         ColumnChange::Default(_) => Err(Condition::unsupported("a DEFAULT in an Iceberg or Paimon table")),
         ColumnChange::Type(to) if to.simple_string() == column.data_type.simple_string() => Ok(column),
-        ColumnChange::Type(to) if widens(to) => Ok(Field { data_type: to.clone(), ..column }),
+        ColumnChange::Type(to) if is_widened(&column.data_type, to) => {
+            Ok(Field { data_type: to.clone(), ..column })
+        }
         ColumnChange::Type(to) => {
             let message = format!(
                 "`{}` cannot become {}: a type can only be widened, as from INT to BIGINT",
