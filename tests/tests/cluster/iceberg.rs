@@ -222,3 +222,12 @@ fn old_files_of_a_paimon_column_are_read_only_if_its_type_was_widened() {
     let refused = run("SELECT * FROM lake.db.t WHERE n > '10'");
     assert!(refused.code == 1 && refused.stderr.contains("column `n`"), "{}", refused.stderr);
 }
+
+#[test]
+fn set_does_not_show_the_token_of_a_catalog() {
+    let cluster = Cluster::start(1, 1);
+    let statements = "SET spark.sql.catalog.other.token=hunter2; SET spark.sql.catalog.other.token; SET";
+    let shown = sql(&cluster, Format::Iceberg, "spark", statements);
+    assert_eq!(shown.stdout.matches("spark.sql.catalog.other.token,*").count(), 2, "{}", shown.stdout);
+    assert!(!shown.stdout.contains("hunter2"), "{}", shown.stdout);
+}

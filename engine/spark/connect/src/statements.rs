@@ -136,7 +136,11 @@ impl Planner<'_> {
                 vec![(key, value.unwrap_or_else(|| "<undefined>".to_owned()))]
             }
         };
-        let (keys, values): (Vec<_>, Vec<_>) = pairs.into_iter().unzip();
+        // Results go into logs, and a catalog's settings have its token.
+        let shown = |(key, value): (String, String)| {
+            (key.clone(), firesteel_common::redacted_value(&key, &value).into_owned())
+        };
+        let (keys, values): (Vec<_>, Vec<_>) = pairs.into_iter().map(shown).unzip();
         Ok(Answer::default().text("key", keys).text("value", values))
     }
 
