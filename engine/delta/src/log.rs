@@ -302,6 +302,12 @@ impl DeltaLog {
         storage
             .create(self.directory().join(format!("{version:020}.checkpoint.parquet")).as_ref(), file)
             .await?;
+        if self.is_local() {
+            // Hadoop's checksum of the old hint would make Spark distrust the new one.
+            storage
+                .delete(vec![self.directory().join(format!(".{LAST_CHECKPOINT}.crc")).to_string()])
+                .await?;
+        }
         let hint = serde_json::json!({ "version": version, "size": size }).to_string();
         Ok(storage.write(self.directory().join(LAST_CHECKPOINT).as_ref(), hint.into()).await?)
     }

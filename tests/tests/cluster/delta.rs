@@ -50,8 +50,11 @@ fn tables_that_spark_has_made_are_read_and_changed() {
     let step = |name: &str| printed(check(&cluster, "exchange").arg(tables.path()).arg(name));
     let recorded = |name: &str| std::fs::read_to_string(file(&format!("delta/checks/{name}.txt"))).unwrap();
     assert_eq!(step("show"), recorded("made"));
+    let checksum = tables.path().join("plain/_delta_log/._last_checkpoint.crc");
+    std::fs::write(&checksum, "crc").unwrap();
     step("change");
     assert_eq!(step("show"), recorded("changed"));
+    assert!(!checksum.exists(), "Hadoop's checksum has outlived its file");
 }
 
 #[test]
