@@ -2,8 +2,11 @@
 
 use super::corrupt;
 use arrow::array::builder::make_view;
-use arrow::array::{ArrayData, ArrayRef, BinaryViewArray, BooleanArray, StringViewArray, make_array};
-use arrow::buffer::{Buffer, NullBuffer};
+use arrow::array::{
+    Array, ArrayData, ArrayRef, AsArray, BinaryViewArray, BooleanArray, StringArray, StringViewArray,
+    make_array,
+};
+use arrow::buffer::{Buffer, NullBuffer, OffsetBuffer};
 use arrow::compute::cast;
 use arrow::datatypes::{ArrowNativeType, DataType};
 use bytes::Bytes;
@@ -128,7 +131,13 @@ impl Values {
     #[inline]
     fn view(&self, at: usize, buffer: u32) -> Option<u128> {
         let value = self.bytes.get(at + 4..)?.get(..length_at(&self.bytes, at)?)?;
-        (self.is_valid || is_utf8(value)).then(|| make_view(value, buffer, at as u32 + 4))
+        (self.is_valid || is_utf8(value)).then(|| match self.bytes[at..].first_chunk() {
+            // A page has the length before the value, as a view has. `make_view` would branch on each length.
+            Some(stored) if value.len() <= INLINE_MAX => {
+                u128::from_le_bytes(*stored) & u128::MAX >> (8 * (INLINE_MAX - value.len()))
+            }
+            _ => make_view(value, buffer, at as u32 + 4),
+        })
     }
 }
 
@@ -190,6 +199,9 @@ pub fn array(
             parts.iter().for_each(|part| part.append(&mut values, |slot| slot == 1));
             return Ok(Arc::new(BooleanArray::new(values.into(), nulls)));
         }
+        Kind::Bytes { is_text: true } if *data_type == DataType::Utf8 => {
+            return in_one_piece(views(parts, len, nulls, true)?.as_string_view());
+        }
         Kind::Bytes { is_text } => return Ok(cast(&views(parts, len, nulls, is_text)?, data_type)?),
         Kind::Four(1) => fixed(parts, len, |bytes| u32::from_le_bytes(bytes) as u8),
         Kind::Four(2) => fixed(parts, len, |bytes| u32::from_le_bytes(bytes) as u16),
@@ -231,6 +243,35 @@ fn big_endian(parts: &[Part], len: usize, width: usize) -> Buffer {
         });
     }
     Buffer::from_vec(out)
+}
+
+/// As `cast` to `Utf8`, without a call to copy each short text.
+fn in_one_piece(texts: &StringViewArray) -> Result<ArrayRef> {
+    let total: usize = texts.lengths().map(|length| length as usize).sum();
+    if i32::try_from(total).is_err() {
+        return Err(arrow::error::ArrowError::OffsetOverflowError(total).into());
+    }
+    let (mut bytes, mut offsets) = (Vec::with_capacity(total + size_of::<u128>()), vec![0; texts.len() + 1]);
+    for (view, end) in texts.views().iter().zip(&mut offsets[1..]) {
+        let length = *view as u32 as usize;
+        let filled = bytes.len() + length;
+        match length <= INLINE_MAX {
+            true => bytes.extend_from_slice(&(view >> 32).to_le_bytes()),
+            false => bytes.extend_from_slice(
+                &texts.data_buffers()[(view >> 64) as u32 as usize][(view >> 96) as usize..][..length],
+            ),
+        }
+        bytes.truncate(filled);
+        *end = filled as i32;
+    }
+    // SAFETY: the offsets rise from 0, and between two of them lies one whole text of `texts`, whose rows the NULLs are of.
+    Ok(Arc::new(unsafe {
+        StringArray::new_unchecked(
+            OffsetBuffer::new_unchecked(offsets.into()),
+            bytes.into(),
+            texts.nulls().cloned(),
+        )
+    }))
 }
 
 fn views(parts: &[Part], len: usize, nulls: Option<NullBuffer>, is_text: bool) -> Result<ArrayRef> {
