@@ -36,6 +36,14 @@ fn auto_stages_what_may_be_preempted_or_runs_udfs_on_several_executors() {
 }
 
 #[test]
+fn tasks_come_in_whole_waves_and_are_smaller_where_rows_are_held() {
+    let files = Files { scanned: 600 << 20, held: GIB };
+    assert_eq!(Choice::of(Mode::Staged, files, 2, None).task_bytes(128 << 20, files.scanned, 2), 100 << 20);
+    assert_eq!([256, 10].map(|most| files.shuffle_tasks(2, 2, most)), [48, 10]);
+    assert_eq!(Files { held: 0, ..files }.shuffle_tasks(2, 2, 256), 2);
+}
+
+#[test]
 fn who_names_a_mode_gets_it() {
     let choice = Choice::of(Mode::Staged, Files::default(), 1, None);
     assert_eq!(choice.to_string(), "staged (firesteel.execution.mode says so)");
@@ -60,7 +68,8 @@ async fn joins_hold_one_side_and_sorts_all_but_aggregates_little() {
         ("SELECT a FROM t ORDER BY a", whole, by_rows),
         ("SELECT DISTINCT a, b FROM t", whole, by_rows),
         ("SELECT a FROM t ORDER BY a LIMIT 3", whole, 0),
-        ("SELECT count(x.b) FROM t x JOIN t y ON x.a = y.a WHERE y.c > x.d", 2 * whole, 2 * quarter),
+        ("SELECT count(x.b) FROM t x JOIN t y ON x.a = y.a WHERE y.c > x.d", 2 * whole, by_rows),
+        ("SELECT count(*) FROM t x JOIN t y ON x.a = y.a WHERE y.c > 5 AND x.d > 5", 2 * whole, 2 * quarter),
     ] {
         let plan = ctx.sql(sql).await.unwrap().create_physical_plan().await.unwrap();
         let files = Files::of(&plan).unwrap();

@@ -5,6 +5,7 @@ use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::AggregateExec;
+use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::joins::HashJoinExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use firesteel_proto::v1::task_failure::Kind;
@@ -21,6 +22,8 @@ use std::sync::Arc;
 const EXPANSION: u64 = 3;
 /// A sort or a hash table takes about so much for a row, however well its file has compressed it.
 const ROW_BYTES_MIN: u64 = 100;
+/// What one partition of a staged query shall hold. Larger ones wait for the memory more than they compute, or spill.
+const HELD_BYTES_PER_PARTITION: u64 = 32 << 20;
 /// A grouping by so many keys may have a group for each row, as `DISTINCT` may.
 const MANY_KEYS: usize = 5;
 /// Bytes of files that a core scans and works on in a second: what decides is the order of magnitude.
@@ -76,7 +79,14 @@ impl Choice {
     /// Bytes of files for each task of a staged query; `usual` is the setting's value.
     pub fn task_bytes(&self, usual: usize, scanned: u64, slots: usize) -> usize {
         let short = (scanned / (SHORT_TASK_WAVES * slots.max(1) as u64)).max(UDF_BYTES_MIN);
-        if self.has_short_tasks { usual.min(usize::try_from(short).unwrap_or(usual)) } else { usual }
+        // In whole waves no slot is idle while the last tasks run.
+        let wave = (usual.max(1) as u64).saturating_mul(slots.max(1) as u64);
+        let even = if scanned > wave {
+            scanned.div_ceil(scanned.div_ceil(wave) * slots.max(1) as u64)
+        } else {
+            u64::MAX
+        };
+        usual.min(usize::try_from(if self.has_short_tasks { short.min(even) } else { even }).unwrap_or(usual))
     }
 
     /// `EXPLAIN ANALYZE` of a statement that writes: it runs once, and only in stages does every task report.
@@ -182,6 +192,16 @@ impl Files {
         self.scanned / (BYTES_PER_CORE_SECOND * cores.max(1) as u64)
     }
 
+    /// How many tasks of so many partitions the stages behind shuffles are worth. Compressed files may have far more rows than bytes.
+    pub fn shuffle_tasks(self, partitions: usize, slots: usize, most: usize) -> usize {
+        stage_tasks(
+            self.held.saturating_mul(EXPANSION),
+            HELD_BYTES_PER_PARTITION * partitions as u64,
+            slots,
+            most,
+        )
+    }
+
     pub fn of(plan: &Arc<dyn ExecutionPlan>) -> Result<Self> {
         Ok(Self { scanned: scanned_bytes(plan)?, held: held_bytes(plan)? })
     }
@@ -197,8 +217,11 @@ fn held_bytes(plan: &Arc<dyn ExecutionPlan>) -> Result<u64> {
         let has_many_groups = node.downcast_ref::<AggregateExec>().is_some_and(|groups| {
             groups.aggr_expr().is_empty() || groups.group_expr().expr().len() >= MANY_KEYS
         });
-        let rows =
-            if sort.is_some() || has_many_groups { scanned_rows(node.children()[0]).unwrap_or(0) } else { 0 };
+        // A filter on a build side mostly leaves few of its rows.
+        let builds_all =
+            node.is::<HashJoinExec>() && !node.children()[0].exists(|below| Ok(below.is::<FilterExec>()))?;
+        let holds_rows = sort.is_some() || has_many_groups || builds_all;
+        let rows = if holds_rows { scanned_rows(node.children()[0]).unwrap_or(0) } else { 0 };
         bytes = bytes.saturating_add(
             held.map_or(Ok(0), arriving_bytes)?.max(rows.saturating_mul(ROW_BYTES_MIN) / EXPANSION),
         );

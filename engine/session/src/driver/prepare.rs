@@ -212,11 +212,12 @@ fn stage_tasks(
     choice: &Choice,
     slots: usize,
 ) -> Result<usize> {
-    let scanned = mode::scanned_bytes(plan)?;
+    let files @ mode::Files { scanned, .. } = mode::Files::of(plan)?;
     let partitions = state.config().target_partitions().max(1);
     let partition_bytes = settings.scan_bytes_per_partition;
-    let partition_bytes =
-        partition_bytes.unwrap_or(choice.task_bytes(settings.task_bytes, scanned, slots) / partitions).max(1);
+    let partition_bytes = partition_bytes
+        .unwrap_or(choice.task_bytes(settings.task_bytes, scanned, slots).div_ceil(partitions))
+        .max(1);
     state.config_mut().set_distributed_file_scan_config_bytes_per_partition(partition_bytes)?;
     // Readers times producers is what a shuffle costs: more readers than that do not pay.
     let readers = settings.shuffle_tasks_max.max(slots);
@@ -224,7 +225,8 @@ fn stage_tasks(
         reads_shuffle(event.plan).then(|| Ok(DesiredTaskCountEventResponse::maximum(readers)))
     });
     let task_bytes = partition_bytes.saturating_mul(partitions) as u64;
-    Ok(mode::stage_tasks(scanned, task_bytes, slots, settings.stage_tasks_max))
+    let scans = mode::stage_tasks(scanned, task_bytes, slots, settings.stage_tasks_max);
+    Ok(scans.max(files.shuffle_tasks(partitions, slots, readers.min(settings.stage_tasks_max))))
 }
 
 /// Whether a shuffle ends right below the operator.
