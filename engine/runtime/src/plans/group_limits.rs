@@ -1,4 +1,5 @@
-//! Finds filters for the first rows of each window partition, as in `dropDuplicates`, and puts a [`WindowGroupLimitExec`] before their shuffle.
+//! Finds filters for the first rows of each window partition, as in `dropDuplicates`, and puts a [`WindowGroupLimitExec`] on each side of
+//! their shuffle.
 
 use super::rules::unsure::UnsureExec;
 use crate::codec::{Converter, DecodeContext, ProtoCodec, columns, indexes};
@@ -45,6 +46,12 @@ pub fn with_group_limits(plan: Plan) -> Result<Plan> {
 fn inserted(node: Plan, limit: &WindowGroupLimitExec) -> Result<Transformed<Plan>> {
     match Arc::ptr_eq(&node, &limit.input) {
         true => Ok(Transformed::yes(Arc::new(limit.clone()))),
+        // Only behind the shuffle do all rows of a window partition meet.
+        false if node.is::<SortExec>() && !Arc::ptr_eq(node.children()[0], &limit.input) => node
+            .map_children(|input| {
+                Ok(inserted(input, limit)?
+                    .update_data(|input| Arc::new(WindowGroupLimitExec { input, ..limit.clone() }) as _))
+            }),
         false => node.map_children(|input| inserted(input, limit)),
     }
 }

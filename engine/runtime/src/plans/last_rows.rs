@@ -18,7 +18,7 @@ const YIELDS: usize = 16;
 /// For a task's plan on its executor.
 pub fn with_yields_after_shuffles(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     plan.transform_up(|node| match node.name() {
-        "AggregateExec" | "SortExec" if node.children()[0].is::<NetworkShuffleExec>() => {
+        "AggregateExec" | "SortExec" | "GroupLimitExec" if node.children()[0].is::<NetworkShuffleExec>() => {
             node.map_children(|input| Ok(Transformed::yes(Arc::new(YieldAtEndExec { input }) as _)))
         }
         _ => Ok(Transformed::no(node)),
