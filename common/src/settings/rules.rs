@@ -37,6 +37,7 @@ rules! {
     FastAggregation,
     FastWindows,
     FastSort,
+    FastJoins,
 }
 
 /// A set of rules.

@@ -5,16 +5,19 @@ use arrow::array::{ArrayRef, Decimal128Array, Int64Array, RecordBatch, StringVie
 use arrow::compute::concat_batches;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::datasource::MemTable;
+use datafusion::execution::memory_pool::{MemoryPool, MemoryReservation};
 use datafusion::execution::runtime_env::RuntimeEnvBuilder;
 use datafusion::logical_expr::Operator;
 use datafusion::physical_expr::PhysicalExprRef;
 use datafusion::physical_expr::expressions::{BinaryExpr, col, lit};
 use datafusion::physical_plan::aggregates::AggregateExec;
+use datafusion::physical_plan::joins::HashJoinExec;
 use datafusion::physical_plan::{ExecutionPlan, collect};
 use datafusion::prelude::{SessionConfig, SessionContext};
 use datafusion::scalar::ScalarValue;
-use firesteel_tuned::aggregate::PartialAggregateExec;
+use firesteel_tuned::aggregate::WordAggregateExec;
 use firesteel_tuned::decimals::narrow;
+use firesteel_tuned::join::WordJoinExec;
 use firesteel_tuned::sort::WordSortExec;
 use firesteel_tuned::window::SortedWindowExec;
 use std::sync::Arc;
@@ -50,14 +53,16 @@ fn context() -> SessionContext {
     context
 }
 
-/// The plan with our operator, and that.
+/// The plan with our operators, and the partial one.
 async fn replaced(context: &SessionContext, query: &str) -> [Arc<dyn ExecutionPlan>; 2] {
     let (plan, mut ours) = (context.sql(query).await.unwrap().create_physical_plan().await.unwrap(), None);
     let plan = plan.transform_up(|node| {
-        match node.downcast_ref::<AggregateExec>().filter(|it| PartialAggregateExec::can_replace(it)) {
-            Some(aggregate) => Ok(Transformed::yes(Arc::clone(
-                ours.insert(Arc::new(PartialAggregateExec::new(aggregate, true)?) as Arc<dyn ExecutionPlan>),
-            ))),
+        match node.downcast_ref::<AggregateExec>().filter(|it| WordAggregateExec::can_replace(it)) {
+            Some(aggregate) => {
+                let own: Arc<dyn ExecutionPlan> = Arc::new(WordAggregateExec::new(aggregate, true)?);
+                ours.get_or_insert(Arc::clone(&own));
+                Ok(Transformed::yes(own))
+            }
             None => Ok(Transformed::no(node)),
         }
     });
@@ -70,6 +75,8 @@ async fn groups_are_the_same_whatever_the_effort() {
     for (keys, rows_out) in [
         ("few", 5..12),
         ("many", 400..401),
+        // These repeat too seldom for the first 1500 rows to pay.
+        ("scattered % 5000", 3300..3700),
         ("sorted", 1500..1530),
         ("scattered", ROWS..ROWS + 1),
         ("text", 11..20),
@@ -86,6 +93,179 @@ async fn groups_are_the_same_whatever_the_effort() {
         assert_eq!(found, concat_batches(&schema, &expected).unwrap(), "{keys}");
         let rows = ours.metrics().unwrap().output_rows().unwrap();
         assert!(rows_out.contains(&rows), "{keys}: {rows}");
+    }
+}
+
+/// Dense and sparse numbers, the ends of their range, keys that share a word, and texts that outgrow their words.
+const KEYS: [&str; 12] = [
+    "sorted",
+    "9000 - sorted",
+    "scattered",
+    "sorted * sorted * sorted",
+    "CASE WHEN sorted < 700 THEN -1 - many ELSE many * few END",
+    "CAST(few AS TINYINT); CAST(-many AS INT); CAST(nullif(sorted % 7, 2) AS SMALLINT)",
+    "CAST(many * few AS DECIMAL(38, 20)); text",
+    "arrow_cast(repeat('\0', sorted / 40) || many, 'Utf8')",
+    "arrow_cast(repeat('é', sorted / 80) || (many * few), 'Utf8View')",
+    "arrow_cast(repeat('x', sorted / 20) || many, 'Utf8View')",
+    "arrow_cast(left(text, many % 17), 'Utf8'); sorted",
+    "text; many || text; sorted; few; many",
+];
+
+/// The table with these keys as `k0`, `k1` and so on, and their names.
+fn with_keys(keys: &str) -> (String, String) {
+    let (columns, names): (Vec<_>, Vec<_>) =
+        keys.split("; ").enumerate().map(|(at, key)| (format!("{key} AS k{at}"), format!("k{at}"))).unzip();
+    (
+        format!(
+            "(SELECT {}, *, arrow_cast(repeat(text, many % 7), 'Utf8') AS note FROM t)",
+            columns.join(", ")
+        ),
+        names.join(", "),
+    )
+}
+
+fn sorted_rows(batches: &[RecordBatch]) -> Vec<Vec<u8>> {
+    let mut all = Vec::new();
+    for batch in batches {
+        let fields =
+            batch.columns().iter().map(|column| arrow::row::SortField::new(column.data_type().clone()));
+        let rows = arrow::row::RowConverter::new(fields.collect())
+            .unwrap()
+            .convert_columns(batch.columns())
+            .unwrap();
+        all.extend(rows.iter().map(|row| row.data().to_vec()));
+    }
+    all.sort();
+    all
+}
+
+#[tokio::test]
+async fn final_groups_are_the_same_in_memory_and_in_buckets() {
+    let context = context();
+    let mut most_spills = 0;
+    for (table, names) in KEYS.map(with_keys) {
+        let query = format!("SELECT {names}, count(*), avg(few), max(sorted) FROM {table} GROUP BY {names}");
+        let expected = sorted_rows(&context.sql(&query).await.unwrap().collect().await.unwrap());
+        for memory in [usize::MAX, 30_000, 0] {
+            let [mut plan, _] = replaced(&context, &query).await;
+            while !plan.is::<WordAggregateExec>() {
+                plan = Arc::clone(plan.children()[0]);
+            }
+            let runtime = RuntimeEnvBuilder::new()
+                .with_memory_pool(Arc::new(FinalGroupsLimit(memory)))
+                .build_arc()
+                .unwrap();
+            let limited = SessionContext::new_with_config_rt(context.copied_config(), runtime);
+            let found = collect(Arc::clone(&plan), limited.task_ctx()).await.unwrap();
+            assert!(sorted_rows(&found) == expected, "{memory} bytes: {query}");
+            let metrics = plan.metrics().unwrap();
+            assert_eq!(metrics.output_rows(), Some(expected.len()));
+            assert_eq!(metrics.spill_count() > Some(0), memory < usize::MAX, "{memory} bytes: {query}");
+            most_spills = most_spills.max(metrics.spill_count().unwrap());
+        }
+    }
+    assert_eq!(most_spills, 2 * (8 + 64), "each level divides the keys anew");
+}
+
+/// So many keys leave a slot few bits of their hashes, which other keys then share.
+#[tokio::test]
+async fn a_million_sparse_keys_stay_apart() {
+    let context = SessionContext::new_with_config(SessionConfig::new().with_target_partitions(2));
+    let groups = "SELECT count(*) AS n FROM range(2000000) GROUP BY value % 1000000 * 7919";
+    let [plan, _] = replaced(&context, &format!("SELECT count(*), min(n), max(n) FROM ({groups})")).await;
+    let expected = context.sql("SELECT 1000000, 2 AS least, 2").await.unwrap().collect().await.unwrap();
+    assert_eq!(collect(plan, context.task_ctx()).await.unwrap()[0].columns(), expected[0].columns());
+}
+
+/// Limits our final aggregates alone.
+#[derive(Debug)]
+struct FinalGroupsLimit(usize);
+
+impl std::fmt::Display for FinalGroupsLimit {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+impl MemoryPool for FinalGroupsLimit {
+    fn name(&self) -> &str {
+        "limit of final groups"
+    }
+
+    fn grow(&self, _: &MemoryReservation, _: usize) {}
+
+    fn shrink(&self, _: &MemoryReservation, _: usize) {}
+
+    fn try_grow(&self, held: &MemoryReservation, more: usize) -> datafusion::error::Result<()> {
+        match held.consumer().name().starts_with("FinalAggregate[") && held.size() + more > self.0 {
+            true => datafusion::common::resources_err!("{self}"),
+            false => Ok(()),
+        }
+    }
+
+    fn reserved(&self) -> usize {
+        0
+    }
+}
+
+#[tokio::test]
+async fn joins_give_the_same_rows_for_all_keys() {
+    let (context, directory) = (context(), tempfile::tempdir().unwrap());
+    let run = async |query: String| context.sql(&query).await.unwrap().collect().await.unwrap();
+    // Scans apply the dynamic filters of broadcast joins to their rows.
+    for option in [
+        "optimizer.join_reordering = false",
+        "execution.parquet.pushdown_filters = true",
+        "execution.parquet.schema_force_view_types = false",
+    ] {
+        run(format!("SET datafusion.{option}")).await;
+    }
+    for (number, keys) in KEYS.into_iter().enumerate() {
+        let ((table, names), file) =
+            (with_keys(keys), format!("{}/{number}.parquet", directory.path().display()));
+        run(format!("COPY {table} TO '{file}'")).await;
+        run(format!("CREATE OR REPLACE EXTERNAL TABLE p STORED AS PARQUET LOCATION '{file}'")).await;
+        let has_text = keys.contains("text") || keys.contains("Utf8");
+        for broadcast_max in [0, 1 << 30].into_iter().take(1 + usize::from(has_text)) {
+            for unit in ["", "_rows"] {
+                run(format!(
+                    "SET datafusion.optimizer.hash_join_single_partition_threshold{unit} = {broadcast_max}"
+                ))
+                .await;
+            }
+            for (kind, columns, built) in [
+                ("", "b.note, p.note, p.scattered", "scattered % 9 > 0"),
+                ("", "count(*)", "sorted < 500"),
+                ("", "b.scattered, p.scattered", "sorted < 9"),
+                ("RIGHT", "p.scattered, b.note, b.few", "sorted < 500"),
+                ("RIGHT", "p.scattered, b.note", "scattered % 9 = 9"),
+                ("RIGHT SEMI", "p.note, p.scattered", "sorted BETWEEN 200 AND 500"),
+                ("RIGHT ANTI", "p.note, p.scattered", "sorted BETWEEN 200 AND 500"),
+            ] {
+                let on: Vec<_> = names.split(", ").map(|key| format!("b.{key} = p.{key}")).collect();
+                let query = format!(
+                    "SELECT {columns} FROM (SELECT * FROM p WHERE {built}) b {kind} JOIN p ON {}",
+                    on.join(" AND ")
+                );
+                let plan = context.sql(&query).await.unwrap().create_physical_plan().await.unwrap();
+                let plan = plan
+                    .transform_up(|node| {
+                        match node
+                            .downcast_ref::<HashJoinExec>()
+                            .filter(|join| WordJoinExec::can_replace(join))
+                        {
+                            Some(join) => Ok(Transformed::yes(Arc::new(WordJoinExec::new(join)?) as _)),
+                            None => Ok(Transformed::no(node)),
+                        }
+                    })
+                    .unwrap();
+                assert!(plan.transformed, "{keys}: {query}");
+                let found = collect(plan.data, context.task_ctx()).await.unwrap();
+                assert!(found.iter().all(|batch| batch.num_rows() <= 250), "{keys}: {query}");
+                assert!(sorted_rows(&found) == sorted_rows(&run(query.clone()).await), "{keys}: {query}");
+            }
+        }
     }
 }
 

@@ -3,5 +3,9 @@
 
 pub mod aggregate;
 pub mod decimals;
+mod fallback;
+mod gather;
+pub mod join;
+mod keys;
 pub mod sort;
 pub mod window;

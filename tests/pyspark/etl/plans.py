@@ -9,6 +9,7 @@ spark = SparkSession.builder.getOrCreate()
 STEPS = {
     "dropDuplicates": "WindowGroupLimitExec: limit=1",
     "h2o 8": "WindowGroupLimitExec: limit=2",
+    "h2o join 4": "FastJoins",
     "lag": "FastSort",
     "moving average": "FastWindows",
     "share of total": "FastWindows",

@@ -9,13 +9,16 @@ use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::config::ConfigOptions;
 use datafusion::error::Result;
 use datafusion::physical_expr::PhysicalExprRef;
-use datafusion::physical_plan::aggregates::AggregateExec;
+use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
+use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
+use datafusion_distributed::NetworkBoundaryExt;
 use firesteel_operators::{one_input, same_rows};
 use firesteel_proto::v1;
-use firesteel_tuned::aggregate::PartialAggregateExec;
+use firesteel_tuned::aggregate::WordAggregateExec;
 use firesteel_tuned::decimals::narrow;
+use firesteel_tuned::join::WordJoinExec;
 use firesteel_tuned::sort::WordSortExec;
 use firesteel_tuned::window::SortedWindowExec;
 use std::fmt;
@@ -41,6 +44,7 @@ impl TunedExec {
             (Rule::NarrowDecimals, self.how.decimals),
             (Rule::FastWindows, self.how.windows),
             (Rule::FastSort, self.how.sort),
+            (Rule::FastJoins, self.how.join),
         ];
         all.into_iter().filter_map(|(rule, applies)| applies.then_some(rule))
     }
@@ -59,11 +63,16 @@ pub fn tuned(plan: Arc<dyn ExecutionPlan>, options: &ConfigOptions) -> Result<Ar
                 has_decimals(projection.expr().iter().map(|column| Arc::clone(&column.expr)).collect());
         } else if let Some(aggregate) = node.downcast_ref::<AggregateExec>() {
             how.aggregation =
-                is_on(Rule::FastAggregation, options) && PartialAggregateExec::can_replace(aggregate);
+                is_on(Rule::FastAggregation, options) && WordAggregateExec::can_replace(aggregate);
             how.decimals = how.aggregation
+                && *aggregate.mode() == AggregateMode::Partial
                 && has_decimals(aggregate.aggr_expr().iter().flat_map(|call| call.expressions()).collect());
         } else if let Some(sort) = node.downcast_ref() {
             how.sort = is_on(Rule::FastSort, options) && WordSortExec::replacing(sort).is_some();
+        } else if let Some(join) = node.downcast_ref() {
+            how.join = is_on(Rule::FastJoins, options)
+                && WordJoinExec::can_replace(join)
+                && !filters_by_partition(join);
         } else {
             how.windows = is_on(Rule::FastWindows, options) && sorted_window(&node).is_some();
         }
@@ -79,6 +88,17 @@ pub fn tuned(plan: Arc<dyn ExecutionPlan>, options: &ConfigOptions) -> Result<Ar
     .data()
 }
 
+/// Whether a partitioned join's dynamic filter may reach a scan of its own stage. Only DataFusion's join fills that in.
+fn filters_by_partition(join: &HashJoinExec) -> bool {
+    fn has_scan(node: &Arc<dyn ExecutionPlan>) -> bool {
+        !node.is_network_boundary()
+            && (node.children().is_empty() || node.children().into_iter().any(has_scan))
+    }
+    *join.partition_mode() == PartitionMode::Partitioned
+        && !join.dynamic_expressions_produced().is_empty()
+        && has_scan(join.right())
+}
+
 /// `FilterOfWindows` has moved each `FILTER` into its function's argument.
 fn sorted_window(node: &Arc<dyn ExecutionPlan>) -> Option<SortedWindowExec> {
     let planned = Some(node).filter(|_| matches!(readings(node), Ok(None)))?;
@@ -89,13 +109,15 @@ fn stand_in(node: Arc<dyn ExecutionPlan>, how: v1::Tuned) -> Result<Arc<dyn Exec
     if let Some(sort) = node.downcast_ref().and_then(WordSortExec::replacing) {
         return Ok(Arc::new(sort));
     }
+    if let Some(join) = node.downcast_ref().filter(|join| WordJoinExec::can_replace(join)) {
+        return Ok(Arc::new(WordJoinExec::new(join)?));
+    }
     if let Some(window) = sorted_window(&node) {
         return Ok(Arc::new(window));
     }
-    if let Some(aggregate) =
-        node.downcast_ref().filter(|aggregate| PartialAggregateExec::can_replace(aggregate))
+    if let Some(aggregate) = node.downcast_ref().filter(|aggregate| WordAggregateExec::can_replace(aggregate))
     {
-        return Ok(Arc::new(PartialAggregateExec::new(aggregate, how.decimals)?));
+        return Ok(Arc::new(WordAggregateExec::new(aggregate, how.decimals)?));
     }
     let Some(projection) = node.downcast_ref::<ProjectionExec>() else { return Ok(node) };
     let schema = projection.input().schema();

@@ -13,13 +13,15 @@ use datafusion::physical_plan::joins::utils::JoinFilter;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode, SortMergeJoinExec};
 use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
 use datafusion::physical_plan::sorts::sort::SortExec;
+use firesteel_tuned::join::WordJoinExec;
 use std::sync::Arc;
 
 /// Replaces the hash joins that can be replaced: those whose sides are partitioned alike. One that collects a side has been
 /// planned for a small side, and a null-aware one has no counterpart.
 pub fn joins_by_sorting(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     let plan = plan.transform_up(|node| {
-        let Some(join) = node.downcast_ref::<HashJoinExec>() else { return Ok(Transformed::no(node)) };
+        let join = node.downcast_ref().or(node.downcast_ref().map(WordJoinExec::planned));
+        let Some(join) = join else { return Ok(Transformed::no(node)) };
         let replaceable = *join.partition_mode() == PartitionMode::Partitioned
             && !join.null_aware
             && join.fetch().is_none()

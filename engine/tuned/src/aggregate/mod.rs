@@ -1,17 +1,20 @@
-//! The first half of a grouping. It may hand on a group several times, since the second half merges them. So it never spills, and does
-//! no more than pays: it looks keys up, or only joins neighbours with equal keys, or hands each row on.
+//! Either half of a grouping, on [keys of a few words](crate::keys).
 
-mod stream;
-mod words;
+mod groups;
+mod merge;
+mod partial;
 
 use crate::decimals::narrow;
+use crate::keys::layout_of;
 use arrow::datatypes::SchemaRef;
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExprRef;
 use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
-use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
+use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode, aggregate_expressions};
 use datafusion::physical_plan::metrics::{ExecutionPlanMetricsSet, MetricsSet};
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, InputOrderMode, PlanProperties,
 };
@@ -21,6 +24,7 @@ use std::sync::Arc;
 
 struct Function {
     call: Arc<AggregateFunctionExpr>,
+    /// In the second half, the columns of its state.
     arguments: Vec<PhysicalExprRef>,
     filter: Option<PhysicalExprRef>,
 }
@@ -33,19 +37,34 @@ struct Work {
 }
 
 #[derive(Clone)]
-pub struct PartialAggregateExec {
+pub struct WordAggregateExec {
     input: Arc<dyn ExecutionPlan>,
     work: Arc<Work>,
-    properties: Arc<PlanProperties>,
+    planned: Arc<dyn ExecutionPlan>,
+    is_partial: bool,
     metrics: ExecutionPlanMetricsSet,
 }
 
-impl PartialAggregateExec {
+impl WordAggregateExec {
     pub fn can_replace(aggregate: &AggregateExec) -> bool {
         let is_plain = |call: &Arc<AggregateFunctionExpr>| {
             call.groups_accumulator_supported() && call.order_bys().is_empty() && !call.is_distinct()
         };
-        *aggregate.mode() == AggregateMode::Partial
+        let keys = aggregate.group_expr();
+        let is_column = |(at, key): (usize, &PhysicalExprRef)| {
+            key.downcast_ref::<Column>().is_some_and(|key| key.index() == at)
+        };
+        let suits_mode = match aggregate.mode() {
+            AggregateMode::Partial => true,
+            AggregateMode::Final | AggregateMode::FinalPartitioned => {
+                keys.input_exprs().iter().enumerate().all(is_column)
+                    && keys
+                        .group_schema(&aggregate.input().schema())
+                        .is_ok_and(|keys| layout_of(&keys).is_some())
+            }
+            _ => false,
+        };
+        suits_mode
             && aggregate.group_expr().is_single()
             && !aggregate.group_expr().is_empty()
             && aggregate.limit_options().is_none()
@@ -61,25 +80,24 @@ impl PartialAggregateExec {
             true => Ok(narrow(&expr, &input)?.unwrap_or(expr)),
             false => Ok(expr),
         };
-        let function = |(call, filter): (&Arc<AggregateFunctionExpr>, &Option<PhysicalExprRef>)| {
-            let arguments = call.expressions().into_iter().map(argument).collect::<Result<_>>()?;
-            Ok(Function { call: Arc::clone(call), arguments, filter: filter.clone() })
-        };
+        let calls = aggregate.aggr_expr();
+        let arguments = aggregate_expressions(calls, aggregate.mode(), aggregate.group_expr().expr().len())?;
+        let functions =
+            calls.iter().zip(arguments).zip(aggregate.filter_expr()).map(|((call, arguments), filter)| {
+                let arguments = arguments.into_iter().map(argument).collect::<Result<_>>()?;
+                Ok(Function { call: Arc::clone(call), arguments, filter: filter.clone() })
+            });
         let work = Work {
             keys: aggregate.group_expr().input_exprs(),
             key_schema: aggregate.group_expr().group_schema(&input)?,
-            functions: aggregate
-                .aggr_expr()
-                .iter()
-                .zip(aggregate.filter_expr())
-                .map(function)
-                .collect::<Result<_>>()?,
+            functions: functions.collect::<Result<_>>()?,
             schema: aggregate.schema(),
         };
         Ok(Self {
             input: Arc::clone(aggregate.input()),
             work: Arc::new(work),
-            properties: Arc::clone(aggregate.properties()),
+            planned: Arc::new(aggregate.clone()),
+            is_partial: *aggregate.mode() == AggregateMode::Partial,
             metrics: ExecutionPlanMetricsSet::new(),
         })
     }
@@ -89,30 +107,35 @@ impl PartialAggregateExec {
     }
 }
 
-impl fmt::Debug for PartialAggregateExec {
+impl fmt::Debug for WordAggregateExec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("AggregateExec: mode=Partial")
+        f.write_str(self.name())
     }
 }
 
-impl DisplayAs for PartialAggregateExec {
+impl DisplayAs for WordAggregateExec {
     fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Debug::fmt(self, f)
     }
 }
 
-impl ExecutionPlan for PartialAggregateExec {
+impl ExecutionPlan for WordAggregateExec {
     // The driver knows it by the name of the operator that it has planned.
     one_input!("AggregateExec", false);
 
     fn properties(&self) -> &Arc<PlanProperties> {
-        &self.properties
+        self.planned.properties()
     }
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
         let input = self.input.execute(partition, Arc::clone(&context))?;
-        stream::Grouping::start(Arc::clone(&self.work), input, &context, &self.metrics, partition)
-            .map(in_time_slices)
+        let rows = match self.is_partial {
+            true => {
+                partial::Grouping::start(Arc::clone(&self.work), input, &context, &self.metrics, partition)?
+            }
+            false => merge::Merge::new(self, partition, context).results(Box::pin(input)),
+        };
+        Ok(in_time_slices(Box::pin(RecordBatchStreamAdapter::new(self.schema(), rows))))
     }
 
     fn metrics(&self) -> Option<MetricsSet> {

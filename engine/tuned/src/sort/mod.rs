@@ -5,9 +5,11 @@ mod order;
 
 pub(crate) use order::leading_words;
 
+use crate::fallback::{self, Batches};
+use crate::gather::gather;
 use arrow::array::{RecordBatch, UInt32Array};
-use arrow::compute::{concat, concat_batches, take_record_batch};
-use arrow::datatypes::{DataType, SchemaRef};
+use arrow::compute::{concat, concat_batches};
+use arrow::datatypes::DataType;
 use datafusion::common::utils::memory::get_record_batch_memory_size;
 use datafusion::error::Result;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
@@ -18,22 +20,18 @@ use datafusion::physical_plan::metrics::{
 };
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
-use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
 use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, PlanProperties,
 };
 use firesteel_operators::copies::compact;
 use firesteel_operators::{TimeSlices, in_time_slices, one_input};
-use futures::stream::{self, BoxStream};
-use futures::{StreamExt, TryStreamExt};
+use futures::{StreamExt, TryStreamExt, stream};
 use order::Sorter;
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// Below this reservation, the offsets of a column's texts fit into 31 bits.
 const RESERVED_MAX: usize = 1 << 31;
-
-type Batches = BoxStream<'static, Result<RecordBatch>>;
 
 #[derive(Clone)]
 pub struct WordSortExec {
@@ -107,7 +105,10 @@ impl WordSortExec {
             // Views would give each batch the text of all.
             let batch = move |first: usize| {
                 let _timer = compute.timer();
-                compact(&take_record_batch(&all, &order.slice(first, batch_rows.min(order.len() - first)))?)
+                let rows = order.slice(first, batch_rows.min(order.len() - first));
+                let columns =
+                    all.columns().iter().map(|column| gather(column, &rows)).collect::<Result<_>>()?;
+                compact(&RecordBatch::try_new(all.schema(), columns)?)
             };
             stream::iter(firsts.map(batch)).boxed()
         };
@@ -143,35 +144,8 @@ impl WordSortExec {
     }
 
     fn with_spills(&self, batches: Batches, context: Arc<TaskContext>) -> Result<Batches> {
-        let begun = Arc::new(BegunInput(self.schema(), Mutex::new(Some(batches))));
-        let input = StreamingTableExec::try_new(self.schema(), vec![begun], None, [], false, None)?;
-        let sort = SortExec::new(self.keys.clone(), Arc::new(input));
-        let sorted = sort.execute(0, context)?;
-        sort.metrics()
-            .unwrap_or_default()
-            .iter()
-            .for_each(|metric| self.metrics.register(Arc::clone(metric)));
-        Ok(sorted.boxed())
-    }
-}
-
-/// A stream that is running already, as the input of a plan that runs once.
-struct BegunInput(SchemaRef, Mutex<Option<Batches>>);
-
-impl fmt::Debug for BegunInput {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("BegunInput")
-    }
-}
-
-impl PartitionStream for BegunInput {
-    fn schema(&self) -> &SchemaRef {
-        &self.0
-    }
-
-    fn execute(&self, _: Arc<TaskContext>) -> SendableRecordBatchStream {
-        let batches = self.1.lock().unwrap_or_else(PoisonError::into_inner).take();
-        Box::pin(RecordBatchStreamAdapter::new(Arc::clone(&self.0), stream::iter(batches).flatten()))
+        let sort = SortExec::new(self.keys.clone(), fallback::as_input(self.schema(), batches)?);
+        fallback::execute(&sort, 0, context, &self.metrics)
     }
 }
 

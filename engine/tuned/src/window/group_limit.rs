@@ -1,6 +1,7 @@
-//! For `row_number() <= k` and `rank() <= k`: drops a row before the shuffle once `k` rows of its window partition have passed that come
+//! For `row_number() <= k` and `rank() <= k`: drops a row before the shuffle, or before the sort, once `k` rows of its window partition have passed that come
 //! before it. It holds no rows. The window and its filter stay above, so it may let any row pass.
 
+use crate::keys::GroupKeys;
 use crate::sort::leading_words;
 use arrow::array::{BooleanArray, RecordBatch};
 use arrow::buffer::BooleanBuffer;
@@ -8,19 +9,19 @@ use arrow::compute::{SortOptions, filter_record_batch};
 use datafusion::error::Result;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
-use datafusion::physical_plan::aggregates::group_values::{GroupValues, new_group_values};
-use datafusion::physical_plan::aggregates::order::GroupOrdering;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use firesteel_operators::one_input;
 use futures::StreamExt;
 use std::fmt;
+use std::hint::black_box;
 use std::sync::Arc;
 
 /// After so many rows it gives up unless it has dropped a tenth of them.
 const TRIAL_ROWS: usize = 200_000;
 /// The same if keys repeat: many window partitions take long to get their first `k` rows.
 const LONG_TRIAL_ROWS: usize = 2_000_000;
+const BLOCK_ROWS: usize = 256;
 
 #[derive(Debug, Clone)]
 pub struct WindowGroupLimitExec {
@@ -34,7 +35,7 @@ pub struct WindowGroupLimitExec {
 }
 
 struct Leaders {
-    groups: Box<dyn GroupValues>,
+    groups: GroupKeys,
     /// For each group its `limit` least words so far, in their order.
     words: Vec<u64>,
     seen: usize,
@@ -50,14 +51,24 @@ impl WindowGroupLimitExec {
     fn candidates(&self, batch: RecordBatch, state: &mut Option<Leaders>) -> Result<RecordBatch> {
         let Some(leaders) = state else { return Ok(batch) };
         let (words, mut groups) = (leading_words(batch.column(self.order.0), self.order.1)?, Vec::new());
-        leaders.groups.intern(batch.project(&self.keys)?.columns(), &mut groups)?;
+        let keys = batch.project(&self.keys)?;
+        if let Some(successor) = leaders.groups.successor_for(keys.columns())? {
+            (leaders.groups, leaders.words) = (successor, Vec::new());
+        }
+        leaders.groups.intern(keys.columns(), &mut groups)?;
         leaders.words.resize(leaders.groups.len() * self.limit, u64::MAX);
         let passes = BooleanBuffer::collect_bool(batch.num_rows(), |row| {
+            if row % BLOCK_ROWS == 0 {
+                // Without branches in between, cache misses overlap.
+                let block = groups[row..].iter().take(BLOCK_ROWS);
+                black_box(block.fold(0, |all, group| all ^ leaders.words[(group + 1) * self.limit - 1]));
+            }
             let (least, mut word) =
                 (&mut leaders.words[groups[row] * self.limit..][..self.limit], words[row]);
             // Later keys decide between equal words.
             let passes = word <= least[self.limit - 1];
-            if passes {
+            // For a few words, a branch that is hard to predict costs more.
+            if self.limit <= 4 || passes {
                 least.iter_mut().for_each(|own| (*own, word) = (word.min(*own), word.max(*own)));
             }
             passes
@@ -88,7 +99,7 @@ impl ExecutionPlan for WindowGroupLimitExec {
     }
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
-        let groups = new_group_values(Arc::new(self.schema().project(&self.keys)?), &GroupOrdering::None)?;
+        let groups = GroupKeys::new(&Arc::new(self.schema().project(&self.keys)?))?;
         let memory = MemoryConsumer::new(format!("WindowGroupLimit[{partition}]"))
             .with_can_spill(true)
             .register(context.memory_pool());

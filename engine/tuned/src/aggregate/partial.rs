@@ -1,20 +1,21 @@
-//! One partition's rows into groups.
+//! The first half of a grouping. It may hand on a group several times, since the second half merges them. So it never spills, and does
+//! no more than pays: it looks keys up, or only joins neighbours with equal keys, or hands each row on.
 
 use super::Work;
-use super::words::Words;
+use super::groups::Groups;
+use crate::fallback::Batches;
 use arrow::array::{ArrayRef, AsArray, RecordBatch};
 use datafusion::error::Result;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
-use datafusion::logical_expr::{EmitTo, GroupsAccumulator};
 use datafusion::physical_expr::PhysicalExprRef;
-use datafusion::physical_plan::aggregates::group_values::{GroupValues, new_group_values};
-use datafusion::physical_plan::aggregates::order::GroupOrdering;
 use datafusion::physical_plan::metrics::{BaselineMetrics, ExecutionPlanMetricsSet};
-use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use futures::{StreamExt, stream};
 use std::collections::VecDeque;
 use std::sync::Arc;
+
+/// The trial goes on while there seem to be no more than so many distinct keys for each of its rows.
+const KEYS_PER_TRIAL_ROW: f64 = 10.0;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Effort {
@@ -32,6 +33,13 @@ struct Seen {
     runs: usize,
 }
 
+impl Seen {
+    /// How many distinct keys the input has, if they come in random order: of `n` draws among `d` keys, some `n² / 2d` are repeats.
+    fn distinct_keys(&self, groups: usize) -> f64 {
+        (self.runs as f64).powi(2) / (2 * self.runs.saturating_sub(groups)) as f64
+    }
+}
+
 impl Effort {
     /// Each step has to leave no more than the part `worth` of what the cheaper one would.
     fn after(self, seen: &Seen, groups: usize, worth: f64) -> Self {
@@ -44,20 +52,13 @@ impl Effort {
     }
 }
 
-enum Keys {
-    Words(Words),
-    /// For keys that are no few words: long texts, floats, lists.
-    Library(Box<dyn GroupValues>),
-}
-
 pub struct Grouping {
     work: Arc<Work>,
     /// `None` once it has ended.
     input: Option<SendableRecordBatchStream>,
-    keys: Keys,
-    accumulators: Vec<Box<dyn GroupsAccumulator>>,
-    /// Of each row of the batch.
-    groups: Vec<usize>,
+    groups: Groups,
+    /// The group of each row of the batch.
+    numbers: Vec<usize>,
     effort: Effort,
     seen: Seen,
     /// The rows before the effort is questioned, and what it has to be worth.
@@ -75,15 +76,13 @@ impl Grouping {
         context: &TaskContext,
         metrics: &ExecutionPlanMetricsSet,
         partition: usize,
-    ) -> Result<SendableRecordBatchStream> {
-        let (schema, options) = (Arc::clone(&work.schema), &context.session_config().options().execution);
+    ) -> Result<Batches> {
+        let options = &context.session_config().options().execution;
         let consumer = MemoryConsumer::new(format!("PartialAggregate[{partition}]")).with_can_spill(true);
         let grouping = Self {
             input: Some(input),
-            keys: Words::new(&work.key_schema)
-                .map_or_else(|| library(&work), |words| Ok(Keys::Words(words)))?,
-            accumulators: accumulators(&work)?,
-            groups: Vec::new(),
+            groups: Groups::new(&work, context.session_config().batch_size())?,
+            numbers: Vec::new(),
             effort: Effort::LookUp,
             seen: Seen::default(),
             trial: (
@@ -97,10 +96,7 @@ impl Grouping {
             work,
         };
         let next = |mut this: Box<Self>| async { Ok(this.next().await?.map(|batch| (batch, this))) };
-        Ok(Box::pin(RecordBatchStreamAdapter::new(
-            schema,
-            stream::try_unfold(Box::new(grouping), next).fuse(),
-        )))
+        Ok(stream::try_unfold(Box::new(grouping), next).boxed())
     }
 
     async fn next(&mut self) -> Result<Option<RecordBatch>> {
@@ -122,13 +118,6 @@ impl Grouping {
         }
     }
 
-    fn len(&self) -> usize {
-        match &self.keys {
-            Keys::Words(words) => words.len(),
-            Keys::Library(values) => values.len(),
-        }
-    }
-
     fn add(&mut self, batch: &RecordBatch) -> Result<()> {
         if batch.num_rows() == 0 {
             return Ok(());
@@ -139,86 +128,69 @@ impl Grouping {
         if self.effort != Effort::Nothing {
             self.find_groups(&columns)?;
         }
-        let count = self.len();
-        for (function, accumulator) in work.functions.iter().zip(&mut self.accumulators) {
+        let count = self.groups.keys.len();
+        for (function, accumulator) in work.functions.iter().zip(&mut self.groups.accumulators) {
             let arguments = function.arguments.iter().map(array).collect::<Result<Vec<_>>>()?;
             let filter = function.filter.as_ref().map(array).transpose()?;
             let filter = filter.as_ref().map(|filter| filter.as_boolean());
             match self.effort {
                 Effort::Nothing => columns.extend(accumulator.convert_to_state(&arguments, filter)?),
-                _ => accumulator.update_batch(&arguments, &self.groups, filter, count)?,
+                _ => accumulator.update_batch(&arguments, &self.numbers, filter, count)?,
             }
         }
         if self.effort == Effort::Nothing {
             self.memory.free();
             return self.push(columns);
         }
-        let (rows, worth) = self.trial;
+        let (_, worth) = self.trial;
         let is_full = self.effort == Effort::Neighbours && count >= self.batch_rows;
-        let effort = if is_full || self.seen.rows >= rows {
+        let effort = if is_full || self.has_trial_ended() {
             self.effort.after(&self.seen, count, worth)
         } else {
             self.effort
         };
         if std::mem::replace(&mut self.effort, effort) != effort
             || is_full
-            || self.memory.try_resize(self.size()).is_err()
+            || self.memory.try_resize(self.groups.size()).is_err()
         {
             self.hand_on()?;
         }
         Ok(())
     }
 
-    fn find_groups(&mut self, columns: &[ArrayRef]) -> Result<()> {
-        if matches!(&self.keys, Keys::Words(words) if !words.has_room_for(columns)) {
-            self.hand_on()?;
-            let words = Words::with_nulls(&self.work.key_schema).filter(|words| words.has_room_for(columns));
-            self.keys = words.map_or_else(|| library(&self.work), |words| Ok(Keys::Words(words)))?;
-        }
-        match &mut self.keys {
-            Keys::Words(words) if self.effort == Effort::Neighbours => {
-                words.join_neighbours(columns, &mut self.groups)
-            }
-            Keys::Words(words) => words.look_up(columns, &mut self.groups),
-            Keys::Library(values) => values.intern(columns, &mut self.groups)?,
-        }
-        let rows = self.groups.len();
-        self.seen.rows += rows;
-        self.seen.runs += match self.keys {
-            Keys::Words(_) => {
-                1 + self.groups.iter().zip(&self.groups[1..]).filter(|(one, next)| one != next).count()
-            }
-            Keys::Library(_) => rows,
-        };
-        Ok(())
+    /// Many keys take long to repeat. That is not worth waiting for if states are lists, which grow with their rows.
+    fn has_trial_ended(&self) -> bool {
+        let ((rows, _), keys) = (self.trial, &self.groups.keys);
+        let will_pay = keys.are_words()
+            && self.effort == Effort::LookUp
+            && !self.work.schema.fields().iter().any(|field| field.data_type().is_nested())
+            && self.seen.distinct_keys(keys.len()) <= KEYS_PER_TRIAL_ROW * rows as f64;
+        self.seen.rows >= rows && !will_pay
     }
 
-    fn size(&self) -> usize {
-        let keys = match &self.keys {
-            Keys::Words(words) => words.size(),
-            Keys::Library(values) => values.size(),
+    fn find_groups(&mut self, columns: &[ArrayRef]) -> Result<()> {
+        if let Some(successor) = self.groups.keys.successor_for(columns)? {
+            self.hand_on()?;
+            self.groups.keys = successor;
+        }
+        let (keys, numbers) = (&mut self.groups.keys, &mut self.numbers);
+        match self.effort {
+            Effort::Neighbours => keys.join_neighbours(columns, numbers)?,
+            _ => keys.intern(columns, numbers)?,
+        }
+        self.seen.rows += numbers.len();
+        self.seen.runs += match keys.are_words() {
+            true => 1 + numbers.iter().zip(&numbers[1..]).filter(|(one, next)| one != next).count(),
+            false => numbers.len(),
         };
-        keys + self.accumulators.iter().map(|accumulator| accumulator.size()).sum::<usize>()
+        Ok(())
     }
 
     /// The reservation stays until the next batch: what is ready is as large.
     fn hand_on(&mut self) -> Result<()> {
         self.seen = Seen::default();
-        if self.len() == 0 {
-            return Ok(());
-        }
-        let mut columns = match &mut self.keys {
-            Keys::Words(words) => words.take()?,
-            Keys::Library(values) => {
-                let columns = values.emit(EmitTo::All)?;
-                self.keys = library(&self.work)?;
-                columns
-            }
-        };
-        for mut accumulator in std::mem::replace(&mut self.accumulators, accumulators(&self.work)?) {
-            columns.extend(accumulator.state(EmitTo::All)?);
-        }
-        self.push(columns)
+        self.ready.extend(self.groups.take_states(&self.work.schema)?);
+        Ok(())
     }
 
     fn push(&mut self, columns: Vec<ArrayRef>) -> Result<()> {
@@ -227,12 +199,4 @@ impl Grouping {
         self.ready.extend(firsts.map(|first| all.slice(first, self.batch_rows.min(all.num_rows() - first))));
         Ok(())
     }
-}
-
-fn library(work: &Work) -> Result<Keys> {
-    new_group_values(Arc::clone(&work.key_schema), &GroupOrdering::None).map(Keys::Library)
-}
-
-fn accumulators(work: &Work) -> Result<Vec<Box<dyn GroupsAccumulator>>> {
-    work.functions.iter().map(|function| function.call.create_groups_accumulator()).collect()
 }
