@@ -24,6 +24,8 @@ fn submit(cluster: &Cluster, args: &Args, script: &Path) -> Command {
         &each,
         "--executor-memory",
         &args.executor_memory,
+        "--conf",
+        "spark.driver.maxResultSize=0",
     ];
     flags.extend(args.conf.iter().flat_map(|setting| ["--conf", setting]));
     pyspark::submit(cluster, &flags, script)
@@ -51,13 +53,45 @@ pub fn kernels(args: &Args) {
     );
 }
 
+fn figures(command: &mut Command, cluster: &Cluster, rows: usize, args: &Args) -> Vec<Figures> {
+    let said = output(command, cluster, &[rows, args.all_cores(), args.rounds.max(1)], args);
+    said.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
+}
+
+pub fn growth(args: &Args) {
+    let rows = (args.scale * 3e6) as usize;
+    let [small, large] = [rows, 10 * rows].map(|rows| {
+        let cluster = start(args);
+        let mut jobs =
+            figures(&mut submit(&cluster, args, &pyspark::file("etl/speed.py")), &cluster, rows, args);
+        jobs.push(("sum".to_owned(), std::array::from_fn(|at| jobs.iter().map(|(_, own)| own[at]).sum())));
+        jobs
+    });
+    println!(
+        "== etl-growth: seconds for {} events on executors of {}, and as multiples of those for a tenth",
+        10 * rows,
+        args.executor_memory
+    );
+    println!("  {:<16}     CPU    wall  growth: CPU  wall  DuckDB: CPU    wall  growth: CPU  wall", "");
+    for ((name, small), (_, large)) in small.iter().zip(&large) {
+        let growth =
+            |at: usize| format!("{:13.1}{:6.1}", large[at] / small[at], large[at + 1] / small[at + 1]);
+        println!(
+            "  {name:<16}{:8.2}{:8.2}{}{:13.2}{:8.2}{}",
+            large[0],
+            large[1],
+            growth(0),
+            large[2],
+            large[3],
+            growth(2)
+        );
+    }
+}
+
 pub fn run(args: &Args) {
     let (cluster, script) = (start(args), pyspark::file("etl/speed.py"));
     let (rows, cores) = ((args.scale * 3e6) as usize, args.all_cores());
-    let figures = |command: &mut Command| -> Vec<Figures> {
-        let said = output(command, &cluster, &[rows, cores, args.rounds.max(1)], args);
-        said.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
-    };
+    let figures = |command: &mut Command| figures(command, &cluster, rows, args);
     let ours = figures(&mut submit(&cluster, args, &script));
     let duckdbs =
         ours.iter().map(|(name, [.., cpu, wall])| (name.clone(), [*cpu, *wall, *cpu, *wall])).collect();

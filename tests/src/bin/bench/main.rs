@@ -98,7 +98,7 @@ struct Args {
     /// Only these queries, such as 1,6,11.
     #[arg(long, value_delimiter = ',')]
     queries: Vec<u32>,
-    /// Only the jobs of `etl` and the functions of `kernels` whose names match this.
+    /// Only the jobs of `etl` and `etl-growth`, and the functions of `kernels` whose names match this.
     #[arg(long, value_name = "REGEX")]
     jobs: Option<String>,
     /// Data to use instead of made data (DIR/TABLE/*.parquet).
@@ -158,6 +158,8 @@ enum Part {
     Frames,
     /// Everyday PySpark jobs beside DuckDB, and beside those that --spark, --sail and --polars name.
     Etl,
+    /// How many times as long those jobs take with ten times the rows, beside the same for DuckDB.
+    EtlGrowth,
     /// Each function and aggregate in nanoseconds per row, beside DuckDB's of the same name.
     Kernels,
     /// Python functions of three kinds and a word count through RDDs, beside Spark in local mode.
@@ -199,6 +201,7 @@ impl std::fmt::Display for Part {
             Self::Latency => "latency",
             Self::Tpch => "tpch",
             Self::Etl => "etl",
+            Self::EtlGrowth => "etl-growth",
             Self::Kernels => "kernels",
             Self::Frames => "frames",
             Self::Functions => "functions",
@@ -227,7 +230,8 @@ fn main() {
     if let Some(dir) = &args.programs {
         programs::take_from(dir);
     }
-    if (args.duckdb || args.parts.iter().any(|part| matches!(part, Part::Etl | Part::Kernels)))
+    if (args.duckdb
+        || args.parts.iter().any(|part| matches!(part, Part::Etl | Part::EtlGrowth | Part::Kernels)))
         && let Err(missing) = firesteel_tests::duckdb::installed()
     {
         eprintln!("error: {missing}");
@@ -239,6 +243,7 @@ fn main() {
             Part::Latency => latency::run(&args),
             Part::Tpch => queries::run(TPCH, &args),
             Part::Etl => etl::run(&args),
+            Part::EtlGrowth => etl::growth(&args),
             Part::Kernels => etl::kernels(&args),
             Part::Frames => frames::run(&args),
             Part::Functions => functions::run(&args),
