@@ -269,6 +269,21 @@ async fn joins_give_the_same_rows_for_all_keys() {
     }
 }
 
+/// A join above may drop it unread, and a shuffle below has to hear of that.
+#[tokio::test]
+async fn a_join_starts_its_probe_side_before_it_is_polled() {
+    let context = context();
+    let query = "SELECT * FROM (SELECT * FROM t LIMIT 5) b JOIN (SELECT * FROM t WHERE many % 2 = 0) p ON b.text = p.text";
+    let mut plan = context.sql(query).await.unwrap().create_physical_plan().await.unwrap();
+    while !plan.is::<HashJoinExec>() {
+        plan = Arc::clone(plan.children()[0]);
+    }
+    let has_started = || plan.children()[1].metrics().unwrap().iter().next().is_some();
+    assert!(!has_started());
+    drop(WordJoinExec::new(plan.downcast_ref().unwrap()).unwrap().execute(0, context.task_ctx()).unwrap());
+    assert!(has_started());
+}
+
 async fn with_sorted_windows(
     context: &SessionContext,
     query: &str,

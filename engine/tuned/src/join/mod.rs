@@ -3,8 +3,9 @@
 
 mod build;
 mod probe;
+mod started;
 
-use crate::fallback::{self, Batches};
+use crate::fallback;
 use crate::keys::Layout;
 use arrow::compute::concat_batches;
 use arrow::datatypes::DataType;
@@ -26,14 +27,15 @@ use firesteel_operators::{in_time_slices, no_expressions};
 use futures::future::{BoxFuture, Shared};
 use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt, stream};
 use probe::Probe;
+use started::StartedExec;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
 #[derive(Clone)]
 enum Built {
     Words(Arc<BuildSide>),
-    /// The planned join over the rows that have been read.
-    Library(Arc<dyn ExecutionPlan>),
+    /// The planned join over the rows that have been read, and its probe side.
+    Library(Arc<dyn ExecutionPlan>, Arc<StartedExec>),
 }
 
 type Building = Shared<BoxFuture<'static, Result<Built, Arc<DataFusionError>>>>;
@@ -127,11 +129,13 @@ async fn build(
         }
         return Ok(Built::Words(side));
     }
+    let probed = Arc::new(StartedExec::new(Arc::clone(join.right())));
     let inputs =
-        vec![fallback::as_input(schema, stream::iter([Ok(rows)]).boxed())?, Arc::clone(join.right())];
+        vec![fallback::as_input(schema, stream::iter([Ok(rows)]).boxed())?, Arc::clone(&probed) as _];
     let library = join.builder().with_new_children(inputs)?.with_partition_mode(PartitionMode::CollectLeft);
     // One partition's keys must not filter the rows of all.
-    if is_broadcast { library } else { library.reset_state() }.build_exec().map(Built::Library)
+    let library = if is_broadcast { library } else { library.reset_state() };
+    Ok(Built::Library(library.build_exec()?, probed))
 }
 
 impl fmt::Debug for WordJoinExec {
@@ -180,19 +184,16 @@ impl ExecutionPlan for WordJoinExec {
             _ => self.building(partition, &context),
         };
         let (join, metrics) = (Arc::clone(&self.planned), self.metrics.clone());
+        let input = join.right().execute(partition, Arc::clone(&context))?;
         let rows = stream::once(async move {
             match building.await.map_err(DataFusionError::Shared)? {
-                Built::Library(planned) => fallback::execute(planned.as_ref(), partition, context, &metrics),
+                Built::Library(planned, probed) => {
+                    probed.hand_over(partition, input);
+                    fallback::execute(planned.as_ref(), partition, context, &metrics)
+                }
                 Built::Words(side) => {
                     let batch_rows = context.session_config().batch_size();
-                    let input = join.right().execute(partition, context)?;
-                    Ok::<Batches, _>(Probe::start(
-                        join,
-                        side,
-                        input,
-                        batch_rows,
-                        BaselineMetrics::new(&metrics, partition),
-                    ))
+                    Ok(Probe::start(join, side, input, batch_rows, BaselineMetrics::new(&metrics, partition)))
                 }
             }
         });
