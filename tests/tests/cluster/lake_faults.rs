@@ -379,7 +379,15 @@ fn merge_into_large_table(format: Format) {
              SELECT count(*), count(DISTINCT id), sum(n), count_if(length(text) = 256) FROM {table}"
         );
         let memory = format!("--conf=firesteel.executor.memoryFraction={share}");
-        last_row(lake.sql(None, &statements).args(["--executor-memory", "256m", &memory, "--name", name]))
+        let tasks = format!("--conf=firesteel.staged.maxShuffleTasks={}", rounds(1, 256));
+        last_row(lake.sql(None, &statements).args([
+            "--executor-memory",
+            "256m",
+            &memory,
+            &tasks,
+            "--name",
+            name,
+        ]))
     };
     let before = files();
     assert!(before.len() >= 8, "{before:?}");
