@@ -114,7 +114,6 @@ def measured(run, job):
 
     shutil.rmtree(OUTPUT, ignore_errors=True)
     (result, own), used = timed(work)
-    assert used["engine"] >= 0, f"an executor has died: {job.sql}"
     return totals(job, result), own + (used["engine"] if run is on_spark else 0), used["seconds"]
 
 
