@@ -12,7 +12,6 @@ from pathlib import Path
 from .compare import Difference, compared_actions, differences
 from .engines import PRELUDE, Cached, Command, Engine, EngineError, digest
 from .generator import generate
-from .known import explanation
 from .ledger import Ledger, Verdict, kind_of, summary
 from .shrink import Case, shrink
 from .tree import Program
@@ -49,10 +48,9 @@ class Judge:
             cases = {seed: Case(programs[seed], found[0]) for seed, found in results if found}
             shrunk = shrink(list(cases.values()), functools.partial(self.trial, mode), self.rounds)
             for seed, case in zip(cases, shrunk, strict=True):
-                script, reason = self.ledger.keep_script(seed, mode, case), explanation(case)
-                self.ledger.add(replace(agreeing.pop(seed), kind=reason or kind_of(case), is_known=bool(reason)))
-                if not reason:
-                    print(script, end="\n\n", flush=True)
+                script = self.ledger.keep_script(seed, mode, case)
+                self.ledger.add(replace(agreeing.pop(seed), kind=kind_of(case)))
+                print(script, end="\n\n", flush=True)
         for verdict in agreeing.values():
             self.ledger.add(verdict)
 

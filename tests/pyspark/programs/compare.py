@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from .engines import Answer
+from .known import normalized
 from .tree import Program, Statement
 
 
@@ -45,13 +46,19 @@ def between(statement: Statement, expected: str, found: str) -> Difference:
 
 def differences(program: Program, expected: Answer, found: Answer) -> Iterator[Difference]:
     """A statement that fails on Spark is not compared: whether a plan meets an error is the planner's choice."""
-    for (statement, _), theirs, ours in zip(program.rendered(), expected, found, strict=True):
+    commands: list[str] = []
+    for (statement, line), theirs, ours in zip(program.rendered(), expected, found, strict=True):
         if ours.error and not theirs.error:
             yield Difference(statement, f"error {ours.error.split(':')[0]}", ours.error)
         elif ours.printed != theirs.printed and not theirs.error:
-            yield between(statement, theirs.printed, ours.printed)
-        if (theirs.error or ours.error) and not statement.is_action:
-            return
+            their_text = normalized(theirs.printed, line, commands)
+            our_text = normalized(ours.printed, line, commands)
+            if our_text != their_text:
+                yield between(statement, their_text, our_text)
+        if not statement.is_action:
+            if theirs.error or ours.error:
+                return
+            commands.append(line)
 
 
 def compared_actions(program: Program, expected: Answer) -> int:

@@ -1,6 +1,7 @@
 """Random expressions over the columns of a DataFrame."""
 
 import functools
+import re
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
@@ -11,6 +12,9 @@ from .vocabulary import HOLE, NESTED, TYPES, Form, constants, forms
 Columns = Mapping[str, str]
 """The kind of each column, by its name."""
 
+# Java also matches the empty text between the halves of an emoji, so these calls get text without one.
+COUNTS_EMPTY_MATCHES = re.compile(r'F\.(regexp_count|split)\(.*"(\\\\d\*|a\*\?)"')
+
 
 @functools.lru_cache(maxsize=64)
 def usable(role: str, kinds: frozenset[str], raises: tuple[str, ...]) -> list[Form]:
@@ -19,6 +23,10 @@ def usable(role: str, kinds: frozenset[str], raises: tuple[str, ...]) -> list[Fo
 
 def of_kind(columns: Columns, *kinds: str) -> list[str]:
     return [name for name, kind in columns.items() if kind in kinds]
+
+
+def without_emoji(value: Node) -> Node:
+    return text("F.replace(", value, ', F.lit("😀"), F.lit("é"))')
 
 
 @dataclass
@@ -53,6 +61,8 @@ class Expressions:
                 parts.append(self.chance.pick(of_kind(inner if inner and piece[0] == "^" else self.columns, piece[1:])))
             else:
                 parts.append(self.chance.pick(constants().get(piece) or piece.split("|")))
+        if COUNTS_EMPTY_MATCHES.match("".join(part for part in parts if isinstance(part, str))):
+            parts = [without_emoji(part) if isinstance(part, Node) else part for part in parts]
         return text(*parts)
 
     def value(self, kind: str, depth: int, may_be_literal: bool = False) -> Node:

@@ -21,11 +21,10 @@ class Verdict:
     """How many were compared."""
     kind: str = ""
     """Of the difference, if there is one."""
-    is_known: bool = False
 
     @property
     def is_unexplained(self) -> bool:
-        return bool(self.kind) and not self.is_known
+        return bool(self.kind)
 
 
 def kind_of(case: Case) -> str:
@@ -39,7 +38,9 @@ class Ledger:
     def __init__(self, directory: Path) -> None:
         self._directory, self._path = directory, directory / "verdicts.jsonl"
         lines = self._path.read_text(encoding="utf-8").split("\n")[:-1] if self._path.exists() else []
-        self.verdicts = {entry["seed"]: Verdict(**entry) for entry in map(json.loads, lines)}
+        # A verdict with `is_known` is of an earlier judge, which excused whole programs. Its seed runs again.
+        entries = (entry for entry in map(json.loads, lines) if "is_known" not in entry)
+        self.verdicts = {entry["seed"]: Verdict(**entry) for entry in entries}
 
     def script(self, seed: int) -> Path:
         return self._directory / f"seed_{seed}.py"
@@ -71,7 +72,7 @@ def summary(verdicts: Sequence[Verdict]) -> str:
     kinds: dict[str, list[int]] = {}
     for verdict in verdicts:
         if verdict.kind:
-            kinds.setdefault(f"{'known: ' * verdict.is_known}{verdict.kind}", []).append(verdict.seed)
+            kinds.setdefault(verdict.kind, []).append(verdict.seed)
     lines = [f"{len(seeds):5}  {kind} (seeds {str(seeds[:5])[1:-1]})" for kind, seeds in sorted(kinds.items())]
     total = (
         f"{len(verdicts)} programs, {sum(verdict.actions for verdict in verdicts)} actions compared, "

@@ -2,7 +2,7 @@
 
 from .builder import Builder, Frame, quoted
 from .expressions import of_kind
-from .tree import Node, Text, defining, halved, listed, optional, text
+from .tree import Node, Text, defining, halved, lineage, listed, optional, render, text
 from .vocabulary import ELEMENTS, EXACT, NESTED, ORDERED, TYPES, constants
 
 MAX_ROWS = 200
@@ -241,9 +241,14 @@ def layout(b: Builder) -> None:
     b.assign(f"{frame.name}.{b.chance.pick(calls)}", frame.columns, frame.key, frame.rows, frame)
 
 
-def view(b: Builder, frame: Frame) -> str:
+def comes_from_limit(b: Builder, frame: Frame) -> bool:
+    commands = [render(statement.node) for statement in b.statements if not statement.is_action]
+    return any(".orderBy(" in command and ".limit(" in command for command in lineage(frame.name, commands))
+
+
+def view(b: Builder, rows: str) -> str:
     name = b.name("view")
-    b.command(f'{frame.name}.createOrReplaceTempView("{name}")', edit=defining(name))
+    b.command(f'{rows}.createOrReplaceTempView("{name}")', edit=defining(name))
     return name
 
 
@@ -253,10 +258,17 @@ def subquery(b: Builder) -> None:
     form = shared.form("subquery")
     if form is None:
         return
-    outer_view, inner_view = view(b, outer), view(b, inner)
     parts = shared.fill(form, 0, inner=inner.columns).parts
-    asked = "".join(map(str, parts)).replace("$INNER", inner_view)
-    if form.result == "bool" and b.chance.percent(65):
+    asked = "".join(map(str, parts))
+    is_filter = form.result == "bool" and b.chance.percent(65)
+    is_correlated = " o." in asked.partition("$INNER")[2]
+
+    # Spark drops the sort below a limit where a correlated subquery in the select list refers to the view.
+    needs_checkpoint = is_correlated and not is_filter and comes_from_limit(b, outer)
+    outer_view = view(b, f"{outer.name}.localCheckpoint()" if needs_checkpoint else outer.name)
+    inner_view = view(b, inner.name)
+    asked = asked.replace("$INNER", inner_view)
+    if is_filter:
         query, columns = f"SELECT * FROM {outer_view} o WHERE {asked}", outer.columns
     else:
         name = b.name(form.result)

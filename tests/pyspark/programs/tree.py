@@ -5,6 +5,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 NAME = re.compile(r"\b[a-z]+\d+\b")
+# The DataFrame that a statement assigns, or the path, table or view that it writes.
+TARGET = re.compile(r"^(\w+) = |\b((?:path|stored|view)\d+)\b")
 
 
 @dataclass(frozen=True, eq=False)
@@ -72,6 +74,18 @@ def walk(node: Text, edits: Edits, depth: int = 0) -> Iterator[tuple[Edit, int]]
         yield edit, depth
     for part in node.parts:
         yield from walk(part, edits, depth + bool(node.simpler))
+
+
+def lineage(code: str, commands: Sequence[str]) -> list[str]:
+    """Those of the earlier `commands` from which the names in `code` get their rows, the last one first."""
+    needed = set(NAME.findall(code))
+    found = []
+    for command in reversed(commands):
+        target = TARGET.search(command)
+        if target and (target[1] or target[2]) in needed:
+            needed.update(NAME.findall(command))
+            found.append(command)
+    return found
 
 
 @dataclass(frozen=True)
