@@ -1,18 +1,17 @@
 """Syncs, made with the program that SUBMIT names on the cluster that CLUSTER names.
 
-The script's first argument is a directory, and its warehouse has to be DIRECTORY/warehouse.
+The script's warehouse has to be DIRECTORY/warehouse. Its other files go into that DIRECTORY, too.
 """
 
 import json
 import os
 import subprocess
-import sys
 import time
 
 from pyspark.sql import SparkSession
 
 spark = SparkSession.builder.getOrCreate()
-home = sys.argv[1]
+home = os.path.dirname(spark.conf.get("spark.sql.warehouse.dir"))
 WAREHOUSE = f"spark.sql.warehouse.dir={home}/warehouse"
 SUBMIT = [os.environ["SUBMIT"], "--master", os.environ["CLUSTER"]]
 

@@ -1,10 +1,9 @@
 """Compares the operators in cases.py with Spark's recorded answers, and exchanges saved models with Spark.
 
-usage: compare.py DIRECTORY [--record | --load] [--spread] [--share N/OF] [--only PATTERN]
+usage: compare.py DIRECTORY (--record | --load) [--only PATTERN]
 
 --record  on Spark: writes answers.json and models.tar.xz
---load    on Spark: loads the models that a run on Firesteel has saved in DIRECTORY
---spread  reads the data from several files, with a task for each
+--load    on Spark: loads the models that test_compare.py has saved on Firesteel, with --basetemp=DIRECTORY
 """
 
 import argparse
@@ -14,9 +13,10 @@ import re
 import sys
 import tarfile
 from pathlib import Path
+from typing import Any, Literal
 
 import numpy
-from cases import CASES, DATA, NAMES
+from cases import CASES, DATA, NAMES, Case
 from pyspark.ml import Estimator
 from pyspark.ml.linalg import DenseVector, Matrix, SparseVector
 from pyspark.sql import DataFrame, SparkSession
@@ -27,6 +27,8 @@ FAILS = "fails"
 OWN_ORDER = {"target", "continuous target"}
 # Over Spark Connect the client writes these, as PySpark does with stages of its own.
 SAVED_BY_THE_CLIENT = {"one vs rest", "cross validation"}
+# The first two run on Firesteel. `spread` reads the data from several files, with a task for each.
+Mode = Literal["small", "spread", "record", "load"]
 
 
 def plain(value):
@@ -134,73 +136,90 @@ def answers_of(case, df, saved):
     return answers, model and type(model)
 
 
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("directory", type=Path)
-    for flag in ("--record", "--load", "--spread"):
-        parser.add_argument(flag, action="store_true")
-    parser.add_argument("--share", default="0/1")
-    parser.add_argument("--only", default="")
-    given = parser.parse_args()
+def prepare(directory: Path, mode: Mode) -> dict[str, DataFrame]:
+    """Unpacks Spark's models, and returns the tables."""
     spark = SparkSession.builder.config("spark.sql.shuffle.partitions", 2).getOrCreate()
     tables = {name: spark.createDataFrame(list(rows())).coalesce(1) for name, rows in DATA.items()}
-    if given.record or given.load:
-        spark.sparkContext.setCheckpointDir(str(given.directory / "checkpoints"))
+    if mode in ("record", "load"):
+        spark.sparkContext.setCheckpointDir(str(directory / "checkpoints"))
         # Spark would run Python for each query.
         tables = {name: table.localCheckpoint() for name, table in tables.items()}
-    if given.spread:
+    if mode == "spread":
         for name, table in tables.items():
-            table.repartition(3).write.mode("overwrite").parquet(str(given.directory / name))
+            table.repartition(3).write.mode("overwrite").parquet(str(directory / name))
         spark.conf.set("spark.sql.files.openCostInBytes", 0)
-        tables = {name: spark.read.parquet(str(given.directory / name)) for name in tables}
-    recorded = {}
-    if (HERE / "answers.json").exists():
-        recorded = json.loads((HERE / "answers.json").read_text())
-    if not (given.directory / "spark").exists():
+        tables = {name: spark.read.parquet(str(directory / name)) for name in tables}
+    if not (directory / "spark").exists():
         with tarfile.open(HERE / "models.tar.xz") as archive:
-            archive.extractall(given.directory / "spark", filter="data")
-    share, shares = map(int, given.share.split("/"))
+            archive.extractall(directory / "spark", filter="data")
+    return tables
+
+
+def run_case(
+    case: Case, tables: dict[str, DataFrame], recorded: dict[str, Any], directory: Path, mode: Mode
+) -> list[str]:
+    """Returns the differences from Spark."""
+    df = eval(case.prepare, {**NAMES, "df": tables[case.data]})
+    ours, sparks = (directory / owner / case.name.replace(" ", "-") for owner in ("firesteel", "spark"))
+    answers, kind = answers_of(case, df, sparks if mode in ("record", "load") else ours)
+    if mode == "record":
+        recorded[case.name] = answers
+        write_answers(recorded)
+        return []
+    expected = dict(recorded[case.name])
+
+    def rows_of(path):
+        return attempt(lambda: first_rows(df, kind.load(str(path)).transform(df)))
+
+    if kind is not None and mode == "load":
+        expected["saved"], answers["saved"] = json.loads(ours.with_suffix(".json").read_text()), rows_of(ours)
+    elif kind is not None and mode == "small":
+        ours.with_suffix(".json").write_text(json.dumps(answers["rows"]))
+        expected["saved"], answers["saved"] = answers["rows"], rows_of(ours)
+        expected["saved by Spark"], answers["saved by Spark"] = expected["rows"], rows_of(sparks)
+    if case.name in OWN_ORDER:
+        for column in (*expected["columns"], *answers["columns"]):
+            column[2]["ml_attr"]["vals"].sort(key=float)
+    if case.name in SAVED_BY_THE_CLIENT:
+        del expected["layout"]
+    if case.by_chance and not isinstance(answers["rows"], str):
+        expected["rows"] = answers["rows"]
+    return [
+        line
+        for key in expected
+        for line in differences(
+            answers.get(key), expected[key], min(case.tolerance, 1e-4) if "saved" in key else case.tolerance, key
+        )
+        if key == "rows" or key in answers
+    ]
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser()
+    parser.add_argument("directory", type=Path)
+    modes = parser.add_mutually_exclusive_group(required=True)
+    for mode in ("record", "load"):
+        modes.add_argument(f"--{mode}", dest="mode", action="store_const", const=mode)
+    parser.add_argument("--only", default="")
+    given = parser.parse_args()
+
+    tables = prepare(given.directory, given.mode)
+    recorded = read_answers()
     wrong = 0
-    for case in [case for case in CASES if re.search(given.only, case.name)][share::shares]:
-        df = eval(case.prepare, {**NAMES, "df": tables[case.data]})
-        ours, sparks = (given.directory / owner / case.name.replace(" ", "-") for owner in ("firesteel", "spark"))
-        answers, kind = answers_of(case, df, sparks if given.record or given.load else ours)
-        if given.record:
-            recorded[case.name] = answers
-            write_answers(recorded)
-            continue
-        expected = dict(recorded[case.name])
-
-        def rows_of(path, df=df, kind=kind):
-            return attempt(lambda: first_rows(df, kind.load(str(path)).transform(df)))
-
-        if kind is not None and given.load:
-            expected["saved"], answers["saved"] = json.loads(ours.with_suffix(".json").read_text()), rows_of(ours)
-        elif kind is not None and not given.spread:
-            ours.with_suffix(".json").write_text(json.dumps(answers["rows"]))
-            expected["saved"], answers["saved"] = answers["rows"], rows_of(ours)
-            expected["saved by Spark"], answers["saved by Spark"] = expected["rows"], rows_of(sparks)
-        if case.name in OWN_ORDER:
-            for column in (*expected["columns"], *answers["columns"]):
-                column[2]["ml_attr"]["vals"].sort(key=float)
-        if case.name in SAVED_BY_THE_CLIENT:
-            del expected["layout"]
-        if case.by_chance and not isinstance(answers["rows"], str):
-            expected["rows"] = answers["rows"]
-        found = [
-            line
-            for key in expected
-            for line in differences(
-                answers.get(key), expected[key], min(case.tolerance, 1e-4) if "saved" in key else case.tolerance, key
-            )
-            if key == "rows" or key in answers
-        ]
+    for case in [case for case in CASES if re.search(given.only, case.name)]:
+        found = run_case(case, tables, recorded, given.directory, given.mode)
         wrong += bool(found)
         for line in found[:8]:
             print(f"{case.name}: {line}", flush=True)
-    if given.record:
+    if given.mode == "record":
         write_models(given.directory / "spark")
     print("all alike" if not wrong else f"{wrong} cases differ")
+    return int(wrong > 0)
+
+
+def read_answers() -> dict[str, Any]:
+    path = HERE / "answers.json"
+    return json.loads(path.read_text()) if path.exists() else {}
 
 
 def write_answers(recorded):
@@ -214,4 +233,5 @@ def write_models(models):
             archive.add(path, path.relative_to(models))
 
 
-sys.exit(main())
+if __name__ == "__main__":
+    sys.exit(main())

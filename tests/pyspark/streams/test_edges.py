@@ -1,6 +1,7 @@
-"""edges.py DIRECTORY: what Spark's recorded answers do not cover. Each function checks itself, in a directory of its name.
+"""What Spark's recorded answers do not cover.
 
-With --record, it makes checkpoint.tar.gz anew. Do that only for a new version of the state's format, and keep the old one.
+With RECORD_CHECKPOINT=1, it makes checkpoint.tar.gz anew. Do that only for a new version of the state's format, and
+keep the old one.
 """
 
 import contextlib
@@ -9,12 +10,12 @@ import os
 import queue
 import shutil
 import socket
-import sys
 import tarfile
 import threading
 from pathlib import Path
 
 import pandas as pd
+import pytest
 from pyspark.errors import PySparkException
 from pyspark.sql import Row, SparkSession
 from pyspark.sql import functions as F
@@ -22,6 +23,14 @@ from pyspark.sql.streaming import StatefulProcessor, StreamingQueryListener
 
 spark = SparkSession.builder.getOrCreate()
 ARCHIVE = Path(__file__).with_name("checkpoint.tar.gz")
+
+
+@pytest.fixture
+def home(tmp_path):
+    yield str(tmp_path)
+    # A case that fails may leave its query running.
+    for query in spark.streams.active:
+        query.stop()
 
 
 def ticks(rows=4):
@@ -60,7 +69,7 @@ def refused(words):
         raise AssertionError(f"not refused: {words}")
 
 
-def delta_source(home):
+def test_delta_source(home):
     def stream(**options):
         return spark.readStream.format("delta").options(**options).load(f"{home}/t")
 
@@ -127,7 +136,7 @@ def lake_source(home, form):
     return table, stream, append, create
 
 
-def iceberg_source(home):
+def test_iceberg_source(home):
     table, stream, append, _ = lake_source(home, "iceberg")
     append(6)
     append(7)
@@ -137,7 +146,7 @@ def iceberg_source(home):
     same(batches(stream(), f"{home}/new"), [[(n,) for n in range(1, 8)]])
 
 
-def paimon_source(home):
+def test_paimon_source(home):
     _, stream, append, create = lake_source(home, "paimon")
     same(batches(stream(**{"scan.mode": "latest"}), f"{home}/latest"), [])
     append(6)
@@ -149,7 +158,7 @@ def paimon_source(home):
         batches(stream(), home)
 
 
-def a_sink_skips_the_batch_that_it_has(home):
+def test_a_sink_skips_the_batch_that_it_has(home):
     for form in ("json", "delta", "iceberg", "paimon"):
         writer = ticks().select("value").writeStream.format(form).option("path", f"{home}/{form}/t")
         finish(writer, f"{home}/{form}")
@@ -158,7 +167,7 @@ def a_sink_skips_the_batch_that_it_has(home):
         same(rows(spark.read.format(form).load(f"{home}/{form}/t")), [(n,) for n in range(8)])
 
 
-def lake_tables_by_name(home):
+def test_lake_tables_by_name(home):
     spark.conf.set("spark.sql.catalog.ice", "org.apache.iceberg.spark.SparkCatalog")
     spark.conf.set("spark.sql.catalog.ice.type", "hadoop")
     spark.conf.set("spark.sql.catalog.ice.warehouse", f"{home}/ice")
@@ -171,7 +180,7 @@ def lake_tables_by_name(home):
     same(batches(spark.readStream.table("totals").where("totals.odd = 1"), home), [[(1, 16)]])
 
 
-def lines_of_a_socket_on_the_console(home):
+def test_lines_of_a_socket_on_the_console(home):
     with socket.create_server(("127.0.0.1", 0)) as server, contextlib.redirect_stdout(io.StringIO()) as printed:
         lines = spark.readStream.format("socket").load(host="127.0.0.1", port=server.getsockname()[1])
         query = lines.writeStream.format("console").start(numRows=1)
@@ -188,7 +197,7 @@ def lines_of_a_socket_on_the_console(home):
     )
 
 
-def foreach_runs_in_executors(home):
+def test_foreach_runs_in_executors(home):
     class Writer:
         def open(self, partition, batch):
             return batch == 0
@@ -202,7 +211,7 @@ def foreach_runs_in_executors(home):
         finish(ticks(4).writeStream.foreach(Writer()), f"{home}/4")
 
 
-def chance_differs_and_the_time_is_the_batchs(home):
+def test_chance_differs_and_the_time_is_the_batchs(home):
     frame = ticks(1).select(F.expr("uuid()"), F.current_timestamp())
     [[first]], [[second]] = batches(frame, home), batches(frame, home)
     os.remove(f"{home}/checkpoint/commits/1")
@@ -216,8 +225,8 @@ def stateful(frame):
     return marked.groupBy(F.col("value") < 0).agg(*map(F.expr, calls.split(", ")), F.size(F.collect_set("value")))
 
 
-def an_earlier_releases_state_goes_on(home):
-    if "--record" in sys.argv:
+def test_an_earlier_releases_state_goes_on(home):
+    if os.environ.get("RECORD_CHECKPOINT") == "1":
         for _ in range(2):
             batches(stateful(ticks()), f"{home}/new", "update")
         with tarfile.open(ARCHIVE, "w:gz") as archive:
@@ -227,14 +236,14 @@ def an_earlier_releases_state_goes_on(home):
     same(batches(stateful(ticks()), home, "update")[0], [(False, 12, 66, 5.5, "9", 143 / 12, 0, 12, 12)])
 
 
-def state_outlasts_its_snapshots(home):
+def test_state_outlasts_its_snapshots(home):
     frame = ticks(1).agg(F.sum("value"))
     for number in range(23):
         same(batches(frame, home, "complete"), [[(number * (number + 1) // 2,)]])
     same(min(map(int, os.listdir(f"{home}/checkpoint/state/firesteel/0"))), 10)
 
 
-def many_keys_with_a_python_state(home):
+def test_many_keys_with_a_python_state(home):
     def add(key, rows, state):
         state.update((sum(frame.value.sum() for frame in rows) + (state.get[0] if state.exists else 0),))
         yield pd.DataFrame([(key[0], state.get[0])])
@@ -251,7 +260,7 @@ def many_keys_with_a_python_state(home):
         batches(totals("total double"), home, "update")
 
 
-def python_states_expire_without_rows(home):
+def test_python_states_expire_without_rows(home):
     def wait(key, _, state):
         if state.hasTimedOut:
             yield pd.DataFrame({"note": [f"timed out with {state.get}"]})
@@ -296,7 +305,7 @@ def python_states_expire_without_rows(home):
         query.stop()
 
 
-def a_listener_is_removed_with_events_on_their_way(home):
+def test_a_listener_is_removed_with_events_on_their_way(home):
     ended, removed = threading.Event(), threading.Event()
 
     def remove():
@@ -324,7 +333,7 @@ def a_listener_is_removed_with_events_on_their_way(home):
     assert removed.wait(120), "removeListener hangs"
 
 
-def another_query_or_a_damaged_checkpoint(home):
+def test_another_query_or_a_damaged_checkpoint(home):
     counts = ticks().groupBy("value").count()
     batches(counts, home, "update")
     for words, other in [
@@ -347,7 +356,7 @@ def another_query_or_a_damaged_checkpoint(home):
         batches(counts, home, "update")
 
 
-def two_queries_on_one_checkpoint(home):
+def test_two_queries_on_one_checkpoint(home):
     def overtaken(batch, number):
         Path(home, "checkpoint/commits").mkdir()
         Path(home, "checkpoint/commits/0").write_text('v1\n{"nextBatchWatermarkMs":0}')
@@ -356,7 +365,7 @@ def two_queries_on_one_checkpoint(home):
         finish(ticks().writeStream.foreachBatch(overtaken), home)
 
 
-def a_file_sink_loses_no_rows(home):
+def test_a_file_sink_loses_no_rows(home):
     finish(ticks().writeStream, home, path=f"{home}/out")
     with refused("begin together"):
         finish(ticks().writeStream, f"{home}/other", path=f"{home}/out")
@@ -365,7 +374,7 @@ def a_file_sink_loses_no_rows(home):
         finish(ticks().writeStream, f"{home}/third", path=f"{home}/plain")
 
 
-def what_is_missing_is_named(home):
+def test_what_is_missing_is_named(home):
     frame = ticks()
     for words, attempt in [
         ("format kinesis", lambda: spark.readStream.format("kinesis").load()),
@@ -383,27 +392,3 @@ def what_is_missing_is_named(home):
     ]:
         with refused(words):
             attempt()
-
-
-for check in [
-    delta_source,
-    iceberg_source,
-    paimon_source,
-    a_sink_skips_the_batch_that_it_has,
-    lake_tables_by_name,
-    lines_of_a_socket_on_the_console,
-    foreach_runs_in_executors,
-    chance_differs_and_the_time_is_the_batchs,
-    an_earlier_releases_state_goes_on,
-    state_outlasts_its_snapshots,
-    many_keys_with_a_python_state,
-    python_states_expire_without_rows,
-    a_listener_is_removed_with_events_on_their_way,
-    another_query_or_a_damaged_checkpoint,
-    two_queries_on_one_checkpoint,
-    a_file_sink_loses_no_rows,
-    what_is_missing_is_named,
-]:
-    os.makedirs(f"{sys.argv[1]}/{check.__name__}")
-    check(f"{sys.argv[1]}/{check.__name__}")
-print("all hold")

@@ -1,20 +1,27 @@
-"""syncs.py DIRECTORY: syncs from Kafka. Each function checks itself.
-
-Each has a topic, a source, a sync and a table of its name.
-"""
+"""Syncs from Kafka. Each case has a topic, a source, a sync and a table of its name."""
 
 import base64
 import datetime
 from decimal import Decimal
 from pathlib import Path
 
+import pytest
 from broker import SERVERS, create, expire, grow, send
 from managed import home, rows, same, sql, start, submit, until
 
 NOON = 1_700_000_000_000
 
 
-def mapped(name):
+@pytest.fixture
+def name(request):
+    name = request.node.name.removeprefix("test_")
+    create(name)
+    submit("source", "create", name, "--servers", SERVERS, "--topic", name)
+    yield name
+    sql(f"DROP SYNC IF EXISTS {name}; DROP SOURCE {name}")
+
+
+def test_mapped(name):
     first = {
         "id": 1,
         "amount": 1.5,
@@ -59,7 +66,7 @@ def mapped(name):
     same(rows("SELECT count(*), max(__value__) FROM db.mapped"), [(5, "whole")])
 
 
-def expired(name):
+def test_expired(name):
     for number in range(3):
         send(name, {"n": number}, timestamp=NOON + number * 1000)
     Path(home, "full").mkdir()
@@ -80,7 +87,7 @@ def expired(name):
     assert "offsets 3 to 3" in until(name, "failed")["problem"]
 
 
-def compacted(name):
+def test_compacted(name):
     def each(command):
         sql(";".join(f"{command} SYNC {table}" for table in tables))
 
@@ -105,13 +112,13 @@ def compacted(name):
     each("DROP")
 
 
-def mostly_bad(name):
+def test_mostly_bad(name):
     send(name, *["a,b"] * 1000)
     start(name, "USING paimon")
     assert "1000 of 1000 messages are bad" in until(name, "failed")["problem"]
 
 
-def changes(name):
+def test_changes(name):
     unavailable = "__debezium_unavailable_value"
     fields = [
         {"field": "price", "name": "org.apache.kafka.connect.data.Decimal", "parameters": {"scale": "2"}},
@@ -161,11 +168,7 @@ def changes(name):
     same(after(15, *emptied), [(2, "d")])
 
 
-for check in [mapped, expired, compacted, mostly_bad, changes]:
-    create(check.__name__)
-    submit("source", "create", check.__name__, "--servers", SERVERS, "--topic", check.__name__)
-    check(check.__name__)
-    sql(f"DROP SYNC IF EXISTS {check.__name__}; DROP SOURCE {check.__name__}")
-submit("source", "create", "typo", "--servers", SERVERS, "--topic", "mappde")
-assert "did you mean mapped?" in submit("source", "sample", "typo", fails=True)
-print("all hold")
+def test_a_misspelled_topic():
+    create("spelled")
+    submit("source", "create", "typo", "--servers", SERVERS, "--topic", "spellde")
+    assert "did you mean spelled?" in submit("source", "sample", "typo", fails=True)

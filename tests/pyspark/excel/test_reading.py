@@ -1,20 +1,24 @@
-"""Workbooks as people have them: reading.py DIRECTORY. It checks itself, and leaves `monthly/` for the default dialect."""
+"""Workbooks as people have them. One case leaves `monthly/` in --basetemp, for the default dialect."""
 
 import datetime as dt
-import sys
 from decimal import Decimal
 from pathlib import Path
 
+import pytest
 from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
 from pyspark.sql import functions as F
 from workbooks import Formula, ods, xls, xlsb, xlsx
 
-HOME = Path(sys.argv[1])
 DAY, MOMENT = dt.date(2024, 2, 29), dt.datetime.fromisoformat("2024-01-05 10:11:12")
 MIDNIGHT = dt.datetime.combine(DAY, dt.time())
 
 spark = SparkSession.builder.getOrCreate()
+
+
+@pytest.fixture
+def home(tmp_path_factory):
+    return tmp_path_factory.getbasetemp()
 
 
 def read(path, schema=None, format="excel", **options):
@@ -39,7 +43,7 @@ def fails(work, *words):
         raise AssertionError(f"no error with {words}")
 
 
-def every_kind_of_file_gives_the_same_rows():
+def test_every_kind_of_file_gives_the_same_rows(home):
     rows = [
         ["id", "name", "amount", "paid", "day", "at", "clock", "big"],
         [1, "007", 1234.56, True, DAY, MOMENT, dt.time(10, 11), 2**40],
@@ -47,7 +51,7 @@ def every_kind_of_file_gives_the_same_rows():
         [2, "é🔥", 3, False, None, None, None, 1],
     ]
     for make in (xlsx, xls, ods):
-        path = make(HOME / f"kinds.{make.__name__}", Notes=[["n"], ["x"]], Sales=rows)
+        path = make(home / f"kinds.{make.__name__}", Notes=[["n"], ["x"]], Sales=rows)
         has(
             typed(path, sheet="sales"),
             "id int, name string, amount double, paid boolean, day timestamp, at timestamp, clock string, big bigint",
@@ -58,15 +62,15 @@ def every_kind_of_file_gives_the_same_rows():
         assert tuple(read(path, sheetName=1).filter("id = '1'").first()) == texts
         has(read(path), "n string", ("x",))
         fails(lambda path=path: read(path, sheet="Sale"), "has no sheet Sale", "Notes, Sales")
-    has(typed(xlsb(HOME / "kinds.xlsb", [["id", "name"], [1, "é"]])), "id int, name string", (1, "é"))
-    has(typed(xlsx(HOME / "misnamed.xls", date_1904=True, S=[["d"], [DAY]])), "d timestamp", (MIDNIGHT,))
+    has(typed(xlsb(home / "kinds.xlsb", [["id", "name"], [1, "é"]])), "id int, name string", (1, "é"))
+    has(typed(xlsx(home / "misnamed.xls", date_1904=True, S=[["d"], [DAY]])), "d timestamp", (MIDNIGHT,))
     for name in ("com.crealytics.spark.excel", "dev.mauch.spark.excel"):
-        assert read(str(HOME / "kinds.xlsx"), format=name, dataAddress="'Sales'!A1", maxRowsInMemory=20).count() == 2
+        assert read(str(home / "kinds.xlsx"), format=name, dataAddress="'Sales'!A1", maxRowsInMemory=20).count() == 2
 
 
-def a_range_chooses_the_cells():
+def test_a_range_chooses_the_cells(home):
     rows = [["Sales 2024"], [], [None, "id", "n", "x"], [None, "no.", "pcs"], [None, 1, 2, 3], [], [None, 4, 5, 6]]
-    path = xlsx(HOME / "title.xlsx", merged=["A1:D1"], **{"It's": [*rows, ["total", None, 7]]})
+    path = xlsx(home / "title.xlsx", merged=["A1:D1"], **{"It's": [*rows, ["total", None, 7]]})
     fails(lambda: read(path), "title.xlsx, sheet It's", '"Sales 2024"', "range: A3")
     has(typed(path, dataAddress="'It''s'!$B$3:C7", ignoreAfterHeader=1), "id int, n int", (1, 2), (4, 5))
     has(typed(path, range="C5", header=False), "_c0 int, _c1 int", (2, 3), (5, 6), (7, None))
@@ -77,32 +81,32 @@ def a_range_chooses_the_cells():
     for text in ("C3:B1", "A0", "Table1[#All]", "Tax", "é1", "A99999999999"):
         fails(lambda text=text: read(path, range=text), "is no range of cells")
     fails(lambda: read(path, sheet="a", range="b!A1"), "names a sheet")
-    far = xlsx(HOME / "far.xlsx", S=[["a"], [1], *[[]] * 1_000_000, [None] * 16_000 + ["note"]])
+    far = xlsx(home / "far.xlsx", S=[["a"], [1], *[[]] * 1_000_000, [None] * 16_000 + ["note"]])
     has(typed(far, range="A:A"), "a int", (1,))
 
 
-def every_column_gets_a_name_of_its_own():
+def test_every_column_gets_a_name_of_its_own(home):
     rows = [[], [None, "id", "Q1", None, "x", "X", "x3", 2024], [None, 1, 2, 3, 4, 5, 6, 7, 8]]
-    frame = read(xlsx(HOME / "names.xlsx", merged=["C2:D2"], S=rows))
+    frame = read(xlsx(home / "names.xlsx", merged=["C2:D2"], S=rows))
     assert frame.columns == ["id", "Q1", "_c2", "x3_", "X4", "x3", "2024", "_c7"], frame.columns
     assert tuple(frame.first()) == tuple("12345678")
-    has(typed(xlsx(HOME / "pandas.xlsx", S=[[None, "a"], [0, 5]])), "_c0 int, a int", (0, 5))
+    has(typed(xlsx(home / "pandas.xlsx", S=[[None, "a"], [0, 5]])), "_c0 int, a int", (0, 5))
 
 
-def formulas_give_their_results():
+def test_formulas_give_their_results(home):
     rows = [["n", "s"], [Formula("=0.1+0.2", 0.1 + 0.2), Formula('="a"', "a")], [Formula("=1/0", "#DIV/0!")] * 2]
-    path = xlsx(HOME / "formulas.xlsx", S=rows)
+    path = xlsx(home / "formulas.xlsx", S=rows)
     has(typed(path), "n double, s string", (0.1 + 0.2, "a"), (None, "#DIV/0!"))
     has(read(path, useNullForErrorCells=True), "n string, s string", ("0.3", "a"), (None, None))
     fails(typed(path, mode="FAILFAST").collect, "A3 is #DIV/0!", "column n")
-    path = xlsx(HOME / "uncomputed.xlsx", S=[["a", "b"], [1, Formula("=A2", "")]])
+    path = xlsx(home / "uncomputed.xlsx", S=[["a", "b"], [1, Formula("=A2", "")]])
     fails(read(path).collect, "no result for the formula in B2")
     has(typed(path).select("a"), "a int", (1,))
 
 
-def a_schema_converts_what_fits():
+def test_a_schema_converts_what_fits(home):
     rows = [["n", "d", "m"], [1, DAY, 1.005], [" 2", "01.03.2024", "1,234.5"], [1.5, 45000, "n/a"], [3, "", "-"]]
-    path, schema = xlsx(HOME / "schema.xlsx", S=rows), "n int, d date, m decimal(6,2)"
+    path, schema = xlsx(home / "schema.xlsx", S=rows), "n int, d date, m decimal(6,2)"
     options = {"dateFormat": "dd.MM.yyyy", "nullValue": "-", "ignoreLeadingWhiteSpace": True}
     good = (1, DAY, Decimal("1.01")), (2, dt.date(2024, 3, 1), Decimal("1234.50")), (3, None, None)
     has(read(path, schema, **options), schema, *good, (None, None, None))
@@ -112,17 +116,17 @@ def a_schema_converts_what_fits():
     fails(read(path, schema, mode="FAILFAST", **options).collect, "schema.xlsx", "A4 is 1.5")
     assert read(path, treatEmptyValuesAsNulls=False).filter("d = ''").count() == 1
     fails(lambda: read(path, "n array<int>"), "Excel files have no columns of the type")
-    path = xlsx(HOME / "times.xlsx", S=[["at", "took"], [MOMENT, dt.timedelta(hours=25, seconds=1.5)]])
+    path = xlsx(home / "times.xlsx", S=[["at", "took"], [MOMENT, dt.timedelta(hours=25, seconds=1.5)]])
     has(typed(path, timeZone="+02:00"), "at timestamp, took string", (MOMENT.replace(hour=8), "25:00:01.500"))
     has(read(path, "at timestamp_ntz", timeZone="+02:00"), "at timestamp_ntz", (MOMENT,))
 
 
-def several_files_are_matched_by_names():
+def test_several_files_are_matched_by_names(home):
     for month, rows in enumerate(([["id", "n"], [1, 10]], [["N", "id"], [2.5, 2]], []), 1):
-        (HOME / f"monthly/month={month}").mkdir(parents=True)
-        xlsx(HOME / f"monthly/month={month}/{month}.xlsx", S=rows)
-    (HOME / "monthly/month=1/~$1.xlsx").write_text("somebody has it open")
-    monthly = str(HOME / "monthly")
+        (home / f"monthly/month={month}").mkdir(parents=True)
+        xlsx(home / f"monthly/month={month}/{month}.xlsx", S=rows)
+    (home / "monthly/month=1/~$1.xlsx").write_text("somebody has it open")
+    monthly = str(home / "monthly")
     has(typed(monthly), "id int, n double, month int", (1, 10.0, 1), (2, 2.5, 2))
     both = f"{monthly}/*/[12].xlsx"
     has(read(both, "id int, n double"), "id int, n double", (1, 10.0), (2, 2.5))
@@ -132,16 +136,16 @@ def several_files_are_matched_by_names():
     fails(read(both, "a int, b int", enforceSchema=False).collect, "no column a")
     names = read(both).select(F.substring_index(F.input_file_name(), "/", -1).alias("file"))
     has(names, "file string", ("1.xlsx",), ("2.xlsx",))
-    other = xlsx(HOME / "other.xlsx", S=[["id", "m"], [3, 4]])
+    other = xlsx(home / "other.xlsx", S=[["id", "m"], [3, 4]])
     fails(lambda: read([both, other]), "has the column n", "other.xlsx has not")
     spark.sql(f"CREATE TEMPORARY VIEW monthly USING excel OPTIONS (path '{monthly}', inferSchema 'true')")
     has(spark.sql("SELECT sum(n) AS n FROM monthly WHERE month = 2"), "n double", (2.5,))
     has(spark.sql(f"SELECT * FROM excel.`{other}`"), "id string, m string", ("3", "4"))
 
 
-def what_cannot_be_done_is_refused():
-    good = xlsx(HOME / "good.xlsx", S=[["a"], [1]])
-    cut, text, large = (HOME / name for name in ("cut.xlsx", "text.xls", "large.xlsx"))
+def test_what_cannot_be_done_is_refused(home):
+    good = xlsx(home / "good.xlsx", S=[["a"], [1]])
+    cut, text, large = (home / name for name in ("cut.xlsx", "text.xls", "large.xlsx"))
     cut.write_bytes(Path(good).read_bytes()[:2000])
     text.write_text("a\n1\n")
     with large.open("wb") as file:
@@ -157,15 +161,5 @@ def what_cannot_be_done_is_refused():
     for mode in ("overwrite", "ignore"):
         fails(lambda mode=mode: spark.range(1).write.save(good, "excel", mode), "writing as excel is not supported")
     assert read(good).count() == 1
-    many = xlsx(HOME / "many.xlsx", S=[["n"], *([n] for n in range(20_000))])
+    many = xlsx(home / "many.xlsx", S=[["n"], *([n] for n in range(20_000))])
     has(typed(many).selectExpr("count(*) c", "sum(n) s"), "c bigint, s bigint", (20_000, 199_990_000))
-
-
-every_kind_of_file_gives_the_same_rows()
-a_range_chooses_the_cells()
-every_column_gets_a_name_of_its_own()
-formulas_give_their_results()
-a_schema_converts_what_fits()
-several_files_are_matched_by_names()
-what_cannot_be_done_is_refused()
-print("all is as expected")

@@ -1,18 +1,26 @@
-"""What has cost the users of other engines rows: traps.py FORMAT DATABASE [--merges]
+"""What has cost the users of other engines rows.
 
-Each function checks itself, on a table of its name.
+Each case has a table of its name, in the format LAKE_FORMAT and the new database LAKE_DATABASE.
 """
 
 import math
-import sys
+import os
 from datetime import date, datetime
 from decimal import Decimal
 
+import pytest
 from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
 
 spark = SparkSession.builder.getOrCreate()
-FORMAT, DATABASE = sys.argv[1:3]
+FORMAT = os.environ["LAKE_FORMAT"]
+DATABASE = os.environ["LAKE_DATABASE"]
+
+
+@pytest.fixture
+def t(request):
+    spark.sql(f"CREATE DATABASE IF NOT EXISTS {DATABASE}")
+    return f"{DATABASE}.{request.node.name}"
 
 
 def rows(statement):
@@ -27,7 +35,7 @@ def files(t):
     return spark.sql(f"DESCRIBE DETAIL {t}").first().numFiles
 
 
-def merge_into_a_file_of_one_row_more_than_a_batch(t):
+def test_merge_into_a_file_of_one_row_more_than_a_batch(t):
     spark.sql(f"CREATE TABLE {t} USING {FORMAT} AS SELECT id, 0 AS n FROM range(0, 8193, 1, 1)")
     assert files(t) == 1
     spark.sql(f"""MERGE INTO {t} t USING (SELECT id FROM range(8191, 8194)) s ON t.id = s.id
@@ -36,7 +44,7 @@ def merge_into_a_file_of_one_row_more_than_a_batch(t):
     same(rows(f"SELECT * FROM {t} WHERE n > 0"), [(8191, 1), (8192, 1), (8193, 2)])
 
 
-def merge_into_a_file_that_is_cut_among_tasks(t):
+def test_merge_into_a_file_that_is_cut_among_tasks(t):
     """The task with the match is not the only one that has rows of the file to copy."""
     spark.sql(f"CREATE TABLE {t} (id LONG, text STRING) USING {FORMAT}")
     values = spark.range(0, 30000, 1, 1).selectExpr("id", "md5(string(id)) AS text")
@@ -54,7 +62,7 @@ def merge_into_a_file_that_is_cut_among_tasks(t):
         spark.conf.unset(key)
 
 
-def merge_of_a_random_source(t):
+def test_merge_of_a_random_source(t):
     """Each row of the source hits a random row of the table, or none. Computed twice, it would hit other files."""
     spark.sql(f"""CREATE TABLE {t} USING {FORMAT} PARTITIONED BY (p)
         AS SELECT id, -1L AS source, int(id DIV 50) AS p FROM range(600)""")
@@ -65,7 +73,7 @@ def merge_of_a_random_source(t):
     same(rows(f"SELECT count(*), count(DISTINCT id) FROM {t} WHERE id < 1000"), [(600, 600)])
 
 
-def conditions_that_are_null_and_two_matches(t):
+def test_conditions_that_are_null_and_two_matches(t):
     before = [(1, None), (2, 2), (None, 3)]
     spark.sql(f"CREATE TABLE {t} USING {FORMAT} AS SELECT * FROM VALUES (1, NULL), (2, 2), (NULL, 3) v(id, n)")
     try:
@@ -83,7 +91,7 @@ def conditions_that_are_null_and_two_matches(t):
     same(rows(f"SELECT * FROM {t}"), [(1, None), (None, 4)])
 
 
-def partition_values(t):
+def test_partition_values(t):
     times = [datetime(2024, 3, 31, 2, 30, 0, 1), datetime(1969, 12, 31, 23, 59, 59), None]
     columns = {"string": ["a b/c%20=é:+", "a b/c =é:+", "null", "..", "", None], "date": [date(1969, 12, 31), None]}
     # Paimon's directories are spelled as Java does, which is known for these types alone.
@@ -101,7 +109,7 @@ def partition_values(t):
         same(rows(f"SELECT * FROM {table}"), stored[1:])
 
 
-def bounds_that_are_cut_or_rounded(t):
+def test_bounds_that_are_cut_or_rounded(t):
     long, big = "z" * 70, "123456789012345678901234567890123456.7"
     columns = "id int, at timestamp, text string, amount decimal(38, 2), x double"
     each_file = [
@@ -136,7 +144,7 @@ def bounds_that_are_cut_or_rounded(t):
         assert sorted(rows(f"SELECT id FROM {t} WHERE {condition}")) == expected, condition
 
 
-def columns_that_are_renamed_or_dropped_and_added_again(t):
+def test_columns_that_are_renamed_or_dropped_and_added_again(t):
     mapping = "TBLPROPERTIES (delta.columnMapping.mode = 'name')" if FORMAT == "delta" else ""
     spark.sql(f"CREATE TABLE {t} (id INT, a STRING, b STRING, s STRUCT<x: INT, y: INT>) USING {FORMAT} {mapping}")
     spark.sql(f"INSERT INTO {t} VALUES (1, 'a1', 'b1', (1, 2)), (2, 'a2', 'b2', (3, 4))")
@@ -156,20 +164,3 @@ def columns_that_are_renamed_or_dropped_and_added_again(t):
     spark.sql(f"DELETE FROM {t} WHERE a = 'b2'")
     same(rows(f"SELECT id, a, b, s.x, s.y FROM {t}"), expected[::2])
     same(rows(f"SELECT count(*) FROM {t}"), [(2,)])
-
-
-spark.sql(f"CREATE DATABASE {DATABASE}")
-MERGES = [
-    merge_into_a_file_of_one_row_more_than_a_batch,
-    merge_into_a_file_that_is_cut_among_tasks,
-    merge_of_a_random_source,
-]
-for trap in [
-    *(MERGES if "--merges" in sys.argv else []),
-    conditions_that_are_null_and_two_matches,
-    partition_values,
-    bounds_that_are_cut_or_rounded,
-    columns_that_are_renamed_or_dropped_and_added_again,
-]:
-    trap(f"{DATABASE}.{trap.__name__}")
-print("all hold")

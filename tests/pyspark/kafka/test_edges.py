@@ -1,18 +1,24 @@
-"""edges.py DIRECTORY: what Spark's recorded answers do not cover. Each function checks itself, with a topic of its name."""
+"""What Spark's recorded answers do not cover. Each case has a topic of its name."""
 
 import contextlib
 import io
 import os
 import socket
-import sys
 from pathlib import Path
 
+import pytest
 from broker import SERVERS, create, producer, send
 from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
 
 spark = SparkSession.builder.config("spark.sql.kafka.disallowedOptions", "acks, Client.Rack").getOrCreate()
-home = sys.argv[1]
+
+
+@pytest.fixture
+def topic(request):
+    name = request.node.name.removeprefix("test_")
+    create(name)
+    return name
 
 
 def read(topic, reader=None, **options):
@@ -24,10 +30,10 @@ def rows(frame):
     return sorted(map(tuple, frame.collect()), key=repr)
 
 
-def batches(frame, name, mode="append"):
+def batches(frame, checkpoint, mode="append"):
     found = []
     writer = frame.writeStream.foreachBatch(lambda batch, number: found.append((number, rows(batch)))).outputMode(mode)
-    writer.trigger(availableNow=True).start(checkpointLocation=f"{home}/{name}").awaitTermination()
+    writer.trigger(availableNow=True).start(checkpointLocation=str(checkpoint)).awaitTermination()
     return found
 
 
@@ -45,7 +51,7 @@ def refused(words):
         raise AssertionError(f"not refused: {words}")
 
 
-def orders(topic):
+def test_orders(topic):
     servers = SERVERS
     with contextlib.redirect_stdout(io.StringIO()) as printed:
         stream_df = (
@@ -62,14 +68,14 @@ def orders(topic):
     assert all(line in last for line in ["|region|count|", "|north|2|", "|south|1|", "|NULL|1|"]), last
 
 
-def fields_of_messages(topic):
+def test_fields_of_messages(topic, tmp_path):
     send(topic, {"user": "ann", "Amount": 2, "at": {"city": "Oslo"}}, {"Amount": 3, "value": 1}, None)
     frame = read(topic)
     same(rows(frame.select("user", "amount", "at.city")), [("ann", 2, "Oslo"), (None, 3, None), (None, None, None)])
     same(frame.where("amount > 2").select("*").columns, frame.columns)
     with refused("UNRESOLVED_COLUMN"):
         frame.select("amont").collect()
-    total = lambda reader: batches(read(topic, reader).selectExpr("sum(amount)"), topic, "complete")
+    total = lambda reader: batches(read(topic, reader).selectExpr("sum(amount)"), tmp_path, "complete")
     same(total(spark.readStream), [(0, [(5,)])])
     send(topic, {"Amount": 0.5}, {"Amount": 4})
     with refused("was read as BIGINT"):
@@ -77,7 +83,7 @@ def fields_of_messages(topic):
     same(total(spark.readStream.schema("Amount long")), [(1, [(9,)])])
 
 
-def sparks_checkpoint_goes_on(topic):
+def test_sparks_checkpoint_goes_on(topic, tmp_path):
     send(topic, "a", "b", "c")
     entry = '{"batchWatermarkMs":0,"batchTimestampMs":1,"conf":{"spark.sql.shuffle.partitions":"200"}}'
     for name, text in {
@@ -86,12 +92,12 @@ def sparks_checkpoint_goes_on(topic):
         "offsets/0": f'v1\n{entry}\n{{"{topic}":{{"0":2}}}}',
         "commits/0": 'v1\n{"nextBatchWatermarkMs":0}',
     }.items():
-        Path(home, topic, name).parent.mkdir(parents=True, exist_ok=True)
-        Path(home, topic, name).write_text(text)
-    same(batches(read(topic, spark.readStream).selectExpr("string(value)"), topic), [(1, [("c",)])])
+        Path(tmp_path, name).parent.mkdir(parents=True, exist_ok=True)
+        Path(tmp_path, name).write_text(text)
+    same(batches(read(topic, spark.readStream).selectExpr("string(value)"), tmp_path), [(1, [("c",)])])
 
 
-def many_messages(topic):
+def test_many_messages(topic):
     numbers = spark.range(300_000).selectExpr("string(id) AS value")
     numbers.write.save(
         format="kafka", topic=topic, **{"kafka.bootstrap.servers": SERVERS, "kafka.compression.type": "zstd"}
@@ -102,14 +108,14 @@ def many_messages(topic):
     same(rows(totals), [(300_000, 299_999 * 150_000, 299_999)])
 
 
-def every_codec(topic):
+def test_every_codec(topic):
     codecs = ["gzip", "lz4", "snappy", "zstd"]
     for codec in codecs:
         send(topic, codec * 100, through=producer(**{"compression.type": codec}))
     same(rows(read(topic).selectExpr("string(value)")), [(codec * 100,) for codec in codecs])
 
 
-def logins_and_tls(topic):
+def test_logins_and_tls(topic, tmp_path):
     send(topic, "a")
     password = Path(os.environ["KAFKA_PASSWORD_FILE"]).read_text()
 
@@ -127,11 +133,11 @@ def logins_and_tls(topic):
     with contextlib.redirect_stdout(io.StringIO()) as plans:
         frame.explain(True)
     assert password not in plans.getvalue()
-    Path(home, "store.jks").write_bytes(b"\xfe\xed\xfe\xed")
+    Path(tmp_path, "store.jks").write_bytes(b"\xfe\xed\xfe\xed")
     for words, options in [
         ("refuses the login", secured(password="wrong")),
         ("kafka.ssl.truststore.location", secured(truststore=None)),
-        ("keytool", secured(truststore=f"{home}/store.jks")),
+        ("keytool", secured(truststore=f"{tmp_path}/store.jks")),
         ("GSSAPI", secured(mechanism="GSSAPI")),
     ]:
         with refused(words):
@@ -140,14 +146,14 @@ def logins_and_tls(topic):
         spark.sql("SELECT 'c' AS value").write.save(format="kafka", topic=topic, **secured(password="wrong"))
 
 
-def mistakes(topic):
+def test_mistakes(topic, tmp_path):
     with refused("does not allow the option kafka.client.rack"):
         read(topic, spark.readStream, **{"kafka.client.RACK": "a"}).printSchema()
     with refused("does not allow the option kafka.acks"):
         options = {"kafka.bootstrap.servers": SERVERS, "kafka.acks": "0"}
         spark.sql("SELECT 'x' AS value").write.save(format="kafka", topic=topic, **options)
     with refused("did you mean mistakes?"):
-        batches(read("mistakse", spark.readStream), topic)
+        batches(read("mistakse", spark.readStream), tmp_path)
     with socket.socket() as closed, refused("does not answer"):
         closed.bind(("127.0.0.1", 0))
         away = {"kafka.bootstrap.servers": f"127.0.0.1:{closed.getsockname()[1]}", "kafka.default.api.timeout.ms": 300}
@@ -158,18 +164,3 @@ def mistakes(topic):
     ]:
         with refused(words):
             frame.write.save(format="kafka", topic=topic, **{"kafka.bootstrap.servers": SERVERS})
-
-
-os.makedirs(home, exist_ok=True)
-for check in [
-    orders,
-    fields_of_messages,
-    sparks_checkpoint_goes_on,
-    many_messages,
-    every_codec,
-    logins_and_tls,
-    mistakes,
-]:
-    create(check.__name__)
-    check(check.__name__)
-print("all hold")
