@@ -15,6 +15,9 @@ use std::sync::Arc;
 
 const VERSION: &str = "1";
 const CHUNK_ROWS: usize = 8192;
+/// In an Arrow stream, this comes before each message's length.
+const CONTINUATION: [u8; 4] = [0xff; 4];
+const END_OF_STREAM: [u8; 8] = [0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0];
 
 /// A segment that has been read.
 pub struct Segment {
@@ -26,6 +29,16 @@ pub struct Segment {
 
 impl Segment {
     pub fn decode(bytes: &[u8]) -> Result<Self> {
+        let mut rest = bytes;
+        while !rest.is_empty() && !rest.starts_with(&END_OF_STREAM) {
+            rest = skip_message(rest).ok_or_else(|| exec_datafusion_err!("it is damaged or cut short"))?;
+        }
+
+        // Arrow's reader panics at an unknown type, and at a buffer that lies outside its message.
+        std::panic::catch_unwind(|| Self::read(bytes)).unwrap_or_else(|_| exec_err!("it is damaged"))
+    }
+
+    fn read(bytes: &[u8]) -> Result<Self> {
         let reader = StreamReader::try_new(bytes, None)?;
         let schema = reader.schema();
         let entry = |key: &str| schema.metadata().get(key).map_or("", String::as_str);
@@ -48,6 +61,15 @@ impl Segment {
     pub fn signature(&self) -> &str {
         self.schema.metadata().get("signature").map_or("", String::as_str)
     }
+}
+
+/// What follows the first message, if that is whole. Arrow's reader allocates whatever a length says.
+fn skip_message(bytes: &[u8]) -> Option<&[u8]> {
+    let (length, rest) = bytes.strip_prefix(&CONTINUATION)?.split_first_chunk()?;
+    let (header, rest) = rest.split_at_checked(u32::from_le_bytes(*length) as usize)?;
+    let body_length = arrow::ipc::root_as_message(header).ok()?.bodyLength();
+
+    rest.get(usize::try_from(body_length).ok()?..)
 }
 
 impl Store {
