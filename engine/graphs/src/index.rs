@@ -19,6 +19,11 @@ impl<'a> Keys<'a> {
         self.offsets.len().saturating_sub(1)
     }
 
+    fn is_valid(&self) -> bool {
+        let is_inside = |offset: &i32| usize::try_from(*offset).is_ok_and(|end| end <= self.bytes.len());
+        self.offsets.is_sorted() && self.offsets.iter().all(is_inside)
+    }
+
     #[inline]
     pub(crate) fn get(&self, at: usize) -> &'a [u8] {
         &self.bytes[self.offsets[at] as usize..self.offsets[at + 1] as usize]
@@ -139,7 +144,9 @@ impl Index {
         Some(Self::new(match (kind, integers.as_slice()) {
             (0, [first, count]) => Stored::Range { first: *first, count: u32::try_from(*count).ok()? },
             (1, _) => Stored::Integers(integers),
-            (2, _) => Stored::Keys { offsets, bytes },
+            (2, _) if (Keys { offsets: &offsets, bytes: &bytes }).is_valid() => {
+                Stored::Keys { offsets, bytes }
+            }
             _ => return None,
         }))
     }
