@@ -108,7 +108,8 @@ pub fn page_rank(
 /// Each vertex gets a rank for each of `sources`.
 ///
 /// GraphX hands a vertex's vector to its edges only when it has changed, and compares only up to the old vector's last entry. So a
-/// first rank travels one iteration late. The limit is the same; the numbers on the way there are GraphFrames'.
+/// first rank travels one iteration late, and not at all if it never changes again. The numbers are
+/// GraphFrames', and even their limit may differ from that of [`page_rank`].
 pub fn parallel_page_rank(
     graph: Adjacency<'_>,
     reset: f64,
