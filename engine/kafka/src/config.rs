@@ -4,7 +4,7 @@
 
 use crate::error::{Result, invalid};
 use firesteel_spark_tree::{Condition, Options};
-use regex::Regex;
+use regex::{Captures, Regex};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -211,11 +211,16 @@ fn login(given: &mut Options) -> Result<[(String, String); 3]> {
 /// Of `LoginModule required name="value" other='value' third=word;`
 fn jaas_option(jaas: &str, wanted: &str) -> Option<String> {
     static PATTERNS: LazyLock<[Regex; 2]> = LazyLock::new(|| {
-        [r#"(\w+)\s*=\s*(?:"((?:\\.|[^"\\])*)"|'((?:\\.|[^'\\])*)'|([^\s;"']+))"#, r"\\(.)"]
-            .map(|pattern| Regex::new(pattern).expect("a constant pattern"))
+        [
+            r#"//.*|/\*(?s:.*?)\*/|([\w.$-]+)\s*=\s*(?:"((?:\\.|[^"\\])*)"|'((?:\\.|[^'\\])*)'|([^\s;"']+))"#,
+            r"\\(.)",
+        ]
+        .map(|pattern| Regex::new(pattern).expect("a constant pattern"))
     });
     let [option, escape] = &*PATTERNS;
-    let found = option.captures_iter(jaas).filter(|found| &found[1] == wanted).last()?;
+    // A comment matches without a name, so that no option is found inside it.
+    let is_wanted = |found: &Captures<'_>| found.get(1).is_some_and(|name| name.as_str() == wanted);
+    let found = option.captures_iter(jaas).filter(is_wanted).last()?;
     let value = found.iter().skip(2).flatten().next()?;
     Some(escape.replace_all(value.as_str(), "$1").into_owned())
 }
