@@ -70,6 +70,7 @@ pub(crate) fn permanent(servers: &str, code: Code, reason: &str) -> Option<Condi
         | Code::BrokerTransportFailure
         | Code::CoordinatorLoadInProgress
         | Code::CoordinatorNotAvailable
+        | Code::DestroyBroker
         | Code::FencedLeaderEpoch
         // No group is joined, although librdkafka looks for its coordinator.
         | Code::GroupAuthorizationFailed
