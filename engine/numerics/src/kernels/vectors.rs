@@ -265,6 +265,14 @@ impl<'a> Operand<'a> {
     }
 }
 
+/// A vector's size and indices are stored in 32 bits.
+fn checked_size(size: usize) -> Result<usize> {
+    if i32::try_from(size).is_err() {
+        return invalid(format!("a vector has at most {} entries, not {size}; use fewer features", i32::MAX));
+    }
+    Ok(size)
+}
+
 pub(super) fn assemble(
     columns: &[ArrayRef],
     names: &[String],
@@ -299,7 +307,7 @@ pub(super) fn assemble(
                 (None, None) => return refuse("NULL"),
             };
         }
-        built.compressed(size, &entries);
+        built.compressed(checked_size(size)?, &entries);
     }
     built.finish()
 }
@@ -328,7 +336,7 @@ pub(super) fn interact(columns: &[ArrayRef], categories: &[Vec<usize>]) -> Resul
                 );
                 offset += count;
             }
-            (size, products) = (size * offset, next);
+            (size, products) = (checked_size(size.saturating_mul(offset))?, next);
         }
         products.retain(|(_, value)| *value != 0.0);
         built.compressed(size, &products);
