@@ -34,7 +34,8 @@ impl Nonzeros {
         let distance = value - self.mean;
         self.count += 1;
         self.weight += weight;
-        self.mean += weight * distance / self.weight;
+        // The first distance is the whole value, and would magnify a rounded mean in the deviations.
+        self.mean += if self.count == 1 { distance } else { weight * distance / self.weight };
         self.deviations += weight * (value - self.mean) * distance;
         self.squares += weight * value * value;
         self.magnitudes += weight * value.abs();
