@@ -1,0 +1,8 @@
+//! Options and offsets by themselves, and the reader and the writer against librdkafka's mock cluster.
+
+mod cluster;
+mod config;
+mod offsets;
+mod options;
+mod read;
+mod write;
