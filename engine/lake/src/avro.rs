@@ -11,6 +11,11 @@ const MAGIC: &[u8] = b"Obj\x01";
 const BLOCK_BYTES: usize = 1 << 20;
 /// A block that unpacks to more is damaged.
 const UNPACKED_BYTES_MAX: u64 = 1 << 30;
+/// At best Snappy makes 64 bytes of 3.
+const SNAPPY_RATIO_MAX: usize = 22;
+/// Limits of a schema with its named types written out. That of a manifest has about 100 types in 6 levels.
+const SCHEMA_TYPES_MAX: usize = 10_000;
+const SCHEMA_DEPTH_MAX: usize = 32;
 
 type Result<T> = std::result::Result<T, String>;
 
@@ -153,8 +158,29 @@ impl Schema {
                         .ok_or(format!("its schema has an unknown type {name}"));
                 }
             });
+        let mut types_left = SCHEMA_TYPES_MAX;
+        if !schema.fits(SCHEMA_DEPTH_MAX, &mut types_left) {
+            return Err("its schema is too large or too deep".to_owned());
+        }
+
         named.extend(json["name"].as_str().map(|name| (last_part(name), Arc::clone(&schema))));
         Ok(schema)
+    }
+
+    /// By naming earlier types, a short schema can describe values that exhaust the memory or the stack.
+    fn fits(&self, depth: usize, types_left: &mut usize) -> bool {
+        if depth == 0 || *types_left == 0 {
+            return false;
+        }
+        *types_left -= 1;
+
+        let mut fits = |part: &Arc<Self>| part.fits(depth - 1, types_left);
+        match self {
+            Self::Array(item) | Self::Map(item) => fits(item),
+            Self::Union(branches) => branches.iter().all(fits),
+            Self::Record(fields) => fields.iter().all(|(_, field)| fits(field)),
+            _ => true,
+        }
     }
 
     fn encode(&self, value: &Value, out: &mut Vec<u8>) -> Result<()> {
@@ -245,10 +271,14 @@ impl<'a> Input<'a> {
         items: &mut Vec<T>,
         item: &impl Fn(&mut Self) -> Result<T>,
     ) -> Result<()> {
-        if count > self.0.len() as u64 {
-            return Err("it counts more items than it has".to_owned());
+        for _ in 0..count {
+            let left = self.0.len();
+            items.push(item(self)?);
+            if self.0.len() == left {
+                return Err("it counts more items than it has".to_owned());
+            }
         }
-        (0..count).try_for_each(|_| item(self).map(|value| items.push(value)))
+        Ok(())
     }
 
     fn blocks<T>(&mut self, item: impl Fn(&mut Self) -> Result<T>) -> Result<Vec<T>> {
@@ -306,7 +336,12 @@ pub fn read(file: &[u8]) -> Result<Vec<Value>> {
         if input.array()? != marker {
             return Err("a block does not end with the file's marker".to_owned());
         }
-        Input(&block).repeat(count.unsigned_abs(), &mut records, &|input| input.value(&schema))?;
+
+        let mut block = Input(&block);
+        block.repeat(count.unsigned_abs(), &mut records, &|input| input.value(&schema))?;
+        if !block.0.is_empty() {
+            return Err("a block has more records than it counts".to_owned());
+        }
     }
     Ok(records)
 }
@@ -320,13 +355,27 @@ fn unpacked(codec: &[u8], block: &[u8]) -> Result<Vec<u8>> {
         b"null" => Ok(block.to_vec()),
         b"deflate" => all(&mut flate2::bufread::DeflateDecoder::new(block)),
         b"zstandard" => zstd::Decoder::new(block).and_then(|mut decoder| all(&mut decoder)),
-        // A checksum follows.
-        b"snappy" => snap::raw::Decoder::new()
-            .decompress_vec(&block[..block.len().saturating_sub(4)])
-            .map_err(Into::into),
+        b"snappy" => return unpacked_snappy(block),
         other => return Err(format!("its codec {} is not supported", String::from_utf8_lossy(other))),
     };
     bytes.map_err(|error| error.to_string())
+}
+
+fn unpacked_snappy(block: &[u8]) -> Result<Vec<u8>> {
+    let (packed, checksum) = block.split_last_chunk().ok_or("a block lacks its checksum")?;
+    // The decoder allocates whatever length the block declares.
+    let length = snap::raw::decompress_len(packed).map_err(|error| error.to_string())?;
+    if length > packed.len().saturating_mul(SNAPPY_RATIO_MAX) {
+        return Err("a block declares more bytes than it can hold".to_owned());
+    }
+
+    let bytes = snap::raw::Decoder::new().decompress_vec(packed).map_err(|error| error.to_string())?;
+    let mut crc = flate2::Crc::new();
+    crc.update(&bytes);
+    if crc.sum() != u32::from_be_bytes(*checksum) {
+        return Err("a block has a wrong checksum".to_owned());
+    }
+    Ok(bytes)
 }
 
 /// A file of these records. Their fields are found by name, and a missing one is NULL.
