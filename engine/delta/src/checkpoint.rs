@@ -4,20 +4,29 @@
 use crate::actions::{self, Action};
 use crate::{DeltaError, Result};
 use arrow::datatypes::{DataType, Field, Schema};
-use arrow::json::{LineDelimitedWriter, ReaderBuilder};
+use arrow::json::writer::LineDelimited;
+use arrow::json::{ReaderBuilder, WriterBuilder};
 use bytes::Bytes;
-use parquet::arrow::arrow_reader::ParquetRecordBatchReaderBuilder;
+use parquet::arrow::arrow_reader::{ArrowReaderOptions, ParquetRecordBatchReaderBuilder};
 use parquet::arrow::{ArrowWriter, ProjectionMask};
 use parquet::basic::Compression;
+use parquet::file::metadata::ColumnChunkMetaData;
 use parquet::file::properties::WriterProperties;
 use std::error::Error;
+use std::panic::catch_unwind;
 use std::sync::Arc;
 
 const BATCH_ROWS: usize = 8192;
 
 pub fn read(file: Bytes, name: impl std::fmt::Display) -> Result<Vec<Action>> {
     let as_json = || -> Result<Vec<u8>, Box<dyn Error>> {
-        let reader = ParquetRecordBatchReaderBuilder::try_new(file)?;
+        // The reader panics at a damaged Arrow schema in the footer, and at a negative range.
+        let options = ArrowReaderOptions::new().with_skip_arrow_metadata(true);
+        let reader = ParquetRecordBatchReaderBuilder::try_new_with_options(file, options)?;
+        if reader.metadata().row_groups().iter().flat_map(|group| group.columns()).any(has_negative_range) {
+            return Err("a column has a negative offset or size".into());
+        }
+
         // `stats_parsed` and `partitionValues_parsed` repeat other fields, in the table's types.
         let is_read = |at: &usize| {
             let column = reader.parquet_schema().column(*at);
@@ -25,13 +34,21 @@ pub fn read(file: Bytes, name: impl std::fmt::Display) -> Result<Vec<Action>> {
         };
         let leaves = (0..reader.parquet_schema().num_columns()).filter(is_read);
         let mask = ProjectionMask::leaves(reader.parquet_schema(), leaves);
-        let mut lines = LineDelimitedWriter::new(Vec::new());
+        // By default a map would lose its keys with NULL, such as that of a NULL partition.
+        let mut lines = WriterBuilder::new().with_explicit_nulls(true).build::<_, LineDelimited>(Vec::new());
         for batch in reader.with_projection(mask).with_batch_size(BATCH_ROWS).build()? {
             lines.write(&batch?)?;
         }
         Ok(lines.into_inner())
     };
-    actions::parse(&as_json().map_err(|error| DeltaError::damaged(&name, error))?, name)
+
+    // A last resort for damaged pages: a panic also fails the queries that run beside this one.
+    let lines = catch_unwind(as_json).unwrap_or_else(|_| Err("it cannot be decoded".into()));
+    actions::parse(&lines.map_err(|error| DeltaError::damaged(&name, error))?, name)
+}
+
+fn has_negative_range(chunk: &ColumnChunkMetaData) -> bool {
+    chunk.dictionary_page_offset().unwrap_or(chunk.data_page_offset()) < 0 || chunk.compressed_size() < 0
 }
 
 /// The file, and how many actions it has.
