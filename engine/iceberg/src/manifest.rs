@@ -98,13 +98,21 @@ pub struct ManifestCodec<'a> {
     metadata: &'a TableMetadata,
     spec: &'a PartitionSpec,
     partitioning: Arc<[PartitionField]>,
+    /// Of the partition fields.
+    avro_names: Vec<Arc<str>>,
     types: &'a HashMap<i32, DataType>,
 }
 
 impl<'a> ManifestCodec<'a> {
     pub fn new(metadata: &'a TableMetadata, types: &'a HashMap<i32, DataType>, spec_id: i32) -> Result<Self> {
         let spec = metadata.spec(spec_id).ok_or(format!("the table has no partition spec {spec_id}"))?;
-        Ok(Self { metadata, spec, partitioning: spec.partitioning().into(), types })
+        Ok(Self {
+            metadata,
+            spec,
+            partitioning: spec.partitioning().into(),
+            avro_names: avro_names(spec),
+            types,
+        })
     }
 
     fn partition(&self, file: &Value) -> Result<Vec<Datum>> {
@@ -227,22 +235,21 @@ impl<'a> ManifestCodec<'a> {
     }
 
     fn partition_record(&self, partition: &[Datum]) -> Value {
-        let value = |(field, datum): (&PartitionField, &Datum)| {
-            let value = match (datum.clone(), self.result_type(field)) {
-                (Datum::Null, _) => Value::Null,
-                (Datum::Boolean(on), _) => on.into(),
-                (Datum::Long(number), _) => number.into(),
-                (Datum::Double(bits), _) => Value::Double(f64::from_bits(bits)),
-                (Datum::Decimal(unscaled), DataType::Decimal { precision, .. }) => {
-                    unscaled.to_be_bytes()[16 - decimal_size(precision)..].to_vec().into()
-                }
-                (Datum::Decimal(unscaled), _) => Datum::decimal_bytes(unscaled).into(),
-                (Datum::Text(text), _) => Value::Text(text),
-                (Datum::Bytes(bytes), _) => bytes.into(),
-            };
-            (avro_name(&field.name).into(), value)
+        let value = |(field, datum): (&PartitionField, &Datum)| match (datum.clone(), self.result_type(field))
+        {
+            (Datum::Null, _) => Value::Null,
+            (Datum::Boolean(on), _) => on.into(),
+            (Datum::Long(number), _) => number.into(),
+            (Datum::Double(bits), _) => Value::Double(f64::from_bits(bits)),
+            (Datum::Decimal(unscaled), DataType::Decimal { precision, .. }) => {
+                unscaled.to_be_bytes()[16 - decimal_size(precision)..].to_vec().into()
+            }
+            (Datum::Decimal(unscaled), _) => Datum::decimal_bytes(unscaled).into(),
+            (Datum::Text(text), _) => Value::Text(text),
+            (Datum::Bytes(bytes), _) => bytes.into(),
         };
-        Value::Record(self.partitioning.iter().zip(partition).map(value).collect())
+        let values = self.partitioning.iter().zip(partition).map(value);
+        Value::Record(self.avro_names.iter().cloned().zip(values).collect())
     }
 
     /// A manifest of these entries for a snapshot: its content, and its entry in the manifest list.
@@ -333,10 +340,10 @@ impl<'a> ManifestCodec<'a> {
 
     fn avro_schema(&self) -> Result<Json> {
         let mut partition = Vec::new();
-        for (field, own) in self.partitioning.iter().zip(&self.spec.fields) {
+        for ((field, own), name) in self.partitioning.iter().zip(&self.spec.fields).zip(&self.avro_names) {
             let data_type = avro_type(&self.result_type(field), own.field_id)
                 .ok_or(format!("the partition field {} cannot be written", field.name))?;
-            partition.push(optional(&avro_name(&field.name), own.field_id, data_type));
+            partition.push(optional(name, own.field_id, data_type));
         }
         let map = |name: &str, id: i32, key_id: i32, value: &str| {
             let pair = record(
@@ -428,6 +435,19 @@ fn record(name: &str, fields: Vec<Json>) -> Json {
 
 fn list(id: i32, item: impl Into<Json>) -> Json {
     json!({ "type": "array", "items": item.into(), "element-id": id })
+}
+
+/// Distinct, although `1st` and `_1st` are escaped alike. Readers find the fields by their ids.
+fn avro_names(spec: &PartitionSpec) -> Vec<Arc<str>> {
+    let mut names: Vec<Arc<str>> = Vec::new();
+    for field in &spec.fields {
+        let mut name = avro_name(&field.name);
+        while names.iter().any(|taken| **taken == name) {
+            name.push('_');
+        }
+        names.push(name.into());
+    }
+    names
 }
 
 /// Avro's names have letters, digits and `_` alone.
