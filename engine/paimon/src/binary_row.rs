@@ -57,7 +57,8 @@ pub fn decode(bytes: &[u8], types: &[&FieldType]) -> Vec<Option<Datum>> {
             }
             DataType::Timestamp | DataType::TimestampNtz => {
                 let millis = i64::from_le_bytes(*row.get(offset..)?.first_chunk()?);
-                Datum::Long(millis.checked_mul(1000)?.checked_add(i64::from(number as i32) / 1000)?)
+                let micros = i128::from(millis) * 1000 + i128::from(number as i32) / 1000;
+                Datum::Long(micros.try_into().ok()?)
             }
             _ => return None,
         })

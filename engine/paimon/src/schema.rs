@@ -70,7 +70,7 @@ fn arguments(name: &str) -> Vec<u32> {
 
 fn has_only_millis(field: &Value) -> bool {
     field["type"].as_str().is_some_and(|name| {
-        name.starts_with("TIMESTAMP")
+        name.to_uppercase().starts_with("TIMESTAMP")
             && arguments(name).first().is_some_and(|digits| *digits <= MILLIS_PRECISION)
     })
 }
@@ -215,7 +215,8 @@ pub fn next(old: Option<&Schema>, definition: &Definition, now_ms: i64) -> Resul
             .find(|(own, _)| (id_of(own), &own.data_type) == (id_of(field), &field.data_type));
         let mut json = field_json(field)?;
         if let Some(name) = same.and_then(|(_, json)| json["type"].as_str()) {
-            json["type"] = with_nullability(name.trim_end_matches(NOT_NULL), field.nullable).into();
+            json["type"] =
+                with_nullability(name.to_uppercase().trim_end_matches(NOT_NULL), field.nullable).into();
         }
         Ok(json)
     };
