@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::sync::{Notify, watch};
 
-type Result<T> = std::result::Result<T, StorageError>;
+type Result<T, E = StorageError> = std::result::Result<T, E>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
@@ -22,8 +22,8 @@ pub enum Fault {
     Outage,
 }
 
-pub struct Faulty {
-    inner: Arc<dyn Storage>,
+pub struct Faulty<S: ?Sized = dyn Storage> {
+    pub inner: Arc<S>,
     fault: Fault,
     at: usize,
     steps: AtomicUsize,
@@ -33,8 +33,8 @@ pub struct Faulty {
     is_resumed: watch::Sender<bool>,
 }
 
-impl Faulty {
-    pub fn new(inner: Arc<dyn Storage>, fault: Fault, at: usize) -> Arc<Self> {
+impl<S: ?Sized> Faulty<S> {
+    pub fn new(inner: Arc<S>, fault: Fault, at: usize) -> Arc<Self> {
         let (running, is_resumed) = (watch::Sender::new(0), watch::Sender::new(false));
         Arc::new(Self {
             inner,
@@ -47,8 +47,12 @@ impl Faulty {
         })
     }
 
+    pub fn steps(&self) -> usize {
+        self.steps.load(Ordering::SeqCst)
+    }
+
     pub fn was_reached(&self) -> bool {
-        self.steps.load(Ordering::SeqCst) > self.at
+        self.steps() > self.at
     }
 
     /// Until the writer stands still.
@@ -61,7 +65,10 @@ impl Faulty {
         self.is_resumed.send_replace(true);
     }
 
-    async fn step<T>(&self, work: impl Future<Output = Result<T>>) -> Result<T> {
+    pub async fn step<T, E: From<object_store::Error>>(
+        &self,
+        work: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, E> {
         let step = self.steps.fetch_add(1, Ordering::SeqCst);
         let error = || object_store::Error::Generic { store: "test", source: "a fault".into() }.into();
         match self.fault {

@@ -1,7 +1,7 @@
 //! The commit protocol of directories, in one process.
 
 mod every_step;
-mod faults;
+pub mod faults;
 mod table;
 mod uploads;
 
