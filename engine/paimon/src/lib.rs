@@ -1,6 +1,6 @@
 //! The metadata of Apache Paimon's append tables. It touches no rows.
 
-mod binary_row;
+pub mod binary_row;
 mod commit;
 mod manifest;
 mod schema;

@@ -14,7 +14,7 @@ mod forecast;
 mod hosts;
 mod jdbc;
 mod joins;
-mod lake;
+mod lakes;
 mod memory;
 mod mode;
 mod network;
