@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
+use firesteel_macros::outline_futures;
 use firesteel_session::catalog::{self, StoredDefinitions};
 use firesteel_sources::catalog::{Catalog, TableMetadata};
 use firesteel_sources::{Registry, SourceError};
@@ -23,6 +24,7 @@ pub fn install(builder: SessionStateBuilder) -> SessionStateBuilder {
 struct SparkDefinitions;
 
 #[async_trait]
+#[outline_futures]
 impl StoredDefinitions for SparkDefinitions {
     fn catalogs(&self, state: &SessionState) -> Vec<Arc<dyn Catalog>> {
         firesteel_spark_connect::configured_catalogs(Registry::of(state).settings(), state.runtime_env())

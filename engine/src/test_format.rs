@@ -17,6 +17,7 @@ use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::logical_expr::{Expr, TableType};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use firesteel_macros::outline_futures;
 use firesteel_sources::codec::{decode_schema, encode_schema, from_json, to_json};
 use firesteel_sources::scan::{Split, SplitReader, SplitScanExec};
 use firesteel_sources::write::{
@@ -36,6 +37,7 @@ const NAME: &str = "test_log";
 pub struct TestLog;
 
 #[async_trait]
+#[outline_futures]
 impl TableFormat for TestLog {
     fn name(&self) -> &str {
         NAME
@@ -203,6 +205,7 @@ struct Snapshot {
 }
 
 #[async_trait]
+#[outline_futures]
 impl TableProvider for Snapshot {
     fn schema(&self) -> SchemaRef {
         Arc::clone(&self.schema)

@@ -8,6 +8,7 @@ use arrow::datatypes::{DataType as Arrow, SchemaRef};
 use async_trait::async_trait;
 use datafusion::catalog::Session;
 use datafusion::error::Result;
+use firesteel_macros::outline_futures;
 use firesteel_sources::codec::from_json;
 use firesteel_sources::scan::SplitReader;
 use firesteel_sources::write::{DataWriter, WritePlan};
@@ -57,6 +58,7 @@ fn options(table: &TableSpec, cx: &Context<'_>) -> Result<JdbcOptions, SourceErr
 }
 
 #[async_trait]
+#[outline_futures]
 impl TableFormat for JdbcFormat {
     fn name(&self) -> &str {
         FORMAT

@@ -4,6 +4,7 @@ use crate::read::KafkaReader;
 use crate::{FORMAT, KafkaWriter};
 use async_trait::async_trait;
 use datafusion::error::{DataFusionError, Result};
+use firesteel_macros::outline_futures;
 use firesteel_sources::codec::from_json;
 use firesteel_sources::scan::SplitReader;
 use firesteel_sources::write::{DataWriter, WritePlan};
@@ -19,6 +20,7 @@ fn no_table() -> DataFusionError {
 }
 
 #[async_trait]
+#[outline_futures]
 impl TableFormat for KafkaFormat {
     fn name(&self) -> &str {
         FORMAT

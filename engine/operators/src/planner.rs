@@ -12,6 +12,7 @@ use datafusion::logical_expr::{
 };
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_planner::{DefaultPhysicalPlanner, ExtensionPlanner, PhysicalPlanner};
+use firesteel_macros::outline_futures;
 use std::cmp::Ordering;
 use std::collections::{HashMap, HashSet};
 use std::fmt;
@@ -191,6 +192,7 @@ impl UserDefinedLogicalNodeCore for Step {
 struct Steps;
 
 #[async_trait]
+#[outline_futures]
 impl ExtensionPlanner for Steps {
     async fn plan_extension(
         &self,

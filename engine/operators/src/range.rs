@@ -17,6 +17,7 @@ use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties, Statistics, StatisticsArgs,
 };
 use datafusion_distributed::{DesiredTaskCountEvent, DesiredTaskCountEventResponse};
+use firesteel_macros::outline_futures;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
@@ -67,6 +68,7 @@ impl Range {
 }
 
 #[async_trait]
+#[outline_futures]
 impl TableProvider for Range {
     fn schema(&self) -> SchemaRef {
         let names = std::iter::once("id").chain(self.partition_rows.map(|_| PARTITION_COLUMN));

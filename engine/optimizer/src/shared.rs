@@ -9,6 +9,7 @@ use datafusion::datasource::{provider_as_source, source_as_provider};
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Projection, TableType};
 use datafusion::physical_plan::ExecutionPlan;
+use firesteel_macros::outline_futures;
 use std::any::Any;
 use std::sync::{Arc, OnceLock};
 
@@ -46,6 +47,7 @@ impl SharedRows {
 }
 
 #[async_trait]
+#[outline_futures]
 impl TableProvider for SharedRows {
     fn schema(&self) -> SchemaRef {
         Arc::clone(&self.schema)
@@ -74,6 +76,7 @@ impl TableProvider for SharedRows {
 struct Materialized(Shared);
 
 #[async_trait]
+#[outline_futures]
 impl TableProvider for Materialized {
     fn schema(&self) -> SchemaRef {
         self.0.rows.schema()

@@ -14,6 +14,7 @@ use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::statistics::StatisticsContext;
 use datafusion::physical_plan::{ExecutionPlan, StatisticsArgs};
+use firesteel_macros::outline_futures;
 use futures::future::try_join_all;
 use std::any::Any;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -139,6 +140,7 @@ fn rows(
 }
 
 #[async_trait]
+#[outline_futures]
 impl TableProvider for Measured {
     fn schema(&self) -> SchemaRef {
         self.table.schema()

@@ -21,6 +21,7 @@ use datafusion::error::Result;
 use datafusion::execution::SessionStateBuilder;
 use datafusion::physical_expr::{LexOrdering, LexRequirement};
 use datafusion::physical_plan::ExecutionPlan;
+use firesteel_macros::outline_futures;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use object_store::{ObjectMeta, ObjectStore};
 use std::collections::HashMap;
@@ -93,6 +94,7 @@ async fn load(loader: &FileLoader, store: &Arc<dyn ObjectStore>, object: &Object
 }
 
 #[async_trait]
+#[outline_futures]
 impl FileFormat for ParquetFileFormat {
     fn get_ext(&self) -> String {
         self.library.get_ext()

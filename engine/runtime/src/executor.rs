@@ -22,6 +22,7 @@ use datafusion_distributed::{
     WorkerSessionBuilder,
 };
 use firesteel_common::{ExecutorLaunch, PortRange};
+use firesteel_macros::outline_futures;
 use firesteel_proto::channel::MAX_HEADER_BYTES;
 use firesteel_proto::v1::filters_server::FiltersServer;
 use firesteel_proto::v1::parcels_server::ParcelsServer;
@@ -77,6 +78,7 @@ struct TaskSessions {
 }
 
 #[async_trait::async_trait]
+#[outline_futures]
 impl WorkerSessionBuilder for TaskSessions {
     async fn build_session_state(
         &self,

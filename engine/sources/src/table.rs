@@ -11,6 +11,7 @@ use datafusion::error::Result;
 use datafusion::logical_expr::dml::InsertOp;
 use datafusion::logical_expr::{Expr, TableProviderFilterPushDown, TableType};
 use datafusion::physical_plan::ExecutionPlan;
+use firesteel_macros::outline_futures;
 use std::sync::Arc;
 
 /// Keeps its columns, and has its format read the table again for each scan: a view or a session may hold it for long.
@@ -67,6 +68,7 @@ pub fn save_mode(insert: InsertOp) -> Result<SaveMode> {
 }
 
 #[async_trait]
+#[outline_futures]
 impl TableProvider for FormatTable {
     fn schema(&self) -> SchemaRef {
         Arc::clone(&self.schema)

@@ -8,6 +8,7 @@ use datafusion::datasource::{provider_as_source, source_as_provider};
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, LogicalPlan, TableScan, TableType};
 use datafusion::physical_plan::{ExecutionPlan, collect};
+use firesteel_macros::outline_futures;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -28,6 +29,7 @@ pub fn carried(plan: LogicalPlan, private: &Path) -> Result<LogicalPlan> {
 struct ReadHere(Arc<dyn TableProvider>);
 
 #[async_trait::async_trait]
+#[outline_futures]
 impl TableProvider for ReadHere {
     fn schema(&self) -> SchemaRef {
         self.0.schema()

@@ -20,6 +20,7 @@ use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::{Expr, LogicalPlan, TableProviderFilterPushDown, TableScan, TableType};
 use datafusion::physical_plan::ExecutionPlan;
+use firesteel_macros::outline_futures;
 use firesteel_sources::SourceError;
 use firesteel_sources::scan::{Split, SplitScanExec};
 use firesteel_spark_tree::Field;
@@ -228,6 +229,7 @@ pub fn addresses(plan: &LogicalPlan) -> datafusion::error::Result<Vec<String>> {
 }
 
 #[async_trait]
+#[outline_futures]
 impl TableProvider for JdbcTable {
     fn schema(&self) -> SchemaRef {
         column::schema(self.columns.iter().map(|column| (column.name.as_str(), &column.data_type)))

@@ -22,6 +22,7 @@ use datafusion::logical_expr::{Expr, TableType};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::stream::RecordBatchReceiverStream;
 use fetch::Fetch;
+use firesteel_macros::outline_futures;
 use firesteel_sources::codec::{from_json, to_json};
 use firesteel_sources::scan::{Split, SplitReader, SplitScanExec};
 use rdkafka::message::BorrowedMessage;
@@ -49,6 +50,7 @@ impl std::fmt::Debug for KafkaTable {
 }
 
 #[async_trait]
+#[outline_futures]
 impl TableProvider for KafkaTable {
     fn schema(&self) -> SchemaRef {
         columns(self.options.includes_headers).1

@@ -22,6 +22,7 @@ use datafusion::datasource::table_schema::TableSchema;
 use datafusion::error::Result;
 use datafusion::physical_expr::LexRequirement;
 use datafusion::physical_plan::ExecutionPlan;
+use firesteel_macros::outline_futures;
 use object_store::{ObjectMeta, ObjectStore};
 use std::collections::HashMap;
 use std::fmt;
@@ -95,6 +96,7 @@ impl TextFormat {
 }
 
 #[async_trait]
+#[outline_futures]
 impl FileFormat for TextFormat {
     fn get_ext(&self) -> String {
         self.writer.get_ext()

@@ -9,6 +9,7 @@ use datafusion::execution::SessionStateBuilder;
 use datafusion::logical_expr::{Expr, TableType};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
+use firesteel_macros::outline_futures;
 use std::sync::Arc;
 
 pub fn with_whole_series(mut builder: SessionStateBuilder) -> SessionStateBuilder {
@@ -32,6 +33,7 @@ impl TableFunctionImpl for Whole<Arc<dyn TableFunctionImpl>> {
 }
 
 #[async_trait]
+#[outline_futures]
 impl TableProvider for Whole<Arc<dyn TableProvider>> {
     fn schema(&self) -> SchemaRef {
         self.0.schema()

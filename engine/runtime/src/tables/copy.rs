@@ -23,6 +23,7 @@ use datafusion::logical_expr::dml::{CopyTo, InsertOp};
 use datafusion::logical_expr::{DmlStatement, Expr, LogicalPlan, TableType, WriteOp};
 use datafusion::optimizer::AnalyzerRule;
 use datafusion::physical_plan::ExecutionPlan;
+use firesteel_macros::outline_futures;
 use firesteel_sources::write::CommitProtocol;
 use firesteel_sources::{Context, Registry, SaveMode, TableSpec};
 use futures::{StreamExt, TryStreamExt};
@@ -129,6 +130,7 @@ struct CopyTarget {
 }
 
 #[async_trait]
+#[outline_futures]
 impl TableProvider for CopyTarget {
     fn schema(&self) -> SchemaRef {
         Arc::clone(&self.schema)

@@ -19,6 +19,7 @@ use datafusion::datasource::listing::ListingTableUrl;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::CreateExternalTable;
+use firesteel_macros::outline_futures;
 use firesteel_sources::Registry;
 use object_store::ObjectMeta;
 use std::collections::{BTreeMap, HashMap};
@@ -66,6 +67,7 @@ pub(super) fn plain_path(location: &str) -> String {
 }
 
 #[async_trait]
+#[outline_futures]
 impl TableProviderFactory for FileTables {
     async fn create(
         &self,

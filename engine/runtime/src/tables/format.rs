@@ -12,6 +12,7 @@ use datafusion::error::Result;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::CreateExternalTable;
 use datafusion::physical_plan::empty::EmptyExec;
+use firesteel_macros::outline_futures;
 use firesteel_operators::{Arrangement, Spread};
 use firesteel_sources::codec::from_json;
 use firesteel_sources::directory::{self, DirectoryTarget};
@@ -25,6 +26,7 @@ const KEEP_PARTITION_COLUMNS: &str = "execution.keep_partition_by_columns";
 const SINGLE_FILE: &str = "single_file_output";
 
 #[async_trait]
+#[outline_futures]
 impl TableFormat for FileType {
     fn name(&self) -> &str {
         self.registry_name()

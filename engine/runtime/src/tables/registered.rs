@@ -8,6 +8,7 @@ use datafusion::datasource::file_format::arrow::ArrowFormat;
 use datafusion::datasource::file_format::{FileFormat, FileFormatFactory};
 use datafusion::error::Result;
 use datafusion::logical_expr::CreateExternalTable;
+use firesteel_macros::outline_futures;
 use firesteel_sources::{Registry, TableSpec};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -16,6 +17,7 @@ use std::sync::Arc;
 pub struct RegisteredFormat(pub String);
 
 #[async_trait]
+#[outline_futures]
 impl TableProviderFactory for RegisteredFormat {
     async fn create(
         &self,

@@ -16,6 +16,7 @@ use datafusion::logical_expr::dml::InsertOp;
 use datafusion::logical_expr::{Expr, SortExpr, TableProviderFilterPushDown, TableType};
 use datafusion::physical_expr::create_lex_ordering;
 use datafusion::physical_plan::ExecutionPlan;
+use firesteel_macros::outline_futures;
 use firesteel_sources::table::save_mode;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -73,6 +74,7 @@ impl FileTable {
 }
 
 #[async_trait]
+#[outline_futures]
 impl TableProvider for FileTable {
     fn schema(&self) -> SchemaRef {
         Arc::clone(&self.schema)

@@ -13,6 +13,7 @@ use datafusion::execution::SessionState;
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::Statement as Sql;
 use firesteel_common::shell;
+use firesteel_macros::outline_futures;
 use firesteel_sources::catalog::{DEFAULT_CATALOG, DEFAULT_DATABASE};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -152,6 +153,7 @@ struct LayeredSchema {
 }
 
 #[async_trait]
+#[outline_futures]
 impl SchemaProvider for LayeredSchema {
     fn table_names(&self) -> Vec<String> {
         let own = self.own.iter().flat_map(|own| own.table_names());

@@ -12,6 +12,7 @@ use datafusion::execution::SessionState;
 use datafusion::logical_expr::dml::InsertOp;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, TableScan, TableType, cast};
 use datafusion::physical_plan::ExecutionPlan;
+use firesteel_macros::outline_futures;
 use firesteel_sources::catalog::{Catalog, TableMetadata};
 use firesteel_sources::replacement::{FILE_TAG, file_tag};
 use firesteel_sources::table::save_mode;
@@ -141,6 +142,7 @@ pub async fn confirm_insert(plan: &LogicalPlan) -> Result<()> {
 }
 
 #[async_trait]
+#[outline_futures]
 impl TableProvider for StoredTable {
     fn schema(&self) -> SchemaRef {
         Arc::clone(&self.schema)

@@ -12,6 +12,7 @@ use datafusion::logical_expr::Expr;
 use datafusion::physical_plan::ExecutionPlan;
 use firesteel_common::ApplicationId;
 use firesteel_common::shuffle::OutputId;
+use firesteel_macros::outline_futures;
 use firesteel_proto::v1;
 use firesteel_proto::v1::shuffle_client::ShuffleClient;
 use firesteel_runtime::cached::{CachedScanExec, Piece, Place, spread_pieces};
@@ -129,6 +130,7 @@ impl Drop for KeptOutputs {
 }
 
 #[async_trait::async_trait]
+#[outline_futures]
 impl TableProvider for KeptOutputs {
     fn schema(&self) -> SchemaRef {
         Arc::clone(&self.schema)
@@ -178,6 +180,7 @@ impl TableProvider for KeptOutputs {
 }
 
 #[async_trait::async_trait]
+#[outline_futures]
 impl KeptResult for KeptOutputs {
     fn is_lost(&self) -> bool {
         // The master has given a worker up: its outputs count as lost, as those of running jobs do.

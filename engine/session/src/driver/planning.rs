@@ -17,6 +17,7 @@ use datafusion::physical_plan::streaming::StreamingTableExec;
 use datafusion::physical_planner::PhysicalPlanner;
 use datafusion::prelude::SessionContext;
 use datafusion_distributed::{DistributedExt, SessionStateBuilderExt, WorkerResolver};
+use firesteel_macros::outline_futures;
 use firesteel_operators::{physical_planner, range_tasks};
 use firesteel_runtime::panics::lock;
 use firesteel_runtime::plans::optimized::{Improved, Sharing, optimized};
@@ -116,6 +117,7 @@ struct Known(Mutex<Option<Arc<dyn ExecutionPlan>>>);
 struct OncePlanner;
 
 #[async_trait::async_trait]
+#[outline_futures]
 impl QueryPlanner for OncePlanner {
     async fn create_physical_plan(
         &self,

@@ -25,6 +25,7 @@ use datafusion::prelude::SessionContext;
 use datafusion::sql::parser::Statement;
 use datafusion::sql::planner::object_name_to_table_reference;
 use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
+use firesteel_macros::outline_futures;
 use firesteel_runtime::panics::lock;
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
@@ -176,6 +177,7 @@ fn as_cached(provider: &Arc<dyn TableProvider>) -> Option<&CachedTable> {
 }
 
 #[async_trait::async_trait]
+#[outline_futures]
 impl TableProvider for CachedTable {
     fn schema(&self) -> SchemaRef {
         self.0.original.schema()

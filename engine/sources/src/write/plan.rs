@@ -18,6 +18,7 @@ use datafusion::physical_expr::{LexOrdering, PhysicalExpr, PhysicalSortExpr};
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::{Distribution, ExecutionPlan, ExecutionPlanProperties};
+use firesteel_macros::outline_futures;
 use firesteel_operators::{Arrangement, Spread};
 use std::sync::Arc;
 
@@ -147,6 +148,7 @@ struct WriteTarget {
 }
 
 #[async_trait]
+#[outline_futures]
 impl TableProvider for WriteTarget {
     fn schema(&self) -> SchemaRef {
         Arc::clone(&self.schema)

@@ -17,6 +17,7 @@ use crate::protocol::spark_connect_service_server::SparkConnectService;
 use crate::protocol::{self as wire, ExecutePlanResponse};
 use crate::session::Session;
 use crate::sessions::Sessions;
+use firesteel_macros::outline_futures;
 use firesteel_spark_tree::Condition;
 use futures::{Stream, StreamExt};
 use std::pin::Pin;
@@ -140,6 +141,7 @@ fn plain(condition: &Condition) -> Status {
 }
 
 #[tonic::async_trait]
+#[outline_futures]
 impl SparkConnectService for Service {
     type ExecutePlanStream = Answers;
     type ReattachExecuteStream = Answers;

@@ -14,6 +14,7 @@ use datafusion::error::{DataFusionError, Result};
 use datafusion::logical_expr::{Expr, LogicalPlan, TableProviderFilterPushDown, TableType};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::prelude::{SessionConfig, SessionContext};
+use firesteel_macros::outline_futures;
 use firesteel_sources::codec::from_json;
 use firesteel_sources::format::Run;
 use firesteel_sources::write::{DataWriter, WritePlan};
@@ -34,6 +35,7 @@ impl FileFormat {
 }
 
 #[async_trait]
+#[outline_futures]
 impl TableFormat for FileFormat {
     fn name(&self) -> &str {
         self.0.registry_name()
@@ -153,6 +155,7 @@ impl Columns {
 }
 
 #[async_trait]
+#[outline_futures]
 impl TableProvider for Columns {
     fn schema(&self) -> SchemaRef {
         Arc::clone(&self.schema)

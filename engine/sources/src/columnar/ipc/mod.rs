@@ -19,6 +19,7 @@ use datafusion::execution::{SessionStateBuilder, TaskContext};
 use datafusion::physical_expr::LexRequirement;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion_proto::physical_plan::{PhysicalExtensionCodec, PhysicalProtoConverterExtension};
+use firesteel_macros::outline_futures;
 use futures::{StreamExt, TryStreamExt};
 use object_store::{ObjectMeta, ObjectStore};
 use std::collections::HashMap;
@@ -57,6 +58,7 @@ impl FileFormatFactory for ArrowFiles {
 }
 
 #[async_trait]
+#[outline_futures]
 impl FileFormat for ArrowFiles {
     fn get_ext(&self) -> String {
         ArrowFormat.get_ext()

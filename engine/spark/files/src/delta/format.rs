@@ -12,6 +12,7 @@ use datafusion::datasource::ViewTable;
 use datafusion::error::Result;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use firesteel_delta::{Metadata, Transaction, properties};
+use firesteel_macros::outline_futures;
 use firesteel_sources::codec::from_json;
 use firesteel_sources::write::{CommitMessage, Committer, DataWriter, WritePlan, WriteRun};
 use firesteel_sources::{Context, LoadedTable, SaveMode, TableFormat, TableSpec};
@@ -34,6 +35,7 @@ const WRITE_OPTIONS: [&str; 2] = ["compression", "maxrecordsperfile"];
 pub struct DeltaFormat;
 
 #[async_trait]
+#[outline_futures]
 impl TableFormat for DeltaFormat {
     fn name(&self) -> &str {
         FORMAT

@@ -12,6 +12,7 @@ use datafusion::execution::runtime_env::RuntimeEnv;
 use firesteel_lake::catalog::IDENTIFIER;
 use firesteel_lake::definition::{id_of, without_ids};
 use firesteel_lake::{Definition, LakeFormat, LakeTable, Overwrite, Transaction, Transform, commit_all};
+use firesteel_macros::outline_futures;
 use firesteel_sources::codec::from_json;
 use firesteel_sources::write::{CommitMessage, Committer, DataWriter, WritePlan, WriteRun};
 use firesteel_sources::{Context, LoadedTable, SaveMode, TableFormat, TableSpec};
@@ -105,6 +106,7 @@ impl RegisteredFormat {
 }
 
 #[async_trait]
+#[outline_futures]
 impl TableFormat for RegisteredFormat {
     fn name(&self) -> &str {
         self.0.name()

@@ -28,6 +28,7 @@ use datafusion::object_store::ObjectMeta;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::scalar::ScalarValue;
+use firesteel_macros::outline_futures;
 use firesteel_operators::{PARTITION_COLUMN, SPLIT_COLUMN};
 use firesteel_sources::file_counts::{self, ScannedFiles};
 use firesteel_spark_functions::arrow_type;
@@ -234,6 +235,7 @@ impl FilesTable {
 }
 
 #[async_trait]
+#[outline_futures]
 impl TableProvider for FilesTable {
     fn schema(&self) -> SchemaRef {
         Arc::clone(self.table.table_schema())

@@ -20,6 +20,7 @@ use datafusion::datasource::{TableType, provider_as_source};
 use datafusion::error::DataFusionError;
 use datafusion::logical_expr::{Expr, LogicalPlanBuilder};
 use datafusion::physical_plan::ExecutionPlan;
+use firesteel_macros::outline_futures;
 use firesteel_spark_files::Scan;
 use firesteel_spark_files::lake::format_named;
 use firesteel_spark_plans::{MessageFields, Resolved, Rows};
@@ -201,6 +202,7 @@ impl SourceDefinition {
 struct Unstarted(SchemaRef);
 
 #[tonic::async_trait]
+#[outline_futures]
 impl TableProvider for Unstarted {
     fn schema(&self) -> SchemaRef {
         Arc::clone(&self.0)
