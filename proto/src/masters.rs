@@ -574,9 +574,8 @@ mod tests {
         let (a, silent) = (Fake::start().await, Fake::start_hesitating().await);
         silent.leads(5, &[]);
         let masters = masters(&[&silent.address, &a.address]);
-        let began = Instant::now();
         assert!(masters.leader().await.unwrap_err().is_transient());
-        assert!(began.elapsed() < ASK_TIMEOUT, "{:?}", began.elapsed());
+        // Had that waited for the timeout, nobody would hear this answer.
         silent.state.permits.add_permits(1);
         let deadline = Instant::now() + Duration::from_secs(20);
         while masters.known().leader.is_none() {

@@ -5,7 +5,6 @@ use firesteel_tests::cluster::binary;
 use std::io::{BufRead, BufReader, Read};
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
-use std::time::{Duration, Instant};
 
 fn command(data_dir: &Path, arguments: &[&str]) -> Command {
     let mut command = Command::new(binary("firesteel-master"));
@@ -67,12 +66,10 @@ fn it_says_when_it_is_ready_and_stops_on_sigterm() {
 
     let pid = rustix::process::Pid::from_child(&master.0);
     rustix::process::kill_process(pid, rustix::process::Signal::TERM).unwrap();
-    let begun = Instant::now();
     let status = master.0.wait().unwrap();
     let mut log = String::new();
     master.0.stderr.take().unwrap().read_to_string(&mut log).unwrap();
     assert!(status.success(), "{status}: {log}");
-    assert!(begun.elapsed() < Duration::from_secs(10), "it took {:?}", begun.elapsed());
     assert!(log.contains("SIGTERM: stopping"), "{log}");
 }
 

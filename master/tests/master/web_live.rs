@@ -1,4 +1,4 @@
-//! Streams of a page's parts, and how long large pages take.
+//! Streams of a page's parts, and the pages of a large cluster.
 
 use crate::demo::Demo;
 use crate::shown_cluster::Cluster;
@@ -7,8 +7,7 @@ use axum::http::{Request, StatusCode, header};
 use firesteel_master::web::router;
 use firesteel_proto::v1::{JobProgress, Progress, StageProgress, TaskProgress, TaskState};
 use serde_json::Value;
-use std::io::Write;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tokio::sync::watch;
 use tokio_stream::StreamExt;
 use tower::ServiceExt;
@@ -101,9 +100,6 @@ async fn what_does_not_change_is_no_stream() {
     assert_eq!(response.status(), StatusCode::BAD_REQUEST);
 }
 
-/// A second is what is aimed at, and what took how long is printed; but a machine under test does other things, too.
-const RENDERED_WITHIN: Duration = Duration::from_secs(5);
-
 /// 1,000 applications, one of which has a stage of 10,000 tasks; and the pages that show them.
 pub fn large() -> (Cluster, Vec<String>) {
     let mut cluster = Cluster::new();
@@ -146,17 +142,14 @@ pub fn large() -> (Cluster, Vec<String>) {
 }
 
 #[tokio::test]
-async fn large_pages_are_rendered() {
+async fn pages_of_a_large_cluster_stay_small() {
     let (cluster, paths) = large();
     let (_published, receiver) = watch::channel(cluster.published());
     let pages = router(cluster.context(receiver));
     for path in paths {
-        let begun = Instant::now();
         let response = pages.clone().oneshot(get(&path)).await.unwrap();
         assert_eq!(response.status(), StatusCode::OK);
         let bytes = axum::body::to_bytes(response.into_body(), usize::MAX).await.unwrap().len();
-        let took = begun.elapsed();
-        let _ = writeln!(std::io::stderr(), "{path}: {took:?}, {} KiB", bytes >> 10);
-        assert!(took < RENDERED_WITHIN, "{path} took {took:?}");
+        assert!(bytes < 1 << 20, "{path} has {bytes} bytes");
     }
 }

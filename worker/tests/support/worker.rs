@@ -24,7 +24,7 @@ case "$document" in *'"mode":"runaway"'*)
     setsid sh -c 'echo $$ >>MARKS/pids; trap "" TERM; sleep 1000; sleep 1000' &
     while [ ! -s MARKS/pids ]; do :; done ;;
 esac
-case "$document" in *'"mode":"stubborn"'*) trap '' TERM ;; esac
+case "$document" in *'"mode":"stubborn"'*) trap 'echo >MARKS/terminated' TERM; echo >MARKS/stubborn ;; esac
 case "$document" in *'"mode":"silent"'*) ;;
 *'"mode":"nonsense"'*) echo '<script>' >&4 ;; *)
     if [ "$kind" = executor ]; then echo 127.0.0.1:4242 >&4; exec 4>&-; fi ;;
@@ -38,7 +38,7 @@ case "$document" in *'"mode":"leave"'*)
     while [ ! -e MARKS/go ]; do sleep 0.01; done; echo leaving; exit 7 ;;
 esac
 case "$document" in *'"mode":"stubborn"'*)
-    while :; do sleep 1000; done ;;
+    while :; do sleep 1000 & wait; done ;;
 esac
 exec sleep 1000
 "#;

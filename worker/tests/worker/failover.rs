@@ -153,13 +153,11 @@ async fn what_is_bound_to_the_lease_ends_with_it_and_nothing_else_does() {
     assert!(lease.ends_with(" s left"), "{lease}");
 
     bench.shorten_lease(&master, SHORT_MS);
-    let silent_since = std::time::Instant::now();
     master.be_silent(true);
     for pid in [pids[0], pids[1], pids[3]] {
         eventually("the end of the lease", || (!is_alive(pid)).then_some(()));
     }
-    // The grace of a graceful stop is ten seconds at least, and two of them would use it.
-    assert!(silent_since.elapsed().as_secs() < 9, "{:?}", silent_since.elapsed());
+    assert!(!bench.path("terminated").exists(), "SIGTERM came first, and with it a grace period");
     assert!(is_alive(pids[2]));
     worker.logs("the worker's lease ran out: no master could be reached for ");
 
