@@ -65,6 +65,7 @@ if [ -z "${FIRESTEEL_BIN_DIR:-}" ] && [ -d "${prefix:-$root}/bin" ]; then
 fi
 # Cargo takes a relative one from where it is run, which is the root here.
 target_dir=$(absolute "${CARGO_TARGET_DIR:-target}" "$root")
+cargo_profile=release
 bin_dir=$(absolute "${FIRESTEEL_BIN_DIR:-$target_dir/release}" "$PWD")
 submit=$bin_dir/submit
 [ ! "$(command -v submit)" -ef "$submit" ] || submit=submit
@@ -74,19 +75,23 @@ make_private_dir() {
     [ -w "$1" ] || fail "cannot write to the directory $1"
 }
 
-require_toolchain() {
-    command -v cargo >/dev/null || fail "cargo is not installed" "https://rustup.rs installs Rust"
-    command -v cc >/dev/null || fail "there is no C compiler (cc)" "install one, for instance: apt-get install build-essential"
-    local tool
-    for tool in make perl; do
-        command -v "$tool" >/dev/null || fail "there is no $tool, which the build of Kafka's client needs" "for instance: apt-get install $tool"
-    done
+# require_program PROGRAM WHO_NEEDS_IT DEBIAN_PACKAGE
+require_program() {
+    command -v "$1" >/dev/null || fail "there is no $1, which $2" "install it, for instance: apt-get install $3"
 }
 
+require_toolchain() {
+    command -v cargo >/dev/null || fail "cargo is not installed" "https://rustup.rs installs Rust"
+    require_program cc "the build needs" build-essential
+    require_program make "the build of Kafka's client needs" make
+    require_program perl "the build of Kafka's client needs" perl
+}
+
+# Builds the five programs with $cargo_profile.
 build() {
     require_toolchain
-    echo "building (25 to 45 minutes the first time on two cores) ..." >&2
-    (cd "$root" && cargo build --release --workspace --locked) || fail "the build failed"
+    echo "building; the first time takes a while (docs/installing.md says how long) ..." >&2
+    (cd "$root" && cargo build --locked --package firesteel --profile "$cargo_profile") || fail "the build failed"
 }
 
 # Builds all programs unless the named one is there.

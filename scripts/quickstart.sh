@@ -57,9 +57,8 @@ port_or_any() {
 }
 
 if [ -z "${FIRESTEEL_BIN_DIR:-}" ]; then
-    step "building (25 to 45 minutes the first time on two cores, seconds after that)"
-    require_toolchain
-    (cd "$root" && cargo build --release --workspace --locked) || fail "the build failed"
+    step "optimised programs"
+    build
 fi
 ensure_built submit
 

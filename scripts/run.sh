@@ -1,15 +1,27 @@
 #!/usr/bin/env bash
 # Runs a PySpark script from a clone, and gets what that needs: the programs, and a Python environment with PySpark's client.
 #
-# usage: scripts/run.sh [OPTIONS OF SUBMIT] SCRIPT.py [ARGS]…     in local mode, unless --master names a cluster
+# usage: scripts/run.sh [--release] [OPTIONS OF SUBMIT] SCRIPT.py [ARGS]…     in local mode, unless --master names a cluster
+#
+# It takes optimised programs where they are built, and --release builds them. Otherwise it shares the build of
+# scripts/test.sh, which is ready sooner and runs several times slower.
 set -eu
 . "$(dirname "$0")/common.sh"
 
 case "${1:---help}" in
     -h | --help) print_help && exit 0 ;;
 esac
-ensure_built submit
-ensure_built firesteel-engine
+if [ "$1" = --release ]; then
+    shift
+elif [ -z "${FIRESTEEL_BIN_DIR:-}" ] && ! [[ -x $bin_dir/submit && -x $bin_dir/firesteel-engine ]]; then
+    echo "note: this build is hardly optimised; for large data or timings: scripts/run.sh --release …" >&2
+    cargo_profile=dev
+    bin_dir=$target_dir/debug
+fi
+
+# What is missing shows before the long build, not after it.
+[ -n "${FIRESTEEL_BIN_DIR:-}" ] || [ -x "$bin_dir/submit" ] || require_toolchain
+[ -n "${PYSPARK_PYTHON:-}" ] || require_program python3 "PySpark scripts need" python3-venv
 if [ -z "${PYSPARK_PYTHON:-}" ] && ! python3 -c 'import importlib.util as u; assert u.find_spec("pyspark")' 2>/dev/null; then
     environment=$target_dir/python
     if [ ! -e "$environment/complete" ]; then
@@ -21,4 +33,7 @@ if [ -z "${PYSPARK_PYTHON:-}" ] && ! python3 -c 'import importlib.util as u; ass
     fi
     export PYSPARK_PYTHON=$environment/bin/python
 fi
+
+ensure_built submit
+ensure_built firesteel-engine
 exec "$bin_dir/submit" "$@"
