@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Puts PySpark into the build directory, for the tests to submit scripts with: an environment with the newest client, and the client of
-# each release that Firesteel serves. All comes from the configured Python registry, is under the Apache licence and needs no Java.
+# Puts PySpark into the build directory, for the tests to submit scripts with: the client of each release that Firesteel serves, and
+# the newest full PySpark. All comes from the configured Python registry, is under the Apache licence and needs no Java.
 #
 # usage: scripts/get-pyspark.sh                    quiet when it is there already
 #        scripts/get-pyspark.sh --all              also the full PySpark of each release, 2 GB
@@ -15,7 +15,7 @@ dir="${CARGO_TARGET_DIR:-target}/pyspark"
 
 fail() { echo "get-pyspark: $*" >&2 && exit 1; }
 
-wanted=()
+wanted=("pyspark==$newest")
 for version in $releases; do wanted+=("pyspark-client==$version"); done
 for argument in "$@"; do
     case "$argument" in

@@ -1,8 +1,8 @@
 //! Looks for barriers on a page with axe-core: too little contrast, names that are missing, what a keyboard does not reach.
 
-use crate::chromium::{Browser, is_required};
+use crate::chromium::Browser;
+use crate::missing_tool;
 use serde_json::Value;
-use std::io::Write;
 use std::path::PathBuf;
 
 /// Names the file; else it is where `scripts/get-axe.sh` puts it.
@@ -23,12 +23,10 @@ impl Axe {
         let path = std::env::var_os(AXE).map_or_else(usual, PathBuf::from);
         let source = std::fs::read_to_string(&path).ok();
         if source.is_none() {
-            let text = format!(
-                "NOT TESTED: barriers: there is no axe-core at {} (run scripts/get-axe.sh, or set {AXE})",
+            missing_tool(&format!(
+                "barriers: there is no axe-core at {} (run scripts/get-axe.sh, or set {AXE})",
                 path.display()
-            );
-            assert!(!is_required(), "{text}");
-            let _ = writeln!(std::io::stderr(), "{text}");
+            ));
         }
         // The value of the last statement is sent back.
         source.map(|source| Self { source: source + "\n;0" })

@@ -1,8 +1,8 @@
 //! A real browser, driven over its DevTools protocol through two pipes: no driver program, no port.
 //! <https://chromedevtools.github.io/devtools-protocol/>
 
+use crate::missing_tool;
 use serde_json::{Value, json};
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
@@ -12,8 +12,6 @@ use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 
 /// Names the browser's program; else the usual places are looked at.
 const BROWSER: &str = "FIRESTEEL_TEST_BROWSER";
-/// Set to anything: a test without a browser, or without what it runs in one, fails.
-const REQUIRED: &str = "FIRESTEEL_REQUIRE_BROWSER";
 const PLACES: [&str; 4] = [
     "/usr/bin/chromium",
     "/usr/bin/chromium-browser",
@@ -22,7 +20,7 @@ const PLACES: [&str; 4] = [
 ];
 const DEADLINE: Duration = Duration::from_secs(90);
 
-/// The browser, or `None` with a line on standard error that no test harness swallows: a test that did not run shall be seen.
+/// The browser, or `None`, which is reported.
 ///
 /// # Panics
 /// Without a browser where one is required.
@@ -34,15 +32,9 @@ pub fn program(test: &str) -> Option<PathBuf> {
     };
     if found.is_none() {
         let looked = named.map_or_else(|| PLACES.join(", "), |path| path.display().to_string());
-        let text = format!("NOT TESTED: {test}: there is no browser at {looked} (set {BROWSER} to one)");
-        assert!(!is_required(), "{text}");
-        let _ = writeln!(std::io::stderr(), "{text}");
+        missing_tool(&format!("{test}: there is no browser at {looked} (set {BROWSER} to one)"));
     }
     found
-}
-
-pub fn is_required() -> bool {
-    std::env::var_os(REQUIRED).is_some()
 }
 
 pub struct Browser {

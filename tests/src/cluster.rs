@@ -5,7 +5,6 @@ use crate::netns::Lab;
 use crate::port::Port;
 use crate::procs::{self, wait_for};
 pub use crate::programs::binary;
-use crate::watchdog::Watchdog;
 use crate::web;
 use firesteel_proto::channel::Credentials;
 use firesteel_proto::masters::{Leader, Masters};
@@ -131,7 +130,6 @@ pub struct Cluster {
     programs: Option<PathBuf>,
     /// Certificates and tokens, where this cluster has security.
     security: Option<PathBuf>,
-    _watchdog: Option<Watchdog>,
 }
 
 /// Set, every cluster of the tests has security.
@@ -242,7 +240,6 @@ impl Cluster {
     fn open(cores: u32, memory: &str, lab: Option<Lab>) -> Self {
         let dir = tempfile::Builder::new().prefix("firesteel-test-").tempdir().expect("temporary directory");
         Self {
-            _watchdog: Watchdog::of_this_test(dir.path()),
             dir,
             masters: Vec::new(),
             workers: Vec::new(),

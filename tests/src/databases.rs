@@ -1,5 +1,6 @@
 //! Real database servers of the tests' own: PostgreSQL and MariaDB, which `scripts/get-databases.sh` provides.
 
+use crate::missing_tool;
 use crate::port::Port;
 use crate::procs::{self, wait_for};
 use crate::programs::target_dir;
@@ -14,8 +15,6 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 use tempfile::TempDir;
 
-/// Set to anything: a test without its server fails.
-const REQUIRED: &str = "FIRESTEEL_REQUIRE_DATABASES";
 const USER: &str = "firesteel";
 const DATABASE: &str = "test";
 /// Runs the servers in root's place, whom PostgreSQL refuses.
@@ -60,7 +59,7 @@ pub struct Database {
 }
 
 impl Database {
-    /// `None` where there is no such server, with a line on standard error that no test harness swallows.
+    /// `None` where there is no such server, which is reported.
     ///
     /// # Panics
     /// Without it where it is required.
@@ -71,12 +70,7 @@ impl Database {
     pub fn start_with(kind: Kind, tuning: Tuning) -> Option<Self> {
         let link = target_dir().join("databases").join(kind.name());
         let Ok(root) = link.canonicalize() else {
-            let text = format!(
-                "NOT TESTED: {kind:?}: there is no {} (run scripts/get-databases.sh)",
-                link.display()
-            );
-            assert!(std::env::var_os(REQUIRED).is_none(), "{text}");
-            let _ = writeln!(std::io::stderr(), "{text}");
+            missing_tool(&format!("{kind:?}: there is no {} (run scripts/get-databases.sh)", link.display()));
             return None;
         };
         let home = tempfile::tempdir().expect("temporary directory");

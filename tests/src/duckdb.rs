@@ -1,12 +1,9 @@
 //! DuckDB's Python package, where `scripts/get-duckdb.sh` puts it, and the scripts in `tests/duckdb` that use it.
 
+use crate::missing_tool;
 use crate::programs::target_dir;
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-
-/// Set, it is a failure that DuckDB is missing.
-const REQUIRED: &str = "FIRESTEEL_REQUIRE_DUCKDB";
 
 fn packages() -> PathBuf {
     target_dir().join("duckdb")
@@ -22,10 +19,7 @@ pub fn installed() -> Result<(), String> {
 /// Says so where it is not.
 pub fn is_there_for_tests() -> bool {
     let Err(missing) = installed() else { return true };
-    let text = format!("NOT TESTED: whether DuckDB agrees: {missing}");
-    assert!(std::env::var_os(REQUIRED).is_none_or(|value| value.is_empty()), "{text}");
-    // Past the test harness, which keeps the output of tests that pass.
-    let _ = writeln!(std::io::stderr(), "{text}");
+    missing_tool(&format!("whether DuckDB agrees: {missing}"));
     false
 }
 

@@ -1,5 +1,6 @@
 //! A real Apache Kafka of the tests' own, which `scripts/get-kafka.sh` provides.
 
+use crate::missing_tool;
 use crate::port::Port;
 use crate::procs::wait_for;
 use crate::programs::target_dir;
@@ -13,8 +14,6 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 use tempfile::TempDir;
 
-/// Set to anything: a test without its broker fails.
-const REQUIRED: &str = "FIRESTEEL_REQUIRE_KAFKA";
 pub const USER: &str = "firesteel";
 
 /// One broker on loopback, with a plain listener and one that demands TLS and a login. It creates no topic by itself.
@@ -28,16 +27,13 @@ pub struct Broker {
 }
 
 impl Broker {
-    /// `None` where there are no jars, with a line on standard error that no test harness swallows.
+    /// `None` where there are no jars, which is reported.
     ///
     /// # Panics
     /// Without them where they are required.
     pub fn start() -> Option<Self> {
         if !jars().is_dir() {
-            let text =
-                format!("NOT TESTED: Kafka: there is no {} (run scripts/get-kafka.sh)", jars().display());
-            assert!(std::env::var_os(REQUIRED).is_none(), "{text}");
-            let _ = writeln!(std::io::stderr(), "{text}");
+            missing_tool(&format!("Kafka: there is no {} (run scripts/get-kafka.sh)", jars().display()));
             return None;
         }
         let mut broker = Self {

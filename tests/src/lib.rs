@@ -24,14 +24,16 @@ pub mod port;
 pub mod procs;
 pub mod programs;
 pub mod pyspark;
+pub mod pytest;
 pub mod s3;
 pub mod stand_in;
 pub mod statements;
 pub mod status;
 pub mod suite;
 pub mod terminal;
-mod watchdog;
+mod untested;
 pub mod web;
 mod wide;
 
-pub use long::{Share, is_long, rounds};
+pub use long::{Share, chosen_case, is_long, rounds};
+pub use untested::{missing_tool, not_tested};

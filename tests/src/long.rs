@@ -1,5 +1,8 @@
 //! How much the tests do. `scripts/test.sh --long` runs more rounds, and every case in every configuration.
 
+use crate::not_tested;
+use std::fmt::Display;
+
 pub fn is_long() -> bool {
     std::env::var_os("FIRESTEEL_TEST_LONG").is_some_and(|value| !value.is_empty())
 }
@@ -7,6 +10,11 @@ pub fn is_long() -> bool {
 /// A number of rounds, seeds or tasks.
 pub fn rounds<T>(short: T, long: T) -> T {
     if is_long() { long } else { short }
+}
+
+/// The argument of `scripts/test.sh --case`.
+pub fn chosen_case() -> Option<String> {
+    std::env::var("FIRESTEEL_TEST_CASE").ok().filter(|name| !name.is_empty())
 }
 
 /// Where several tests run the same cases in different configurations, each takes a share, so that every case runs once.
@@ -19,13 +27,35 @@ pub struct Share {
 impl Share {
     pub const ALL: Self = Self { index: 0, count: 1 };
 
-    /// `index` is from 0. A long run takes all cases.
+    /// `index` is from 0. A long run takes all cases, and a chosen case runs in every configuration.
     pub fn of(index: usize, count: usize) -> Self {
         assert!(index < count);
-        rounds(Self { index, count }, Self::ALL)
+        if is_long() || chosen_case().is_some() { Self::ALL } else { Self { index, count } }
     }
 
-    pub fn take<I: IntoIterator>(self, cases: I) -> impl Iterator<Item = I::Item> {
-        cases.into_iter().skip(self.index).step_by(self.count)
+    /// Splits a test that would take too long. Unlike [`Share::of`], it stays a part in a long run.
+    pub fn part(index: usize, count: usize) -> Self {
+        assert!(index < count);
+        Self { index, count }
+    }
+
+    /// A case is named by its text.
+    pub fn take<T: Display>(self, cases: impl IntoIterator<Item = T>) -> Vec<T> {
+        let mut cases: Vec<T> = cases.into_iter().skip(self.index).step_by(self.count).collect();
+
+        if let Some(name) = chosen_case() {
+            cases.retain(|case| case.to_string().contains(&name));
+            if cases.is_empty() {
+                not_tested(&format!("no case is named like {name}"));
+            }
+        }
+        cases
+    }
+}
+
+/// As `--share` of `tests/pyspark/checks/run_pytest.py` takes it.
+impl Display for Share {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}/{}", self.index, self.count)
     }
 }

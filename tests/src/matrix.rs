@@ -2,14 +2,13 @@
 
 use crate::Share;
 use crate::cluster::{Cluster, Run, binary};
-use crate::csv;
-use crate::statements::{Outcome, run_all};
+use crate::csv::{self, Table};
+use crate::statements::run_all;
 use crate::suite::{self, Suite};
 use std::ffi::OsStr;
-use std::fmt::Write;
+use std::fmt::{self, Write};
 use std::path::Path;
 use std::process::Command;
-use std::sync::LazyLock;
 
 /// The values of `firesteel.execution.mode`.
 pub const MODES: [&str; 3] = ["pipelined", "staged", "auto"];
@@ -21,77 +20,86 @@ pub const SPREAD: [&str; 4] =
 /// The expected rows owe nothing to the rules that make queries faster.
 const AS_WRITTEN: [&str; 2] = ["--conf", "firesteel.optimizer.excludedRules=all"];
 
-/// At the tests' usual scale, made once for all of them.
-pub static SMALL_TPCH: LazyLock<Matrix> = LazyLock::new(|| Matrix::new(suite::TPCH, 0.01));
-pub static SMALL_TPCDS: LazyLock<Matrix> = LazyLock::new(|| Matrix::new(suite::TPCDS, 0.01));
+/// The scale at which [`suite::with_small_parameters`] gives every query rows.
+pub const SMALL: f64 = 0.01;
+
+/// How many columns each query has. Asking the engine would plan each query once more.
+const TPCH_COLUMNS: [usize; 22] = [10, 8, 4, 2, 2, 1, 4, 2, 3, 8, 2, 3, 2, 1, 5, 4, 1, 6, 1, 2, 2, 3];
+const TPCDS_COLUMNS: [usize; 99] = [
+    1, 8, 4, 4, 5, 2, 5, 2, 5, 14, 4, 7, 4, 6, 2, 3, 15, 11, 5, 7, 4, 5, 3, 4, 7, 5, 7, 18, 7, 13, 6, 1, 2,
+    6, 18, 5, 3, 1, 10, 4, 1, 4, 9, 3, 3, 7, 10, 1, 5, 15, 6, 4, 3, 3, 3, 2, 9, 8, 10, 2, 3, 8, 3, 21, 6, 44,
+    10, 8, 8, 5, 5, 6, 6, 3, 10, 7, 5, 10, 6, 5, 16, 3, 8, 2, 4, 5, 1, 8, 8, 1, 4, 1, 2, 3, 3, 1, 3, 7, 8,
+];
+
+/// These order by an expression of a grouped column, and DataFusion cannot plan them with further sort keys.
+const TPCDS_WITHOUT_TOTAL_ORDER: [u32; 1] = [85];
 
 /// One query as it is run.
-#[derive(Clone)]
-struct Query {
-    number: u32,
-    sql: String,
+pub struct Query {
+    pub number: u32,
+    pub sql: String,
     /// Whether its rows have one right order.
-    ordered: bool,
+    pub ordered: bool,
+    columns: usize,
 }
 
-/// A suite's queries with the results that they must have.
+impl Query {
+    /// A share of the queries of TPC-H or TPC-DS.
+    pub fn of(suite: Suite, share: Share) -> Vec<Self> {
+        let texts = suite.numbers().zip(suite.queries());
+        share.take(texts.map(|(number, text)| Self::new(suite, number, &text)))
+    }
+
+    fn new(suite: Suite, number: u32, text: &str) -> Self {
+        let is_tpcds = suite == suite::TPCDS;
+        let counts: &[usize] = if is_tpcds { &TPCDS_COLUMNS } else { &TPCH_COLUMNS };
+        let columns = counts[number as usize - 1];
+
+        let text = suite::with_small_parameters(suite, number, text);
+        let keeps_its_order = is_tpcds && TPCDS_WITHOUT_TOTAL_ORDER.contains(&number);
+        let in_total_order = suite::in_total_order(&text, columns).filter(|_| !keeps_its_order);
+
+        Self { number, ordered: in_total_order.is_some(), sql: in_total_order.unwrap_or(text), columns }
+    }
+}
+
+/// With two digits, so that `--case q07` chooses one query.
+impl fmt::Display for Query {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "q{:02}", self.number)
+    }
+}
+
+/// Queries with the results that they must have.
 pub struct Matrix {
     suite: Suite,
     tables: String,
     queries: Vec<Query>,
-    expected: Vec<Outcome>,
+    expected: Vec<Table>,
 }
 
 impl Matrix {
-    /// Makes the data of `scale` where there is none and runs all queries in one process, which takes a while.
-    pub fn new(suite: Suite, scale: f64) -> Self {
+    /// Makes the data of `scale` where there is none, and runs the share in one process. Each test computes
+    /// only the results that it compares, so tests need no common cache.
+    pub fn new(suite: Suite, scale: f64, share: Share) -> Self {
         let tables = suite.tables(&suite.data(scale));
+        let queries = Query::of(suite, share);
+
         let dir = tempfile::tempdir().expect("temporary directory");
-        let local = |script: &Path| {
+        let outcomes = run_all(dir.path(), &tables, &texts_of(&queries), |script| {
             let mut command = Command::new(binary("firesteel-engine"));
-            Run::of(
-                command
-                    .args(["local", "--cores", "2", "-o", "csv"])
-                    .args(AS_WRITTEN)
-                    .arg(script)
-                    .output()
-                    .expect("it runs"),
-            )
-        };
-        let texts: Vec<String> = suite
-            .numbers()
-            .zip(suite.queries())
-            .map(|(number, text)| suite::with_small_parameters(suite, number, &text))
-            .collect();
-        // How many columns a query has says its header; nothing runs for it.
-        let headers: Vec<String> = texts.iter().map(|text| suite::limited(text, 0)).collect();
-        let headers = run_all(dir.path(), &tables, &headers, local);
-        let query = |((number, text), header): ((u32, &String), Outcome)| {
-            let total = header.ok().and_then(|header| suite::in_total_order(text, header.header.len()));
-            Query { number, ordered: total.is_some(), sql: total.unwrap_or_else(|| text.clone()) }
-        };
-        let mut queries: Vec<Query> = suite.numbers().zip(&texts).zip(headers).map(query).collect();
-        let mut expected = run_all(dir.path(), &tables, &texts_of(&queries), local);
-        // One that orders by an expression of a grouped column cannot be planned with further columns: it stays as it is.
-        for ((query, expected), text) in queries.iter_mut().zip(&mut expected).zip(texts) {
-            if query.ordered && expected.is_err() {
-                *expected = run_all(dir.path(), &tables, std::slice::from_ref(&text), local).remove(0);
-                (query.sql, query.ordered) = (text, false);
-            }
+            command.args(["local", "--cores", "2", "-o", "csv"]).args(AS_WRITTEN).arg(script);
+            Run::of(command.output().expect("it runs"))
+        });
+
+        let mut expected = Vec::new();
+        for (query, outcome) in queries.iter().zip(outcomes) {
+            let table = outcome.unwrap_or_else(|error| panic!("{query} fails in one process: {error}"));
+            assert_eq!(table.header.len(), query.columns, "the columns of {query}");
+            assert!(!table.rows.is_empty(), "{query} has no rows, and so proves little");
+            expected.push(table);
         }
         Self { suite, tables, queries, expected }
-    }
-
-    /// The queries in Spark's spelling, where names stand in backticks.
-    pub fn for_spark(&self) -> serde_json::Value {
-        let query = |query: &Query| serde_json::json!({ "number": query.number, "ordered": query.ordered, "sql": query.sql.replace('"', "`") });
-        self.queries.iter().map(query).collect()
-    }
-
-    pub fn share(&self, share: Share) -> Self {
-        let (queries, expected) =
-            (share.take(&self.queries).cloned().collect(), share.take(&self.expected).cloned().collect());
-        Self { suite: self.suite, tables: self.tables.clone(), queries, expected }
     }
 
     /// The same queries over tables that are cached first.
@@ -102,21 +110,6 @@ impl Matrix {
         assert!(!cached.is_empty(), "{}", self.tables);
         self.tables += &cached;
         self
-    }
-
-    /// What every query has that one process cannot run, by its number.
-    pub fn impossible(&self) -> Vec<(u32, &str)> {
-        let numbers = self.queries.iter().zip(&self.expected);
-        numbers
-            .filter_map(|(query, outcome)| Some((query.number, outcome.as_ref().err()?.as_str())))
-            .collect()
-    }
-
-    /// The queries whose right result has no rows: less is proven by them.
-    pub fn without_rows(&self) -> Vec<u32> {
-        let empty = |outcome: &Outcome| outcome.as_ref().is_ok_and(|table| table.rows.is_empty());
-        let numbers = self.queries.iter().zip(&self.expected);
-        numbers.filter(|(_, outcome)| empty(outcome)).map(|(query, _)| query.number).collect()
     }
 
     /// Runs all queries on the cluster with further flags of `submit` and says what is not as it must be.
@@ -131,11 +124,9 @@ impl Matrix {
         let mut differences = Vec::new();
         for ((query, expected), found) in self.queries.iter().zip(&self.expected).zip(&found) {
             let compare = if query.ordered { csv::difference_in_order } else { csv::difference };
-            let difference = match (found, expected) {
-                (Ok(found), Ok(expected)) => compare(found, expected),
-                (Err(found), Ok(_)) => Some(format!("failed: {found}")),
-                // What one process cannot run need not run here either.
-                (_, Err(_)) => None,
+            let difference = match found {
+                Ok(found) => compare(found, expected),
+                Err(found) => Some(format!("failed: {found}")),
             };
             differences.extend(difference.map(|d| (query.number, d)));
         }
@@ -147,7 +138,7 @@ impl Matrix {
         let differences = self.differences(cluster, flags);
         let mut text = String::new();
         for (number, difference) in &differences {
-            let _ = writeln!(text, "q{number}: {difference}");
+            let _ = writeln!(text, "q{number:02}: {difference}");
         }
         let (name, count) = (self.suite.name, differences.len());
         assert!(

@@ -2,6 +2,7 @@
 //! and lets only one of several conditional puts win.
 
 use crate::cluster::binary;
+use crate::missing_tool;
 use crate::port::Port;
 use crate::procs::wait_for;
 use std::io::{Read, Write};
@@ -11,8 +12,6 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 use tempfile::TempDir;
 
-/// Set to anything: a test without MinIO fails.
-const REQUIRED: &str = "FIRESTEEL_REQUIRE_MINIO";
 const KEY: &str = "minio-test-key";
 pub const BUCKET: &str = "tables";
 
@@ -25,7 +24,7 @@ pub struct Minio {
 }
 
 impl Minio {
-    /// `None` where there is no MinIO, with a line on standard error that no test harness swallows.
+    /// `None` where there is no MinIO, which is reported.
     ///
     /// # Panics
     /// Without it where it is required.
@@ -34,10 +33,7 @@ impl Minio {
         let target = engine.parent().and_then(Path::parent).expect("binaries lie in target/debug");
         let program = target.join("conda/minio-server/bin/minio");
         if !program.is_file() {
-            let text =
-                format!("NOT TESTED: MinIO: there is no {} (run scripts/get-minio.sh)", program.display());
-            assert!(std::env::var_os(REQUIRED).is_none(), "{text}");
-            let _ = writeln!(std::io::stderr(), "{text}");
+            missing_tool(&format!("MinIO: there is no {} (run scripts/get-minio.sh)", program.display()));
             return None;
         }
         let (home, port) = (tempfile::tempdir().expect("temporary directory"), Port::take());

@@ -1,13 +1,10 @@
 //! Clusters whose workers and submitter have PySpark's client.
 
 use crate::cluster::{Cluster, Run};
+use crate::missing_tool;
 use crate::programs::target_dir;
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-
-/// Where this is set, a missing client fails the tests.
-pub const REQUIRED: &str = "FIRESTEEL_REQUIRE_PYTHON";
 
 /// Where `scripts/get-pyspark.sh` puts it: beside `release`.
 pub fn environment() -> PathBuf {
@@ -19,21 +16,25 @@ pub fn file(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("pyspark").join(name)
 }
 
+/// The names of the scripts in a folder below `tests/pyspark`, sorted and without `.py`.
+pub fn scripts_in(folder: &str) -> Vec<String> {
+    let entries = std::fs::read_dir(file(folder)).expect("a folder of scripts");
+    let files = entries.filter_map(|entry| entry.expect("an entry").file_name().into_string().ok());
+    let mut names: Vec<String> =
+        files.filter_map(|name| name.strip_suffix(".py").map(str::to_owned)).collect();
+    assert!(!names.is_empty(), "no script in {folder:?}");
+
+    names.sort();
+    names
+}
+
 /// A part of the [`environment`]. `None`, and a word about it, where that is not installed.
 pub fn installed(part: &str) -> Option<PathBuf> {
     let path = environment().join(part);
     if !path.exists() {
-        not_tested(&format!("there is no {} (run scripts/get-pyspark.sh)", path.display()), REQUIRED);
+        missing_tool(&format!("PySpark: there is no {} (run scripts/get-pyspark.sh)", path.display()));
     }
     path.exists().then_some(path)
-}
-
-/// Fails where the variable `required` is set.
-pub fn not_tested(why: &str, required: &str) {
-    let text = format!("NOT TESTED: PySpark: {why}");
-    assert!(std::env::var_os(required).is_none_or(|value| value.is_empty()), "{text}");
-    // Past the test harness, which keeps the output of tests that pass.
-    let _ = writeln!(std::io::stderr(), "{text}");
 }
 
 /// The cluster with so many more workers, which have the client. `None`, and a word about it, where that is not installed.

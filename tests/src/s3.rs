@@ -1,13 +1,12 @@
 //! An S3 of the tests' own: moto, which `scripts/get-moto.sh` puts beside what is built. It is for right and wrong, not for speed.
 
 use crate::cluster::binary;
+use crate::missing_tool;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-/// Set to anything: a test without moto fails.
-const REQUIRED: &str = "FIRESTEEL_REQUIRE_S3";
 /// Ends with its standard input, and so with the tests, however they end.
 const SERVER: &str = "import sys
 from moto.server import ThreadedMotoServer
@@ -25,7 +24,7 @@ pub struct S3 {
 }
 
 impl S3 {
-    /// `None` where there is no moto, with a line on standard error that no test harness swallows.
+    /// `None` where there is no moto, which is reported.
     ///
     /// # Panics
     /// Without it where it is required.
@@ -34,9 +33,7 @@ impl S3 {
         let target = engine.parent().and_then(Path::parent).expect("binaries lie in target/release");
         let moto = target.join("moto");
         if !moto.is_dir() {
-            let text = format!("NOT TESTED: S3: there is no {} (run scripts/get-moto.sh)", moto.display());
-            assert!(std::env::var_os(REQUIRED).is_none(), "{text}");
-            let _ = writeln!(std::io::stderr(), "{text}");
+            missing_tool(&format!("S3: there is no {} (run scripts/get-moto.sh)", moto.display()));
             return None;
         }
         let mut server = Command::new("python3")

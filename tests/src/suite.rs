@@ -173,13 +173,6 @@ fn sources_of_datafusion_distributed() -> PathBuf {
     Path::new(manifest).parent().expect("a directory").to_path_buf()
 }
 
-/// The query of `text` with `limit` rows at most, without those of its own limit: for its header, nothing need run.
-pub fn limited(text: &str, limit: u64) -> String {
-    let (before, query, after) = query_of(text);
-    let end = clauses(query).limit.unwrap_or(query.len());
-    format!("{before}{}\nLIMIT {limit}{after}", &query[..end])
-}
-
 /// The query of `text` with all of its `columns` at the end of its ORDER BY. Rows that only the engine's mood could put
 /// in another order, or on the other side of a LIMIT, are then the same rows: results can be compared row by row.
 /// `None` for a query without ORDER BY.
@@ -276,7 +269,6 @@ mod tests {
                     SELECT a, 'ORDER BY x LIMIT (' AS \"LIMIT\", rank() OVER (ORDER BY a) -- LIMIT 9\n\
                     FROM w ORDER BY a DESC LIMIT 100";
         let whole = text.trim_end_matches("LIMIT 100");
-        assert_eq!(limited(text, 0), format!("{whole}\nLIMIT 0"));
         assert_eq!(in_total_order(text, 3).unwrap(), format!("{whole}\n, 1, 2, 3\nLIMIT 100"));
         assert_eq!(in_total_order("SELECT max(a) FROM (SELECT a FROM t ORDER BY a)", 1), None);
     }
@@ -284,10 +276,6 @@ mod tests {
     #[test]
     fn views_around_a_query_stay() {
         let text = "create view v (a) as select 1 limit 5;\nselect a from v order by a;\ndrop view v";
-        assert_eq!(
-            limited(text, 0),
-            "create view v (a) as select 1 limit 5;\nselect a from v order by a\nLIMIT 0;\ndrop view v"
-        );
         assert_eq!(
             in_total_order(text, 1).unwrap(),
             "create view v (a) as select 1 limit 5;\nselect a from v order by a\n, 1\n;\ndrop view v"

@@ -2,16 +2,18 @@
 
 use firesteel_tests::cluster::Cluster;
 use firesteel_tests::matrix::SPREAD;
-use firesteel_tests::pyspark::{self, printed};
+use firesteel_tests::{Share, chosen_case, pyspark, pytest};
 
 #[test]
 fn workbooks_give_their_rows_or_say_why_not() {
     let Some(cluster) = pyspark::with_workers(Cluster::start(0, 1), 2) else { return };
     let Some(writers) = pyspark::installed("excel") else { return };
-    let home = tempfile::tempdir_in(cluster.dir()).unwrap();
-    let mut script = pyspark::submit(&cluster, &SPREAD, &pyspark::file("excel/reading.py"));
-    script.arg(home.path()).env("PYTHONPATH", writers).env("PYTHONDONTWRITEBYTECODE", "1");
-    assert_eq!(printed(&mut script), "all is as expected\n");
+    let mut command = pyspark::submit(&cluster, &SPREAD, &pytest::runner());
+    let home = pytest::assert_passes(command.env("PYTHONPATH", writers), "excel/test_reading.py", Share::ALL);
+    // The rest reads the workbooks of one of those cases.
+    if chosen_case().is_some() {
+        return;
+    }
 
     let at = home.path().display();
     let sql = |mode: &str, options: &str, statement: &str| {

@@ -80,5 +80,5 @@ fn no_more_rows_leave_scans_and_joins_than_before() {
         format!("{name}, {}: {} rows, more than {bound}\n", COLUMNS[column], found[query][column])
     };
     let lines: String = over.into_iter().map(line).collect();
-    panic!("{lines}If that is intended: {WRITE}=1 scripts/test.sh --workspace --test cluster flow::");
+    panic!("{lines}If that is intended: {WRITE}=1 scripts/test.sh flow::");
 }

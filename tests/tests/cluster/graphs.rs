@@ -3,8 +3,7 @@
 use firesteel_tests::cluster::{Cluster, Started};
 use firesteel_tests::matrix::SPREAD;
 use firesteel_tests::pyspark::{environment, file, installed, printed, submit, with_workers};
-use firesteel_tests::{Share, is_long, rounds};
-use std::fs::read_to_string;
+use firesteel_tests::{Share, is_long, pytest, rounds};
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -12,7 +11,6 @@ use std::process::{Command, Stdio};
 /// No input is small enough for one task.
 const DISTRIBUTED: [&str; 2] = ["--conf", "spark.sql.files.openCostInBytes=0"];
 const STAGED: [&str; 2] = ["--conf", "firesteel.execution.mode=staged"];
-const TOPICS: [&str; 3] = ["algorithms", "motifs", "messages"];
 
 fn cluster() -> Option<Cluster> {
     installed("graphframes")?;
@@ -29,32 +27,23 @@ fn on_many_tasks(cluster: &Cluster, flags: &[&str], script: &Path) -> Command {
     with_package(submit(cluster, &[&SPREAD[..], &DISTRIBUTED, flags].concat(), script))
 }
 
-fn assert_answers(cluster: &Cluster, mut runner: Command, topics: impl Iterator<Item = &'static str>) {
-    let output = tempfile::tempdir_in(cluster.dir()).unwrap();
-    let scripts: Vec<_> = topics.map(|topic| file(&format!("graphs/answers/{topic}.py"))).collect();
-    printed(runner.arg(output.path()).args(&scripts));
-    for answers in scripts.iter().map(|script| script.with_extension("txt")) {
-        let found = read_to_string(output.path().join(answers.file_name().unwrap())).unwrap();
-        let expected = read_to_string(&answers).unwrap();
-        for (here, there) in found.split("\n> ").zip(expected.split("\n> ")) {
-            assert!(here == there, "{}\nhere:\n{here}\nGraphFrames:\n{there}", answers.display());
-        }
-        assert_eq!(found.len(), expected.len(), "{}", answers.display());
-    }
+fn assert_answers(mut runner: Command, share: Share) {
+    pytest::assert_passes(runner.arg("--answers=graphs/answers"), "checks/test_answers.py", share);
 }
 
 #[test]
 fn one_task_gives_the_answers_of_graphframes() {
     let Some(cluster) = cluster() else { return };
-    let runner = with_package(submit(&cluster, &[], &file("checks/run_answers.py")));
-    assert_answers(&cluster, runner, TOPICS.into_iter());
+    let runner = with_package(submit(&cluster, &[], &pytest::runner()));
+    assert_answers(runner, Share::ALL);
 }
 
 #[test]
 fn many_tasks_give_the_answers_of_graphframes() {
     let Some(cluster) = cluster() else { return };
-    let runner = on_many_tasks(&cluster, &[], &file("checks/run_answers.py"));
-    assert_answers(&cluster, runner, Share::of(2, 3).take(TOPICS));
+    let runner = on_many_tasks(&cluster, &[], &pytest::runner());
+    // This share has messages and motifs. Random graphs try the algorithms on many tasks.
+    assert_answers(runner, Share::of(4, 5));
 }
 
 #[test]
@@ -98,11 +87,13 @@ fn results_are_made_again_when_their_workers_are_lost() {
 #[test]
 fn a_call_is_lazy_runs_once_and_can_be_cancelled() {
     let Some(cluster) = cluster() else { return };
-    let script = file("graphs/edges.py");
-    assert_eq!(printed(&mut with_package(submit(&cluster, &[], &script))), "all as expected\n");
+    let mut submitted = with_package(submit(&cluster, &[], &pytest::runner()));
+    pytest::assert_passes(&mut submitted, "graphs/test_edges.py", Share::ALL);
+
     let mut plain = with_package(Command::new(environment().join("bin/python")));
-    plain.arg(script).arg(cluster.masters[0].ready_text("connect"));
-    assert_eq!(printed(&mut plain), "all as expected\n");
+    plain.arg(pytest::runner()).arg("--deselect=graphs/test_edges.py::test_long_pregel_loop");
+    plain.env("PLAIN_CLIENT_OF", cluster.masters[0].ready_text("connect"));
+    pytest::assert_passes(&mut plain, "graphs/test_edges.py", Share::ALL);
 }
 
 #[test]

@@ -4,6 +4,7 @@ use firesteel_tests::cluster::{Cluster, Run};
 use firesteel_tests::lake::Format;
 use firesteel_tests::pyspark::{file, installed, printed, submit, with_workers};
 use firesteel_tests::s3::{self, S3};
+use firesteel_tests::{Share, pytest};
 use std::path::Path;
 use std::process::Command;
 
@@ -65,13 +66,9 @@ fn pypaimon_and_firesteel_change_a_table_in_turn_and_read_the_same_rows() {
 #[test]
 fn sql_and_rest_catalogs_commit_several_tables_or_none() {
     let Some(cluster) = with_workers(Cluster::start(0, 1), 1) else { return };
-    for catalog in ["sql", "rest"] {
-        let directory = tempfile::tempdir_in(cluster.dir()).unwrap();
-        assert_eq!(
-            printed(check(&cluster, Format::Iceberg, &[], "catalog").arg(catalog).arg(directory.path())),
-            "all holds\n"
-        );
-    }
+    let mut command = submit(&cluster, &[], &pytest::runner());
+    command.env("PYTHONPATH", installed("iceberg").expect("PySpark's environment has it"));
+    pytest::assert_passes(&mut command, "iceberg/checks/test_catalog.py", Share::ALL);
 }
 
 /// They have position deletes, equality deletes, deletion vectors and renamed columns. Every input is distributed.

@@ -6,8 +6,8 @@ use firesteel_tests::cluster::{Cluster, Started, binary};
 use firesteel_tests::kafka::{Broker, USER};
 use firesteel_tests::procs::{self, wait_for};
 use firesteel_tests::pyspark::{file, printed, submit, with_workers};
-use firesteel_tests::rounds;
 use firesteel_tests::status::{ask, named_application, status};
+use firesteel_tests::{Share, pytest, rounds};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -29,16 +29,13 @@ fn python(broker: &Broker, code: &str) {
 #[test]
 fn scripts_read_and_write_kafka_as_in_spark() {
     let Some((cluster, broker)) = start() else { return };
-    let run = |flags: &[&str], name: &str| {
-        let mut script = submit(&cluster, flags, &file(&format!("kafka/{name}.py")));
-        printed(script.arg(cluster.dir().join(name)).envs(broker.variables()))
-    };
-    assert_eq!(
-        run(&["--master", "local[2]"], "answers"),
-        std::fs::read_to_string(file("kafka/answers.txt")).unwrap()
-    );
+    let mut script = submit(&cluster, &["--master", "local[2]"], &file("kafka/answers.py"));
+    script.arg(cluster.dir().join("answers")).envs(broker.variables());
+    assert_eq!(printed(&mut script), std::fs::read_to_string(file("kafka/answers.txt")).unwrap());
+
     python(&broker, "create('deliveries')");
-    assert_eq!(run(&["--conf", "spark.sql.files.openCostInBytes=0"], "edges"), "all hold\n");
+    let mut command = submit(&cluster, &["--conf", "spark.sql.files.openCostInBytes=0"], &pytest::runner());
+    pytest::assert_passes(command.envs(broker.variables()), "kafka/test_edges.py", Share::ALL);
 
     let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/examples/delivery-estimates.py");
     let mut example = submit(&cluster, &["--deploy-mode", "cluster"], &example);
@@ -50,9 +47,9 @@ fn scripts_read_and_write_kafka_as_in_spark() {
 fn syncs_map_fields_and_merge_changes() {
     let Some((cluster, broker)) = start() else { return };
     let warehouse = format!("--conf=spark.sql.warehouse.dir={}/warehouse", cluster.dir().display());
-    let mut script = submit(&cluster, &["--master", "local", &warehouse], &file("kafka/syncs.py"));
+    let mut script = submit(&cluster, &["--master", "local", &warehouse], &pytest::runner());
     script.env("SUBMIT", binary("submit")).env("CLUSTER", &cluster.url).envs(broker.variables());
-    assert_eq!(printed(script.arg(cluster.dir())), "all hold\n");
+    pytest::assert_passes(&mut script, "kafka/test_syncs.py", Share::ALL);
 }
 
 #[test]

@@ -1,4 +1,6 @@
 //! Lake tables of each format while processes die, writers race and stores misbehave: on a disk, and on a real S3 server.
+//!
+//! `engine/tests/engine/lakes` tries every step of every commit in memory. A short run here keeps a few real kills.
 
 use firesteel_tests::cluster::{Cluster, Run, Started};
 use firesteel_tests::lake::{Format, Session};
@@ -7,7 +9,7 @@ use firesteel_tests::procs::{self, wait_for};
 use firesteel_tests::pyspark::{environment, file, printed, with_workers};
 use firesteel_tests::stand_in::{Answer, StandIn};
 use firesteel_tests::status::{named_application, spilled_bytes};
-use firesteel_tests::{Share, is_long, rounds};
+use firesteel_tests::{Share, is_long, pytest, rounds};
 use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
 use rustix::process::Signal;
 use std::collections::BTreeSet;
@@ -39,7 +41,7 @@ macro_rules! for_each_format {
 }
 
 for_each_format!(
-    a_reader_in_minio_sees_whole_versions_whoever_is_killed_at_each_step,
+    a_reader_in_minio_sees_whole_versions_whoever_is_killed,
     a_reader_sees_whole_versions_while_four_writers_race,
     a_commit_whose_answer_is_lost_or_that_is_refused_without_a_winner_counts_once,
     merges_partitions_bounds_and_changed_columns_keep_their_rows,
@@ -101,11 +103,16 @@ impl Lake {
         submit
     }
 
-    /// A script of `tests/pyspark/lake`.
-    fn script(&self, name: &str, executors: &str) -> Command {
+    fn python(&self, script: &Path, executors: &str) -> Command {
         let mut submit = self.submit(None);
         submit.arg(format!("--python={}/bin/python", environment().display()));
-        submit.args(["--num-executors", executors]).arg(file(&format!("lake/{name}.py")));
+        submit.args(["--num-executors", executors]).arg(script);
+        submit
+    }
+
+    /// A script of `tests/pyspark/lake`.
+    fn script(&self, name: &str, executors: &str) -> Command {
+        let mut submit = self.python(&file(&format!("lake/{name}.py")), executors);
         submit.args([self.format.name(), self.format.database()]);
         submit
     }
@@ -204,14 +211,25 @@ impl Kills {
 
     /// A step is a request that changes the store. The victim dies when the store has answered, and before it hears that.
     fn in_minio(&mut self, victim: &'static str, step: usize) -> Outcome {
+        self.in_minio_at(victim, move |number, _| number == step)
+    }
+
+    /// `is_due` gets the number of a step and its request line.
+    fn in_minio_at(
+        &mut self,
+        victim: &'static str,
+        is_due: impl Fn(usize, &str) -> bool + Send + Sync + 'static,
+    ) -> Outcome {
+        let steps = AtomicUsize::new(0);
         let (port, cluster) = (self.lake.minio_port(), self.lake.cluster.dir().to_owned());
-        let shared = Arc::new((OnceLock::<String>::new(), AtomicUsize::new(0), AtomicBool::new(false)));
-        let (theirs, (application, steps, has_begun)) = (Arc::clone(&shared), &*shared);
+        let shared = Arc::new((OnceLock::<String>::new(), AtomicBool::new(false), AtomicBool::new(false)));
+        let (theirs, (application, has_killed, has_begun)) = (Arc::clone(&shared), &*shared);
         let proxy = StandIn::start(move |_, request| {
-            let ((application, steps, has_begun), answer) = (&*theirs, request.pass(port));
+            let ((application, has_killed, has_begun), answer) = (&*theirs, request.pass(port));
             if !request.line.starts_with("GET ") && !request.line.starts_with("HEAD ") {
                 has_begun.store(true, Ordering::SeqCst);
-                if steps.fetch_add(1, Ordering::SeqCst) == step {
+                if is_due(steps.fetch_add(1, Ordering::SeqCst), &request.line) {
+                    has_killed.store(true, Ordering::SeqCst);
                     let victims = processes(&cluster, application.wait(), victim);
                     victims.into_iter().for_each(|pid| procs::kill(pid, Signal::KILL));
                 }
@@ -222,8 +240,8 @@ impl Kills {
         let (has_succeeded, has_committed) = self.read_beside(application, has_begun);
         let commits =
             proxy.asked().iter().filter(|request| self.lake.format.is_commit(&request.line)).count();
-        assert_eq!(commits, usize::from(has_committed), "{victim} killed at step {step}");
-        Outcome { has_reached_step: steps.load(Ordering::SeqCst) > step, has_succeeded, has_committed }
+        assert_eq!(commits, usize::from(has_committed), "{victim} killed");
+        Outcome { has_reached_step: has_killed.load(Ordering::SeqCst), has_succeeded, has_committed }
     }
 
     /// A step is a new name in a directory of the table. Nothing holds the victim there, so it may get a little further.
@@ -260,11 +278,22 @@ impl Kills {
         })
     }
 
+    /// Kills an executor and a driver at their first data file, and a driver whose commit has just landed.
+    fn around_the_commit(&mut self) -> Vec<Outcome> {
+        let retried = self.in_minio(EXECUTOR, 0);
+        assert!(retried.has_succeeded && retried.has_committed, "{}", self.lake.cluster.logs());
+
+        let format = self.lake.format;
+        let before = self.in_minio(DRIVER, 0);
+        let after = self.in_minio_at(DRIVER, move |_, request| format.is_commit(request));
+        assert!(self.in_minio_at(DRIVER, |_, _| false).has_succeeded, "{}", self.lake.cluster.logs());
+        vec![before, after]
+    }
+
     /// Kills a driver at each step, and then an executor. Returns what has become of the drivers' writes.
     fn at_each_step(&mut self, round: fn(&mut Self, &'static str, usize) -> Outcome) -> Vec<Outcome> {
         let mut outcomes = Vec::new();
-        // On a disk a file takes several steps, and the short run tries every third.
-        let stride = if self.lake.minio.is_some() { 1 } else { rounds(3, 1) };
+        let stride = rounds(5, 1);
         for step in (0..).step_by(stride) {
             let outcome = round(self, DRIVER, step);
             assert!(outcome.has_committed || !outcome.has_succeeded, "step {step}: {outcome:?}");
@@ -292,7 +321,7 @@ impl Kills {
 }
 
 #[test]
-fn a_reader_on_a_disk_sees_whole_versions_whoever_is_killed_at_each_step() {
+fn a_reader_on_a_disk_sees_whole_versions_whoever_is_killed() {
     formats_for_shared_code().for_each(kill_on_disk);
 }
 
@@ -306,17 +335,18 @@ fn kill_on_disk(format: Format) {
     }
 }
 
-fn a_reader_in_minio_sees_whole_versions_whoever_is_killed_at_each_step(format: Format) {
+fn a_reader_in_minio_sees_whole_versions_whoever_is_killed(format: Format) {
     let Some(mut kills) = Lake::in_minio(format).map(Kills::new) else { return };
-    let outcomes = kills.at_each_step(Kills::in_minio);
+    let outcomes = if is_long() { kills.at_each_step(Kills::in_minio) } else { kills.around_the_commit() };
     let committed: Vec<bool> = outcomes.iter().map(|outcome| outcome.has_committed).collect();
     assert!(committed.contains(&false) && committed.contains(&true), "{outcomes:?}");
     assert!(outcomes.iter().all(|outcome| !outcome.has_succeeded), "{outcomes:?}");
 }
 
 fn a_reader_sees_whole_versions_while_four_writers_race(format: Format) {
-    let stores = Share::of(usize::from(format != Format::Iceberg), 2).take([Lake::on_disk, Lake::in_minio]);
-    for lake in stores.filter_map(|start| start(format)) {
+    for store in Share::of(usize::from(format != Format::Iceberg), 2).take(["disk", "minio"]) {
+        let start = if store == "disk" { Lake::on_disk } else { Lake::in_minio };
+        let Some(lake) = start(format) else { continue };
         let rounds = rounds(2, 25);
         assert_eq!(
             printed(lake.script("racing", "2").arg(rounds.to_string())),
@@ -352,8 +382,12 @@ fn a_commit_whose_answer_is_lost_or_that_is_refused_without_a_winner_counts_once
 
 fn merges_partitions_bounds_and_changed_columns_keep_their_rows(format: Format) {
     let Some(lake) = Lake::on_disk(format) else { return };
-    let merges = formats_for_shared_code().any(|tested| tested == format).then_some("--merges");
-    assert_eq!(printed(lake.script("traps", "2").args(merges)), "all hold\n");
+    let mut command = lake.python(&pytest::runner(), "2");
+    command.env("LAKE_FORMAT", format.name()).env("LAKE_DATABASE", format.database());
+    if !formats_for_shared_code().any(|tested| tested == format) {
+        command.arg("--deselect=lake/test_traps.py::test_merge");
+    }
+    pytest::assert_passes(&mut command, "lake/test_traps.py", Share::ALL);
 }
 
 #[test]

@@ -53,9 +53,7 @@ fn leaders_that_are_cut_off_lose_nothing_and_run_nothing_twice() {
     let lab = match Lab::new(3) {
         Ok(lab) => lab,
         Err(why) => {
-            println!("SKIPPED: network partitions: {why}");
-            eprintln!("SKIPPED: network partitions: {why}");
-            return;
+            return firesteel_tests::not_tested(&format!("network partitions: {why}"));
         }
     };
     under_load(Cluster::start_in_lab(lab, 2, 2), &[Fault::Isolate, Fault::OneWay, Fault::Bridge]);
@@ -424,9 +422,7 @@ fn a_majority_that_is_lost_for_good_is_replaced_by_force() {
 #[test]
 fn a_master_whose_disk_is_full_stops_and_the_others_go_on() {
     let Some(disk) = SmallDisk::mount(24) else {
-        println!("SKIPPED: a full disk: cannot mount a tmpfs here");
-        eprintln!("SKIPPED: a full disk: cannot mount a tmpfs here");
-        return;
+        return firesteel_tests::not_tested("a full disk: cannot mount a tmpfs here");
     };
     let cluster = Cluster::start_replicated(2, 1, 2);
     let join = cluster.masters[0].ready_text("raft");

@@ -1,10 +1,10 @@
 //! `pyspark.ml`: Spark's recorded answers and saved models, large fits, faults (`tests/pyspark/ml`).
 
 use firesteel_tests::cluster::Cluster;
-use firesteel_tests::is_long;
 use firesteel_tests::matrix::SPREAD;
 use firesteel_tests::pyspark::{file, printed, submit, with_workers};
 use firesteel_tests::status::{items, only_application, status};
+use firesteel_tests::{Share, is_long, pytest};
 use std::path::Path;
 use std::process::Command;
 
@@ -20,18 +20,31 @@ fn script(cluster: &Cluster, flags: &[&str], name: &str) -> Command {
     command
 }
 
-#[test]
-fn one_task_gives_sparks_answers_and_exchanges_models_with_it() {
+fn assert_passes_in_local_mode(test_file: &str, share: Share) {
     let Some(cluster) = cluster(0) else { return };
-    assert_eq!(printed(script(&cluster, &LOCAL, "compare.py").arg(cluster.dir())), "all alike\n");
+    pytest::assert_passes(&mut submit(&cluster, &LOCAL, &pytest::runner()), test_file, share);
+}
+
+#[test]
+fn the_examples_in_pysparks_documentation_hold() {
+    assert_passes_in_local_mode("ml/test_doctests.py", Share::ALL);
+}
+
+#[test]
+fn one_task_gives_sparks_answers_and_exchanges_models_part_1() {
+    assert_passes_in_local_mode("ml/test_compare.py", Share::part(0, 2));
+}
+
+#[test]
+fn one_task_gives_sparks_answers_and_exchanges_models_part_2() {
+    assert_passes_in_local_mode("ml/test_compare.py", Share::part(1, 2));
 }
 
 #[test]
 fn many_tasks_give_sparks_answers() {
     let Some(cluster) = cluster(2) else { return };
-    let share = if is_long() { "0/1" } else { "0/6" };
-    let mut compare = script(&cluster, &SPREAD, "compare.py");
-    assert_eq!(printed(compare.arg(cluster.dir()).args(["--spread", "--share", share])), "all alike\n");
+    let mut command = submit(&cluster, &SPREAD, &pytest::runner());
+    pytest::assert_passes(command.env("ML_SPREAD", "1"), "ml/test_compare.py", Share::of(0, 6));
 }
 
 #[test]
@@ -64,8 +77,7 @@ fn a_fit_is_one_job_with_its_iterations_and_losses() {
 
 #[test]
 fn mistakes_are_named_and_a_fit_can_be_cancelled() {
-    let Some(cluster) = cluster(0) else { return };
-    assert_eq!(printed(script(&cluster, &LOCAL, "edges.py").arg(cluster.dir())), "all hold\n");
+    assert_passes_in_local_mode("ml/test_edges.py", Share::ALL);
 }
 
 #[test]

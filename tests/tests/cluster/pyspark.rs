@@ -1,11 +1,12 @@
 //! Scripts print what they have printed on Spark 4.3 (`tests/pyspark/README.md`).
 
-use firesteel_tests::Share;
 use firesteel_tests::cluster::Cluster;
-use firesteel_tests::matrix::{Matrix, SMALL_TPCDS, SMALL_TPCH, SPREAD};
-use firesteel_tests::pyspark::{environment, file, printed, submit, with_workers};
-use firesteel_tests::suite::{Suite, TPCDS, TPCH};
-use std::path::{Path, PathBuf};
+use firesteel_tests::matrix::{Query, SMALL, SPREAD};
+use firesteel_tests::pyspark::{environment, file, printed, scripts_in, submit, with_workers};
+use firesteel_tests::suite::{Suite, TPCH};
+use firesteel_tests::{Share, chosen_case};
+use serde_json::{Value, json};
+use std::path::Path;
 use std::process::Command;
 
 /// The address of a real Spark, which then writes the answers anew.
@@ -36,12 +37,8 @@ fn assert_prints(cluster: &Cluster, flags: &[&str], script: &Path, arguments: &[
 
 fn people_s_scripts(flags: &[&str], share: Share) {
     let Some(cluster) = cluster() else { return };
-    let files = std::fs::read_dir(file("")).unwrap().map(|entry| entry.unwrap().path());
-    let mut scripts: Vec<PathBuf> =
-        files.filter(|path| path.extension().is_some_and(|end| end == "py")).collect();
-    assert!(scripts.len() > 20, "{scripts:?}");
-    scripts.sort();
-    for script in share.take(scripts) {
+    for name in share.take(scripts_in("")) {
+        let script = file(&format!("{name}.py"));
         assert_prints(&cluster, flags, &script, &[], &script.with_extension("txt"));
     }
     cluster.assert_clean();
@@ -93,27 +90,32 @@ fn phrases_mean_the_same_in_one_task_and_in_many() {
     }
 }
 
-fn benchmark(suite: Suite, matrix: &Matrix, flags: &[&str]) {
-    let Some(cluster) = cluster() else { return };
-    let queries = cluster.script("queries.json", &matrix.for_spark().to_string());
-    let answers = file(&format!("checks/{}.txt", suite.name));
-    assert_prints(
-        &cluster,
-        &[&SPREAD, flags].concat(),
-        &file("checks/answers.py"),
-        &[&suite.data(0.01), &queries],
-        &answers,
-    );
+/// Runs a share of a benchmark's queries in Spark's dialect.
+pub fn assert_sparks_answers(suite: Suite, workers: usize, flags: &[&str], share: Share) {
+    let Some(cluster) = with_workers(Cluster::start(0, 1), workers) else { return };
+    let is_recording = std::env::var_os(RECORD).is_some();
+    assert!(!is_recording || chosen_case().is_none(), "{RECORD} records all queries: leave out --case");
+    let queries = Query::of(suite, if is_recording { Share::ALL } else { share });
+
+    let mut answers = file(&format!("checks/{}.txt", suite.name));
+    if !is_recording {
+        let all = std::fs::read_to_string(answers).unwrap();
+        let lines: Vec<&str> = all.split_inclusive('\n').collect();
+        let own: String = queries.iter().map(|query| lines[query.number as usize - 1]).collect();
+        answers = cluster.script("answers.txt", &own);
+    }
+
+    let in_sparks_spelling = |query: &Query| json!({ "number": query.number, "ordered": query.ordered, "sql": query.sql.replace('"', "`") });
+    let queries: Value = queries.iter().map(in_sparks_spelling).collect();
+    let queries = cluster.script("queries.json", &queries.to_string());
+
+    let flags = [&SPREAD, flags].concat();
+    assert_prints(&cluster, &flags, &file("checks/answers.py"), &[&suite.data(SMALL), &queries], &answers);
 }
 
 #[test]
 fn tpch_has_sparks_answers() {
-    benchmark(TPCH, &SMALL_TPCH, &STAGED);
-}
-
-#[test]
-fn tpcds_has_sparks_answers() {
-    benchmark(TPCDS, &SMALL_TPCDS, &[]);
+    assert_sparks_answers(TPCH, 2, &STAGED, Share::ALL);
 }
 
 #[test]

@@ -1,12 +1,9 @@
 //! Each release of PySpark, as the thin client and in full, against the same programs.
 
 use firesteel_tests::cluster::Cluster;
-use firesteel_tests::is_long;
-use firesteel_tests::pyspark::{REQUIRED, environment, file, not_tested, printed, submit, with_workers};
+use firesteel_tests::pyspark::{environment, file, printed, submit, with_workers};
+use firesteel_tests::{is_long, missing_tool, rounds};
 use std::path::PathBuf;
-
-/// Where this is set, a missing full PySpark fails the tests.
-const FULL_REQUIRED: &str = "FIRESTEEL_REQUIRE_FULL_PYSPARK";
 
 /// The patches of a release that `scripts/get-pyspark.sh` has installed.
 fn patches(package: &str, release: &str) -> Vec<PathBuf> {
@@ -25,8 +22,7 @@ fn answers(name: &str, release: &str) -> String {
 fn assert_served(package: &str, release: &str) {
     let patches = patches(package, release);
     if patches.is_empty() {
-        let (flag, required) = if package == "pyspark" { (" --all", FULL_REQUIRED) } else { ("", REQUIRED) };
-        return not_tested(&format!("{package} {release} (run scripts/get-pyspark.sh{flag})"), required);
+        return missing_tool(&format!("{package} {release} (run scripts/get-pyspark.sh --all)"));
     }
     let Some(cluster) = with_workers(Cluster::start(0, 1), 2) else { return };
     let version = cluster.script("version.py", "import pyspark\nprint(pyspark.__version__)");
@@ -51,7 +47,7 @@ fn assert_served(package: &str, release: &str) {
 #[test]
 fn an_executor_that_does_not_see_the_scripts_pyspark_gets_a_copy() {
     let Some(patch) = patches("pyspark-client", "4.0").pop() else {
-        return not_tested("pyspark-client 4.0 (run scripts/get-pyspark.sh)", REQUIRED);
+        return missing_tool("pyspark-client 4.0 (run scripts/get-pyspark.sh)");
     };
     let Some(cluster) = with_workers(Cluster::start(0, 1), 1) else { return };
     std::os::unix::fs::symlink(patch, cluster.dir().join("own")).unwrap();
@@ -79,8 +75,12 @@ matrix! {
     thin_4_1: "pyspark-client" "4.1",
     thin_4_2: "pyspark-client" "4.2",
     thin_4_3: "pyspark-client" "4.3",
-    full_4_0: "pyspark" "4.0",
-    full_4_1: "pyspark" "4.1",
-    full_4_2: "pyspark" "4.2",
-    full_4_3: "pyspark" "4.3",
+}
+
+/// Each takes 500 MB, so only a long run installs them all.
+#[test]
+fn full() {
+    for release in rounds(vec!["4.3"], vec!["4.0", "4.1", "4.2", "4.3"]) {
+        assert_served("pyspark", release);
+    }
 }

@@ -1,8 +1,9 @@
 //! `SparkContext` and RDDs: Spark's answers (`tests/pyspark/README.md`), and what holds when memory is short or executors die.
 
+use firesteel_tests::Share;
 use firesteel_tests::cluster::{Cluster, Started};
 use firesteel_tests::procs::{self, wait_for};
-use firesteel_tests::pyspark::{file, printed, submit, with_workers};
+use firesteel_tests::pyspark::{file, printed, scripts_in, submit, with_workers};
 use firesteel_tests::s3::{self, S3};
 use rustix::process::Signal;
 use std::path::{Path, PathBuf};
@@ -39,33 +40,23 @@ fn assert_print_what_spark_prints(together: &mut Command, scripts: &[PathBuf]) {
     }
 }
 
-/// Every second one, from the first or from the second.
-fn half_of_the_scripts(first: usize) -> Vec<PathBuf> {
-    let files = std::fs::read_dir(file("rdd")).unwrap().map(|entry| entry.unwrap().path());
-    let mut scripts: Vec<PathBuf> = files.filter(|path| path.extension() == Some("py".as_ref())).collect();
-    assert!(scripts.len() > 20, "{scripts:?}");
-    scripts.sort();
-    scripts.into_iter().skip(first).step_by(2).collect()
-}
-
-fn people_s_scripts(flags: &[&str], first: usize) {
+fn people_s_scripts(flags: &[&str], share: Share) {
     let Some(cluster) = cluster() else { return };
     assert_eq!(printed(&mut submit(&cluster, flags, &script("squares"))), "[1, 4, 9, 16, 25]\n");
-    assert_print_what_spark_prints(
-        &mut command(&cluster, flags, "checks/together"),
-        &half_of_the_scripts(first),
-    );
+
+    let scripts: Vec<PathBuf> = share.take(scripts_in("rdd")).iter().map(|name| script(name)).collect();
+    assert_print_what_spark_prints(&mut command(&cluster, flags, "checks/together"), &scripts);
     cluster.assert_clean();
 }
 
 #[test]
 fn scripts_print_what_spark_prints_in_client_mode() {
-    people_s_scripts(&[], 0);
+    people_s_scripts(&[], Share::of(0, 2));
 }
 
 #[test]
 fn scripts_print_what_spark_prints_in_cluster_mode() {
-    people_s_scripts(&CLUSTER_MODE, 1);
+    people_s_scripts(&CLUSTER_MODE, Share::of(1, 2));
 }
 
 fn assert_says(name: &str, expected: &str) {

@@ -1,5 +1,5 @@
-//! `docs/configuration.md` says what the programs say. After a change: `FIRESTEEL_WRITE_DOCS=1 scripts/test.sh -p firesteel-tests --test
-//! reference`.
+//! `docs/configuration.md` says what the programs say. After a change:
+//! `FIRESTEEL_WRITE_DOCS=1 scripts/test.sh reference::`.
 
 use firesteel_common::settings::{ALL, Reader};
 use firesteel_tests::cluster::binary;

@@ -9,11 +9,8 @@ use rustix::process::Signal;
 use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Barrier, LazyLock, Mutex};
-use std::time::{Duration, Instant};
-
-/// One for all tests, each with buckets of its own.
-static S3: LazyLock<Option<S3>> = LazyLock::new(S3::start);
+use std::sync::{Arc, Barrier, Mutex};
+use std::time::Duration;
 
 const MODES: [&str; 2] = ["pipelined", "staged"];
 
@@ -47,7 +44,7 @@ fn rows(run: &Run) -> &str {
 
 #[test]
 fn what_is_written_to_s3_is_read_from_there() {
-    let Some(s3) = &*S3 else { return };
+    let Some(s3) = &S3::start() else { return };
     s3.make_bucket("written");
     let cluster = Cluster::start(2, 1);
     for mode in MODES {
@@ -76,7 +73,7 @@ fn what_is_written_to_s3_is_read_from_there() {
 /// One request copies no more than 5 GiB: here the limit is 5 MiB.
 #[test]
 fn a_file_that_is_too_large_for_one_copy_is_put_into_place_by_parts() {
-    let Some(s3) = &*S3 else { return };
+    let Some(s3) = &S3::start() else { return };
     s3.make_bucket("large");
     let port = s3.port();
     let seen = StandIn::start(move |_, request| request.pass(port));
@@ -106,7 +103,7 @@ fn a_file_that_is_too_large_for_one_copy_is_put_into_place_by_parts() {
 /// Keys for one table only, on a store without conditional puts, which then refuses one copy.
 #[test]
 fn a_write_needs_no_rights_outside_its_target_and_a_failed_one_leaves_the_old_table() {
-    let Some(s3) = &*S3 else { return };
+    let Some(s3) = &S3::start() else { return };
     s3.make_bucket("rights");
     let (port, refuses_copies) = (s3.port(), Arc::new(AtomicBool::new(false)));
     let refuses = Arc::clone(&refuses_copies);
@@ -142,7 +139,7 @@ fn a_write_needs_no_rights_outside_its_target_and_a_failed_one_leaves_the_old_ta
 
 #[test]
 fn a_write_that_fails_or_is_cancelled_leaves_no_open_upload() {
-    let Some(s3) = &*S3 else { return };
+    let Some(s3) = &S3::start() else { return };
     s3.make_bucket("uploads");
     let (port, state) = (s3.port(), Arc::new(Mutex::new(None)));
     let told = Arc::clone(&state);
@@ -207,7 +204,7 @@ fn a_write_that_fails_or_is_cancelled_leaves_no_open_upload() {
 /// Stores tell whole seconds, and DataFusion remembers footers by path, size and time.
 #[test]
 fn files_of_the_same_path_size_and_second_are_not_taken_for_each_other() {
-    let Some(s3) = &*S3 else { return };
+    let Some(s3) = &S3::start() else { return };
     s3.make_bucket("twin-a").make_bucket("twin-b");
     let write = |bucket: &str, value: u32| {
         format!("COPY (SELECT {value} AS a) TO 's3://{bucket}/t.parquet' STORED AS PARQUET;\n")
@@ -232,7 +229,7 @@ fn files_of_the_same_path_size_and_second_are_not_taken_for_each_other() {
 
 #[test]
 fn more_files_than_a_listing_has_on_a_page_are_all_read() {
-    let Some(s3) = &*S3 else { return };
+    let Some(s3) = &S3::start() else { return };
     s3.make_bucket("many");
     for number in 0..35 {
         s3.put(&format!("many/t/{number}.csv"), format!("a\n{number}\n").as_bytes());
@@ -316,8 +313,8 @@ fn a_slow_body_is_read_to_its_end_and_a_silent_one_is_not_waited_for() {
     let read = local(&slow.endpoint(), &["read_timeout=1s"], &sum_of("s3://shop/t.csv"));
     assert_eq!(rows(&read), SUM);
 
-    let silent = StandIn::start(|_, request| object(request, b"a\n1\n").slowly(Duration::from_secs(30)));
-    let begin = Instant::now();
+    // A reader that waited for the default time would get its rows.
+    let silent = StandIn::start(|_, request| object(request, b"a\n1\n").slowly(Duration::from_secs(20)));
     let options = ["read_timeout=500ms", "retry_timeout=1s"];
     let run = local(&silent.endpoint(), &options, &sum_of("s3://shop/t.csv"));
     assert_eq!(run.code, 1);
@@ -326,7 +323,6 @@ fn a_slow_body_is_read_to_its_end_and_a_silent_one_is_not_waited_for() {
         "{}",
         run.stderr
     );
-    assert!(begin.elapsed() < Duration::from_secs(25), "{:?}", begin.elapsed());
 }
 
 #[test]

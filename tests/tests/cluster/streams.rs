@@ -2,14 +2,13 @@
 
 use firesteel_tests::cluster::Cluster;
 use firesteel_tests::pyspark::{file, printed, submit, with_workers};
-use firesteel_tests::rounds;
+use firesteel_tests::{Share, pytest, rounds};
 use std::path::Path;
 
 #[test]
 fn sources_sinks_and_checkpoints() {
     let Some(cluster) = with_workers(Cluster::start(0, 1), 1) else { return };
-    let mut script = submit(&cluster, &[], &file("streams/edges.py"));
-    assert_eq!(printed(script.arg(cluster.dir().join("edges"))), "all hold\n");
+    pytest::assert_passes(&mut submit(&cluster, &[], &pytest::runner()), "streams/test_edges.py", Share::ALL);
 }
 
 #[test]

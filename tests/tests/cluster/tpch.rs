@@ -3,7 +3,7 @@
 
 use firesteel_tests::Share;
 use firesteel_tests::cluster::Cluster;
-use firesteel_tests::matrix::{Matrix, SMALL_TPCH, SPREAD};
+use firesteel_tests::matrix::{Matrix, SMALL, SPREAD};
 use firesteel_tests::status::{named_application, spilled_bytes};
 use firesteel_tests::suite::TPCH;
 
@@ -11,11 +11,12 @@ use firesteel_tests::suite::TPCH;
 const MODES: [&str; 2] = ["pipelined", "staged"];
 
 fn equal(deploy_mode: &str, executors: &str, cores: u32, more: &[&str], quarter: usize) {
+    let matrix = Matrix::new(TPCH, SMALL, Share::of(quarter, 4));
     let cluster = Cluster::start(3, cores);
     for mode in MODES {
         let mode = format!("firesteel.execution.mode={mode}");
         let flags = ["--deploy-mode", deploy_mode, "--num-executors", executors, "--conf", &mode];
-        SMALL_TPCH.share(Share::of(quarter, 4)).assert_equal(&cluster, &[&flags, &SPREAD[..], more].concat());
+        matrix.assert_equal(&cluster, &[&flags, &SPREAD[..], more].concat());
     }
     cluster.assert_clean();
 }
@@ -44,7 +45,7 @@ fn results_equal_single_process_datafusion_on_three_executors() {
 fn results_equal_single_process_datafusion_over_cached_tables() {
     let cluster = Cluster::start(2, 1);
     for (half, mode) in MODES.into_iter().enumerate() {
-        let matrix = SMALL_TPCH.share(Share::of(half, 2)).over_cached_tables();
+        let matrix = Matrix::new(TPCH, SMALL, Share::of(half, 2)).over_cached_tables();
         let mode = format!("firesteel.execution.mode={mode}");
         matrix.assert_equal(&cluster, &[&["--conf", &mode], &SPREAD[..]].concat());
     }
@@ -64,13 +65,13 @@ fn one_partition_is_refused() {
 /// A larger scale, and operators that may use 5 MiB per executor. What cannot spill runs again in a way that can.
 #[test]
 fn results_equal_single_process_datafusion_when_memory_is_short() {
-    let matrix = Matrix::new(TPCH, 0.1);
     let cluster = Cluster::start_with(2, 1, "2g");
     for (half, mode) in ["auto", "staged"].into_iter().enumerate() {
         let setting = format!("firesteel.execution.mode={mode}");
         let memory = ["--executor-memory", "256m", "--conf", "firesteel.executor.memoryFraction=0.02"];
         let spread = ["--conf", "firesteel.staged.maxShuffleTasks=2", "--conf", &setting];
-        matrix.share(Share::of(half, 2)).assert_equal(&cluster, &[&memory[..], &spread[..]].concat());
+        Matrix::new(TPCH, 0.1, Share::of(half, 2))
+            .assert_equal(&cluster, &[&memory[..], &spread[..]].concat());
         // Whether one of the 22 has to spill hangs by a hair; this one, whose groups are some 40 MiB, must.
         let groups = "SELECT count(*) AS n, sum(n) AS m FROM (SELECT l_comment, count(*) AS n FROM lineitem GROUP BY l_comment);\n";
         let script = cluster.script("groups.sql", &format!("{}{groups}", TPCH.tables(&TPCH.data(0.1))));

@@ -132,7 +132,7 @@ fn the_machines_devices_cannot_be_opened() {
         .map(|entry| entry.path().display().to_string())
         .collect();
     if devices.is_empty() {
-        eprintln!("not tested: devices: this machine shows none");
+        firesteel_tests::not_tested("devices: this machine shows none");
         return;
     }
     for level in hiding() {
@@ -384,10 +384,10 @@ fn payload_12_and_13_a_sibling_cannot_be_looked_into_or_killed() {
             fixture.spec.argv.insert(2, pid.to_string());
             let ended = fixture.run();
             if what == "kill" && !level.has_namespaces() && ended.facts.landlock_abi < 6 {
-                eprintln!(
-                    "not tested: {}: signals, because Landlock {} does not know them",
+                firesteel_tests::not_tested(&format!(
+                    "{}: signals, because Landlock {} does not know them",
                     level.name, ended.facts.landlock_abi
-                );
+                ));
                 continue;
             }
             assert_nothing_possible(level, &ended);

@@ -3,6 +3,7 @@
 use super::LIMIT;
 use firesteel_common::Secret;
 use firesteel_tests::cluster::binary;
+use firesteel_tests::not_tested;
 use firesteel_worker::sandbox::cgroup::{Controller, Group, Home, Membership};
 use firesteel_worker::sandbox::excess::Excess;
 use firesteel_worker::sandbox::facts::{Facts, Outcome};
@@ -196,19 +197,15 @@ pub fn levels() -> &'static [Level] {
                     assert_eq!(missing, None, "{}: this machine has all that it takes", level.name);
                     have.push(level);
                 }
-                // Past the capture of the test harness: a level that is not tested must be seen.
-                Err(why) => {
-                    let _ = writeln!(std::io::stderr(), "level not tested: {}: {why}", level.name);
-                }
+                Err(why) => not_tested(&format!("the level {}: {why}", level.name)),
             }
         }
         assert!(!have.is_empty(), "no level can be tested here");
         let controllers = std::fs::read_to_string("/sys/fs/cgroup/cgroup.controllers").unwrap_or_default();
         if !controllers.contains("memory") {
-            let _ = writeln!(
-                std::io::stderr(),
-                "level not tested: control groups of version 2: their controllers are bound to version 1 here; their files \
-                 are played in the unit tests of sandbox::cgroup"
+            not_tested(
+                "control groups of version 2: their controllers are bound to version 1 here; their files \
+                 are played in the unit tests of sandbox::cgroup",
             );
         }
         have

@@ -164,7 +164,7 @@ async fn what_takes_the_engines_place_is_not_started() {
 #[tokio::test(flavor = "multi_thread")]
 async fn root_that_may_not_mount_does_without_and_says_why() {
     if !rustix::process::geteuid().is_root() {
-        eprintln!("not tested: a worker of root without CAP_SYS_ADMIN: the tests do not run as root");
+        firesteel_tests::not_tested("a worker of root without CAP_SYS_ADMIN: the tests do not run as root");
         return;
     }
     let (master, bench) = (Master::start().await, Bench::new());
@@ -354,20 +354,31 @@ async fn a_killed_executor_is_reported_with_its_signal() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_second_signal_ends_the_grace() {
-    let (master, bench) = (Master::start().await, Bench::new());
-    let mut worker = bench.start(&master.url());
-    master.assign(vec![executor(1, "stubborn")]);
-    let pid = master.state("executor-1", Running).await.pid;
-    kill(worker.pid(), Signal::INT);
-    worker.logs("SIGINT: stopping");
-    assert!(is_alive(pid));
-    kill(worker.pid(), Signal::TERM);
-    // Well before the ten seconds of an executor's grace.
-    let started = std::time::Instant::now();
-    assert_eq!(worker.wait().0.code(), Some(0));
-    assert!(started.elapsed().as_secs() < 8);
-    assert!(!is_alive(pid));
-    bench.assert_no_scratch();
+    let stopping = async |bench: &Bench| {
+        let master = Master::start().await;
+        master.put(SHA256, SCRIPT);
+        let worker = bench.start(&master.url());
+        master.assign(vec![driver(0, "stubborn", SHA256)]);
+        let pid = master.state("driver-0", Running).await.pid;
+        eventually("a handler of SIGTERM", || bench.path("stubborn").exists().then_some(()));
+
+        kill(worker.pid(), Signal::INT);
+        eventually("the grace period", || bench.path("terminated").exists().then_some(()));
+        (master, worker, pid)
+    };
+
+    // The first grace period is the clock: by itself, the second one would end after it.
+    let benches = [Bench::new(), Bench::new()];
+    let first = stopping(&benches[0]).await;
+    let second = stopping(&benches[1]).await;
+
+    for (_master, mut worker, pid) in [second, first] {
+        assert!(is_alive(pid));
+        kill(worker.pid(), Signal::TERM);
+        assert_eq!(worker.wait().0.code(), Some(0));
+        assert!(!is_alive(pid));
+    }
+    benches.iter().for_each(Bench::assert_no_scratch);
 }
 
 #[tokio::test(flavor = "multi_thread")]
