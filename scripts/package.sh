@@ -27,7 +27,7 @@ mkdir "$staging/$name"
 mv "$staging/bin" "$staging/$name/"
 ln -s "$root/scripts" "$root"/{LICENSE,README.md,CHANGELOG.md,docs} "$staging/$name/"
 # What links lead to, without what needs the sources.
-tar -chf "$staging/all.tar" --exclude={package,make-wheel,run,test}.sh --exclude={check,get}'-*.sh' --exclude=scripts/install \
+tar -chf "$staging/all.tar" --exclude={package,make-wheel,run,test}.sh --exclude={check,get}'-*.sh' --exclude=scripts/{install,testing} \
     -C "$staging" "$name"
 # Spark's commands stay links.
 for command in spark-submit spark-sql pyspark; do

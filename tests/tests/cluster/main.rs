@@ -4,6 +4,7 @@ mod answers;
 mod architecture;
 mod cached;
 mod catalog;
+mod ci;
 mod cluster_warehouse;
 mod commits;
 mod console;
