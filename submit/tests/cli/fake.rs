@@ -299,9 +299,10 @@ impl Client for State {
         &self,
         request: Request<WatchApplicationRequest>,
     ) -> Answer<Self::WatchApplicationStream> {
+        // Before `known` looks whether this master lives, or a death in between would not end the stream.
+        let mut deaths = self.deaths.subscribe();
         self.known(&request.into_inner().application_id)?;
         let mut changes = self.status.subscribe();
-        let mut deaths = self.deaths.subscribe();
         let (sender, receiver) = mpsc::channel(4);
         tokio::spawn(async move {
             loop {
@@ -500,13 +501,13 @@ impl Client for State {
     async fn read_log(&self, request: Request<ReadLogRequest>) -> Answer<Self::ReadLogStream> {
         let request = request.into_inner();
         let stdout = request.stream() == LogStream::Stdout;
+        let mut deaths = self.deaths.subscribe();
         self.known(ID)?;
         let mut log = if stdout { self.stdout.subscribe() } else { self.stderr.subscribe() };
         if stdout {
             self.offsets.lock().unwrap().push(request.offset);
             self.record(|seen| seen.logs.push(request.process.clone().unwrap_or_default().name));
         }
-        let mut deaths = self.deaths.subscribe();
         let (sender, receiver) = mpsc::channel(4);
         tokio::spawn(async move {
             let mut offset = request.offset as usize;
