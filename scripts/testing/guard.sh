@@ -10,12 +10,12 @@ dir=$(mktemp -d "${TMPDIR:-/tmp}/t.XXXXXX") || exit 1
 chmod 1777 "$dir"
 trap 'rm -rf "$dir"' EXIT
 
-# What the test has started. Supervisors and their payloads leave its process group, but not its directory.
+# What the test has started. Supervisors and their payloads leave its process group, but use its directory.
 started() {
     {
         pgrep --pgroup "$test" --runstates D,R,S,T,t
         pgrep --full -- "$dir/"
-        find /proc/[0-9]*/cwd -maxdepth 0 -lname "$dir/*" | cut -d / -f 3
+        find /proc/[0-9]*/{cwd,fd} -maxdepth 1 -lname "$dir/*" | cut -d / -f 3
     } 2>/dev/null | sort -nu | grep -vx "$test"
 }
 
