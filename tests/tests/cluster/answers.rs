@@ -23,23 +23,42 @@ fn assert_sparks_answers(folders: &[&str], flags: &[&str], share: Share) {
 
 #[test]
 fn one_task_gives_sparks_answers_part_1() {
-    assert_sparks_answers(PLAIN, &[], Share::part(0, 2));
+    assert_sparks_answers(PLAIN, &[], Share::part(0, 4));
 }
 
 #[test]
 fn one_task_gives_sparks_answers_part_2() {
-    assert_sparks_answers(PLAIN, &[], Share::part(1, 2));
+    assert_sparks_answers(PLAIN, &[], Share::part(1, 4));
 }
 
 #[test]
-fn one_task_gives_sparks_answers_on_lake_tables() {
-    assert_sparks_answers(LAKES, &[], Share::ALL);
+fn one_task_gives_sparks_answers_part_3() {
+    assert_sparks_answers(PLAIN, &[], Share::part(2, 4));
+}
+
+#[test]
+fn one_task_gives_sparks_answers_part_4() {
+    assert_sparks_answers(PLAIN, &[], Share::part(3, 4));
+}
+
+#[test]
+fn one_task_gives_sparks_answers_on_delta() {
+    assert_sparks_answers(&["delta"], &[], Share::ALL);
+}
+
+#[test]
+fn one_task_gives_sparks_answers_on_iceberg_and_paimon() {
+    assert_sparks_answers(&["iceberg", "paimon"], &[], Share::ALL);
 }
 
 #[test]
 fn pipelined_tasks_give_sparks_answers() {
-    let flags = [&SPREAD[..], &DISTRIBUTED].concat();
-    assert_sparks_answers(&[PLAIN, LAKES].concat(), &flags, Share::of(0, 4));
+    assert_sparks_answers(PLAIN, &[&SPREAD[..], &DISTRIBUTED].concat(), Share::of(0, 4));
+}
+
+#[test]
+fn pipelined_tasks_give_sparks_answers_on_lake_tables() {
+    assert_sparks_answers(LAKES, &[&SPREAD[..], &DISTRIBUTED].concat(), Share::of(0, 4));
 }
 
 #[test]

@@ -4,7 +4,7 @@ use firesteel_tests::cluster::{Cluster, Run};
 use firesteel_tests::lake::Format;
 use firesteel_tests::pyspark::{file, installed, printed, submit, with_workers};
 use firesteel_tests::s3::{self, S3};
-use firesteel_tests::{Share, pytest};
+use firesteel_tests::{Share, pytest, rounds};
 use std::path::Path;
 use std::process::Command;
 
@@ -47,7 +47,7 @@ fn last_rows(run: Run) -> String {
 #[test]
 fn pyiceberg_and_firesteel_change_a_table_in_turn_and_read_the_same_rows() {
     let Some(cluster) = with_workers(Cluster::start(0, 1), 1) else { return };
-    for (catalog, steps) in [("sql", "100"), ("rest", "20")] {
+    for (catalog, steps) in [("sql", rounds("50", "100")), ("rest", "20")] {
         let mut in_turn = check(&cluster, Format::Iceberg, &[], "in_turn");
         assert_eq!(
             printed(in_turn.arg(catalog).arg(cluster.dir()).args(["1", steps])),
@@ -60,7 +60,8 @@ fn pyiceberg_and_firesteel_change_a_table_in_turn_and_read_the_same_rows() {
 fn pypaimon_and_firesteel_change_a_table_in_turn_and_read_the_same_rows() {
     let Some(cluster) = with_workers(Cluster::start(0, 1), 1) else { return };
     let mut in_turn = check(&cluster, Format::Paimon, &[], "in_turn");
-    assert_eq!(printed(in_turn.arg(cluster.dir()).args(["1", "100"])), "100 steps agree\n");
+    let steps = rounds("50", "100");
+    assert_eq!(printed(in_turn.arg(cluster.dir()).args(["1", steps])), format!("{steps} steps agree\n"));
 }
 
 #[test]

@@ -16,7 +16,7 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
-const LIMIT: Duration = Duration::from_secs(300);
+const LIMIT: Duration = Duration::from_secs(180);
 
 fn start() -> Option<(Cluster, Broker)> {
     with_workers(Cluster::start_with(0, 8, "16g"), 1).zip(Broker::start())
