@@ -1,4 +1,4 @@
-//! Tasks that stand still until a test lets them go: its side of `test_hold` (engine/runtime/src/test_functions.rs).
+//! Tasks that stand still until a test lets them go: its side of `test_hold` (engine/execution/runtime/src/test_functions.rs).
 
 use crate::cluster::Cluster;
 use crate::procs::wait_for;

@@ -76,7 +76,8 @@ fn sources(dir: &Path) -> Vec<PathBuf> {
 /// What decides, in the master and in the driver.
 #[test]
 fn core_has_no_clock_no_random_no_io() {
-    for (package, dir) in [("firesteel-master-core", "master/core"), ("firesteel-engine-core", "engine/core")]
+    for (package, dir) in
+        [("firesteel-master-core", "master/core"), ("firesteel-engine-core", "engine/execution/core")]
     {
         core_is_pure(package, dir);
     }

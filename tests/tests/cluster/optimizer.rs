@@ -1,4 +1,4 @@
-//! The rules of `engine/optimizer`: they apply where they should, and each statement has the rows that it has without them.
+//! The rules of `engine/execution/optimizer`: they apply where they should, and each statement has the rows that it has without them.
 
 use firesteel_tests::cluster::{Cluster, Started, binary};
 use firesteel_tests::hold;

@@ -1,6 +1,6 @@
 //! Staged execution when something dies: what is lost runs again, nothing else does, and the rows are right.
 //!
-//! `test_hold` and `test_fail` (engine/runtime/src/test_functions.rs) say when a task stands still or fails, so that each kill hits
+//! `test_hold` and `test_fail` (engine/execution/runtime/src/test_functions.rs) say when a task stands still or fails, so that each kill hits
 //! what it is meant to hit.
 
 use firesteel_tests::cluster::{Cluster, Run, Started, binary, executor_number};

@@ -1,4 +1,4 @@
-"""Functions of streams that have a state for each key. The driver keeps the states as bytes (`engine/state/src/groups.rs`)."""
+"""Functions of streams that have a state for each key. The driver keeps the states as bytes (`engine/streaming/state/src/groups.rs`)."""
 
 from __future__ import annotations
 

@@ -1,0 +1,13 @@
+//! Which build this is. Drivers and executors exchange plans, which another build may read otherwise.
+
+use datafusion::DATAFUSION_VERSION;
+use std::sync::LazyLock;
+
+/// The versions of Firesteel and DataFusion, and a checksum of how our own operators are written down: that changes between versions,
+/// too.
+pub static BUILD: LazyLock<String> = LazyLock::new(|| {
+    let codec = include_bytes!("codec.rs").as_slice();
+    let messages = include_bytes!("../../../../proto/firesteel/v1/plan.proto").as_slice();
+    let own = crc32fast::hash(&[codec, messages].concat());
+    format!("{} with DataFusion {DATAFUSION_VERSION}, {own:08x}", env!("CARGO_PKG_VERSION"))
+});
