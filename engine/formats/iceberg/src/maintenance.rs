@@ -173,7 +173,7 @@ async fn expire_snapshots(
 async fn reachable(table: &IcebergTable) -> Result<Reachable> {
     let mut files = Reachable::new();
     let mut add = |address: &str, kind| {
-        Ok::<_, firesteel_spark_tree::Condition>(
+        Ok::<_, firesteel_types::Condition>(
             files.insert(Location::parse(address)?.key(), (address.to_owned(), kind)).is_none(),
         )
     };

@@ -4,7 +4,7 @@ use crate::metadata::{PartitionSpec, Snapshot, TableMetadata};
 use crate::schema::{self, int};
 use firesteel_lake::avro::{self, Value};
 use firesteel_lake::{ColumnStatistics, DataFile, Datum, DeleteKind, PartitionField, Transform, definition};
-use firesteel_spark_tree::DataType;
+use firesteel_types::DataType;
 use serde_json::{Value as Json, json};
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -5,7 +5,7 @@ use crate::metadata::Snapshot;
 use crate::table::IcebergTable;
 use firesteel_lake::error::damaged;
 use firesteel_lake::{DeleteFile, DeleteKind, FileCache, FileScanTask, MappedField, Result};
-use firesteel_spark_tree::Condition;
+use firesteel_types::Condition;
 use futures::FutureExt;
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -2,7 +2,7 @@
 
 use firesteel_lake::Result;
 use firesteel_lake::definition::{each_type, id_of, nested_ids, with_ids};
-use firesteel_spark_tree::{Condition, DataType, Field};
+use firesteel_types::{Condition, DataType, Field};
 use serde_json::{Value, json};
 use std::collections::HashMap;
 

@@ -9,7 +9,7 @@ use firesteel_lake::error::damaged;
 use firesteel_lake::{
     DataFile, Definition, DeleteFile, DeleteKind, LakeTable, PreparedCommit, Properties, Result, now_ms,
 };
-use firesteel_spark_tree::DataType;
+use firesteel_types::DataType;
 use futures::FutureExt;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;

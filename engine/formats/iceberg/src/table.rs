@@ -12,7 +12,7 @@ use firesteel_lake::{
     Attempt, ChangeKind, Definition, FileIO, FileLayout, FileScanTask, LakeCatalog, LakeTable, Location,
     Maintenance, MetadataRows, PathStyle, PreparedCommit, Result, SnapshotInfo, Transform, Version, now_ms,
 };
-use firesteel_spark_tree::{Condition, DataType, Field};
+use firesteel_types::{Condition, DataType, Field};
 use std::any::Any;
 use std::collections::HashMap;
 use std::io::Read;

@@ -14,9 +14,16 @@ use firesteel_sources::catalog::{
     Catalog, CatalogError, DatabaseMetadata, FunctionMetadata, Properties, Result, TableFiles, TableKind,
     TableMetadata,
 };
-use firesteel_spark_tree::{ColumnPosition, DataType, TableChange};
+use firesteel_types::{DataType, Field};
 
 pub const CLASS: &str = "org.apache.spark.sql.execution.datasources.v2.jdbc.JDBCTableCatalog";
+
+/// What `ALTER TABLE` can do to the columns of a database's table.
+pub enum SchemaChange {
+    AddColumns(Vec<Field>),
+    RenameColumn { column: Vec<String>, to: String },
+    DropColumns { columns: Vec<Vec<String>>, if_exists: bool },
+}
 
 #[derive(Clone)]
 pub struct JdbcCatalog {
@@ -130,7 +137,7 @@ impl JdbcCatalog {
     }
 
     /// `ALTER TABLE`, of its columns.
-    pub async fn change_columns(&self, table: &TableMetadata, change: &TableChange) -> Result<()> {
+    pub async fn change_columns(&self, table: &TableMetadata, change: &SchemaChange) -> Result<()> {
         let Ok(DataType::Struct(fields)) = DataType::from_json(&table.schema) else {
             return refused("ALTER TABLE");
         };
@@ -143,34 +150,24 @@ impl JdbcCatalog {
         };
         let statements = |dialect: Dialect, name: &TableName| {
             let clauses: Vec<error::Result<String>> = match change {
-                TableChange::AddColumns(added)
-                    if added.iter().all(|new| {
-                        new.parent.is_empty()
-                            && new.position == ColumnPosition::Last
-                            && new.field.metadata.is_none()
-                    }) =>
-                {
-                    let add = |new: &firesteel_spark_tree::NewColumn| {
-                        let data_type = dialect.column_type(&new.field.name, &new.field.data_type)?;
-                        let null = if new.field.nullable { "NULL" } else { "NOT NULL" };
-                        Ok(format!("ADD COLUMN {} {data_type} {null}", dialect.quote(&new.field.name)))
+                SchemaChange::AddColumns(added) => {
+                    let add = |field: &Field| {
+                        let data_type = dialect.column_type(&field.name, &field.data_type)?;
+                        let null = if field.nullable { "NULL" } else { "NOT NULL" };
+                        Ok(format!("ADD COLUMN {} {data_type} {null}", dialect.quote(&field.name)))
                     };
                     added.iter().map(add).collect()
                 }
-                TableChange::RenameColumn { column, to } => {
+                SchemaChange::RenameColumn { column, to } => {
                     vec![own(column).map(|from| {
                         format!("RENAME COLUMN {} TO {}", dialect.quote(from), dialect.quote(to))
                     })]
                 }
-                TableChange::DropColumns { columns, if_exists } => {
+                SchemaChange::DropColumns { columns, if_exists } => {
                     let found =
                         columns.iter().map(|column| own(column)).filter(|found| found.is_ok() || !if_exists);
                     found.map(|column| Ok(format!("DROP COLUMN {}", dialect.quote(column?)))).collect()
                 }
-                _ => vec![Err(unsupported(
-                    "this ALTER TABLE in a database",
-                    "there are ADD, RENAME and DROP COLUMN, and RENAME TO",
-                ))],
             };
             clauses
                 .into_iter()

@@ -1,7 +1,7 @@
 //! A column of a database, as Spark's type.
 
 use arrow::datatypes::{DataType as Arrow, Field as ArrowField, Schema, SchemaRef, TimeUnit};
-use firesteel_spark_tree::DataType;
+use firesteel_types::DataType;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::sync::Arc;
 

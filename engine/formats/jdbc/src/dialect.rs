@@ -2,7 +2,7 @@
 
 use crate::error::{Result, unsupported};
 use firesteel_common::hex;
-use firesteel_spark_tree::DataType;
+use firesteel_types::DataType;
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

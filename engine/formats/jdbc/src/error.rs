@@ -3,7 +3,7 @@
 use datafusion::error::DataFusionError;
 use firesteel_sources::SourceError;
 use firesteel_sources::error::REFUSED;
-use firesteel_spark_tree::Condition;
+use firesteel_types::Condition;
 use std::fmt::Display;
 
 pub type Result<T, E = SourceError> = std::result::Result<T, E>;

@@ -13,7 +13,7 @@ use firesteel_sources::codec::from_json;
 use firesteel_sources::scan::SplitReader;
 use firesteel_sources::write::{DataWriter, WritePlan};
 use firesteel_sources::{Context, LoadedTable, SaveMode, SourceError, TableFormat, TableSpec};
-use firesteel_spark_tree::{Condition, DataType, Field};
+use firesteel_types::{Condition, DataType, Field};
 use std::sync::Arc;
 
 #[derive(Debug)]

@@ -8,7 +8,7 @@ use arrow::buffer::{BooleanBuffer, Buffer, MutableBuffer};
 use arrow::datatypes::SchemaRef;
 use firesteel_sources::SourceError;
 use firesteel_sources::columnar::Zone;
-use firesteel_spark_tree::DataType;
+use firesteel_types::DataType;
 
 const BATCH_ROWS: usize = 8192;
 const BATCH_BYTES: usize = 8 << 20;

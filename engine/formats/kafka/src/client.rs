@@ -2,7 +2,7 @@
 
 use crate::config::ClientConfig;
 use crate::error::{Result, invalid, other, permanent, unreachable};
-use firesteel_spark_tree::Condition;
+use firesteel_types::Condition;
 use rdkafka::ClientContext;
 use rdkafka::config::{FromClientConfigAndContext, RDKafkaLogLevel};
 use rdkafka::consumer::{BaseConsumer, Consumer as _, ConsumerContext};

@@ -3,7 +3,7 @@
 //! They are translated by a list, because librdkafka has properties that load libraries and run commands.
 
 use crate::error::{Result, invalid};
-use firesteel_spark_tree::{Condition, Options};
+use firesteel_types::{Condition, Options};
 use regex::{Captures, Regex};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! Errors name the cause and a way out.
 
 use datafusion::error::DataFusionError;
-use firesteel_spark_tree::Condition;
+use firesteel_types::Condition;
 use rdkafka::error::RDKafkaErrorCode as Code;
 use std::fmt::Display;
 

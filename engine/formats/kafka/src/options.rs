@@ -3,7 +3,7 @@
 use crate::config::{ClientConfig, Role};
 use crate::error::{Result, invalid};
 use crate::offsets::{Offsets, TopicPartition};
-use firesteel_spark_tree::Options;
+use firesteel_types::Options;
 use regex::Regex;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};

@@ -6,7 +6,7 @@ use crate::error::{Result, data_loss, failure, invalid, other};
 use crate::offsets::{OffsetRange, Offsets, TopicPartition};
 use crate::options::{EARLIEST, KafkaReadOptions, LATEST, Position, Subscription, listed};
 use crate::read::fetch::Fetch;
-use firesteel_spark_tree::Condition;
+use firesteel_types::Condition;
 use rdkafka::consumer::Consumer as _;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode as Code};
 use rdkafka::{Message, Offset, TopicPartitionList};

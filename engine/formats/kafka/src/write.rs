@@ -11,7 +11,7 @@ use arrow::datatypes::{DataType as Arrow, Field as ArrowField, Int32Type, Schema
 use async_trait::async_trait;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use firesteel_sources::write::{Attempt, CommitMessage, CommitProtocol, DataWriter, WritePlan};
-use firesteel_spark_tree::{Condition, DataType, Field, Options};
+use firesteel_types::{Condition, DataType, Field, Options};
 use futures::StreamExt;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode as Code};
 use rdkafka::message::{Header, OwnedHeaders};

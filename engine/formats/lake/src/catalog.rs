@@ -7,7 +7,7 @@ use firesteel_sources::catalog::{
     self as stored, Catalog, CatalogError, DatabaseMetadata, FunctionMetadata, TableFiles, TableKind,
     TableMetadata,
 };
-use firesteel_spark_tree::{Condition, DataType, Field};
+use firesteel_types::{Condition, DataType, Field};
 use std::fmt::Debug;
 use std::sync::Arc;
 

@@ -4,7 +4,7 @@
 
 use crate::error::invalid;
 use crate::{Properties, Result, Transform};
-use firesteel_spark_tree::{Condition, DataType, Field, PartitionTransform, quoted_if_needed};
+use firesteel_types::{Condition, DataType, Field, PartitionTransform, quoted_if_needed};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 

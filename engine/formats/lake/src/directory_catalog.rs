@@ -4,7 +4,7 @@ use crate::catalog::{OWNER, full_name, no_namespace};
 use crate::error::invalid;
 use crate::{Definition, FileIO, LakeCatalog, LakeFormat, LakeTable, Location, Properties, Result};
 use async_trait::async_trait;
-use firesteel_spark_tree::Condition;
+use firesteel_types::Condition;
 use futures::FutureExt;
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! The error conditions of Iceberg and Paimon tables.
 
-use firesteel_spark_tree::Condition;
+use firesteel_types::Condition;
 use std::fmt::Display;
 
 pub const CONFLICT: &str = "LAKE_COMMIT_CONFLICT";

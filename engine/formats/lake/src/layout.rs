@@ -4,7 +4,7 @@ use crate::transform::HOUR_MICROS;
 use crate::{Datum, PartitionField, Transform};
 use arrow::datatypes::{Decimal128Type, DecimalType};
 use firesteel_sources::files::hive;
-use firesteel_spark_tree::DataType;
+use firesteel_types::DataType;
 use serde::{Deserialize, Serialize};
 
 /// Iceberg's readers never parse a directory's name, so a long value can be cut.

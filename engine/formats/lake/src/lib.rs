@@ -28,7 +28,7 @@ pub use table::{Attempt, ChangeKind, LakeTable, Maintenance, MetadataRows, Snaps
 pub use transaction::{Committed, Overwrite, PreparedCommit, ReadSet, Transaction, commit_all};
 pub use transform::Transform;
 
-pub type Result<T, E = firesteel_spark_tree::Condition> = std::result::Result<T, E>;
+pub type Result<T, E = firesteel_types::Condition> = std::result::Result<T, E>;
 pub type Properties = std::collections::BTreeMap<String, String>;
 
 pub const REQUESTS_AT_ONCE: usize = 16;

@@ -2,7 +2,7 @@
 
 use crate::{Definition, FileIO, FileLayout, FileScanTask, PreparedCommit, Properties, Result};
 use async_trait::async_trait;
-use firesteel_spark_tree::Field;
+use firesteel_types::Field;
 use std::any::Any;
 use std::fmt::Debug;
 use std::sync::Arc;

@@ -2,7 +2,7 @@
 
 use crate::Datum;
 use chrono::Datelike;
-use firesteel_spark_tree::DataType;
+use firesteel_types::DataType;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 

@@ -3,7 +3,7 @@
 //! After the number of fields come a header byte and a null bit for each field, eight bytes for each field, and the longer values.
 
 use firesteel_lake::Datum;
-use firesteel_spark_tree::DataType;
+use firesteel_types::DataType;
 
 const HEADER_BITS: usize = 8;
 /// In the last byte of a field: the value is in the field itself, and the other bits are its length.

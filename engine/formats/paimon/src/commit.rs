@@ -68,7 +68,7 @@ async fn next_snapshot(
             .then(|| manifest::encode(&name, entries, schema))
             .transpose()
             .map_err(failed)?;
-        Ok::<_, firesteel_spark_tree::Condition>(encoded.map(|(content, listed)| {
+        Ok::<_, firesteel_types::Condition>(encoded.map(|(content, listed)| {
             files.push((table.directory.manifest(&name), content));
             listed
         }))

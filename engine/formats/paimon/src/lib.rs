@@ -12,7 +12,7 @@ use firesteel_lake::error::invalid;
 use firesteel_lake::{
     Definition, DirectoryCatalog, FileIO, LakeCatalog, LakeFormat, LakeTable, Properties, Result,
 };
-use firesteel_spark_tree::{Condition, Field};
+use firesteel_types::{Condition, Field};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use table::PaimonTable;

@@ -3,7 +3,7 @@
 use crate::binary_row::{FieldType, MILLIS_PRECISION};
 use firesteel_lake::definition::{COMMENT, id_of, with_ids};
 use firesteel_lake::{Definition, MappedField, PartitionField, Properties, Result, Transform};
-use firesteel_spark_tree::{Condition, DataType, Field};
+use firesteel_types::{Condition, DataType, Field};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::sync::Arc;

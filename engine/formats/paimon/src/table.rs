@@ -12,7 +12,7 @@ use firesteel_lake::{
     Maintenance, MetadataRows, PathStyle, PreparedCommit, REQUESTS_AT_ONCE, Result, SnapshotInfo, Version,
     now_ms,
 };
-use firesteel_spark_tree::{Condition, DataType, Field, SqlConf};
+use firesteel_types::{Condition, DataType, Field, SqlConf};
 use futures::FutureExt;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};

@@ -222,7 +222,10 @@ impl Parser<'_> {
             return self.qualified_name().map(PartitionTransform::identity);
         }
         let function = self.name()?;
-        PartitionTransform::of(Expression::call(function, self.in_brackets(|p| p.items(Self::expression))?))
+        PartitionTransform::try_from(Expression::call(
+            function,
+            self.in_brackets(|p| p.items(Self::expression))?,
+        ))
     }
 
     fn named_transform(&mut self) -> Result<Option<(PartitionTransform, Option<String>)>> {

@@ -1,6 +1,6 @@
 //! Statements that only lake tables have.
 
-use crate::{Condition, Expression, Literal, Options, Relation, TableDefinition};
+use crate::{Condition, Expression, Literal, Options, PartitionTransform, Relation, TableDefinition};
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum LakeStatement {
@@ -40,23 +40,10 @@ pub enum LakeStatement {
     Rollback,
 }
 
-/// A field of hidden partitioning: `days(ts)`, `bucket(16, id)`, or a column itself.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PartitionTransform {
-    /// In lower case; `identity` for a column itself.
-    pub function: String,
-    pub width: Option<u32>,
-    pub column: Vec<String>,
-}
+impl TryFrom<Expression> for PartitionTransform {
+    type Error = Condition;
 
-impl PartitionTransform {
-    const IDENTITY: &str = "identity";
-
-    pub fn identity(column: Vec<String>) -> Self {
-        Self { function: Self::IDENTITY.to_owned(), width: None, column }
-    }
-
-    pub fn of(expression: Expression) -> Result<Self, Condition> {
+    fn try_from(expression: Expression) -> Result<Self, Condition> {
         let invalid = || {
             let message = "a table is partitioned by columns, or by years, months, days, hours, bucket or truncate of one column";
             Condition::new("INVALID_PARTITION_TRANSFORM", "42601", message)
@@ -83,7 +70,7 @@ impl PartitionTransform {
 impl TableDefinition {
     pub fn set_partitioning(&mut self, fields: Vec<PartitionTransform>) {
         (self.partition_by, self.partition_transforms) = Default::default();
-        match fields.iter().all(|field| field.function == PartitionTransform::IDENTITY) {
+        match fields.iter().all(PartitionTransform::is_identity) {
             true => self.partition_by.extend(fields.iter().map(|field| field.column.join("."))),
             false => self.partition_transforms = fields,
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::{DataType, Expression, Literal, Opaque, PythonFunction, SortOrder};
+use crate::{DataType, Expression, Literal, Opaque, Options, PythonFunction, SortOrder};
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct Relation {
@@ -19,9 +19,6 @@ impl From<Node> for Relation {
 }
 
 type Input = Box<Relation>;
-
-/// Options are in lower case: Spark compares their names without case.
-pub type Options = BTreeMap<String, String>;
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum Node {

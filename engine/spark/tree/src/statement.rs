@@ -1,9 +1,8 @@
 //! Statements and commands: what does something instead of giving rows.
 
-use crate::relation::Options;
 use crate::{
     Compound, DataType, DeferredStatement, ExecuteImmediate, Expression, Field, FunctionDefinition,
-    LakeStatement, PartitionTransform, Relation, SortOrder, VariableStatement,
+    LakeStatement, Options, PartitionTransform, Relation, SortOrder, VariableStatement,
 };
 
 #[derive(Debug, Clone, PartialEq)]

@@ -10,7 +10,7 @@ use async_trait::async_trait;
 use firesteel_lake::catalog::{full_name, no_namespace};
 use firesteel_lake::error::table_exists;
 use firesteel_lake::{Attempt, Definition, FileIO, LakeCatalog, LakeFormat, LakeTable, Properties, Result};
-use firesteel_spark_tree::Condition;
+use firesteel_types::Condition;
 use http::{Method, StatusCode};
 use serde_json::{Value, json};
 use std::sync::Arc;

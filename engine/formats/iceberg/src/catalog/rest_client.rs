@@ -2,7 +2,7 @@
 
 use firesteel_lake::error::{self, invalid};
 use firesteel_lake::{Properties, Result};
-use firesteel_spark_tree::Condition;
+use firesteel_types::Condition;
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{Method, StatusCode};
 use object_store::ClientOptions;

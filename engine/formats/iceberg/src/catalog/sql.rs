@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use firesteel_lake::catalog::{full_name, no_namespace};
 use firesteel_lake::error::{self, invalid, table_exists};
 use firesteel_lake::{Attempt, Definition, FileIO, LakeCatalog, LakeFormat, LakeTable, Properties, Result};
-use firesteel_spark_tree::Condition;
+use firesteel_types::Condition;
 use rusqlite::{Connection, OptionalExtension, TransactionBehavior, params};
 use std::collections::BTreeSet;
 use std::sync::Arc;

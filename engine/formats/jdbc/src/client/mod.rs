@@ -15,7 +15,7 @@ use crate::values::BatchBuilder;
 use crate::{Dialect, Endpoint};
 use arrow::array::RecordBatch;
 use async_trait::async_trait;
-use firesteel_spark_tree::DataType;
+use firesteel_types::DataType;
 use std::time::Duration;
 use tokio::sync::mpsc::Sender;
 

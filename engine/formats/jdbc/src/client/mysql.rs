@@ -13,7 +13,7 @@ use async_trait::async_trait;
 use firesteel_common::hex;
 use firesteel_sources::SourceError;
 use firesteel_sources::columnar::Zone;
-use firesteel_spark_tree::DataType;
+use firesteel_types::DataType;
 use mysql_async::consts::{ColumnFlags, ColumnType};
 use mysql_async::prelude::Queryable;
 use mysql_async::{ClientIdentity, Conn, DriverError, Error, OptsBuilder, SslOpts};

@@ -11,7 +11,7 @@ use arrow::datatypes::DataType as Arrow;
 use async_trait::async_trait;
 use firesteel_sources::SourceError;
 use firesteel_sources::columnar::Zone;
-use firesteel_spark_tree::DataType;
+use firesteel_types::DataType;
 use rusqlite::types::ValueRef;
 use rusqlite::{ErrorCode, InterruptHandle, OpenFlags, ffi};
 use std::sync::{Arc, Mutex, PoisonError};

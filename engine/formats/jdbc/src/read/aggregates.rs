@@ -11,7 +11,7 @@ use datafusion::datasource::provider_as_source;
 use datafusion::error::Result;
 use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, LogicalPlanBuilder, TableScan, cast};
 use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
-use firesteel_spark_tree::DataType;
+use firesteel_types::DataType;
 use std::sync::Arc;
 
 #[derive(Debug)]

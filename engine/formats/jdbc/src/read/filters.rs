@@ -8,7 +8,7 @@ use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{BinaryExpr, Expr, Operator};
 use firesteel_common::hex;
 use firesteel_sources::columnar::Zone;
-use firesteel_spark_tree::DataType;
+use firesteel_types::DataType;
 
 /// SQLite's parser stops at a depth of 1,000.
 const DEPTH_MAX: usize = 100;

@@ -4,7 +4,7 @@ use crate::PREDICATES;
 use crate::column::TypeOptions;
 use crate::error::{Result, invalid, other, unsupported};
 use crate::options::Properties;
-use firesteel_spark_tree::{DataType, Field};
+use firesteel_types::{DataType, Field};
 use std::collections::BTreeMap;
 
 #[derive(Debug, Clone)]

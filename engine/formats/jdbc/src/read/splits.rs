@@ -8,7 +8,7 @@ use crate::names::position;
 use crate::table_info::TableInfo;
 use crate::time::{self, DAY};
 use crate::{Dialect, TableName};
-use firesteel_spark_tree::DataType;
+use firesteel_types::DataType;
 
 const PARTITIONS: u64 = 8;
 /// More connections than any server allows.

@@ -23,7 +23,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use firesteel_macros::outline_futures;
 use firesteel_sources::SourceError;
 use firesteel_sources::scan::{Split, SplitScanExec};
-use firesteel_spark_tree::Field;
+use firesteel_types::Field;
 use std::any::Any;
 use std::sync::Arc;
 

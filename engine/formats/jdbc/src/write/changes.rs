@@ -10,7 +10,7 @@ use crate::error::{self, Result, unsupported};
 use crate::table_info::TableInfo;
 use crate::{Dialect, TableName};
 use firesteel_sources::SourceError;
-use firesteel_spark_tree::{DataType, Field};
+use firesteel_types::{DataType, Field};
 
 /// The staged column with the index of a row's action.
 pub const ACTION: &str = "firesteel_action";

@@ -9,7 +9,7 @@ use crate::error::{Result, unsupported};
 use crate::names::position;
 use crate::table_info::{Index, StoredColumn, TableInfo};
 use crate::{Dialect, TableName};
-use firesteel_spark_tree::{DataType, Field};
+use firesteel_types::{DataType, Field};
 
 /// PostgreSQL locks each partition that a transaction touches, and has room for some thousand locks.
 const PARTITIONS_MAX: usize = 1000;

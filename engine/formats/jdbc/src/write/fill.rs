@@ -11,7 +11,7 @@ use crate::names::position;
 use crate::table_info::{StoredColumn, TableInfo};
 use crate::{Dialect, TableName};
 use firesteel_sources::SourceError;
-use firesteel_spark_tree::{DataType, Field};
+use firesteel_types::{DataType, Field};
 
 /// The aliases of the target and of the staged rows. `OLD` and `NEW` are keywords to some servers.
 pub const OLD: &str = "firesteel_old";

@@ -6,7 +6,7 @@ use crate::error::{Result, TABLE_EXISTS, unsupported};
 use crate::table_info::TableInfo;
 use crate::{Dialect, error};
 use firesteel_sources::SourceError;
-use firesteel_spark_tree::{DataType, Field};
+use firesteel_types::{DataType, Field};
 
 /// The target as it is now.
 pub struct Existing {

@@ -3,7 +3,7 @@
 use crate::error::{Result, invalid};
 use crate::options::Properties;
 use crate::read::fields;
-use firesteel_spark_tree::Field;
+use firesteel_types::Field;
 
 /// What becomes of a row whose key the table has already.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -10,7 +10,7 @@ use crate::names::position;
 use crate::table_info::{self, TableInfo};
 use crate::{Dialect, Endpoint, JdbcOptions, TableName};
 use firesteel_common::settings::WRITE_ID;
-use firesteel_spark_tree::Field;
+use firesteel_types::Field;
 use std::collections::BTreeMap;
 
 /// PostgreSQL would cut a longer name without an error.

@@ -8,7 +8,7 @@ use crate::column::is_text;
 use crate::error::{self, Result, other};
 use crate::{Dialect, Endpoint, TableName, table_info};
 use firesteel_sources::SourceError;
-use firesteel_spark_tree::{DataType, Field};
+use firesteel_types::{DataType, Field};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;

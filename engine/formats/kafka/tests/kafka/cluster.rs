@@ -15,7 +15,7 @@ use firesteel_kafka::offsets::OffsetRange;
 use firesteel_kafka::{KafkaFormat, KafkaReadOptions, KafkaTable, KafkaWriter};
 use firesteel_sources::TableFormat;
 use firesteel_sources::write::{Attempt, DataWriter, WriteRun};
-use firesteel_spark_tree::Options;
+use firesteel_types::Options;
 use rdkafka::mocking::MockCluster;
 use rdkafka::producer::{BaseProducer, BaseRecord, DefaultProducerContext, Producer};
 use std::sync::Arc;

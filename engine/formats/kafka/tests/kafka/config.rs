@@ -1,7 +1,7 @@
 //! From the options of Java's client to librdkafka's properties. Nothing here connects.
 
 use firesteel_kafka::{ClientConfig, Role};
-use firesteel_spark_tree::{Condition, Options};
+use firesteel_types::{Condition, Options};
 use proptest::prelude::*;
 
 const SECRET: &str = "hunter2";

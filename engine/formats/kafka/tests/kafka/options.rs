@@ -3,7 +3,7 @@
 use crate::config::Pairs;
 use crate::offsets::offsets;
 use firesteel_kafka::{KafkaReadOptions, Position};
-use firesteel_spark_tree::{Condition, Options};
+use firesteel_types::{Condition, Options};
 use proptest::prelude::*;
 use std::time::Duration;
 

@@ -8,7 +8,7 @@ use datafusion::error::DataFusionError;
 use firesteel_kafka::{KafkaFormat, columns};
 use firesteel_sources::TableFormat;
 use firesteel_sources::write::DataWriter;
-use firesteel_spark_tree::{DataType, Field};
+use firesteel_types::{DataType, Field};
 use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;

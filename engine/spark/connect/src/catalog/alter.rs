@@ -30,7 +30,7 @@ impl Planner<'_> {
         if !matches!(change, TableChange::Rename(_))
             && let Some(database) = self.jdbc_catalog(catalog.name())
         {
-            self.in_catalog(database.change_columns(metadata, &change))?;
+            self.in_catalog(database.change_columns(metadata, &crate::jdbc::schema_change(change)?))?;
             return self.forget(&table);
         }
         if table.delta_location().is_some() && !is_of_entry {
@@ -272,7 +272,7 @@ pub fn like(new: TableDefinition, like: &Table) -> Result<TableDefinition, Condi
     };
     let field = |part: &String| match column_index(&like.name, &like.schema, part) {
         Ok(_) => Ok(PartitionTransform::identity(vec![part.clone()])),
-        Err(_) => PartitionTransform::of(firesteel_spark_sql::parse_expression(part)?),
+        Err(_) => PartitionTransform::try_from(firesteel_spark_sql::parse_expression(part)?),
     };
     new.set_partitioning(like.partition_by().iter().map(field).collect::<Result<_, _>>()?);
     Ok(new)

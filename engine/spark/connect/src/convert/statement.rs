@@ -132,7 +132,7 @@ impl Reader<'_> {
         };
         let mut table = TableDefinition::default();
         let partitioning =
-            self.expressions(&write.partitioning_columns)?.into_iter().map(PartitionTransform::of);
+            self.expressions(&write.partitioning_columns)?.into_iter().map(PartitionTransform::try_from);
         table.set_partitioning(partitioning.collect::<Result<_, _>>()?);
         let (input, format) =
             (self.relation(&write.input)?, write.provider.filter(|format| !format.is_empty()));

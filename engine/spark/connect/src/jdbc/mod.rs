@@ -10,12 +10,13 @@ use datafusion::common::ScalarValue;
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{Expr, LogicalPlanBuilder, lit};
 use firesteel_jdbc::catalog::JdbcCatalog;
+use firesteel_jdbc::catalog::SchemaChange;
 use firesteel_jdbc::error::condition;
 use firesteel_jdbc::read::JdbcTable;
 use firesteel_jdbc::{FORMAT, JdbcOptions, is_jdbc};
 use firesteel_spark_files::Scan;
 use firesteel_spark_settings::Direction;
-use firesteel_spark_tree::{Condition, Field, Node, Options};
+use firesteel_spark_tree::{ColumnPosition, Condition, Field, NewColumn, Node, Options, TableChange};
 use std::sync::Arc;
 
 impl Table {
@@ -81,4 +82,23 @@ pub fn scan(table: Arc<JdbcTable>) -> Result<Scan, Condition> {
     };
     let (plan, with_files) = plans().map_err(|error| of_engine(&error))?;
     Ok(Scan { plan, with_files, schema, partition_by: Vec::new(), has_files: true })
+}
+
+pub(crate) fn schema_change(change: TableChange) -> Result<SchemaChange, Condition> {
+    let is_plain = |new: &NewColumn| {
+        new.parent.is_empty() && new.position == ColumnPosition::Last && new.field.metadata.is_none()
+    };
+    match change {
+        TableChange::AddColumns(added) if added.iter().all(is_plain) => {
+            Ok(SchemaChange::AddColumns(added.into_iter().map(|new| new.field).collect()))
+        }
+        TableChange::RenameColumn { column, to } => Ok(SchemaChange::RenameColumn { column, to }),
+        TableChange::DropColumns { columns, if_exists } => {
+            Ok(SchemaChange::DropColumns { columns, if_exists })
+        }
+        _ => Err(condition(firesteel_jdbc::error::unsupported(
+            "this ALTER TABLE in a database",
+            "there are ADD, RENAME and DROP COLUMN, and RENAME TO",
+        ))),
+    }
 }

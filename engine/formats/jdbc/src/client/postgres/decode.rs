@@ -6,7 +6,7 @@ use crate::column::Column;
 use crate::error::{Result, other};
 use crate::time::{DAY, FIRST_DAY, LAST_DAY, SECOND};
 use crate::values::{BatchBuilder, ColumnBuilder, Value};
-use firesteel_spark_tree::DataType;
+use firesteel_types::DataType;
 
 /// Spark reads `-infinity` and `infinity` as the ends of its calendar.
 const FIRST: i64 = FIRST_DAY * DAY;

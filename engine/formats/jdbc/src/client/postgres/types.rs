@@ -4,7 +4,7 @@ use crate::Dialect;
 use crate::column::{Column, Comparison, TypeOptions, decimal, is_text};
 use crate::error::Result;
 use firesteel_sources::SourceError;
-use firesteel_spark_tree::DataType;
+use firesteel_types::DataType;
 use tokio_postgres::types::{Kind, Type};
 
 pub fn is_array(column: &tokio_postgres::Column) -> bool {

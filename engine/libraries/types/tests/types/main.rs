@@ -1,6 +1,6 @@
 //! Spellings of types, as Spark writes and reads them.
 
-use firesteel_spark_tree::{DataType, quoted_if_needed};
+use firesteel_types::{DataType, quoted_if_needed};
 
 const COLUMNS: &str = "a INT NOT NULL,b ARRAY<BIGINT>,c MAP<STRING, STRUCT<x: INT, `y z`: DECIMAL(5,2) NOT NULL>>,d INTERVAL DAY,\
     e INTERVAL YEAR TO MONTH,f TIMESTAMP_NTZ,g CHAR(3),`1a` VOID,h STRING COMMENT 'it\\'s',i TIME(6),j INTERVAL,k BINARY";

@@ -1,0 +1,24 @@
+//! Spark's data types, error conditions and options, which table formats share with the front end.
+//!
+//! Types are written in SQL, so the tokenizer is here too.
+
+mod carried;
+mod column_metadata;
+mod condition;
+mod conf;
+mod data_type;
+mod ddl;
+mod json;
+mod partition_transform;
+mod spelling;
+pub mod syntax;
+pub mod tokens;
+
+pub use condition::Condition;
+pub use conf::SqlConf;
+pub use data_type::{DataType, Field, IntervalUnit, UserDefined};
+pub use partition_transform::PartitionTransform;
+pub use spelling::{quote_text, quoted_if_needed};
+
+/// Options are in lower case: Spark compares their names without case.
+pub type Options = std::collections::BTreeMap<String, String>;
