@@ -1,4 +1,4 @@
-# Example alert rules for Prometheus, over the masters' /metrics. docs/operators.md names the metrics.
+# Example alert rules for Prometheus, over the masters' /metrics. docs/operate/operations.md names the metrics.
 groups:
   - name: firesteel
     rules:

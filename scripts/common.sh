@@ -90,7 +90,7 @@ require_toolchain() {
 # Builds the five programs with $cargo_profile.
 build() {
     require_toolchain
-    echo "building; the first time takes a while (docs/installing.md says how long) ..." >&2
+    echo "building; the first time takes a while (docs/start/installing.md says how long) ..." >&2
     (cd "$root" && cargo build --locked --package firesteel --profile "$cargo_profile") || fail "the build failed"
 }
 

@@ -20,7 +20,7 @@ for worker in $workers; do
     IFS= read -r -d '' program <"/proc/$pid/cmdline" || fail "cannot see what $worker was started as"
     [ "$program" -ef "$bin_dir/firesteel-worker" ] ||
         fail "$worker would start $program again, and not $bin_dir/firesteel-worker" \
-            "put the new programs where the old ones are (docs/operators.md), or use the scripts there"
+            "put the new programs where the old ones are (docs/operate/operations.md), or use the scripts there"
     # The process stays the same, and says anew that it is ready.
     rm -f "$run_dir/$worker.ready"
     kill -HUP "$pid"

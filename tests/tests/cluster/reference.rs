@@ -1,4 +1,4 @@
-//! `docs/configuration.md` says what the programs say. After a change:
+//! `docs/reference/configuration.md` says what the programs say. After a change:
 //! `FIRESTEEL_WRITE_DOCS=1 scripts/test.sh reference::`.
 
 use firesteel_common::settings::{ALL, Reader};
@@ -7,7 +7,7 @@ use std::fmt::Write;
 use std::path::Path;
 use std::process::Command;
 
-const FILE: &str = "docs/configuration.md";
+const FILE: &str = "docs/reference/configuration.md";
 const HEAD: &str = "# Configuration
 
 Made from the programs themselves by `tests/tests/cluster/reference.rs`, which fails when this page is not what they say.
@@ -40,7 +40,7 @@ of the object store, such as `firesteel.store.aws_region`. A program may have se
 
 An application in the default dialect takes `spark.sql.warehouse.dir`. It ignores the other `spark.*` settings, and `submit -v` names them.
 PySpark and Spark's SQL take all of them along, so that a script can read them.
-[Some have a name of ours](from-spark.md#settings). [spark-settings.md](spark-settings.md) says what each `spark.sql.*` setting does here.
+[Some have a name of ours](../start/from-spark.md#settings). [spark-settings.md](spark-settings.md) says what each `spark.sql.*` setting does here.
 ";
 const SUBMIT_COMMANDS: [&str; 34] = [
     "list",

@@ -1,4 +1,4 @@
-"""promises.py DIRECTORY: what docs/rdd.md promises where Spark does otherwise, or cannot be asked."""
+"""promises.py DIRECTORY: what docs/guide/rdd.md promises where Spark does otherwise, or cannot be asked."""
 
 import os
 import sys

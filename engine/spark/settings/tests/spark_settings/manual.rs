@@ -1,15 +1,15 @@
-//! Generates `docs/spark-settings.md`.
+//! Generates `docs/reference/spark-settings.md`.
 
 use firesteel_spark_settings::{Class, FormatOption, Setting};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-const FILE: &str = "docs/spark-settings.md";
+const FILE: &str = "docs/reference/spark-settings.md";
 const INTRODUCTION: &str = "\
 <!-- Generated from engine/spark/settings/data. See the README there. -->
 # Spark's settings and options
 
-This page lists every `spark.sql.*` setting of Spark 4.3 and every option of its file formats, for [PySpark and Spark's SQL](pyspark.md).
+This page lists every `spark.sql.*` setting of Spark 4.3 and every option of its file formats, for [PySpark and Spark's SQL](../guide/pyspark.md).
 A setting counts however it arrives: by `--conf`, the builder, `spark.conf.set` or `SET`.
 
 | you give | what happens |
