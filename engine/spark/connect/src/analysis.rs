@@ -2,7 +2,7 @@
 //!
 //! A loop of a thousand `withColumn`s so resolves each step once.
 
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use firesteel_spark_plans::Resolved;
 use firesteel_spark_tree::Condition;
 use std::collections::VecDeque;
@@ -43,16 +43,16 @@ impl Analysis {
     /// The outline of the bound query `id`, which `resolve` gives if the session does not have it.
     pub fn outline(
         &self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         id: u64,
         resolve: impl FnOnce() -> Result<Resolved, Condition>,
     ) -> Result<Resolved, Condition> {
-        let known = planner.session.outlines().get(id);
+        let known = cx.session.outlines().get(id);
         let outline = match known {
             Some(outline) => outline,
             None => {
                 let query = resolve()?;
-                planner.session.outlines().insert(id, &query)
+                cx.session.outlines().insert(id, &query)
             }
         };
         let outline = Resolved::clone(&outline);
@@ -75,12 +75,15 @@ impl Analysis {
     }
 }
 
-impl Planner<'_> {
-    /// Calls `resolve` with a planner whose plans have the right columns, and must not run.
-    pub fn analyze<T>(&self, resolve: impl Fn(&Planner<'_>) -> Result<T, Condition>) -> Result<T, Condition> {
-        let (analysis, mut planner) = (Arc::new(Analysis::default()), self.clone());
-        planner.analysis = Some(Arc::clone(&analysis));
-        let outcome = resolve(&planner);
+impl StatementContext<'_> {
+    /// Calls `resolve` with a cx whose plans have the right columns, and must not run.
+    pub fn analyze<T>(
+        &self,
+        resolve: impl Fn(&StatementContext<'_>) -> Result<T, Condition>,
+    ) -> Result<T, Condition> {
+        let (analysis, mut cx) = (Arc::new(Analysis::default()), self.clone());
+        cx.analysis = Some(Arc::clone(&analysis));
+        let outcome = resolve(&cx);
         if analysis.needs_rows.load(Ordering::Relaxed) { resolve(self) } else { outcome }
     }
 }

@@ -1,8 +1,8 @@
 //! `AnalyzePlan`: what a plan is like, without running it.
 
 use crate::catalog::CachedRelation;
+use crate::context::StatementContext;
 use crate::convert::{Reader, invalid, plan_id, relation_id, schema_to_wire, to_wire};
-use crate::planner::Planner;
 use crate::protocol as wire;
 use crate::protocol::analyze_plan_request::Analyze;
 use crate::protocol::analyze_plan_request::explain::ExplainMode;
@@ -16,26 +16,26 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 const VERSION: &str = "4.3.0";
 
 /// Keeps a script's DataFrame under `id`, and returns the names of its columns.
-pub fn bind(planner: &Planner<'_>, id: &str, plan: Option<wire::Plan>) -> Result<Vec<String>, Condition> {
-    let mut reader = Reader::new(planner.session);
+pub fn bind(cx: &StatementContext<'_>, id: &str, plan: Option<wire::Plan>) -> Result<Vec<String>, Condition> {
+    let mut reader = Reader::new(cx.session);
     let relation = reader.query(plan)?;
-    let view = planner.bind(relation).map_err(|error| match reader.last_sql.as_str() {
+    let view = cx.bind(relation).map_err(|error| match reader.last_sql.as_str() {
         "" => error,
         text => error.located_in(text),
     })?;
-    planner.session.keep(id, CachedRelation::DataFrame(view.query));
+    cx.session.keep(id, CachedRelation::DataFrame(view.query));
     Ok(view.schema.into_iter().map(|field| field.name).collect())
 }
 
-pub fn analyze(planner: &Planner<'_>, question: Analyze) -> Result<Answer, Condition> {
-    let read = |plan: Option<wire::Plan>| Reader::new(planner.session).query(plan);
+pub fn analyze(cx: &StatementContext<'_>, question: Analyze) -> Result<Answer, Condition> {
+    let read = |plan: Option<wire::Plan>| Reader::new(cx.session).query(plan);
     let subject = |relation: &Bytes| {
         plan_id(relation)
             .map(Subject::DataFrame)
             .ok_or_else(|| invalid("a relation with a number is missing"))
     };
-    let fields = |relation: Relation| planner.analyze(|planner| Ok(planner.resolve(&relation)?.fields()));
-    let cache = || planner.session.cache();
+    let fields = |relation: Relation| cx.analyze(|cx| Ok(cx.resolve(&relation)?.fields()));
+    let cache = || cx.session.cache();
     Ok(match question {
         Analyze::Schema(of) => {
             Answer::Schema(answers::Schema { schema: Some(schema_to_wire(&fields(read(of.plan)?)?)) })
@@ -48,7 +48,7 @@ pub fn analyze(planner: &Planner<'_>, question: Analyze) -> Result<Answer, Condi
                 ExplainMode::Formatted => "formatted",
                 ExplainMode::Simple | ExplainMode::Unspecified => "simple",
             };
-            let explain_string = planner.explain(&read(of.plan)?, mode)?;
+            let explain_string = cx.explain(&read(of.plan)?, mode)?;
             Answer::Explain(answers::Explain { explain_string })
         }
         Analyze::TreeString(of) => {
@@ -62,12 +62,11 @@ pub fn analyze(planner: &Planner<'_>, question: Analyze) -> Result<Answer, Condi
         }
         Analyze::IsStreaming(of) => {
             let relation = read(of.plan)?;
-            let is_streaming =
-                planner.analyze(|planner| Ok(planner.resolve(&relation)?.rows.stream().is_some()))?;
+            let is_streaming = cx.analyze(|cx| Ok(cx.resolve(&relation)?.rows.stream().is_some()))?;
             Answer::IsStreaming(answers::IsStreaming { is_streaming })
         }
         Analyze::InputFiles(of) => {
-            let files = firesteel_spark_files::files_of(&planner.resolve(&read(of.plan)?)?.plan()?);
+            let files = firesteel_spark_files::files_of(&cx.resolve(&read(of.plan)?)?.plan()?);
             Answer::InputFiles(answers::InputFiles {
                 files: files.map_err(|error| crate::faults::of_engine(&error))?,
             })
@@ -76,7 +75,7 @@ pub fn analyze(planner: &Planner<'_>, question: Analyze) -> Result<Answer, Condi
             Answer::SparkVersion(answers::SparkVersion { version: VERSION.to_owned() })
         }
         Analyze::DdlParse(text) => {
-            let parsed = DataType::from_ddl_with(&text.ddl_string, &planner.functions.conf)?;
+            let parsed = DataType::from_ddl_with(&text.ddl_string, &cx.functions.conf)?;
             Answer::DdlParse(answers::DdlParse { parsed: Some(to_wire(&parsed)) })
         }
         Analyze::JsonToDdl(text) => {
@@ -98,7 +97,7 @@ pub fn analyze(planner: &Planner<'_>, question: Analyze) -> Result<Answer, Condi
             let subject = subject(&of.relation)?;
             cache().persist(subject.clone(), of.storage_level.unwrap_or(MEMORY_AND_DISK));
             if let Some(CachedRelation::DataFrame(query)) =
-                relation_id(&of.relation).and_then(|id| planner.session.kept(&id))
+                relation_id(&of.relation).and_then(|id| cx.session.kept(&id))
             {
                 cache().comes_from(&subject, &query.binding);
             }

@@ -1,14 +1,14 @@
 //! `DEFAULT` of a table's columns.
 
 use crate::constants::{converted, text_of};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use datafusion::logical_expr::Expr;
 use firesteel_spark_functions::{self as functions, Session};
 use firesteel_spark_plans::Evaluation;
 use firesteel_spark_sql::{parse_expression, parse_expression_with};
 use firesteel_spark_tree::{CastMode, Condition, DataType, Expression, Field, Literal};
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// What a column gets when an `INSERT` gives it no value.
     pub fn column_default(&self, field: &Field) -> Result<Expression, Condition> {
         let to = field.data_type.clone().without_lengths();

@@ -2,9 +2,9 @@
 
 use crate::batches::Encoder;
 use crate::catalog::CachedRelation;
+use crate::context::StatementContext;
 use crate::convert::{self, Reader, plan_id};
 use crate::operation::Answering;
-use crate::planner::Planner;
 use crate::protocol::command::CommandType;
 use crate::protocol::execute_plan_response::{ResponseType, SqlCommandResult};
 use crate::protocol::relation::RelType;
@@ -20,43 +20,43 @@ use prost::bytes::Bytes;
 use std::sync::Arc;
 
 pub fn execute(
-    planner: &Planner<'_>,
+    cx: &StatementContext<'_>,
     mut reader: Reader<'_>,
     command: CommandType,
     answers: &Answering<'_>,
 ) -> Result<(), Condition> {
     match command {
-        CommandType::SqlCommand(command) => sql(planner, &mut reader, command, answers),
+        CommandType::SqlCommand(command) => sql(cx, &mut reader, command, answers),
         CommandType::CreateDataframeView(view) => {
             let query = reader.child(&view.input)?;
-            planner.register_view(&view.name, planner.bind(query)?, view.is_global, view.replace)
+            cx.register_view(&view.name, cx.bind(query)?, view.is_global, view.replace)
         }
-        CommandType::WriteOperation(write) => planner.execute(reader.write(write)?).map(drop),
-        CommandType::WriteOperationV2(write) => planner.execute(reader.write_to(write)?).map(drop),
-        CommandType::MergeIntoTableCommand(merge) => planner.execute(reader.merge_into(&merge)?).map(drop),
-        CommandType::Extension(extension) => planner.execute(convert::delta_command(&extension)?).map(drop),
+        CommandType::WriteOperation(write) => cx.execute(reader.write(write)?).map(drop),
+        CommandType::WriteOperationV2(write) => cx.execute(reader.write_to(write)?).map(drop),
+        CommandType::MergeIntoTableCommand(merge) => cx.execute(reader.merge_into(&merge)?).map(drop),
+        CommandType::Extension(extension) => cx.execute(convert::delta_command(&extension)?).map(drop),
         CommandType::CheckpointCommand(command) => {
             let relation = reader.child(&command.relation)?;
-            checkpoint(planner, &relation, command.eager, answers)
+            checkpoint(cx, &relation, command.eager, answers)
         }
         CommandType::RemoveCachedRemoteRelationCommand(command) => {
-            planner.session.forget([command.relation.unwrap_or_default().relation_id.as_str()]);
+            cx.session.forget([command.relation.unwrap_or_default().relation_id.as_str()]);
             Ok(())
         }
         CommandType::RegisterFunction(function) => {
-            planner.session.register(Registered::Function, convert::python_function(&function)?);
+            cx.session.register(Registered::Function, convert::python_function(&function)?);
             Ok(())
         }
         CommandType::RegisterTableFunction(function) => {
-            planner.session.register(Registered::Table, convert::python_table_function(&function)?);
+            cx.session.register(Registered::Table, convert::python_table_function(&function)?);
             Ok(())
         }
         CommandType::RegisterDataSource(source) => {
-            planner.session.register(Registered::Source, Arc::new(crate::python_sources::of_wire(source)?));
+            cx.session.register(Registered::Source, Arc::new(crate::python_sources::of_wire(source)?));
             Ok(())
         }
         CommandType::MlCommand(command) => {
-            answers.send(ResponseType::MlCommandResult(crate::ml::execute(planner, &mut reader, &command)?))
+            answers.send(ResponseType::MlCommandResult(crate::ml::execute(cx, &mut reader, &command)?))
         }
         CommandType::GetResourcesCommand(_) => {
             answers.send(ResponseType::GetResourcesCommandResult(GetResourcesCommandResult::default()))
@@ -72,7 +72,7 @@ pub fn execute(
 
 /// A query comes back as a relation, and runs when its rows are wanted. Anything else runs now, and its few rows come back.
 fn sql(
-    planner: &Planner<'_>,
+    cx: &StatementContext<'_>,
     reader: &mut Reader<'_>,
     command: wire::SqlCommand,
     answers: &Answering<'_>,
@@ -94,32 +94,30 @@ fn sql(
     let statement = reader.statement(&input)?;
     let located = |fault: Condition| fault.located_in(&reader.last_sql);
     let is_dynamic = matches!(statement, Statement::Deferred(_) | Statement::ExecuteImmediate(_));
-    let (planner, statement) = planner.prepare(statement).map_err(located)?;
-    let planner = &planner;
+    let (cx, statement) = cx.prepare(statement).map_err(located)?;
+    let cx = &cx;
     let relation = match statement {
         // Its text alone does not say what it is.
         Statement::Query(query) if is_dynamic && !matches!(query.node, Node::Catalog { .. }) => {
             let relation_id = uuid::Uuid::new_v4().to_string();
-            planner
-                .session
-                .keep(&relation_id, CachedRelation::DataFrame(planner.bind(query).map_err(located)?.query));
+            cx.session.keep(&relation_id, CachedRelation::DataFrame(cx.bind(query).map_err(located)?.query));
             encoded(RelType::CachedRemoteRelation(CachedRemoteRelation { relation_id }), plan_id(&input))
         }
         // The session keeps nothing of it: no client of Spark's would say when that can go.
         Statement::Query(query) if !matches!(query.node, Node::Catalog { .. }) => {
-            if !planner.client_binds {
-                planner.analyze(|planner| planner.resolve(&query).map(drop)).map_err(located)?;
+            if !cx.client_binds {
+                cx.analyze(|cx| cx.resolve(&query).map(drop)).map_err(located)?;
             }
             input
         }
-        statement => local(planner, planner.execute(statement).map_err(located)?, plan_id(&input))?,
+        statement => local(cx, cx.execute(statement).map_err(located)?, plan_id(&input))?,
     };
     answers.send(ResponseType::SqlCommandResult(SqlCommandResult { relation }))
 }
 
 /// Rows that travel to the client and back inside its plan.
-fn local(planner: &Planner<'_>, output: Output, plan_id: Option<i64>) -> Result<Bytes, Condition> {
-    let encoder = Encoder::new(&output.schema, &planner.functions.time_zone);
+fn local(cx: &StatementContext<'_>, output: Output, plan_id: Option<i64>) -> Result<Bytes, Condition> {
+    let encoder = Encoder::new(&output.schema, &cx.functions.time_zone);
     let mut streams = Vec::new();
     for batch in &output.batches {
         streams.extend(encoder.encode(batch)?.into_iter().map(|(_, stream)| stream));
@@ -138,19 +136,19 @@ fn encoded(rel_type: RelType, plan_id: Option<i64>) -> Bytes {
 
 /// The rows are computed once, and stay on the workers.
 fn checkpoint(
-    planner: &Planner<'_>,
+    cx: &StatementContext<'_>,
     relation: &Relation,
     eager: bool,
     answers: &Answering<'_>,
 ) -> Result<(), Condition> {
-    let (relation_id, rows) = (uuid::Uuid::new_v4().to_string(), planner.resolve(relation)?.rows);
+    let (relation_id, rows) = (uuid::Uuid::new_v4().to_string(), cx.resolve(relation)?.rows);
     let subject = Subject::Checkpoint(relation_id.clone());
-    planner.session.cache().persist(subject.clone(), MEMORY_AND_DISK);
-    let rows = Arc::new(planner.cached(&subject, rows)?);
-    planner.session.cache().is_held_by(&subject, &rows);
-    planner.session.keep(&relation_id, CachedRelation::Checkpoint(rows));
+    cx.session.cache().persist(subject.clone(), MEMORY_AND_DISK);
+    let rows = Arc::new(cx.cached(&subject, rows)?);
+    cx.session.cache().is_held_by(&subject, &rows);
+    cx.session.keep(&relation_id, CachedRelation::Checkpoint(rows));
     if eager {
-        planner.fill(Node::CachedRelation(relation_id.clone()).into())?;
+        cx.fill(Node::CachedRelation(relation_id.clone()).into())?;
     }
     let relation = Some(CachedRemoteRelation { relation_id });
     answers.send(ResponseType::CheckpointCommandResult(CheckpointCommandResult { relation }))

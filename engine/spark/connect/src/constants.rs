@@ -1,8 +1,8 @@
 //! Values that the driver needs for a statement: those of variables, parameters and defaults.
 
 use crate::catalog::Names;
+use crate::context::StatementContext;
 use crate::faults::{internal, of_engine};
-use crate::planner::Planner;
 use arrow::array::{Array, ArrayRef, RecordBatch};
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::lit;
@@ -12,7 +12,7 @@ use firesteel_spark_tree::{
     CastMode, Condition, DataType, Expression, Field, Literal, Node, Relation, quote_text,
 };
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     pub fn evaluation(&self, expression: &Expression) -> Result<Evaluation, Condition> {
         evaluation(std::slice::from_ref(expression), &Names::of(self), &self.functions)
     }

@@ -2,7 +2,7 @@
 
 use crate::catalog::repeated;
 use crate::constants::{literal_of, text_of};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use firesteel_spark_plans::Evaluation;
 use firesteel_spark_sql::{Arguments, parse_statement_with};
 use firesteel_spark_tree::{
@@ -12,8 +12,8 @@ use firesteel_spark_tree::{
 /// Only a statement that executes itself gets there.
 const NESTING_MAX: usize = 50;
 
-impl Planner<'_> {
-    /// The statement that this one stands for, and the planner to run it with.
+impl StatementContext<'_> {
+    /// The statement that this one stands for, and the cx to run it with.
     pub fn prepare(&self, statement: Statement) -> Result<(Self, Statement), Condition> {
         match statement {
             Statement::Deferred(deferred) => self.prepare(self.with_identifiers(deferred)?),

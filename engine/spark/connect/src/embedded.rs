@@ -1,8 +1,8 @@
 //! Stored tables and views for sessions of another dialect, which have no client.
 
+use crate::context::StatementContext;
 use crate::in_driver::InDriver;
 use crate::operation::ask;
-use crate::planner::Planner;
 use crate::session::Session;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::LogicalPlan;
@@ -25,8 +25,8 @@ pub async fn plan_table(
         // The catalogs that it is given tell their own session.
         let notify = Box::new(|notice| tracing::warn!("{notice}"));
         let engine = Arc::new(InDriver { context: SessionContext::new_with_state(state), notify });
-        let planner = Planner::new(&session, engine, work, String::new());
-        let table = planner.resolve(&Node::Table { name, options: Options::new() }.into())?;
+        let cx = StatementContext::new(&session, engine, work, String::new());
+        let table = cx.resolve(&Node::Table { name, options: Options::new() }.into())?;
         Ok((table.fields(), table.plan()?))
     })
     .await

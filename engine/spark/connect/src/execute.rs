@@ -2,9 +2,9 @@
 
 use crate::batches::Encoder;
 use crate::commands;
+use crate::context::StatementContext;
 use crate::convert::{self, Plan, Reader};
 use crate::operation::Answering;
-use crate::planner::Planner;
 use crate::protocol::command::CommandType;
 use crate::protocol::execute_plan_response::{ArrowBatch, Metrics, ResponseType};
 use crate::protocol::{self as wire, ExecutePlanResponse};
@@ -27,36 +27,36 @@ struct Delivery {
 }
 
 pub fn execute(
-    planner: &mut Planner<'_>,
+    cx: &mut StatementContext<'_>,
     session: &Arc<Session>,
     plan: Option<wire::Plan>,
     answers: &Answering<'_>,
     takes_chunks: bool,
 ) -> Result<(), Condition> {
     // An iterator holds one batch at a time. A plain client does not say whether it is one.
-    let is_collected = !(planner.label.is_empty() || planner.label.contains("toLocalIterator"));
-    let delivery = Delivery { bytes_max: planner.engine.result_max().filter(|_| is_collected), takes_chunks };
+    let is_collected = !(cx.label.is_empty() || cx.label.contains("toLocalIterator"));
+    let delivery = Delivery { bytes_max: cx.engine.result_max().filter(|_| is_collected), takes_chunks };
     let mut reader = Reader::new(session.as_ref());
     let plan = reader.plan(plan)?;
-    if planner.label.is_empty() {
+    if cx.label.is_empty() {
         // A plain client says only where it has made its expressions.
         let site = reader.call_site.take().and_then(|site| Some(format!(" at {}", site.lines().next()?)));
-        planner.label = format!("{}{}", action(&plan), site.unwrap_or_default());
+        cx.label = format!("{}{}", action(&plan), site.unwrap_or_default());
     }
     let outcome = match plan {
-        Plan::Rows(relation) => rows(planner, &relation, answers, delivery),
+        Plan::Rows(relation) => rows(cx, &relation, answers, delivery),
         Plan::Command(command) if streams::is_command(&command) => {
-            streams::execute(planner, session, reader, *command, answers)
+            streams::execute(cx, session, reader, *command, answers)
         }
-        Plan::Command(command) => commands::execute(planner, reader, *command, answers),
-        Plan::Change(statement) => planner.execute(*statement).and_then(|output| {
-            let mut sender = Sender::begin(planner, &output.schema, answers, delivery)?;
+        Plan::Command(command) => commands::execute(cx, reader, *command, answers),
+        Plan::Change(statement) => cx.execute(*statement).and_then(|output| {
+            let mut sender = Sender::begin(cx, &output.schema, answers, delivery)?;
             output.batches.iter().try_for_each(|batch| sender.send(batch))?;
             sender.end()
         }),
     };
     // The tasks that have succeeded count, even if their query has not.
-    outcome.and(planner.report_accumulators(answers))
+    outcome.and(cx.report_accumulators(answers))
 }
 
 fn action(plan: &Plan) -> &'static str {
@@ -74,21 +74,19 @@ fn action(plan: &Plan) -> &'static str {
 }
 
 fn rows(
-    planner: &Planner<'_>,
+    cx: &StatementContext<'_>,
     relation: &Relation,
     answers: &Answering<'_>,
     delivery: Delivery,
 ) -> Result<(), Condition> {
-    let query = planner.resolve(relation)?;
-    let mut sender = Sender::begin(planner, &query.fields(), answers, delivery)?;
+    let query = cx.resolve(relation)?;
+    let mut sender = Sender::begin(cx, &query.fields(), answers, delivery)?;
     match &query.finish {
-        Finish::Stream => {
-            planner.run(planner.query(query.plan()?))?.try_for_each(|batch| sender.send(&batch?))?
-        }
-        _ => planner.collect(&query)?.iter().try_for_each(|batch| sender.send(batch))?,
+        Finish::Stream => cx.run(cx.query(query.plan()?))?.try_for_each(|batch| sender.send(&batch?))?,
+        _ => cx.collect(&query)?.iter().try_for_each(|batch| sender.send(batch))?,
     }
     sender.end()?;
-    planner.report(&query.observed)
+    cx.report(&query.observed)
 }
 
 /// Rows on their way to a client.
@@ -103,7 +101,7 @@ struct Sender<'a> {
 
 impl<'a> Sender<'a> {
     fn begin(
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         schema: &[Field],
         answers: &'a Answering<'a>,
         delivery: Delivery,
@@ -115,7 +113,7 @@ impl<'a> Sender<'a> {
         answers.send(schema_answer)?;
         Ok(Self {
             answers,
-            encoder: Encoder::new(schema, &planner.functions.time_zone),
+            encoder: Encoder::new(schema, &cx.functions.time_zone),
             rows: 0,
             bytes: 0,
             delivery,

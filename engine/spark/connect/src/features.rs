@@ -1,7 +1,7 @@
 //! What a statement uses, in the words of the settings' triggers, and the checks of settings and options that rest on it.
 
+use crate::context::StatementContext;
 use crate::engine::EngineSession;
-use crate::planner::Planner;
 use crate::session::Session;
 use firesteel_spark_files::format_name;
 use firesteel_spark_plans::Part;
@@ -16,7 +16,7 @@ pub fn warn_of_settings(session: &Session, engine: &dyn EngineSession) {
     warnings.into_iter().for_each(|warning| engine.notify(warning));
 }
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     pub fn check_part(&self, part: Part<'_>) -> Result<(), Condition> {
         self.guard.check(|| match part {
             Part::Relation(node, rows) => {

@@ -1,8 +1,8 @@
 //! Calls of GraphFrames in a session: each is computed once, by the first action that needs it.
 
 use crate::catalog::Names;
+use crate::context::StatementContext;
 use crate::engine::Query;
-use crate::planner::Planner;
 use arrow::array::RecordBatch;
 use datafusion::logical_expr::LogicalPlan;
 use firesteel_spark_graph::{Held, Host, Iteration, Method, Outcome, expand};
@@ -50,14 +50,14 @@ impl GraphResults {
 }
 
 struct InSession<'a> {
-    planner: &'a Planner<'a>,
+    cx: &'a StatementContext<'a>,
     /// Resolves the user's expressions as the query around the call would.
     names: &'a Names<'a>,
     wants_only_columns: bool,
 }
 
 pub fn rows(
-    planner: &Planner<'_>,
+    cx: &StatementContext<'_>,
     names: &Names<'_>,
     call: &GraphCall,
     inputs: Vec<Rows>,
@@ -65,11 +65,11 @@ pub fn rows(
     let Ok([vertices, edges]) = <[_; 2]>::try_from(inputs) else {
         return Err(crate::convert::invalid("a graph has vertices and edges"));
     };
-    let host = InSession { planner, names, wants_only_columns: false };
+    let host = InSession { cx, names, wants_only_columns: false };
     if !call.method.is_computed() {
         return Ok(expand(&call.method, vertices, edges, &host)?.rows);
     }
-    if let Some(analysis) = &planner.analysis {
+    if let Some(analysis) = &cx.analysis {
         if !call.method.runs_for_its_columns() {
             analysis.has_stand_in();
             return Ok(expand(
@@ -82,24 +82,24 @@ pub fn rows(
         }
         analysis.check_runnable()?;
     }
-    if planner.not_begun.is_some() {
+    if cx.not_begun.is_some() {
         return Err(crate::faults::internal("this needs executors"));
     }
-    let slot = match call.id.filter(|_| !planner.client_binds) {
-        Some(id) => planner.session.graph_results.slot(id),
+    let slot = match call.id.filter(|_| !cx.client_binds) {
+        Some(id) => cx.session.graph_results.slot(id),
         None => Arc::clone(&call.result),
     };
-    let mut result = planner.wait(slot.lock())?;
+    let mut result = cx.wait(slot.lock())?;
     let outcome = match result.take() {
         Some(outcome) => outcome,
-        None => planner.as_one_job(|| expand(&call.method, vertices, edges, &host))?,
+        None => cx.as_one_job(|| expand(&call.method, vertices, edges, &host))?,
     };
     Ok(names.resolve(&result.insert(outcome).rows.as_table())?.rows)
 }
 
 impl Host for InSession<'_> {
     fn conf(&self) -> &SqlConf {
-        &self.planner.functions.conf
+        &self.cx.functions.conf
     }
 
     fn wants_only_columns(&self) -> bool {
@@ -116,9 +116,7 @@ impl Host for InSession<'_> {
             attempts += 1;
             let (mut batches, mut bytes) = (Vec::new(), 0);
             // Also a plan that only reads is spread: nobody here depends on the order of rows.
-            for batch in
-                self.planner.run(Query { in_order: is_small(&plan, self.conf()), plan: plan.clone() })?
-            {
+            for batch in self.cx.run(Query { in_order: is_small(&plan, self.conf()), plan: plan.clone() })? {
                 let batch = match batch {
                     Err(error)
                         if attempts < ATTEMPTS_MAX && !batches.is_empty() && crate::is_retryable(&error) =>
@@ -139,10 +137,10 @@ impl Host for InSession<'_> {
     }
 
     fn cache(&self, name: &str, plan: LogicalPlan) -> Result<(LogicalPlan, Held), Condition> {
-        self.planner.cached_scan(name, plan).map(|(scan, cache)| (scan, Box::new(cache) as Held))
+        self.cx.cached_scan(name, plan).map(|(scan, cache)| (scan, Box::new(cache) as Held))
     }
 
     fn iteration_ended(&self, Iteration { number, most, .. }: Iteration) {
-        self.planner.engine.iteration_ended(number as usize, most.unwrap_or(0) as usize, None);
+        self.cx.engine.iteration_ended(number as usize, most.unwrap_or(0) as usize, None);
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::catalog::{Names, Table, column_index, not_a_table, repeated};
 use crate::constants::with_defaults;
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use firesteel_sources::catalog::TableFiles;
 use firesteel_sources::files::hive::NULL_NAME;
 use firesteel_spark_files::STATIC_PARTITION;
@@ -13,7 +13,7 @@ use firesteel_spark_tree::{
 
 const ANALYSIS: &str = "org.apache.spark.sql.AnalysisException";
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// `replaced`: the partitions that an overwrite replaces, beside those that `target` fixes.
     pub fn insert(
         &self,

@@ -1,9 +1,9 @@
 //! What a client gets beside the rows: the metrics of `df.observe`, each a query of its own, and updates of accumulators.
 
+use crate::context::StatementContext;
 use crate::convert::to_wire;
 use crate::faults::of_engine;
 use crate::operation::Answering;
-use crate::planner::Planner;
 use crate::protocol::ExecutePlanResponse;
 use crate::protocol::execute_plan_response::ObservedMetrics;
 use crate::protocol::expression::Literal;
@@ -16,7 +16,7 @@ use firesteel_spark_tree::{Condition, DataType};
 /// Our package takes this metric out (`firesteel/rdd/sessions.py`).
 const ACCUMULATORS: &str = "firesteel.accumulators";
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     pub fn report(&self, observed: &[Observed]) -> Result<(), Condition> {
         let Some(answers) = self.answers.filter(|_| !observed.is_empty()) else { return Ok(()) };
         let mut observed_metrics = Vec::new();

@@ -1,8 +1,8 @@
 //! Data sources in Python. Each of their methods runs as a function in a query, so that a driver runs no Python for them
 //! (`firesteel/worker/sources.py`).
 
+use crate::context::StatementContext;
 use crate::convert;
-use crate::planner::Planner;
 use crate::protocol as wire;
 use arrow::array::AsArray;
 use firesteel_spark_tree::{
@@ -46,7 +46,7 @@ fn with_paths(options: &Options, paths: &[String]) -> Options {
     options
 }
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// The texts that a step gives.
     fn ask(
         &self,

@@ -1,10 +1,10 @@
 //! Scripts in Spark's SQL: the same session and statements as a client's, without a client.
 
 use crate::batches::Encoder;
+use crate::context::StatementContext;
 use crate::engine::Engine;
 use crate::faults::of_engine;
 use crate::operation::{Work, ask};
-use crate::planner::Planner;
 use crate::session::Session;
 use crate::streams::sync;
 use arrow::array::RecordBatch;
@@ -88,37 +88,37 @@ impl ScriptSession {
         let (session, engine) = (Arc::clone(&self.session), Arc::clone(&self.engine));
         ask(move |work| {
             let engine = work.wait(session.engine(engine.as_ref()))?.map_err(|error| of_engine(&error))?;
-            let planner = Planner::new(
+            let cx = StatementContext::new(
                 &session,
                 Arc::clone(engine).for_operation(),
                 work,
                 format!("sync {}", definition.name),
             );
-            sync::run(&planner, &session, &id, definition, options)
-                .inspect_err(|_| session.streams.cancel_all())
+            sync::run(&cx, &session, &id, definition, options).inspect_err(|_| session.streams.cancel_all())
         })
         .await
     }
 
     /// It needs no executor.
     pub async fn sample(&self, options: Options) -> Result<sync::Sample, Condition> {
-        self.in_driver(move |planner| sync::sample(planner, options)).await
+        self.in_driver(move |cx| sync::sample(cx, options)).await
     }
 
     /// Drops the replication slot of a sync.
     pub async fn release(&self, id: String, options: Options) -> Result<(), Condition> {
-        self.in_driver(move |planner| sync::release(planner, &id, &options)).await
+        self.in_driver(move |cx| sync::release(cx, &id, &options)).await
     }
 
     async fn in_driver<T: Send + 'static>(
         &self,
-        task: impl FnOnce(&Planner<'_>) -> Result<T, Condition> + Send + 'static,
+        task: impl FnOnce(&StatementContext<'_>) -> Result<T, Condition> + Send + 'static,
     ) -> Result<T, Condition> {
         let (session, engine) = (
             Arc::clone(&self.session),
             self.engine.in_driver(&self.settings).map_err(|error| of_engine(&error))?,
         );
-        ask(move |work| task(&Planner::new(&session, Arc::new(engine), work, "source".to_owned()))).await
+        ask(move |work| task(&StatementContext::new(&session, Arc::new(engine), work, "source".to_owned())))
+            .await
     }
 
     async fn run_each(
@@ -155,23 +155,23 @@ fn run(
         return show(Outcome::Set { key, value });
     }
     let engine = work.wait(session.engine(engine))?.map_err(|error| of_engine(&error))?;
-    let (planner, statement) =
-        Planner::new(session, Arc::clone(engine).for_operation(), work, text).prepare(statement)?;
+    let (cx, statement) =
+        StatementContext::new(session, Arc::clone(engine).for_operation(), work, text).prepare(statement)?;
     let is_query =
         matches!(&statement, Statement::Query(query) if !matches!(query.node, Node::Catalog { .. }));
     let (fields, mut batches): (_, Box<dyn Iterator<Item = _>>) = match statement {
         Statement::Query(query) => {
-            let query = planner.resolve(&query)?;
-            (query.fields(), Box::new(planner.run(planner.query(query.plan()?))?))
+            let query = cx.resolve(&query)?;
+            (query.fields(), Box::new(cx.run(cx.query(query.plan()?))?))
         }
         statement => {
-            let output = planner.execute(statement)?;
+            let output = cx.execute(statement)?;
             (output.schema, Box::new(output.batches.into_iter().map(Ok)))
         }
     };
     if fields.is_empty() {
         return Ok(());
     }
-    let time_zone = &planner.functions.time_zone;
+    let time_zone = &cx.functions.time_zone;
     show(Outcome::Rows(StatementResult { fields, batches: &mut batches, is_query, time_zone }))
 }

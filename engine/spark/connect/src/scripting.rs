@@ -2,8 +2,8 @@
 
 use crate::catalog::Locals;
 use crate::constants::row_of;
+use crate::context::StatementContext;
 use crate::dynamic::rows_of;
-use crate::planner::Planner;
 use crate::statements::Output;
 use datafusion::common::ScalarValue;
 use firesteel_spark_tree::{
@@ -26,14 +26,14 @@ impl From<Condition> for Interruption<'_> {
 type Flow<'s> = Result<(), Interruption<'s>>;
 
 struct Interpreter<'p> {
-    planner: &'p Planner<'p>,
+    cx: &'p StatementContext<'p>,
     /// The rows of the last query.
     result: Output,
 }
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     pub fn run_script(&self, script: &Compound) -> Result<Output, Condition> {
-        let mut interpreter = Interpreter { planner: self, result: Output::default() };
+        let mut interpreter = Interpreter { cx: self, result: Output::default() };
         match interpreter.block(script, &self.locals) {
             Err(Interruption::Error(error)) => Err(*error),
             // The parser has checked that each label is inside the script.
@@ -62,10 +62,9 @@ impl Interpreter<'_> {
     fn step<'s>(&mut self, step: &'s ScriptStep, locals: &Locals) -> Flow<'s> {
         match step {
             ScriptStep::Statement(statement) => {
-                let (planner, statement) =
-                    self.planner.renewed(locals.clone()).prepare(Statement::clone(statement))?;
+                let (cx, statement) = self.cx.renewed(locals.clone()).prepare(Statement::clone(statement))?;
                 let is_query = matches!(&statement, Statement::Query(query) if !matches!(query.node, Node::Catalog { .. }));
-                let output = planner.execute(statement)?;
+                let output = cx.execute(statement)?;
                 if is_query {
                     self.result = output;
                 }
@@ -99,9 +98,9 @@ impl Interpreter<'_> {
         locals: &Locals,
     ) -> Flow<'s> {
         if let LoopKind::For { variable, query } = kind {
-            let (planner, query) = self.query(query, locals)?;
+            let (cx, query) = self.query(query, locals)?;
             // All rows first: the body may write to the query's tables.
-            let Output { schema, batches } = planner.execute(Statement::Query(query))?;
+            let Output { schema, batches } = cx.execute(Statement::Query(query))?;
             for (batch, row) in
                 batches.iter().flat_map(|batch| (0..batch.num_rows()).map(move |row| (batch, row)))
             {
@@ -126,7 +125,7 @@ impl Interpreter<'_> {
 
     fn round<'s>(&mut self, label: Option<&str>, body: &'s [ScriptStep], locals: &Locals) -> Flow<'s> {
         // A loop without a query can be cancelled, too.
-        self.planner.wait(std::future::ready(()))?;
+        self.cx.wait(std::future::ready(()))?;
         match self.steps(body, locals) {
             Err(Interruption::Iterate(next)) if label == Some(next) => Ok(()),
             outcome => outcome,
@@ -135,8 +134,8 @@ impl Interpreter<'_> {
 
     /// NULL counts as false.
     fn holds(&self, test: &Statement, locals: &Locals) -> Result<bool, Condition> {
-        let (planner, query) = self.query(test, locals)?;
-        match planner.first_rows(&query)?.1.concat().as_slice() {
+        let (cx, query) = self.query(test, locals)?;
+        match cx.first_rows(&query)?.1.concat().as_slice() {
             [value] if value.data_type == DataType::Boolean => {
                 Ok(value.expr.as_literal() == Some(&ScalarValue::Boolean(Some(true))))
             }
@@ -150,10 +149,14 @@ impl Interpreter<'_> {
 }
 
 impl<'p> Interpreter<'p> {
-    fn query(&self, statement: &Statement, locals: &Locals) -> Result<(Planner<'p>, Relation), Condition> {
-        let (planner, statement) = self.planner.renewed(locals.clone()).prepare(statement.clone())?;
+    fn query(
+        &self,
+        statement: &Statement,
+        locals: &Locals,
+    ) -> Result<(StatementContext<'p>, Relation), Condition> {
+        let (cx, statement) = self.cx.renewed(locals.clone()).prepare(statement.clone())?;
         Ok((
-            planner,
+            cx,
             rows_of(statement)
                 .ok_or_else(|| Condition::unsupported("FOR over a statement that is no query"))?,
         ))

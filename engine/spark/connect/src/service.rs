@@ -2,11 +2,11 @@
 
 use crate::analyze::{analyze, bind};
 use crate::artifacts::Receiver;
+use crate::context::StatementContext;
 use crate::engine::{Engine, EngineSession};
 use crate::execute::execute;
 use crate::faults;
 use crate::operation::{Operation, State, Work, ask};
-use crate::planner::Planner;
 use crate::protocol::analyze_plan_request::Analyze;
 use crate::protocol::execute_plan_request::request_option::RequestOption;
 use crate::protocol::get_status_response::OperationStatus;
@@ -58,30 +58,30 @@ impl Caller {
         Self { label, source_line, properties, released: tag(RELEASED) }
     }
 
-    /// A planner on the engine, whose session begins now if it has not.
-    fn planner<'a>(
+    /// A context on the engine, whose session begins now if it has not.
+    fn context<'a>(
         &self,
         session: &'a Session,
         engine: &dyn Engine,
         work: &'a Work,
-    ) -> Result<Planner<'a>, Condition> {
+    ) -> Result<StatementContext<'a>, Condition> {
         let engine = work.wait(session.engine(engine))?.map_err(|error| faults::of_engine(&error))?;
-        Ok(self.planner_on(session, Arc::clone(engine), work))
+        Ok(self.context_on(session, Arc::clone(engine), work))
     }
 
-    fn planner_on<'a>(
+    fn context_on<'a>(
         &self,
         session: &'a Session,
         engine: Arc<dyn EngineSession>,
         work: &'a Work,
-    ) -> Planner<'a> {
+    ) -> StatementContext<'a> {
         if let Some(released) = self.released.as_deref().filter(|ids| !ids.is_empty()) {
             session.forget(released.split(' '));
         }
-        let mut planner = Planner::new(session, engine.for_operation(), work, self.label.clone());
-        (planner.properties, planner.client_binds) = (self.properties.clone(), self.released.is_some());
-        planner.source_line.clone_from(&self.source_line);
-        planner
+        let mut cx = StatementContext::new(session, engine.for_operation(), work, self.label.clone());
+        (cx.properties, cx.client_binds) = (self.properties.clone(), self.released.is_some());
+        cx.source_line.clone_from(&self.source_line);
+        cx
     }
 }
 
@@ -93,20 +93,20 @@ fn bind_request(
     work: &Work,
 ) -> Result<Vec<String>, Condition> {
     let caller = Caller::of(&request.tags);
-    let bind_with = |mut planner: Planner<'_>| {
-        planner.finds_relatives = !request.tags.iter().any(|tag| tag == OUTER);
-        bind(&planner, request.operation_id(), request.plan.clone())
+    let bind_with = |mut cx: StatementContext<'_>| {
+        cx.finds_relatives = !request.tags.iter().any(|tag| tag == OUTER);
+        bind(&cx, request.operation_id(), request.plan.clone())
     };
     if let Some(in_driver) = session.in_driver(engine) {
-        let mut planner = caller.planner_on(session, in_driver, work);
-        planner.not_begun = Some(engine);
-        match bind_with(planner) {
+        let mut cx = caller.context_on(session, in_driver, work);
+        cx.not_begun = Some(engine);
+        match bind_with(cx) {
             // The class 42 is for what is wrong with the query itself.
             Err(error) if !error.state.starts_with("42") => {}
             outcome => return outcome,
         }
     }
-    bind_with(caller.planner(session, engine, work)?)
+    bind_with(caller.context(session, engine, work)?)
 }
 
 type Answers = Pin<Box<dyn Stream<Item = Result<ExecutePlanResponse, Status>> + Send>>;
@@ -179,9 +179,9 @@ impl SparkConnectService for Service {
             session.begin(&id, request.tags, reattachable).map_err(|condition| session.fault(condition))?;
         let (engine, own, plan) = (Arc::clone(&self.engine), Arc::clone(&session), request.plan);
         let started = operation.start(move |work, answers| {
-            let mut planner = caller.planner(&own, engine.as_ref(), work)?;
-            planner.answers = Some(answers);
-            execute(&mut planner, &own, plan, answers, takes_chunks)
+            let mut cx = caller.context(&own, engine.as_ref(), work)?;
+            cx.answers = Some(answers);
+            execute(&mut cx, &own, plan, answers, takes_chunks)
         });
         started.map_err(|condition| session.fault(condition))?;
         Self::answers(session, &operation, None)
@@ -262,11 +262,11 @@ impl SparkConnectService for Service {
             let caller = Caller { label: "PySpark: a schema".to_owned(), ..Caller::of(&[]) };
             // Making a UDF or a DataFrame asks these, which must not start executors.
             let is_about_text = matches!(question, Analyze::DdlParse(_) | Analyze::JsonToDdl(_));
-            let planner = match is_about_text.then(|| own.in_driver(engine.as_ref())).flatten() {
-                Some(in_driver) => caller.planner_on(&own, in_driver, work),
-                None => caller.planner(&own, engine.as_ref(), work)?,
+            let cx = match is_about_text.then(|| own.in_driver(engine.as_ref())).flatten() {
+                Some(in_driver) => caller.context_on(&own, in_driver, work),
+                None => caller.context(&own, engine.as_ref(), work)?,
             };
-            analyze(&planner, question)
+            analyze(&cx, question)
         });
         let result = answer.await.map_err(|condition| session.fault(condition))?;
         Ok(Response::new(wire::AnalyzePlanResponse {

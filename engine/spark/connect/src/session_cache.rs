@@ -1,9 +1,9 @@
 //! What a session remembers between its queries: files that it has looked at, and cached rows.
 
 use crate::catalog::{Binding, BoundRead};
+use crate::context::StatementContext;
 use crate::engine::{Cache, Query};
 use crate::faults::of_engine;
-use crate::planner::Planner;
 use crate::protocol::StorageLevel;
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
@@ -191,7 +191,7 @@ impl Subject {
     }
 }
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// The same rows, from the cache if the subject has one.
     pub fn cached(&self, subject: &Subject, rows: Rows) -> Result<Rows, Condition> {
         if self.analysis.is_some() {

@@ -1,7 +1,7 @@
 //! Statements that do something, from commands and from SQL.
 
 use crate::catalog::{Answer, answer};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use arrow::array::RecordBatch;
 use firesteel_sources::catalog::DatabaseMetadata;
 use firesteel_spark_tree::{Condition, Field, Node, Relation, Statement, quoted_if_needed};
@@ -22,7 +22,7 @@ impl Output {
     }
 }
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     pub fn execute(&self, statement: Statement) -> Result<Output, Condition> {
         self.check_statement(&statement)?;
         let done = Answer::default();
@@ -68,8 +68,8 @@ impl Planner<'_> {
                 self.execute_into(&execute).map(|()| done)?
             }
             Statement::ExecuteImmediate(_) | Statement::Deferred(_) => {
-                let (planner, statement) = self.prepare(statement)?;
-                return planner.execute(statement);
+                let (cx, statement) = self.prepare(statement)?;
+                return cx.execute(statement);
             }
             Statement::Several(statements) => {
                 statements.into_iter().try_for_each(|statement| self.execute(statement).map(drop))?;

@@ -4,12 +4,12 @@ use crate::catalog::{
     Definition, Table, TableName, exists, no_table, not_a_table, not_a_view, of_catalog, record_clustering,
     reserved, same_kind,
 };
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use firesteel_sources::catalog::{TableFiles, TableKind, TableMetadata};
 use firesteel_sources::warehouse::normalized;
 use firesteel_spark_tree::{Condition, DataType, Field, Node, Options, SaveMode, TableDefinition};
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// `CREATE TABLE`, with a query or without.
     pub fn create_table(&self, new: TableDefinition) -> Result<(), Condition> {
         if new.temporary_view {

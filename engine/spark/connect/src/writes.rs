@@ -1,10 +1,10 @@
 //! `df.write` and `CREATE TABLE … AS`: rows that become files.
 
 use crate::catalog::{Names, Table, exists};
+use crate::context::StatementContext;
 use crate::engine::Query;
 use crate::inserts::arity;
 use crate::ml::InSession;
-use crate::planner::Planner;
 use firesteel_jdbc::is_jdbc;
 use firesteel_sources::catalog::TableFiles;
 use firesteel_sources::replacement::{FILE_TAG, file_tag};
@@ -17,7 +17,7 @@ use firesteel_spark_tree::{
     Condition, DataType, Field, InsertTarget, SaveMode, TableDefinition, Write, WriteTarget,
 };
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// Runs a write to its end.
     pub fn save(&self, write: Write) -> Result<(), Condition> {
         let format = write.format.as_deref().unwrap_or_default();
@@ -27,7 +27,7 @@ impl Planner<'_> {
         }
         match &write.target {
             WriteTarget::None | WriteTarget::Path(_) if is_libsvm(Some(format)) => {
-                let input = libsvm_lines(&InSession { planner: self, names: None }, &write.input)?.as_table();
+                let input = libsvm_lines(&InSession { cx: self, names: None }, &write.input)?.as_table();
                 return self.save(Write { input, format: Some("text".to_owned()), ..write });
             }
             WriteTarget::None if is_jdbc(format) => return self.save_jdbc(&write),

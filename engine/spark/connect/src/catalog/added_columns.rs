@@ -4,7 +4,7 @@
 
 use super::Table;
 use crate::constants::{converted, literal_of};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use firesteel_sources::catalog::Properties;
 use firesteel_spark_tree::{CastMode, Condition, Expression, Field, Literal, quote_text};
 use std::collections::BTreeSet;
@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 /// Before a column's name, a hidden property: the value as SQL and the writes, in a JSON array.
 const ADDED: &str = "firesteel.table.addedColumn.";
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// The properties that record the defaults of `added` for the files that the table has now.
     pub fn existence_defaults(&self, location: &String, added: &[Field]) -> Result<Properties, Condition> {
         let mut properties = Properties::new();

@@ -2,14 +2,14 @@
 
 use super::clustering::{forget_cluster_by, record_clustering};
 use super::{Definition, Table, TableName, column_index, columns, not_a_table, not_a_view};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use firesteel_sources::catalog::{Properties, TableKind, TableMetadata};
 use firesteel_spark_tree::{
     ColumnChange, ColumnPosition, Condition, DataType, Field, MetadataChange, PartitionTransform,
     TableChange, TableDefinition, ViewDefinition,
 };
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// `says_view`: the statement is `ALTER VIEW`.
     pub fn alter_table(
         &self,

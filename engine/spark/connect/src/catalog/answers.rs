@@ -2,7 +2,7 @@
 
 use super::rows::Answer;
 use super::{Definition, GLOBAL, Table, alter, describe, describe_json, functions};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use firesteel_sources::catalog::DatabaseMetadata;
 use firesteel_spark_sql::{keywords, parse_name};
 use firesteel_spark_tree::{Condition, DataType, Options, TableDefinition};
@@ -12,8 +12,8 @@ use std::sync::Arc;
 pub(super) type Arguments = BTreeMap<String, String>;
 
 /// Answers one question. Its name is the protocol's, or the statement's: `list_tables`, `show_tables`.
-pub fn answer(planner: &Planner<'_>, question: &str, arguments: &Arguments) -> Result<Answer, Condition> {
-    let session = planner.session;
+pub fn answer(cx: &StatementContext<'_>, question: &str, arguments: &Arguments) -> Result<Answer, Condition> {
+    let session = cx.session;
     let argument = |name: &str| arguments.get(name).map(String::as_str);
     let wanted = |name: &str| {
         argument(name).ok_or_else(|| crate::convert::invalid(format!("{question} needs a {name}")))
@@ -21,9 +21,9 @@ pub fn answer(planner: &Planner<'_>, question: &str, arguments: &Arguments) -> R
     let flag = |name: &str| argument(name) == Some("true");
     let matches = |name: &str| argument("pattern").is_none_or(|pattern| like(pattern, name));
     let database = argument("database").map(parts).unwrap_or_default();
-    let table = || planner.table(&name(arguments)?);
+    let table = || cx.table(&name(arguments)?);
     let function = || wanted("function").map(|name| [database.clone(), parts(name)].concat());
-    let catalogs = || planner.catalogs().names().into_iter().filter(|name| matches(name));
+    let catalogs = || cx.catalogs().names().into_iter().filter(|name| matches(name));
     let one = Answer::default;
     let yes_or_no = |answer: bool| one().flags("value", [answer]);
     let is_of_directories =
@@ -33,38 +33,34 @@ pub fn answer(planner: &Planner<'_>, question: &str, arguments: &Arguments) -> R
             .instead("SELECT * FROM t.partitions, and DELETE"));
     }
     Ok(match question {
-        "current_catalog" => one().text("value", [planner.catalog(None)?.name().to_owned()]),
+        "current_catalog" => one().text("value", [cx.catalog(None)?.name().to_owned()]),
         "current_database" => one().text("value", [session.database()]),
-        "set_current_catalog" => planner.use_catalog(wanted("catalog")?).map(|()| one())?,
-        "set_current_database" => planner.use_database(&database).map(|()| one())?,
+        "set_current_catalog" => cx.use_catalog(wanted("catalog")?).map(|()| one())?,
+        "set_current_database" => cx.use_database(&database).map(|()| one())?,
         "list_catalogs" => one().text("name", catalogs()).perhaps("description", catalogs().map(|_| None)),
         "show_catalogs" => one().text("catalog", catalogs()),
         "list_databases" | "show_databases" => {
-            let catalog =
-                planner.catalog(argument("catalog").map(|name| parts(name).join(".")).as_deref())?;
-            let names =
-                planner.in_catalog(catalog.list_databases())?.into_iter().filter(|name| matches(name));
+            let catalog = cx.catalog(argument("catalog").map(|name| parts(name).join(".")).as_deref())?;
+            let names = cx.in_catalog(catalog.list_databases())?.into_iter().filter(|name| matches(name));
             if question == "show_databases" {
                 return Ok(one().text("namespace", names));
             }
-            let all = names.filter_map(|name| planner.in_catalog(catalog.load_database(&name)).transpose());
+            let all = names.filter_map(|name| cx.in_catalog(catalog.load_database(&name)).transpose());
             databases(catalog.name(), &all.collect::<Result<Vec<_>, _>>()?)
         }
         "get_database" => {
-            planner.database(&database).map(|(catalog, found)| databases(catalog.name(), &[found]))?
+            cx.database(&database).map(|(catalog, found)| databases(catalog.name(), &[found]))?
         }
-        "database_exists" => yes_or_no(is_found(planner.database(&database))?),
+        "database_exists" => yes_or_no(is_found(cx.database(&database))?),
         "create_database" => {
             let mut properties = options(arguments);
             let (location, comment) = (properties.remove("location"), properties.remove("comment"));
             let new = DatabaseMetadata { location, comment, properties, ..DatabaseMetadata::default() };
-            planner.create_database(&database, new, flag("if_not_exists")).map(|()| one())?
+            cx.create_database(&database, new, flag("if_not_exists")).map(|()| one())?
         }
-        "drop_database" => {
-            planner.drop_database(&database, flag("if_exists"), flag("cascade")).map(|()| one())?
-        }
+        "drop_database" => cx.drop_database(&database, flag("if_exists"), flag("cascade")).map(|()| one())?,
         "list_tables" | "list_views" | "show_tables" | "show_views" | "show_table_extended" => {
-            let mut tables = planner.tables(&database)?;
+            let mut tables = cx.tables(&database)?;
             tables.extend(session.views());
             let only_views = question.ends_with("views");
             tables.retain(|table| matches(&table.name) && (!only_views || table.is_view()));
@@ -79,7 +75,7 @@ pub fn answer(planner: &Planner<'_>, question: &str, arguments: &Arguments) -> R
                 "list_tables" | "list_views" => listed(&tables),
                 "show_table_extended" => {
                     let information = |table: &Arc<Table>| {
-                        Ok(describe::information(table, planner.one_partition(table, arguments)?.as_deref()))
+                        Ok(describe::information(table, cx.one_partition(table, arguments)?.as_deref()))
                     };
                     shown.text(
                         "information",
@@ -105,14 +101,12 @@ pub fn answer(planner: &Planner<'_>, question: &str, arguments: &Arguments) -> R
                 .flags("isPartition", fields.iter().map(|field| partitions.contains(&field.name)))
                 .flags(
                     "isBucket",
-                    fields
-                        .iter()
-                        .map(|field| buckets.iter().any(|name| planner.is_same_name(name, &field.name))),
+                    fields.iter().map(|field| buckets.iter().any(|name| cx.is_same_name(name, &field.name))),
                 )
                 .flags(
                     "isCluster",
                     fields.iter().map(|field| {
-                        cluster_by.iter().any(|path| planner.is_same_name(&path.join("."), &field.name))
+                        cluster_by.iter().any(|path| cx.is_same_name(&path.join("."), &field.name))
                     }),
                 )
         }
@@ -125,41 +119,37 @@ pub fn answer(planner: &Planner<'_>, question: &str, arguments: &Arguments) -> R
             one().text("col_name", table.schema.iter().map(|field| field.name.clone()))
         }
         "describe_table" => {
-            let table = planner.as_it_is_read(table()?);
-            describe::table(&table, flag("extended"), planner.one_partition(&table, arguments)?.as_deref())
+            let table = cx.as_it_is_read(table()?);
+            describe::table(&table, flag("extended"), cx.one_partition(&table, arguments)?.as_deref())
         }
-        "describe_json" => describe_json::table(&planner.as_it_is_read(table()?)),
+        "describe_json" => describe_json::table(&cx.as_it_is_read(table()?)),
         "describe_column" => describe::one_column(&*table()?, &parts(wanted("column")?), flag("extended"))?,
-        "describe_query" => describe::query(planner, wanted("query")?)?,
+        "describe_query" => describe::query(cx, wanted("query")?)?,
         "describe_database" => {
-            let (catalog, database) = planner.database(&database)?;
+            let (catalog, database) = cx.database(&database)?;
             describe::database(catalog.name(), &database, flag("extended"))
         }
         "show_create_table" | "get_create_table_string" => describe::create_table(&*table()?)?,
         "show_current_namespace" => one()
-            .text("catalog", [planner.catalog(None)?.name().to_owned()])
+            .text("catalog", [cx.catalog(None)?.name().to_owned()])
             .text("namespace", [session.database()]),
         "drop_temp_view" => yes_or_no(session.drop_view(&last(wanted("view")?))),
-        "drop_global_temp_view" => {
-            yes_or_no(planner.drop_temporary(&[GLOBAL.to_owned(), last(wanted("view")?)]))
+        "drop_global_temp_view" => yes_or_no(cx.drop_temporary(&[GLOBAL.to_owned(), last(wanted("view")?)])),
+        "drop_table" => cx.drop_table(&name(arguments)?, flag("if_exists"), false, false).map(|()| one())?,
+        "drop_view" => {
+            cx.drop_table(&parse_name(wanted("view")?)?, flag("if_exists"), true, false).map(|()| one())?
         }
-        "drop_table" => {
-            planner.drop_table(&name(arguments)?, flag("if_exists"), false, false).map(|()| one())?
-        }
-        "drop_view" => planner
-            .drop_table(&parse_name(wanted("view")?)?, flag("if_exists"), true, false)
-            .map(|()| one())?,
-        "create_table" => planner.create_table(definition(arguments)?).map(|()| one())?,
+        "create_table" => cx.create_table(definition(arguments)?).map(|()| one())?,
         "create_table_like" => {
-            let like = planner.table(&parse_name(wanted("like")?)?)?;
-            planner.create_table(alter::like(definition(arguments)?, &like)?).map(|()| one())?
+            let like = cx.table(&parse_name(wanted("like")?)?)?;
+            cx.create_table(alter::like(definition(arguments)?, &like)?).map(|()| one())?
         }
-        "add_partition" => planner.add_partition(&*table()?, arguments).map(|()| one())?,
+        "add_partition" => cx.add_partition(&*table()?, arguments).map(|()| one())?,
         "drop_partition" | "truncate_partition" => {
-            planner.clear_partitions(&*table()?, arguments, question == "drop_partition").map(|()| one())?
+            cx.clear_partitions(&*table()?, arguments, question == "drop_partition").map(|()| one())?
         }
         "list_functions" | "show_functions" => {
-            let mut found = planner.function_names(&database, argument("scope").unwrap_or_default())?;
+            let mut found = cx.function_names(&database, argument("scope").unwrap_or_default())?;
             found.retain(|(name, _)| matches(name));
             match question {
                 "list_functions" => functions::listed(&found),
@@ -169,22 +159,22 @@ pub fn answer(planner: &Planner<'_>, question: &str, arguments: &Arguments) -> R
                 ),
             }
         }
-        "get_function" => functions::listed(&[planner.any_function(&function()?)?]),
-        "function_exists" => yes_or_no(is_found(planner.any_function(&function()?))?),
+        "get_function" => functions::listed(&[cx.any_function(&function()?)?]),
+        "function_exists" => yes_or_no(is_found(cx.any_function(&function()?))?),
         // Functions are read anew for each query.
-        "refresh_function" => planner.any_function(&function()?).map(|_| one())?,
-        "describe_function" => planner.describe_function(&function()?, flag("extended"))?,
+        "refresh_function" => cx.any_function(&function()?).map(|_| one())?,
+        "describe_function" => cx.describe_function(&function()?, flag("extended"))?,
         "drop_function" => {
-            planner.drop_function(&function()?, flag("temporary"), flag("if_exists")).map(|()| one())?
+            cx.drop_function(&function()?, flag("temporary"), flag("if_exists")).map(|()| one())?
         }
         "sql_keywords" => {
-            let is_enforced = planner.functions.ansi
-                && planner.functions.conf.flag("spark.sql.ansi.enforceReservedKeywords", false);
+            let is_enforced =
+                cx.functions.ansi && cx.functions.conf.flag("spark.sql.ansi.enforceReservedKeywords", false);
             one()
                 .text("keyword", keywords().map(|(word, _)| word.to_owned()))
                 .flags("reserved", keywords().map(|(_, is_reserved)| is_reserved && is_enforced))
         }
-        "analyze_tables" => planner.database(&database).map(|_| one())?,
+        "analyze_tables" => cx.database(&database).map(|_| one())?,
         "is_cached" => {
             let subject = table()?.subject();
             yes_or_no(session.cache().level(&subject).is_some())
@@ -207,10 +197,10 @@ pub fn answer(planner: &Planner<'_>, question: &str, arguments: &Arguments) -> R
             session.cache().clear_cache();
             one()
         }
-        "refresh_by_path" => planner.changed(wanted("path")?).map(|()| one())?,
-        "truncate_table" => planner.truncate(&name(arguments)?).map(|()| one())?,
+        "refresh_by_path" => cx.changed(wanted("path")?).map(|()| one())?,
+        "truncate_table" => cx.truncate(&name(arguments)?).map(|()| one())?,
         "show_partitions" | "list_partitions" => {
-            one().text("partition", planner.selected_partitions(&*table()?, arguments)?)
+            one().text("partition", cx.selected_partitions(&*table()?, arguments)?)
         }
         "get_table_properties" | "show_tblproperties" => describe::properties(&*table()?, argument("key")),
         other => return Err(Condition::unsupported(format!("{} of the catalog", other.replace('_', " ")))),

@@ -3,7 +3,7 @@
 use super::alter::{change_properties, reserved};
 use super::errors::of_catalog;
 use super::{GLOBAL, Table};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use crate::session::CURRENT_CATALOG;
 use firesteel_sources::catalog::{Catalog, CatalogError, DEFAULT_DATABASE, DatabaseMetadata};
 use firesteel_sources::warehouse::normalized;
@@ -11,7 +11,7 @@ use firesteel_spark_files::lake::default_namespace;
 use firesteel_spark_tree::{Condition, MetadataChange};
 use std::sync::Arc;
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// The catalog, and the name as that has it. Without a name it is the current database.
     pub fn qualify_database(&self, name: &[String]) -> Result<(Arc<dyn Catalog>, String), Condition> {
         let of_catalog = |catalog: &str| self.default_namespace(catalog);

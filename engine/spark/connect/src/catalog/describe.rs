@@ -3,7 +3,7 @@
 use super::Table;
 use super::clustering::{HIDDEN, field_at};
 use super::rows::Answer;
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use firesteel_common::{redacted, redacted_value};
 use firesteel_sources::catalog::{DEFAULT_DATABASE, DatabaseMetadata, Properties, TableKind};
 use firesteel_spark_tree::{Condition, DataType, Field, quote_text, quoted_if_needed};
@@ -193,8 +193,8 @@ fn columns(rows: &[Row]) -> Answer {
 }
 
 /// A query's columns, without running it.
-pub fn query(planner: &Planner<'_>, text: &str) -> Result<Answer, Condition> {
-    let fields = planner.resolve(&planner.parse_query(text)?)?.fields();
+pub fn query(cx: &StatementContext<'_>, text: &str) -> Result<Answer, Condition> {
+    let fields = cx.resolve(&cx.parse_query(text)?)?.fields();
     Ok(columns(&fields.iter().map(column).collect::<Vec<_>>()))
 }
 

@@ -4,7 +4,7 @@ use super::errors::quoted;
 use super::rows::Answer;
 use super::variables::{is_session, repeated};
 use super::{Names, TableName};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use firesteel_sources::catalog::FunctionMetadata;
 use firesteel_spark_functions as builtin;
 use firesteel_spark_plans::SqlFunction;
@@ -15,7 +15,7 @@ use std::sync::Arc;
 /// A function, and where it is stored unless it is temporary.
 pub type FoundFunction = (Arc<FunctionMetadata>, Option<TableName>);
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     pub fn create_function(&self, new: FunctionDefinition) -> Result<(), Condition> {
         let place = match new.name.split_last() {
             Some((_, qualifiers)) if new.temporary && !qualifiers.is_empty() && !is_session(qualifiers) => {

@@ -52,7 +52,7 @@ impl Names<'_> {
         match self.below_table(&name, options)? {
             Some(source) if path.contains('/') => Ok(source.rows),
             _ if path.contains('/') => {
-                self.newest(self.planner.read_lake_path(format, path, options)?, given, options, paths)
+                self.newest(self.cx.read_lake_path(format, path, options)?, given, options, paths)
             }
             _ if given.is_some() => {
                 Err(firesteel_lake::error::invalid("a lake table has its own schema; leave out .schema(…)"))
@@ -68,21 +68,18 @@ impl Names<'_> {
         options: &Options,
     ) -> Result<Option<Source>, Condition> {
         let Some((above, view)) = LakeView::of(name) else { return Ok(None) };
-        let found = self
-            .planner
-            .table_by_path(&above)?
-            .map(Into::into)
-            .or_else(|| self.current(&above).ok().flatten());
+        let found =
+            self.cx.table_by_path(&above)?.map(Into::into).or_else(|| self.current(&above).ok().flatten());
         let Some(table) = found.filter(|table| table.is_lake_table()) else { return Ok(None) };
         let rows = match view {
             LakeView::Metadata(kind) => {
-                let mut answer = self.planner.metadata_table(&table, &kind, options)?;
+                let mut answer = self.cx.metadata_table(&table, &kind, options)?;
                 in_memory(answer.batches.swap_remove(0), &answer.schema)?
             }
             LakeView::Version(option, version) => {
-                let Some(open) = self.planner.lake_table(&table)? else { return Ok(None) };
+                let Some(open) = self.cx.lake_table(&table)? else { return Ok(None) };
                 let scan = self
-                    .planner
+                    .cx
                     .read_lake(&open, &options.clone().into_iter().chain([(option, version)]).collect())?;
                 Rows::of(scan.with_files, &scan.schema)?
             }

@@ -3,7 +3,7 @@
 use super::errors::{Failure, no_table, of_catalog, quoted};
 use super::variables::is_session;
 use super::{GLOBAL, Table};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use crate::session::CURRENT_CATALOG;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use firesteel_jdbc::catalog::JdbcCatalog;
@@ -29,7 +29,7 @@ pub fn configured_catalogs(settings: &Properties, runtime: &Arc<RuntimeEnv>) -> 
     lake::catalogs(settings, runtime).into_iter().chain(databases).collect()
 }
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// The warehouse, and those that the settings configure.
     pub fn catalogs(&self) -> Catalogs {
         // If the engine cannot begin, the session's next query says why.

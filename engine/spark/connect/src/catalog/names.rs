@@ -5,9 +5,9 @@ use super::binding::{
 };
 use super::local::local;
 use super::{Definition, Locals, Table, TableName, views};
+use crate::context::StatementContext;
 use crate::faults::of_engine;
 use crate::ml::InSession;
-use crate::planner::Planner;
 use crate::session::Registered;
 use crate::session_cache::Subject;
 use arrow::array::RecordBatch;
@@ -50,12 +50,11 @@ impl View {
     }
 }
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// Analyses a query, and fixes what its names mean.
     pub fn bind(&self, relation: Relation) -> Result<View, Condition> {
         let binding = Binding::new(self.functions.conf.clone(), self.session.database());
-        let resolved =
-            self.analyze(|planner| Names::with(planner, Arc::clone(&binding)).resolve(&relation))?;
+        let resolved = self.analyze(|cx| Names::with(cx, Arc::clone(&binding)).resolve(&relation))?;
         self.session.outlines().insert(binding.id, &resolved);
         let query = BoundQuery { relation: Arc::new(relation), binding };
         Ok(View { query, is_by_names: false, schema: resolved.rows.fields() })
@@ -75,7 +74,7 @@ pub struct Uses {
 
 /// The resolver's view of a session.
 pub struct Names<'a> {
-    pub(super) planner: &'a Planner<'a>,
+    pub(super) cx: &'a StatementContext<'a>,
     pub(super) binding: Arc<Binding>,
     /// The variables of a script, or the parameters of a function. A view sees neither.
     pub(super) locals: Locals,
@@ -92,16 +91,16 @@ pub struct Names<'a> {
 
 impl ResolverContext for Names<'_> {
     fn source(&self, relation: &Relation) -> Result<Source, Condition> {
-        let planner = self.planner;
+        let cx = self.cx;
         let rows = match &relation.node {
             Node::Table { name, options } => return self.table(name, options),
             Node::Read { format: Some(format), schema, options, paths }
-                if let Some(source) = planner.session.registered(Registered::Source, format) =>
+                if let Some(source) = cx.session.registered(Registered::Source, format) =>
             {
-                self.resolve(&planner.read_from_python(&source, schema.as_ref(), options, paths)?)?.rows
+                self.resolve(&cx.read_from_python(&source, schema.as_ref(), options, paths)?)?.rows
             }
             Node::Read { format, schema, options, paths } if is_libsvm(format.as_deref()) => {
-                read_libsvm(&InSession { planner, names: Some(self) }, schema.as_ref(), options, paths)?
+                read_libsvm(&InSession { cx, names: Some(self) }, schema.as_ref(), options, paths)?
             }
             Node::Read { .. } => self.read(relation)?,
             Node::Stream(read) => return self.stream_source(relation.plan_id, read),
@@ -113,11 +112,11 @@ impl ResolverContext for Names<'_> {
                 CachedRelation::Memory(table) => table.rows()?,
             },
             Node::Catalog { question, arguments } if crate::delta::QUESTIONS.contains(&question.as_str()) => {
-                let mut answer = planner.describe_delta(question, arguments)?;
+                let mut answer = cx.describe_delta(question, arguments)?;
                 in_memory(answer.batches.swap_remove(0), &answer.schema)?
             }
             Node::Catalog { question, arguments } => {
-                let answer = super::answer(planner, question, arguments)?;
+                let answer = super::answer(cx, question, arguments)?;
                 in_memory(answer.batch()?, &answer.schema())?
             }
             _ => return Err(crate::convert::invalid("a relation has no input")),
@@ -127,10 +126,10 @@ impl ResolverContext for Names<'_> {
 
     fn library(&self, call: &Opaque, inputs: Vec<plans::Rows>) -> Result<plans::Rows, Condition> {
         if let Some(call) = call.get() {
-            return crate::graph::rows(self.planner, self, call, inputs);
+            return crate::graph::rows(self.cx, self, call, inputs);
         }
         if let Some(call) = call.get() {
-            return crate::ml::rows(self.planner, self, call, inputs);
+            return crate::ml::rows(self.cx, self, call, inputs);
         }
         let dataset = call.get().ok_or_else(|| crate::convert::invalid("a call of an unknown library"))?;
         Ok(self.enter(dataset, self.nesting)?.rows)
@@ -145,20 +144,19 @@ impl ResolverContext for Names<'_> {
 
     fn frames_with(&self, plan_id: i64, parts: &[String]) -> Vec<i64> {
         self.binding.remember("column of another DataFrame", &format!("{plan_id} {parts:?}"), || {
-            let planner = self.planner;
-            let other = planner.session.bound(plan_id).filter(|_| planner.finds_relatives);
-            let other =
-                other.and_then(|other| planner.analyze(|planner| Names::of(planner).enter(&other, 0)).ok());
-            other.map(|other| other.frames_with(parts, &planner.functions)).unwrap_or_default()
+            let cx = self.cx;
+            let other = cx.session.bound(plan_id).filter(|_| cx.finds_relatives);
+            let other = other.and_then(|other| cx.analyze(|cx| Names::of(cx).enter(&other, 0)).ok());
+            other.map(|other| other.frames_with(parts, &cx.functions)).unwrap_or_default()
         })
     }
 
     fn seed(&self) -> i64 {
-        self.next_seed() ^ self.planner.batch.map_or(0, |batch| batch.salt)
+        self.next_seed() ^ self.cx.batch.map_or(0, |batch| batch.salt)
     }
 
     fn stream(&self) -> Option<&dyn plans::StreamContext> {
-        self.planner.batch.map(|_| self.planner as _)
+        self.cx.batch.map(|_| self.cx as _)
     }
 
     fn rows(&self, plan: LogicalPlan) -> Result<Vec<RecordBatch>, Condition> {
@@ -167,20 +165,20 @@ impl ResolverContext for Names<'_> {
         if let Some(batches) = known {
             return Ok(batches);
         }
-        let batches: Vec<_> = self.planner.run(self.planner.query(plan))?.collect::<Result<_, _>>()?;
+        let batches: Vec<_> = self.cx.run(self.cx.query(plan))?.collect::<Result<_, _>>()?;
         Ok(self.binding.inputs().fetched.entry(number).or_insert(batches).clone())
     }
 
     fn cached(&self, plan_id: i64, rows: plans::Rows) -> Result<plans::Rows, Condition> {
-        match self.planner.reads_cached_frames {
-            true => self.planner.cached(&Subject::DataFrame(plan_id), rows),
+        match self.cx.reads_cached_frames {
+            true => self.cx.cached(&Subject::DataFrame(plan_id), rows),
             false => Ok(rows),
         }
     }
 
     fn function(&self, name: &str, gives_table: bool) -> Option<Arc<PythonFunction>> {
         let kind = if gives_table { Registered::Table } else { Registered::Function };
-        let look_up = || self.planner.session.registered(kind, name).filter(|_| !self.is_stored);
+        let look_up = || self.cx.session.registered(kind, name).filter(|_| !self.is_stored);
         let function =
             self.binding.remember(if gives_table { "table function" } else { "function" }, name, look_up)?;
         self.uses.borrow_mut().temporary.get_or_insert_with(|| ("function", name.to_owned()));
@@ -188,31 +186,31 @@ impl ResolverContext for Names<'_> {
     }
 
     fn check_settings(&self, part: plans::Part<'_>) -> Result<(), Condition> {
-        self.planner.check_part(part)
+        self.cx.check_part(part)
     }
 
     fn environment(&self) -> Result<Environment, Condition> {
-        self.planner.environment()
+        self.cx.environment()
     }
 
     fn notify(&self, notice: String) {
-        self.planner.engine.notify(notice);
+        self.cx.engine.notify(notice);
     }
 
     fn parse(&self, text: &str) -> Result<Expression, Condition> {
-        firesteel_spark_sql::parse_expression_with(text, &self.planner.functions.conf.clone().into())
+        firesteel_spark_sql::parse_expression_with(text, &self.cx.functions.conf.clone().into())
     }
 }
 
 impl<'a> Names<'a> {
-    pub fn of(planner: &'a Planner<'a>) -> Self {
-        Self::with(planner, Binding::new(planner.functions.conf.clone(), planner.session.database()))
+    pub fn of(cx: &'a StatementContext<'a>) -> Self {
+        Self::with(cx, Binding::new(cx.functions.conf.clone(), cx.session.database()))
     }
 
-    fn with(planner: &'a Planner<'a>, binding: Arc<Binding>) -> Self {
+    fn with(cx: &'a StatementContext<'a>, binding: Arc<Binding>) -> Self {
         let (seeds, fetches, uses) = Default::default();
         Self {
-            planner,
+            cx,
             binding,
             seeds,
             fetches,
@@ -220,25 +218,25 @@ impl<'a> Names<'a> {
             is_stored: false,
             input: None,
             uses,
-            locals: planner.locals.clone(),
+            locals: cx.locals.clone(),
         }
     }
 
     /// For the body of a SQL function. Each call has a binding of its own, the same for every action.
     pub(super) fn of_function<'p>(
         &self,
-        planner: &'p Planner<'p>,
+        cx: &'p StatementContext<'p>,
         function: &plans::SqlFunction,
         locals: Locals,
     ) -> Names<'p> {
-        let new = || Binding::new(planner.functions.conf.clone(), function.database.clone());
+        let new = || Binding::new(cx.functions.conf.clone(), function.database.clone());
         let binding = self.binding.remember("call", &self.next_seed().to_string(), new);
         let (is_stored, uses) = (self.is_stored || !function.is_temporary, Rc::clone(&self.uses));
-        Names { locals, nesting: self.nesting + 1, is_stored, uses, ..Names::with(planner, binding) }
+        Names { locals, nesting: self.nesting + 1, is_stored, uses, ..Names::with(cx, binding) }
     }
 
     pub fn resolve(&self, relation: &Relation) -> Result<Resolved, Condition> {
-        plans::resolve(relation, self, &self.planner.functions)
+        plans::resolve(relation, self, &self.cx.functions)
     }
 
     fn next_seed(&self) -> i64 {
@@ -252,33 +250,33 @@ impl<'a> Names<'a> {
 
     fn kept(&self, id: &str) -> Result<CachedRelation, Condition> {
         let known = self.binding.inputs().relations.get(id).cloned();
-        let relation = known.or_else(|| self.planner.session.kept(id)).ok_or_else(|| gone(id))?;
+        let relation = known.or_else(|| self.cx.session.kept(id)).ok_or_else(|| gone(id))?;
         Ok(self.binding.inputs().relations.entry(id.to_owned()).or_insert(relation).clone())
     }
 
     /// Resolves a DataFrame or a temporary view that this query reads.
     fn enter(&self, query: &BoundQuery, nesting: usize) -> Result<Resolved, Condition> {
         let resolve = || {
-            let conf = effective_conf(&query.binding.conf, &self.planner.functions.conf);
-            let other = (conf != self.planner.functions.conf).then(|| self.planner.with_conf(&conf));
-            let planner = other.as_ref().unwrap_or(self.planner);
-            let resolve = |planner: &Planner<'_>| {
-                let inside = Names::with(planner, Arc::clone(&query.binding));
+            let conf = effective_conf(&query.binding.conf, &self.cx.functions.conf);
+            let other = (conf != self.cx.functions.conf).then(|| self.cx.with_conf(&conf));
+            let cx = other.as_ref().unwrap_or(self.cx);
+            let resolve = |cx: &StatementContext<'_>| {
+                let inside = Names::with(cx, Arc::clone(&query.binding));
                 Names { nesting, locals: Locals::default(), uses: Rc::clone(&self.uses), ..inside }
                     .resolve(&query.relation)
             };
-            match resolve(planner) {
+            match resolve(cx) {
                 // A filter or a sort may name a column that a cached DataFrame has left out.
-                Err(error) if error.name.starts_with("UNRESOLVED_COLUMN") && planner.reads_cached_frames => {
-                    let mut uncached = planner.clone();
+                Err(error) if error.name.starts_with("UNRESOLVED_COLUMN") && cx.reads_cached_frames => {
+                    let mut uncached = cx.clone();
                     uncached.reads_cached_frames = false;
                     resolve(&uncached)
                 }
                 resolved => resolved,
             }
         };
-        let resolved = match &self.planner.analysis {
-            Some(analysis) => analysis.outline(self.planner, query.binding.id, resolve)?,
+        let resolved = match &self.cx.analysis {
+            Some(analysis) => analysis.outline(self.cx, query.binding.id, resolve)?,
             None => resolve()?,
         };
         self.binding.reads_from(&query.binding)?;
@@ -287,7 +285,7 @@ impl<'a> Names<'a> {
 
     /// The files of a `Read`, as they were when it was first resolved or last refreshed.
     fn read(&self, relation: &Relation) -> Result<plans::Rows, Condition> {
-        let (planner, node) = (self.planner, &relation.node);
+        let (cx, node) = (self.cx, &relation.node);
         let Node::Read { format, schema, options, paths } = node else {
             return Err(crate::convert::invalid("a relation is no read"));
         };
@@ -295,30 +293,30 @@ impl<'a> Names<'a> {
             return self.read_jdbc(schema.as_ref(), options, paths);
         }
         if format.as_deref().is_some_and(firesteel_kafka::is_kafka) {
-            let open = || planner.open_kafka(schema.as_ref(), options, paths);
+            let open = || cx.open_kafka(schema.as_ref(), options, paths);
             let topics = self.binding.remember("topics", &format!("{node:?}"), open)?;
-            return topics.rows(planner, None);
+            return topics.rows(cx, None);
         }
-        if planner.is_delta_format(format.as_deref()) {
-            return self.newest(planner.read_delta(options, paths)?, schema.as_ref(), options, paths);
+        if cx.is_delta_format(format.as_deref()) {
+            return self.newest(cx.read_delta(options, paths)?, schema.as_ref(), options, paths);
         }
         if let Some(format) =
-            format.as_deref().or(planner.setting("spark.sql.sources.default")).and_then(format_named)
+            format.as_deref().or(cx.setting("spark.sql.sources.default")).and_then(format_named)
         {
             return self.read_lake(format, schema.as_ref(), options, paths);
         }
         // A plain client sends the same read with each action.
-        let resent = relation.plan_id.filter(|_| !planner.client_binds);
-        let conf = &planner.functions.conf;
+        let resent = relation.plan_id.filter(|_| !cx.client_binds);
+        let conf = &cx.functions.conf;
         let bound = self.binding.inputs().reads.iter().find(|read| read.node == *node).cloned();
         let known = bound.or_else(|| {
-            planner.session.cache().read(resent?, node).filter(|read| read.conf.as_ref() == Some(conf))
+            cx.session.cache().read(resent?, node).filter(|read| read.conf.as_ref() == Some(conf))
         });
         let read = match known {
             Some(read) if read.conf.as_ref().is_some_and(|planned| reads_alike(planned, conf)) => read,
             stale => {
                 let schema = stale.map(|read| DataType::Struct(read.schema)).or_else(|| schema.clone());
-                let scan = planner.read(format.as_deref(), schema.as_ref(), options, paths)?;
+                let scan = cx.read(format.as_deref(), schema.as_ref(), options, paths)?;
                 let files = firesteel_spark_files::files_of(&scan.plan).map_err(|error| of_engine(&error))?;
                 let rows = plans::Rows::of(scan.with_files, &scan.schema)?;
                 let read = BoundRead {
@@ -329,7 +327,7 @@ impl<'a> Names<'a> {
                     conf: Some(conf.clone()),
                 };
                 if let Some(plan_id) = resent {
-                    planner.session.cache().has_read(plan_id, read.clone());
+                    cx.session.cache().has_read(plan_id, read.clone());
                 }
                 read
             }
@@ -347,16 +345,11 @@ impl<'a> Names<'a> {
         binding: Arc<Binding>,
         nesting: usize,
     ) -> Result<plans::Rows, Condition> {
-        let planner = self.planner.with_captured(&view.settings);
+        let cx = self.cx.with_captured(&view.settings);
         let uses = Rc::clone(&self.uses);
-        let inside = Names {
-            nesting,
-            locals: Locals::default(),
-            is_stored: true,
-            uses,
-            ..Names::with(&planner, binding)
-        };
-        let rows = inside.resolve(&planner.parse_query(&view.text)?)?.rows;
+        let inside =
+            Names { nesting, locals: Locals::default(), is_stored: true, uses, ..Names::with(&cx, binding) };
+        let rows = inside.resolve(&cx.parse_query(&view.text)?)?.rows;
         match views::conformed(table, view, &rows.fields(), Node::CachedRelation(String::new()).into())? {
             Some(conformed) => Ok(Names { input: Some(rows), ..inside }.resolve(&conformed)?.rows),
             None => Ok(rows),
@@ -365,14 +358,14 @@ impl<'a> Names<'a> {
 
     /// What the name means now.
     pub(super) fn current(&self, name: &[String]) -> Result<Option<Arc<Table>>, Condition> {
-        if let Some(view) = self.planner.temporary_view(name).filter(|_| !self.is_stored) {
+        if let Some(view) = self.cx.temporary_view(name).filter(|_| !self.is_stored) {
             return Ok(Some(view));
         }
-        let mut qualified = self.planner.qualify(name)?;
+        let mut qualified = self.cx.qualify(name)?;
         if name.len() == 1 {
             qualified = TableName { database: self.binding.database.clone(), ..qualified };
         }
-        Ok(self.planner.load(&qualified)?.map(Arc::new))
+        Ok(self.cx.load(&qualified)?.map(Arc::new))
     }
 
     /// Notes what a name means, and returns the binding for the query of a view.
@@ -395,10 +388,7 @@ impl<'a> Names<'a> {
         match &bound.definition {
             Definition::Stored(catalog, metadata) if !bound.is_view() => {
                 let (database, name) = (metadata.database.clone(), metadata.name.clone());
-                Ok(self
-                    .planner
-                    .load(&TableName { catalog: Arc::clone(catalog), database, name })?
-                    .map(Arc::new))
+                Ok(self.cx.load(&TableName { catalog: Arc::clone(catalog), database, name })?.map(Arc::new))
             }
             _ => Ok(Some(Arc::clone(bound))),
         }
@@ -435,7 +425,7 @@ impl<'a> Names<'a> {
         step: impl FnOnce(Box<Relation>) -> Node,
     ) -> Result<plans::Rows, Condition> {
         let input = Box::new(Node::CachedRelation(String::new()).into());
-        let names = Names { input: Some(rows), ..Names::of(self.planner) };
+        let names = Names { input: Some(rows), ..Names::of(self.cx) };
         Ok(names.resolve(&step(input).into())?.rows)
     }
 
@@ -458,7 +448,7 @@ impl<'a> Names<'a> {
         let table = match (found?, name) {
             (Some(table), _) => table,
             // `` parquet.`/data/x` ``
-            (None, [format, path]) if known.is_none() && self.planner.check_format(format).is_ok() => {
+            (None, [format, path]) if known.is_none() && self.cx.check_format(format).is_ok() => {
                 if !crate::delta::is_delta(format)
                     && format_named(format).is_none()
                     && TIME_TRAVEL.iter().any(|key| options.contains_key(*key))
@@ -471,7 +461,7 @@ impl<'a> Names<'a> {
             }
             // Only a path has such characters, so the first part was meant as a format.
             (None, [format, path]) if path.contains(['/', '.']) => {
-                self.planner.check_format(format)?;
+                self.cx.check_format(format)?;
                 return Err(super::no_table(name));
             }
             (None, _) => return Err(super::no_table(name)),
@@ -497,7 +487,7 @@ impl<'a> Names<'a> {
                 let in_warehouse = (catalog.name() == DEFAULT_CATALOG)
                     .then(|| (metadata.database.clone(), table.name.to_lowercase()));
                 self.uses.borrow_mut().stored.extend(in_warehouse);
-                self.planner.session.cache().follow(&table.subject(), metadata);
+                self.cx.session.cache().follow(&table.subject(), metadata);
                 match &metadata.kind {
                     TableKind::Table(_) => self.files(&table, metadata, options)?,
                     TableKind::View(view) => self.stored_view(&table, view, binding, nesting)?,
@@ -506,19 +496,19 @@ impl<'a> Names<'a> {
         };
         // The cache of a name is not that of a view which had the name before.
         if let Definition::Temporary(view) = &table.definition
-            && self.planner.temporary_view(name).is_some_and(|current| Arc::ptr_eq(&current, &table))
+            && self.cx.temporary_view(name).is_some_and(|current| Arc::ptr_eq(&current, &table))
         {
-            self.planner.session.cache().comes_from(&table.subject(), &view.query.binding);
-            rows = self.planner.cached(&table.subject(), rows)?;
+            self.cx.session.cache().comes_from(&table.subject(), &view.query.binding);
+            rows = self.cx.cached(&table.subject(), rows)?;
         } else if !table.is_temporary() && !travels {
-            rows = self.planner.cached(&table.subject(), rows)?;
+            rows = self.cx.cached(&table.subject(), rows)?;
         }
         if table.schema != schema && !travels {
             rows = self.as_bound(rows, &table.name, &table.schema, &schema)?;
         }
         let name = match &table.database {
             Some(database) => {
-                let catalog = table.catalog_name().unwrap_or(&self.planner.functions.catalog);
+                let catalog = table.catalog_name().unwrap_or(&self.cx.functions.catalog);
                 [catalog]
                     .into_iter()
                     .chain(database.split_terminator('.'))

@@ -3,8 +3,8 @@
 use super::Table;
 use super::answers::Arguments;
 use crate::constants::text_of;
+use crate::context::StatementContext;
 use crate::faults::internal;
-use crate::planner::Planner;
 use firesteel_sources::catalog::TableFiles;
 use firesteel_sources::files::hive;
 use firesteel_spark_tree::{Condition, DataType, Expression, Field, Options};
@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 /// A hidden property: the directories of partitions that exist without files, one a line.
 const DECLARED: &str = "firesteel.table.emptyPartitions";
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// As directories: `year=2024/month=1`.
     pub fn partitions(&self, table: &Table) -> Result<BTreeSet<String>, Condition> {
         let mut all = self.directories(table)?;

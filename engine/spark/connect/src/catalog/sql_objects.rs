@@ -10,7 +10,7 @@ impl SqlObjects for Names<'_> {
     fn variable(&self, parts: &[String]) -> Option<(Variable, usize)> {
         let of_session = |name: &[String]| {
             let variable =
-                self.binding.remember("variable", &quoted(name), || self.planner.session.variables.get(name));
+                self.binding.remember("variable", &quoted(name), || self.cx.session.variables.get(name));
             let variable = variable.filter(|_| !self.is_stored && !self.locals.hides_session)?;
             self.uses.borrow_mut().temporary.get_or_insert_with(|| ("variable", variable.name.clone()));
             Some(variable)
@@ -24,12 +24,12 @@ impl SqlObjects for Names<'_> {
     fn sql_function(&self, name: &str) -> Result<Option<Arc<SqlFunction>>, Condition> {
         let look_up = || {
             let parts: Vec<String> = name.split('.').map(str::to_owned).collect();
-            let found = match self.planner.temporary_function(&parts).filter(|_| !self.is_stored) {
-                None => self.planner.stored_function(&parts, &self.binding.database)?,
+            let found = match self.cx.temporary_function(&parts).filter(|_| !self.is_stored) {
+                None => self.cx.stored_function(&parts, &self.binding.database)?,
                 found => found,
             };
             found
-                .map(|(function, place)| self.planner.parse_function(&function, place.as_ref()).map(Arc::new))
+                .map(|(function, place)| self.cx.parse_function(&function, place.as_ref()).map(Arc::new))
                 .transpose()
         };
         let function: Option<Arc<SqlFunction>> = self.binding.remember("SQL function", name, look_up)?;
@@ -55,9 +55,9 @@ impl SqlObjects for Names<'_> {
             )
             .with("path", path));
         }
-        let planner = self.planner.with_captured(&function.settings);
+        let cx = self.cx.with_captured(&function.settings);
         let locals = self.locals.called(&key).nested(Some(&function.name), parameters);
-        let inside = self.of_function(&planner, function, locals);
-        resolve(&inside, &planner.functions)
+        let inside = self.of_function(&cx, function, locals);
+        resolve(&inside, &cx.functions)
     }
 }

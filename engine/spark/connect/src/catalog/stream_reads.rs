@@ -25,9 +25,9 @@ impl Names<'_> {
             table = Some(found);
         }
         // A DataFrame that a query reads twice is one source.
-        let define = || SourceDefinition::of(self.planner, read, table.as_deref());
+        let define = || SourceDefinition::of(self.cx, read, table.as_deref());
         let source = self.binding.remember("stream", &format!("{plan_id:?} {read:?}"), define)?;
-        let rows = match self.planner.batch.and_then(|batch| batch.rows_of(&source)) {
+        let rows = match self.cx.batch.and_then(|batch| batch.rows_of(&source)) {
             None => source.unstarted()?,
             Some(rows) => {
                 let types = |fields: &[firesteel_spark_tree::Field]| {

@@ -20,14 +20,14 @@ impl Names<'_> {
         let files = metadata.files().ok_or_else(|| super::not_a_table(&table.name, "a scan", "its query"))?;
         if let Some(own) = table.jdbc_options() {
             let declared = DataType::Struct(table.schema.clone());
-            return self.read_jdbc(Some(&declared), &self.planner.jdbc_options_of(own, options), &[]);
+            return self.read_jdbc(Some(&declared), &self.cx.jdbc_options_of(own, options), &[]);
         }
         if let Some(location) = table.delta_location() {
-            let scan = self.planner.read_delta(options, &[location.to_owned()])?;
+            let scan = self.cx.read_delta(options, &[location.to_owned()])?;
             return Rows::of(scan.with_files, &scan.schema);
         }
-        if let Some(open) = self.planner.lake_table(table)? {
-            let scan = self.planner.read_lake(&open, options)?;
+        if let Some(open) = self.cx.lake_table(table)? {
+            let scan = self.cx.read_lake(&open, options)?;
             return Rows::of(scan.with_files, &scan.schema);
         }
         let options = files.options.clone().into_iter().chain(options.clone()).collect();
@@ -35,7 +35,7 @@ impl Names<'_> {
         let schema =
             DataType::Struct(declared.iter().cloned().map(Field::with_lengths_in_metadata).collect());
         let paths = std::slice::from_ref(&files.location);
-        let rows = match self.planner.read(Some(&files.format), Some(&schema), &options, paths) {
+        let rows = match self.cx.read(Some(&files.format), Some(&schema), &options, paths) {
             Ok(mut scan) if scan.has_files => {
                 let paths = firesteel_spark_files::files_of(&scan.plan).map_err(|error| of_engine(&error))?;
                 if paths.iter().any(|path| is_of_another_definition(metadata, path)) {
@@ -50,7 +50,7 @@ impl Names<'_> {
                         declared.and_then(|field| field.clone().with_lengths_in_metadata().metadata);
                 }
                 let rows = Rows::of(scan.with_files, &scan.schema)?;
-                match self.planner.filled_columns(table, &metadata.properties, &paths)? {
+                match self.cx.filled_columns(table, &metadata.properties, &paths)? {
                     none if none.is_empty() => rows,
                     columns => self.above(rows, |input| Node::WithColumns { input, columns })?,
                 }
@@ -59,7 +59,7 @@ impl Names<'_> {
             // A table has no directory until something is written.
             _ => local(None, Some(&schema))?,
         };
-        rows.padded(&declared, self, &self.planner.functions)
+        rows.padded(&declared, self, &self.cx.functions)
     }
 
     /// A DataFrame keeps the columns that it has first found. Each action reads the rows as they are then.
@@ -81,14 +81,13 @@ impl Names<'_> {
         );
         let table = match known.get() {
             Some(table) => Arc::clone(table),
-            None => self
-                .planner
-                .open_jdbc(options, columns)
-                .map(|table| Arc::clone(known.get_or_init(|| table)))?,
+            None => {
+                self.cx.open_jdbc(options, columns).map(|table| Arc::clone(known.get_or_init(|| table)))?
+            }
         };
         let declared = table.fields();
-        let scan = self.planner.scan_jdbc(table)?;
-        Rows::of(scan.with_files, &scan.schema)?.padded(&declared, self, &self.planner.functions)
+        let scan = self.cx.scan_jdbc(table)?;
+        Rows::of(scan.with_files, &scan.schema)?.padded(&declared, self, &self.cx.functions)
     }
 }
 

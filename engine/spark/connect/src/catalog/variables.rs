@@ -2,7 +2,7 @@
 
 use super::errors::quoted;
 use crate::constants::{converted, literal_sql, null_of, with_defaults};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use firesteel_spark_functions::Typed;
 use firesteel_spark_plans::{Evaluation, Variable};
 use firesteel_spark_tree::{
@@ -110,7 +110,7 @@ impl Locals {
     }
 }
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// The same, without any variable.
     pub fn without_variables(&self) -> Self {
         self.with_locals(Locals { hides_session: true, ..Locals::default() })

@@ -4,7 +4,7 @@ use super::alter::reserved;
 use super::lookup::same_kind;
 use super::names::{Names, Uses, recursive};
 use super::{Definition, GLOBAL, Table, TableName, View, exists, of_catalog};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use firesteel_sources::catalog::{self as stored, CatalogError, TableKind, TableMetadata};
 use firesteel_spark_tree::{
     CastMode, Condition, DataType, Expression, Field, Node, Relation, SqlConf, ViewDefinition,
@@ -39,7 +39,7 @@ fn is_captured(key: &str) -> bool {
     ALWAYS_CAPTURED.contains(&key) || CAPTURED_PREFIXES.iter().any(|prefix| key.starts_with(prefix))
 }
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// `CREATE VIEW`.
     pub fn create_view(&self, view: ViewDefinition) -> Result<(), Condition> {
         if view.temporary || view.global {
@@ -171,7 +171,7 @@ impl Planner<'_> {
         })
     }
 
-    /// A planner with the settings that a view or a function was created with.
+    /// A cx with the settings that a view or a function was created with.
     pub fn with_captured(&self, settings: &stored::Properties) -> Self {
         let mut all = self.functions.conf.all().clone();
         // Descriptions of older releases may lack one that is always captured now.

@@ -3,14 +3,14 @@
 use super::create::check_no_secrets;
 use crate::catalog::nested_columns::{add, locate, no_column};
 use crate::catalog::{change_properties, column_index};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use crate::row_level::trees::{self, filter};
 use firesteel_delta::{Metadata, properties};
 use firesteel_spark_files::delta::condition;
 use firesteel_spark_files::delta::schema::{self, DeltaSchema, PhysicalNames};
 use firesteel_spark_tree::{ColumnChange, Condition, Field, MetadataChange, Node, Options, TableChange};
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     pub fn alter_delta(&self, name: &[String], change: &TableChange) -> Result<(), Condition> {
         let (stored, table) = self.delta_table(name, "ALTER TABLE")?;
         let old = &table.snapshot.metadata;

@@ -3,13 +3,13 @@
 use super::write::DeltaWrite;
 use super::{SETTINGS, path_in};
 use crate::catalog::{Table, exists};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use firesteel_delta::{Metadata, Transaction, properties};
 use firesteel_spark_files::delta::schema::{self, DeltaSchema, PhysicalNames};
 use firesteel_spark_files::delta::{DeltaTable, FORMAT, Overwrite, condition};
 use firesteel_spark_tree::{Condition, DataType, Field, Options, SaveMode, TableDefinition};
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// `saved` is the mode of `saveAsTable`, which keeps the definition of a table that exists.
     pub fn create_delta_table(
         &self,

@@ -1,8 +1,8 @@
 //! `DESCRIBE HISTORY` and `DESCRIBE DETAIL`, with the columns that Delta has for them.
 
 use super::path_in;
+use crate::context::StatementContext;
 use crate::output::output;
-use crate::planner::Planner;
 use crate::statements::Output;
 use firesteel_delta::Commit;
 use firesteel_spark_files::delta::condition;
@@ -11,7 +11,7 @@ use firesteel_spark_tree::Condition;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// The questions that [`Planner::describe_delta`] answers.
+/// The questions that [`StatementContext::describe_delta`] answers.
 pub const QUESTIONS: [&str; 3] = ["describe_history", "describe_detail", "is_delta_table"];
 
 const HISTORY: &str = "version BIGINT, timestamp TIMESTAMP, userId STRING, userName STRING, operation STRING, \
@@ -23,7 +23,7 @@ const DETAIL: &str = "format STRING, id STRING, name STRING, description STRING,
     lastModified TIMESTAMP, partitionColumns ARRAY<STRING>, clusteringColumns ARRAY<STRING>, numFiles BIGINT, sizeInBytes BIGINT, \
     properties MAP<STRING, STRING>, minReaderVersion INT, minWriterVersion INT, tableFeatures ARRAY<STRING>";
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     pub fn describe_delta(
         &self,
         question: &str,

@@ -11,7 +11,7 @@ pub use describe::QUESTIONS;
 pub use firesteel_spark_files::delta::is_delta;
 
 use crate::catalog::{Definition, Table, columns, no_table};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use crate::row_level::trees;
 use firesteel_delta::{DeltaLog, Transaction};
 use firesteel_sources::catalog::{DEFAULT_CATALOG, TableFiles, TableKind};
@@ -41,7 +41,7 @@ impl Table {
     }
 }
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     pub fn is_delta_format(&self, format: Option<&str>) -> bool {
         format.or(self.setting("spark.sql.sources.default")).is_some_and(is_delta)
     }

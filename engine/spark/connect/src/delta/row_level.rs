@@ -1,8 +1,8 @@
 //! A Delta transaction as the target of row-level statements.
 
 use super::SETTINGS;
+use crate::context::StatementContext;
 use crate::output::counts_output;
-use crate::planner::Planner;
 use crate::row_level::{FileFacts, Rewrite, RowLevelWrite, TargetFiles, delete_rows, trees};
 use crate::statements::Output;
 use datafusion::common::ScalarValue;
@@ -53,10 +53,10 @@ impl TargetFiles for DeltaFiles {
 }
 
 impl RowLevelWrite for Transaction {
-    fn target_files(&mut self, planner: &Planner<'_>) -> Result<Box<dyn TargetFiles>, Condition> {
+    fn target_files(&mut self, cx: &StatementContext<'_>) -> Result<Box<dyn TargetFiles>, Condition> {
         Ok(Box::new(DeltaFiles {
-            table: planner.find_delta(self.log())?,
-            scanner: planner.scanner(self)?,
+            table: cx.find_delta(self.log())?,
+            scanner: cx.scanner(self)?,
             files: base_files(self),
         }))
     }
@@ -72,8 +72,8 @@ impl RowLevelWrite for Transaction {
         self.set_metadata(metadata).map_err(condition)
     }
 
-    fn evolves_by_default(&self, planner: &Planner<'_>) -> bool {
-        planner.merges_schemas()
+    fn evolves_by_default(&self, cx: &StatementContext<'_>) -> bool {
+        cx.merges_schemas()
     }
 
     fn check_removal(&self) -> Result<(), Condition> {
@@ -84,8 +84,8 @@ impl RowLevelWrite for Transaction {
         properties::is_on(self.metadata(), properties::CHANGE_DATA_FEED)
     }
 
-    fn target_file_bytes(&self, planner: &Planner<'_>) -> Result<u64, Condition> {
-        let of_session = planner.functions.conf.bytes(&format!("{SETTINGS}optimize.maxFileSize"), 1 << 30);
+    fn target_file_bytes(&self, cx: &StatementContext<'_>) -> Result<u64, Condition> {
+        let of_session = cx.functions.conf.bytes(&format!("{SETTINGS}optimize.maxFileSize"), 1 << 30);
         Ok(SqlConf::new(self.metadata().configuration.clone())
             .bytes(properties::TARGET_FILE_SIZE, of_session))
     }
@@ -95,8 +95,8 @@ impl RowLevelWrite for Transaction {
         self.removed.extend(files.iter().map(|at| Arc::clone(&all[*at])));
     }
 
-    fn write(&mut self, planner: &Planner<'_>, rows: Resolved, kind: FileKind) -> Result<u64, Condition> {
-        Ok(planner
+    fn write(&mut self, cx: &StatementContext<'_>, rows: Resolved, kind: FileKind) -> Result<u64, Condition> {
+        Ok(cx
             .write_rows(self, rows, (kind, &Options::new()), Vec::new())?
             .iter()
             .filter_map(AddFile::rows)
@@ -105,12 +105,12 @@ impl RowLevelWrite for Transaction {
 
     fn write_compacted(
         &mut self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         plan: LogicalPlan,
         arrangement: Arrangement,
     ) -> Result<Vec<FileFacts>, Condition> {
         self.changes_data = false;
-        Ok(planner
+        Ok(cx
             .write_plan(self, plan, arrangement, (FileKind::Data, &Options::new()))?
             .iter()
             .map(facts)
@@ -125,23 +125,23 @@ impl RowLevelWrite for Transaction {
         self.metrics.extend(metrics.iter().copied());
     }
 
-    fn commit_now(&mut self, planner: &Planner<'_>) -> Result<(), Condition> {
+    fn commit_now(&mut self, cx: &StatementContext<'_>) -> Result<(), Condition> {
         let table = self.log().shown();
-        let read = planner.delta_tables.all().remove(&table);
-        let reads = read.map(|read| planner.with_files(async |files| read.read_set(&files))).transpose();
-        self.reads.extend(reads.inspect_err(|_| self.abort_now(planner))?.flatten());
-        let version = planner.wait(self.commit())?.map_err(condition)?;
-        planner.session.cache().changed(&format!("{}{}", self.log().url, self.log().root));
+        let read = cx.delta_tables.all().remove(&table);
+        let reads = read.map(|read| cx.with_files(async |files| read.read_set(&files))).transpose();
+        self.reads.extend(reads.inspect_err(|_| self.abort_now(cx))?.flatten());
+        let version = cx.wait(self.commit())?.map_err(condition)?;
+        cx.session.cache().changed(&format!("{}{}", self.log().url, self.log().root));
         let (added, removed) = self.file_counts();
         if added + removed > 0 {
             let files = CommittedFiles { table: &table, version: version.cast_signed(), added, removed };
-            planner.engine.committed(files, &planner.label, &planner.source_line);
+            cx.engine.committed(files, &cx.label, &cx.source_line);
         }
         Ok(())
     }
 
-    fn abort_now(&self, planner: &Planner<'_>) {
-        let _ = planner.wait(self.abort());
+    fn abort_now(&self, cx: &StatementContext<'_>) {
+        let _ = cx.wait(self.abort());
     }
 
     fn output(&self, counts: &[(&str, u64)]) -> Result<Output, Condition> {
@@ -149,7 +149,7 @@ impl RowLevelWrite for Transaction {
     }
 }
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// For `replaceWhere`. `new` are the files of the rows that take their place.
     pub(super) fn delete_replaced(
         &self,

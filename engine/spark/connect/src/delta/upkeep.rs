@@ -1,8 +1,8 @@
 //! `OPTIMIZE`, `VACUUM` and `RESTORE`.
 
 use super::SETTINGS;
+use crate::context::StatementContext;
 use crate::output::{counts_output, output};
-use crate::planner::Planner;
 use crate::row_level::trees::{self, filter};
 use crate::row_level::{Compacted, Compaction, FileFacts};
 use crate::statements::Output;
@@ -15,7 +15,7 @@ use std::sync::Arc;
 const HOUR_MS: f64 = 3_600_000.0;
 const SIZES: &str = "STRUCT<min: BIGINT, max: BIGINT, avg: DOUBLE, totalFiles: BIGINT, totalSize: BIGINT>";
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// Of any lake table. With `order_by` all files are written anew, each sorted by these columns.
     pub fn optimize(
         &self,

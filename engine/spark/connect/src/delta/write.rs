@@ -2,8 +2,8 @@
 
 use super::ANALYSIS;
 use crate::catalog::Names;
+use crate::context::StatementContext;
 use crate::engine::Query;
-use crate::planner::Planner;
 use crate::row_level::trees::{self, call, case, filter, text};
 use crate::write_options::{flag, invalid_option, write_id};
 use datafusion::logical_expr::LogicalPlan;
@@ -56,7 +56,7 @@ pub(super) struct Check {
     message: String,
 }
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// `df.write.format("delta")`. The columns are matched by name.
     pub fn save_delta(
         &self,

@@ -2,14 +2,14 @@
 
 use super::write::mode;
 use crate::catalog::{TableName, exists, of_catalog, reserved, same_kind};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use crate::row_level::trees::without_rows;
 use firesteel_jdbc::catalog::JdbcCatalog;
 use firesteel_jdbc::{FORMAT, is_jdbc, without_password};
 use firesteel_sources::catalog::{TableFiles, TableKind, TableMetadata};
 use firesteel_spark_tree::{Condition, DataType, Field, Options, SaveMode, TableDefinition};
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// Whether [`Self::create_jdbc_table`] is for this statement.
     pub fn is_jdbc_table(&self, new: &TableDefinition) -> bool {
         new.format.as_deref().is_some_and(is_jdbc)

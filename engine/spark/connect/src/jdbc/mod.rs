@@ -4,8 +4,8 @@ mod create;
 mod write;
 
 use crate::catalog::{Definition, Table};
+use crate::context::StatementContext;
 use crate::faults::of_engine;
-use crate::planner::Planner;
 use datafusion::common::ScalarValue;
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{Expr, LogicalPlanBuilder, lit};
@@ -34,7 +34,7 @@ impl Table {
     }
 }
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     pub fn jdbc_catalog(&self, name: &str) -> Option<JdbcCatalog> {
         JdbcCatalog::named(self.functions.conf.all(), name)
             .filter(|_| name != firesteel_sources::catalog::DEFAULT_CATALOG)

@@ -1,8 +1,8 @@
 //! Writes to a database, and the commit of a transaction's.
 
 use crate::catalog::{Names, Table};
+use crate::context::StatementContext;
 use crate::engine::Query;
-use crate::planner::Planner;
 use crate::row_level::trees::without_rows;
 use firesteel_jdbc::error::condition;
 use firesteel_jdbc::write::{JdbcCommitter, JdbcWrite, Mode, Planned, Published, Staged};
@@ -21,7 +21,7 @@ pub fn mode(mode: SaveMode) -> Mode {
     }
 }
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// `df.write.format("jdbc").save()`
     pub fn save_jdbc(&self, write: &Write) -> Result<(), Condition> {
         if !write.sort_by.is_empty() {

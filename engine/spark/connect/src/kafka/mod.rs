@@ -5,9 +5,9 @@ mod message_fields;
 pub use message_fields::SampledFields;
 
 use crate::catalog::Names;
+use crate::context::StatementContext;
 use crate::engine::Query;
 use crate::faults::{internal, of_engine};
-use crate::planner::Planner;
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::LogicalPlanBuilder;
 use firesteel_kafka::offsets::OffsetRange;
@@ -30,27 +30,31 @@ pub struct Topics {
 impl Topics {
     /// `schema` has the types of the fields in the messages' JSON.
     pub fn new(
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         schema: Option<&DataType>,
         mut options: Options,
         is_stream: bool,
     ) -> Result<Self, Condition> {
-        planner.check_kafka_options(&options)?;
+        cx.check_kafka_options(&options)?;
         let mut notices = Vec::new();
         let read = KafkaReadOptions::take(
             &mut options,
             is_stream,
-            &|path| std::fs::read(planner.absolute(path)),
+            &|path| std::fs::read(cx.absolute(path)),
             &mut notices,
         )?;
-        planner.tell_ignored(notices, &options);
+        cx.tell_ignored(notices, &options);
         let options = Arc::new(read);
         Ok(Self { fields: Arc::new(SampledFields::new(Arc::clone(&options), schema)), options })
     }
 
     /// Without `ranges`, the offsets are looked up when a query runs.
-    pub fn rows(&self, planner: &Planner<'_>, ranges: Option<Vec<OffsetRange>>) -> Result<Rows, Condition> {
-        let engine = Arc::clone(&planner.engine);
+    pub fn rows(
+        &self,
+        cx: &StatementContext<'_>,
+        ranges: Option<Vec<OffsetRange>>,
+    ) -> Result<Rows, Condition> {
+        let engine = Arc::clone(&cx.engine);
         let table = KafkaTable {
             options: Arc::clone(&self.options),
             ranges,
@@ -71,7 +75,7 @@ pub fn no_path() -> Condition {
         .instead("the options subscribe and topic, and a column partition")
 }
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// Waits for a call of Kafka's client, unless the plan is cancelled.
     pub fn ask_kafka<T: Send + 'static>(
         &self,

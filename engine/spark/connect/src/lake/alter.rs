@@ -2,7 +2,7 @@
 
 use crate::catalog::nested_columns::{add, locate, no_column};
 use crate::catalog::{Table, change_properties, column_index, of_catalog};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use firesteel_lake::catalog::check_no_secrets;
 use firesteel_lake::definition::{COMMENT, is_widened};
 use firesteel_lake::error::invalid;
@@ -12,7 +12,7 @@ use firesteel_spark_tree::{
     ColumnChange, Condition, DataType, Field, MetadataChange, NewColumn, PartitionTransform, TableChange,
 };
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     pub fn alter_lake(&self, open: OpenTable, change: &TableChange) -> Result<(), Condition> {
         let (name, format) = (open.table.name().to_owned(), open.table.format());
         let mut lake = self.begin_lake(open, "ALTER")?;

@@ -3,7 +3,7 @@
 use super::path_in;
 use super::write::LakeWrite;
 use crate::catalog::{Table, TableName, exists, of_catalog, reserved};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use firesteel_lake::catalog::{OWNER, check_no_secrets};
 use firesteel_lake::definition::{COMMENT, without_ids};
 use firesteel_lake::error::invalid;
@@ -13,7 +13,7 @@ use firesteel_spark_files::delta::schema::of_query;
 use firesteel_spark_files::lake::{CATALOG, OpenTable, catalog_properties, format_named};
 use firesteel_spark_tree::{Condition, DataType, Field, Options, PartitionTransform, TableDefinition};
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// `None` unless the new table is an Iceberg or a Paimon table. A lake catalog has only those of its own format.
     pub fn new_lake_format(
         &self,

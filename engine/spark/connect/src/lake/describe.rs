@@ -1,13 +1,13 @@
 //! `DESCRIBE HISTORY` and `DESCRIBE DETAIL` of Iceberg and Paimon tables, in Delta's columns.
 
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use firesteel_lake::SnapshotInfo;
 use firesteel_lake::definition::COMMENT;
 use firesteel_spark_files::lake::OpenTable;
 use firesteel_spark_tree::Condition;
 use serde_json::{Value, json};
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// A version is a snapshot's id.
     pub fn lake_history(&self, open: &OpenTable, limit: usize) -> Result<Vec<Value>, Condition> {
         let row = |snapshot: SnapshotInfo| {

@@ -1,9 +1,9 @@
 //! Names below a lake table's: `t.snapshots`, `t.files`, `` `t$files` ``, `t.branch_audit`.
 
 use crate::catalog::Table;
+use crate::context::StatementContext;
 use crate::faults::{internal, of_engine};
 use crate::output::output;
-use crate::planner::Planner;
 use crate::statements::Output;
 use arrow::array::{Array, ArrayRef, RecordBatch, StructArray, new_empty_array};
 use arrow::datatypes::DataType as Arrow;
@@ -62,7 +62,7 @@ struct FileRow {
     size: u64,
 }
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     pub fn metadata_table(&self, table: &Table, name: &str, options: &Options) -> Result<Output, Condition> {
         let (options, is_of_files) = (
             self.with_timestamp(options)?,

@@ -14,7 +14,7 @@ pub use transactions::OpenTransaction;
 pub use write::merges_schema;
 
 use crate::catalog::{Definition, Table, TableName};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use crate::statements::Output;
 use firesteel_lake::catalog::{describe, entry, full_name};
 use firesteel_lake::{LakeCatalog, LakeFormat, LakeTable};
@@ -87,7 +87,7 @@ impl Table {
     }
 }
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     pub fn lake_statement(&self, statement: LakeStatement) -> Result<Output, Condition> {
         if let Some(output) = self.change_database(&statement)? {
             return Ok(output);

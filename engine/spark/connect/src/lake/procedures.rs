@@ -1,8 +1,8 @@
 //! `CALL catalog.system.…`: the procedures that keep a table in shape.
 
 use crate::catalog::no_table;
+use crate::context::StatementContext;
 use crate::output::output;
-use crate::planner::Planner;
 use crate::row_level::{Compaction, trees};
 use crate::statements::Output;
 use firesteel_lake::error::invalid;
@@ -29,13 +29,13 @@ const PROCEDURES: [(&str, &str); 7] = [
 ];
 
 struct Arguments<'p> {
-    planner: &'p Planner<'p>,
+    cx: &'p StatementContext<'p>,
     procedure: &'static str,
     given: BTreeMap<&'static str, Expression>,
 }
 
 impl<'p> Arguments<'p> {
-    fn bind(planner: &'p Planner<'p>, name: &str, arguments: Vec<Expression>) -> Result<Self, Condition> {
+    fn bind(cx: &'p StatementContext<'p>, name: &str, arguments: Vec<Expression>) -> Result<Self, Condition> {
         let Some((procedure, parameters)) =
             PROCEDURES.into_iter().find(|(own, _)| own.eq_ignore_ascii_case(name))
         else {
@@ -66,7 +66,7 @@ impl<'p> Arguments<'p> {
                 return Err(invalid(format!("{procedure} has got {parameter} twice")));
             }
         }
-        Ok(Self { planner, procedure, given })
+        Ok(Self { cx, procedure, given })
     }
 
     /// The argument's value after `convert`; `None` if it is missing or NULL.
@@ -76,8 +76,7 @@ impl<'p> Arguments<'p> {
         convert: impl Fn(Expression) -> Expression,
     ) -> Result<Option<T>, Condition> {
         let Some(value) = self.given.get(name).cloned() else { return Ok(None) };
-        let text =
-            crate::constants::text_of(self.planner.value_of(&convert(value))?, &self.planner.functions)?;
+        let text = crate::constants::text_of(self.cx.value_of(&convert(value))?, &self.cx.functions)?;
         text.map(|text| {
             text.parse().map_err(|_| invalid(format!("{name} of {} cannot be {text}", self.procedure)))
         })
@@ -103,7 +102,7 @@ impl<'p> Arguments<'p> {
     }
 }
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     pub(super) fn call(&self, procedure: &[String], arguments: Vec<Expression>) -> Result<Output, Condition> {
         self.check_no_transaction("CALL")?;
         let (catalog, name) = match procedure {

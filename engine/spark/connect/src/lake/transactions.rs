@@ -1,7 +1,7 @@
 //! `START TRANSACTION … COMMIT`: statements write their files or stage their rows at once, and their commits wait to become one.
 
+use crate::context::StatementContext;
 use crate::engine::EngineSession;
-use crate::planner::Planner;
 use firesteel_jdbc::read::JdbcTable;
 use firesteel_jdbc::write::{JdbcWrite, Staged};
 use firesteel_lake::{LakeTable, Transaction, commit_all};
@@ -46,7 +46,7 @@ fn apart(table: &str, first: &str) -> Condition {
     Condition::new("ACTIVE_TRANSACTION", "25001", message)
 }
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     pub(super) fn start_transaction(&self) -> Result<(), Condition> {
         self.check_no_transaction("START TRANSACTION")?;
         *self.session.transaction() = Some(OpenTransaction {

@@ -2,8 +2,8 @@
 
 use super::without_delta;
 use crate::catalog::{Names, Table, exists};
+use crate::context::StatementContext;
 use crate::engine::Query;
-use crate::planner::Planner;
 use crate::row_level::{FileFacts, Rewrite, RowLevelWrite, TargetFiles, delete_rows};
 use crate::statements::Output;
 use crate::write_options::{flag, write_id};
@@ -89,30 +89,30 @@ impl LakeWrite {
     /// The rows have the table's columns, in its order.
     fn write_rows(
         &mut self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         rows: Resolved,
         options: &Options,
     ) -> Result<Vec<FileFacts>, Condition> {
-        let rows = planner.with_checked_nulls(
+        let rows = cx.with_checked_nulls(
             rows,
             self.open.table.name(),
             &without_ids(&self.transaction.definition().columns),
         )?;
-        let (plan, arrangement) = rows.arranged(&Names::of(planner), &planner.functions)?;
-        self.write_plan(planner, plan, arrangement, options)
+        let (plan, arrangement) = rows.arranged(&Names::of(cx), &cx.functions)?;
+        self.write_plan(cx, plan, arrangement, options)
     }
 
     fn write_plan(
         &mut self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         plan: LogicalPlan,
         arrangement: Arrangement,
         options: &Options,
     ) -> Result<Vec<FileFacts>, Condition> {
-        let in_order = firesteel_spark_plans::is_small(&plan, &planner.functions.conf);
-        let (plan, written) = planner
-            .with_files(async |files| files.write_lake(&self.transaction, options, plan, arrangement))?;
-        planner.run(Query { plan, in_order })?.try_for_each(|batch| batch.map(drop))?;
+        let in_order = firesteel_spark_plans::is_small(&plan, &cx.functions.conf);
+        let (plan, written) =
+            cx.with_files(async |files| files.write_lake(&self.transaction, options, plan, arrangement))?;
+        cx.run(Query { plan, in_order })?.try_for_each(|batch| batch.map(drop))?;
         let files = written.take();
         let facts = files
             .iter()
@@ -124,13 +124,13 @@ impl LakeWrite {
 }
 
 impl RowLevelWrite for LakeWrite {
-    fn target_files(&mut self, planner: &Planner<'_>) -> Result<Box<dyn TargetFiles>, Condition> {
+    fn target_files(&mut self, cx: &StatementContext<'_>) -> Result<Box<dyn TargetFiles>, Condition> {
         let (table, definition) = (&self.open.table, self.transaction.definition());
-        planner.check_not_written(table.as_ref())?;
+        cx.check_not_written(table.as_ref())?;
         table.check_change(definition, false)?;
-        self.files = planner.wait(table.files())??;
+        self.files = cx.wait(table.files())??;
         let scanner =
-            planner.with_files(async |files| LakeScanner::new(&files, table, definition, &Options::new()))?;
+            cx.with_files(async |files| LakeScanner::new(&files, table, definition, &Options::new()))?;
         Ok(Box::new(LakeFiles { open: self.open.clone(), scanner, files: Arc::clone(&self.files) }))
     }
 
@@ -138,7 +138,7 @@ impl RowLevelWrite for LakeWrite {
         self.add_columns(columns, OtherTypes::Cast)
     }
 
-    fn evolves_by_default(&self, _: &Planner<'_>) -> bool {
+    fn evolves_by_default(&self, _: &StatementContext<'_>) -> bool {
         false
     }
 
@@ -150,7 +150,7 @@ impl RowLevelWrite for LakeWrite {
         false
     }
 
-    fn target_file_bytes(&self, _: &Planner<'_>) -> Result<u64, Condition> {
+    fn target_file_bytes(&self, _: &StatementContext<'_>) -> Result<u64, Condition> {
         Ok(self.open.table.layout(self.transaction.definition())?.target_bytes)
     }
 
@@ -158,17 +158,17 @@ impl RowLevelWrite for LakeWrite {
         self.transaction.removed.extend(files.iter().map(|at| self.files[*at].clone()));
     }
 
-    fn write(&mut self, planner: &Planner<'_>, rows: Resolved, _: FileKind) -> Result<u64, Condition> {
-        Ok(self.write_rows(planner, rows, &Options::new())?.iter().filter_map(|file| file.rows).sum())
+    fn write(&mut self, cx: &StatementContext<'_>, rows: Resolved, _: FileKind) -> Result<u64, Condition> {
+        Ok(self.write_rows(cx, rows, &Options::new())?.iter().filter_map(|file| file.rows).sum())
     }
 
     fn write_compacted(
         &mut self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         plan: LogicalPlan,
         arrangement: Arrangement,
     ) -> Result<Vec<FileFacts>, Condition> {
-        self.write_plan(planner, plan, arrangement, &Options::new())
+        self.write_plan(cx, plan, arrangement, &Options::new())
     }
 
     fn file_counts(&self) -> (u64, u64) {
@@ -177,21 +177,21 @@ impl RowLevelWrite for LakeWrite {
 
     fn record(&mut self, _: &[(&'static str, u64)]) {}
 
-    fn commit_now(&mut self, planner: &Planner<'_>) -> Result<(), Condition> {
-        planner.lake_tables.all().remove(self.open.table.name());
+    fn commit_now(&mut self, cx: &StatementContext<'_>) -> Result<(), Condition> {
+        cx.lake_tables.all().remove(self.open.table.name());
         let operation = self.transaction.operation.to_lowercase();
         let level = self.transaction.definition().property(&format!("write.{operation}.isolation-level"));
         // As in Spark, an append conflicts with nothing, even if it has read its table.
         let is_checked = operation != "write" || self.transaction.overwrite.is_some();
         if is_checked && !level.is_some_and(|level| level.eq_ignore_ascii_case("snapshot")) {
-            let reads = planner.with_files(async |files| self.open.read_set(&files));
-            self.transaction.reads.extend(reads.inspect_err(|_| self.abort_now(planner))?);
+            let reads = cx.with_files(async |files| self.open.read_set(&files));
+            self.transaction.reads.extend(reads.inspect_err(|_| self.abort_now(cx))?);
         }
-        planner.commit_or_keep(self.transaction.clone())
+        cx.commit_or_keep(self.transaction.clone())
     }
 
-    fn abort_now(&self, planner: &Planner<'_>) {
-        let _ = planner.wait(self.transaction.abort());
+    fn abort_now(&self, cx: &StatementContext<'_>) {
+        let _ = cx.wait(self.transaction.abort());
     }
 
     fn output(&self, _: &[(&str, u64)]) -> Result<Output, Condition> {
@@ -199,7 +199,7 @@ impl RowLevelWrite for LakeWrite {
     }
 }
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// A transaction on the version that this statement reads.
     pub fn begin_lake(&self, open: OpenTable, operation: &'static str) -> Result<LakeWrite, Condition> {
         self.check_joinable(open.table.as_ref())?;

@@ -1,7 +1,7 @@
 //! What the operators of `pyspark.ml` get of a session.
 
 use crate::catalog::Names;
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use crate::streams::Directory;
 use arrow::array::RecordBatch;
 use firesteel_spark_ml::Host;
@@ -10,7 +10,7 @@ use firesteel_spark_tree::{Condition, Options, Relation, SaveMode, Write, WriteT
 use std::any::Any;
 
 pub struct InSession<'a> {
-    pub planner: &'a Planner<'a>,
+    pub cx: &'a StatementContext<'a>,
     /// Of the query that the call is a part of. Each action resolves that anew, and gets the first one's results.
     pub names: Option<&'a Names<'a>>,
 }
@@ -18,7 +18,7 @@ pub struct InSession<'a> {
 impl Host for InSession<'_> {
     fn resolve(&self, relation: &Relation) -> Result<Rows, Condition> {
         self.names
-            .map_or_else(|| self.planner.resolve(relation), |names| names.resolve(relation))
+            .map_or_else(|| self.cx.resolve(relation), |names| names.resolve(relation))
             .map(|resolved| resolved.rows)
     }
 
@@ -26,19 +26,19 @@ impl Host for InSession<'_> {
         let plan = Resolved::from(rows).plan()?;
         match self.names {
             Some(names) => names.rows(plan),
-            None => self.planner.run(self.planner.query(plan))?.collect(),
+            None => self.cx.run(self.cx.query(plan))?.collect(),
         }
     }
 
     fn cache(&self, name: &str, rows: Rows) -> Result<(Rows, Box<dyn Any>), Condition> {
-        self.planner.check_runnable()?;
+        self.cx.check_runnable()?;
         let (fields, plan) = (rows.fields(), rows.unordered_plan()?);
-        let (scan, cache) = self.planner.cached_scan(name, plan)?;
+        let (scan, cache) = self.cx.cached_scan(name, plan)?;
         Ok((Rows::of(scan, &fields)?, Box::new(cache)))
     }
 
     fn write(&self, input: Relation, format: &str, path: &str) -> Result<(), Condition> {
-        self.planner.save(Write {
+        self.cx.save(Write {
             input,
             target: WriteTarget::Path(path.to_owned()),
             format: Some(format.to_owned()),
@@ -54,7 +54,7 @@ impl Host for InSession<'_> {
             Err(Condition::new("PATH_ALREADY_EXISTS", "42K04", format!("the path {path} {why}"))
                 .with("outputPath", path))
         };
-        let directory = Directory::open(self.planner, path)?;
+        let directory = Directory::open(self.cx, path)?;
         let files = directory.files()?;
         let is_of_model = |file: &datafusion::object_store::ObjectMeta| {
             let first =
@@ -69,7 +69,7 @@ impl Host for InSession<'_> {
             return refuse("has files, and no model; delete it yourself, or choose another");
         }
         directory.delete_all();
-        self.planner.session.cache().changed(&directory.address());
+        self.cx.session.cache().changed(&directory.address());
         if directory.files()?.is_empty() {
             Ok(())
         } else {
@@ -78,11 +78,11 @@ impl Host for InSession<'_> {
     }
 
     fn iteration(&self, done: usize, total: usize, loss: Option<f64>) {
-        self.planner.engine.iteration_ended(done, total, loss);
+        self.cx.engine.iteration_ended(done, total, loss);
     }
 
     fn notify(&self, notice: String) {
-        self.planner.engine.notify(notice);
+        self.cx.engine.notify(notice);
     }
 }
 

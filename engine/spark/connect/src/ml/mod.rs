@@ -7,8 +7,8 @@ pub use host::InSession;
 pub use objects::{MlObjects, Target};
 
 use crate::catalog::Names;
+use crate::context::StatementContext;
 use crate::convert::{Reader, invalid, ml_literal};
-use crate::planner::Planner;
 use crate::protocol::ml_command::Command;
 use crate::protocol::ml_command_result::MlOperatorInfo;
 use crate::protocol::{MlCommand, MlCommandResult, MlParams, ObjectRef};
@@ -28,15 +28,15 @@ pub enum MlCall {
 }
 
 pub fn rows(
-    planner: &Planner<'_>,
+    cx: &StatementContext<'_>,
     names: &Names<'_>,
     call: &MlCall,
     mut inputs: Vec<Rows>,
 ) -> Result<Rows, Condition> {
-    let host = InSession { planner, names: Some(names) };
+    let host = InSession { cx, names: Some(names) };
     match (call, inputs.pop()) {
         (MlCall::Transform(model), Some(input)) => Ok(model.transform(&host, input)?),
-        (MlCall::Fetch(target, steps), _) => match planner.as_one_job(|| fetch(&host, target, steps))? {
+        (MlCall::Fetch(target, steps), _) => match cx.as_one_job(|| fetch(&host, target, steps))? {
             Answer::Rows(rows) => Ok(host.resolve(&rows.as_table())?),
             _ => Err(invalid("this attribute is no DataFrame")),
         },
@@ -61,8 +61,8 @@ fn fetch(host: &dyn Host, target: &Target, steps: &[Step]) -> Result<Answer, Con
 }
 
 /// A leaf that means the same rows for as long as a summary holds it.
-fn bound(planner: &Planner<'_>, dataset: Relation) -> Result<Relation, Condition> {
-    Ok(Node::Library { call: Opaque::new(planner.bind(dataset)?.query), inputs: Vec::new() }.into())
+fn bound(cx: &StatementContext<'_>, dataset: Relation) -> Result<Relation, Condition> {
+    Ok(Node::Library { call: Opaque::new(cx.bind(dataset)?.query), inputs: Vec::new() }.into())
 }
 
 fn of_value(value: impl Into<Value>) -> MlCommandResult {
@@ -77,36 +77,35 @@ fn of_ids(id: String, about: MlOperatorInfo) -> MlCommandResult {
 }
 
 pub fn execute(
-    planner: &Planner<'_>,
+    cx: &StatementContext<'_>,
     reader: &mut Reader<'_>,
     message: &[u8],
 ) -> Result<MlCommandResult, Condition> {
     let command = MlCommand::decode(message).map_err(|error| invalid(format!("MlCommand: {error}")))?;
-    let (host, objects) = (InSession { planner, names: None }, &planner.session.ml_objects);
+    let (host, objects) = (InSession { cx, names: None }, &cx.session.ml_objects);
     let kept = |model: Model, about| of_ids(objects.keep(Object::Model(Box::new(model))), about);
     Ok(match command.command.ok_or_else(|| invalid("an MlCommand is empty"))? {
         Command::Fit(fit) => {
             let estimator = reader.ml_model(fit.operator, None, fit.params)?;
-            let mut planner = planner.clone();
-            planner.label = format!("{}: {}", estimator.name(), planner.label);
-            let dataset = bound(&planner, reader.child(&fit.dataset)?)?;
-            let model = planner
-                .as_one_job(|| Ok(estimator.fit(&InSession { planner: &planner, names: None }, dataset)?))?;
+            let mut cx = cx.clone();
+            cx.label = format!("{}: {}", estimator.name(), cx.label);
+            let dataset = bound(&cx, reader.child(&fit.dataset)?)?;
+            let model = cx.as_one_job(|| Ok(estimator.fit(&InSession { cx: &cx, names: None }, dataset)?))?;
             kept(model, MlOperatorInfo::default())
         }
         Command::Evaluate(given) => {
             let (evaluator, dataset) =
                 (reader.ml_model(given.operator, None, given.params)?, reader.child(&given.dataset)?);
-            of_value(planner.as_one_job(|| Ok(evaluate(&evaluator, &host, &dataset)?))?)
+            of_value(cx.as_one_job(|| Ok(evaluate(&evaluator, &host, &dataset)?))?)
         }
         Command::Fetch(asked) => {
             let (target, mut steps) = reader.ml_fetch(asked)?;
             for argument in steps.iter_mut().flat_map(|step| &mut step.arguments) {
                 if let Argument::Dataset(dataset) = argument {
-                    *dataset = bound(planner, dataset.clone())?;
+                    *dataset = bound(cx, dataset.clone())?;
                 }
             }
-            match planner.as_one_job(|| fetch(&host, &target, &steps))? {
+            match cx.as_one_job(|| fetch(&host, &target, &steps))? {
                 Answer::Value(value) => of_value(value),
                 Answer::Objects(all) => of_ids(
                     all.into_iter().map(|object| objects.keep(object)).collect::<Vec<_>>().join(","),
@@ -119,14 +118,14 @@ pub fn execute(
         }
         Command::Write(write) => {
             write.options.keys().for_each(|name| {
-                planner.engine.notify(format!("the option {name} is ignored when a model is saved"))
+                cx.engine.notify(format!("the option {name} is ignored when a model is saved"))
             });
             let model = reader.ml_model(write.operator, write.obj_ref, write.params)?;
-            planner.as_one_job(|| Ok(model.save(&host, &write.path, write.should_overwrite)?))?;
+            cx.as_one_job(|| Ok(model.save(&host, &write.path, write.should_overwrite)?))?;
             of_value(true)
         }
         Command::Read(read) => {
-            let model = planner.as_one_job(|| {
+            let model = cx.as_one_job(|| {
                 Ok(Model::load(&host, &read.operator.unwrap_or_default().name, &read.path)?)
             })?;
             let params =

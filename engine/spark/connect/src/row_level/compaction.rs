@@ -4,7 +4,7 @@ use super::rewrite::{Rewrite, check_written};
 use super::trees::{self, filter};
 use super::{FileFacts, Target};
 use crate::catalog::Names;
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use arrow::compute::SortOptions;
 use firesteel_operators::{Arrangement, Spread};
 use firesteel_spark_files::FILE_NUMBER;
@@ -30,7 +30,7 @@ pub struct Compacted {
     pub added: Vec<FileFacts>,
 }
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     pub fn compact(&self, table: &[String], how: &Compaction) -> Result<Compacted, Condition> {
         let target = Relation::from(Node::Table { name: table.to_vec(), options: Options::new() });
         let Target { name, mut transaction } = self.target(&target, "OPTIMIZE")?;

@@ -4,8 +4,8 @@ use super::rewrite::{Branch, CLAUSE, Effect, NO_CLAUSE, Rewrite, target_name};
 use super::trees::{self, TRUE, call, case, filter, named, number, project};
 use super::{FileFacts, TargetFiles};
 use crate::catalog::Table;
+use crate::context::StatementContext;
 use crate::output::counts_output;
-use crate::planner::Planner;
 use crate::statements::Output;
 use datafusion::common::ScalarValue;
 use firesteel_jdbc::error::{CONFLICT, DUPLICATE_KEY, condition};
@@ -42,7 +42,7 @@ impl TargetFiles for WholeTable {
     }
 }
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// `None` unless the statement changes rows of a database's table.
     pub fn change_database(&self, statement: &LakeStatement) -> Result<Option<Output>, Condition> {
         let target = match statement {

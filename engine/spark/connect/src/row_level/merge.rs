@@ -4,7 +4,7 @@
 use super::rewrite::{Branch, CLAUSE, Effect, NO_CLAUSE, Rewrite, check_written, locate};
 use super::trees::{self, TRUE, call, count, grouped, join, named};
 use super::{RowLevelWrite, Target};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use crate::statements::Output;
 use firesteel_spark_files::FILE_NUMBER;
 use firesteel_spark_files::delta::schema;
@@ -44,7 +44,7 @@ struct Merging<'a> {
     not_matched_by_source: Clauses,
 }
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     pub fn merge(&self, merge: Merge) -> Result<Output, Condition> {
         check_clauses(&merge)?;
         let Target { name, mut transaction } = self.target(&merge.target, "MERGE")?;

@@ -13,7 +13,7 @@ pub use rewrite::Rewrite;
 pub use row_changes::delete_rows;
 
 use crate::catalog::Table;
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use crate::statements::Output;
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::LogicalPlan;
@@ -48,13 +48,13 @@ pub trait TargetFiles {
 
 /// A transaction, as far as these statements know it.
 pub trait RowLevelWrite {
-    fn target_files(&mut self, planner: &Planner<'_>) -> Result<Box<dyn TargetFiles>, Condition>;
+    fn target_files(&mut self, cx: &StatementContext<'_>) -> Result<Box<dyn TargetFiles>, Condition>;
 
     /// The table gets those of these columns and fields that it lacks.
     fn evolve(&mut self, columns: &[Field]) -> Result<(), Condition>;
 
     /// Whether the session asks for schema evolution in every statement.
-    fn evolves_by_default(&self, planner: &Planner<'_>) -> bool;
+    fn evolves_by_default(&self, cx: &StatementContext<'_>) -> bool;
 
     /// Fails if the table takes only appends.
     fn check_removal(&self) -> Result<(), Condition>;
@@ -62,17 +62,17 @@ pub trait RowLevelWrite {
     fn has_change_feed(&self) -> bool;
 
     /// What a compaction aims for.
-    fn target_file_bytes(&self, planner: &Planner<'_>) -> Result<u64, Condition>;
+    fn target_file_bytes(&self, cx: &StatementContext<'_>) -> Result<u64, Condition>;
 
     fn remove(&mut self, files: &[usize]);
 
     /// Checks rows that have the table's columns, and writes them. Returns how many there were.
-    fn write(&mut self, planner: &Planner<'_>, rows: Resolved, kind: FileKind) -> Result<u64, Condition>;
+    fn write(&mut self, cx: &StatementContext<'_>, rows: Resolved, kind: FileKind) -> Result<u64, Condition>;
 
     /// Writes rows that the table has already.
     fn write_compacted(
         &mut self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         plan: LogicalPlan,
         arrangement: Arrangement,
     ) -> Result<Vec<FileFacts>, Condition>;
@@ -83,10 +83,10 @@ pub trait RowLevelWrite {
     /// Under Delta's names for them.
     fn record(&mut self, metrics: &[(&'static str, u64)]);
 
-    fn commit_now(&mut self, planner: &Planner<'_>) -> Result<(), Condition>;
+    fn commit_now(&mut self, cx: &StatementContext<'_>) -> Result<(), Condition>;
 
     /// Deletes the files that it has written.
-    fn abort_now(&self, planner: &Planner<'_>);
+    fn abort_now(&self, cx: &StatementContext<'_>);
 
     /// What a statement gives that has changed so many rows.
     fn output(&self, counts: &[(&str, u64)]) -> Result<Output, Condition>;
@@ -108,7 +108,7 @@ fn qualifier(table: &Table) -> Vec<String> {
     name.into_iter().flatten().map(str::to_owned).collect()
 }
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     pub fn target(&self, target: &Relation, operation: &'static str) -> Result<Target, Condition> {
         let name = rewrite::target_name(target)?;
         let (table, transaction): (_, Box<dyn RowLevelWrite>) = match self.find(name)? {

@@ -2,13 +2,13 @@
 
 use super::trees::{conformed, named, project};
 use crate::catalog::Names;
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use firesteel_spark_files::delta::schema::find;
 use firesteel_spark_functions as functions;
 use firesteel_spark_plans::{Assignment, Resolved};
 use firesteel_spark_tree::{Condition, Expression, Field, Relation, SqlConf};
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// The rows with a column for each of these, found by its name.
     pub fn by_column_names(&self, input: &Resolved, columns: &[Field]) -> Result<Resolved, Condition> {
         let given = input.fields();

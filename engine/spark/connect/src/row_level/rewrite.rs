@@ -3,8 +3,8 @@
 use super::trees::{self, TRUE, call, case, conformed, filter, named, number, project, text};
 use super::{FileFacts, RowLevelWrite, TargetFiles};
 use crate::catalog::CachedRelation;
+use crate::context::StatementContext;
 use crate::faults::internal;
-use crate::planner::Planner;
 use crate::session_cache::{MEMORY_AND_DISK, Subject};
 use arrow::array::AsArray;
 use arrow::datatypes::{DataType as Arrow, Int64Type};
@@ -113,7 +113,7 @@ impl Branch {
 
 /// One statement's view of the table that it changes. What it has left in the session goes with it.
 pub struct Rewrite<'p> {
-    planner: &'p Planner<'p>,
+    cx: &'p StatementContext<'p>,
     /// As the statement has it: a table below aliases.
     target: Relation,
     /// By which its columns can be qualified without an alias.
@@ -131,7 +131,7 @@ pub struct Rewrite<'p> {
 
 impl Drop for Rewrite<'_> {
     fn drop(&mut self) {
-        let session = self.planner.session;
+        let session = self.cx.session;
         session.forget(self.kept.take().iter().map(String::as_str));
         self.persisted.take().into_iter().for_each(|id| session.cache().unpersist(&Subject::DataFrame(id)));
         self.suspended.drain(..).for_each(|subject| session.cache().persist(subject, MEMORY_AND_DISK));
@@ -151,16 +151,16 @@ pub fn target_name(target: &Relation) -> Result<&[String], Condition> {
 
 impl<'p> Rewrite<'p> {
     pub fn new(
-        planner: &'p Planner<'p>,
+        cx: &'p StatementContext<'p>,
         target: Relation,
         name: Vec<String>,
         transaction: &mut dyn RowLevelWrite,
     ) -> Result<Self, Condition> {
-        Ok(Self::of_files(planner, target, name, transaction.target_files(planner)?))
+        Ok(Self::of_files(cx, target, name, transaction.target_files(cx)?))
     }
 
     pub fn of_files(
-        planner: &'p Planner<'p>,
+        cx: &'p StatementContext<'p>,
         target: Relation,
         name: Vec<String>,
         target_files: Box<dyn TargetFiles>,
@@ -168,11 +168,11 @@ impl<'p> Rewrite<'p> {
         let frames = std::iter::successors(Some(&target), |relation| relation.node.input());
         let mut suspended: Vec<Subject> =
             frames.filter_map(|relation| relation.plan_id.map(Subject::DataFrame)).collect();
-        suspended.retain(|subject| planner.session.cache().level(subject).is_some());
-        suspended.iter().for_each(|subject| planner.session.cache().unpersist(subject));
+        suspended.retain(|subject| cx.session.cache().level(subject).is_some());
+        suspended.iter().for_each(|subject| cx.session.cache().unpersist(subject));
         let (files, columns) = (target_files.facts(), target_files.columns());
         let (plan_id, (kept, persisted)) = (new_plan_id(), Default::default());
-        Self { planner, target, name, target_files, files, columns, plan_id, kept, persisted, suspended }
+        Self { cx, target, name, target_files, files, columns, plan_id, kept, persisted, suspended }
     }
 
     /// The target with all its files. What is looked for in it decides which commits of others conflict.
@@ -199,7 +199,7 @@ impl<'p> Rewrite<'p> {
             Relation { plan_id: target.plan_id, node }
         }
         let id = uuid::Uuid::new_v4().to_string();
-        self.planner
+        self.cx
             .session
             .keep(&id, CachedRelation::Checkpoint(Arc::new(Rows::of(scan.with_files, &scan.schema)?)));
         self.kept.borrow_mut().push(id.clone());
@@ -219,14 +219,14 @@ impl<'p> Rewrite<'p> {
     /// The same rows, computed once however often they are read. The relation's `plan_id` names their columns.
     pub fn computed_once(&self, rows: Relation) -> Relation {
         let id = new_plan_id();
-        self.planner.session.cache().persist(Subject::DataFrame(id), MEMORY_AND_DISK);
+        self.cx.session.cache().persist(Subject::DataFrame(id), MEMORY_AND_DISK);
         self.persisted.borrow_mut().push(id);
         with_plan_id(rows, id)
     }
 
     /// Several queries evaluate a condition. If they disagreed, rows would be lost and others doubled.
     pub fn check_condition(&self, input: &Relation, holds: &Expression) -> Result<(), Condition> {
-        let count = |rows: &Relation| self.planner.resolve(rows)?.nondeterministic_expressions();
+        let count = |rows: &Relation| self.cx.resolve(rows)?.nondeterministic_expressions();
         if count(&filter(input.clone(), holds.clone()))? <= count(input)? {
             return Ok(());
         }
@@ -239,7 +239,7 @@ impl<'p> Rewrite<'p> {
     /// Runs a query whose columns are numbers.
     pub fn numbers<const N: usize>(&self, query: &Relation) -> Result<Vec<[i64; N]>, Condition> {
         let mut rows = Vec::new();
-        for batch in self.planner.collect(&self.planner.resolve(query)?)? {
+        for batch in self.cx.collect(&self.cx.resolve(query)?)? {
             let columns = batch.columns().iter().map(|column| arrow::compute::cast(column, &Arrow::Int64));
             let columns =
                 columns.collect::<Result<Vec<_>, _>>().map_err(|error| internal(error.to_string()))?;
@@ -271,7 +271,7 @@ impl<'p> Rewrite<'p> {
         let all = (0..)
             .zip(assignments)
             .map(|(at, one): (usize, _)| named(one.value.clone(), &format!("value {at}")));
-        let types = self.planner.resolve(&project(input.clone(), all.collect()))?.fields();
+        let types = self.cx.resolve(&project(input.clone(), all.collect()))?.fields();
         let (mut values, mut assigned) = (vec![None; self.columns.len()], Vec::<Vec<String>>::new());
         for (assignment, given) in assignments.iter().zip(types) {
             let (at, path, to) = locate(&self.columns, &assignment.column)
@@ -311,18 +311,18 @@ impl<'p> Rewrite<'p> {
             .iter()
             .flat_map(|branch| branch.outputs(&self.columns, |field| self.old(&field.name), has_feed));
         let Some(mut rows) = trees::union_all(outputs.collect()) else { return Ok(0) };
-        let planner = self.planner;
+        let cx = self.cx;
         if has_feed {
             let (all, kind) = (self.computed_once(rows), || Expression::column(CHANGE_TYPE));
-            let changes = planner.resolve(&filter(all.clone(), call("isnotnull", [kind()])))?;
-            transaction.write(planner, changes, FileKind::Changes)?;
+            let changes = cx.resolve(&filter(all.clone(), call("isnotnull", [kind()])))?;
+            transaction.write(cx, changes, FileKind::Changes)?;
             let is_new = trees::is_not_true(call("in", [kind(), text("delete"), text("update_preimage")]));
             rows = project(
                 filter(all, is_new),
                 self.columns.iter().map(|field| Expression::column(&field.name)).collect(),
             );
         }
-        transaction.write(planner, planner.resolve(&rows)?, FileKind::Data)
+        transaction.write(cx, cx.resolve(&rows)?, FileKind::Data)
     }
 }
 

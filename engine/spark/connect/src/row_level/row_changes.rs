@@ -3,12 +3,12 @@
 use super::rewrite::{Branch, Effect, Rewrite, check_written};
 use super::trees::{self, TRUE, filter, is_not_true};
 use super::{RowLevelWrite, Target};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use crate::statements::Output;
 use firesteel_spark_files::FILE_NUMBER;
 use firesteel_spark_tree::{ColumnAssignment, Condition, Expression, Relation};
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     pub fn delete(
         &self,
         target: &Relation,

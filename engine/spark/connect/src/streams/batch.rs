@@ -4,9 +4,9 @@
 
 use super::sources::SourceDefinition;
 use super::state::OperatorState;
+use crate::context::StatementContext;
 use crate::engine::Query;
 use crate::faults::{internal, of_engine};
-use crate::planner::Planner;
 use arrow::array::{AsArray, RecordBatch, RecordBatchOptions};
 use arrow::datatypes::{DataType, Field, Float64Type, Int64Type, Schema, SchemaRef};
 use datafusion::error::DataFusionError;
@@ -77,7 +77,7 @@ fn failed(error: impl Into<DataFusionError>) -> Condition {
     of_engine(&error.into())
 }
 
-impl Planner<'_> {
+impl StatementContext<'_> {
     /// The plan's rows in the types that it promises, with columns that are known by their positions.
     pub(super) fn typed_rows(
         &self,
@@ -133,7 +133,7 @@ impl Planner<'_> {
     }
 }
 
-impl StreamContext for Planner<'_> {
+impl StreamContext for StatementContext<'_> {
     fn output_mode(&self) -> OutputMode {
         self.batch.map_or(OutputMode::Append, |batch| batch.mode)
     }

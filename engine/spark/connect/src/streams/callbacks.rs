@@ -3,8 +3,8 @@
 //! Nobody dials a script, so a thread of it asks for the next request, and with that answers the last.
 
 use super::lock;
+use crate::context::StatementContext;
 use crate::convert::invalid;
-use crate::planner::Planner;
 use crate::sessions::Sessions;
 use firesteel_spark_tree::Condition;
 use serde_json::Value;
@@ -28,11 +28,11 @@ pub fn channel() -> (Script, Callbacks) {
 }
 
 impl Script {
-    pub fn call(&self, planner: &Planner<'_>, request: Value) -> Result<(), Condition> {
+    pub fn call(&self, cx: &StatementContext<'_>, request: Value) -> Result<(), Condition> {
         let (reply, answer) = oneshot::channel();
         // Without a receiver the reply is dropped, which is seen below.
         let _ = self.0.send((request, reply));
-        match planner.wait(answer)?.unwrap_or_else(|_| Some("the script does not answer".to_owned())) {
+        match cx.wait(answer)?.unwrap_or_else(|_| Some("the script does not answer".to_owned())) {
             None => Ok(()),
             Some(traceback) => {
                 let message = format!("the function of foreachBatch has failed: {}", traceback.trim_end());

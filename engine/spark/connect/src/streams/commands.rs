@@ -1,9 +1,9 @@
 //! The commands of `StreamingQuery`, `StreamingQueryManager` and the listener bus.
 
 use super::query::StreamingQuery;
+use crate::context::StatementContext;
 use crate::convert::{Reader, invalid};
 use crate::operation::Answering;
-use crate::planner::Planner;
 use crate::protocol::command::CommandType;
 use crate::protocol::execute_plan_response::ResponseType;
 use crate::protocol::{self as wire, StreamingQueryInstanceId, StreamingQueryListenerEventsResult};
@@ -23,7 +23,7 @@ pub fn is_command(command: &CommandType) -> bool {
 }
 
 pub fn execute(
-    planner: &Planner<'_>,
+    cx: &StatementContext<'_>,
     session: &Arc<Session>,
     mut reader: Reader<'_>,
     command: CommandType,
@@ -31,7 +31,7 @@ pub fn execute(
 ) -> Result<(), Condition> {
     answers.send(match command {
         CommandType::WriteStreamOperationStart(start) => {
-            let query = super::start::start(planner, session, reader.child(&start.input)?, start)?;
+            let query = super::start::start(cx, session, reader.child(&start.input)?, start)?;
             ResponseType::WriteStreamOperationStartResult(wire::WriteStreamOperationStartResult {
                 query_id: Some(instance_id(&query)),
                 name: query.name.clone().unwrap_or_default(),
@@ -39,13 +39,13 @@ pub fn execute(
             })
         }
         CommandType::StreamingQueryCommand(command) => {
-            ResponseType::StreamingQueryCommandResult(of_query(planner, command)?)
+            ResponseType::StreamingQueryCommandResult(of_query(cx, command)?)
         }
         CommandType::StreamingQueryManagerCommand(command) => {
-            ResponseType::StreamingQueryManagerCommandResult(of_manager(planner, command)?)
+            ResponseType::StreamingQueryManagerCommandResult(of_manager(cx, command)?)
         }
         CommandType::StreamingQueryListenerBusCommand(command) => {
-            return of_listener(planner, command, answers);
+            return of_listener(cx, command, answers);
         }
         _ => return Err(invalid("this is no command of a stream")),
     })
@@ -57,11 +57,11 @@ fn instance_id(query: &StreamingQuery) -> StreamingQueryInstanceId {
 
 /// Waits for at most so long, if a time is given.
 fn wait_for(
-    planner: &Planner<'_>,
+    cx: &StatementContext<'_>,
     timeout_ms: Option<i64>,
     end: impl Future<Output = ()>,
 ) -> Result<(), Condition> {
-    planner.wait(async {
+    cx.wait(async {
         match timeout_ms {
             Some(ms) => tokio::time::timeout(Duration::from_millis(ms.try_into().unwrap_or(0)), end)
                 .await
@@ -72,12 +72,12 @@ fn wait_for(
 }
 
 fn of_query(
-    planner: &Planner<'_>,
+    cx: &StatementContext<'_>,
     command: wire::StreamingQueryCommand,
 ) -> Result<wire::StreamingQueryCommandResult, Condition> {
     use wire::streaming_query_command::Command;
     use wire::streaming_query_command_result::{self as results, ResultType};
-    let query = planner.session.streams.run(&command.query_id.unwrap_or_default().run_id)?;
+    let query = cx.session.streams.run(&command.query_id.unwrap_or_default().run_id)?;
     let progress = |most: usize| {
         let all = &query.status.borrow().progress;
         let recent_progress_json = all.iter().skip(all.len().saturating_sub(most)).cloned().collect();
@@ -98,13 +98,13 @@ fn of_query(
         }
         Command::LastProgress(_) => progress(1),
         Command::RecentProgress(_) => progress(usize::MAX),
-        Command::Stop(_) => planner.wait(query.stop()).map(|()| None)?,
+        Command::Stop(_) => cx.wait(query.stop()).map(|()| None)?,
         Command::ProcessAllAvailable(_) => {
-            planner.wait(query.process_all_available())?;
+            cx.wait(query.process_all_available())?;
             query.failure().map_or(Ok(None), Err)?
         }
         Command::Explain(explain) => Some(ResultType::Explain(results::ExplainResult {
-            result: explained(planner, &query, explain.extended)?,
+            result: explained(cx, &query, explain.extended)?,
         })),
         Command::Exception(_) => Some(ResultType::Exception(results::ExceptionResult {
             // The client cuts off the name of the class.
@@ -112,7 +112,7 @@ fn of_query(
             error_class: query.failure().map(|failure| failure.name),
         })),
         Command::AwaitTermination(wait) => {
-            wait_for(planner, wait.timeout_ms, query.ended())?;
+            wait_for(cx, wait.timeout_ms, query.ended())?;
             let end = query.status.borrow().end.clone();
             Some(ResultType::AwaitTermination(results::AwaitTerminationResult {
                 terminated: end.transpose()?.is_some(),
@@ -122,7 +122,11 @@ fn of_query(
     Ok(wire::StreamingQueryCommandResult { query_id: Some(instance_id(&query)), result_type })
 }
 
-fn explained(planner: &Planner<'_>, query: &StreamingQuery, is_extended: bool) -> Result<String, Condition> {
+fn explained(
+    cx: &StatementContext<'_>,
+    query: &StreamingQuery,
+    is_extended: bool,
+) -> Result<String, Condition> {
     let plan = query.status.borrow().plan.clone();
     let Some(plan) = plan else {
         return Ok(format!(
@@ -130,9 +134,8 @@ fn explained(planner: &Planner<'_>, query: &StreamingQuery, is_extended: bool) -
             if query.is_active() { "Waiting for data." } else { "The query has ended." }
         ));
     };
-    let plans = planner
-        .wait(planner.engine.explain(planner.query(plan)))?
-        .map_err(|error| crate::faults::of_engine(&error))?;
+    let plans =
+        cx.wait(cx.engine.explain(cx.query(plan)))?.map_err(|error| crate::faults::of_engine(&error))?;
     let logical = if is_extended {
         format!("== Optimized Logical Plan ==\n{}\n\n", plans.logical.trim_end())
     } else {
@@ -142,12 +145,12 @@ fn explained(planner: &Planner<'_>, query: &StreamingQuery, is_extended: bool) -
 }
 
 fn of_manager(
-    planner: &Planner<'_>,
+    cx: &StatementContext<'_>,
     command: wire::StreamingQueryManagerCommand,
 ) -> Result<wire::StreamingQueryManagerCommandResult, Condition> {
     use wire::streaming_query_manager_command::Command;
     use wire::streaming_query_manager_command_result::{self as results, ResultType};
-    let streams = &planner.session.streams;
+    let streams = &cx.session.streams;
     let instance = |query: &Arc<StreamingQuery>| results::StreamingQueryInstance {
         id: Some(instance_id(query)),
         name: query.name.clone(),
@@ -162,7 +165,7 @@ fn of_manager(
             }
             Command::AwaitAnyTermination(wait) => {
                 let mut changes = streams.terminated.subscribe();
-                wait_for(planner, wait.timeout_ms, async { drop(changes.wait_for(Option::is_some).await) })?;
+                wait_for(cx, wait.timeout_ms, async { drop(changes.wait_for(Option::is_some).await) })?;
                 let end = streams.terminated.borrow().clone();
                 Some(ResultType::AwaitAnyTermination(results::AwaitAnyTerminationResult {
                     terminated: end.transpose()?.is_some(),
@@ -182,22 +185,22 @@ fn of_manager(
 
 /// The command that adds the listener stays open, and carries the events.
 fn of_listener(
-    planner: &Planner<'_>,
+    cx: &StatementContext<'_>,
     command: wire::StreamingQueryListenerBusCommand,
     answers: &Answering<'_>,
 ) -> Result<(), Condition> {
     use wire::streaming_query_listener_bus_command::Command;
     if !matches!(command.command, Some(Command::AddListenerBusListener(_))) {
-        planner.session.streams.stop_listening();
+        cx.session.streams.stop_listening();
         return Ok(());
     }
     let send = |events, listener_bus_listener_added| {
         let result = StreamingQueryListenerEventsResult { events, listener_bus_listener_added };
         answers.send(ResponseType::StreamingQueryListenerEventsResult(result))
     };
-    let mut events = planner.session.streams.listen();
+    let mut events = cx.session.streams.listen();
     send(Vec::new(), Some(true))?;
-    while let Some(event) = planner.wait(events.recv())? {
+    while let Some(event) = cx.wait(events.recv())? {
         send(vec![event], None)?;
     }
     Ok(())

@@ -2,7 +2,7 @@
 //!
 //! Calls block and are never cancelled: when `stop()` has returned, no write of that run is under way.
 
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::object_store::memory::InMemory;
 use datafusion::object_store::path::Path;
@@ -22,18 +22,16 @@ pub struct Directory {
 }
 
 impl Directory {
-    pub fn open(planner: &Planner<'_>, path: &str) -> Result<Self, Condition> {
-        let path = planner.absolute(path);
-        planner.with_files(async |files| {
-            Ok(Self { location: files.location(&path)?, runtime: Handle::current() })
-        })
+    pub fn open(cx: &StatementContext<'_>, path: &str) -> Result<Self, Condition> {
+        let path = cx.absolute(path);
+        cx.with_files(async |files| Ok(Self { location: files.location(&path)?, runtime: Handle::current() }))
     }
 
     /// For a checkpoint that ends with its query.
-    pub fn in_memory(planner: &Planner<'_>) -> Result<Self, Condition> {
+    pub fn in_memory(cx: &StatementContext<'_>) -> Result<Self, Condition> {
         let url = ObjectStoreUrl::parse("memory://").map_err(|error| crate::faults::of_engine(&error))?;
         let location = Location { store: Arc::new(InMemory::new()), url, root: Path::default() };
-        Ok(Self { location, runtime: planner.wait(async { Handle::current() })? })
+        Ok(Self { location, runtime: cx.wait(async { Handle::current() })? })
     }
 
     pub fn below(&self, name: impl Display) -> Self {

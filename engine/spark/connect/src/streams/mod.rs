@@ -36,7 +36,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 fn now_ms() -> i64 {
-    crate::planner::now() / 1000
+    crate::context::now() / 1000
 }
 
 /// An `AnalysisException`: the query cannot start as it is written.

@@ -1,7 +1,7 @@
 //! What the web UI and the terminal show of a query.
 
+use crate::context::StatementContext;
 use crate::engine::EngineSession;
-use crate::planner::Planner;
 use firesteel_spark_tree::Condition;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -69,14 +69,14 @@ impl Monitor {
     /// Repeats a step while a broker or a database is away.
     pub fn patiently<T>(
         &mut self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         mut step: impl FnMut() -> Result<T, Condition>,
     ) -> Result<T, Condition> {
         loop {
             match step() {
                 Err(error) if self.is_endless && is_server_away(&error) => {
                     self.set_problem(error.message);
-                    planner.wait(async { tokio::time::sleep(Duration::from_millis(100)).await })?;
+                    cx.wait(async { tokio::time::sleep(Duration::from_millis(100)).await })?;
                 }
                 outcome => return outcome.inspect(|_| self.set_problem(String::new())),
             }

@@ -1,6 +1,6 @@
 //! The options of a source or a sink. Each is taken out when it is read, so that what is left is known to be unread.
 
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use firesteel_spark_functions::formats::options::{self, invalid};
 use firesteel_spark_tree::{Condition, Options, SqlConf};
 
@@ -45,9 +45,9 @@ impl StreamOptions {
     }
 
     /// Warns of the options that are left, as readers of files do.
-    pub fn finish(self, planner: &Planner<'_>, format: &str) {
+    pub fn finish(self, cx: &StatementContext<'_>, format: &str) {
         for name in self.0.keys() {
-            planner.engine.notify(format!("{format} has no option {name}, so it is ignored"));
+            cx.engine.notify(format!("{format} has no option {name}, so it is ignored"));
         }
     }
 }

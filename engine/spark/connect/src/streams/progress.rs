@@ -5,8 +5,8 @@ use super::manager::Streams;
 use super::monitor::BatchStatus;
 use super::query::StreamingQuery;
 use super::run::Run;
+use crate::context::StatementContext;
 use crate::faults::internal;
-use crate::planner::Planner;
 use crate::protocol::StreamingQueryEventType;
 use arrow::datatypes::{Field, Schema};
 use firesteel_spark_plans::Observed;
@@ -188,9 +188,9 @@ pub fn event(query: &StreamingQuery, now_ms: i64) -> Value {
 }
 
 /// The metrics of `df.observe` over one batch.
-pub fn observed(planner: &Planner<'_>, observed: &[Observed]) -> Result<Map<String, Value>, Condition> {
+pub fn observed(cx: &StatementContext<'_>, observed: &[Observed]) -> Result<Map<String, Value>, Condition> {
     let metrics = |observed: &Observed| {
-        let row = planner.all_rows(planner.query(observed.metrics.plan()?))?;
+        let row = cx.all_rows(cx.query(observed.metrics.plan()?))?;
         let fields = observed.metrics.fields().into_iter().zip(row.columns());
         let fields: Vec<Field> =
             fields.map(|(field, column)| Field::new(field.name, column.data_type().clone(), true)).collect();

@@ -9,9 +9,9 @@ use super::sinks::Sink;
 use super::sources::{Source, SourceDefinition};
 use super::state::State;
 use super::{now_ms, options};
+use crate::context::StatementContext;
 use crate::faults::internal;
 use crate::operation::spawn;
-use crate::planner::Planner;
 use crate::session::Session;
 use arrow::array::AsArray;
 use arrow::datatypes::Int64Type;
@@ -89,21 +89,22 @@ pub struct Run {
 
 impl Run {
     /// Its batches have the settings that `starter` has.
-    pub fn spawn(mut self, starter: &Planner<'_>, session: Arc<Session>) -> Result<(), Condition> {
+    pub fn spawn(mut self, starter: &StatementContext<'_>, session: Arc<Session>) -> Result<(), Condition> {
         let (engine, conf) = (Arc::clone(&starter.engine), starter.functions.conf.clone());
         let (source_line, properties) = (starter.source_line.clone(), starter.properties.clone());
         let cancelled = self.query.cancelled.subscribe();
         let thread = move |work: &crate::operation::Work| {
             let (query, relation_id) = (Arc::clone(&self.query), self.relation_id.clone());
             let name = self.monitor.status.name.clone();
-            let planner = || {
+            let cx = || {
                 let label = format!("stream {name}");
-                let mut planner =
-                    Planner::new(&session, Arc::clone(&engine).for_operation(), work, label).with_conf(&conf);
-                (planner.source_line, planner.properties) = (source_line.clone(), properties.clone());
-                planner
+                let mut cx =
+                    StatementContext::new(&session, Arc::clone(&engine).for_operation(), work, label)
+                        .with_conf(&conf);
+                (cx.source_line, cx.properties) = (source_line.clone(), properties.clone());
+                cx
             };
-            let outcome = catch_unwind(AssertUnwindSafe(|| self.triggers(&planner)));
+            let outcome = catch_unwind(AssertUnwindSafe(|| self.triggers(&cx)));
             let outcome = outcome
                 .unwrap_or_else(|_| Err(internal("the server has failed at this query: its log says more")));
             let outcome = if *query.cancelled.borrow() { Ok(()) } else { outcome };
@@ -119,7 +120,7 @@ impl Run {
         starter.wait(async { spawn(cancelled, thread) })?
     }
 
-    fn triggers<'p>(&mut self, new_planner: &dyn Fn() -> Planner<'p>) -> Result<(), Condition> {
+    fn triggers<'p>(&mut self, new_planner: &dyn Fn() -> StatementContext<'p>) -> Result<(), Condition> {
         let RunSettings { trigger, polling_delay_ms, idle_event_interval_ms, progress_max, .. } =
             self.settings;
         let mut reporter = Reporter::new(idle_event_interval_ms, progress_max);
@@ -128,15 +129,15 @@ impl Run {
         }
         let mut idle_times = 0u32;
         loop {
-            let (planner, asked) = (new_planner(), self.query.status.borrow().asked);
+            let (cx, asked) = (new_planner(), self.query.status.borrow().asked);
             let mut report = Report::begin(self, now_ms());
             self.tell("Getting offsets", false, true);
-            let outcome = match self.next_batch(&planner, &mut report)? {
+            let outcome = match self.next_batch(&cx, &mut report)? {
                 Some(batch) => {
                     self.tell("Processing new data", batch.starts != batch.entry.ends, true);
-                    self.run_batch(planner.clone(), &batch, &mut report)?;
+                    self.run_batch(cx.clone(), &batch, &mut report)?;
                     let status = report.status(self);
-                    self.measure_lag(&planner);
+                    self.measure_lag(&cx);
                     self.monitor.batch_ended(status, report.bad_rows);
                     idle_times = 0;
                     Outcome::Ran
@@ -147,7 +148,7 @@ impl Run {
                 }
             };
             let began_ms = report.began_ms;
-            reporter.publish(self, &planner.session.streams, report, outcome);
+            reporter.publish(self, &cx.session.streams, report, outcome);
             let Some(next_ms) = trigger.next_ms(began_ms, outcome, polling_delay_ms) else { return Ok(()) };
             let polls = trigger == Trigger::ProcessingTime { interval_ms: 0 };
             self.tell(
@@ -163,19 +164,19 @@ impl Run {
             let delay = Duration::from_millis((next_ms - now_ms()).try_into().unwrap_or(0));
             let due = Instant::now() + if is_behind { Duration::ZERO } else { delay.min(DELAY_MAX) };
             while Instant::now() < due {
-                self.measure_lag(&planner);
+                self.measure_lag(&cx);
                 let is_asked = self.query.until(|status| polls && status.asked > asked);
                 let until = due.min(Instant::now() + Monitor::LAG_INTERVAL);
-                if planner.wait(async { tokio::time::timeout_at(until.into(), is_asked).await.is_ok() })? {
+                if cx.wait(async { tokio::time::timeout_at(until.into(), is_asked).await.is_ok() })? {
                     break;
                 }
             }
         }
     }
 
-    fn measure_lag(&mut self, planner: &Planner<'_>) {
+    fn measure_lag(&mut self, cx: &StatementContext<'_>) {
         let sources = self.sources.iter().zip(self.timeline.committed());
-        let lags = sources.map(|((_, source), committed)| source.lag(planner, committed));
+        let lags = sources.map(|((_, source), committed)| source.lag(cx, committed));
         self.monitor.measure_lag(|| Ok(lags.collect::<Result<Vec<_>, _>>()?.concat()));
     }
 
@@ -187,9 +188,13 @@ impl Run {
     }
 
     /// The batch that is to run, once it is logged.
-    fn next_batch(&mut self, planner: &Planner<'_>, report: &mut Report) -> Result<Option<Batch>, Condition> {
+    fn next_batch(
+        &mut self,
+        cx: &StatementContext<'_>,
+        report: &mut Report,
+    ) -> Result<Option<Batch>, Condition> {
         // Not every source waits for something, and a stop has to be seen.
-        planner.wait(async {})?;
+        cx.wait(async {})?;
         if let Some(batch) = self.timeline.unfinished() {
             return Ok(Some(batch));
         }
@@ -197,7 +202,7 @@ impl Run {
         let sources = self.sources.iter_mut().zip(self.timeline.committed());
         let ends = sources
             .map(|((_, source), start)| {
-                self.monitor.patiently(planner, || source.next_offset(planner, start, is_capped))
+                self.monitor.patiently(cx, || source.next_offset(cx, start, is_capped))
             })
             .collect::<Result<_, _>>()?;
         report.took("latestOffset", began);
@@ -215,20 +220,20 @@ impl Run {
 
     fn run_batch(
         &mut self,
-        mut planner: Planner<'_>,
+        mut cx: StatementContext<'_>,
         batch: &Batch,
         report: &mut Report,
     ) -> Result<(), Condition> {
-        planner.label = format!("{}, batch {}", planner.label, batch.id);
-        planner.functions.now = batch.entry.timestamp_ms.saturating_mul(1000);
+        cx.label = format!("{}, batch {}", cx.label, batch.id);
+        cx.functions.now = batch.entry.timestamp_ms.saturating_mul(1000);
         let (began, mut parts) = (Instant::now(), Parts::default());
         report.ends.clone_from(&batch.entry.ends);
         for (at, (definition, source)) in self.sources.iter_mut().enumerate() {
-            let read = || source.read(&planner, &batch.starts[at], &batch.entry.ends[at]);
-            let (rows, count) = self.monitor.patiently(&planner, read)?;
+            let read = || source.read(&cx, &batch.starts[at], &batch.entry.ends[at]);
+            let (rows, count) = self.monitor.patiently(&cx, read)?;
             report.input_rows[at] = match count {
                 None if self.sink.input_counts().is_none() => {
-                    self.monitor.patiently(&planner, || counted(&planner, &rows.clone().into()))?
+                    self.monitor.patiently(&cx, || counted(&cx, &rows.clone().into()))?
                 }
                 count => count.unwrap_or(0),
             };
@@ -240,9 +245,9 @@ impl Run {
         parts.operators = std::mem::take(&mut self.state.operators);
         let context = BatchContext::new(self.settings.mode, batch, parts);
         let output = {
-            let mut planner = planner.clone();
-            planner.batch = Some(&context);
-            planner.resolve(&Node::CachedRelation(self.relation_id.clone()).into())?
+            let mut cx = cx.clone();
+            cx.batch = Some(&context);
+            cx.resolve(&Node::CachedRelation(self.relation_id.clone()).into())?
         };
         let Parts { operators, event_times, runs, .. } = context.parts.into_inner();
         if runs.len() != operators.len() {
@@ -251,8 +256,8 @@ impl Run {
         self.state.operators = operators;
         let plan = output.plan()?;
         self.query.status.send_modify(|status| status.plan = Some(plan));
-        report.observed = progress::observed(&planner, &output.observed)?;
-        report.output_rows = self.sink.add_batch(&planner, batch.id, output.rows.into_batch())?;
+        report.observed = progress::observed(&cx, &output.observed)?;
+        report.output_rows = self.sink.add_batch(&cx, batch.id, output.rows.into_batch())?;
         if let Some(counts) = self.sink.input_counts() {
             report.input_rows.fill(counts.rows);
             report.bad_rows = counts.bad_rows;
@@ -267,17 +272,14 @@ impl Run {
             .map(|times| times.map(|times| times.max_ms.saturating_sub(times.delay_ms)))
             .collect();
         self.checkpoint.commit(batch.id, self.timeline.finish(batch, &seen, self.settings.policy))?;
-        self.sources
-            .iter_mut()
-            .zip(&batch.entry.ends)
-            .for_each(|((_, source), end)| source.commit(&planner, end));
+        self.sources.iter_mut().zip(&batch.entry.ends).for_each(|((_, source), end)| source.commit(&cx, end));
         report.took("commitOffsets", began);
         (report.event_times, report.runs) = (event_times, runs);
         Ok(())
     }
 }
 
-fn counted(planner: &Planner<'_>, rows: &Resolved) -> Result<u64, Condition> {
-    let row = planner.totals(rows.plan()?, vec![count_all()])?;
+fn counted(cx: &StatementContext<'_>, rows: &Resolved) -> Result<u64, Condition> {
+    let row = cx.totals(rows.plan()?, vec![count_all()])?;
     Ok(row.column(0).as_primitive_opt::<Int64Type>().map_or(0, |count| count.value(0).unsigned_abs()))
 }

@@ -12,7 +12,7 @@ use super::sinks::{Sink, SinkKind, SinkRequest};
 use super::state::State;
 use super::{callbacks, invalid};
 use crate::catalog::CachedRelation;
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use crate::protocol::WriteStreamOperationStart;
 use crate::protocol::write_stream_operation_start::Trigger as WireTrigger;
 use crate::session::Session;
@@ -28,38 +28,38 @@ const TAKES_CALLBACKS: &str = "firesteel.callbacks";
 const ILLEGAL: &str = "java.lang.IllegalArgumentException";
 
 pub fn start(
-    planner: &Planner<'_>,
+    cx: &StatementContext<'_>,
     session: &Arc<Session>,
     input: Relation,
     start: WriteStreamOperationStart,
 ) -> Result<Arc<StreamingQuery>, Condition> {
-    planner.guard.check(|| vec![("statement", "stream".to_owned())])?;
-    planner.check_no_transaction("a streaming query")?;
+    cx.guard.check(|| vec![("statement", "stream".to_owned())])?;
+    cx.check_no_transaction("a streaming query")?;
     // The query's names mean what they do now, for as long as it runs.
     let relation_id = uuid::Uuid::new_v4().to_string();
-    session.keep(&relation_id, CachedRelation::DataFrame(planner.bind(input)?.query));
-    start_bound(planner, session, &relation_id, start).inspect_err(|_| session.forget([relation_id.as_str()]))
+    session.keep(&relation_id, CachedRelation::DataFrame(cx.bind(input)?.query));
+    start_bound(cx, session, &relation_id, start).inspect_err(|_| session.forget([relation_id.as_str()]))
 }
 
 fn start_bound(
-    planner: &Planner<'_>,
+    cx: &StatementContext<'_>,
     session: &Arc<Session>,
     relation_id: &str,
     start: WriteStreamOperationStart,
 ) -> Result<Arc<StreamingQuery>, Condition> {
-    let (mode, trigger) = (output_mode(&start.output_mode)?, trigger(planner, start.trigger.as_ref())?);
-    let settings = RunSettings::of(&planner.functions.conf, mode, trigger)?;
-    let (parts, schema) = first_pass(planner, relation_id, mode)?;
+    let (mode, trigger) = (output_mode(&start.output_mode)?, trigger(cx, start.trigger.as_ref())?);
+    let settings = RunSettings::of(&cx.functions.conf, mode, trigger)?;
+    let (parts, schema) = first_pass(cx, relation_id, mode)?;
 
     let name = Some(start.query_name.clone()).filter(|name| !name.is_empty());
     let mut options =
         StreamOptions(start.options.iter().map(|(key, value)| (key.to_lowercase(), value.clone())).collect());
     let (script, callbacks) = options.flag(TAKES_CALLBACKS, false)?.then(callbacks::channel).unzip();
     let location = options.text("checkpointLocation").or_else(|| {
-        let root = planner.setting("spark.sql.streaming.checkpointLocation")?.trim_end_matches('/');
+        let root = cx.setting("spark.sql.streaming.checkpointLocation")?.trim_end_matches('/');
         Some(format!("{root}/{}", name.as_deref().unwrap_or(relation_id)))
     });
-    let sink = SinkRequest::of(planner, &start, options, script, (mode, schema))?;
+    let sink = SinkRequest::of(cx, &start, options, script, (mode, schema))?;
     if name.is_some() && session.streams.active().iter().any(|query| query.name == name) {
         let message = format!(
             "a query with the name {} is already active; stop it, or choose another queryName",
@@ -68,19 +68,19 @@ fn start_bound(
         return Err(invalid("STREAMING_QUERY_NAME_IN_USE", message).raised_as(ILLEGAL));
     }
     let directory = match location {
-        Some(location) => Directory::open(planner, &location)?,
-        None if !sink.is_durable() => Directory::in_memory(planner)?,
+        Some(location) => Directory::open(cx, &location)?,
+        None if !sink.is_durable() => Directory::in_memory(cx)?,
         None => {
             let message = "checkpointLocation must be specified, as an option or in spark.sql.streaming.checkpointLocation";
             return Err(invalid("_LEGACY_ERROR_TEMP_1298", message));
         }
     };
     let launch = Launch { relation_id: relation_id.to_owned(), name, settings, parts, directory, callbacks };
-    launch.start(planner, session, |id, checkpoint, timeline| {
+    launch.start(cx, session, |id, checkpoint, timeline| {
         if sink.kind == SinkKind::Memory && mode != OutputMode::Complete && timeline.next_id() > 0 {
             return Err(checkpoint.unusable("the memory sink has lost the rows of earlier batches"));
         }
-        sink.open(planner, id, timeline)
+        sink.open(cx, id, timeline)
     })
 }
 
@@ -101,19 +101,19 @@ impl Launch {
     /// Recovers it and begins its thread. `open_sink` gets the query's id.
     pub fn start(
         self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         session: &Arc<Session>,
         open_sink: impl FnOnce(&str, &Directory, &Timeline) -> Result<Box<dyn Sink>, Condition>,
     ) -> Result<Arc<StreamingQuery>, Condition> {
         let Self { relation_id, name, settings, parts, directory, callbacks } = self;
-        let retained = planner.functions.conf.number("spark.sql.streaming.minBatchesToRetain", 100);
+        let retained = cx.functions.conf.number("spark.sql.streaming.minBatchesToRetain", 100);
         let checkpoint = Checkpoint::new(directory, retained.unsigned_abs());
         let id = checkpoint.query_id()?;
-        stop_earlier_run(planner, &id)?;
+        stop_earlier_run(cx, &id)?;
         let timeline = checkpoint.recover(parts.sources.len())?;
         let mut sources = Vec::new();
         for (number, (definition, _)) in parts.sources.into_iter().enumerate() {
-            let source = definition.open(planner, checkpoint.directory.below("sources").below(number))?;
+            let source = definition.open(cx, checkpoint.directory.below("sources").below(number))?;
             sources.push((definition, source));
         }
         // After the sources, which say better why a type has changed.
@@ -130,7 +130,7 @@ impl Launch {
             ..StreamStatus::default()
         };
         let is_endless = matches!(settings.trigger, Trigger::ProcessingTime { .. });
-        let monitor = Monitor::new(Arc::clone(&planner.engine), status, is_endless);
+        let monitor = Monitor::new(Arc::clone(&cx.engine), status, is_endless);
         let status = watch::Sender::new(Status { message: "Initializing sources", ..Status::default() });
         let query = Arc::new(StreamingQuery {
             id,
@@ -152,7 +152,7 @@ impl Launch {
             monitor,
         };
         session.streams.add(Arc::clone(&query));
-        run.spawn(planner, Arc::clone(session))
+        run.spawn(cx, Arc::clone(session))
             .inspect_err(|error| session.streams.end(&query, Err(error.clone())))?;
         Ok(query)
     }
@@ -160,14 +160,14 @@ impl Launch {
 
 /// Resolves the query without running it, which checks its operations and finds its sources and operators.
 pub fn first_pass(
-    planner: &Planner<'_>,
+    cx: &StatementContext<'_>,
     relation_id: &str,
     mode: OutputMode,
 ) -> Result<(Parts, Vec<Field>), Condition> {
     let context = BatchContext::first_pass(mode);
-    let mut planner = planner.clone();
-    planner.batch = Some(&context);
-    let rows = planner.resolve(&Node::CachedRelation(relation_id.to_owned()).into())?.rows;
+    let mut cx = cx.clone();
+    cx.batch = Some(&context);
+    let rows = cx.resolve(&Node::CachedRelation(relation_id.to_owned()).into())?.rows;
     match rows.stream() {
         None => Err(invalid(
             "WRITE_STREAM_NOT_ALLOWED",
@@ -181,20 +181,20 @@ pub fn first_pass(
     }
 }
 
-fn stop_earlier_run(planner: &Planner<'_>, id: &str) -> Result<(), Condition> {
-    let Some(earlier) = planner.session.streams.active().into_iter().find(|query| query.id == id) else {
+fn stop_earlier_run(cx: &StatementContext<'_>, id: &str) -> Result<(), Condition> {
+    let Some(earlier) = cx.session.streams.active().into_iter().find(|query| query.id == id) else {
         return Ok(());
     };
-    if !planner.functions.conf.flag("spark.sql.streaming.stopActiveRunOnRestart", true) {
+    if !cx.functions.conf.flag("spark.sql.streaming.stopActiveRunOnRestart", true) {
         return Err(invalid(
             "CONCURRENT_QUERY",
             format!("the query {id} of this checkpoint is active; stop it first"),
         ));
     }
-    planner.engine.notify(format!(
+    cx.engine.notify(format!(
         "the active run of the query {id} is stopped, since it starts again from its checkpoint"
     ));
-    planner.wait(earlier.stop())
+    cx.wait(earlier.stop())
 }
 
 fn output_mode(name: &str) -> Result<OutputMode, Condition> {
@@ -209,7 +209,7 @@ fn output_mode(name: &str) -> Result<OutputMode, Condition> {
     }
 }
 
-fn trigger(planner: &Planner<'_>, trigger: Option<&WireTrigger>) -> Result<Trigger, Condition> {
+fn trigger(cx: &StatementContext<'_>, trigger: Option<&WireTrigger>) -> Result<Trigger, Condition> {
     let interval = |text: &str| {
         let message = format!("{text:?} is no interval of a trigger; write it like \"10 seconds\"");
         interval::milliseconds(text)
@@ -225,7 +225,7 @@ fn trigger(planner: &Planner<'_>, trigger: Option<&WireTrigger>) -> Result<Trigg
         Some(WireTrigger::Once(_)) => Trigger::Once,
         Some(WireTrigger::ContinuousCheckpointInterval(text) | WireTrigger::RealTimeBatchDuration(text)) => {
             interval(text)?;
-            planner.engine.notify(
+            cx.engine.notify(
                 "a continuous or real-time trigger runs one micro-batch after another, and checkpoints each"
                     .to_owned(),
             );

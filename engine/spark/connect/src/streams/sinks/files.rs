@@ -4,7 +4,7 @@ use super::super::directory::Directory;
 use super::super::file_log::{FileLog, uri};
 use super::super::invalid;
 use super::{Sink, SinkRequest, as_relation};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use firesteel_sources::files::lake::LakeTable;
 use firesteel_sources::files::listing::is_hidden;
 use firesteel_spark_plans::Rows;
@@ -28,7 +28,7 @@ pub struct FileSink {
 
 impl FileSink {
     pub fn open(
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         mut request: SinkRequest,
         timeline: &Timeline,
     ) -> Result<Self, Condition> {
@@ -36,9 +36,9 @@ impl FileSink {
             return Err(Condition::unsupported("the option retention of a file sink")
                 .instead("a Delta table, with DELETE"));
         }
-        planner.check_files(Direction::Write, Some(&request.format), &request.options.0)?;
+        cx.check_files(Direction::Write, Some(&request.format), &request.options.0)?;
         if let Some(name) = &request.table {
-            let table = request.table(planner, name, request.path.as_deref())?;
+            let table = request.table(cx, name, request.path.as_deref())?;
             check_columns(&table.name, &table.schema, &request.schema, table.partition_by())?;
             if let Some(files) = table.files() {
                 (request.path, request.partition_by) =
@@ -46,10 +46,10 @@ impl FileSink {
                 request.options.0 = files.options.clone().into_iter().chain(request.options.0).collect();
             }
         }
-        let directory = Directory::open(planner, request.path.as_deref().unwrap_or_default())?;
+        let directory = Directory::open(cx, request.path.as_deref().unwrap_or_default())?;
         let (log, address) = (FileLog::open(directory.below(LOG))?, directory.address());
         let location = &directory.location;
-        if let Some(table) = planner.wait(LakeTable::at(location.store.as_ref(), &location.root))? {
+        if let Some(table) = cx.wait(LakeTable::at(location.store.as_ref(), &location.root))? {
             let message = format!(
                 "{address} is a table of {}; write to it with format(\"{}\")",
                 table.format,
@@ -133,13 +133,18 @@ impl Sink for FileSink {
         format!("FileSink[{}]", self.directory.address())
     }
 
-    fn add_batch(&mut self, planner: &Planner<'_>, id: u64, rows: Rows) -> Result<Option<u64>, Condition> {
+    fn add_batch(
+        &mut self,
+        cx: &StatementContext<'_>,
+        id: u64,
+        rows: Rows,
+    ) -> Result<Option<u64>, Condition> {
         if id < self.log.next() {
             return Ok(None);
         }
         let staging = self.directory.below(STAGING).below(uuid::Uuid::new_v4());
-        as_relation(planner, rows, |input| {
-            planner.save(Write {
+        as_relation(cx, rows, |input| {
+            cx.save(Write {
                 input,
                 target: WriteTarget::Path(staging.address()),
                 format: Some(self.format.clone()),
@@ -170,6 +175,6 @@ impl Sink for FileSink {
         }
         self.log.append(entries)?;
         self.directory.below(STAGING).delete_all();
-        planner.changed(&self.directory.address()).map(|()| None)
+        cx.changed(&self.directory.address()).map(|()| None)
     }
 }

@@ -1,7 +1,7 @@
 //! A batch that runs again is sent again, as in Spark.
 
 use super::{Sink, as_relation};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use firesteel_kafka::KafkaWriter;
 use firesteel_spark_plans::Rows;
 use firesteel_spark_tree::Condition;
@@ -13,8 +13,8 @@ impl Sink for KafkaSink {
         "KafkaSink".to_owned()
     }
 
-    fn add_batch(&mut self, planner: &Planner<'_>, _: u64, rows: Rows) -> Result<Option<u64>, Condition> {
+    fn add_batch(&mut self, cx: &StatementContext<'_>, _: u64, rows: Rows) -> Result<Option<u64>, Condition> {
         let fields = rows.fields();
-        as_relation(planner, rows, |input| planner.write_kafka(&self.0, input, &fields)).map(|()| None)
+        as_relation(cx, rows, |input| cx.write_kafka(&self.0, input, &fields)).map(|()| None)
     }
 }

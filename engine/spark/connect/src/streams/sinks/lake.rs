@@ -3,7 +3,7 @@
 use super::super::invalid;
 use super::{Sink, SinkRequest, as_relation};
 use crate::catalog::Table;
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use firesteel_spark_files::lake::format_named;
 use firesteel_spark_plans::Rows;
 use firesteel_spark_settings::Direction;
@@ -31,8 +31,8 @@ pub struct LakeSink {
 
 impl LakeSink {
     /// For a lake table that exists.
-    pub fn appending(planner: &Planner<'_>, name: &[String], query_id: &str) -> Result<Self, Condition> {
-        let table = planner.table(name)?;
+    pub fn appending(cx: &StatementContext<'_>, name: &[String], query_id: &str) -> Result<Self, Condition> {
+        let table = cx.table(name)?;
         let format = table.files().map(|files| files.format.clone()).unwrap_or_default();
         let options = Options::from([("txnappid".to_owned(), query_id.to_owned())]);
         Ok(Self {
@@ -44,7 +44,7 @@ impl LakeSink {
         })
     }
 
-    pub fn open(planner: &Planner<'_>, request: SinkRequest, query_id: &str) -> Result<Self, Condition> {
+    pub fn open(cx: &StatementContext<'_>, request: SinkRequest, query_id: &str) -> Result<Self, Condition> {
         let own = ["txnAppId", "txnVersion", "replaceWhere", "partitionOverwriteMode"];
         if let Some(name) = own.iter().find(|name| request.options.0.contains_key(&name.to_lowercase())) {
             return Err(invalid(
@@ -52,16 +52,16 @@ impl LakeSink {
                 format!("a streaming sink takes no option {name}; df.write in foreachBatch does"),
             ));
         }
-        planner.check_files(Direction::Write, Some(&request.format), &request.options.0)?;
+        cx.check_files(Direction::Write, Some(&request.format), &request.options.0)?;
         let path = request.path.as_deref();
         let target = match (&request.table, format_named(&request.format)) {
-            (Some(name), _) => Target::of(&*request.table(planner, name, path)?, name),
+            (Some(name), _) => Target::of(&*request.table(cx, name, path)?, name),
             (None, Some(format)) => {
                 let name = crate::lake::named_by_path(format, path.unwrap_or_default())?;
-                request.table(planner, &name, None)?;
+                request.table(cx, &name, None)?;
                 Target::Table(name)
             }
-            (None, None) => Target::Delta(planner.absolute(path.unwrap_or_default())),
+            (None, None) => Target::Delta(cx.absolute(path.unwrap_or_default())),
         };
         let SinkRequest { format, partition_by, options: super::StreamOptions(mut options), mode, .. } =
             request;
@@ -82,10 +82,15 @@ impl Sink for LakeSink {
         }
     }
 
-    fn add_batch(&mut self, planner: &Planner<'_>, id: u64, rows: Rows) -> Result<Option<u64>, Condition> {
+    fn add_batch(
+        &mut self,
+        cx: &StatementContext<'_>,
+        id: u64,
+        rows: Rows,
+    ) -> Result<Option<u64>, Condition> {
         let mut options = self.options.clone();
         options.insert("txnversion".to_owned(), id.to_string());
-        let written = as_relation(planner, rows, |input| {
+        let written = as_relation(cx, rows, |input| {
             let (format, partition_by) = (Some(self.format.clone()), self.partition_by.clone());
             let write = Write {
                 input,
@@ -97,10 +102,8 @@ impl Sink for LakeSink {
                 options,
             };
             match &self.target {
-                Target::Delta(path) => {
-                    planner.save(Write { target: WriteTarget::Path(path.clone()), ..write })
-                }
-                Target::Table(name) => planner.append_by_name(write, &*planner.table(name)?, name.clone()),
+                Target::Delta(path) => cx.save(Write { target: WriteTarget::Path(path.clone()), ..write }),
+                Target::Table(name) => cx.append_by_name(write, &*cx.table(name)?, name.clone()),
             }
         });
         written.map(|()| None)

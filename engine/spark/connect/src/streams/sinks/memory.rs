@@ -3,7 +3,7 @@
 use super::super::{invalid, lock};
 use super::{Sink, SinkRequest};
 use crate::catalog::CachedRelation;
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use arrow::array::RecordBatch;
 use firesteel_spark_plans::{Resolved, Rows, in_memory};
 use firesteel_spark_tree::{Condition, DataType, Field, Node};
@@ -39,14 +39,14 @@ pub struct MemorySink {
 }
 
 impl MemorySink {
-    pub fn open(planner: &Planner<'_>, request: SinkRequest) -> Result<Self, Condition> {
-        request.options.finish(planner, "memory");
+    pub fn open(cx: &StatementContext<'_>, request: SinkRequest) -> Result<Self, Condition> {
+        request.options.finish(cx, "memory");
         let table = Arc::new(MemoryTable { schema: request.schema, batches: Mutex::default() });
         let id = uuid::Uuid::new_v4().to_string();
-        planner.session.keep(&id, CachedRelation::Memory(Arc::clone(&table)));
-        let view = planner.bind(Node::CachedRelation(id.clone()).into());
-        planner.session.forget([id.as_str()]);
-        planner.register_view(&request.query_name, view?, false, true)?;
+        cx.session.keep(&id, CachedRelation::Memory(Arc::clone(&table)));
+        let view = cx.bind(Node::CachedRelation(id.clone()).into());
+        cx.session.forget([id.as_str()]);
+        cx.register_view(&request.query_name, view?, false, true)?;
         Ok(Self { table, mode: request.mode })
     }
 }
@@ -56,8 +56,8 @@ impl Sink for MemorySink {
         "MemorySink".to_owned()
     }
 
-    fn add_batch(&mut self, planner: &Planner<'_>, _: u64, rows: Rows) -> Result<Option<u64>, Condition> {
-        let rows = planner.all_rows(planner.query(Resolved::from(rows).plan()?))?;
+    fn add_batch(&mut self, cx: &StatementContext<'_>, _: u64, rows: Rows) -> Result<Option<u64>, Condition> {
+        let rows = cx.all_rows(cx.query(Resolved::from(rows).plan()?))?;
         let (count, mut batches) = (rows.num_rows() as u64, lock(&self.table.batches));
         if self.mode == OutputMode::Complete {
             batches.clear();

@@ -13,7 +13,7 @@ use super::callbacks::Script;
 use super::invalid;
 use super::options::StreamOptions;
 use crate::catalog::CachedRelation;
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use crate::protocol::WriteStreamOperationStart;
 use crate::protocol::write_stream_operation_start::SinkDestination;
 use firesteel_spark_files::lake::format_named;
@@ -29,7 +29,8 @@ pub trait Sink: Send {
     fn description(&self) -> String;
 
     /// Returns the number of rows, if it counts them. After a restart, the last batch may come again.
-    fn add_batch(&mut self, planner: &Planner<'_>, id: u64, rows: Rows) -> Result<Option<u64>, Condition>;
+    fn add_batch(&mut self, cx: &StatementContext<'_>, id: u64, rows: Rows)
+    -> Result<Option<u64>, Condition>;
 
     /// Of the last batch, if it gets all rows of the only source and counts them. Then no job has to.
     fn input_counts(&self) -> Option<InputCounts> {
@@ -71,7 +72,7 @@ pub struct SinkRequest {
 impl SinkRequest {
     /// Changes nothing.
     pub fn of(
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         start: &WriteStreamOperationStart,
         mut options: StreamOptions,
         script: Option<Script>,
@@ -89,7 +90,7 @@ impl SinkRequest {
             (None, path) => (path, None),
         };
         let given = Some(format_name(&start.format)).filter(|format| !format.is_empty());
-        let stored = table.as_deref().map(|name| planner.find(name)).transpose()?.flatten();
+        let stored = table.as_deref().map(|name| cx.find(name)).transpose()?.flatten();
         let format = match (stored.as_ref().map(|table| (table, table.files())), given) {
             (Some((table, None)), _) => {
                 return Err(crate::catalog::not_a_table(&table.name, "toTable", "the table that it reads"));
@@ -106,11 +107,11 @@ impl SinkRequest {
             (None, None) => {
                 let new =
                     TableDefinition { name: table.clone().unwrap_or_default(), ..TableDefinition::default() };
-                let of_catalog = if table.is_some() { planner.new_lake_format(&new)? } else { None };
+                let of_catalog = if table.is_some() { cx.new_lake_format(&new)? } else { None };
                 format_name(
                     of_catalog
                         .map(|format| format.name())
-                        .or(planner.setting("spark.sql.sources.default"))
+                        .or(cx.setting("spark.sql.sources.default"))
                         .unwrap_or("parquet"),
                 )
             }
@@ -189,26 +190,24 @@ impl SinkRequest {
 
     pub fn open(
         mut self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         query_id: &str,
         timeline: &Timeline,
     ) -> Result<Box<dyn Sink>, Condition> {
         Ok(match (self.kind, self.script.take()) {
-            (SinkKind::Files, _) => Box::new(files::FileSink::open(planner, self, timeline)?),
-            (SinkKind::Lake, _) => Box::new(lake::LakeSink::open(planner, self, query_id)?),
+            (SinkKind::Files, _) => Box::new(files::FileSink::open(cx, self, timeline)?),
+            (SinkKind::Lake, _) => Box::new(lake::LakeSink::open(cx, self, query_id)?),
             (SinkKind::Kafka, _) => {
-                Box::new(kafka::KafkaSink(planner.kafka_writer(self.options.0, &self.schema)?))
+                Box::new(kafka::KafkaSink(cx.kafka_writer(self.options.0, &self.schema)?))
             }
-            (SinkKind::Memory, _) => Box::new(memory::MemorySink::open(planner, self)?),
-            (SinkKind::Console, script) => {
-                Box::new(script::ConsoleSink::open(planner, self.options, script)?)
-            }
+            (SinkKind::Memory, _) => Box::new(memory::MemorySink::open(cx, self)?),
+            (SinkKind::Console, script) => Box::new(script::ConsoleSink::open(cx, self.options, script)?),
             (SinkKind::ForeachBatch, Some(script)) => {
-                self.options.finish(planner, "foreachBatch");
+                self.options.finish(cx, "foreachBatch");
                 Box::new(script::ForeachBatchSink(script))
             }
             (SinkKind::Noop | SinkKind::ForeachBatch, _) => {
-                self.options.finish(planner, "noop");
+                self.options.finish(cx, "noop");
                 Box::new(NoopSink)
             }
         })
@@ -217,13 +216,13 @@ impl SinkRequest {
     /// The table of this name, which is created if it is not there.
     fn table(
         &self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         name: &[String],
         location: Option<&str>,
     ) -> Result<Arc<crate::catalog::Table>, Condition> {
-        if planner.find(name)?.is_none() {
+        if cx.find(name)?.is_none() {
             let columns = self.schema.iter().map(|field| Field { nullable: true, ..field.clone() });
-            planner.create_table(TableDefinition {
+            cx.create_table(TableDefinition {
                 name: name.to_vec(),
                 schema: Some(DataType::Struct(columns.collect())),
                 format: Some(self.format.clone()),
@@ -239,11 +238,11 @@ impl SinkRequest {
                 ..TableDefinition::default()
             })?;
         }
-        let table = planner.table(name)?;
+        let table = cx.table(name)?;
         let normalized = firesteel_sources::warehouse::normalized;
         let own = table.files().map(|files| normalized(&files.location));
         if location
-            .map(|path| planner.location(path))
+            .map(|path| cx.location(path))
             .transpose()?
             .is_some_and(|given| Some(normalized(&given)) != own)
         {
@@ -267,11 +266,11 @@ impl SinkRequest {
 }
 
 /// Calls `with` with a relation that stands for the rows.
-pub fn as_relation<T>(planner: &Planner<'_>, rows: Rows, with: impl FnOnce(Relation) -> T) -> T {
+pub fn as_relation<T>(cx: &StatementContext<'_>, rows: Rows, with: impl FnOnce(Relation) -> T) -> T {
     let id = uuid::Uuid::new_v4().to_string();
-    planner.session.keep(&id, CachedRelation::Checkpoint(Arc::new(rows)));
+    cx.session.keep(&id, CachedRelation::Checkpoint(Arc::new(rows)));
     let outcome = with(Node::CachedRelation(id.clone()).into());
-    planner.session.forget([id.as_str()]);
+    cx.session.forget([id.as_str()]);
     outcome
 }
 
@@ -282,8 +281,8 @@ impl Sink for NoopSink {
         "NoopTable".to_owned()
     }
 
-    fn add_batch(&mut self, planner: &Planner<'_>, _: u64, rows: Rows) -> Result<Option<u64>, Condition> {
-        let rows = planner.run(planner.query(Resolved::from(rows).plan()?))?;
+    fn add_batch(&mut self, cx: &StatementContext<'_>, _: u64, rows: Rows) -> Result<Option<u64>, Condition> {
+        let rows = cx.run(cx.query(Resolved::from(rows).plan()?))?;
         rows.map(|rows| Ok(rows?.num_rows() as u64)).sum::<Result<u64, _>>().map(Some)
     }
 }

@@ -4,7 +4,7 @@ use super::super::callbacks::Script;
 use super::super::options::StreamOptions;
 use super::{Sink, as_relation};
 use crate::catalog::CachedRelation;
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use arrow::array::AsArray;
 use firesteel_spark_plans::{Resolved, Rows, in_memory};
 use firesteel_spark_tree::{Condition, Node};
@@ -23,13 +23,13 @@ pub struct ConsoleSink {
 
 impl ConsoleSink {
     pub fn open(
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         mut options: StreamOptions,
         script: Option<Script>,
     ) -> Result<Self, Condition> {
         let rows = options.number("numRows", 0)?.map_or(20, |rows| rows.try_into().unwrap_or(i32::MAX - 1));
         let truncates = options.flag("truncate", true)?;
-        options.finish(planner, "console");
+        options.finish(cx, "console");
         Ok(Self { rows, truncates, script })
     }
 }
@@ -39,9 +39,14 @@ impl Sink for ConsoleSink {
         format!("ConsoleTable[numRows={}, truncate={}]", self.rows, self.truncates)
     }
 
-    fn add_batch(&mut self, planner: &Planner<'_>, id: u64, rows: Rows) -> Result<Option<u64>, Condition> {
+    fn add_batch(
+        &mut self,
+        cx: &StatementContext<'_>,
+        id: u64,
+        rows: Rows,
+    ) -> Result<Option<u64>, Condition> {
         let rows = Resolved::from(rows);
-        let (schema, all) = planner.typed_rows(planner.query(rows.plan()?))?;
+        let (schema, all) = cx.typed_rows(cx.query(rows.plan()?))?;
         // One more than is shown tells that there are more.
         let (mut first, mut count) = (Vec::new(), 0);
         for batch in all {
@@ -52,11 +57,11 @@ impl Sink for ConsoleSink {
         }
         let first = arrow::compute::concat_batches(&schema, &first)
             .map_err(|error| crate::faults::internal(error.to_string()))?;
-        let drawn = as_relation(planner, in_memory(first, &rows.fields())?, |input| {
+        let drawn = as_relation(cx, in_memory(first, &rows.fields())?, |input| {
             let truncate = if self.truncates { 20 } else { 0 };
             let show =
                 Node::ShowString { input: Box::new(input), rows: self.rows, truncate, vertical: false };
-            planner.collect(&planner.resolve(&show.into())?)
+            cx.collect(&cx.resolve(&show.into())?)
         })?;
         let table = drawn
             .first()
@@ -64,7 +69,7 @@ impl Sink for ConsoleSink {
             .map_or("", |text| text.value(0));
         let text = format!("{RULE}\nBatch: {id}\n{RULE}\n{table}");
         match &self.script {
-            Some(script) => script.call(planner, json!({"text": text}))?,
+            Some(script) => script.call(cx, json!({"text": text}))?,
             // A closed standard output is no reason for a query to fail.
             None => drop(writeln!(std::io::stdout(), "{text}")),
         }
@@ -79,10 +84,15 @@ impl Sink for ForeachBatchSink {
         "ForeachBatchSink".to_owned()
     }
 
-    fn add_batch(&mut self, planner: &Planner<'_>, id: u64, rows: Rows) -> Result<Option<u64>, Condition> {
+    fn add_batch(
+        &mut self,
+        cx: &StatementContext<'_>,
+        id: u64,
+        rows: Rows,
+    ) -> Result<Option<u64>, Condition> {
         // The script releases it when it drops the DataFrame.
         let relation_id = uuid::Uuid::new_v4().to_string();
-        planner.session.keep(&relation_id, CachedRelation::Checkpoint(Arc::new(rows)));
-        self.0.call(planner, json!({"batchId": id, "relationId": relation_id})).map(|()| None)
+        cx.session.keep(&relation_id, CachedRelation::Checkpoint(Arc::new(rows)));
+        self.0.call(cx, json!({"batchId": id, "relationId": relation_id})).map(|()| None)
     }
 }

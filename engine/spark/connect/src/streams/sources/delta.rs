@@ -4,7 +4,7 @@ use super::super::directory::Directory;
 use super::super::invalid;
 use super::super::options::StreamOptions;
 use super::{Budget, Source, SourceDefinition, SourceFormat, part_of};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use firesteel_delta::{Action, AddFile};
 use firesteel_spark_files::delta::{DeltaTable, FORMAT, condition};
 use firesteel_spark_plans::Rows;
@@ -30,7 +30,7 @@ struct DeltaFormat {
 }
 
 pub fn define(
-    planner: &Planner<'_>,
+    cx: &StatementContext<'_>,
     path: String,
     mut options: StreamOptions,
 ) -> Result<SourceDefinition, Condition> {
@@ -62,10 +62,10 @@ pub fn define(
         ignores_deletes: options.flag("ignoreDeletes", false)?,
         options: options.0,
     };
-    planner.check_files(Direction::Read, Some(FORMAT), &format.options)?;
-    let table = planner.open_delta(&format.path)?;
+    cx.check_files(Direction::Read, Some(FORMAT), &format.options)?;
+    let table = cx.open_delta(&format.path)?;
     Ok(SourceDefinition::like_scan(
-        planner.with_files(async |files| table.read_files(&files, &format.options, &[]))?,
+        cx.with_files(async |files| table.read_files(&files, &format.options, &[]))?,
         format,
     ))
 }
@@ -75,11 +75,11 @@ impl SourceFormat for DeltaFormat {
         format!("DeltaSource[{}]", self.path)
     }
 
-    fn open(&self, planner: &Planner<'_>, directory: Directory) -> Result<Box<dyn Source>, Condition> {
-        let table = planner.open_delta(&self.path)?;
+    fn open(&self, cx: &StatementContext<'_>, directory: Directory) -> Result<Box<dyn Source>, Condition> {
+        let table = cx.open_delta(&self.path)?;
         // `latest` means another version at each start.
         let first = || {
-            Ok(json!(planner.with_files(async |files| table.starting_version(&files, &self.options).await)?)
+            Ok(json!(cx.with_files(async |files| table.starting_version(&files, &self.options).await)?)
                 .to_string())
         };
         let first_commit = serde_json::from_str(&directory.pinned("startingVersion", first)?)
@@ -127,8 +127,8 @@ impl DeltaSource {
         invalid("DIFFERENT_DELTA_TABLE_READ_BY_STREAMING_SOURCE", message)
     }
 
-    fn latest(&self, planner: &Planner<'_>) -> Result<u64, Condition> {
-        let now = planner.open_delta(&self.format.path)?.snapshot;
+    fn latest(&self, cx: &StatementContext<'_>) -> Result<u64, Condition> {
+        let now = cx.open_delta(&self.format.path)?.snapshot;
         if now.metadata.id == self.table.snapshot.metadata.id {
             Ok(now.version)
         } else {
@@ -156,20 +156,24 @@ impl DeltaSource {
         self.first_commit.map_or(Position { version, files: 0, is_snapshot: true }, Position::commit)
     }
 
-    fn files_at(&mut self, planner: &Planner<'_>, at: Position) -> Result<Arc<[Arc<AddFile>]>, Condition> {
+    fn files_at(
+        &mut self,
+        cx: &StatementContext<'_>,
+        at: Position,
+    ) -> Result<Arc<[Arc<AddFile>]>, Condition> {
         if let Some(known) = self.files.get(&at.version) {
             return Ok(Arc::clone(known));
         }
         let log = &self.table.log;
         let files = if at.is_snapshot {
             let mut files: Vec<_> =
-                planner.wait(log.at_version(at.version))?.map_err(condition)?.files().cloned().collect();
+                cx.wait(log.at_version(at.version))?.map_err(condition)?.files().cloned().collect();
             files.sort_by(|one, other| {
                 (one.modification_time, &one.path).cmp(&(other.modification_time, &other.path))
             });
             files
         } else {
-            let commits = planner
+            let commits = cx
                 .wait(log.commits(&BTreeMap::new(), at.version..=at.version, |_| true))?
                 .map_err(condition)?;
             self.added(
@@ -216,22 +220,22 @@ impl DeltaSource {
 }
 
 impl Source for DeltaSource {
-    fn pin(&mut self, planner: &Planner<'_>) -> Result<(), Condition> {
-        self.pinned = Some(self.latest(planner)?);
+    fn pin(&mut self, cx: &StatementContext<'_>) -> Result<(), Condition> {
+        self.pinned = Some(self.latest(cx)?);
         Ok(())
     }
 
     fn next_offset(
         &mut self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         start: &Offset,
         is_capped: bool,
     ) -> Result<Offset, Condition> {
-        let latest = self.pinned.map_or_else(|| self.latest(planner), Ok)?;
+        let latest = self.pinned.map_or_else(|| self.latest(cx), Ok)?;
         let start = self.position(start)?.unwrap_or(self.origin(latest));
         let (mut end, mut budget) = (start, if is_capped { self.format.budget } else { Budget::default() });
         while end.version <= latest && budget.has_room(0) {
-            let files = self.files_at(planner, end)?;
+            let files = self.files_at(cx, end)?;
             end.files += files.iter().skip(end.files).take_while(|file| budget.take(file.size)).count();
             if end.files < files.len() {
                 break;
@@ -251,7 +255,7 @@ impl Source for DeltaSource {
 
     fn read(
         &mut self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         start: &Offset,
         end: &Offset,
     ) -> Result<(Rows, Option<u64>), Condition> {
@@ -261,7 +265,7 @@ impl Source for DeltaSource {
             let mut at = self.position(start)?.unwrap_or(self.origin(first));
             while (at.version, at.files) < (end.version, end.files) {
                 let until = if at.version == end.version { end.files } else { usize::MAX };
-                added.extend(self.files_at(planner, at)?.iter().take(until).skip(at.files).cloned());
+                added.extend(self.files_at(cx, at)?.iter().take(until).skip(at.files).cloned());
                 at = Position::commit(at.version + 1);
             }
             self.files = self.files.split_off(&end.version);
@@ -272,7 +276,7 @@ impl Source for DeltaSource {
             return Err(Condition::unsupported(what).instead("skipChangeCommits"));
         }
         let scan =
-            planner.with_files(async |files| self.table.read_files(&files, &self.format.options, &added))?;
+            cx.with_files(async |files| self.table.read_files(&files, &self.format.options, &added))?;
         Ok((Rows::of(scan.with_files, &scan.schema)?, added.is_empty().then_some(0)))
     }
 }

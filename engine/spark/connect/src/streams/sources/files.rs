@@ -5,7 +5,7 @@ use super::super::file_log::{FileLog, path_of, uri};
 use super::super::invalid;
 use super::super::options::StreamOptions;
 use super::{Budget, Source, SourceDefinition, SourceFormat, part_of};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use datafusion::object_store::ObjectMeta;
 use firesteel_spark_files::{FileListing, Scan};
 use firesteel_spark_plans::Rows;
@@ -33,7 +33,7 @@ struct FileFormat {
 
 /// The directory of a table (`is_table`) is not there before its first rows.
 pub fn define(
-    planner: &Planner<'_>,
+    cx: &StatementContext<'_>,
     format: String,
     path: String,
     (schema, is_table): (Option<DataType>, bool),
@@ -48,18 +48,18 @@ pub fn define(
     }
     if schema.is_none()
         && format != "text"
-        && !planner.functions.conf.flag("spark.sql.streaming.schemaInference", false)
+        && !cx.functions.conf.flag("spark.sql.streaming.schemaInference", false)
     {
         let message = "Schema must be specified when creating a streaming source DataFrame: call .schema(…), or set spark.sql.streaming.schemaInference";
         return Err(invalid("STREAMING_SCHEMA_NOT_SPECIFIED", message)
             .raised_as("java.lang.IllegalArgumentException"));
     }
     let mut options = options.0;
-    options.entry("basepath".to_owned()).and_modify(|base| *base = planner.absolute(base));
-    planner.check_files(Direction::Read, Some(&format), &options)?;
+    options.entry("basepath".to_owned()).and_modify(|base| *base = cx.absolute(base));
+    cx.check_files(Direction::Read, Some(&format), &options)?;
     let may_be_missing = is_table || path.contains(['*', '?', '[', '{']);
     let schema =
-        match (planner.read(Some(&format), schema.as_ref(), &options, std::slice::from_ref(&path)), schema) {
+        match (cx.read(Some(&format), schema.as_ref(), &options, std::slice::from_ref(&path)), schema) {
             (Err(error), Some(DataType::Struct(fields)))
                 if error.name == "PATH_NOT_FOUND" && may_be_missing =>
             {
@@ -71,16 +71,16 @@ pub fn define(
     let is_backwards = latest_first && (budget.files_max.is_some() || budget.bytes_max.is_some());
     let age_max_ms = if is_backwards { i64::MAX } else { age_max_ms.unwrap_or(WEEK_MS) };
     let format = FileFormat { format, path, schema, options, budget, latest_first, by_name_only, age_max_ms };
-    Ok(SourceDefinition::like_scan(format.scan(planner, format.list(planner)?.only(|_| false))?, format))
+    Ok(SourceDefinition::like_scan(format.scan(cx, format.list(cx)?.only(|_| false))?, format))
 }
 
 impl FileFormat {
-    fn list(&self, planner: &Planner<'_>) -> Result<FileListing, Condition> {
-        planner.with_files(async |files| files.list(&self.schema, &self.options, &self.path).await)
+    fn list(&self, cx: &StatementContext<'_>) -> Result<FileListing, Condition> {
+        cx.with_files(async |files| files.list(&self.schema, &self.options, &self.path).await)
     }
 
-    fn scan(&self, planner: &Planner<'_>, listing: FileListing) -> Result<Scan, Condition> {
-        planner.with_files(async |files| {
+    fn scan(&self, cx: &StatementContext<'_>, listing: FileListing) -> Result<Scan, Condition> {
+        cx.with_files(async |files| {
             files.read_listed(&self.format, &self.schema, &self.options, listing).await
         })
     }
@@ -96,7 +96,7 @@ impl SourceFormat for FileFormat {
         format!("FileStreamSource[{}]", self.path)
     }
 
-    fn open(&self, _: &Planner<'_>, directory: Directory) -> Result<Box<dyn Source>, Condition> {
+    fn open(&self, _: &StatementContext<'_>, directory: Directory) -> Result<Box<dyn Source>, Condition> {
         let log = FileLog::open(directory.clone())?;
         let files = log.files()?;
         let (seen, unread) = Default::default();
@@ -159,14 +159,14 @@ impl FileSource {
 }
 
 impl Source for FileSource {
-    fn pin(&mut self, planner: &Planner<'_>) -> Result<(), Condition> {
-        (self.listing, self.is_pinned) = (Some(self.format.list(planner)?), true);
+    fn pin(&mut self, cx: &StatementContext<'_>) -> Result<(), Condition> {
+        (self.listing, self.is_pinned) = (Some(self.format.list(cx)?), true);
         Ok(())
     }
 
     fn next_offset(
         &mut self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         start: &Offset,
         is_capped: bool,
     ) -> Result<Offset, Condition> {
@@ -179,7 +179,7 @@ impl Source for FileSource {
         if start == self.log.last || !is_capped {
             let listing = match self.listing.take() {
                 Some(listing) if self.is_pinned => listing,
-                _ => self.format.list(planner)?,
+                _ => self.format.list(cx)?,
             };
             let is_new = |file: &&ObjectMeta| {
                 modified_ms(file) >= self.oldest_ms()
@@ -206,7 +206,7 @@ impl Source for FileSource {
 
     fn read(
         &mut self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         start: &Offset,
         end: &Offset,
     ) -> Result<(Rows, Option<u64>), Condition> {
@@ -223,7 +223,7 @@ impl Source for FileSource {
         let is_wanted = |file: &ObjectMeta| wanted.contains(file.location.as_ref());
         let listing = match self.listing.as_ref().map(|listing| listing.only(is_wanted)) {
             Some(listing) if listing.files().count() == wanted.len() => listing,
-            _ => self.format.list(planner)?.only(is_wanted),
+            _ => self.format.list(cx)?.only(is_wanted),
         };
         let found: HashSet<&str> = listing.files().map(|file| file.location.as_ref()).collect();
         let option = self
@@ -232,14 +232,14 @@ impl Source for FileSource {
             .get("ignoremissingfiles")
             .map(|flag| flag.trim().eq_ignore_ascii_case("true"));
         let ignores_missing =
-            option.unwrap_or(planner.functions.conf.flag("spark.sql.files.ignoreMissingFiles", false));
+            option.unwrap_or(cx.functions.conf.flag("spark.sql.files.ignoreMissingFiles", false));
         if let Some(missing) = wanted.difference(&found).next().filter(|_| !ignores_missing) {
             let message = format!(
                 "/{missing} belongs to this batch, and is gone; restore it, or set the option ignoreMissingFiles"
             );
             return Err(Condition::new("FAILED_READ_FILE.FILE_NOT_EXIST", "KD001", message));
         }
-        let scan = self.format.scan(planner, listing)?;
+        let scan = self.format.scan(cx, listing)?;
         Ok((Rows::of(scan.with_files, &scan.schema)?, (!scan.has_files).then_some(0)))
     }
 }

@@ -4,8 +4,8 @@ use super::super::directory::Directory;
 use super::super::monitor::PartitionLag;
 use super::super::options::StreamOptions;
 use super::{Source, SourceDefinition, SourceFormat, part_of};
+use crate::context::StatementContext;
 use crate::kafka::Topics;
-use crate::planner::Planner;
 use firesteel_kafka::KafkaReadOptions;
 use firesteel_kafka::offsets::{OffsetRange, Offsets};
 use firesteel_spark_plans::Rows;
@@ -25,13 +25,13 @@ struct Kafka {
 }
 
 pub fn define(
-    planner: &Planner<'_>,
+    cx: &StatementContext<'_>,
     schema: Option<&DataType>,
     mut options: StreamOptions,
 ) -> Result<SourceDefinition, Condition> {
     let delay_ms = options.milliseconds("maxTriggerDelay")?.map_or(15 * 60_000, i64::unsigned_abs);
-    let topics = Topics::new(planner, schema, options.0, true)?;
-    let (rows, fields) = (topics.rows(planner, Some(Vec::new()))?, Arc::clone(&topics.fields));
+    let topics = Topics::new(cx, schema, options.0, true)?;
+    let (rows, fields) = (topics.rows(cx, Some(Vec::new()))?, Arc::clone(&topics.fields));
     let definition = SourceDefinition::like_rows(
         rows,
         Kafka { topics, trigger_delay_max: Duration::from_millis(delay_ms) },
@@ -71,11 +71,10 @@ impl SourceFormat for Kafka {
         format!("KafkaV2[{}]", self.topics.options.subscription)
     }
 
-    fn open(&self, planner: &Planner<'_>, directory: Directory) -> Result<Box<dyn Source>, Condition> {
+    fn open(&self, cx: &StatementContext<'_>, directory: Directory) -> Result<Box<dyn Source>, Condition> {
         let options = Arc::clone(&self.topics.options);
         // Spark's file begins with a zero byte.
-        let new =
-            || Ok(format!("\0v1\n{}", planner.ask_kafka(move || options.starting_offsets())?.to_json()));
+        let new = || Ok(format!("\0v1\n{}", cx.ask_kafka(move || options.starting_offsets())?.to_json()));
         let text = directory.pinned("0", new)?;
         let first = text
             .strip_prefix("\0v1\n")
@@ -111,24 +110,24 @@ impl KafkaSource {
 
     fn ask<T: Send + 'static>(
         &self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         question: impl FnOnce(&KafkaReadOptions) -> Result<T, Condition> + Send + 'static,
     ) -> Result<T, Condition> {
         let options = Arc::clone(&self.topics.options);
-        planner.ask_kafka(move || question(&options))
+        cx.ask_kafka(move || question(&options))
     }
 }
 
 impl Source for KafkaSource {
-    fn pin(&mut self, planner: &Planner<'_>) -> Result<(), Condition> {
+    fn pin(&mut self, cx: &StatementContext<'_>) -> Result<(), Condition> {
         let first = self.first.clone();
-        self.pinned = Some(self.ask(planner, move |options| options.latest_offsets(&first))?);
+        self.pinned = Some(self.ask(cx, move |options| options.latest_offsets(&first))?);
         Ok(())
     }
 
     fn next_offset(
         &mut self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         offset: &Offset,
         is_capped: bool,
     ) -> Result<Offset, Condition> {
@@ -136,7 +135,7 @@ impl Source for KafkaSource {
         let (known, waits) = (start.clone(), is_capped && self.pinned.is_none());
         let latest = match &self.pinned {
             Some(pinned) => pinned.clone(),
-            None => self.ask(planner, move |options| options.latest_offsets(&known))?,
+            None => self.ask(cx, move |options| options.latest_offsets(&known))?,
         };
         let backlog = start.distance(&latest);
         let last_batch = *self.last_batch.get_or_insert_with(Instant::now);
@@ -154,7 +153,7 @@ impl Source for KafkaSource {
             Some(most) => {
                 let known = latest.clone();
                 start
-                    .at_least(&self.ask(planner, move |options| options.earliest_offsets(&known))?)
+                    .at_least(&self.ask(cx, move |options| options.earliest_offsets(&known))?)
                     .capped(&latest, most)
             }
             None => latest,
@@ -164,29 +163,29 @@ impl Source for KafkaSource {
 
     fn read(
         &mut self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         start: &Offset,
         end: &Offset,
     ) -> Result<(Rows, Option<u64>), Condition> {
         let (start, end) = (self.offsets(start)?, self.offsets(end)?);
-        let planned = self.ask(planner, move |options| options.plan(&start, &end))?;
-        planned.notices.into_iter().for_each(|notice| planner.engine.notify(notice));
+        let planned = self.ask(cx, move |options| options.plan(&start, &end))?;
+        planned.notices.into_iter().for_each(|notice| cx.engine.notify(notice));
         // Not every offset has a message, so rows have to be counted.
         let count = planned.ranges.is_empty().then_some(0);
-        Ok((self.topics.rows(planner, Some(planned.ranges))?, count))
+        Ok((self.topics.rows(cx, Some(planned.ranges))?, count))
     }
 
     fn is_behind(&self) -> bool {
         self.is_behind
     }
 
-    fn lag(&self, planner: &Planner<'_>, committed: &Offset) -> Result<Vec<PartitionLag>, Condition> {
+    fn lag(&self, cx: &StatementContext<'_>, committed: &Offset) -> Result<Vec<PartitionLag>, Condition> {
         let (committed, now_ms) = (self.offsets(committed)?, super::super::now_ms());
         let lag = |(range, oldest_ms): (OffsetRange, Option<i64>)| PartitionLag {
             partition: range.partition.to_string(),
             messages: range.size(),
             ms: oldest_ms.map_or(0, |ms| now_ms.saturating_sub(ms).max(0).unsigned_abs()),
         };
-        Ok(self.ask(planner, move |options| options.backlog(&committed))?.into_iter().map(lag).collect())
+        Ok(self.ask(cx, move |options| options.backlog(&committed))?.into_iter().map(lag).collect())
     }
 }

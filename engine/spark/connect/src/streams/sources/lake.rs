@@ -4,7 +4,7 @@ use super::super::directory::Directory;
 use super::super::invalid;
 use super::super::options::StreamOptions;
 use super::{Budget, Source, SourceDefinition, SourceFormat, part_of};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use firesteel_lake::definition::id_of;
 use firesteel_lake::{ChangeKind, FileScanTask, LakeTable, SnapshotInfo};
 use firesteel_spark_files::lake::OpenTable;
@@ -55,7 +55,7 @@ struct LakeStream {
 }
 
 pub fn define(
-    planner: &Planner<'_>,
+    cx: &StatementContext<'_>,
     table: OpenTable,
     mut options: StreamOptions,
 ) -> Result<SourceDefinition, Condition> {
@@ -65,12 +65,12 @@ pub fn define(
         _ => LakeStream::of_iceberg(table, &mut options)?,
     };
     stream.options = options.0;
-    planner.check_files(Direction::Read, Some(format), &stream.options)?;
-    if planner.with_files(async |files| files.lake_version(&stream.options))?.is_some() {
+    cx.check_files(Direction::Read, Some(format), &stream.options)?;
+    if cx.with_files(async |files| files.lake_version(&stream.options))?.is_some() {
         return Err(Condition::unsupported("a stream of a branch, a tag or an earlier version")
             .instead("stream-from-timestamp for Iceberg, and scan.snapshot-id for Paimon"));
     }
-    let scan = planner.with_files(async |files| stream.table.read_files(&files, &stream.options, &[]))?;
+    let scan = cx.with_files(async |files| stream.table.read_files(&files, &stream.options, &[]))?;
     Ok(SourceDefinition::like_scan(scan, stream))
 }
 
@@ -139,10 +139,10 @@ impl SourceFormat for LakeStream {
         format!("{}[{}]", self.table.table.format(), self.table.table.name())
     }
 
-    fn open(&self, planner: &Planner<'_>, directory: Directory) -> Result<Box<dyn Source>, Condition> {
+    fn open(&self, cx: &StatementContext<'_>, directory: Directory) -> Result<Box<dyn Source>, Condition> {
         let (stream, newest) = (self.clone(), Arc::clone(&self.table.table));
         let mut source = LakeSource { stream, directory, newest, is_pinned: false, steps: VecDeque::new() };
-        source.refresh(planner)?;
+        source.refresh(cx)?;
         if let Start::Latest = self.start {
             let now = || Ok(json!(source.newest.snapshot().map(|snapshot| snapshot.id)).to_string());
             let id: Option<i64> = serde_json::from_str(&source.directory.pinned("latest", now)?)
@@ -199,9 +199,9 @@ impl LakeSource {
         )
     }
 
-    fn refresh(&mut self, planner: &Planner<'_>) -> Result<(), Condition> {
+    fn refresh(&mut self, cx: &StatementContext<'_>) -> Result<(), Condition> {
         let known = &self.stream.table.table;
-        let now = planner.wait(known.refresh())??.filter(|now| now.id() == known.id());
+        let now = cx.wait(known.refresh())??.filter(|now| now.id() == known.id());
         self.newest = now.ok_or_else(|| self.replaced())?;
         let changed = known.definition().columns.iter().find(|column| {
             let now = id_of(column).and_then(|id| self.newest.definition().find(id));
@@ -234,7 +234,7 @@ impl LakeSource {
     }
 
     /// Where the batch after `offset` begins; `None` while the table has no snapshot to begin with.
-    fn start(&self, planner: &Planner<'_>, offset: &Offset) -> Result<Option<Position>, Condition> {
+    fn start(&self, cx: &StatementContext<'_>, offset: &Offset) -> Result<Option<Position>, Condition> {
         if offset.is_some() {
             return self.position(offset);
         }
@@ -243,7 +243,7 @@ impl LakeSource {
                 .position(&serde_json::from_str(&text).map_err(|error| self.directory.unusable(error))?);
         }
         let Some(newest) = self.newest.snapshot() else { return Ok(None) };
-        let history = || planner.wait(self.newest.history(usize::MAX))?;
+        let history = || cx.wait(self.newest.history(usize::MAX))?;
         let origin = match self.stream.start {
             Start::Oldest | Start::Latest => history()?.pop().map(|first| Position::before(first.id, true)),
             Start::Newest => Some(Position::before(newest.id, true)),
@@ -262,11 +262,11 @@ impl LakeSource {
     }
 
     /// Has `steps` lead from `start` to the newest snapshot.
-    fn follow(&mut self, planner: &Planner<'_>, start: Position) -> Result<(), Condition> {
+    fn follow(&mut self, cx: &StatementContext<'_>, start: Position) -> Result<(), Condition> {
         let passed = self.steps.iter().take_while(|step| step.snapshot != start.snapshot).count();
         self.steps.drain(..passed);
         let last = self.steps.back().map_or(start.snapshot, |step| step.snapshot);
-        let later = planner.wait(snapshots_after(self.newest.as_ref(), last))??.ok_or_else(|| {
+        let later = cx.wait(snapshots_after(self.newest.as_ref(), last))??.ok_or_else(|| {
             let why = format!(
                 "has no history from the snapshot {last} on: it has expired, or the table was rolled back or replaced"
             );
@@ -281,7 +281,7 @@ impl LakeSource {
     /// Where the step of this number begins for a batch from `start`, and its files.
     fn step(
         &mut self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         start: Position,
         number: usize,
     ) -> Result<(Position, Arc<[FileScanTask]>), Condition> {
@@ -289,15 +289,15 @@ impl LakeSource {
         let files = match &self.steps[number].files {
             _ if at.files.is_none() => Arc::default(),
             Some(known) => Arc::clone(known),
-            None if at.is_whole => planner.wait(self.newest.files_at(at.snapshot))??,
-            None => self.added(planner, at.snapshot)?,
+            None if at.is_whole => cx.wait(self.newest.files_at(at.snapshot))??,
+            None => self.added(cx, at.snapshot)?,
         };
         self.steps[number].files = Some(Arc::clone(&files));
         Ok((at, files))
     }
 
-    fn added(&self, planner: &Planner<'_>, snapshot: i64) -> Result<Arc<[FileScanTask]>, Condition> {
-        let (kind, added) = planner.wait(self.newest.change_of(snapshot))??;
+    fn added(&self, cx: &StatementContext<'_>, snapshot: i64) -> Result<Arc<[FileScanTask]>, Condition> {
+        let (kind, added) = cx.wait(self.newest.change_of(snapshot))??;
         let (on_change, verb, option) = match kind {
             ChangeKind::Append => return Ok(added),
             ChangeKind::Compaction => return Ok(Arc::default()),
@@ -308,7 +308,7 @@ impl LakeSource {
         match on_change {
             OnChange::ReadAdded => return Ok(added),
             OnChange::Skip => {}
-            OnChange::SkipAndTell => planner.engine.notify(format!(
+            OnChange::SkipAndTell => cx.engine.notify(format!(
                 "{what}, so the stream skips it; the option {READ_OVERWRITES} reads its new files"
             )),
             OnChange::Fail => {
@@ -341,7 +341,7 @@ async fn snapshots_after(table: &dyn LakeTable, id: i64) -> Result<Option<Vec<Sn
 }
 
 impl Source for LakeSource {
-    fn pin(&mut self, _: &Planner<'_>) -> Result<(), Condition> {
+    fn pin(&mut self, _: &StatementContext<'_>) -> Result<(), Condition> {
         // It was looked at when the query started.
         self.is_pinned = true;
         Ok(())
@@ -349,18 +349,18 @@ impl Source for LakeSource {
 
     fn next_offset(
         &mut self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         start: &Offset,
         is_capped: bool,
     ) -> Result<Offset, Condition> {
         if !self.is_pinned {
-            self.refresh(planner)?;
+            self.refresh(cx)?;
         }
-        let Some(start) = self.start(planner, start)? else { return Ok(None) };
-        self.follow(planner, start)?;
+        let Some(start) = self.start(cx, start)? else { return Ok(None) };
+        self.follow(cx, start)?;
         let (mut end, mut budget) = (start, if is_capped { self.stream.budget } else { Budget::default() });
         for number in 0..self.steps.len() {
-            let (at, files) = self.step(planner, start, number)?;
+            let (at, files) = self.step(cx, start, number)?;
             let skipped = at.files.unwrap_or(0);
             let fits = |task: &&FileScanTask| budget.take_rows(task.file.size, task.file.rows);
             let read = skipped + files.iter().skip(skipped).take_while(fits).count();
@@ -378,7 +378,7 @@ impl Source for LakeSource {
 
     fn read(
         &mut self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         start: &Offset,
         end: &Offset,
     ) -> Result<(Rows, Option<u64>), Condition> {
@@ -388,18 +388,18 @@ impl Source for LakeSource {
                 let why = format!("has lost the snapshot {}, up to which a batch was begun", end.snapshot);
                 source.unreadable("STREAMING_SOURCE_SNAPSHOT_LOST", &why)
             };
-            let start = self.start(planner, start)?.ok_or_else(|| lost(self))?;
-            self.follow(planner, start)?;
+            let start = self.start(cx, start)?.ok_or_else(|| lost(self))?;
+            self.follow(cx, start)?;
             let last = self.steps.iter().position(|step| step.snapshot == end.snapshot);
             let last = last.ok_or_else(|| lost(self))?;
             for number in 0..=last {
-                let (at, files) = self.step(planner, start, number)?;
+                let (at, files) = self.step(cx, start, number)?;
                 let until = end.files.filter(|_| number == last).unwrap_or(usize::MAX);
                 tasks.extend(files.iter().take(until).skip(at.files.unwrap_or(0)).cloned());
             }
         }
         let LakeStream { table, options, .. } = &self.stream;
-        let scan = planner.with_files(async |files| table.read_files(&files, options, &tasks))?;
+        let scan = cx.with_files(async |files| table.read_files(&files, options, &tasks))?;
         Ok((Rows::of(scan.with_files, &scan.schema)?, tasks.iter().map(FileScanTask::rows).sum()))
     }
 }

@@ -12,8 +12,8 @@ use super::directory::Directory;
 use super::monitor::PartitionLag;
 use super::options::StreamOptions;
 use crate::catalog::Table;
+use crate::context::StatementContext;
 use crate::faults::of_engine;
-use crate::planner::Planner;
 use arrow::datatypes::SchemaRef;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::datasource::{TableType, provider_as_source};
@@ -30,12 +30,12 @@ use std::sync::Arc;
 
 pub trait Source: Send {
     /// For `availableNow`: no batch goes beyond what there is now.
-    fn pin(&mut self, planner: &Planner<'_>) -> Result<(), Condition>;
+    fn pin(&mut self, cx: &StatementContext<'_>) -> Result<(), Condition>;
 
     /// Where the batch after `start` ends. It `is_capped` by options such as `maxFilesPerTrigger`. Without new data: `start`, or `None`.
     fn next_offset(
         &mut self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         start: &Offset,
         is_capped: bool,
     ) -> Result<Offset, Condition>;
@@ -43,13 +43,13 @@ pub trait Source: Send {
     /// The rows between two offsets, and their number if that is known. Nothing before `start` is asked for again.
     fn read(
         &mut self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         start: &Offset,
         end: &Offset,
     ) -> Result<(Rows, Option<u64>), Condition>;
 
     /// The batch that ends here is committed, and is never read again.
-    fn commit(&mut self, _planner: &Planner<'_>, _end: &Offset) {}
+    fn commit(&mut self, _planner: &StatementContext<'_>, _end: &Offset) {}
 
     /// Whether the last batch was capped, and has left data.
     fn is_behind(&self) -> bool {
@@ -57,7 +57,11 @@ pub trait Source: Send {
     }
 
     /// What waits behind this offset, if the source can tell.
-    fn lag(&self, _planner: &Planner<'_>, _committed: &Offset) -> Result<Vec<PartitionLag>, Condition> {
+    fn lag(
+        &self,
+        _planner: &StatementContext<'_>,
+        _committed: &Offset,
+    ) -> Result<Vec<PartitionLag>, Condition> {
         Ok(Vec::new())
     }
 }
@@ -67,7 +71,7 @@ trait SourceFormat: Send + Sync {
     fn name(&self) -> String;
 
     /// `directory` is the source's own in the checkpoint.
-    fn open(&self, planner: &Planner<'_>, directory: Directory) -> Result<Box<dyn Source>, Condition>;
+    fn open(&self, cx: &StatementContext<'_>, directory: Directory) -> Result<Box<dyn Source>, Condition>;
 }
 
 pub struct SourceDefinition {
@@ -80,11 +84,11 @@ pub struct SourceDefinition {
 
 impl SourceDefinition {
     /// `table` is what `read` names, if it names one.
-    pub fn of(planner: &Planner<'_>, read: &Node, table: Option<&Table>) -> Result<Arc<Self>, Condition> {
+    pub fn of(cx: &StatementContext<'_>, read: &Node, table: Option<&Table>) -> Result<Arc<Self>, Condition> {
         if let (Node::Table { options, .. }, Some(table)) = (read, table)
-            && let Some(open) = planner.lake_table(table)?
+            && let Some(open) = cx.lake_table(table)?
         {
-            return lake::define(planner, open, StreamOptions(options.clone())).map(Arc::new);
+            return lake::define(cx, open, StreamOptions(options.clone())).map(Arc::new);
         }
         let (format, schema, mut options, path) =
             match (read, table.and_then(|table| Some((table, table.files()?)))) {
@@ -95,10 +99,8 @@ impl SourceDefinition {
                     (files.format.clone(), schema, StreamOptions(options), Some(files.location.clone()))
                 }
                 (Node::Read { format, schema, options, paths }, _) if paths.len() <= 1 => {
-                    let format = format
-                        .as_deref()
-                        .or(planner.setting("spark.sql.sources.default"))
-                        .unwrap_or("parquet");
+                    let format =
+                        format.as_deref().or(cx.setting("spark.sql.sources.default")).unwrap_or("parquet");
                     (
                         format.to_owned(),
                         schema.clone(),
@@ -110,7 +112,7 @@ impl SourceDefinition {
             };
         let (format, own_path) = (firesteel_spark_files::format_name(&format), options.text("path"));
         let (written, lake) = (path.or(own_path), format_named(&format));
-        let path = written.as_ref().map(|path| planner.absolute(path));
+        let path = written.as_ref().map(|path| cx.absolute(path));
         let needed = || {
             path.clone().ok_or_else(|| {
                 super::invalid("PATH_NOT_SPECIFIED", "a stream of files needs a path: load(\"…\")")
@@ -129,23 +131,23 @@ impl SourceDefinition {
                     format!("{format} reads no path; call load() without one"),
                 ));
             }
-            "rate" | "rate-micro-batch" => rate::define(planner, &format, options)?,
+            "rate" | "rate-micro-batch" => rate::define(cx, &format, options)?,
             _ if firesteel_kafka::is_kafka(&format) && path.is_some() => return Err(crate::kafka::no_path()),
-            _ if firesteel_kafka::is_kafka(&format) => kafka::define(planner, schema.as_ref(), options)?,
-            postgres::FORMAT => postgres::define(planner, options)?,
-            "socket" => socket::define(planner, options)?,
-            "delta" => delta::define(planner, needed()?, options)?,
+            _ if firesteel_kafka::is_kafka(&format) => kafka::define(cx, schema.as_ref(), options)?,
+            postgres::FORMAT => postgres::define(cx, options)?,
+            "socket" => socket::define(cx, options)?,
+            "delta" => delta::define(cx, needed()?, options)?,
             _ if let Some(lake) = lake => {
                 let name = crate::lake::named_by_path(lake, &written.map_or_else(needed, Ok)?)?;
-                let open = planner.lake_table(&*planner.table(&name)?)?;
+                let open = cx.lake_table(&*cx.table(&name)?)?;
                 let open = open.filter(|open| open.table.format() == lake.name()).ok_or_else(|| {
                     let message = format!("`{}` is no {format} table; use readStream.table", name.join("."));
                     super::invalid("UNSUPPORTED_STREAMING_SOURCE", message)
                 })?;
-                lake::define(planner, open, options)?
+                lake::define(cx, open, options)?
             }
             _ if firesteel_spark_files::is_built_in(&format) => {
-                files::define(planner, format, needed()?, (schema, table.is_some()), options)?
+                files::define(cx, format, needed()?, (schema, table.is_some()), options)?
             }
             _ => {
                 let nearest =
@@ -183,10 +185,10 @@ impl SourceDefinition {
 
     pub(super) fn open(
         &self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         directory: Directory,
     ) -> Result<Box<dyn Source>, Condition> {
-        self.format.open(planner, directory)
+        self.format.open(cx, directory)
     }
 
     /// Its columns, over a scan that refuses to run.

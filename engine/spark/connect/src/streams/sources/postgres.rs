@@ -9,8 +9,8 @@ use super::super::options::StreamOptions;
 use super::super::sinks::as_relation;
 use super::super::{invalid, now_ms};
 use super::{Source, SourceDefinition, SourceFormat, part_of};
+use crate::context::StatementContext;
 use crate::faults::internal;
-use crate::planner::Planner;
 use firesteel_common::sync::{DriverTask, SyncDefinition};
 use firesteel_jdbc::error::{Result as JdbcResult, condition};
 use firesteel_jdbc::replication::{EventWriter, NUMBER_DIGITS, Replication, ReplicationOptions};
@@ -66,7 +66,7 @@ impl Position {
     }
 }
 
-pub fn define(planner: &Planner<'_>, mut options: StreamOptions) -> Result<SourceDefinition, Condition> {
+pub fn define(cx: &StatementContext<'_>, mut options: StreamOptions) -> Result<SourceDefinition, Condition> {
     let only_syncs = || internal("only a sync reads the changes of a database");
     let Some(Ok(DriverTask::Sync { id, definition })) =
         options.text(TASK).as_deref().map(DriverTask::of_script)
@@ -74,15 +74,15 @@ pub fn define(planner: &Planner<'_>, mut options: StreamOptions) -> Result<Sourc
         return Err(only_syncs());
     };
     let options = ReplicationOptions::of(&options.0, &id).map_err(condition)?.ok_or_else(only_syncs)?;
-    SourceDefinition::like_rows(messages(planner, None)?, Postgres { options, sync: *definition })
+    SourceDefinition::like_rows(messages(cx, None)?, Postgres { options, sync: *definition })
 }
 
 /// `lines` are those of [`EventWriter`].
-fn messages(planner: &Planner<'_>, lines: Option<Rows>) -> Result<Rows, Condition> {
+fn messages(cx: &StatementContext<'_>, lines: Option<Rows>) -> Result<Rows, Condition> {
     let from = match lines {
         Some(lines) => {
-            as_relation(planner, lines, |relation| {
-                planner.register_view(EVENTS_VIEW, planner.bind(relation)?, false, true)
+            as_relation(cx, lines, |relation| {
+                cx.register_view(EVENTS_VIEW, cx.bind(relation)?, false, true)
             })?;
             EVENTS_VIEW
         }
@@ -93,7 +93,7 @@ fn messages(planner: &Planner<'_>, lines: Option<Rows>) -> Result<Rows, Conditio
          bigint(substr(line, 1, {NUMBER_DIGITS})) AS `offset`, \
          timestamp_micros(bigint(substr(line, {NUMBER_DIGITS} + 1, {NUMBER_DIGITS}))) AS `timestamp` FROM {from} AS lines (line)"
     );
-    Ok(planner.resolve(&planner.parse_query(&query)?)?.rows)
+    Ok(cx.resolve(&cx.parse_query(&query)?)?.rows)
 }
 
 impl SourceFormat for Postgres {
@@ -101,7 +101,7 @@ impl SourceFormat for Postgres {
         self.options.to_string()
     }
 
-    fn open(&self, _: &Planner<'_>, directory: Directory) -> Result<Box<dyn Source>, Condition> {
+    fn open(&self, _: &StatementContext<'_>, directory: Directory) -> Result<Box<dyn Source>, Condition> {
         Ok(Box::new(PostgresSource {
             format: self.clone(),
             directory,
@@ -125,7 +125,7 @@ impl PostgresSource {
     /// A connection that has failed is not used again.
     fn ask<T>(
         &self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         question: impl AsyncFnOnce(&mut Replication) -> JdbcResult<T>,
     ) -> Result<T, Condition> {
         let asking = async {
@@ -137,7 +137,7 @@ impl PostgresSource {
             self.connection.set(Some(connection));
             Ok(answer)
         };
-        planner.wait(asking)?.map_err(condition)
+        cx.wait(asking)?.map_err(condition)
     }
 
     fn note_loss(&self, start: &Position) -> Result<(), Condition> {
@@ -164,13 +164,17 @@ impl PostgresSource {
 }
 
 impl Source for PostgresSource {
-    fn pin(&mut self, _: &Planner<'_>) -> Result<(), Condition> {
+    fn pin(&mut self, _: &StatementContext<'_>) -> Result<(), Condition> {
         Err(internal("a sync has no end"))
     }
 
-    fn next_offset(&mut self, planner: &Planner<'_>, offset: &Offset, _: bool) -> Result<Offset, Condition> {
-        let (start, table) =
-            (Position::of(offset)?, self.ask(planner, async |server| server.describe().await)?);
+    fn next_offset(
+        &mut self,
+        cx: &StatementContext<'_>,
+        offset: &Offset,
+        _: bool,
+    ) -> Result<Offset, Condition> {
+        let (start, table) = (Position::of(offset)?, self.ask(cx, async |server| server.describe().await)?);
         let Postgres { options, sync } = &self.format;
         if *self.keys.get_or_insert_with(|| table.keys.clone()) != table.keys {
             return Err(Condition::new(
@@ -179,9 +183,9 @@ impl Source for PostgresSource {
                 format!("{options} has another key now, which the next run takes"),
             ));
         }
-        if !self.ask(planner, async |server| server.is_intact(&table).await)? {
+        if !self.ask(cx, async |server| server.is_intact(&table).await)? {
             start.iter().try_for_each(|start| self.note_loss(start))?;
-            self.ask(planner, async |server| server.subscribe(&table).await)?;
+            self.ask(cx, async |server| server.subscribe(&table).await)?;
         }
         let staleness =
             start.as_ref().map(|start| self.staleness(start, &table.fingerprint)).transpose()?.flatten();
@@ -189,13 +193,13 @@ impl Source for PostgresSource {
         let (copies, start) = (begins && sync.start_at == "earliest", start.unwrap_or_default());
         if let Some(why) = staleness {
             let then = if copies { "so it is copied again" } else { "so older rows may be stale" };
-            planner.engine.notify(format!("{options} {why}, {then}"));
+            cx.engine.notify(format!("{options} {why}, {then}"));
         }
         // A driver that is cut off and still runs must not write into the next one's batch.
         let directory = uuid::Uuid::new_v4().to_string();
         let location = self.directory.below(EVENTS).below(start.events).below(&directory).location;
         let mut writer = EventWriter::new(location.store, location.root, start.events, sync.except.clone());
-        let (lsn, events, is_behind) = self.ask(planner, async |server| {
+        let (lsn, events, is_behind) = self.ask(cx, async |server| {
             // After a crash of either side the slot may be behind. A new one may be of another server, with other positions.
             if !begins {
                 server.confirm(start.lsn).await?;
@@ -211,14 +215,14 @@ impl Source for PostgresSource {
         self.is_behind = is_behind || copies;
         if events == start.events && !begins {
             // Other tables' log must not pile up behind one that is quiet.
-            return self.ask(planner, async |server| server.confirm(lsn).await).map(|()| None);
+            return self.ask(cx, async |server| server.confirm(lsn).await).map(|()| None);
         }
         Ok(Some(Position { lsn, events, fingerprint: table.fingerprint, directory }.to_json()))
     }
 
     fn read(
         &mut self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         start: &Offset,
         end: &Offset,
     ) -> Result<(Rows, Option<u64>), Condition> {
@@ -226,13 +230,13 @@ impl Source for PostgresSource {
         let count = end.events.saturating_sub(start.events);
         let lines = (count > 0).then(|| {
             let files = self.directory.below(EVENTS).below(start.events).below(&end.directory).address();
-            let scan = planner.read(Some("text"), None, &Options::new(), &[files])?;
+            let scan = cx.read(Some("text"), None, &Options::new(), &[files])?;
             Rows::of(scan.with_files, &scan.schema)
         });
-        Ok((messages(planner, lines.transpose()?)?, Some(count)))
+        Ok((messages(cx, lines.transpose()?)?, Some(count)))
     }
 
-    fn commit(&mut self, planner: &Planner<'_>, end: &Offset) {
+    fn commit(&mut self, cx: &StatementContext<'_>, end: &Offset) {
         let (Ok(Some(end)), events) = (Position::of(end), self.directory.below(EVENTS)) else { return };
         events
             .numbers()
@@ -241,15 +245,15 @@ impl Source for PostgresSource {
             .filter(|first| *first < end.events)
             .for_each(|first| events.below(first).delete_all());
         // The next batch confirms it again, and decides about an error.
-        let _ = self.ask(planner, async |server| server.confirm(end.lsn).await);
+        let _ = self.ask(cx, async |server| server.confirm(end.lsn).await);
     }
 
     fn is_behind(&self) -> bool {
         self.is_behind
     }
 
-    fn lag(&self, planner: &Planner<'_>, _: &Offset) -> Result<Vec<PartitionLag>, Condition> {
-        let (messages, oldest) = self.ask(planner, async |server| {
+    fn lag(&self, cx: &StatementContext<'_>, _: &Offset) -> Result<Vec<PartitionLag>, Condition> {
+        let (messages, oldest) = self.ask(cx, async |server| {
             let table = server.describe().await?;
             server.backlog(&table).await
         })?;

@@ -4,7 +4,7 @@ use super::super::directory::Directory;
 use super::super::options::StreamOptions;
 use super::super::{invalid, now_ms};
 use super::{Source, SourceDefinition, SourceFormat, part_of};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use firesteel_spark_plans::Rows;
 use firesteel_spark_tree::{Condition, DataType, Field, Node};
 use firesteel_stream::Offset;
@@ -26,7 +26,7 @@ struct Rate {
 }
 
 pub fn define(
-    planner: &Planner<'_>,
+    cx: &StatementContext<'_>,
     format: &str,
     mut options: StreamOptions,
 ) -> Result<SourceDefinition, Condition> {
@@ -47,18 +47,23 @@ pub fn define(
         pace,
         partitions: options.number("numPartitions", 1)?.map(|count| count.try_into().unwrap_or(u32::MAX)),
     };
-    options.finish(planner, format);
-    SourceDefinition::like_rows(rate.rows(planner, 0..0, "0")?, rate)
+    options.finish(cx, format);
+    SourceDefinition::like_rows(rate.rows(cx, 0..0, "0")?, rate)
 }
 
 impl Rate {
     /// `milliseconds` is the timestamp, in SQL over `id`.
-    fn rows(&self, planner: &Planner<'_>, values: Range<i64>, milliseconds: &str) -> Result<Rows, Condition> {
+    fn rows(
+        &self,
+        cx: &StatementContext<'_>,
+        values: Range<i64>,
+        milliseconds: &str,
+    ) -> Result<Rows, Condition> {
         let range =
             Node::Range { start: values.start, end: values.end, step: 1, partitions: self.partitions };
         let columns = [format!("timestamp_millis({milliseconds})"), "id".to_owned()];
-        let expressions = columns.iter().map(|sql| planner.parse_sql(sql)).collect::<Result<_, _>>()?;
-        let rows = planner.resolve(&Node::Project { input: Box::new(range.into()), expressions }.into())?;
+        let expressions = columns.iter().map(|sql| cx.parse_sql(sql)).collect::<Result<_, _>>()?;
+        let rows = cx.resolve(&Node::Project { input: Box::new(range.into()), expressions }.into())?;
         Rows::of(
             rows.plan()?,
             &[Field::new("timestamp", DataType::Timestamp, true), Field::new("value", DataType::Long, true)],
@@ -74,7 +79,7 @@ impl SourceFormat for Rate {
         }
     }
 
-    fn open(&self, _: &Planner<'_>, directory: Directory) -> Result<Box<dyn Source>, Condition> {
+    fn open(&self, _: &StatementContext<'_>, directory: Directory) -> Result<Box<dyn Source>, Condition> {
         let text = directory.pinned("0", || Ok(format!("v1\n{}", now_ms())))?;
         let created_ms = text.lines().nth(1).and_then(|line| line.trim().parse().ok());
         let created_ms = created_ms.ok_or_else(|| directory.unusable("it is not of a rate source"))?;
@@ -94,12 +99,17 @@ fn value_and_time(offset: &Offset) -> Result<Option<(i64, i64)>, Condition> {
 }
 
 impl Source for RateSource {
-    fn pin(&mut self, _: &Planner<'_>) -> Result<(), Condition> {
+    fn pin(&mut self, _: &StatementContext<'_>) -> Result<(), Condition> {
         self.pinned_ms = Some(now_ms());
         Ok(())
     }
 
-    fn next_offset(&mut self, _: &Planner<'_>, start: &Offset, _: bool) -> Result<Offset, Condition> {
+    fn next_offset(
+        &mut self,
+        _: &StatementContext<'_>,
+        start: &Offset,
+        _: bool,
+    ) -> Result<Offset, Condition> {
         let has_planned = std::mem::replace(&mut self.has_planned, true);
         Ok(match self.rate.pace {
             Pace::PerSecond { .. } => {
@@ -119,7 +129,7 @@ impl Source for RateSource {
 
     fn read(
         &mut self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         start: &Offset,
         end: &Offset,
     ) -> Result<(Rows, Option<u64>), Condition> {
@@ -139,6 +149,6 @@ impl Source for RateSource {
             }
         };
         let count = values.end.saturating_sub(values.start).try_into().unwrap_or(0);
-        Ok((self.rate.rows(planner, values, &milliseconds)?, Some(count)))
+        Ok((self.rate.rows(cx, values, &milliseconds)?, Some(count)))
     }
 }

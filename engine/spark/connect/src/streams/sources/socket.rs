@@ -4,8 +4,8 @@ use super::super::directory::Directory;
 use super::super::options::StreamOptions;
 use super::super::{invalid, now_ms};
 use super::{Source, SourceDefinition, SourceFormat, part_of};
+use crate::context::StatementContext;
 use crate::faults::internal;
-use crate::planner::Planner;
 use arrow::array::{ArrayRef, RecordBatch, StringArray, TimestampMicrosecondArray};
 use firesteel_spark_functions::arrow_type;
 use firesteel_spark_plans::{Rows, in_memory};
@@ -26,14 +26,14 @@ struct Socket {
     has_timestamps: bool,
 }
 
-pub fn define(planner: &Planner<'_>, mut options: StreamOptions) -> Result<SourceDefinition, Condition> {
+pub fn define(cx: &StatementContext<'_>, mut options: StreamOptions) -> Result<SourceDefinition, Condition> {
     let port = options.number("port", 1)?.and_then(|port| u16::try_from(port).ok());
     let (host, port) = options
         .text("host")
         .zip(port)
         .ok_or_else(|| invalid("INVALID_OPTIONS", "socket needs the options host and port (up to 65535)"))?;
     let socket = Socket { host, port, has_timestamps: options.flag("includeTimestamp", false)? };
-    options.finish(planner, "socket");
+    options.finish(cx, "socket");
     SourceDefinition::like_rows(socket.rows(&[])?, socket)
 }
 
@@ -70,11 +70,11 @@ impl SourceFormat for Socket {
         format!("TextSocketV2[host: {}, port: {}]", self.host, self.port)
     }
 
-    fn open(&self, planner: &Planner<'_>, _: Directory) -> Result<Box<dyn Source>, Condition> {
+    fn open(&self, cx: &StatementContext<'_>, _: Directory) -> Result<Box<dyn Source>, Condition> {
         // It stays non-blocking.
         let connect =
             async { tokio::net::TcpStream::connect((self.host.as_str(), self.port)).await?.into_std() };
-        let connection = planner.wait(connect)?.map_err(|error| self.failed(error))?;
+        let connection = cx.wait(connect)?.map_err(|error| self.failed(error))?;
         Ok(Box::new(SocketSource {
             socket: self.clone(),
             connection: Some(connection),
@@ -116,19 +116,29 @@ impl SocketSource {
 }
 
 impl Source for SocketSource {
-    fn pin(&mut self, _: &Planner<'_>) -> Result<(), Condition> {
+    fn pin(&mut self, _: &StatementContext<'_>) -> Result<(), Condition> {
         self.receive()?;
         self.connection = None;
         Ok(())
     }
 
     /// An offset is the number of the last line.
-    fn next_offset(&mut self, _: &Planner<'_>, start: &Offset, _: bool) -> Result<Offset, Condition> {
+    fn next_offset(
+        &mut self,
+        _: &StatementContext<'_>,
+        start: &Offset,
+        _: bool,
+    ) -> Result<Offset, Condition> {
         self.receive()?;
         Ok(Some(part_of(start, Value::as_i64)?.unwrap_or(-1).saturating_add(self.lines.len() as i64).into()))
     }
 
-    fn read(&mut self, _: &Planner<'_>, _: &Offset, _: &Offset) -> Result<(Rows, Option<u64>), Condition> {
+    fn read(
+        &mut self,
+        _: &StatementContext<'_>,
+        _: &Offset,
+        _: &Offset,
+    ) -> Result<(Rows, Option<u64>), Condition> {
         let lines = std::mem::take(&mut self.lines);
         Ok((self.socket.rows(&lines)?, Some(lines.len() as u64)))
     }

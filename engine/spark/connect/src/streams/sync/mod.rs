@@ -13,9 +13,9 @@ use super::run::RunSettings;
 use super::sources;
 use super::start::{Launch, first_pass};
 use crate::catalog::{CachedRelation, Locals};
+use crate::context::StatementContext;
 use crate::faults::of_engine;
 use crate::kafka::Topics;
-use crate::planner::Planner;
 use crate::session::Session;
 use arrow::array::AsArray;
 use arrow::datatypes::DataType;
@@ -58,9 +58,9 @@ fn beginning(text: &str, chars: usize) -> String {
     end.map_or_else(|| text.to_owned(), |end| format!("{}…", &text[..end]))
 }
 
-fn newest_messages(planner: &Planner<'_>, options: Options) -> Result<Vec<Vec<u8>>, Condition> {
-    let options = Topics::new(planner, None, options, false)?.options;
-    planner.ask_kafka(move || options.sample(SAMPLE_MESSAGES))
+fn newest_messages(cx: &StatementContext<'_>, options: Options) -> Result<Vec<Vec<u8>>, Condition> {
+    let options = Topics::new(cx, None, options, false)?.options;
+    cx.ask_kafka(move || options.sample(SAMPLE_MESSAGES))
 }
 
 fn sampled_fields(messages: &[Vec<u8>], format: MessageFormat, levels: u8) -> Vec<SampledField> {
@@ -85,13 +85,13 @@ fn sampled_fields(messages: &[Vec<u8>], format: MessageFormat, levels: u8) -> Ve
     columns.into_iter().map(|column| field(column.path, column.data_type)).collect()
 }
 
-pub fn sample(planner: &Planner<'_>, mut options: Options) -> Result<Sample, Condition> {
+pub fn sample(cx: &StatementContext<'_>, mut options: Options) -> Result<Sample, Condition> {
     if let Some(database) = Database::of(&options, "")? {
-        return database.sample(planner);
+        return database.sample(cx);
     }
     // Somebody waits for it.
     options.entry("kafka.default.api.timeout.ms".to_owned()).or_insert("5000".to_owned());
-    let messages = newest_messages(planner, options)?;
+    let messages = newest_messages(cx, options)?;
     let layouts =
         MessageFormat::ALL.iter().flat_map(|format| (1..=LEVELS_MAX).map(move |levels| (*format, levels)));
     Ok(Sample {
@@ -107,25 +107,25 @@ pub fn sample(planner: &Planner<'_>, mut options: Options) -> Result<Sample, Con
 }
 
 /// Drops what the source's server keeps for a sync.
-pub fn release(planner: &Planner<'_>, id: &str, options: &Options) -> Result<(), Condition> {
-    Database::of(options, id)?.map_or(Ok(()), |database| database.release(planner))
+pub fn release(cx: &StatementContext<'_>, id: &str, options: &Options) -> Result<(), Condition> {
+    Database::of(options, id)?.map_or(Ok(()), |database| database.release(cx))
 }
 
 /// Completes the options of a topic, and returns the sync's first mapping.
 fn prepare_topic(
-    planner: &Planner<'_>,
+    cx: &StatementContext<'_>,
     sync: &SyncDefinition,
     options: &mut Options,
 ) -> Result<Vec<ColumnMapping>, Condition> {
-    let sampled = sampled_fields(&newest_messages(planner, options.clone())?, sync.format, sync.levels);
-    options.extend(read_options(planner, sync)?.map(|(name, value)| (name.to_owned(), value)));
+    let sampled = sampled_fields(&newest_messages(cx, options.clone())?, sync.format, sync.levels);
+    options.extend(read_options(cx, sync)?.map(|(name, value)| (name.to_owned(), value)));
     options.entry("kafka.isolation.level".to_owned()).or_insert("read_committed".to_owned());
     Ok(sync.mapping(sampled.into_iter().map(|field| (field.path, field.data_type))))
 }
 
 /// Runs until it fails. `options` are those of its source.
 pub fn run(
-    planner: &Planner<'_>,
+    cx: &StatementContext<'_>,
     session: &Arc<Session>,
     id: &str,
     mut sync: SyncDefinition,
@@ -137,42 +137,42 @@ pub fn run(
         Some(database) => {
             let task = DriverTask::Sync { id: id.to_owned(), definition: Box::new(sync.clone()) };
             options.insert(sources::postgres::TASK.to_owned(), task.script());
-            (sources::postgres::FORMAT, database.prepare(planner, &mut sync)?)
+            (sources::postgres::FORMAT, database.prepare(cx, &mut sync)?)
         }
-        None => (firesteel_kafka::FORMAT, prepare_topic(planner, &sync, &mut options)?),
+        None => (firesteel_kafka::FORMAT, prepare_topic(cx, &sync, &mut options)?),
     };
-    let table = table::open(planner, id, &sync, &mapping)?;
-    let checkpoint = Directory::open(planner, &table.location)?.below("_sync").below(id);
+    let table = table::open(cx, id, &sync, &mapping)?;
+    let checkpoint = Directory::open(cx, &table.location)?.below("_sync").below(id);
     let read = Node::Read { format: Some(format.to_owned()), schema: None, options, paths: Vec::new() };
-    session.keep(id, CachedRelation::DataFrame(planner.bind(Node::Stream(Box::new(read)).into())?.query));
+    session.keep(id, CachedRelation::DataFrame(cx.bind(Node::Stream(Box::new(read)).into())?.query));
     let trigger = Trigger::ProcessingTime { interval_ms: sync.every_ms.cast_signed() };
     let launch = Launch {
         relation_id: id.to_owned(),
         name: Some(sync.name.clone()),
-        settings: RunSettings::of(&planner.functions.conf, OutputMode::Append, trigger)?.catching_up(),
-        parts: first_pass(planner, id, OutputMode::Append)?.0,
+        settings: RunSettings::of(&cx.functions.conf, OutputMode::Append, trigger)?.catching_up(),
+        parts: first_pass(cx, id, OutputMode::Append)?.0,
         directory: checkpoint.clone(),
         callbacks: None,
     };
-    let query = launch.start(planner, session, |query_id, _, _| {
-        Ok(Box::new(sink::SyncSink::open(planner, sync, database, table, mapping, checkpoint, query_id)?))
+    let query = launch.start(cx, session, |query_id, _, _| {
+        Ok(Box::new(sink::SyncSink::open(cx, sync, database, table, mapping, checkpoint, query_id)?))
     })?;
-    planner.wait(query.ended())?;
+    cx.wait(query.ended())?;
     query.status.borrow().cause.clone().map_or(Ok(()), Err)
 }
 
 fn read_options(
-    planner: &Planner<'_>,
+    cx: &StatementContext<'_>,
     sync: &SyncDefinition,
 ) -> Result<[(&'static str, String); 4], Condition> {
     let start = match sync.start_at.as_str() {
         end @ ("earliest" | "latest") => ("startingoffsets", end.to_owned()),
         time => {
-            let ms = planner.value_of(&planner.parse_sql(&format!(
+            let ms = cx.value_of(&cx.parse_sql(&format!(
                 "greatest(0, unix_millis(CAST({} AS TIMESTAMP)))",
                 quoted_text(time)
             ))?)?;
-            ("startingtimestamp", crate::constants::text_of(ms, &planner.functions)?.unwrap_or_default())
+            ("startingtimestamp", crate::constants::text_of(ms, &cx.functions)?.unwrap_or_default())
         }
     };
     Ok([
@@ -184,14 +184,14 @@ fn read_options(
 }
 
 /// For the next statement, which has to see what the last one has committed.
-fn fresh<'a>(planner: &Planner<'a>) -> Planner<'a> {
-    planner.renewed(Locals::default())
+fn fresh<'a>(cx: &StatementContext<'a>) -> StatementContext<'a> {
+    cx.renewed(Locals::default())
 }
 
 /// A statement's rows, as texts.
-fn execute(planner: &Planner<'_>, statement: &str) -> Result<Vec<Vec<Option<String>>>, Condition> {
+fn execute(cx: &StatementContext<'_>, statement: &str) -> Result<Vec<Vec<Option<String>>>, Condition> {
     let mut rows = Vec::new();
-    for batch in fresh(planner).execute(firesteel_spark_sql::parse_statement(statement)?)?.batches {
+    for batch in fresh(cx).execute(firesteel_spark_sql::parse_statement(statement)?)?.batches {
         // `OPTIMIZE` gives a struct, which nobody reads.
         let columns = batch.columns().iter().filter(|column| !column.data_type().is_nested());
         let columns = columns.map(|column| arrow::compute::cast(column, &DataType::Utf8));

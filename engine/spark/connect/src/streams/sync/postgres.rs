@@ -2,7 +2,7 @@
 
 use super::super::invalid;
 use super::{MESSAGES_SHOWN, Sample, SampledField, beginning};
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use firesteel_common::sync::{ColumnMapping, MessageFormat, SyncDefinition};
 use firesteel_jdbc::error::{Result as JdbcResult, condition};
 use firesteel_jdbc::replication::{ReplicatedTable, Replication, ReplicationOptions};
@@ -19,26 +19,26 @@ impl Database {
 
     fn ask<T>(
         &self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         question: impl AsyncFnOnce(Replication) -> JdbcResult<T>,
     ) -> Result<T, Condition> {
-        planner.wait(async { question(self.0.connect().await?).await })?.map_err(condition)
+        cx.wait(async { question(self.0.connect().await?).await })?.map_err(condition)
     }
 
-    pub fn describe(&self, planner: &Planner<'_>) -> Result<ReplicatedTable, Condition> {
-        self.ask(planner, async |mut server| {
+    pub fn describe(&self, cx: &StatementContext<'_>) -> Result<ReplicatedTable, Condition> {
+        self.ask(cx, async |mut server| {
             server.check_server().await?;
             server.describe().await
         })
     }
 
-    pub fn release(&self, planner: &Planner<'_>) -> Result<(), Condition> {
-        self.ask(planner, async |mut server| server.release().await)
+    pub fn release(&self, cx: &StatementContext<'_>) -> Result<(), Condition> {
+        self.ask(cx, async |mut server| server.release().await)
     }
 
-    pub fn sample(&self, planner: &Planner<'_>) -> Result<Sample, Condition> {
-        let table = self.describe(planner)?;
-        let rows = self.ask(planner, async |mut server| server.sample(&table, MESSAGES_SHOWN).await)?;
+    pub fn sample(&self, cx: &StatementContext<'_>) -> Result<Sample, Condition> {
+        let table = self.describe(cx)?;
+        let rows = self.ask(cx, async |mut server| server.sample(&table, MESSAGES_SHOWN).await)?;
         let objects: Vec<Value> = rows.iter().filter_map(|row| serde_json::from_str(row).ok()).collect();
         let fields = table.fields.into_iter().map(|(path, data_type)| {
             let example = objects.iter().map(|row| &row[&path.0[0]]).find(|value| !value.is_null());
@@ -62,23 +62,22 @@ impl Database {
     /// Makes the sync one of change data by the table's key, and returns its first mapping.
     pub fn prepare(
         &self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         sync: &mut SyncDefinition,
     ) -> Result<Vec<ColumnMapping>, Condition> {
-        let table = self.describe(planner)?;
+        let table = self.describe(cx)?;
         let mapping = sync.mapping(table.fields.iter().cloned());
         let mut named = mapping.iter().map(|column| &column.path).chain(&sync.except);
         if let Some(path) = named.find(|path| !table.fields.iter().any(|(own, _)| own == *path)) {
             let missing = format!("{} has no column {}", self.0, path.0.join("."));
             // At first that is a typo; later the column may have been dropped.
-            if !matches!(planner.find(&Vec::from_iter(sync.table.split('.').map(str::to_owned))), Ok(Some(_)))
-            {
+            if !matches!(cx.find(&Vec::from_iter(sync.table.split('.').map(str::to_owned))), Ok(Some(_))) {
                 return Err(invalid(
                     "INVALID_SYNC_COLUMN",
                     format!("{missing}; mind the case of its name, and create the sync again"),
                 ));
             }
-            planner.engine.notify(missing);
+            cx.engine.notify(missing);
         }
         let column_of = |key: &String| {
             let column = mapping.iter().find(|column| column.path.0.iter().eq([key]));
@@ -89,9 +88,7 @@ impl Database {
         (sync.format, sync.keys) =
             (MessageFormat::Debezium, table.keys.iter().map(column_of).collect::<Result<_, _>>()?);
         if !table.generated.is_empty() {
-            planner
-                .engine
-                .notify(format!("generated columns are not synced: {}", table.generated.join(", ")));
+            cx.engine.notify(format!("generated columns are not synced: {}", table.generated.join(", ")));
         }
         Ok(mapping)
     }

@@ -7,8 +7,8 @@ use super::postgres::Database;
 use super::sql::{self, MESSAGES, Truncation, table_name};
 use super::table::SyncedTable;
 use super::{execute, fresh};
+use crate::context::StatementContext;
 use crate::faults::{internal, of_engine};
-use crate::planner::Planner;
 use datafusion::logical_expr::{Expr, LogicalPlanBuilder};
 use firesteel_common::sync::{
     ColumnMapping, ColumnType, JsonPath, MessageFormat, SyncDefinition, add_columns,
@@ -40,7 +40,7 @@ pub struct SyncSink {
 impl SyncSink {
     /// `first` is the mapping of a sync that has none yet.
     pub fn open(
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         sync: SyncDefinition,
         database: Option<Database>,
         table: SyncedTable,
@@ -58,12 +58,12 @@ impl SyncSink {
             checkpoint.pinned(COMPACTED, || Ok(now_ms().to_string()))?.trim().parse().unwrap_or(0);
         let (query_id, counts) = (query_id.to_owned(), InputCounts::default());
         let mut sink = Self { sync, database, table, mapping, checkpoint, query_id, counts, compacted_ms };
-        sink.extend_table(planner, known).map(|()| sink)
+        sink.extend_table(cx, known).map(|()| sink)
     }
 
     /// Stores the mapping, and gives the table the columns that it lacks. Those from `known` on take the types that the table has.
-    fn extend_table(&mut self, planner: &Planner<'_>, known: usize) -> Result<(), Condition> {
-        let table = fresh(planner).table(&self.table.name)?;
+    fn extend_table(&mut self, cx: &StatementContext<'_>, known: usize) -> Result<(), Condition> {
+        let table = fresh(cx).table(&self.table.name)?;
         let find =
             |name: &str| table.schema.iter().find(|field| field.name.to_lowercase() == name.to_lowercase());
         for column in &mut self.mapping[known..] {
@@ -78,18 +78,15 @@ impl SyncSink {
         );
         if !lacking.is_empty() {
             tracing::info!(table = self.sync.table, columns = lacking, "new columns");
-            execute(
-                planner,
-                &format!("ALTER TABLE {} ADD COLUMNS ({lacking})", table_name(&self.table.name)),
-            )?;
+            execute(cx, &format!("ALTER TABLE {} ADD COLUMNS ({lacking})", table_name(&self.table.name)))?;
         }
         Ok(())
     }
 
     /// New columns of a database get the types that it declares, not those of their first values.
-    fn follow_database(&mut self, planner: &Planner<'_>) -> Result<(), Condition> {
+    fn follow_database(&mut self, cx: &StatementContext<'_>) -> Result<(), Condition> {
         let Some(database) = &self.database else { return Ok(()) };
-        let (mut fields, known) = (database.describe(planner)?.fields, self.mapping.len());
+        let (mut fields, known) = (database.describe(cx)?.fields, self.mapping.len());
         fields.retain(|(path, _)| {
             !self.sync.except.contains(path) && !self.sync.columns.iter().any(|own| own.path == *path)
         });
@@ -99,11 +96,11 @@ impl SyncSink {
             if let Some((_, declared)) =
                 fields.iter().find(|(own, declared)| own == path && declared != data_type)
             {
-                planner.engine.notify(format!("{name} is {declared} in the source and {data_type} in {}: its values are rounded or rescued", self.sync.table));
+                cx.engine.notify(format!("{name} is {declared} in the source and {data_type} in {}: its values are rounded or rescued", self.sync.table));
             }
         }
         add_columns(&mut self.mapping, fields);
-        if self.mapping.len() > known { self.extend_table(planner, known) } else { Ok(()) }
+        if self.mapping.len() > known { self.extend_table(cx, known) } else { Ok(()) }
     }
 
     fn keys(&self) -> Vec<usize> {
@@ -114,7 +111,7 @@ impl SyncSink {
     /// Calls `with` while the view [`MESSAGES`] has these.
     fn spread<T>(
         &self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         messages: &Rows,
         is_survey: bool,
         with: impl FnOnce() -> Result<T, Condition>,
@@ -139,28 +136,34 @@ impl SyncSink {
         let before = (format == MessageFormat::Debezium)
             .then(|| ("b", MessageLayout { reads_before: true, is_survey: true, ..layout.clone() }));
         for (name, layout) in [("m", layout)].into_iter().chain(before) {
-            let spread = message_columns(value.clone(), &layout, &planner.functions)?;
+            let spread = message_columns(value.clone(), &layout, &cx.functions)?;
             values.push(spread.expr.alias(name));
             fields.push(Field::new(name, spread.data_type, true));
         }
         let plan = LogicalPlanBuilder::from(plan).project(values).and_then(LogicalPlanBuilder::build);
-        as_relation(planner, Rows::of(plan.map_err(|error| of_engine(&error))?, &fields)?, |relation| {
-            planner.register_view(MESSAGES, planner.bind(relation)?, false, true)?;
+        as_relation(cx, Rows::of(plan.map_err(|error| of_engine(&error))?, &fields)?, |relation| {
+            cx.register_view(MESSAGES, cx.bind(relation)?, false, true)?;
             with()
         })
     }
 
-    fn append(&self, planner: &Planner<'_>, table: &[String], id: u64, query: &str) -> Result<(), Condition> {
-        let planner = fresh(planner);
-        let rows = planner.resolve(&planner.parse_query(query)?)?.rows;
-        LakeSink::appending(&planner, table, &self.query_id)?.add_batch(&planner, id, rows).map(drop)
+    fn append(
+        &self,
+        cx: &StatementContext<'_>,
+        table: &[String],
+        id: u64,
+        query: &str,
+    ) -> Result<(), Condition> {
+        let cx = fresh(cx);
+        let rows = cx.resolve(&cx.parse_query(query)?)?.rows;
+        LakeSink::appending(&cx, table, &self.query_id)?.add_batch(&cx, id, rows).map(drop)
     }
 
-    fn survey(&self, planner: &Planner<'_>) -> Result<Survey, Condition> {
+    fn survey(&self, cx: &StatementContext<'_>) -> Result<Survey, Condition> {
         let number = |row: &[Option<String>], at: usize| {
             row.get(at).and_then(|text| text.as_ref()?.parse::<i64>().ok()).unwrap_or(0)
         };
-        let totals = execute(planner, sql::SURVEY)?.pop().unwrap_or_default();
+        let totals = execute(cx, sql::SURVEY)?.pop().unwrap_or_default();
         let [rows, bad_rows, with_new_fields, truncations] =
             [0, 1, 2, 3].map(|at| number(&totals, at).unsigned_abs());
         if rows >= JUDGED_MESSAGES_MIN && bad_rows > rows / 10 {
@@ -171,8 +174,7 @@ impl SyncSink {
             );
             return Err(Condition::new("SYNC_TOO_MANY_BAD_MESSAGES", "22000", message));
         }
-        let rows_of =
-            |count: u64, query: &str| if count > 0 { execute(planner, query) } else { Ok(Vec::new()) };
+        let rows_of = |count: u64, query: &str| if count > 0 { execute(cx, query) } else { Ok(Vec::new()) };
         let lists = rows_of(with_new_fields, sql::NEW_FIELDS)?.into_iter().flatten().flatten();
         let new_fields =
             lists.filter_map(|list| serde_json::from_str::<Vec<_>>(&list).ok()).flatten().collect();
@@ -186,13 +188,13 @@ impl SyncSink {
     }
 
     /// A failure costs only speed.
-    fn compact(&mut self, planner: &Planner<'_>) {
+    fn compact(&mut self, cx: &StatementContext<'_>) {
         self.compacted_ms = now_ms();
         // Noted first: one that kills the driver is not tried again at once.
         let noted = self.checkpoint.overwrite(COMPACTED, self.compacted_ms.to_string().into_bytes());
         let optimize = format!("OPTIMIZE {}", table_name(&self.table.name));
-        if let Err(error) = noted.and_then(|()| execute(planner, &optimize)) {
-            planner.engine.notify(format!(
+        if let Err(error) = noted.and_then(|()| execute(cx, &optimize)) {
+            cx.engine.notify(format!(
                 "the small files of {} were not compacted: {}",
                 self.sync.table, error.message
             ));
@@ -217,37 +219,37 @@ impl Sink for SyncSink {
 
     fn add_batch(
         &mut self,
-        planner: &Planner<'_>,
+        cx: &StatementContext<'_>,
         id: u64,
         messages: Rows,
     ) -> Result<Option<u64>, Condition> {
-        self.follow_database(planner)?;
+        self.follow_database(cx)?;
         let Survey { counts, new_fields, truncation } =
-            self.spread(planner, &messages, true, || self.survey(planner))?;
+            self.spread(cx, &messages, true, || self.survey(cx))?;
         self.counts = counts;
         let known = self.mapping.len();
         add_columns(&mut self.mapping, new_fields);
         if self.mapping.len() > known {
-            self.extend_table(planner, known)?;
+            self.extend_table(cx, known)?;
         }
-        self.spread(planner, &messages, false, || {
+        self.spread(cx, &messages, false, || {
             if counts.bad_rows > 0 {
-                self.append(planner, &self.table.errors(planner, &self.sync)?, id, sql::ERRORS)?;
+                self.append(cx, &self.table.errors(cx, &self.sync)?, id, sql::ERRORS)?;
             }
             let (sync, table, mapping) = (&self.sync, &self.table.name, &self.mapping);
             match sync.format {
                 _ if counts.rows == counts.bad_rows => Ok(()),
                 MessageFormat::Json => {
-                    self.append(planner, table, id, &sql::rows(sync, mapping, counts.bad_rows > 0))
+                    self.append(cx, table, id, &sql::rows(sync, mapping, counts.bad_rows > 0))
                 }
                 MessageFormat::Debezium => {
-                    execute(planner, &sql::merge(sync, table, mapping, &self.keys(), truncation.as_ref()))
+                    execute(cx, &sql::merge(sync, table, mapping, &self.keys(), truncation.as_ref()))
                         .map(drop)
                 }
             }
         })?;
         if now_ms().saturating_sub(self.compacted_ms) >= COMPACTION_INTERVAL_MS {
-            self.compact(planner);
+            self.compact(cx);
         }
         Ok(Some(counts.rows - counts.bad_rows))
     }

@@ -5,7 +5,7 @@ use super::super::invalid;
 use super::sql::{self, table_name};
 use super::{execute, fresh};
 use crate::catalog::Table;
-use crate::planner::Planner;
+use crate::context::StatementContext;
 use firesteel_common::sync::{ColumnMapping, SyncDefinition, TableFormat, quoted_text};
 use firesteel_spark_tree::Condition;
 
@@ -24,7 +24,7 @@ fn is_made_by(table: &Table, id: &str) -> bool {
 }
 
 pub fn open(
-    planner: &Planner<'_>,
+    cx: &StatementContext<'_>,
     id: &str,
     sync: &SyncDefinition,
     mapping: &[ColumnMapping],
@@ -32,20 +32,19 @@ pub fn open(
     let name: Vec<String> = sync.table.split('.').map(str::to_owned).collect();
     let refused = |why: &str| invalid("INVALID_SYNC_TABLE", format!("the table {} {why}", sync.table));
     if let Some((_, database @ [_, ..])) = name.split_last() {
-        execute(planner, &format!("CREATE DATABASE IF NOT EXISTS {}", table_name(database)))?;
+        execute(cx, &format!("CREATE DATABASE IF NOT EXISTS {}", table_name(database)))?;
     }
-    if fresh(planner).find(&name)?.is_none() {
-        create(planner, id, sync, &name, mapping)?;
+    if fresh(cx).find(&name)?.is_none() {
+        create(cx, id, sync, &name, mapping)?;
     }
-    let (planner, lake) =
-        (fresh(planner), || refused("is no Iceberg, Paimon or Delta table; sync into another"));
-    let table = planner.table(&name)?;
+    let (cx, lake) = (fresh(cx), || refused("is no Iceberg, Paimon or Delta table; sync into another"));
+    let table = cx.table(&name)?;
     let files = table.files().ok_or_else(lake)?;
     let format: TableFormat = files.format.parse().map_err(|_| lake())?;
     // A table whose metadata cannot be read has no properties, and its error may pass.
     match table.delta_location() {
-        Some(location) => planner.open_delta(location).map(drop)?,
-        None => planner.lake_table(&table).map(drop)?,
+        Some(location) => cx.open_delta(location).map(drop)?,
+        None => cx.lake_table(&table).map(drop)?,
     }
     if !is_made_by(&table, id) {
         let normalized = firesteel_sources::warehouse::normalized;
@@ -55,12 +54,12 @@ pub fn open(
             ));
         }
         if !sync.location.is_empty()
-            && normalized(&planner.location(&sync.location)?) != normalized(&files.location)
+            && normalized(&cx.location(&sync.location)?) != normalized(&files.location)
         {
             return Err(refused("lies in another location than the sync names; leave LOCATION out"));
         }
         if format != sync.using || !sync.partitioned_by.is_empty() {
-            planner.engine.notify(format!(
+            cx.engine.notify(format!(
                 "{} was there before, and keeps its format ({}) and its partitions",
                 sync.table,
                 format.as_str()
@@ -71,28 +70,28 @@ pub fn open(
 }
 
 fn create(
-    planner: &Planner<'_>,
+    cx: &StatementContext<'_>,
     id: &str,
     sync: &SyncDefinition,
     name: &[String],
     mapping: &[ColumnMapping],
 ) -> Result<(), Condition> {
     let (table, format, location) = (table_name(name), sync.using.as_str(), location(sync, ""));
-    if !sync.location.is_empty() && !Directory::open(planner, &sync.location)?.files()?.is_empty() {
+    if !sync.location.is_empty() && !Directory::open(cx, &sync.location)?.files()?.is_empty() {
         // The last run may have ended between the table's first commit and its entry in the catalog.
-        let found = fresh(planner).table_by_path(&[format.to_owned(), sync.location.clone()])?;
+        let found = fresh(cx).table_by_path(&[format.to_owned(), sync.location.clone()])?;
         if !found.is_some_and(|found| sync.into_existing || is_made_by(&found, id)) {
             return Err(invalid(
                 "INVALID_SYNC_TABLE",
                 format!("the location {} is not empty; choose another", sync.location),
             ));
         }
-        return execute(planner, &format!("CREATE TABLE {table} USING {format}{location}")).map(drop);
+        return execute(cx, &format!("CREATE TABLE {table} USING {format}{location}")).map(drop);
     }
     let (columns, partitions) = (sql::declared(&sql::columns(sync, mapping, "m")), sql::partitioned_by(sync));
     let property = format!("'{PROPERTY}' = {}", quoted_text(id));
     execute(
-        planner,
+        cx,
         &format!(
             "CREATE TABLE {table} ({columns}) USING {format}{partitions}{location} TBLPROPERTIES ({property})"
         ),
@@ -109,13 +108,13 @@ fn location(sync: &SyncDefinition, suffix: &str) -> String {
 
 impl SyncedTable {
     /// The name of the table of bad messages, which is made if it is not there.
-    pub fn errors(&self, planner: &Planner<'_>, sync: &SyncDefinition) -> Result<Vec<String>, Condition> {
+    pub fn errors(&self, cx: &StatementContext<'_>, sync: &SyncDefinition) -> Result<Vec<String>, Condition> {
         const SUFFIX: &str = "__errors";
         let mut name = self.name.clone();
         name.last_mut().into_iter().for_each(|last| last.push_str(SUFFIX));
         let (table, format, location) = (table_name(&name), self.format.as_str(), location(sync, SUFFIX));
         execute(
-            planner,
+            cx,
             &format!("CREATE TABLE IF NOT EXISTS {table} ({}) USING {format}{location}", sql::ERROR_COLUMNS),
         )?;
         Ok(name)

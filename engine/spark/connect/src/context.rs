@@ -31,7 +31,7 @@ const OF_CONVERSIONS: [&str; 3] =
     ["spark.sql.execution.", "spark.sql.legacy.execution.", "spark.sql.session.timeZone"];
 
 #[derive(Clone)]
-pub struct Planner<'a> {
+pub struct StatementContext<'a> {
     pub session: &'a Session,
     pub engine: Arc<dyn EngineSession>,
     /// There while `engine` is only [`crate::InDriver`], so that the script can still set what executors start with.
@@ -63,7 +63,7 @@ pub struct Planner<'a> {
     pub batch: Option<&'a crate::streams::BatchContext>,
 }
 
-impl<'a> Planner<'a> {
+impl<'a> StatementContext<'a> {
     pub fn new(session: &'a Session, engine: Arc<dyn EngineSession>, work: &'a Work, label: String) -> Self {
         let settings = session.settings(|settings| settings.all().clone());
         let (user, database) = (session.user.clone(), session.database());
