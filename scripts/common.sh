@@ -80,11 +80,35 @@ require_program() {
     command -v "$1" >/dev/null || fail "there is no $1, which $2" "install it, for instance: apt-get install $3"
 }
 
+require_rust() {
+    local needed found
+    command -v cargo >/dev/null || fail "there is no cargo, which the build needs" "https://rustup.rs installs Rust"
+    needed=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' "$root/Cargo.toml")
+    found=$(cd "$root" && cargo --version) || fail "cargo does not run" "rustup default stable"
+    printf '%s\n' "cargo $needed" "$found" | sort -C -V ||
+        fail "the build needs Rust $needed or later, and this is $found" "rustup update, or see https://rustup.rs"
+}
+
+# Each check has a subshell, so that one run names all that is missing.
 require_toolchain() {
-    command -v cargo >/dev/null || fail "cargo is not installed" "https://rustup.rs installs Rust"
-    require_program cc "the build needs" build-essential
-    require_program make "the build of Kafka's client needs" make
-    require_program perl "the build of Kafka's client needs" perl
+    local code=0
+    (require_rust) || code=1
+    (require_program cc "the build needs" build-essential) || code=1
+    # librdkafka's configure script insists on it.
+    (require_program c++ "the build of Kafka's client needs" build-essential) || code=1
+    (require_program make "the build of Kafka's client needs" make) || code=1
+    (require_program perl "the build of Kafka's client needs" perl) || code=1
+    [ "$code" = 0 ] || exit "$code"
+}
+
+# has_pyspark PYTHON: whether it has PySpark 4 and what its client imports. Importing them would take seconds.
+has_pyspark() {
+    "$1" -c '
+from importlib.util import find_spec
+from runpy import run_path
+assert all(map(find_spec, ["pyspark", "grpc", "grpc_status", "pandas", "pyarrow"]))
+version = run_path(find_spec("pyspark").submodule_search_locations[0] + "/version.py")["__version__"]
+assert int(version.split(".")[0]) >= 4' 2>/dev/null
 }
 
 # Builds the five programs with $cargo_profile.

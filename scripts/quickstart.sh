@@ -93,7 +93,7 @@ step "submit --master $url --deploy-mode cluster ${script#"$root/"}"
 
 script=$scripts/examples/top-customers.py
 python=${PYSPARK_DRIVER_PYTHON:-${PYSPARK_PYTHON:-python3}}
-if "$python" -c 'import grpc, pandas, pyarrow, pyspark; assert int(pyspark.__version__.split(".")[0]) >= 4' 2>/dev/null; then
+if has_pyspark "$python"; then
     step "submit --master $url ${script#"$root/"}"
     (cd "$data" && "$bin_dir/submit" --master "$url" "$script")
 else

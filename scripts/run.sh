@@ -8,27 +8,44 @@
 set -eu
 . "$(dirname "$0")/common.sh"
 
+is_built() {
+    [[ -x $bin_dir/submit && -x $bin_dir/firesteel-engine ]]
+}
+
 case "${1:---help}" in
     -h | --help) print_help && exit 0 ;;
 esac
 if [ "$1" = --release ]; then
     shift
-elif [ -z "${FIRESTEEL_BIN_DIR:-}" ] && ! [[ -x $bin_dir/submit && -x $bin_dir/firesteel-engine ]]; then
+elif [ -z "${FIRESTEEL_BIN_DIR:-}" ] && ! is_built; then
     echo "note: this build is hardly optimised; for large data or timings: scripts/run.sh --release …" >&2
     cargo_profile=dev
     bin_dir=$target_dir/debug
 fi
 
+require_python() {
+    require_program python3 "PySpark scripts need" python3-venv
+    python3 -c 'import sys; sys.exit(sys.version_info < (3, 10))' ||
+        fail "PySpark scripts need Python 3.10 or later, and this is $(python3 --version)" "put a newer python3 first on the PATH"
+}
+
 # What is missing shows before the long build, not after it.
-[ -n "${FIRESTEEL_BIN_DIR:-}" ] || [ -x "$bin_dir/submit" ] || require_toolchain
-[ -n "${PYSPARK_PYTHON:-}" ] || require_program python3 "PySpark scripts need" python3-venv
-if [ -z "${PYSPARK_PYTHON:-}" ] && ! python3 -c 'import importlib.util as u; assert u.find_spec("pyspark")' 2>/dev/null; then
+case "${1:-}" in
+    -*) ;;
+    *.py) [ -e "$1" ] || fail "there is no $1" "scripts/run.sh scripts/examples/orders.py runs an example" 2 ;;
+esac
+code=0
+[ -n "${FIRESTEEL_BIN_DIR:-}" ] || is_built || (require_toolchain) || code=1
+[ -n "${PYSPARK_PYTHON:-}" ] || (require_python) || code=1
+[ "$code" = 0 ] || exit "$code"
+
+if [ -z "${PYSPARK_PYTHON:-}" ] && ! has_pyspark python3; then
     environment=$target_dir/python
     if [ ! -e "$environment/complete" ]; then
         echo "installing PySpark's client into $environment ..." >&2
-        python3 -m venv "$environment" || fail "Python cannot make a virtual environment" "apt-get install python3-venv"
-        "$environment/bin/pip" install --quiet --disable-pip-version-check 'pyspark-client>=4.0,<4.4' 'pandas<3' ||
-            fail "PySpark's client could not be installed"
+        python3 -m venv "$environment" >&2 || fail "Python cannot make a virtual environment" "apt-get install python3-venv"
+        "$environment/bin/pip" install --disable-pip-version-check 'pyspark-client>=4.0,<4.4' 'pandas<3' >&2 ||
+            fail "PySpark's client could not be installed" "PYSPARK_PYTHON may name a Python that has it"
         touch "$environment/complete"
     fi
     export PYSPARK_PYTHON=$environment/bin/python
