@@ -42,6 +42,8 @@ An application in the default dialect takes `spark.sql.warehouse.dir`. It ignore
 PySpark and Spark's SQL take all of them along, so that a script can read them.
 [Some have a name of ours](../start/from-spark.md#settings). [spark-settings.md](spark-settings.md) says what each `spark.sql.*` setting does here.
 ";
+const COMMON_FLAGS: [&str; 7] =
+    ["--master", "--properties-file", "--security-dir", "--quiet", "--verbose", "--color", "--help"];
 const SUBMIT_COMMANDS: [&str; 34] = [
     "list",
     "status",
@@ -92,10 +94,31 @@ fn said_by(program: &str, arguments: &[&str]) -> String {
     String::from_utf8(output.stdout).expect("text")
 }
 
-fn help(page: &mut String, title: &str, program: &str, arguments: &[&str]) {
-    let text = said_by(program, &[arguments, &["--help"]].concat());
+fn help(program: &str, command: &str) -> String {
+    let arguments: Vec<&str> = command.split_whitespace().chain(["--help"]).collect();
+    said_by(program, &arguments)
+}
+
+fn section(page: &mut String, title: &str, text: &str) {
     let lines = text.trim_end().lines().map(str::trim_end).collect::<Vec<_>>().join("\n");
     writeln!(page, "\n{title}\n\n```text\n{lines}\n```").unwrap();
+}
+
+/// Splits the help of a command of `submit` into the entries of [`COMMON_FLAGS`] and the rest.
+fn split_common_flags(help: &str) -> (String, String) {
+    let mut common = String::new();
+    let mut own = String::new();
+    let mut is_common = false;
+    for line in help.lines() {
+        // A flag's description is indented further than any flag.
+        if !line.is_empty() && !line.starts_with("        ") {
+            let mut words = line.split_whitespace().take(2);
+            is_common = line.starts_with(' ') && words.any(|word| COMMON_FLAGS.contains(&word));
+        }
+        let part = if is_common { &mut common } else { &mut own };
+        writeln!(part, "{line}").unwrap();
+    }
+    (common, own.trim_end().trim_end_matches("Options:").to_owned())
 }
 
 /// The tables of settings, as `submit config list` has them, too.
@@ -124,17 +147,20 @@ fn settings() -> String {
 fn page() -> String {
     let mut page = HEAD.to_owned();
     page.push_str(&settings());
-    help(&mut page, "## `submit`", "submit", &[]);
+
+    section(&mut page, "## `submit`", &help("submit", ""));
+    let (common, _) = split_common_flags(&help("submit", "doctor"));
+    section(&mut page, "### Flags of every command below", &common);
     for command in SUBMIT_COMMANDS {
-        let words: Vec<&str> = command.split(' ').collect();
-        help(&mut page, &format!("### `submit {command}`"), "submit", &words);
+        let (_, own) = split_common_flags(&help("submit", command));
+        section(&mut page, &format!("### `submit {command}`"), &own);
     }
-    help(&mut page, "## `firesteel-master`", "firesteel-master", &[]);
+
+    section(&mut page, "## `firesteel-master`", &help("firesteel-master", ""));
     for command in ["init-security", "token add", "token revoke", "token list", "owners"] {
-        let words: Vec<&str> = command.split(' ').collect();
-        help(&mut page, &format!("### `firesteel-master {command}`"), "firesteel-master", &words);
+        section(&mut page, &format!("### `firesteel-master {command}`"), &help("firesteel-master", command));
     }
-    help(&mut page, "## `firesteel-worker`", "firesteel-worker", &[]);
+    section(&mut page, "## `firesteel-worker`", &help("firesteel-worker", ""));
     page
 }
 
