@@ -54,6 +54,7 @@ mod security;
 mod spark_commands;
 mod sql;
 mod staged;
+mod statements;
 mod stores;
 mod streams;
 mod tables;

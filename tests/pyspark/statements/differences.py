@@ -1,0 +1,68 @@
+"""Where Firesteel's answer differs from Spark's on purpose.
+
+Only two kinds belong here: what Firesteel supports and Spark lacks, and what Spark silently ignores and Firesteel
+refuses. Each entry has one format, one case and the whole answer.
+"""
+
+from typing import NamedTuple
+
+
+class Difference(NamedTuple):
+    answer: str
+    reason: str
+
+
+COLUMNS = "id bigint, v string, p string"
+OLD = f"{COLUMNS} | 1,NULL,x 2,b,x 3,c,y"
+NEW = f"{COLUMNS} | 3,C,y 4,D,z"
+
+REPLACE_FILES = "Spark cannot replace a table of files"
+WRITE_TO_FILES = "Spark lacks the writes of DataSource V2 for a table of files"
+CREATE_PATH = "Spark's connector needs a table at the path; here save creates it, as in other formats"
+IGNORE_MODE = "Paimon's connector lacks the mode ignore"
+CREATE_JDBC = "Spark's saveAsTable cannot create a table in a JDBC catalog"
+CHANGE_JDBC = "Spark lacks DELETE, UPDATE, MERGE and TRUNCATE for a database"
+IGNORED_PATH = "Spark silently ignores the path"
+IGNORED_PARTITIONS = "Spark silently ignores partitionBy"
+
+DIFFERENCES = {
+    ("parquet", "write_to_replace_absent"): Difference("TABLE_OR_VIEW_NOT_FOUND | no table", REPLACE_FILES),
+    ("parquet", "replace_absent"): Difference("TABLE_OR_VIEW_NOT_FOUND | no table", REPLACE_FILES),
+    ("parquet", "write_to_replace_existing"): Difference(f"ok | {NEW}", REPLACE_FILES),
+    ("parquet", "write_to_create_or_replace_absent"): Difference(f"ok | {NEW}", REPLACE_FILES),
+    ("parquet", "write_to_create_or_replace_existing"): Difference(f"ok | {NEW}", REPLACE_FILES),
+    ("parquet", "replace_existing"): Difference(f"ok | {COLUMNS} | no rows", REPLACE_FILES),
+    ("parquet", "replace_as_other_columns"): Difference("ok | id bigint, w string | 3,C 4,D", REPLACE_FILES),
+    ("parquet", "write_to_append_existing"): Difference(
+        f"ok | {COLUMNS} | 1,NULL,x 2,b,x 3,C,y 3,c,y 4,D,z", WRITE_TO_FILES
+    ),
+    ("parquet", "write_to_overwrite_partitions"): Difference(
+        f"ok | {COLUMNS} | 1,NULL,x 2,b,x 3,C,y 4,D,z", WRITE_TO_FILES
+    ),
+    ("parquet", "write_to_overwrite_where"): Difference(f"ok | {COLUMNS} | 1,NULL,x 2,b,x 3,C,y", WRITE_TO_FILES),
+    ("parquet", "insert_replace_where"): Difference(f"ok | {COLUMNS} | 1,NULL,x 2,b,x 3,C,y", WRITE_TO_FILES),
+    ("delta", "append_other_path"): Difference(f"DELTA_AMBIGUOUS_PATHS_IN_CREATE_TABLE | {OLD}", IGNORED_PATH),
+    ("iceberg", "append_other_path"): Difference(f"INVALID_LOCATION | {OLD}", IGNORED_PATH),
+    ("iceberg", "save_append_absent"): Difference(f"ok | {NEW}", CREATE_PATH),
+    ("iceberg", "save_overwrite_absent"): Difference(f"ok | {NEW}", CREATE_PATH),
+    ("paimon", "append_other_path"): Difference(f"INVALID_LOCATION | {OLD}", IGNORED_PATH),
+    ("paimon", "save_other_partitions"): Difference(f"LAKE_ILLEGAL_ARGUMENT | {OLD}", IGNORED_PARTITIONS),
+    ("paimon", "save_append_absent"): Difference(f"ok | {NEW}", CREATE_PATH),
+    ("paimon", "save_overwrite_absent"): Difference(f"ok | {NEW}", CREATE_PATH),
+    ("paimon", "save_ignore_absent"): Difference(f"ok | {NEW}", CREATE_PATH),
+    ("paimon", "save_error_absent"): Difference(f"ok | {NEW}", CREATE_PATH),
+    ("paimon", "save_ignore_existing"): Difference(f"ok | {OLD}", IGNORE_MODE),
+    ("jdbc", "append_other_path"): Difference(f"INVALID_LOCATION | {OLD}", IGNORED_PATH),
+    ("jdbc", "save_as_table_append_absent"): Difference(f"ok | {NEW}", CREATE_JDBC),
+    ("jdbc", "save_as_table_overwrite_absent"): Difference(f"ok | {NEW}", CREATE_JDBC),
+    ("jdbc", "save_as_table_overwrite_existing"): Difference(f"ok | {NEW}", CREATE_JDBC),
+    ("jdbc", "save_as_table_ignore_absent"): Difference(f"ok | {NEW}", CREATE_JDBC),
+    ("jdbc", "save_as_table_error_absent"): Difference(f"ok | {NEW}", CREATE_JDBC),
+    ("jdbc", "delete_where"): Difference(f"ok | {COLUMNS} | 1,NULL,x 3,c,y", CHANGE_JDBC),
+    ("jdbc", "delete_partition"): Difference(f"ok | {COLUMNS} | 3,c,y", CHANGE_JDBC),
+    ("jdbc", "merge_by_source"): Difference(f"ok | {COLUMNS} | 3,c,y", CHANGE_JDBC),
+    ("jdbc", "update_where"): Difference(f"ok | {COLUMNS} | 1,NULL,x 2,B,x 3,c,y", CHANGE_JDBC),
+    ("jdbc", "merge_upsert"): Difference(f"ok | {COLUMNS} | 1,NULL,x 2,b,x 3,C,y 4,D,z", CHANGE_JDBC),
+    ("jdbc", "merge_two_for_one"): Difference(f"MERGE_CARDINALITY_VIOLATION | {OLD}", CHANGE_JDBC),
+    ("jdbc", "truncate"): Difference(f"ok | {COLUMNS} | no rows", CHANGE_JDBC),
+}
