@@ -1,6 +1,7 @@
 //! What catalogs store, for the default dialect: Spark's types become Arrow's, and Spark's planner reads tables and views. So both
 //! dialects get the same rows.
 
+use crate::registry::CONNECTORS;
 use arrow::datatypes::{Field as ArrowField, Schema, SchemaRef};
 use async_trait::async_trait;
 use datafusion::error::{DataFusionError, Result};
@@ -27,21 +28,21 @@ struct SparkDefinitions;
 #[outline_futures]
 impl StoredDefinitions for SparkDefinitions {
     fn catalogs(&self, state: &SessionState) -> Vec<Arc<dyn Catalog>> {
-        firesteel_spark_connect::configured_catalogs(Registry::of(state).settings(), state.runtime_env())
+        CONNECTORS.catalogs(Registry::of(state).settings(), state.runtime_env())
     }
 
     fn schema(&self, table: &TableMetadata) -> Result<SchemaRef> {
-        let fields = firesteel_spark_connect::stored_columns(table).map_err(failed)?;
+        let fields = firesteel_spark_session::stored_columns(table).map_err(failed)?;
         let fields =
             fields.iter().map(|field| ArrowField::new(&field.name, arrow_type(&field.data_type), true));
         Ok(Arc::new(Schema::new(fields.collect::<Vec<_>>())))
     }
 
     fn column_defaults(&self, table: &TableMetadata) -> BTreeMap<String, Expr> {
-        let fields = firesteel_spark_connect::stored_columns(table).unwrap_or_default();
+        let fields = firesteel_spark_session::stored_columns(table).unwrap_or_default();
         fields
             .into_iter()
-            .filter_map(|field| Some((field.name.clone(), firesteel_spark_connect::literal_default(&field)?)))
+            .filter_map(|field| Some((field.name.clone(), firesteel_spark_session::literal_default(&field)?)))
             .collect()
     }
 
@@ -50,14 +51,19 @@ impl StoredDefinitions for SparkDefinitions {
             |field: &Arc<ArrowField>| Ok(Field::new(field.name(), spark_type(field.data_type())?, true));
         let fields = columns.fields().iter().map(field).collect::<Result<Vec<_>, _>>().map_err(failed)?;
         firesteel_spark_files::check_names(&fields, false).map_err(failed)?;
-        Ok(DataType::Struct(firesteel_spark_connect::stored_schema(&fields, &[])).json())
+        Ok(DataType::Struct(firesteel_spark_session::stored_schema(&fields, &[])).json())
     }
 
     async fn plan(&self, catalog: &str, table: &TableMetadata, state: &SessionState) -> Result<LogicalPlan> {
         let name = vec![catalog.to_owned(), table.database.clone(), table.name.clone()];
         let settings = Registry::of(state).settings().clone();
-        let planned =
-            firesteel_spark_connect::plan_table(state.clone(), catalog::catalogs(state), settings, name);
+        let planned = firesteel_spark_session::plan_table(
+            state.clone(),
+            catalog::catalogs(state),
+            CONNECTORS,
+            settings,
+            name,
+        );
         let (fields, plan) = planned.await.map_err(failed)?;
         let columns = plan.schema().columns().into_iter().zip(&fields);
         let named: Vec<Expr> =

@@ -1,4 +1,4 @@
-//! The one place that names every table format, codec, function library and rule. Drivers, executors, programs and the single process all
+//! The one place that names every table format, connector, codec, function library and rule. Drivers, executors, programs and the single process all
 //! build their sessions from it.
 
 use crate::spark;
@@ -14,12 +14,32 @@ use firesteel_runtime::tables::write::FileType;
 use firesteel_runtime::{session, tables, test_functions};
 use firesteel_sources::Registry;
 use firesteel_sources::columnar::ArrowFiles;
-use firesteel_spark_files::delta::DeltaFormat;
-use firesteel_spark_files::{FileFormat, FilesCodec, KeysAsViews, PruneNestedFields, lake};
+use firesteel_spark_connectors as connectors;
+use firesteel_spark_files::{FileFormat, FilesCodec, KeysAsViews, PruneNestedFields};
 use firesteel_spark_functions as functions;
+use firesteel_spark_lakes::delta::DeltaFormat;
+use firesteel_spark_lakes::lake;
 use firesteel_spark_python::{PythonCodec, python_tasks};
+use firesteel_spark_session::connector::Connectors;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+
+/// What the statements of Spark's dialect do with each format.
+pub const CONNECTORS: Connectors = Connectors {
+    named: &[
+        &connectors::DeltaConnector,
+        &connectors::ICEBERG,
+        &connectors::PAIMON,
+        &connectors::JdbcConnector,
+        &connectors::KafkaConnector,
+        &connectors::RateConnector,
+        &connectors::SocketConnector,
+        &firesteel_spark_sync::ReplicationConnector,
+        // Unusable unless its format is registered below.
+        &crate::test_format::TestLog,
+    ],
+    files: &connectors::FileConnector,
+};
 
 /// For an application with these settings.
 pub fn registry(conf: &BTreeMap<String, String>) -> Arc<Registry> {

@@ -2,6 +2,8 @@
 //!
 //! Tasks write Arrow files into `data/`, under new names. A commit creates `log/<number>` if absent, which names the files that it adds.
 //! It waits while the table has a file `hold`, and reports the phase and the fraction that this holds as a JSON pair.
+//!
+//! The [`TableFormat`] reads and writes in both dialects. The [`Connector`] at the end adds Spark's statements.
 
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
@@ -9,12 +11,14 @@ use arrow::ipc::reader::StreamReader;
 use arrow::ipc::writer::StreamWriter;
 use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
+use datafusion::common::ScalarValue;
 use datafusion::common::{not_impl_err, project_schema};
 use datafusion::datasource::listing::ListingTableUrl;
 use datafusion::error::Result;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::logical_expr::{Expr, TableType};
+use datafusion::logical_expr::{LogicalPlanBuilder, lit};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use firesteel_macros::outline_futures;
@@ -24,6 +28,18 @@ use firesteel_sources::write::{
     Attempt, CommitMessage, CommitProtocol, Committer, DataWriter, WritePlan, WriteRun,
 };
 use firesteel_sources::{Context, LoadedTable, SaveMode, SourceError, TableFormat, TableSpec};
+use firesteel_spark_connectors::FileConnector;
+use firesteel_spark_connectors::row_level::{self, FileStats, RowLevelWrite, Target, TargetFiles, trees};
+use firesteel_spark_files::{FILE_NUMBER, Scan};
+use firesteel_spark_lakes::delta::FileKind;
+use firesteel_spark_plans::{Resolved, Rows};
+use firesteel_spark_session::catalog::{Names, Table};
+use firesteel_spark_session::connector::{Connector, ReadRequest, SparkTable, WriteMode, WriteRequest};
+use firesteel_spark_session::errors::of_engine;
+use firesteel_spark_session::{Output, StatementContext};
+use firesteel_spark_tree::{
+    self as tree, Condition, DataType, Field, Options, Relation, RowChange, TableChange, TableDefinition,
+};
 use futures::{TryStreamExt, stream};
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt, PutMode};
@@ -263,5 +279,147 @@ impl SplitReader for Location {
         let columns = columns.collect::<Result<Vec<_>, _>>()?;
         let batches = file.map(move |batch| Ok(RecordBatch::project(&batch?, &columns)?));
         Ok(Box::pin(RecordBatchStreamAdapter::new(Arc::clone(schema), stream::iter(batches))))
+    }
+}
+
+/// [`FileConnector`] reads, writes and creates the tables of any registered format.
+impl Connector for TestLog {
+    fn name(&self) -> &'static str {
+        NAME
+    }
+
+    fn read(&self, names: &Names<'_>, request: &ReadRequest<'_>) -> Result<Rows, Condition> {
+        FileConnector.read(names, request)
+    }
+
+    fn save(
+        &self,
+        cx: &StatementContext<'_>,
+        _: &str,
+        path: Option<&str>,
+        request: WriteRequest,
+    ) -> Result<(), Condition> {
+        FileConnector.save(cx, NAME, path, request)
+    }
+
+    fn create(
+        &self,
+        cx: &StatementContext<'_>,
+        new: TableDefinition,
+        saved: Option<tree::SaveMode>,
+    ) -> Result<(), Condition> {
+        FileConnector.create(cx, new, saved)
+    }
+
+    fn open(&self, table: Table) -> Box<dyn SparkTable> {
+        Box::new(LogTable(FileConnector.open(table)))
+    }
+}
+
+struct LogTable(Box<dyn SparkTable>);
+
+impl SparkTable for LogTable {
+    fn entry(&self) -> &Table {
+        self.0.entry()
+    }
+
+    fn scan(&self, names: &Names<'_>, options: &Options) -> Result<Rows, Condition> {
+        self.0.scan(names, options)
+    }
+
+    fn write(&self, cx: &StatementContext<'_>, request: WriteRequest) -> Result<(), Condition> {
+        self.0.write(cx, request)
+    }
+
+    /// Its reader needs each column in each file, so new columns rewrite the rows.
+    fn alter(&self, cx: &StatementContext<'_>, change: TableChange) -> Result<(), Condition> {
+        self.0.alter(cx, change.clone())?;
+        let TableChange::AddColumns(added) = change else { return Ok(()) };
+
+        let mut rows = self.scan(&Names::of(cx), &Options::new())?.as_table();
+        for new in added {
+            rows = trees::with_column(rows, &new.field.name, cx.column_default(&new.field)?);
+        }
+        save(cx, self.entry(), rows, WriteMode::Overwrite)
+    }
+
+    fn change_rows(&self, cx: &StatementContext<'_>, change: RowChange) -> Result<Output, Condition> {
+        let transaction = LogRewrite { table: self.entry().clone(), mode: WriteMode::Append, rows: None };
+        row_level::change_rows(cx, Target::new(self.entry(), transaction), change)
+    }
+}
+
+fn save(cx: &StatementContext<'_>, table: &Table, rows: Relation, mode: WriteMode) -> Result<(), Condition> {
+    TestLog.save(
+        cx,
+        NAME,
+        Some(table.location()),
+        WriteRequest::saved(rows, mode, Vec::new(), Options::new()),
+    )
+}
+
+/// Copy on write, with the whole table as one file. It looks for no concurrent commits.
+struct LogRewrite {
+    table: Table,
+    mode: WriteMode,
+    rows: Option<Relation>,
+}
+
+impl RowLevelWrite for LogRewrite {
+    fn target_files(&mut self, cx: &StatementContext<'_>) -> Result<Box<dyn TargetFiles>, Condition> {
+        let schema = DataType::Struct(self.table.schema.clone());
+        let paths = [self.table.location().to_owned()];
+        Ok(Box::new(WholeTable(cx.read(Some(NAME), Some(&schema), &Options::new(), &paths)?)))
+    }
+
+    fn remove(&mut self, files: &[usize]) {
+        if !files.is_empty() {
+            self.mode = WriteMode::Overwrite;
+        }
+    }
+
+    fn write(&mut self, cx: &StatementContext<'_>, rows: Resolved, _: FileKind) -> Result<u64, Condition> {
+        self.rows = Some(rows.rows.as_table());
+        cx.run(cx.query(rows.plan()?))?.map(|batch| Ok(batch?.num_rows() as u64)).sum()
+    }
+
+    fn file_counts(&self) -> (u64, u64) {
+        (self.rows.is_some().into(), (self.mode == WriteMode::Overwrite).into())
+    }
+
+    fn commit_now(&mut self, cx: &StatementContext<'_>) -> Result<(), Condition> {
+        let rows = self.rows.take().unwrap_or_else(|| trees::without_rows(self.table.schema.clone()));
+        save(cx, &self.table, rows, self.mode.clone())
+    }
+
+    /// Nothing is written before the commit.
+    fn abort_now(&self, _: &StatementContext<'_>) {}
+}
+
+struct WholeTable(Scan);
+
+impl TargetFiles for WholeTable {
+    fn columns(&self) -> Vec<Field> {
+        self.0.schema.clone()
+    }
+
+    fn facts(&self) -> Vec<FileStats> {
+        vec![FileStats { rows: None, size: 0, has_deletes: false }]
+    }
+
+    fn partition(&self, _: usize) -> Result<Vec<ScalarValue>, Condition> {
+        Ok(Vec::new())
+    }
+
+    fn scan(&self, files: &[(usize, usize)], _: bool) -> Result<Scan, Condition> {
+        let columns = self.0.plan.schema().columns().into_iter().map(Expr::Column);
+        let plan = LogicalPlanBuilder::from(self.0.plan.clone())
+            .filter(lit(!files.is_empty()))
+            .and_then(|rows| rows.project(columns.chain([lit(0_i64).alias(FILE_NUMBER)]))?.build())
+            .map_err(|error| of_engine(&error))?;
+
+        let mut schema = self.columns();
+        schema.push(Field::new(FILE_NUMBER, DataType::Long, false));
+        Ok(Scan { with_files: plan.clone(), plan, schema, partition_by: Vec::new(), has_files: true })
     }
 }

@@ -16,9 +16,9 @@ use firesteel_common::{Program, ProgramLaunch, local, pyspark};
 use firesteel_runtime::notices::{self, Notices};
 use firesteel_runtime::panics::lock;
 use firesteel_sources::file_counts::CommittedFiles;
-use firesteel_spark_connect::protocol::execute_plan_response::ExecutionProgress;
-use firesteel_spark_connect::{Artifact, Cache, Engine, EngineSession, Explained, InDriver, Query};
 use firesteel_spark_python::Environment;
+use firesteel_spark_session::client::JobProgress;
+use firesteel_spark_session::{Artifact, Cache, Engine, EngineSession, Explained, InDriver, Query};
 use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt, stream};
 use std::collections::BTreeMap;
@@ -225,7 +225,7 @@ impl EngineSession for OnExecutors {
         notices::say(&self.context().state(), &notice);
     }
 
-    fn stream_changed(&self, status: &firesteel_spark_connect::StreamStatus) {
+    fn stream_changed(&self, status: &firesteel_spark_session::StreamStatus) {
         self.attached.board.stream_changed(super::streams::progress(status));
     }
 
@@ -310,7 +310,7 @@ impl EngineSession for OnExecutors {
         }
     }
 
-    fn progress(&self, label: &str) -> ExecutionProgress {
+    fn progress(&self, label: &str) -> JobProgress {
         super::progress::of(&self.attached, label)
     }
 

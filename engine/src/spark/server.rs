@@ -2,6 +2,7 @@
 
 use super::executors::Executors;
 use crate::driver::Attached;
+use crate::registry::CONNECTORS;
 use firesteel_common::PythonLaunch;
 use firesteel_common::sessions::SOCKET;
 use rustix::process::{self, DumpableBehavior};
@@ -54,7 +55,7 @@ impl Server {
         tokio::spawn(firesteel_spark_connect::serve(
             Box::pin(UnixListenerStream::new(listener)),
             Arc::clone(&executors) as _,
-            Arc::new(firesteel_spark_connect::Sessions::new(settings)),
+            Arc::new(firesteel_spark_connect::Sessions::new(settings, CONNECTORS)),
             Box::pin(async { drop(stopped.await) }),
         ));
         Ok(Self { attached, executors, stop })

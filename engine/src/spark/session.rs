@@ -3,6 +3,7 @@
 use super::executors::Executors;
 use super::server::Socket;
 use crate::driver::{Attached, DriverError, interruption, terminated};
+use crate::registry::CONNECTORS;
 use firesteel_common::PythonLaunch;
 use firesteel_common::sessions::clone_id;
 use firesteel_common::settings::{SESSION_TIMEOUT, SESSION_WAIT};
@@ -27,7 +28,7 @@ pub async fn run(launch: PythonLaunch) -> Result<u8, Box<dyn Error>> {
     let mut settings = launch.submitted;
     settings.extend(super::initial_settings(&launch.application));
     let executors = Arc::new(Executors::new(launch.application, attached.clone(), settings.clone()));
-    let sessions = Arc::new(Sessions::new(settings).naming_clones(clone_id));
+    let sessions = Arc::new(Sessions::new(settings, CONNECTORS).naming_clones(clone_id));
     let (stop, stopped) = tokio::sync::oneshot::channel::<()>();
     let serving = tokio::spawn(firesteel_spark_connect::serve(
         Box::pin(connections),

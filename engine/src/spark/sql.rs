@@ -3,9 +3,10 @@
 use super::executors::Executors;
 use crate::driver::{Attached, DriverError, console, interruption, shell};
 use crate::output::{OutputError, ResultWriter, Results};
+use crate::registry::CONNECTORS;
 use firesteel_common::settings::DIALECT;
 use firesteel_common::{DriverLaunch, gives_access, names_a_secret, pyspark};
-use firesteel_spark_connect::{Batches, ScriptFault, ScriptSession};
+use firesteel_spark_session::{Batches, ScriptFault, ScriptSession};
 use firesteel_spark_tree::Condition;
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -22,7 +23,7 @@ pub async fn run(launch: &DriverLaunch, script: String, attached: Attached) -> R
     let (application, interrupted) = (launch.application(), interruption(attached.view.clone()));
     let settings = super::initial_settings(&application);
     let executors = Arc::new(Executors::new(application, attached.clone(), settings.clone()));
-    let session = ScriptSession::new(Arc::clone(&executors) as _, settings);
+    let session = ScriptSession::new(Arc::clone(&executors) as _, settings, CONNECTORS);
     let running = async {
         let failed = |fault: Box<ScriptFault>| error(&launch.resource, &fault);
         if let Some(database) = launch.conf.get(DATABASE).filter(|_| launch.is_spark_sql) {

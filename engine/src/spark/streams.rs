@@ -5,9 +5,10 @@ use firesteel_common::sync::{DriverTask, NOT_RETRYABLE, SourceDefinition};
 use firesteel_common::{DriverLaunch, redacted, with_hint};
 use firesteel_proto::v1;
 use firesteel_session::driver::progress::ProgressBoard;
-use firesteel_spark_connect::{
-    BatchStatus, PartitionLag, Sample, SampledField, ScriptSession, StreamStatus, is_retryable,
-};
+use firesteel_spark_session::errors::is_retryable;
+use firesteel_spark_session::{BatchStatus, PartitionLag, ScriptSession, StreamStatus};
+use firesteel_spark_streaming::Streams;
+use firesteel_spark_sync::{self as sync, Sample, SampledField};
 
 pub async fn run(
     launch: &DriverLaunch,
@@ -20,7 +21,11 @@ pub async fn run(
     let options = SourceDefinition::options_in(&launch.conf);
     match task {
         DriverTask::Sync { id, definition } => {
-            session.sync(id, *definition, options).await.map_err(|error| {
+            let running = session.on_executors(format!("sync {}", definition.name), move |cx, session| {
+                sync::run(cx, session, &id, *definition, options)
+                    .inspect_err(|_| Streams::of(session).cancel_all())
+            });
+            running.await.map_err(|error| {
                 let message = redacted(&error.message);
                 DriverError::Dialect(if is_retryable(&error) {
                     message.into_owned()
@@ -30,12 +35,12 @@ pub async fn run(
             })
         }
         DriverTask::Release { id } => session
-            .release(id, options)
+            .in_driver(move |cx| sync::release(cx, &id, &options))
             .await
             .map_err(|error| DriverError::Dialect(redacted(&error.message).into_owned())),
         DriverTask::Sample => {
             let sampled = session
-                .sample(options)
+                .in_driver(move |cx| sync::sample(cx, options))
                 .await
                 .map_err(|error| DriverError::Dialect(redacted(&error.message).into_owned()))?;
             board.console(|told| told.sample = Some(sample(sampled)));

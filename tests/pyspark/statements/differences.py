@@ -1,7 +1,7 @@
 """Where Firesteel's answer differs from Spark's on purpose.
 
-Only two kinds belong here: what Firesteel supports and Spark lacks, and what Spark silently ignores and Firesteel
-refuses. Each entry has one format, one case and the whole answer.
+Three kinds belong here: what Firesteel supports and Spark lacks, what Spark silently ignores and Firesteel refuses,
+and what the manual lists as missing. Each entry has one format, one case and the whole answer.
 """
 
 from typing import NamedTuple
@@ -15,6 +15,7 @@ class Difference(NamedTuple):
 COLUMNS = "id bigint, v string, p string"
 OLD = f"{COLUMNS} | 1,NULL,x 2,b,x 3,c,y"
 NEW = f"{COLUMNS} | 3,C,y 4,D,z"
+BOTH = f"{COLUMNS} | 1,NULL,x 2,b,x 3,C,y 3,c,y 4,D,z"
 
 REPLACE_FILES = "Spark cannot replace a table of files"
 WRITE_TO_FILES = "Spark lacks the writes of DataSource V2 for a table of files"
@@ -24,8 +25,14 @@ CREATE_JDBC = "Spark's saveAsTable cannot create a table in a JDBC catalog"
 CHANGE_JDBC = "Spark lacks DELETE, UPDATE, MERGE and TRUNCATE for a database"
 IGNORED_PATH = "Spark silently ignores the path"
 IGNORED_PARTITIONS = "Spark silently ignores partitionBy"
+OWN_LAYOUT = "an append need not repeat its table's format and partitions"
+MISSING = "not supported, and refused by name"
 
 DIFFERENCES = {
+    ("parquet", "append_no_partitions"): Difference(f"ok | {BOTH}", OWN_LAYOUT),
+    ("delta", "append_no_format"): Difference(f"ok | {BOTH}", OWN_LAYOUT),
+    ("paimon", "alter_rename_table"): Difference(f"UNSUPPORTED_FEATURE | {OLD}", MISSING),
+    ("paimon", "replace_as_other_columns"): Difference(f"UNSUPPORTED_FEATURE | {OLD}", MISSING),
     ("parquet", "write_to_replace_absent"): Difference("TABLE_OR_VIEW_NOT_FOUND | no table", REPLACE_FILES),
     ("parquet", "replace_absent"): Difference("TABLE_OR_VIEW_NOT_FOUND | no table", REPLACE_FILES),
     ("parquet", "write_to_replace_existing"): Difference(f"ok | {NEW}", REPLACE_FILES),
@@ -33,9 +40,7 @@ DIFFERENCES = {
     ("parquet", "write_to_create_or_replace_existing"): Difference(f"ok | {NEW}", REPLACE_FILES),
     ("parquet", "replace_existing"): Difference(f"ok | {COLUMNS} | no rows", REPLACE_FILES),
     ("parquet", "replace_as_other_columns"): Difference("ok | id bigint, w string | 3,C 4,D", REPLACE_FILES),
-    ("parquet", "write_to_append_existing"): Difference(
-        f"ok | {COLUMNS} | 1,NULL,x 2,b,x 3,C,y 3,c,y 4,D,z", WRITE_TO_FILES
-    ),
+    ("parquet", "write_to_append_existing"): Difference(f"ok | {BOTH}", WRITE_TO_FILES),
     ("parquet", "write_to_overwrite_partitions"): Difference(
         f"ok | {COLUMNS} | 1,NULL,x 2,b,x 3,C,y 4,D,z", WRITE_TO_FILES
     ),

@@ -1,5 +1,6 @@
 //! The invariants of ARCHITECTURE.md that can be read off the dependency graph.
 
+use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -57,6 +58,74 @@ fn arrows_between_crates_point_down() {
         let found: Vec<_> = above.iter().filter(|name| reached.iter().any(|other| other == *name)).collect();
         assert!(found.is_empty(), "{package} depends on {found:?}");
     }
+}
+
+/// The layers of `engine/`, from the bottom.
+const LAYERS: [&str; 5] = ["libraries", "formats", "streaming", "execution", "spark"];
+
+struct EngineCrate {
+    name: String,
+    /// An index of [`LAYERS`].
+    layer: usize,
+    direct_dependencies: Vec<String>,
+}
+
+fn engine_crates() -> Vec<EngineCrate> {
+    let output = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
+        .args(["metadata", "--locked", "--no-deps", "--format-version", "1"])
+        .current_dir(env!("CARGO_MANIFEST_DIR"))
+        .output()
+        .expect("cargo metadata runs");
+    let metadata: Value = serde_json::from_slice(&output.stdout).expect("metadata");
+    let text = |value: &Value| value.as_str().expect("a string").to_owned();
+    let engine = text(&metadata["workspace_root"]) + "/engine/";
+
+    let engine_crate = |package: &Value| {
+        let manifest = text(&package["manifest_path"]);
+        let (folder, _) = manifest.strip_prefix(&engine)?.split_once('/')?;
+        let layer = LAYERS.iter().position(|layer| *layer == folder);
+        let dependencies = package["dependencies"].as_array().expect("dependencies");
+        Some(EngineCrate {
+            name: text(&package["name"]),
+            layer: layer.unwrap_or_else(|| panic!("{manifest} is in no layer")),
+            direct_dependencies: dependencies.iter().map(|dependency| text(&dependency["name"])).collect(),
+        })
+    };
+    metadata["packages"].as_array().expect("packages").iter().filter_map(engine_crate).collect()
+}
+
+#[test]
+fn each_layer_of_the_engine_uses_only_those_below_it() {
+    let crates = engine_crates();
+    assert!((0..LAYERS.len()).all(|layer| crates.iter().any(|one| one.layer == layer)));
+
+    for lower in &crates {
+        for upper in crates.iter().filter(|upper| upper.layer > lower.layer) {
+            assert!(!lower.direct_dependencies.contains(&upper.name), "{} uses {}", lower.name, upper.name);
+        }
+    }
+}
+
+/// `connect` depends on `session` and `streaming`, so this holds for them too.
+#[test]
+fn sparks_server_and_session_depend_on_no_connectors_format() {
+    let reached = dependencies("firesteel-spark-connect");
+    assert!(reached.iter().any(|name| name == "firesteel-spark-session"));
+
+    let formats = engine_crates().into_iter().filter(|one| LAYERS[one.layer] == "formats");
+    let mut found: Vec<String> = formats.map(|one| one.name).filter(|name| reached.contains(name)).collect();
+    found.sort();
+    // The decoder that plain files are read with, and the table layer's own traits.
+    assert_eq!(found, ["firesteel-parquet", "firesteel-sources"]);
+}
+
+#[test]
+fn of_sparks_crates_only_the_server_speaks_grpc() {
+    let mut crates = engine_crates();
+    crates
+        .retain(|one| LAYERS[one.layer] == "spark" && one.direct_dependencies.contains(&"tonic".to_owned()));
+
+    assert_eq!(Vec::from_iter(crates.iter().map(|one| &one.name)), ["firesteel-spark-connect"]);
 }
 
 /// The sources below a directory.

@@ -54,6 +54,27 @@ fn totals(copies: u64) -> String {
 const TOTALS: &str = "SELECT count(*) AS c, count(DISTINCT n) AS d, sum(n) AS s FROM";
 
 #[test]
+fn a_connector_in_one_file_is_created_altered_and_merged_into() {
+    let warehouse = tempfile::tempdir().unwrap();
+    let cluster =
+        Cluster::start_replicated_with(1, 2, 1, &["--warehouse", warehouse.path().to_str().unwrap()]);
+    let statements = "
+        CREATE TABLE t (id INT, v STRING) USING test_log;
+        INSERT INTO t VALUES (1, 'a'), (2, 'b'), (3, 'c');
+        ALTER TABLE t ADD COLUMN n INT;
+        MERGE INTO t USING (VALUES (2, 'B', 20), (3, NULL, 30), (4, 'D', 40)) s(id, v, n) ON t.id = s.id
+            WHEN MATCHED AND s.v IS NULL THEN DELETE
+            WHEN MATCHED THEN UPDATE SET *
+            WHEN NOT MATCHED THEN INSERT *;
+        SELECT * FROM t ORDER BY id";
+
+    assert_eq!(sql(&cluster, &["--dialect", "spark"], statements), "id,v,n\n1,a,\n2,B,20\n4,D,40\n");
+
+    let refused = cluster.run(FLAGS.iter().chain(&["--dialect", "spark", "-e", "OPTIMIZE t"]));
+    assert!(refused.stderr.contains("has no OPTIMIZE"), "{}", refused.stderr);
+}
+
+#[test]
 fn a_format_of_the_registry_serves_both_dialects_and_programs() {
     let warehouse = tempfile::tempdir().unwrap();
     let cluster =

@@ -21,8 +21,9 @@ pub use dialect::Dialect;
 pub use endpoint::Endpoint;
 pub use format::JdbcFormat;
 pub use names::TableName;
-pub use options::{JdbcOptions, PREDICATES, Relation, without_password};
+pub use options::{JdbcOptions, Relation, without_password};
 pub use pgpass::find_password;
+pub use table_info::is_partitioned_by;
 
 pub const FORMAT: &str = "jdbc";
 /// How [`JdbcOptions::address`] begins, which no JDBC URL does.

@@ -7,8 +7,6 @@ use crate::{Endpoint, TableName};
 use firesteel_common::settings::{CONNECTION, TIME_ZONE, WORKING_DIRECTORY};
 use std::collections::BTreeMap;
 
-/// The option that carries the `predicates` of `spark.read.jdbc`, as a JSON array.
-pub const PREDICATES: &str = "jdbc predicates";
 pub(crate) const CATALOG: &str = "spark.sql.catalog.";
 
 /// They tune a JDBC driver or ask for what is done anyway, so they change no result here.

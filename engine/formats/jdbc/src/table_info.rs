@@ -3,7 +3,7 @@
 use crate::client::{Connection, Row};
 use crate::error::{Result, invalid, no_column};
 use crate::names::position;
-use crate::{Dialect, TableName};
+use crate::{Dialect, JdbcOptions, TableName};
 
 #[derive(Debug, Clone, Default)]
 pub struct TableInfo {
@@ -217,4 +217,29 @@ pub async fn tables(client: &mut Connection, schema: &str) -> Result<Vec<String>
     let mut names = client.query(&query).await?.concat();
     names.sort();
     Ok(names)
+}
+
+/// SQLite has no partitions. There, an index that begins with the column stands for them.
+pub async fn is_partitioned_by(options: &JdbcOptions, column: &str) -> Result<bool> {
+    let mut client = options.endpoint.connect().await?;
+    let table = qualified(&mut client, options.table()?).await?;
+    let dialect = client.dialect();
+    let name = dialect.text(&table.name);
+
+    let query = match dialect {
+        Dialect::Postgres => format!(
+            "SELECT attname FROM pg_partitioned_table JOIN pg_attribute \
+             ON attrelid = partrelid AND attnum = partattrs[0] WHERE partrelid = to_regclass({})",
+            dialect.text(&table.sql(dialect))
+        ),
+        Dialect::MySql => format!(
+            "SELECT DISTINCT trim(BOTH '`' FROM partition_expression) FROM information_schema.partitions \
+             WHERE table_schema = {} AND table_name = {name}",
+            dialect.text(table.schema.as_deref().unwrap_or_default())
+        ),
+        Dialect::Sqlite => format!(
+            "SELECT c.name FROM pragma_index_list({name}) i, pragma_index_info(i.name) c WHERE c.seqno = 0"
+        ),
+    };
+    Ok(client.query(&query).await?.concat().iter().any(|own| own.to_lowercase() == column.to_lowercase()))
 }

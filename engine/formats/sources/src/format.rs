@@ -17,6 +17,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
+/// The option with the `predicates` of `spark.read.jdbc`, as a JSON array.
+pub const PREDICATES: &str = "jdbc predicates";
+
 /// A way to store tables. The driver calls `read` and `write`; executors call the two decoders.
 #[async_trait]
 pub trait TableFormat: fmt::Debug + Send + Sync {

@@ -1,13 +1,14 @@
 //! `AnalyzePlan`: what a plan is like, without running it.
 
-use crate::catalog::CachedRelation;
-use crate::context::StatementContext;
 use crate::convert::{Reader, invalid, plan_id, relation_id, schema_to_wire, to_wire};
-use crate::protocol as wire;
 use crate::protocol::analyze_plan_request::Analyze;
 use crate::protocol::analyze_plan_request::explain::ExplainMode;
 use crate::protocol::analyze_plan_response::{self as answers, Result as Answer};
-use crate::session_cache::{MEMORY_AND_DISK, Subject};
+use crate::protocol::{self as wire};
+use firesteel_spark_session::StatementContext;
+use firesteel_spark_session::catalog::CachedRelation;
+use firesteel_spark_session::errors::of_engine;
+use firesteel_spark_session::session_cache::{MEMORY_AND_DISK, StorageLevel, Subject};
 use firesteel_spark_tree::{Condition, DataType, Node, Relation};
 use prost::bytes::Bytes;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -67,9 +68,7 @@ pub fn analyze(cx: &StatementContext<'_>, question: Analyze) -> Result<Answer, C
         }
         Analyze::InputFiles(of) => {
             let files = firesteel_spark_files::files_of(&cx.resolve(&read(of.plan)?)?.plan()?);
-            Answer::InputFiles(answers::InputFiles {
-                files: files.map_err(|error| crate::faults::of_engine(&error))?,
-            })
+            Answer::InputFiles(answers::InputFiles { files: files.map_err(|error| of_engine(&error))? })
         }
         Analyze::SparkVersion(_) => {
             Answer::SparkVersion(answers::SparkVersion { version: VERSION.to_owned() })
@@ -95,7 +94,7 @@ pub fn analyze(cx: &StatementContext<'_>, question: Analyze) -> Result<Answer, C
         }
         Analyze::Persist(of) => {
             let subject = subject(&of.relation)?;
-            cache().persist(subject.clone(), of.storage_level.unwrap_or(MEMORY_AND_DISK));
+            cache().persist(subject.clone(), of.storage_level.map_or(MEMORY_AND_DISK, level_of_wire));
             if let Some(CachedRelation::DataFrame(query)) =
                 relation_id(&of.relation).and_then(|id| cx.session.kept(&id))
             {
@@ -110,7 +109,7 @@ pub fn analyze(cx: &StatementContext<'_>, question: Analyze) -> Result<Answer, C
         Analyze::GetStorageLevel(of) => {
             let storage_level = cache()
                 .level(&subject(&of.relation)?)
-                .unwrap_or(wire::StorageLevel { replication: 1, ..Default::default() });
+                .map_or(wire::StorageLevel { replication: 1, ..Default::default() }, level_to_wire);
             Answer::GetStorageLevel(answers::GetStorageLevel { storage_level: Some(storage_level) })
         }
     })
@@ -125,4 +124,14 @@ fn text(relation: &Relation) -> String {
         same.push_str(part.split_once([',', ' ', '}']).map_or("", |(_, rest)| rest));
     }
     same
+}
+
+fn level_of_wire(level: wire::StorageLevel) -> StorageLevel {
+    let wire::StorageLevel { use_disk, use_memory, use_off_heap, deserialized, replication } = level;
+    StorageLevel { use_disk, use_memory, use_off_heap, deserialized, replication }
+}
+
+fn level_to_wire(level: StorageLevel) -> wire::StorageLevel {
+    let StorageLevel { use_disk, use_memory, use_off_heap, deserialized, replication } = level;
+    wire::StorageLevel { use_disk, use_memory, use_off_heap, deserialized, replication }
 }

@@ -1,8 +1,5 @@
 //! Commands of the protocol: `spark.sql`, views, writes, checkpoints.
 
-use crate::batches::Encoder;
-use crate::catalog::CachedRelation;
-use crate::context::StatementContext;
 use crate::convert::{self, Reader, plan_id};
 use crate::operation::Answering;
 use crate::protocol::command::CommandType;
@@ -11,9 +8,10 @@ use crate::protocol::relation::RelType;
 use crate::protocol::{
     self as wire, CachedRemoteRelation, CheckpointCommandResult, GetResourcesCommandResult,
 };
-use crate::session::Registered;
-use crate::session_cache::{MEMORY_AND_DISK, Subject};
-use crate::statements::Output;
+use firesteel_spark_session::batches::{Encoder, joined};
+use firesteel_spark_session::catalog::CachedRelation;
+use firesteel_spark_session::session_cache::{MEMORY_AND_DISK, Subject};
+use firesteel_spark_session::{Output, Registered, StatementContext};
 use firesteel_spark_tree::{Condition, DataType, Node, Relation, Statement};
 use prost::Message;
 use prost::bytes::Bytes;
@@ -52,12 +50,11 @@ pub fn execute(
             Ok(())
         }
         CommandType::RegisterDataSource(source) => {
-            cx.session.register(Registered::Source, Arc::new(crate::python_sources::of_wire(source)?));
+            cx.session.register(Registered::Source, Arc::new(convert::python_data_source(source)?));
             Ok(())
         }
-        CommandType::MlCommand(command) => {
-            answers.send(ResponseType::MlCommandResult(crate::ml::execute(cx, &mut reader, &command)?))
-        }
+        CommandType::MlCommand(command) => answers
+            .send(ResponseType::MlCommandResult(crate::ml_commands::execute(cx, &mut reader, &command)?)),
         CommandType::GetResourcesCommand(_) => {
             answers.send(ResponseType::GetResourcesCommandResult(GetResourcesCommandResult::default()))
         }
@@ -123,7 +120,7 @@ fn local(cx: &StatementContext<'_>, output: Output, plan_id: Option<i64>) -> Res
         streams.extend(encoder.encode(batch)?.into_iter().map(|(_, stream)| stream));
     }
     let rows = wire::LocalRelation {
-        data: crate::batches::joined(streams)?.map(Bytes::from),
+        data: joined(streams)?.map(Bytes::from),
         schema: Some(DataType::Struct(output.schema).json()),
     };
     Ok(encoded(RelType::LocalRelation(rows), plan_id))

@@ -2,7 +2,7 @@
 
 use crate::protocol::KeyValue;
 use crate::protocol::config_request::operation::OpType;
-use crate::settings::Settings;
+use firesteel_spark_session::settings::Settings;
 use firesteel_spark_tree::Condition;
 
 /// Pairs, and warnings.

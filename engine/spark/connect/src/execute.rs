@@ -1,17 +1,16 @@
 //! `ExecutePlan`: the schema, batches, metrics, the end; in this order.
 
-use crate::batches::Encoder;
-use crate::commands;
-use crate::context::StatementContext;
 use crate::convert::{self, Plan, Reader};
+use crate::observed::report_accumulators;
 use crate::operation::Answering;
 use crate::protocol::command::CommandType;
 use crate::protocol::execute_plan_response::{ArrowBatch, Metrics, ResponseType};
 use crate::protocol::{self as wire, ExecutePlanResponse};
-use crate::session::Session;
-use crate::streams;
+use crate::{commands, stream_commands};
 use arrow::array::RecordBatch;
 use firesteel_spark_plans::Finish;
+use firesteel_spark_session::batches::Encoder;
+use firesteel_spark_session::{Session, StatementContext};
 use firesteel_spark_tree::{Condition, Field, Node, Relation};
 use std::sync::Arc;
 
@@ -45,8 +44,8 @@ pub fn execute(
     }
     let outcome = match plan {
         Plan::Rows(relation) => rows(cx, &relation, answers, delivery),
-        Plan::Command(command) if streams::is_command(&command) => {
-            streams::execute(cx, session, reader, *command, answers)
+        Plan::Command(command) if stream_commands::is_command(&command) => {
+            stream_commands::execute(cx, session, reader, *command, answers)
         }
         Plan::Command(command) => commands::execute(cx, reader, *command, answers),
         Plan::Change(statement) => cx.execute(*statement).and_then(|output| {
@@ -56,7 +55,7 @@ pub fn execute(
         }),
     };
     // The tasks that have succeeded count, even if their query has not.
-    outcome.and(cx.report_accumulators(answers))
+    outcome.and(report_accumulators(cx, answers))
 }
 
 fn action(plan: &Plan) -> &'static str {

@@ -1,6 +1,8 @@
 //! Conditions on the wire: PySpark picks its exception by the names of Java's classes.
 
 use crate::protocol::fetch_error_details_response::{Error, SparkThrowable};
+use firesteel_spark_session::errors::{ANALYSIS, PYTHON, SPARK};
+use firesteel_spark_session::settings::WORKING_DIRECTORY;
 use firesteel_spark_tree::Condition;
 use prost::Message;
 use std::collections::BTreeMap;
@@ -9,8 +11,6 @@ use tonic::{Code, Status};
 /// A status travels in headers of 8 KiB at most, with its text twice; the rest is fetched. This counts bytes after percent-encoding.
 const MESSAGE_MAX: usize = 2_048;
 const PARAMETERS_MAX: usize = 1_024;
-
-pub const WORKING_DIRECTORY: &str = "firesteel.submit.workingDirectory";
 
 #[derive(Clone, PartialEq, Message)]
 struct RpcStatus {
@@ -117,12 +117,9 @@ pub fn details(condition: &Condition) -> Error {
     }
 }
 
-const ANALYSIS: &str = "org.apache.spark.sql.AnalysisException";
 const PARSE: &str = "org.apache.spark.sql.catalyst.parser.ParseException";
 const INVALID_PLAN: &str = "org.apache.spark.sql.connect.common.InvalidPlanInput";
-const PYTHON: &str = "org.apache.spark.api.python.PythonException";
 const RUNTIME: &str = "org.apache.spark.SparkRuntimeException";
-const SPARK: &str = "org.apache.spark.SparkException";
 const ARITHMETIC: &str = "java.lang.ArithmeticException";
 const DATE_TIME: &str = "java.time.DateTimeException";
 const NUMBER_FORMAT: &str = "java.lang.NumberFormatException";
@@ -191,44 +188,4 @@ fn cast_class(target: &str) -> &'static str {
         _ if ["DATE", "TIME"].iter().any(|time| target.starts_with(time)) => DATE_TIME,
         _ => RUNTIME,
     }
-}
-
-/// Whatever else went wrong, with its own words.
-pub fn internal(message: impl Into<String>) -> Condition {
-    let message = message.into();
-    Condition::new("INTERNAL_ERROR", "XX000", message.clone()).with("message", message)
-}
-
-/// A fault of a row as Spark names it; others are the engine's own, with its sentence.
-pub fn of_engine(error: &datafusion::error::DataFusionError) -> Condition {
-    if error.message().contains(firesteel_sources::error::REFUSED) {
-        return Condition::new("FAILED_JDBC.UNCLASSIFIED", "58000", error.find_root().message())
-            .raised_as(SPARK);
-    }
-    let is_of_file = error.message().contains(firesteel_sources::files::error::PERMANENT);
-    let text = if is_of_file { error.find_root() } else { error }.message().into_owned();
-    if let Some(traceback) = firesteel_spark_python::raised_in(&text) {
-        return Condition::new("PYTHON_EXCEPTION", "38000", traceback).raised_as(PYTHON);
-    }
-    Condition::found_in(&text).unwrap_or_else(|| match error {
-        datafusion::error::DataFusionError::Configuration(_) => {
-            Condition::new("INVALID_CONF_VALUE", "22022", text)
-                .raised_as("java.lang.IllegalArgumentException")
-        }
-        _ if text.contains("stands for a value has more than one row") => {
-            Condition::new("SCALAR_SUBQUERY_TOO_MANY_ROWS", "21000", text)
-        }
-        _ if text.contains("Object at location") && text.contains("not found") => {
-            let message = format!(
-                "a file was removed or overwritten after the DataFrame was made; read the files again, or REFRESH TABLE. {text}"
-            );
-            Condition::new("FAILED_READ_FILE.FILE_NOT_EXIST", "KD001", message).raised_as(SPARK)
-        }
-        _ if is_of_file || text.contains(firesteel_sources::columnar::UNREADABLE) => {
-            Condition::new("FAILED_READ_FILE.NO_HINT", "KD001", text)
-                .raised_as("org.apache.spark.SparkException")
-        }
-        _ if text.contains("Arithmetic overflow") => Condition::new("ARITHMETIC_OVERFLOW", "22003", text),
-        _ => Condition::new("QUERY_FAILED", "58000", text).raised_as("org.apache.spark.SparkException"),
-    })
 }

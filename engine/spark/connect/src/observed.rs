@@ -1,54 +1,65 @@
-//! What a client gets beside the rows: the metrics of `df.observe`, each a query of its own, and updates of accumulators.
+//! What a client gets beside the rows: progress, the metrics of `df.observe`, and updates of accumulators.
 
-use crate::context::StatementContext;
 use crate::convert::to_wire;
-use crate::faults::of_engine;
 use crate::operation::Answering;
 use crate::protocol::ExecutePlanResponse;
-use crate::protocol::execute_plan_response::ObservedMetrics;
+use crate::protocol::execute_plan_response::execution_progress::StageInfo;
+use crate::protocol::execute_plan_response::{ExecutionProgress, ObservedMetrics, ResponseType};
 use crate::protocol::expression::Literal;
 use crate::protocol::expression::literal::{Array, Decimal, LiteralType, Map, Struct};
 use arrow::array::{ArrayRef, AsArray};
 use datafusion::common::ScalarValue;
-use firesteel_spark_plans::Observed;
+use firesteel_spark_session::StatementContext;
+use firesteel_spark_session::client::{Client, JobProgress, MetricsRow, StageProgress};
+use firesteel_spark_session::errors::of_engine;
 use firesteel_spark_tree::{Condition, DataType};
 
 /// Our package takes this metric out (`firesteel/rdd/sessions.py`).
 const ACCUMULATORS: &str = "firesteel.accumulators";
 
-impl StatementContext<'_> {
-    pub fn report(&self, observed: &[Observed]) -> Result<(), Condition> {
-        let Some(answers) = self.answers.filter(|_| !observed.is_empty()) else { return Ok(()) };
-        let mut observed_metrics = Vec::new();
-        for Observed { name, plan_id, metrics } in observed {
-            let fields = metrics.fields();
-            for batch in self.collect(metrics)?.iter().filter(|batch| batch.num_rows() > 0) {
-                let values = batch
-                    .columns()
-                    .iter()
-                    .zip(&fields)
-                    .map(|(column, field)| literal(column, 0, &field.data_type));
-                observed_metrics.push(ObservedMetrics {
-                    name: name.clone(),
-                    plan_id: *plan_id,
-                    keys: fields.iter().map(|field| field.name.clone()).collect(),
-                    values: values.collect::<Result<_, _>>()?,
-                    ..ObservedMetrics::default()
-                });
-            }
-        }
-        answers.send(ExecutePlanResponse { observed_metrics, ..ExecutePlanResponse::default() })
+impl Client for Answering<'_> {
+    fn send_progress(&self, progress: JobProgress) -> Result<(), Condition> {
+        let stage = |stage: &StageProgress| StageInfo {
+            stage_id: stage.id,
+            num_tasks: stage.tasks,
+            num_completed_tasks: stage.completed_tasks,
+            input_bytes_read: stage.input_bytes,
+            done: stage.completed_tasks == stage.tasks,
+        };
+        self.send(ResponseType::ExecutionProgress(ExecutionProgress {
+            stages: progress.stages.iter().map(stage).collect(),
+            num_inflight_tasks: progress.running_tasks,
+            page: progress.page,
+            permille: progress.permille,
+            waiting_reason: progress.waiting_reason,
+        }))
     }
 
-    pub fn report_accumulators(&self, answers: &Answering<'_>) -> Result<(), Condition> {
-        for update in self.wait(self.engine.accumulator_updates())? {
-            let value = Literal { literal_type: Some(LiteralType::Binary(update.into())), data_type: None };
-            let metrics =
-                ObservedMetrics { name: ACCUMULATORS.to_owned(), values: vec![value], ..Default::default() };
-            answers.send(ExecutePlanResponse { observed_metrics: vec![metrics], ..Default::default() })?;
+    fn send_metrics(&self, metrics: &[MetricsRow]) -> Result<(), Condition> {
+        let mut observed_metrics = Vec::new();
+        for MetricsRow { name, plan_id, fields, row } in metrics {
+            let values =
+                row.columns().iter().zip(fields).map(|(column, field)| literal(column, 0, &field.data_type));
+            observed_metrics.push(ObservedMetrics {
+                name: name.clone(),
+                plan_id: *plan_id,
+                keys: fields.iter().map(|field| field.name.clone()).collect(),
+                values: values.collect::<Result<_, _>>()?,
+                ..ObservedMetrics::default()
+            });
         }
-        Ok(())
+        self.send(ExecutePlanResponse { observed_metrics, ..ExecutePlanResponse::default() })
     }
+}
+
+pub fn report_accumulators(cx: &StatementContext<'_>, answers: &Answering<'_>) -> Result<(), Condition> {
+    for update in cx.wait(cx.engine.accumulator_updates())? {
+        let value = Literal { literal_type: Some(LiteralType::Binary(update.into())), data_type: None };
+        let metrics =
+            ObservedMetrics { name: ACCUMULATORS.to_owned(), values: vec![value], ..Default::default() };
+        answers.send(ExecutePlanResponse { observed_metrics: vec![metrics], ..Default::default() })?;
+    }
+    Ok(())
 }
 
 fn literals(column: &ArrayRef, data_type: &DataType) -> Result<Vec<Literal>, Condition> {

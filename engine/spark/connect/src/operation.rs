@@ -1,22 +1,17 @@
 //! An operation: a plan that runs on a thread of its own, and the answers that its client reads, now or when it has come back.
 
-use crate::answers::{self, Answers};
-use crate::faults::internal;
 use crate::protocol::ExecutePlanResponse;
-use crate::protocol::execute_plan_response::{ExecutionProgress, ResponseType, ResultComplete};
+use crate::protocol::execute_plan_response::{ResponseType, ResultComplete};
+use crate::replay_buffer::{self, Answers};
+use firesteel_spark_session::errors::internal;
+use firesteel_spark_session::work::{Work, spawn};
 use firesteel_spark_tree::Condition;
 use futures::Stream;
-use std::future::Future;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tokio::runtime::Handle;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
-/// Plans are trees, and whoever reads one goes down it: [`crate::convert`] says how deep. Only pages that are touched take memory.
-const STACK: usize = 256 << 20;
-/// A client hears something at least this often: proxies close streams that are silent.
-const PROGRESS: Duration = Duration::from_millis(500);
 /// A stream ends after this, and its client goes on with another.
 const STREAM_MAX: Duration = Duration::from_secs(120);
 
@@ -181,7 +176,7 @@ impl Reader {
             {
                 let mut log = self.operation.log();
                 if log.reader != self.number {
-                    return Err(answers::disconnected());
+                    return Err(replay_buffer::disconnected());
                 }
                 if let Some(answer) = log.answers.read(self.position) {
                     drop(log);
@@ -252,74 +247,5 @@ impl Answering<'_> {
             }
             changed.await;
         }
-    }
-
-    /// Waits, and says twice a second how far it is.
-    pub fn wait<T>(
-        &self,
-        future: impl Future<Output = T>,
-        progress: impl Fn() -> ExecutionProgress,
-    ) -> Result<T, Condition> {
-        let mut future = std::pin::pin!(future);
-        loop {
-            let part = async { tokio::time::timeout(PROGRESS, future.as_mut()).await.ok() };
-            if let Some(value) = self.steps.wait(part)? {
-                return Ok(value);
-            }
-            self.send(ResponseType::ExecutionProgress(progress()))?;
-        }
-    }
-}
-
-/// The steps of something that blocks and may be cancelled.
-pub struct Work {
-    runtime: Handle,
-    cancelled: watch::Receiver<bool>,
-}
-
-impl Work {
-    /// Waits for a future, unless the work is cancelled: then it is dropped.
-    pub fn wait<T>(&self, future: impl Future<Output = T>) -> Result<T, Condition> {
-        let mut cancelled = self.cancelled.clone();
-        self.runtime.block_on(async {
-            tokio::select! {
-                biased;
-                Ok(_) = cancelled.wait_for(|cancelled| *cancelled) => Err(canceled()),
-                value = future => Ok(value),
-            }
-        })
-    }
-}
-
-fn canceled() -> Condition {
-    Condition::new("OPERATION_CANCELED", "HY008", "the operation has been cancelled")
-}
-
-pub fn spawn(
-    cancelled: watch::Receiver<bool>,
-    work: impl FnOnce(&Work) + Send + 'static,
-) -> Result<(), Condition> {
-    let work_with = Work { runtime: Handle::current(), cancelled };
-    let thread = std::thread::Builder::new().name("spark".to_owned()).stack_size(STACK);
-    let started = thread.spawn(move || work(&work_with));
-    started.map(drop).map_err(|error| internal(format!("cannot start a thread for the query: {error}")))
-}
-
-/// Answers a question about a plan, which is read on a thread of its own, too. Dropped, the question is cancelled.
-pub async fn ask<T: Send + 'static>(
-    question: impl FnOnce(&Work) -> Result<T, Condition> + Send + 'static,
-) -> Result<T, Condition> {
-    let (answer, answered) = tokio::sync::oneshot::channel();
-    let cancel = watch::Sender::new(false);
-    spawn(cancel.subscribe(), move |steps| drop(answer.send(question(steps))))?;
-    let _cancelled_when_dropped = CancelOnDrop(cancel);
-    answered.await.map_err(|_| internal("the server has failed at this question: its log says more"))?
-}
-
-struct CancelOnDrop(watch::Sender<bool>);
-
-impl Drop for CancelOnDrop {
-    fn drop(&mut self) {
-        self.0.send_replace(true);
     }
 }

@@ -2,11 +2,10 @@
 
 use crate::analyze::{analyze, bind};
 use crate::artifacts::Receiver;
-use crate::context::StatementContext;
-use crate::engine::{Engine, EngineSession};
+use crate::client_session::ClientSession;
 use crate::execute::execute;
 use crate::faults;
-use crate::operation::{Operation, State, Work, ask};
+use crate::operation::{Operation, State};
 use crate::protocol::analyze_plan_request::Analyze;
 use crate::protocol::execute_plan_request::request_option::RequestOption;
 use crate::protocol::get_status_response::OperationStatus;
@@ -15,9 +14,12 @@ use crate::protocol::interrupt_request::{Interrupt, InterruptType};
 use crate::protocol::release_execute_request::Release;
 use crate::protocol::spark_connect_service_server::SparkConnectService;
 use crate::protocol::{self as wire, ExecutePlanResponse};
-use crate::session::Session;
 use crate::sessions::Sessions;
 use firesteel_macros::outline_futures;
+use firesteel_spark_session::errors::invalid_handle;
+use firesteel_spark_session::errors::of_engine;
+use firesteel_spark_session::work::{Work, ask};
+use firesteel_spark_session::{Engine, EngineSession, Session, StatementContext};
 use firesteel_spark_tree::Condition;
 use futures::{Stream, StreamExt};
 use std::pin::Pin;
@@ -65,7 +67,7 @@ impl Caller {
         engine: &dyn Engine,
         work: &'a Work,
     ) -> Result<StatementContext<'a>, Condition> {
-        let engine = work.wait(session.engine(engine))?.map_err(|error| faults::of_engine(&error))?;
+        let engine = work.wait(session.engine(engine))?.map_err(|error| of_engine(&error))?;
         Ok(self.context_on(session, Arc::clone(engine), work))
     }
 
@@ -117,14 +119,14 @@ impl Service {
         id: &str,
         user: Option<&wire::UserContext>,
         seen: Option<&str>,
-    ) -> Result<Arc<Session>, Status> {
+    ) -> Result<Arc<ClientSession>, Status> {
         self.sessions
             .get(id, user.map_or("", |user| &user.user_id), seen)
             .map_err(|condition| plain(&condition))
     }
 
     fn answers(
-        session: Arc<Session>,
+        session: Arc<ClientSession>,
         operation: &Arc<Operation>,
         seen: Option<&str>,
     ) -> Result<Response<Answers>, Status> {
@@ -165,11 +167,7 @@ impl SparkConnectService for Service {
         }
         let id = match request.operation_id.filter(|id| !id.is_empty()) {
             Some(id) if uuid::Uuid::try_parse(&id).is_err() => {
-                return Err(session.fault(crate::session::invalid_handle(
-                    "FORMAT",
-                    &id,
-                    "it has to be a UUID",
-                )));
+                return Err(session.fault(invalid_handle("FORMAT", &id, "it has to be a UUID")));
             }
             Some(id) => id,
             None => uuid::Uuid::new_v4().to_string(),
@@ -180,7 +178,7 @@ impl SparkConnectService for Service {
         let (engine, own, plan) = (Arc::clone(&self.engine), Arc::clone(&session), request.plan);
         let started = operation.start(move |work, answers| {
             let mut cx = caller.context(&own, engine.as_ref(), work)?;
-            cx.answers = Some(answers);
+            cx.client = Some(answers);
             execute(&mut cx, &own, plan, answers, takes_chunks)
         });
         started.map_err(|condition| session.fault(condition))?;
@@ -204,7 +202,7 @@ impl SparkConnectService for Service {
         &self,
         request: Request<wire::StreamCallbackMessage>,
     ) -> Result<Response<wire::StreamCallbackMessage>, Status> {
-        let json = crate::streams::next_callback(&self.sessions, &request.into_inner().json).await;
+        let json = crate::stream_commands::next_callback(&self.sessions, &request.into_inner().json).await;
         Ok(Response::new(wire::StreamCallbackMessage { json: json.map_err(|condition| plain(&condition))? }))
     }
 

@@ -1,8 +1,12 @@
 //! All sessions of a server: who is known, who is gone.
 
-use crate::catalog::ApplicationCatalog;
+use crate::client_session::ClientSession;
 use crate::operation::{Operation, State};
-use crate::session::{Session, invalid_handle};
+use firesteel_spark_session::Session;
+use firesteel_spark_session::catalog::ApplicationCatalog;
+use firesteel_spark_session::connector::Connectors;
+use firesteel_spark_session::errors::invalid_handle;
+use firesteel_spark_streaming::Streams;
 use firesteel_spark_tree::Condition;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -22,15 +26,15 @@ pub struct Sessions {
 
 #[derive(Default)]
 struct Known {
-    open: BTreeMap<String, Arc<Session>>,
+    open: BTreeMap<String, Arc<ClientSession>>,
     closed: BTreeSet<String>,
     have_begun: bool,
 }
 
 impl Sessions {
     /// `initial`: the settings that each session begins with, as `spark.sql.session.timeZone`.
-    pub fn new(initial: BTreeMap<String, String>) -> Self {
-        Self { known: Mutex::default(), shared: Arc::default(), initial, clone_id: None }
+    pub fn new(initial: BTreeMap<String, String>, connectors: Connectors) -> Self {
+        Self { known: Mutex::default(), shared: ApplicationCatalog::new(connectors), initial, clone_id: None }
     }
 
     /// For a server that is found by its sessions' ids: `clone_id` makes a clone's of its parent's and a random one, and clients name none.
@@ -61,7 +65,7 @@ impl Sessions {
         operations.filter(|operation| operation.state() == State::Running)
     }
 
-    fn open(&self) -> Vec<Arc<Session>> {
+    fn open(&self) -> Vec<Arc<ClientSession>> {
         self.known().open.values().cloned().collect()
     }
 
@@ -70,7 +74,12 @@ impl Sessions {
     }
 
     /// The client's session, which begins with its first call. `seen` is the server's side of it that the client knows.
-    pub(crate) fn get(&self, id: &str, user: &str, seen: Option<&str>) -> Result<Arc<Session>, Condition> {
+    pub(crate) fn get(
+        &self,
+        id: &str,
+        user: &str,
+        seen: Option<&str>,
+    ) -> Result<Arc<ClientSession>, Condition> {
         if uuid::Uuid::try_parse(id).is_err() {
             return Err(invalid_handle("FORMAT", id, "a session's id has to be a UUID"));
         }
@@ -91,16 +100,15 @@ impl Sessions {
             ));
         }
         known.have_begun = true;
-        let session = known
-            .open
-            .entry(id.to_owned())
-            .or_insert_with(|| Arc::new(Session::new(id, user, Arc::clone(&self.shared), &self.initial)));
+        let session = known.open.entry(id.to_owned()).or_insert_with(|| {
+            Arc::new(ClientSession::new(id, Session::new(user, Arc::clone(&self.shared), &self.initial)))
+        });
         session.touch();
         Ok(Arc::clone(session))
     }
 
     /// A session that has to be there.
-    pub(crate) fn find(&self, id: &str) -> Result<Arc<Session>, Condition> {
+    pub(crate) fn find(&self, id: &str) -> Result<Arc<ClientSession>, Condition> {
         let known = self.known();
         match known.open.get(id) {
             Some(session) => {
@@ -114,7 +122,11 @@ impl Sessions {
         }
     }
 
-    pub(crate) fn copy(&self, session: &Session, id: Option<String>) -> Result<Arc<Session>, Condition> {
+    pub(crate) fn copy(
+        &self,
+        session: &ClientSession,
+        id: Option<String>,
+    ) -> Result<Arc<ClientSession>, Condition> {
         let (parent, random) = (uuid::Uuid::try_parse(&session.id).unwrap_or_default(), uuid::Uuid::new_v4());
         let id = match (id, self.clone_id) {
             (Some(id), Some(_)) => {
@@ -138,13 +150,13 @@ impl Sessions {
                 "there is a session of this id already",
             ));
         }
-        let copy = Arc::new(session.clone_as(&id));
+        let copy = Arc::new(ClientSession::new(&id, session.fork()));
         copy.touch();
         known.open.insert(id, Arc::clone(&copy));
         Ok(copy)
     }
 
-    pub(crate) fn release(&self, id: &str, may_come_back: bool) -> Option<Arc<Session>> {
+    pub(crate) fn release(&self, id: &str, may_come_back: bool) -> Option<Arc<ClientSession>> {
         let mut known = self.known();
         let session = known.open.remove(id);
         if !may_come_back {
@@ -152,7 +164,7 @@ impl Sessions {
         }
         drop(known);
         if let Some(session) = &session {
-            session.streams.cancel_all();
+            Streams::of(session).cancel_all();
             for operation in session.operations() {
                 session.end_operation(&operation.identity.operation);
             }

@@ -2,7 +2,7 @@
 
 use crate::Files;
 use crate::scan::{Kind, arrow};
-use crate::write::{FileWriter, Output};
+use crate::write::{FileWrite, FileWriter};
 use ::arrow::array::RecordBatch;
 use ::arrow::datatypes::SchemaRef;
 use async_trait::async_trait;
@@ -75,7 +75,7 @@ impl TableFormat for FileFormat {
     }
 
     async fn write(&self, table: &TableSpec, mode: &SaveMode, cx: &Context<'_>) -> Result<Option<WritePlan>> {
-        let output = Output {
+        let output = FileWrite {
             path: table.path()?,
             mode,
             partition_by: &table.partition_by,
@@ -103,7 +103,7 @@ fn in_this_process(
     }
 }
 
-pub(crate) fn session(cx: &Context<'_>) -> functions::Session {
+pub fn session(cx: &Context<'_>) -> functions::Session {
     let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
     functions::Session {
         now: i64::try_from(since.as_micros()).unwrap_or(i64::MAX),
@@ -111,13 +111,13 @@ pub(crate) fn session(cx: &Context<'_>) -> functions::Session {
     }
 }
 
-pub(crate) fn files<'a>(cx: &Context<'a>, session: &'a functions::Session) -> Files<'a> {
+pub fn files<'a>(cx: &Context<'a>, session: &'a functions::Session) -> Files<'a> {
     const NO_RUN: &Run<'static> =
         &|_| async { not_impl_err!("these files' columns cannot be inferred here; declare them") }.boxed();
     Files { session, state: cx.state, settings: cx.settings, run: cx.run.unwrap_or(NO_RUN) }
 }
 
-pub(crate) fn fields(schema: &SchemaRef) -> Result<Vec<Field>> {
+pub fn fields(schema: &SchemaRef) -> Result<Vec<Field>> {
     let fields = schema
         .fields()
         .iter()
@@ -125,7 +125,7 @@ pub(crate) fn fields(schema: &SchemaRef) -> Result<Vec<Field>> {
     fields.collect::<Result<_, _>>().map_err(source_error)
 }
 
-pub(crate) fn source_error(condition: Condition) -> DataFusionError {
+pub fn source_error(condition: Condition) -> DataFusionError {
     SourceError::new(condition.state, condition.message).into()
 }
 

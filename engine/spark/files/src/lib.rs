@@ -6,24 +6,22 @@ mod avro;
 mod codec;
 mod columns;
 mod csv;
-pub mod delta;
 mod excel;
-mod format;
+pub mod format;
 mod infer;
-mod instants;
+pub mod instants;
 mod json;
-pub mod lake;
-mod options;
+pub mod options;
 mod orc;
 mod patterns;
-mod place;
+pub mod place;
 mod registered;
 mod rows;
-mod scan;
+pub mod scan;
 mod stream;
 mod text;
-mod typed;
-mod write;
+pub mod typed;
+pub mod write;
 
 pub use codec::FilesCodec;
 pub use format::FileFormat;
@@ -31,13 +29,13 @@ pub use place::directory;
 pub use registered::file_type;
 pub use scan::{FILE_NUMBER, KeysAsViews, PruneNestedFields, Scan, check_names, files_of};
 pub use stream::{FileListing, Location};
-pub use write::STATIC_PARTITION;
+pub use write::{FileWrite, discarded};
 
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use firesteel_sources::format::Run;
 use firesteel_spark_functions::Session;
-use firesteel_spark_tree::{Condition, DataType, Field, Options, Write};
+use firesteel_spark_tree::{Condition, DataType, Options};
 use std::collections::BTreeMap;
 
 /// A path as [`files_of`] spells it.
@@ -80,7 +78,7 @@ impl<'a> Files<'a> {
         self.settings.get(key).is_some_and(|set| set.trim().eq_ignore_ascii_case(value))
     }
 
-    fn flag(&self, key: &str, default: bool) -> bool {
+    pub fn flag(&self, key: &str, default: bool) -> bool {
         if default { !self.is(key, "false") } else { self.is(key, "true") }
     }
 
@@ -99,16 +97,15 @@ impl<'a> Files<'a> {
         scan::read(self, format, schema, options, paths).await
     }
 
-    /// `df.write`: `input` has the rows, with `columns` in the same order. The plan that comes back writes and commits them; there is none
-    /// where the mode says to leave the target alone.
+    /// `df.write`: `input` has the columns of `write`, in their order. The plan that comes back writes and
+    /// commits the rows; there is none where the mode says to leave the target alone.
     pub async fn write(
         &self,
+        format: &str,
         input: LogicalPlan,
-        columns: &[Field],
-        arrangement: firesteel_operators::Arrangement,
-        write: &Write,
+        write: FileWrite<'_>,
     ) -> Result<Option<LogicalPlan>, Condition> {
-        write::write(self, input, columns, arrangement, write).await
+        write::write(self, format, input, write).await
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::Files;
 use crate::scan::{FILE, FILE_FIELDS, Scan, arrow, check_names, failed};
-use crate::write::{Output, STATIC_PARTITION, partition_indexes};
+use crate::write::{FileWrite, partition_indexes};
 use ::arrow::datatypes::DataType as ArrowType;
 use datafusion::common::{Column, ScalarValue};
 use datafusion::datasource::provider_as_source;
@@ -71,7 +71,7 @@ pub async fn read(
 pub async fn write(
     files: &Files<'_>,
     name: &str,
-    output: Output<'_>,
+    output: FileWrite<'_>,
 ) -> Result<Option<WritePlan>, Condition> {
     let format = format(files, name)?;
     check_names(output.columns, files.session.case_sensitive)?;
@@ -99,9 +99,7 @@ fn combined(mut required: Arrangement, asked: Arrangement) -> Arrangement {
 /// Without the options that the spec and the save mode say in their own way.
 fn spec(format: &str, options: &Options) -> TableSpec {
     let mut options = options.clone();
-    options.retain(|key, _| {
-        !matches!(key.as_str(), "path" | "partitionoverwritemode") && !key.starts_with(STATIC_PARTITION)
-    });
+    options.retain(|key, _| !matches!(key.as_str(), "path" | "partitionoverwritemode"));
     TableSpec { format: format.to_owned(), options, ..TableSpec::default() }
 }
 

@@ -3,7 +3,8 @@
 use crate::parser::Parser;
 use crate::statement::{question, written};
 use firesteel_spark_tree::{
-    ColumnChange, ColumnPosition, Condition, MetadataChange, NewColumn, Statement, TableChange,
+    CatalogCommand, ColumnChange, ColumnPosition, Condition, MetadataChange, NewColumn, Statement,
+    TableChange,
 };
 
 impl Parser<'_> {
@@ -184,7 +185,7 @@ impl Parser<'_> {
         let format = ("format", self.take("USING").then(|| self.name()).transpose()?);
         let path = ("path", self.take("LOCATION").then(|| self.string()).transpose()?);
         Ok(question(
-            "create_table_like",
+            CatalogCommand::CreateTableLike,
             [
                 ("table", Some(written(name))),
                 like,

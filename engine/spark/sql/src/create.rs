@@ -12,7 +12,8 @@ type Result<T> = std::result::Result<T, Condition>;
 
 impl Parser<'_> {
     pub fn create(&mut self) -> Result<Statement> {
-        let replace = self.take("REPLACE") || {
+        let must_exist = self.take("REPLACE");
+        let replace = must_exist || {
             self.expect("CREATE")?;
             self.take_all(&["OR", "REPLACE"])
         };
@@ -42,7 +43,7 @@ impl Parser<'_> {
         }
         self.take("EXTERNAL");
         self.expect("TABLE")?;
-        self.create_table(replace)
+        self.create_table(TableDefinition { replace, must_exist, ..TableDefinition::default() })
     }
 
     fn create_database(&mut self) -> Result<Statement> {
@@ -149,7 +150,7 @@ impl Parser<'_> {
         Ok(mode.ok_or_else(|| self.unexpected())?.join(" "))
     }
 
-    fn create_table(&mut self, replace: bool) -> Result<Statement> {
+    fn create_table(&mut self, begun: TableDefinition) -> Result<Statement> {
         let if_not_exists = self.take_all(&["IF", "NOT", "EXISTS"]);
         let name = self.identifier()?;
         if self.take("LIKE") {
@@ -160,7 +161,7 @@ impl Parser<'_> {
         }
         let mut columns = if self.sees("(") && !self.sees_query_at(1) { self.columns()? } else { Vec::new() };
         let written = !columns.is_empty();
-        let mut table = TableDefinition { name, if_not_exists, replace, ..TableDefinition::default() };
+        let mut table = TableDefinition { name, if_not_exists, ..begun };
         while self.clause_of_table(&mut table, &mut columns)? {}
         if self.take("AS") || self.sees_query_at(0) {
             if written {

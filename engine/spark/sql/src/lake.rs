@@ -3,8 +3,9 @@
 use crate::parser::Parser;
 use crate::statement::{question, written};
 use firesteel_spark_tree::{
-    ColumnAssignment, Condition, Expression, LakeStatement, Literal, Merge, MergeAction, MergeClause, Node,
-    Options, PartitionTransform, Relation, Statement, TIMESTAMP_EXPRESSION, TableChange,
+    CatalogCommand, ColumnAssignment, Condition, Expression, LakeStatement, Literal, Merge, MergeAction,
+    MergeClause, Node, Options, PartitionTransform, Relation, RowChange, Statement, TIMESTAMP_EXPRESSION,
+    TableChange, TableMaintenance,
 };
 
 type Result<T> = std::result::Result<T, Condition>;
@@ -13,14 +14,21 @@ impl Parser<'_> {
     /// `None` for any other statement.
     pub fn lake_statement(&mut self) -> Result<Option<Statement>> {
         let statement = if self.take_all(&["DELETE", "FROM"]) {
-            LakeStatement::Delete { target: self.target()?, condition: self.condition_after("WHERE")? }
+            LakeStatement::ChangeRows(RowChange::Delete {
+                target: self.target()?,
+                condition: self.condition_after("WHERE")?,
+            })
         } else if self.take("UPDATE") {
             let target = self.target()?;
             self.expect("SET")?;
             let assignments = self.items(Self::assignment)?;
-            LakeStatement::Update { target, assignments, condition: self.condition_after("WHERE")? }
+            LakeStatement::ChangeRows(RowChange::Update {
+                target,
+                assignments,
+                condition: self.condition_after("WHERE")?,
+            })
         } else if self.sees("MERGE") {
-            LakeStatement::Merge(Box::new(self.merge()?))
+            LakeStatement::ChangeRows(RowChange::Merge(Box::new(self.merge()?)))
         } else if self.take("OPTIMIZE") {
             let (table, partitions) = (self.table_or_path()?, self.condition_after("WHERE")?);
             let order_by = match self.take_all(&["ZORDER", "BY"]) {
@@ -28,7 +36,7 @@ impl Parser<'_> {
                 true => self.items(Self::qualified_name)?,
                 false => Vec::new(),
             };
-            LakeStatement::Optimize { table, partitions, order_by }
+            LakeStatement::Maintain(TableMaintenance::Optimize { table, partitions, order_by })
         } else if self.take("VACUUM") {
             self.vacuum()?
         } else if self.take("RESTORE") {
@@ -38,7 +46,7 @@ impl Parser<'_> {
             let version = self.time_travel()?;
             let version =
                 version.ok_or_else(|| self.unexpected_with("VERSION AS OF or TIMESTAMP AS OF is missing"))?;
-            LakeStatement::Restore { table, version }
+            LakeStatement::Maintain(TableMaintenance::Restore { table, version })
         } else if self.take("CALL") {
             let procedure = self.identifier()?;
             let arguments =
@@ -69,7 +77,11 @@ impl Parser<'_> {
         if !self.sees_lake_description_at(0) {
             return Ok(None);
         }
-        let name = if self.sees_at(1, "HISTORY") { "describe_history" } else { "describe_detail" };
+        let name = if self.sees_at(1, "HISTORY") {
+            CatalogCommand::DescribeHistory
+        } else {
+            CatalogCommand::DescribeDetail
+        };
         self.skip(2);
         let table = written(&self.table_or_path()?);
         let limit =
@@ -175,7 +187,11 @@ impl Parser<'_> {
             self.advance();
             self.expect("HOURS")?;
         }
-        Ok(LakeStatement::Vacuum { table, retain_hours, is_dry_run: self.take_all(&["DRY", "RUN"]) })
+        Ok(LakeStatement::Maintain(TableMaintenance::Vacuum {
+            table,
+            retain_hours,
+            is_dry_run: self.take_all(&["DRY", "RUN"]),
+        }))
     }
 
     /// `[FOR] VERSION AS OF 3` or `TIMESTAMP AS OF '…'`, as the option of a read.

@@ -1,6 +1,6 @@
 //! Statements about the partitions of a table.
 
-use firesteel_spark_tree::{Condition, Node, Statement};
+use firesteel_spark_tree::{CatalogCommand, Condition, Node, Statement};
 
 use crate::parser::Parser;
 use crate::statement::{question, written};
@@ -40,7 +40,7 @@ impl Parser<'_> {
     pub fn alter_partitions(&mut self, name: &[String]) -> Result<Option<Statement>> {
         let table = || ("table", Some(written(name)));
         if self.take_all(&["RECOVER", "PARTITIONS"]) {
-            return Ok(Some(question("recover_partitions", [table()])));
+            return Ok(Some(question(CatalogCommand::RecoverPartitions, [table()])));
         }
         let is_added = self.sees("ADD");
         if !self.sees_any(&["ADD", "DROP"]) || !self.sees_any_at(1, &["PARTITION", "IF"]) {
@@ -50,7 +50,7 @@ impl Parser<'_> {
         let is_lenient = self.take_all(if is_added { &["IF", "NOT", "EXISTS"] } else { &["IF", "EXISTS"] });
         let mut statements = Vec::new();
         while self.sees("PARTITION") {
-            let name = if is_added { "add_partition" } else { "drop_partition" };
+            let name = if is_added { CatalogCommand::AddPartition } else { CatalogCommand::DropPartition };
             statements.push(
                 self.of_partition(question(name, [table(), ("if_exists", Some(is_lenient.to_string()))]))?,
             );

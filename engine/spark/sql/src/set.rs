@@ -1,7 +1,7 @@
 //! `SET` and `RESET`: what follows a key is text, not SQL.
 
 use firesteel_spark_tree::tokens::{skip, unescape};
-use firesteel_spark_tree::{Condition, Expression, Literal, Statement};
+use firesteel_spark_tree::{CatalogCommand, Condition, Expression, Literal, Statement};
 
 use crate::statement::question;
 
@@ -22,7 +22,7 @@ pub(crate) fn setting(text: &str) -> Result<Option<Statement>> {
     }
     if let Some(catalog) = after_word(rest, "CATALOG").filter(|rest| !rest.starts_with('=')) {
         let catalog = catalog.trim_matches(['`', '\'', '"']).to_owned();
-        return Ok(Some(question("set_current_catalog", [("catalog", Some(catalog))])));
+        return Ok(Some(question(CatalogCommand::SetCurrentCatalog, [("catalog", Some(catalog))])));
     }
     let variable = after_word(rest, "VAR").or_else(|| after_word(rest, "VARIABLE"));
     if variable.is_some_and(|rest| !rest.is_empty() && !rest.starts_with('=')) {

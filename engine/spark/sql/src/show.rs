@@ -1,7 +1,7 @@
 //! `SHOW …` and `DESCRIBE …`: questions about names, answered by the catalog.
 
 use firesteel_spark_tree::tokens::Kind;
-use firesteel_spark_tree::{Condition, Statement};
+use firesteel_spark_tree::{CatalogCommand, Condition, Statement};
 
 use crate::parser::Parser;
 use crate::statement::{question, written};
@@ -15,11 +15,11 @@ impl Parser<'_> {
             let database = self.of_database()?;
             let pattern = self.pattern()?;
             return self.of_partition(question(
-                "show_table_extended",
+                CatalogCommand::ShowTableExtended,
                 [("database", database), ("pattern", pattern)],
             ));
         }
-        for (word, name) in [("TABLES", "show_tables"), ("VIEWS", "show_views")] {
+        for (word, name) in [("TABLES", CatalogCommand::ShowTables), ("VIEWS", CatalogCommand::ShowViews)] {
             if self.take(word) {
                 let database = self.of_database()?;
                 return Ok(question(name, [("database", database), ("pattern", self.pattern()?)]));
@@ -27,30 +27,36 @@ impl Parser<'_> {
         }
         if ["DATABASES", "SCHEMAS", "NAMESPACES"].iter().any(|word| self.take(word)) {
             let catalog = self.of_database()?;
-            return Ok(question("show_databases", [("catalog", catalog), ("pattern", self.pattern()?)]));
+            return Ok(question(
+                CatalogCommand::ShowDatabases,
+                [("catalog", catalog), ("pattern", self.pattern()?)],
+            ));
         }
         if self.take("CATALOGS") {
-            return Ok(question("show_catalogs", [("pattern", self.pattern()?)]));
+            return Ok(question(CatalogCommand::ShowCatalogs, [("pattern", self.pattern()?)]));
         }
         if self.take("COLUMNS") {
             let table = self.of_database()?;
             let Some(table) = table else { return Err(self.unexpected_with("SHOW COLUMNS IN table")) };
-            return Ok(question("show_columns", [("table", Some(table)), ("database", self.of_database()?)]));
+            return Ok(question(
+                CatalogCommand::ShowColumns,
+                [("table", Some(table)), ("database", self.of_database()?)],
+            ));
         }
         if self.take("CURRENT") {
             if !["DATABASE", "SCHEMA", "NAMESPACE"].iter().any(|word| self.take(word)) {
                 return Err(self.unexpected());
             }
-            return Ok(question("show_current_namespace", []));
+            return Ok(question(CatalogCommand::ShowCurrentNamespace, []));
         }
         if self.take_all(&["CREATE", "TABLE"]) {
             let table = written(&self.identifier()?);
             self.take_all(&["AS", "SERDE"]);
-            return Ok(question("show_create_table", [("table", Some(table))]));
+            return Ok(question(CatalogCommand::ShowCreateTable, [("table", Some(table))]));
         }
         if self.take("PARTITIONS") {
             let table = written(&self.identifier()?);
-            return self.of_partition(question("show_partitions", [("table", Some(table))]));
+            return self.of_partition(question(CatalogCommand::ShowPartitions, [("table", Some(table))]));
         }
         if self.take("TBLPROPERTIES") {
             let table = written(&self.identifier()?);
@@ -60,7 +66,7 @@ impl Parser<'_> {
                 })?),
                 false => None,
             };
-            return Ok(question("show_tblproperties", [("table", Some(table)), ("key", key)]));
+            return Ok(question(CatalogCommand::ShowTblProperties, [("table", Some(table)), ("key", key)]));
         }
         self.functions()
     }
@@ -75,7 +81,10 @@ impl Parser<'_> {
             self.pattern()?
         };
         let scope = Some(scope.to_ascii_lowercase());
-        Ok(question("show_functions", [("scope", scope), ("database", database), ("pattern", pattern)]))
+        Ok(question(
+            CatalogCommand::ShowFunctions,
+            [("scope", scope), ("database", database), ("pattern", pattern)],
+        ))
     }
 
     /// `IN a.b`, `FROM a.b`
@@ -104,7 +113,7 @@ impl Parser<'_> {
                 written(&self.identifier()?)
             };
             return Ok(question(
-                "describe_function",
+                CatalogCommand::DescribeFunction,
                 [("function", Some(name)), ("extended", flag(extended))],
             ));
         }
@@ -113,14 +122,14 @@ impl Parser<'_> {
             let extended = self.sees("EXTENDED") && !self.ends_at(1) && self.take("EXTENDED");
             let name = written(&self.identifier()?);
             return Ok(question(
-                "describe_database",
+                CatalogCommand::DescribeDatabase,
                 [("database", Some(name)), ("extended", flag(extended))],
             ));
         }
         let query = self.sees("QUERY") && !self.ends_at(1) && self.take("QUERY");
         if query || (!self.sees("TABLE") && self.sees_query_at(0)) {
             let (_, text) = self.query_with_text()?;
-            return Ok(question("describe_query", [("query", Some(text))]));
+            return Ok(question(CatalogCommand::DescribeQuery, [("query", Some(text))]));
         }
         if self.sees("TABLE") && !self.ends_at(1) {
             self.advance();
@@ -136,10 +145,10 @@ impl Parser<'_> {
                 let message = "DESCRIBE … AS JSON needs EXTENDED.";
                 return Err(self.fault("DESCRIBE_JSON_NOT_EXTENDED", "0A000", message));
             }
-            return Ok(question("describe_json", arguments(None)));
+            return Ok(question(CatalogCommand::DescribeJson, arguments(None)));
         }
         if self.ends_at(0) || self.sees_all(&["PARTITION", "("]) {
-            let asked = self.of_partition(question("describe_table", arguments(None)))?;
+            let asked = self.of_partition(question(CatalogCommand::DescribeTable, arguments(None)))?;
             if self.sees_all(&["AS", "JSON"]) {
                 return Err(self
                     .unsupported("DESCRIBE of a partition AS JSON")
@@ -147,6 +156,6 @@ impl Parser<'_> {
             }
             return Ok(asked);
         }
-        Ok(question("describe_column", arguments(Some(written(&self.qualified_name()?)))))
+        Ok(question(CatalogCommand::DescribeColumn, arguments(Some(written(&self.qualified_name()?)))))
     }
 }

@@ -2,7 +2,8 @@
 
 use firesteel_spark_tree::tokens::unescape;
 use firesteel_spark_tree::{
-    Condition, LakeStatement, Node, Options, Statement, VariableStatement, quoted_if_needed,
+    CatalogCommand, Condition, LakeStatement, Node, Options, RowChange, Statement, VariableStatement,
+    quoted_if_needed,
 };
 
 use crate::parser::Parser;
@@ -32,7 +33,7 @@ impl Parser<'_> {
         if self.sees("WITH") && self.has_merge() {
             let (tables, mut merge) = (self.common_tables()?, self.merge()?);
             merge.source = Node::With { tables, input: Box::new(merge.source) }.into();
-            return Ok(Statement::Lake(LakeStatement::Merge(Box::new(merge))));
+            return Ok(Statement::Lake(LakeStatement::ChangeRows(RowChange::Merge(Box::new(merge)))));
         }
         if self.sees("FROM") && self.has_insert() {
             return self.multi_insert();
@@ -88,19 +89,21 @@ impl Parser<'_> {
                 self.expect_all(&["TRUNCATE", "TABLE"])?;
                 let name = self.identifier()?;
                 if self.sees("PARTITION") {
-                    return self
-                        .of_partition(question("truncate_partition", [("table", Some(written(&name)))]));
+                    return self.of_partition(question(
+                        CatalogCommand::TruncatePartition,
+                        [("table", Some(written(&name)))],
+                    ));
                 }
                 Ok(Statement::TruncateTable { name })
             }
             "ANALYZE" => {
                 self.advance();
                 let asked = if self.take("TABLES") {
-                    question("analyze_tables", [("database", self.of_database()?)])
+                    question(CatalogCommand::AnalyzeTables, [("database", self.of_database()?)])
                 } else {
                     self.expect("TABLE")?;
                     let table = Some(written(&self.identifier()?));
-                    self.of_partition(question("analyze_table", [("table", table)]))?
+                    self.of_partition(question(CatalogCommand::AnalyzeTable, [("table", table)]))?
                 };
                 // Statistics are read from the files anew for each query: whatever was asked for is there.
                 self.expect_all(&["COMPUTE", "STATISTICS"])?;
@@ -119,7 +122,7 @@ impl Parser<'_> {
                     self.advance();
                     self.expect("PARTITIONS")?;
                 }
-                Ok(question("recover_partitions", [("table", Some(written(&table)))]))
+                Ok(question(CatalogCommand::RecoverPartitions, [("table", Some(written(&table)))]))
             }
             _ => Err(self.unexpected()),
         }
@@ -137,7 +140,7 @@ impl Parser<'_> {
             let if_exists = ("if_exists", Some(self.take_all(&["IF", "EXISTS"]).to_string()));
             let function = ("function", Some(written(&self.identifier()?)));
             return Ok(question(
-                "drop_function",
+                CatalogCommand::DropFunction,
                 [if_exists, function, ("temporary", Some(temporary.to_string()))],
             ));
         }
@@ -184,11 +187,14 @@ impl Parser<'_> {
     fn refresh(&mut self) -> Result<Statement> {
         self.expect("REFRESH")?;
         if self.take("FUNCTION") {
-            return Ok(question("refresh_function", [("function", Some(written(&self.identifier()?)))]));
+            return Ok(question(
+                CatalogCommand::RefreshFunction,
+                [("function", Some(written(&self.identifier()?)))],
+            ));
         }
         if self.sees_string() {
             let path = self.string()?;
-            return Ok(question("refresh_by_path", [("path", Some(path))]));
+            return Ok(question(CatalogCommand::RefreshByPath, [("path", Some(path))]));
         }
         if self.sees("TABLE") && !self.ends_at(1) {
             self.advance();
@@ -202,7 +208,7 @@ impl Parser<'_> {
         if path.is_empty() {
             return Err(self.unexpected());
         }
-        Ok(question("refresh_by_path", [("path", Some(path.to_owned()))]))
+        Ok(question(CatalogCommand::RefreshByPath, [("path", Some(path.to_owned()))]))
     }
 
     fn explain(&mut self) -> Result<Statement> {
@@ -259,10 +265,13 @@ impl Parser<'_> {
 }
 
 /// A question about names, as `spark.catalog` asks them, too.
-pub(crate) fn question<const N: usize>(name: &str, arguments: [(&str, Option<String>); N]) -> Statement {
+pub(crate) fn question<const N: usize>(
+    command: CatalogCommand,
+    arguments: [(&str, Option<String>); N],
+) -> Statement {
     let arguments =
         arguments.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect();
-    Statement::Query(Node::Catalog { question: name.to_owned(), arguments }.into())
+    Statement::Query(Node::Catalog { command, arguments }.into())
 }
 
 /// A name as text that can be read again.

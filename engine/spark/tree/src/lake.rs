@@ -1,9 +1,23 @@
-//! Statements that only lake tables have.
+//! Statements that plain files lack: row changes, maintenance and transactions.
 
 use crate::{Condition, Expression, Literal, Options, PartitionTransform, Relation, TableDefinition};
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum LakeStatement {
+    ChangeRows(RowChange),
+    Maintain(TableMaintenance),
+    /// `CALL catalog.system.expire_snapshots(…)`. An argument may be a `NamedArgument`.
+    Call {
+        procedure: Vec<String>,
+        arguments: Vec<Expression>,
+    },
+    StartTransaction,
+    Commit,
+    Rollback,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub enum RowChange {
     /// A target is a `Table`, perhaps below an `Alias`.
     Delete {
         target: Relation,
@@ -15,6 +29,27 @@ pub enum LakeStatement {
         assignments: Vec<ColumnAssignment>,
     },
     Merge(Box<Merge>),
+}
+
+impl RowChange {
+    pub fn keyword(&self) -> &'static str {
+        match self {
+            Self::Delete { .. } => "DELETE",
+            Self::Update { .. } => "UPDATE",
+            Self::Merge(_) => "MERGE",
+        }
+    }
+
+    pub fn target(&self) -> &Relation {
+        match self {
+            Self::Delete { target, .. } | Self::Update { target, .. } => target,
+            Self::Merge(merge) => &merge.target,
+        }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub enum TableMaintenance {
     Optimize {
         table: Vec<String>,
         partitions: Option<Expression>,
@@ -30,14 +65,21 @@ pub enum LakeStatement {
         table: Vec<String>,
         version: Options,
     },
-    /// `CALL catalog.system.expire_snapshots(…)`. An argument may be a `NamedArgument`.
-    Call {
-        procedure: Vec<String>,
-        arguments: Vec<Expression>,
-    },
-    StartTransaction,
-    Commit,
-    Rollback,
+}
+
+impl TableMaintenance {
+    pub fn keyword(&self) -> &'static str {
+        match self {
+            Self::Optimize { .. } => "OPTIMIZE",
+            Self::Vacuum { .. } => "VACUUM",
+            Self::Restore { .. } => "RESTORE",
+        }
+    }
+
+    pub fn table(&self) -> &[String] {
+        let (Self::Optimize { table, .. } | Self::Vacuum { table, .. } | Self::Restore { table, .. }) = self;
+        table
+    }
 }
 
 impl TryFrom<Expression> for PartitionTransform {

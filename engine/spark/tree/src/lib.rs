@@ -3,6 +3,7 @@
 //! A client's messages and a text in Spark's SQL become this tree; the crate `plans` turns it into what the engine runs. Whoever adds a
 //! way to ask adds a way to this tree, and nothing behind it changes.
 
+mod catalog_command;
 mod expression;
 mod lake;
 mod literal;
@@ -12,6 +13,7 @@ mod python;
 mod relation;
 mod statement;
 
+pub use catalog_command::CatalogCommand;
 pub use expression::{
     CastMode, Expression, Frame, FrameBound, FrameUnit, SortOrder, SubqueryKind, TableArgument,
 };
@@ -20,7 +22,8 @@ pub use firesteel_types::{
     quoted_if_needed, syntax, tokens,
 };
 pub use lake::{
-    ColumnAssignment, LakeStatement, Merge, MergeAction, MergeClause, TIME_TRAVEL, TIMESTAMP_EXPRESSION,
+    ColumnAssignment, LakeStatement, Merge, MergeAction, MergeClause, RowChange, TIME_TRAVEL,
+    TIMESTAMP_EXPRESSION, TableMaintenance,
 };
 pub use literal::Literal;
 pub use opaque::Opaque;

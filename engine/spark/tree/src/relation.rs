@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::{DataType, Expression, Literal, Opaque, Options, PythonFunction, SortOrder};
+use crate::{CatalogCommand, DataType, Expression, Literal, Opaque, Options, PythonFunction, SortOrder};
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct Relation {
@@ -307,9 +307,9 @@ pub enum Node {
         fractions: Vec<(Literal, f64)>,
         seed: i64,
     },
-    /// `SHOW …`, `DESCRIBE …`, and the 36 questions of `spark.catalog`: a name and its arguments.
+    /// `SHOW …`, `DESCRIBE …`, and the calls of `spark.catalog`.
     Catalog {
-        question: String,
+        command: CatalogCommand,
         arguments: BTreeMap<String, String>,
     },
 }

@@ -50,6 +50,8 @@ pub enum Statement {
     SaveAsTable(TableDefinition, SaveMode),
     /// `writeTo(table).overwrite(condition)`, `INSERT … REPLACE WHERE`
     OverwriteWhere(Write, Expression),
+    /// `writeTo(table).overwritePartitions()`
+    OverwritePartitions(Write),
     Lake(LakeStatement),
     /// A key without a value asks; without a key all are shown.
     Set {
@@ -208,6 +210,8 @@ pub struct TableDefinition {
     pub temporary_view: bool,
     pub if_not_exists: bool,
     pub replace: bool,
+    /// `REPLACE TABLE`, without `CREATE OR`.
+    pub must_exist: bool,
 }
 
 /// `df.write…`, `INSERT`, `CREATE TABLE … AS` over files.

@@ -8,8 +8,8 @@ use firesteel_lake::{
     DataFile, Datum, Definition, FileScanTask, LakeFormat, Overwrite, PartitionField, Result, Transaction,
     Transform, Version, commit_all,
 };
-use firesteel_spark_files::delta::condition;
-use firesteel_spark_files::delta::schema::DeltaSchema;
+use firesteel_spark_lakes::delta::condition;
+use firesteel_spark_lakes::delta::schema::DeltaSchema;
 use firesteel_spark_tree::{DataType, Field};
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;

@@ -1,9 +1,9 @@
 //! The options of a read.
 
-use crate::PREDICATES;
 use crate::column::TypeOptions;
 use crate::error::{Result, invalid, other, unsupported};
 use crate::options::Properties;
+use firesteel_sources::format::PREDICATES;
 use firesteel_types::{DataType, Field};
 use std::collections::BTreeMap;
 

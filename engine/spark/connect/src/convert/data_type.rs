@@ -1,8 +1,8 @@
 //! Types, there and back.
 
 use super::{invalid, missing};
-use crate::protocol as wire;
 use crate::protocol::data_type::{self as kinds, Kind};
+use crate::protocol::{self as wire};
 use firesteel_spark_tree::{Condition, DataType, Field, IntervalUnit, UserDefined};
 
 pub fn tree_type(data_type: &wire::DataType) -> Result<DataType, Condition> {

@@ -6,8 +6,9 @@ use crate::protocol::delta_command::CommandType;
 use crate::protocol::delta_relation::RelationType;
 use firesteel_spark_sql::{delta_path_name, parse_expression_with, parse_name};
 use firesteel_spark_tree::{
-    ColumnAssignment, Condition, DataType, Expression, Field, LakeStatement, Merge, MergeAction, MergeClause,
-    MetadataChange, Node, Options, Relation, Statement, TableChange, TableDefinition, quoted_if_needed,
+    CatalogCommand, ColumnAssignment, Condition, DataType, Expression, Field, LakeStatement, Merge,
+    MergeAction, MergeClause, MetadataChange, Node, Options, Relation, RowChange, Statement, TableChange,
+    TableDefinition, TableMaintenance, quoted_if_needed,
 };
 use prost::Message;
 use prost::bytes::Bytes;
@@ -24,12 +25,9 @@ fn table_name(table: Option<wire::DeltaTable>) -> Result<Vec<String>, Condition>
     table.path.map_or_else(|| parse_name(&table.table_or_view_name), |path| Ok(delta_path_name(&path.path)))
 }
 
-fn question(question: &str, table: &[String]) -> Statement {
+fn question(command: CatalogCommand, table: &[String]) -> Statement {
     let table = table.iter().map(|part| quoted_if_needed(part)).collect::<Vec<_>>().join(".");
-    Statement::Query(
-        Node::Catalog { question: question.to_owned(), arguments: [("table".to_owned(), table)].into() }
-            .into(),
-    )
+    Statement::Query(Node::Catalog { command, arguments: [("table".to_owned(), table)].into() }.into())
 }
 
 fn set_properties(table: Option<wire::DeltaTable>, properties: Options) -> Result<Statement, Condition> {
@@ -49,13 +47,13 @@ impl Reader<'_> {
                     ));
                 }
                 RelationType::DescribeHistory(of) => {
-                    return Ok(question("describe_history", &table_name(of.table)?));
+                    return Ok(question(CatalogCommand::DescribeHistory, &table_name(of.table)?));
                 }
                 RelationType::DescribeDetail(of) => {
-                    return Ok(question("describe_detail", &table_name(of.table)?));
+                    return Ok(question(CatalogCommand::DescribeDetail, &table_name(of.table)?));
                 }
                 RelationType::IsDeltaTable(of) => {
-                    return Ok(question("is_delta_table", &delta_path_name(&of.path)));
+                    return Ok(question(CatalogCommand::IsDeltaTable, &delta_path_name(&of.path)));
                 }
                 RelationType::ConvertToDelta(_) => {
                     return Err(
@@ -66,33 +64,38 @@ impl Reader<'_> {
                     let version =
                         restore.version.map(|version| ("versionasof".to_owned(), version.to_string()));
                     let version = [version.unwrap_or(("timestampasof".to_owned(), restore.timestamp))].into();
-                    LakeStatement::Restore { table: table_name(restore.table)?, version }
+                    LakeStatement::Maintain(TableMaintenance::Restore {
+                        table: table_name(restore.table)?,
+                        version,
+                    })
                 }
-                RelationType::DeleteFromTable(delete) => LakeStatement::Delete {
+                RelationType::DeleteFromTable(delete) => LakeStatement::ChangeRows(RowChange::Delete {
                     target: self.relation(&delete.target)?,
                     condition: self.perhaps(&delete.condition)?,
-                },
-                RelationType::UpdateTable(update) => LakeStatement::Update {
+                }),
+                RelationType::UpdateTable(update) => LakeStatement::ChangeRows(RowChange::Update {
                     target: self.relation(&update.target)?,
                     condition: self.perhaps(&update.condition)?,
                     assignments: self.assignments(&update.assignments)?,
-                },
-                RelationType::MergeIntoTable(merge) => LakeStatement::Merge(Box::new(Merge {
-                    target: self.relation(&merge.target)?,
-                    source: self.relation(&merge.source)?,
-                    condition: self.expression(&merge.condition)?,
-                    matched: self.delta_clauses(&merge.matched_actions)?,
-                    not_matched: self.delta_clauses(&merge.not_matched_actions)?,
-                    not_matched_by_source: self.delta_clauses(&merge.not_matched_by_source_actions)?,
-                    evolves_schema: merge.with_schema_evolution,
-                })),
+                }),
+                RelationType::MergeIntoTable(merge) => {
+                    LakeStatement::ChangeRows(RowChange::Merge(Box::new(Merge {
+                        target: self.relation(&merge.target)?,
+                        source: self.relation(&merge.source)?,
+                        condition: self.expression(&merge.condition)?,
+                        matched: self.delta_clauses(&merge.matched_actions)?,
+                        not_matched: self.delta_clauses(&merge.not_matched_actions)?,
+                        not_matched_by_source: self.delta_clauses(&merge.not_matched_by_source_actions)?,
+                        evolves_schema: merge.with_schema_evolution,
+                    })))
+                }
                 RelationType::OptimizeTable(optimize) => {
                     let filters = optimize
                         .partition_filters
                         .iter()
                         .map(|sql| parse_expression_with(sql, &self.conf.clone().into()));
                     let filters = filters.collect::<Result<Vec<_>, _>>()?.into_iter();
-                    LakeStatement::Optimize {
+                    LakeStatement::Maintain(TableMaintenance::Optimize {
                         table: table_name(optimize.table)?,
                         partitions: filters.reduce(|one, other| Expression::call("and", vec![one, other])),
                         order_by: optimize
@@ -100,7 +103,7 @@ impl Reader<'_> {
                             .iter()
                             .map(|name| parse_name(name))
                             .collect::<Result<_, _>>()?,
-                    }
+                    })
                 }
             },
         ))
@@ -140,7 +143,7 @@ impl Reader<'_> {
 
     /// `df.mergeInto(table, condition)`
     pub fn merge_into(&mut self, merge: &wire::MergeIntoTableCommand) -> Result<Statement, Condition> {
-        Ok(Statement::Lake(LakeStatement::Merge(Box::new(Merge {
+        Ok(Statement::Lake(LakeStatement::ChangeRows(RowChange::Merge(Box::new(Merge {
             target: Relation::from(Node::Table {
                 name: parse_name(&merge.target_table_name)?,
                 options: Options::new(),
@@ -151,7 +154,7 @@ impl Reader<'_> {
             not_matched: self.clauses(&merge.not_matched_actions)?,
             not_matched_by_source: self.clauses(&merge.not_matched_by_source_actions)?,
             evolves_schema: merge.with_schema_evolution,
-        }))))
+        })))))
     }
 
     fn clauses(&mut self, expressions: &[Bytes]) -> Result<Vec<MergeClause>, Condition> {
@@ -182,7 +185,11 @@ pub fn delta_command(extension: &wire::Extension) -> Result<Statement, Condition
     match command.command_type.ok_or_else(|| missing("DeltaCommand.command_type"))? {
         CommandType::VacuumTable(vacuum) => {
             let (table, retain_hours) = (table_name(vacuum.table)?, vacuum.retention_hours);
-            Ok(Statement::Lake(LakeStatement::Vacuum { table, retain_hours, is_dry_run: false }))
+            Ok(Statement::Lake(LakeStatement::Maintain(TableMaintenance::Vacuum {
+                table,
+                retain_hours,
+                is_dry_run: false,
+            })))
         }
         CommandType::UpgradeTableProtocol(upgrade) => {
             let versions = [
@@ -234,6 +241,7 @@ fn create_table(create: wire::delta_command::Create) -> Result<TableDefinition, 
             .map(|name| parse_name(name))
             .collect::<Result<_, _>>()?,
         if_not_exists: create.mode() == Mode::CreateIfNotExists,
+        must_exist: create.mode() == Mode::Replace,
         replace: matches!(create.mode(), Mode::Replace | Mode::CreateOrReplace),
         partition_by: create.partitioning_columns,
         comment: create.comment,

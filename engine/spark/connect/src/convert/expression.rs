@@ -4,7 +4,8 @@ use super::{Reader, decode, invalid, literal, missing, tree_type};
 use crate::protocol as wire;
 use crate::protocol::expression::ExprType;
 use crate::protocol::expression::window::WindowFrame;
-use crate::protocol::expression::window::window_frame::{FrameType, frame_boundary::Boundary};
+use crate::protocol::expression::window::window_frame::FrameType;
+use crate::protocol::expression::window::window_frame::frame_boundary::Boundary;
 use firesteel_spark_sql::{parse_expression_with, parse_name};
 use firesteel_spark_tree::{
     CastMode, Condition, Expression, Frame, FrameBound, FrameUnit, Relation, SortOrder, SubqueryKind,

@@ -1,12 +1,12 @@
 //! Calls of the package graphframes-py.
 
 use super::{Reader, decode, invalid as unreadable, missing};
-use crate::graph::GraphCall;
 use crate::protocol::graph_call::{self as message, Method as Wire};
 use crate::protocol::{self as wire, Extension};
 use firesteel_spark_graph::{
     ACTIVE, Algorithm, Method, Neighbors, PathSearch, Pregel, Stop, VertexColumn, WeightedVotes, invalid,
 };
+use firesteel_spark_session::graph::GraphCall;
 use firesteel_spark_sql::parse_expression_with;
 use firesteel_spark_tree::{Condition, Expression, Literal, Node, Opaque, Relation};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};

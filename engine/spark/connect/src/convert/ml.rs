@@ -1,13 +1,14 @@
 //! The relations and values of `pyspark.ml`.
 
-use super::{Reader, decode, invalid, literal::tree_literal, missing, to_wire};
-use crate::ml::{MlCall, Step, Target};
+use super::literal::tree_literal;
+use super::{Reader, decode, invalid, missing, to_wire};
 use crate::protocol as wire;
 use crate::protocol::data_type::{Kind, Udt};
 use crate::protocol::expression::Literal as WireLiteral;
 use crate::protocol::expression::literal::specialized_array::ValueType;
 use crate::protocol::expression::literal::{Array, LiteralType, SpecializedArray, Struct};
 use firesteel_spark_ml::{Argument, Model, Value};
+use firesteel_spark_session::ml::{MlCall, Step, Target};
 use firesteel_spark_tree::{Condition, DataType, Literal, Node, Opaque};
 use prost::bytes::Bytes;
 use std::collections::BTreeMap;

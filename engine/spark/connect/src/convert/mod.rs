@@ -13,22 +13,23 @@ mod python;
 mod relation;
 mod sources;
 mod statement;
+mod stream;
 mod zip;
 
 pub use data_type::{schema_to_wire, to_wire, tree_type};
 pub use delta::delta_command;
+pub use firesteel_spark_session::errors::invalid_plan as invalid;
 pub use ml::ml_literal;
-pub use python::{python_function, python_table_function};
+pub use python::{python_data_source, python_function, python_table_function};
 pub use relation::{plan_id, relation_id};
-pub use sources::schema;
+pub use stream::write_stream;
 
 use crate::protocol as wire;
+use firesteel_spark_session::errors::{DEPTH_MAX, too_deep};
+use firesteel_spark_session::ml::MlObjects;
 use firesteel_spark_tree::{Condition, Relation, SqlConf, Statement};
 use prost::Message;
 use prost::bytes::Bytes;
-
-/// Levels of a query, relations and expressions together. A thread's stack holds them; see [`crate::operation`].
-pub const DEPTH_MAX: usize = 4_000;
 
 /// What a query may name that came before it.
 pub trait SessionInputs {
@@ -38,7 +39,7 @@ pub trait SessionInputs {
     /// The tree of a bound DataFrame.
     fn tree_of(&self, id: &str) -> Option<std::sync::Arc<Relation>>;
 
-    fn ml_objects(&self) -> &crate::ml::MlObjects;
+    fn ml_objects(&self) -> &MlObjects;
 
     /// The settings as they are now.
     fn conf(&self) -> SqlConf;
@@ -136,22 +137,6 @@ fn decode<M: Message + Default>(bytes: &Bytes, what: &str) -> Result<M, Conditio
         return Err(missing(what));
     }
     M::decode(bytes.clone()).map_err(|error| invalid(format!("{what}: {error}")))
-}
-
-pub(crate) fn invalid(message: impl Into<String>) -> Condition {
-    let message = message.into();
-    Condition::new(
-        "CONNECT_INVALID_PLAN.CANNOT_PARSE",
-        "56K00",
-        format!("the plan cannot be read: {message}"),
-    )
-    .with("errorMsg", message)
-}
-
-pub fn too_deep() -> Condition {
-    invalid(format!(
-        "the query is nested more than {DEPTH_MAX} levels deep; call localCheckpoint() on what it has so far, or write that to a table, and go on from there"
-    ))
 }
 
 fn missing(what: &str) -> Condition {

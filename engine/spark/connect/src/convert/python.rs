@@ -4,6 +4,8 @@ use super::{Reader, invalid, missing, tree_type};
 use crate::protocol as wire;
 use crate::protocol::relation::RelType;
 use firesteel_spark_plans::StateNotes;
+use firesteel_spark_session::catalog::parse_schema;
+use firesteel_spark_session::errors::invalid_plan;
 use firesteel_spark_tree::{Condition, Expression, Node, PythonFunction};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -114,7 +116,7 @@ impl Reader<'_> {
                 let notes = StateNotes {
                     output_mode: map.output_mode,
                     clock: map.timeout_conf,
-                    state_schema: Some(super::schema(&map.state_schema, &self.conf)?.json()),
+                    state_schema: Some(parse_schema(&map.state_schema, &self.conf)?.json()),
                     event_time_column: None,
                 };
                 Node::PythonMap {
@@ -145,4 +147,19 @@ impl Reader<'_> {
             other => return Ok(Err(other)),
         }))
     }
+}
+
+pub fn python_data_source(
+    source: wire::CommonInlineUserDefinedDataSource,
+) -> Result<PythonFunction, Condition> {
+    let python = source.python_data_source.ok_or_else(|| invalid_plan("a data source has no class"))?;
+    Ok(PythonFunction {
+        name: source.name,
+        eval_type: PythonFunction::SOURCE_READ,
+        command: python.command[..].into(),
+        returns: None,
+        is_deterministic: false,
+        python_version: python.python_ver,
+        notes: String::new(),
+    })
 }

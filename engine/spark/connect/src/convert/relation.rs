@@ -1,6 +1,7 @@
 //! Relations with inputs.
 
-use super::{Reader, count, decode, invalid, literal::tree_literal, missing, options, tree_type};
+use super::literal::tree_literal;
+use super::{Reader, count, decode, invalid, missing, options, tree_type};
 use crate::protocol as wire;
 use crate::protocol::relation::RelType;
 use firesteel_spark_tree::{

@@ -1,11 +1,14 @@
 //! Relations that begin a query, those that a client draws, and those that we refuse.
 
-use super::{Reader, count, invalid, literal::tree_literal, missing, options, sql};
+use super::literal::tree_literal;
+use super::{Reader, count, invalid, missing, options, sql};
 use crate::protocol as wire;
 use crate::protocol::relation::RelType;
-use firesteel_jdbc::{PREDICATES, is_jdbc};
+use firesteel_sources::format::PREDICATES;
+use firesteel_spark_session::batches::joined;
+use firesteel_spark_session::catalog::parse_schema;
 use firesteel_spark_sql::parse_name;
-use firesteel_spark_tree::{Condition, DataType, Node, Relation, SqlConf, Statement};
+use firesteel_spark_tree::{Condition, Node, Relation, SqlConf, Statement};
 
 impl Reader<'_> {
     pub(super) fn without_input(&mut self, kind: RelType) -> Result<Relation, Condition> {
@@ -14,7 +17,7 @@ impl Reader<'_> {
             RelType::Read(read) => source(read, &self.conf)?,
             RelType::LocalRelation(rows) => Node::Local {
                 data: rows.data.map(|data| data.to_vec()),
-                schema: rows.schema.as_deref().map(|text| schema(text, &self.conf)).transpose()?,
+                schema: rows.schema.as_deref().map(|text| parse_schema(text, &self.conf)).transpose()?,
             },
             RelType::CachedLocalRelation(rows) => self.cached_rows(&rows.hash)?,
             RelType::ChunkedCachedLocalRelation(rows) => self.chunks(&rows)?,
@@ -142,7 +145,7 @@ impl Reader<'_> {
             .map_err(|error| invalid(format!("the rows {hash}: {error}")))?;
         Ok(Node::Local {
             data: rows.data.map(|data| data.to_vec()),
-            schema: rows.schema.as_deref().map(|text| schema(text, &self.conf)).transpose()?,
+            schema: rows.schema.as_deref().map(|text| parse_schema(text, &self.conf)).transpose()?,
         })
     }
 
@@ -150,12 +153,12 @@ impl Reader<'_> {
         let text = rows.schema_hash.as_ref().map(|hash| self.artifact(hash)).transpose()?;
         let schema = match text.map(String::from_utf8) {
             None => None,
-            Some(Ok(text)) => Some(schema(&text, &self.conf)?),
+            Some(Ok(text)) => Some(parse_schema(&text, &self.conf)?),
             Some(Err(_)) => return Err(invalid("the schema of local rows is no text")),
         };
         let chunks =
             rows.data_hashes.iter().map(|hash| self.artifact(hash)).collect::<Result<Vec<_>, _>>()?;
-        Ok(Node::Local { data: crate::batches::joined(chunks)?, schema })
+        Ok(Node::Local { data: joined(chunks)?, schema })
     }
 
     fn artifact(&self, hash: &str) -> Result<Vec<u8>, Condition> {
@@ -173,9 +176,7 @@ fn source(read: wire::Read, conf: &SqlConf) -> Result<Node, Condition> {
         ReadType::NamedTable(table) => {
             Node::Table { name: parse_name(&table.unparsed_identifier)?, options: options(&table.options) }
         }
-        ReadType::DataSource(mut source)
-            if !source.predicates.is_empty() && source.format.as_deref().is_some_and(is_jdbc) =>
-        {
+        ReadType::DataSource(mut source) if !source.predicates.is_empty() => {
             let predicates = serde_json::json!(std::mem::take(&mut source.predicates)).to_string();
             source.options.insert(PREDICATES.to_owned(), predicates);
             return self::source(
@@ -183,40 +184,19 @@ fn source(read: wire::Read, conf: &SqlConf) -> Result<Node, Condition> {
                 conf,
             );
         }
-        ReadType::DataSource(source) if !source.predicates.is_empty() => {
-            let format = source.format.unwrap_or_default();
-            return Err(Condition::unsupported(format!("reading {format} with predicates")));
-        }
+
         ReadType::DataSource(source) => Node::Read {
             format: source.format.filter(|format| !format.is_empty()),
             schema: source
                 .schema
                 .as_deref()
                 .filter(|text| !text.is_empty())
-                .map(|text| schema(text, conf))
+                .map(|text| parse_schema(text, conf))
                 .transpose()?,
             options: options(&source.options),
             paths: source.paths,
         },
     })
-}
-
-/// Clients write a schema as JSON when they have made it, and as their user did when it was a text.
-pub fn schema(text: &str, conf: &SqlConf) -> Result<DataType, Condition> {
-    let schema = match text.trim_start().starts_with('{') {
-        true => DataType::from_json(text)?,
-        false => DataType::from_ddl_with(text, conf)?,
-    };
-    match schema {
-        DataType::Struct(_) => Ok(schema),
-        other => Err(Condition::new(
-            "CONNECT_INVALID_PLAN.INVALID_SCHEMA_NON_STRUCT_TYPE",
-            "56K00",
-            format!("a schema has columns, and {text} has none"),
-        )
-        .with("inputSchema", text)
-        .with("dataType", other.sql())),
-    }
 }
 
 fn refused(kind: &RelType) -> Condition {

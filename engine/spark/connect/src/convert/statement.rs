@@ -72,16 +72,7 @@ impl Reader<'_> {
                     }
                 }
             }
-            None => match options.remove("path") {
-                Some(path) => WriteTarget::Path(path),
-                None if format.as_deref().is_some_and(|format| {
-                    format == "noop" || firesteel_jdbc::is_jdbc(format) || firesteel_kafka::is_kafka(format)
-                }) =>
-                {
-                    WriteTarget::None
-                }
-                None => return Err(missing("WriteOperation.save_type")),
-            },
+            None => options.remove("path").map_or(WriteTarget::None, WriteTarget::Path),
         };
         let order = |name: &String| {
             let child = Expression::Column { parts: super::expression::column_name(name)?, plan_id: None };
@@ -118,19 +109,17 @@ impl Reader<'_> {
         let condition = (write.mode() == Mode::Overwrite)
             .then(|| self.expression(&write.overwrite_condition))
             .transpose()?;
-        let mut own = options(&write.options);
+        let is_dynamic = write.mode() == Mode::OverwritePartitions;
+        let own = options(&write.options);
         let (target, mode) = match write.mode() {
             Mode::Create => (None, SaveMode::ErrorIfExists),
             Mode::CreateOrReplace | Mode::Replace => (None, SaveMode::Overwrite),
             Mode::Append => (Some(insert()), SaveMode::Append),
-            Mode::OverwritePartitions => {
-                own.insert("partitionoverwritemode".to_owned(), "dynamic".to_owned());
-                (Some(insert()), SaveMode::Overwrite)
-            }
-            Mode::Overwrite => (Some(insert()), SaveMode::Overwrite),
+            Mode::Overwrite | Mode::OverwritePartitions => (Some(insert()), SaveMode::Overwrite),
             Mode::Unspecified => return Err(missing("WriteOperationV2.mode")),
         };
-        let mut table = TableDefinition::default();
+        let mut table =
+            TableDefinition { must_exist: write.mode() == Mode::Replace, ..TableDefinition::default() };
         let partitioning =
             self.expressions(&write.partitioning_columns)?.into_iter().map(PartitionTransform::try_from);
         table.set_partitioning(partitioning.collect::<Result<_, _>>()?);
@@ -159,6 +148,7 @@ impl Reader<'_> {
                 };
                 match condition {
                     Some(condition) => Statement::OverwriteWhere(write, condition),
+                    None if is_dynamic => Statement::OverwritePartitions(write),
                     None => Statement::Write(write),
                 }
             }

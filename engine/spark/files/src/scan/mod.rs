@@ -118,9 +118,7 @@ pub async fn read(
     let one = options.get("path").cloned();
     let paths = if paths.is_empty() { one.as_slice() } else { paths };
     let format = files.format_or_default(format);
-    if crate::delta::is_delta(format) {
-        return crate::delta::read(files, options, paths).await;
-    }
+
     let Some(kind) = Kind::named(format) else {
         return crate::registered::read(files, format, schema, options, paths).await;
     };

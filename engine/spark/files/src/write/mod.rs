@@ -14,7 +14,7 @@ pub use writer::{ClosedFile, Destination, FileWriter};
 
 use crate::place::{self, Address};
 use crate::scan::{Kind, arrow, check_names, check_types, failed};
-use crate::{Files, options, registered};
+use crate::{Files, registered};
 use ::arrow::compute::SortOptions;
 use datafusion::common::{Column, DFSchema};
 use datafusion::logical_expr::{Expr, LogicalPlan, Projection};
@@ -23,38 +23,15 @@ use firesteel_sources::SaveMode;
 use firesteel_sources::directory::DirectoryTarget;
 use firesteel_sources::files::lake::LakeTable;
 use firesteel_sources::write::{CommitProtocol, WritePlan, directory_write};
-use firesteel_spark_tree::{
-    self as tree, Condition, DataType, Field, InsertTarget, Options, Write, WriteTarget,
-};
+use firesteel_spark_tree::{Condition, DataType, Field, Options};
 use std::sync::Arc;
-
-/// Before a column's name in lower case, an option with its value: `INSERT OVERWRITE … PARTITION (a = 1)` replaces only these directories.
-pub const STATIC_PARTITION: &str = "static partition ";
 
 pub async fn write(
     files: &Files<'_>,
+    format: &str,
     input: LogicalPlan,
-    columns: &[Field],
-    arrangement: Arrangement,
-    write: &Write,
+    output: FileWrite<'_>,
 ) -> Result<Option<LogicalPlan>, Condition> {
-    let path = match &write.target {
-        WriteTarget::Path(path) => path,
-        WriteTarget::None => return discarded(input).map(Some).map_err(failed),
-        WriteTarget::Insert(InsertTarget { table: name, .. }) => {
-            return Err(options::invalid(format!(
-                "{} is a table, whose path is to be written",
-                name.join(".")
-            )));
-        }
-    };
-    if !write.sort_by.is_empty() {
-        return Err(Condition::unsupported("sortBy without a table (sortWithinPartitions is)"));
-    }
-    let (partition_by, options) = (write.partition_by.as_slice(), &write.options);
-    let output =
-        Output { path, mode: &save_mode(files, write)?, partition_by, options, columns, arrangement };
-    let format = files.format_or_default(write.format.as_deref());
     let plan = match Kind::named(format) {
         Some(kind) => output.plan(files, kind).await?,
         None => registered::write(files, format, output).await?,
@@ -63,7 +40,7 @@ pub async fn write(
 }
 
 /// For the format `noop`: all columns are computed, and only a bit for each row goes to the driver.
-fn discarded(input: LogicalPlan) -> datafusion::error::Result<LogicalPlan> {
+pub fn discarded(input: LogicalPlan) -> datafusion::error::Result<LogicalPlan> {
     let columns = input.schema().columns().into_iter().map(Expr::Column);
     let bit =
         firesteel_spark_functions::own_call("discard", &::arrow::datatypes::DataType::Boolean, columns)?;
@@ -99,43 +76,8 @@ pub fn with_names(
     Ok(plan.logical(input))
 }
 
-impl Files<'_> {
-    /// Whether an overwrite replaces only the partitions that get rows.
-    pub fn overwrites_dynamically(&self, options: &Options) -> Result<bool, Condition> {
-        let mode = options.get("partitionoverwritemode");
-        let mode = mode.or_else(|| self.settings.get("spark.sql.sources.partitionOverwriteMode"));
-        // Taken for static, a mistyped mode would delete all other partitions.
-        match mode.map(|mode| mode.trim().to_lowercase()).as_deref() {
-            None | Some("static") => Ok(false),
-            Some("dynamic") => Ok(true),
-            Some(other) => Err(options::invalid(format!(
-                "partitionOverwriteMode is {other}, and can be static or dynamic"
-            ))),
-        }
-    }
-}
-
-fn save_mode(files: &Files<'_>, write: &Write) -> Result<SaveMode, Condition> {
-    let is_dynamic = files.overwrites_dynamically(&write.options)?;
-    let fixed = |name: &String| {
-        let value = write.options.get(&format!("{STATIC_PARTITION}{}", name.to_lowercase()))?;
-        Some((name.clone(), value.clone()))
-    };
-    let fixed: Vec<_> = write.partition_by.iter().filter_map(fixed).collect();
-    Ok(match write.mode {
-        tree::SaveMode::Overwrite if is_dynamic && fixed.len() < write.partition_by.len() => {
-            SaveMode::OverwritePartitions
-        }
-        tree::SaveMode::Overwrite if fixed.is_empty() => SaveMode::Overwrite,
-        tree::SaveMode::Overwrite => SaveMode::OverwriteWhere(fixed),
-        tree::SaveMode::Append => SaveMode::Append,
-        tree::SaveMode::ErrorIfExists => SaveMode::ErrorIfExists,
-        tree::SaveMode::Ignore => SaveMode::Ignore,
-    })
-}
-
 /// What is said of a write.
-pub struct Output<'a> {
+pub struct FileWrite<'a> {
     pub path: &'a str,
     pub mode: &'a SaveMode,
     pub partition_by: &'a [String],
@@ -144,7 +86,7 @@ pub struct Output<'a> {
     pub arrangement: Arrangement,
 }
 
-impl Output<'_> {
+impl FileWrite<'_> {
     /// For files in a directory.
     pub async fn plan(self, files: &Files<'_>, kind: Kind) -> Result<Option<WritePlan>, Condition> {
         if kind == Kind::Excel {

@@ -2,7 +2,9 @@
 
 use crate::read::{read, rows, run, with_files};
 use datafusion::prelude::{SessionConfig, SessionContext};
-use firesteel_spark_tree::{Condition, DataType, Node, Options, Relation, SaveMode, Write, WriteTarget};
+use firesteel_sources::SaveMode;
+use firesteel_spark_files::FileWrite;
+use firesteel_spark_tree::{Condition, DataType, Options};
 use serde_json::Value;
 use std::path::Path;
 
@@ -15,20 +17,22 @@ async fn write(context: &SessionContext, case: &Value, mode: SaveMode, root: &Pa
     let options =
         options.map(|(name, value)| (name.to_lowercase(), value.as_str().expect("text").to_owned()));
     let target = root.join("out").display().to_string();
-    let write = Write {
-        input: Relation::from(Node::OneRow),
-        target: WriteTarget::Path(target),
-        format: case["format"].as_str().map(str::to_owned),
-        mode,
-        partition_by: words(&case["partition_by"]),
-        sort_by: Vec::new(),
-        options: options.collect(),
-    };
+    let options: Options = options.collect();
+    let is_dynamic = mode == SaveMode::Overwrite && options.contains_key("partitionoverwritemode");
+    let mode = if is_dynamic { SaveMode::OverwritePartitions } else { mode };
     let declared = DataType::from_json(case["declared"].as_str().expect("a schema"))?;
     let source = [root.join("in.json").display().to_string()];
     let scan = read(context, "json", Some(&declared), &Options::new(), &source).await?;
     let plan = with_files(context, async |files| {
-        files.write(scan.plan, &scan.schema, Default::default(), &write).await
+        let write = FileWrite {
+            path: &target,
+            mode: &mode,
+            partition_by: &words(&case["partition_by"]),
+            options: &options,
+            columns: &scan.schema,
+            arrangement: Default::default(),
+        };
+        files.write(case["format"].as_str().expect("a format"), scan.plan, write).await
     })
     .await?;
     if let Some(plan) = plan {

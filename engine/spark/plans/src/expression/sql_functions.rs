@@ -10,7 +10,9 @@ use crate::{SqlFunction, Variable};
 use datafusion::common::tree_node::TreeNode;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use firesteel_spark_functions::{self as functions, Position, Typed};
-use firesteel_spark_tree::{Condition, DataType, Expression, Field, Node, Relation, SubqueryKind};
+use firesteel_spark_tree::{
+    CatalogCommand, Condition, DataType, Expression, Field, Node, Relation, SubqueryKind,
+};
 use std::sync::Arc;
 
 impl Resolver<'_> {
@@ -88,7 +90,7 @@ impl Resolver<'_> {
         }
         if name.eq_ignore_ascii_case("sql_keywords") && arguments.is_empty() {
             let question =
-                Node::Catalog { question: "sql_keywords".to_owned(), arguments: Default::default() };
+                Node::Catalog { command: CatalogCommand::SqlKeywords, arguments: Default::default() };
             return self.relation(&question.into()).map(Some);
         }
         let Some(function) = self.catalog.sql_function(name)? else { return Ok(None) };

@@ -2,8 +2,8 @@
 
 use firesteel_spark_sql::{parse_name, parse_statement};
 use firesteel_spark_tree::{
-    DataType, GroupKind, InsertTarget, Node, Relation, SaveMode, Statement, TableDefinition, ViewDefinition,
-    Write, WriteTarget,
+    CatalogCommand, DataType, GroupKind, InsertTarget, Node, Relation, SaveMode, Statement, TableDefinition,
+    ViewDefinition, Write, WriteTarget,
 };
 
 use crate::expressions::{expression, list};
@@ -127,20 +127,20 @@ fn settings_are_text() {
 
 #[test]
 fn questions_about_names_go_to_the_catalog() {
-    for (text, question, arguments) in [
+    for (text, command, arguments) in [
         (
             "SHOW TABLES IN `my db` LIKE 'a*'",
-            "show_tables",
+            CatalogCommand::ShowTables,
             &[("database", "`my db`"), ("pattern", "a*")][..],
         ),
-        ("SHOW COLUMNS FROM t IN db", "show_columns", &[("database", "db"), ("table", "t")]),
-        ("DESC EXTENDED db.t", "describe_table", &[("extended", "true"), ("table", "db.t")]),
-        ("DESCRIBE t a.b", "describe_column", &[("column", "a.b"), ("table", "t")]),
-        ("DESCRIBE SELECT 1", "describe_query", &[("query", "SELECT 1")]),
-        ("MSCK REPAIR TABLE t", "recover_partitions", &[("table", "t")]),
+        ("SHOW COLUMNS FROM t IN db", CatalogCommand::ShowColumns, &[("database", "db"), ("table", "t")]),
+        ("DESC EXTENDED db.t", CatalogCommand::DescribeTable, &[("extended", "true"), ("table", "db.t")]),
+        ("DESCRIBE t a.b", CatalogCommand::DescribeColumn, &[("column", "a.b"), ("table", "t")]),
+        ("DESCRIBE SELECT 1", CatalogCommand::DescribeQuery, &[("query", "SELECT 1")]),
+        ("MSCK REPAIR TABLE t", CatalogCommand::RecoverPartitions, &[("table", "t")]),
     ] {
         let meant = Node::Catalog {
-            question: question.into(),
+            command,
             arguments: arguments.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect(),
         };
         assert_eq!(query(text).node, meant, "{text}");

@@ -1,0 +1,175 @@
+//! `ALTER TABLE` of a Delta table: a commit with new metadata.
+
+use super::create::check_no_secrets;
+use super::write::check_constraints_resolve;
+use super::{begin, open_delta};
+use crate::nested_columns::{add, locate, no_column};
+use crate::row_level::commit_after;
+use crate::row_level::trees::{self, filter};
+use firesteel_delta::{Metadata, properties};
+use firesteel_spark_lakes::delta::schema::{self, DeltaSchema, PhysicalNames};
+use firesteel_spark_lakes::delta::{FORMAT, condition};
+use firesteel_spark_session::StatementContext;
+use firesteel_spark_session::catalog::{Table, change_properties, column_index};
+use firesteel_spark_session::errors::ANALYSIS;
+use firesteel_spark_tree::{ColumnChange, Condition, Field, MetadataChange, Node, Options, TableChange};
+
+pub fn alter_delta(cx: &StatementContext<'_>, stored: &Table, change: &TableChange) -> Result<(), Condition> {
+    let table = open_delta(cx, stored.location())?;
+    let old = &table.snapshot.metadata;
+    let (mut metadata, mut columns) = (Metadata::clone(old), DeltaSchema::of(old)?.stored);
+    let operation = match change {
+        TableChange::Metadata(change) => set_properties(&mut metadata, change)?,
+        TableChange::AddColumns(added) => {
+            added.iter().try_for_each(|new| add(&mut columns, new))?;
+            "ADD COLUMNS"
+        }
+        TableChange::AlterColumns(changes) => {
+            for (column, change) in changes {
+                let at = column_index(&stored.name, &columns, column)?;
+                columns[at] = changed(columns[at].clone(), change)?;
+                cx.check_default(&columns[at])?;
+            }
+            "CHANGE COLUMN"
+        }
+        TableChange::RenameColumn { column, to } => {
+            require_mapping(old, "RENAME")?;
+            let (fields, at) = locate(&mut columns, column).ok_or_else(|| no_column(column))?;
+            let from = std::mem::replace(&mut fields[at].name, to.clone());
+            let partition =
+                metadata.partition_columns.iter_mut().find(|name| column.len() == 1 && **name == from);
+            partition.into_iter().for_each(|name| name.clone_from(to));
+            "RENAME COLUMN"
+        }
+        TableChange::DropColumns { columns: dropped, if_exists } => {
+            require_mapping(old, "DROP")?;
+            for column in dropped {
+                match locate(&mut columns, column) {
+                    Some((fields, at)) => drop(fields.remove(at)),
+                    None if *if_exists => {}
+                    None => return Err(no_column(column)),
+                }
+            }
+            "DROP COLUMNS"
+        }
+        TableChange::AddConstraint { name: constraint, sql } => {
+            if metadata.configuration.insert(constraint_key(constraint), sql.clone()).is_some() {
+                let message = format!("there is a constraint {constraint} already; drop it first");
+                return Err(Condition::new("DELTA_CONSTRAINT_ALREADY_EXISTS", "42710", message));
+            }
+            check_rows(cx, stored.location(), constraint, sql)?;
+            "ADD CONSTRAINT"
+        }
+        TableChange::DropConstraint { name, if_exists } => {
+            if metadata.configuration.remove(&constraint_key(name)).is_none() && !if_exists {
+                return Err(Condition::new(
+                    "DELTA_CONSTRAINT_DOES_NOT_EXIST",
+                    "42704",
+                    format!("there is no constraint {name}"),
+                ));
+            }
+            "DROP CONSTRAINT"
+        }
+        TableChange::Unsupported(operation) => {
+            return Err(Condition::unsupported(format!("{operation} of a Delta table")));
+        }
+        _ => return Err(Condition::unsupported("this ALTER TABLE of a Delta table")),
+    };
+    let names = match (properties::column_mapping(old), properties::column_mapping(&metadata)) {
+        (None, Some("name")) => PhysicalNames::Logical,
+        (before, after) if before == after => PhysicalNames::Random,
+        _ => {
+            return Err(Condition::unsupported("this change of delta.columnMapping.mode")
+                .instead("the one from none to name"));
+        }
+    };
+    schema::set_columns(&mut metadata, &columns, names)?;
+    check_constraints_resolve(cx, &metadata)?;
+    let mut transaction = begin(cx, &table.log, operation)?;
+    transaction.set_metadata(metadata).map_err(condition)?;
+    commit_after(cx, &mut transaction, |_| Ok(()))
+}
+
+/// Fails if a row of the table violates a new constraint.
+fn check_rows(
+    cx: &StatementContext<'_>,
+    location: &str,
+    constraint: &str,
+    sql: &str,
+) -> Result<(), Condition> {
+    let rows = Node::Read {
+        format: Some(FORMAT.to_owned()),
+        schema: None,
+        options: Options::new(),
+        paths: vec![location.to_owned()],
+    }
+    .into();
+    let violations = trees::project(filter(rows, trees::is_not_true(cx.parse_sql(sql)?)), vec![trees::TRUE]);
+    if cx.first_rows(&violations)?.1.is_empty() {
+        return Ok(());
+    }
+    let message = format!("the table has rows that violate the new constraint {constraint} ({sql})");
+    Err(Condition::new("DELTA_NEW_CHECK_CONSTRAINT_VIOLATION", "23512", message).raised_as(ANALYSIS))
+}
+
+fn constraint_key(name: &str) -> String {
+    format!("{}{}", properties::CONSTRAINTS, name.to_lowercase())
+}
+
+fn set_properties(metadata: &mut Metadata, change: &MetadataChange) -> Result<&'static str, Condition> {
+    let (change, operation) = match change {
+        MetadataChange::SetProperties(new) => {
+            let new = new
+                .iter()
+                .map(|(key, value)| properties::checked(key, value))
+                .collect::<Result<_, _>>()
+                .map_err(condition)?;
+            let new = Metadata { configuration: new, ..Metadata::default() };
+            check_no_secrets(&new)?;
+            (MetadataChange::SetProperties(new.configuration), "SET TBLPROPERTIES")
+        }
+        MetadataChange::UnsetProperties(keys) => {
+            let spelt = |key: &String| {
+                let is_it = |own: &&String| own.starts_with("delta.") && own.eq_ignore_ascii_case(key);
+                metadata.configuration.keys().find(is_it).unwrap_or(key).clone()
+            };
+            (MetadataChange::UnsetProperties(keys.iter().map(spelt).collect()), "UNSET TBLPROPERTIES")
+        }
+        other => (other.clone(), "SET TBLPROPERTIES"),
+    };
+    let old = metadata.clone();
+    change_properties(&change, &mut metadata.configuration, &mut metadata.description)?;
+    properties::keep_lasting(&old, metadata);
+    Ok(operation)
+}
+
+fn changed(column: Field, change: &ColumnChange) -> Result<Field, Condition> {
+    match change {
+        ColumnChange::Comment(comment) => Ok(column.with_comment(comment)),
+        ColumnChange::DropNotNull => Ok(Field { nullable: true, ..column }),
+        ColumnChange::Default(sql) => Ok(column.with_default(sql.as_deref())),
+        ColumnChange::Type(to)
+            if to.simple_string() == column.clone().with_lengths_in_type().data_type.simple_string() =>
+        {
+            Ok(column)
+        }
+        ColumnChange::Type(to) => {
+            let message = format!(
+                "`{}` cannot become {}; overwrite the table with overwriteSchema=true",
+                column.name,
+                to.sql()
+            );
+            Err(Condition::new("DELTA_UNSUPPORTED_ALTER_TABLE_CHANGE_COL_OP", "0AKDC", message))
+        }
+    }
+}
+
+/// Without column mapping the files know a column by its name.
+fn require_mapping(metadata: &Metadata, verb: &str) -> Result<(), Condition> {
+    let message = format!(
+        "{verb} COLUMN needs column mapping: ALTER TABLE … SET TBLPROPERTIES ('delta.columnMapping.mode' = 'name')"
+    );
+    let name =
+        if verb == "DROP" { "DELTA_UNSUPPORTED_DROP_COLUMN" } else { "DELTA_UNSUPPORTED_RENAME_COLUMN" };
+    properties::column_mapping(metadata).map(drop).ok_or_else(|| Condition::new(name, "0AKDC", message))
+}

@@ -1,0 +1,241 @@
+//! Delta tables behind the seam.
+
+use super::alter::alter_delta;
+use super::create::create_delta_table;
+use super::describe::describe_delta;
+use super::maintenance::{check_optimize, restore, vacuum};
+use super::write::{DeltaWrite, merges_schemas, write_delta};
+use super::{begin, delta_log, find_delta, open_delta, read_delta, stream_source};
+use crate::LakeSink;
+use crate::lake::describe::report_output;
+use crate::lake::metadata_tables::metadata_table;
+use crate::lake::read::newest;
+use crate::row_level::new_rows::{inserted_rows, mode_with_partition};
+use crate::row_level::{self, RowLevelError, Target};
+use crate::write_options::{check_no_transforms, flag, required_path};
+use firesteel_sources::catalog::{DEFAULT_CATALOG, TableFiles, TableKind};
+use firesteel_spark_lakes::delta::schema::DeltaSchema;
+use firesteel_spark_lakes::delta::{FORMAT, condition};
+use firesteel_spark_plans::Rows;
+use firesteel_spark_session::catalog::{Definition, LakeView, Names, Table, no_table};
+use firesteel_spark_session::connector::{
+    Capabilities, ColumnMatch, Connector, ReadRequest, Sink, SinkRequest, SinkSupport, SourceDefinition,
+    SourceRequest, SparkTable, TableReport, WriteRequest,
+};
+use firesteel_spark_session::write_target::{LOCATION_MISMATCH, PARTITIONING_MISMATCH};
+use firesteel_spark_session::{Output, StatementContext};
+use firesteel_spark_tree::{
+    Condition, DataType, Options, RowChange, SaveMode, TableChange, TableDefinition, TableMaintenance,
+};
+use firesteel_stream::Timeline;
+
+/// Delta's own conditions and states.
+const ROW_LEVEL_ERRORS: [(RowLevelError, &str, &str); 6] = [
+    (RowLevelError::SeveralMatches, "DELTA_MULTIPLE_SOURCE_ROW_MATCHING_TARGET_ROW_IN_MERGE", "21506"),
+    (RowLevelError::NonDeterministic, "DELTA_NON_DETERMINISTIC_FUNCTION_NOT_SUPPORTED", "0AKDC"),
+    (RowLevelError::AssignedTwice, "DELTA_CONFLICT_SET_COLUMN", "42701"),
+    (RowLevelError::NestedInsert, "DELTA_NESTED_FIELDS_NEED_RENAME", "0AKDC"),
+    (RowLevelError::NotInSource, "DELTA_MERGE_UNRESOLVED_EXPRESSION", "42601"),
+    (RowLevelError::ExtraField, "DELTA_UPDATE_SCHEMA_MISMATCH_EXPRESSION", "42846"),
+];
+
+fn as_delta_error(error: Condition) -> Condition {
+    let row_level = ROW_LEVEL_ERRORS.iter().find(|(reason, ..)| reason.is_reason_of(&error));
+    match (row_level, error.name.as_str()) {
+        (Some((RowLevelError::SeveralMatches, name, state)), _) => {
+            Condition::new(*name, state, error.message).raised_as("java.lang.UnsupportedOperationException")
+        }
+        (Some((_, name, state)), _) => Condition::new(*name, state, error.message),
+        (None, LOCATION_MISMATCH) => {
+            Condition::new("DELTA_AMBIGUOUS_PATHS_IN_CREATE_TABLE", "42613", error.message)
+        }
+        (None, PARTITIONING_MISMATCH | "INSERT_COLUMN_ARITY_MISMATCH.TOO_MANY_DATA_COLUMNS") => {
+            Condition::new("DELTA_METADATA_MISMATCH", "42KDG", error.message)
+        }
+        (None, _) => error,
+    }
+}
+
+pub struct DeltaConnector;
+
+impl Connector for DeltaConnector {
+    fn name(&self) -> &'static str {
+        FORMAT
+    }
+
+    fn capabilities(&self) -> Capabilities {
+        Capabilities { is_versioned: true, ..Capabilities::default() }
+    }
+
+    fn read(&self, names: &Names<'_>, request: &ReadRequest<'_>) -> Result<Rows, Condition> {
+        let ReadRequest { schema, options, paths, .. } = *request;
+        newest(names, read_delta(names.cx, options, paths)?, schema, options, paths)
+    }
+
+    fn save(
+        &self,
+        cx: &StatementContext<'_>,
+        _: &str,
+        path: Option<&str>,
+        request: WriteRequest,
+    ) -> Result<(), Condition> {
+        let write = DeltaWrite::new(request.mode, &request.partition_by, &request.options);
+        write_delta(cx, &cx.resolve(&request.input)?, required_path(path)?, write).map_err(as_delta_error)
+    }
+
+    fn create(
+        &self,
+        cx: &StatementContext<'_>,
+        new: TableDefinition,
+        saved: Option<SaveMode>,
+    ) -> Result<(), Condition> {
+        cx.check_no_transaction("CREATE TABLE")?;
+        check_no_transforms(&new)?;
+        create_delta_table(cx, new, saved).map_err(as_delta_error)
+    }
+
+    fn open(&self, table: Table) -> Box<dyn SparkTable> {
+        Box::new(DeltaEntry(table))
+    }
+
+    fn table_at(&self, cx: &StatementContext<'_>, path: &str) -> Result<Option<Table>, Condition> {
+        if find_delta(cx, &delta_log(cx, path)?)?.is_none() {
+            return Ok(None);
+        }
+
+        let name = cx.qualify(&[DEFAULT_CATALOG, FORMAT, path].map(str::to_owned))?;
+        let files = TableFiles {
+            format: FORMAT.to_owned(),
+            options: Options::new(),
+            location: cx.location(path)?,
+            partition_by: Vec::new(),
+            is_managed: false,
+        };
+        let entry =
+            DeltaEntry(Table::stored(&name.catalog, cx.new_metadata(&name, &[], TableKind::Table(files)))?);
+        Ok(Some(entry.metadata(cx).unwrap_or(entry.0)))
+    }
+
+    fn has_table_at(&self, cx: &StatementContext<'_>, path: &str) -> Result<bool, Condition> {
+        cx.wait(delta_log(cx, path)?.exists())?.map_err(condition)
+    }
+
+    fn no_table_at(&self, cx: &StatementContext<'_>, path: &str) -> Condition {
+        open_delta(cx, path).err().unwrap_or_else(|| no_table(&[FORMAT, path].map(str::to_owned)))
+    }
+
+    fn stream_source(
+        &self,
+        cx: &StatementContext<'_>,
+        request: SourceRequest<'_>,
+    ) -> Result<SourceDefinition, Condition> {
+        request.check_no_schema()?;
+        stream_source::define(cx, cx.absolute(request.required_path()?), request.options)
+    }
+
+    fn sink_support(&self, _: &str) -> Option<SinkSupport> {
+        Some(LakeSink::SUPPORT)
+    }
+
+    fn stream_sink(
+        &self,
+        cx: &StatementContext<'_>,
+        request: SinkRequest,
+        query_id: &str,
+        _: &Timeline,
+    ) -> Result<Box<dyn Sink>, Condition> {
+        Ok(Box::new(LakeSink::open(cx, request, query_id)?))
+    }
+}
+
+struct DeltaEntry(Table);
+
+impl DeltaEntry {
+    fn target(&self, cx: &StatementContext<'_>, operation: &'static str) -> Result<Target, Condition> {
+        let table = open_delta(cx, self.0.location())?;
+        Ok(Target::new(&self.0, begin(cx, &table.log, operation)?))
+    }
+}
+
+impl SparkTable for DeltaEntry {
+    fn entry(&self) -> &Table {
+        &self.0
+    }
+
+    fn metadata(&self, cx: &StatementContext<'_>) -> Result<Table, Condition> {
+        let Definition::Stored(catalog, entry) = &self.0.definition else { return Ok(self.0.clone()) };
+        let table = open_delta(cx, self.0.location())?;
+        let now = &table.snapshot.metadata;
+        let schema = DeltaSchema::of(now)?;
+
+        let mut entry = entry.as_ref().clone();
+        entry.schema = DataType::Struct(schema.declared()).json();
+        entry.properties.extend(now.configuration.clone());
+        entry.comment.clone_from(&now.description);
+        if let TableKind::Table(files) = &mut entry.kind {
+            files.partition_by = schema.partition_names();
+        }
+        Table::stored(catalog, entry)
+    }
+
+    fn scan(&self, names: &Names<'_>, options: &Options) -> Result<Rows, Condition> {
+        let scan = read_delta(names.cx, options, &[self.0.location().to_owned()])?;
+        Rows::of(scan.with_files, &scan.schema)
+    }
+
+    fn write(&self, cx: &StatementContext<'_>, request: WriteRequest) -> Result<(), Condition> {
+        let evolves = flag(&request.options, "mergeschema")?.unwrap_or(merges_schemas(cx));
+        let rows = inserted_rows(cx, &self.0, &request, evolves || request.columns == ColumnMatch::Saved)
+            .map_err(as_delta_error)?;
+
+        let write = DeltaWrite::new(
+            mode_with_partition(cx, &self.0, &request)?,
+            &request.partition_by,
+            &request.options,
+        );
+        write_delta(cx, &rows, self.0.location(), write).map_err(as_delta_error)
+    }
+
+    fn truncate(&self, cx: &StatementContext<'_>) -> Result<(), Condition> {
+        row_level::truncate(cx, self.target(cx, "TRUNCATE")?)
+    }
+
+    fn alter(&self, cx: &StatementContext<'_>, change: TableChange) -> Result<(), Condition> {
+        alter_delta(cx, &self.0, &change)
+    }
+
+    fn change_rows(&self, cx: &StatementContext<'_>, change: RowChange) -> Result<Output, Condition> {
+        row_level::change_rows(cx, self.target(cx, change.keyword())?, change).map_err(as_delta_error)
+    }
+
+    fn maintain(&self, cx: &StatementContext<'_>, task: TableMaintenance) -> Result<Output, Condition> {
+        match task {
+            TableMaintenance::Optimize { partitions, order_by, .. } => {
+                let path = check_optimize(cx, &self.0, partitions.as_ref())?;
+                row_level::optimize(cx, self.target(cx, "OPTIMIZE")?, &path, partitions, order_by)
+            }
+            TableMaintenance::Vacuum { retain_hours, is_dry_run, .. } => {
+                vacuum(cx, &self.0, retain_hours, is_dry_run)
+            }
+            TableMaintenance::Restore { version, .. } => restore(cx, &self.0, &version),
+        }
+    }
+
+    fn describe(&self, cx: &StatementContext<'_>, report: TableReport) -> Result<Output, Condition> {
+        report_output(cx, report, || describe_delta(cx, &self.0, report))
+    }
+
+    fn metadata_table(
+        &self,
+        cx: &StatementContext<'_>,
+        view: LakeView,
+        options: &Options,
+    ) -> Result<Option<Rows>, Condition> {
+        let LakeView::Metadata(name) = view else { return Ok(None) };
+        metadata_table(cx, &self.0, &name, options)?.into_rows().map(Some)
+    }
+
+    fn own_condition(&self, error: Condition) -> Condition {
+        as_delta_error(error)
+    }
+}

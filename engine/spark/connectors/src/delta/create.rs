@@ -1,0 +1,205 @@
+//! `CREATE TABLE … USING delta` and `saveAsTable`: first the log, then the entry in the catalog.
+
+use super::write::{DeltaWrite, scanner, write_delta};
+use super::{SETTINGS, begin, delta_log, find_delta, open_delta};
+use crate::DeltaConnector;
+use crate::row_level::commit_after;
+use firesteel_delta::{Metadata, Transaction, properties};
+use firesteel_spark_lakes::delta::schema::{self, DeltaSchema, PhysicalNames};
+use firesteel_spark_lakes::delta::{DeltaTable, FORMAT, Overwrite, condition, is_delta};
+use firesteel_spark_session::StatementContext;
+use firesteel_spark_session::catalog::{Table, exists, of_catalog};
+use firesteel_spark_tree::{Condition, DataType, Field, Options, SaveMode, TableDefinition};
+
+/// `saved` is the mode of `saveAsTable`, which keeps the definition of a table that exists.
+pub fn create_delta_table(
+    cx: &StatementContext<'_>,
+    mut new: TableDefinition,
+    saved: Option<SaveMode>,
+) -> Result<(), Condition> {
+    let path = new.options.remove("path");
+    new.location = new.location.or(path);
+    let by_path = cx.connectors().of_path(&new.name).map(|(_, path)| path.to_owned());
+    let name = cx.qualify(&new.name)?;
+    let old = cx.find_stored(&new.name)?;
+    match (&old, saved) {
+        (Some(_), _) if new.if_not_exists => return Ok(()),
+        (Some(_), None | Some(SaveMode::ErrorIfExists)) if !new.replace => {
+            return Err(exists(&name.name, false));
+        }
+        _ => {}
+    }
+    let input = new.query.take().map(|query| cx.resolve(&query)).transpose()?;
+    let own = old
+        .as_ref()
+        .and_then(Table::files)
+        .filter(|files| is_delta(&files.format))
+        .map(|files| files.location.clone())
+        .or(by_path.clone());
+    let is_in_place = |own: &String| {
+        let shown = |path: &str| delta_log(cx, path).map(|log| log.shown()).ok();
+        new.location.as_ref().is_none_or(|location| shown(location) == shown(own))
+    };
+    // A table that stays where it is keeps its entry: all else is in its log.
+    let (location, entry) = match own.filter(is_in_place) {
+        Some(location) => (location, None),
+        None if by_path.is_some() || (old.is_some() && !new.replace) => {
+            let message = format!(
+                "`{}` lies in another location than the one that is given; leave that out",
+                name.name
+            );
+            return Err(Condition::new("DELTA_AMBIGUOUS_PATHS_IN_CREATE_TABLE", "42613", message));
+        }
+        None => {
+            let schema = input.as_ref().map(|input| DataType::Struct(input.fields())).or(new.schema.clone());
+            // The options are those of this write.
+            let mut described = TableDefinition {
+                schema,
+                format: Some(FORMAT.to_owned()),
+                options: Options::new(),
+                ..new.clone()
+            };
+            let mut own_schema = None;
+            if let (None, Some(location)) = (&described.schema, &new.location) {
+                let found = DeltaSchema::of(&open_delta(cx, location)?.snapshot.metadata)?;
+                own_schema = Some(DataType::Struct(found.columns()));
+                described.schema.clone_from(&own_schema);
+                described.partition_by = found.partition_names();
+            }
+            let mut entry = cx.new_table(&name, &described, old.as_ref())?;
+            entry.schema = own_schema.map_or(entry.schema, |schema| schema.json());
+            entry.properties.retain(|key, _| !new.properties.contains_key(key));
+            (entry.files().map(|files| files.location.clone()).unwrap_or_default(), Some(entry))
+        }
+    };
+    let replaces_table = new.replace && saved.is_none();
+    let mode = match saved {
+        _ if new.replace => SaveMode::Overwrite,
+        _ if new.if_not_exists => SaveMode::Ignore,
+        saved => saved.unwrap_or(SaveMode::ErrorIfExists),
+    };
+    let write = DeltaWrite {
+        operation: match (new.replace, input.is_some()) {
+            (false, true) if old.is_some() => "WRITE",
+            (false, true) => "CREATE TABLE AS SELECT",
+            (true, true) => "CREATE OR REPLACE TABLE AS SELECT",
+            (false, false) => "CREATE TABLE",
+            (true, false) => "CREATE OR REPLACE TABLE",
+        },
+        properties: new.properties.clone(),
+        comment: new.comment.clone(),
+        replaces_table,
+        ..DeltaWrite::new(
+            cx.write_mode(&DeltaConnector, mode, &new.options)?,
+            &new.partition_by,
+            &new.options,
+        )
+    };
+    match &input {
+        Some(input) => write_delta(cx, input, &location, write)?,
+        None => create_empty(cx, &location, &new, &write)?,
+    }
+    entry.map_or(Ok(()), |entry| cx.store(&name, &entry, old.is_some()))
+}
+
+/// Without a query. A table that lies there already is taken as it is.
+fn create_empty(
+    cx: &StatementContext<'_>,
+    location: &str,
+    new: &TableDefinition,
+    write: &DeltaWrite<'_>,
+) -> Result<(), Condition> {
+    let log = delta_log(cx, location)?;
+    let columns = match &new.schema {
+        Some(DataType::Struct(columns)) => columns.as_slice(),
+        _ => &[],
+    };
+    match find_delta(cx, &log)? {
+        Some(table) if !new.replace => return check_declaration(&table, columns, new),
+        None if cx.wait(log.has_data_files())?.map_err(condition)? => {
+            let message = format!(
+                "{} has files and no Delta log; VACUUM would delete them, so choose an empty directory",
+                log.shown()
+            );
+            return Err(Condition::new("DELTA_CREATE_TABLE_WITH_NON_EMPTY_LOCATION", "42601", message));
+        }
+        _ => {}
+    }
+    if let Some(option) = write.options.keys().find(|key| !key.starts_with("delta.")) {
+        return Err(Condition::unsupported(format!("keeping the option {option} with a Delta table"))
+            .instead("the option of each write"));
+    }
+    columns.iter().try_for_each(|column| cx.check_default(column).map(drop))?;
+    let mut transaction = begin(cx, &log, write.operation)?;
+    define(cx, &mut transaction, columns, write)?;
+    commit_after(cx, &mut transaction, |transaction| {
+        scanner(cx, transaction)?.overwrite(transaction, Overwrite::All)
+    })
+}
+
+/// Gives a table that is created or replaced its columns and properties.
+pub(super) fn define(
+    cx: &StatementContext<'_>,
+    transaction: &mut Transaction,
+    columns: &[Field],
+    write: &DeltaWrite<'_>,
+) -> Result<(), Condition> {
+    let prefix = format!("{SETTINGS}properties.defaults.");
+    let defaults = cx.functions.conf.all().iter();
+    let defaults = defaults
+        .filter_map(|(key, value)| Some((format!("delta.{}", key.strip_prefix(&prefix)?), value.clone())));
+    let of_options = write.options.clone().into_iter().filter(|(key, _)| key.starts_with("delta."));
+    let all = defaults.chain(of_options).chain(write.properties.clone());
+    let configuration = all.map(|(key, value)| properties::checked(&key, &value)).collect::<Result<_, _>>();
+    let old = transaction.metadata();
+    let mut metadata = Metadata {
+        description: write.comment.clone(),
+        partition_columns: write.partition_by.to_vec(),
+        configuration: configuration.map_err(condition)?,
+        ..Metadata::clone(old)
+    };
+    properties::keep_lasting(old, &mut metadata);
+    check_no_secrets(&metadata)?;
+    schema::set_columns(&mut metadata, columns, PhysicalNames::Random)?;
+    transaction.set_metadata(metadata).map_err(condition)
+}
+
+/// Whoever reads the table reads its properties.
+pub(super) fn check_no_secrets(metadata: &Metadata) -> Result<(), Condition> {
+    let is_secret = |(key, value): &(&String, &String)| {
+        !key.starts_with(properties::CONSTRAINTS)
+            && firesteel_common::redacted_value(key, value) != value.as_str()
+    };
+    match metadata.configuration.iter().find(is_secret) {
+        Some((key, _)) => {
+            Err(of_catalog(firesteel_sources::catalog::CatalogError::Secret(format!("the property {key}"))))
+        }
+        None => Ok(()),
+    }
+}
+
+/// Fails if `CREATE TABLE` says something else than the log of the table in its location.
+fn check_declaration(table: &DeltaTable, columns: &[Field], new: &TableDefinition) -> Result<(), Condition> {
+    let (metadata, schema) = (&table.snapshot.metadata, DeltaSchema::of(&table.snapshot.metadata)?);
+    let spelt =
+        |fields: &[Field]| DataType::Struct(fields.to_vec()).without_lengths().simple_string().to_lowercase();
+    let partition_by = schema.partition_names().join(", ");
+    let has = |(key, value): (&String, &String)| {
+        properties::checked(key, value)
+            .is_ok_and(|(key, value)| metadata.configuration.get(&key) == Some(&value))
+    };
+    let (name, what) = if !columns.is_empty() && spelt(columns) != spelt(&schema.columns()) {
+        ("SCHEME_MISMATCH", format!("has the columns {}", spelt(&schema.columns())))
+    } else if !(new.partition_by.join(", ").eq_ignore_ascii_case(&partition_by)
+        || new.partition_by.is_empty() && columns.is_empty())
+    {
+        ("WITH_DIFFERENT_PARTITIONING", format!("is partitioned by ({partition_by})"))
+    } else if !new.properties.iter().chain(&new.options).all(has) {
+        ("WITH_DIFFERENT_PROPERTY", "has other properties".to_owned())
+    } else {
+        return Ok(());
+    };
+    let message =
+        format!("the Delta table in {} {what}; declare it with its LOCATION alone", table.log.shown());
+    Err(Condition::new(format!("DELTA_CREATE_TABLE_{name}"), "42KD7", message))
+}

@@ -1,0 +1,284 @@
+//! A Delta table: first the files of one version, then those that each commit adds. Offsets are those of Delta's own connector.
+
+use super::open_delta;
+use crate::budget::Budget;
+use firesteel_delta::{Action, AddFile};
+use firesteel_spark_lakes::delta::{DeltaTable, FORMAT, condition};
+use firesteel_spark_plans::Rows;
+use firesteel_spark_session::StatementContext;
+use firesteel_spark_session::connector::stream_options::StreamOptions;
+use firesteel_spark_session::connector::{Source, SourceDefinition, SourceFormat, part_of};
+use firesteel_spark_session::directory::Directory;
+use firesteel_spark_session::errors::invalid_stream;
+use firesteel_spark_settings::Direction;
+use firesteel_spark_tree::{Condition, Options};
+use firesteel_stream::Offset;
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The default of `maxFilesPerTrigger`.
+const FILES_MAX: u64 = 1000;
+
+#[derive(Clone)]
+struct DeltaFormat {
+    path: String,
+    options: Options,
+    budget: Budget,
+    /// What happens to a commit that removes rows.
+    skips_changes: bool,
+    ignores_changes: bool,
+    ignores_deletes: bool,
+}
+
+pub fn define(
+    cx: &StatementContext<'_>,
+    path: String,
+    mut options: StreamOptions,
+) -> Result<SourceDefinition, Condition> {
+    let mut budget = Budget::of(&mut options)?;
+    budget.files_max = budget.files_max.or(budget.bytes_max.is_none().then_some(FILES_MAX));
+    if options.flag("readChangeFeed", false)? || options.flag("readChangeData", false)? {
+        return Err(Condition::unsupported("a stream of the change data feed")
+            .instead("spark.read with readChangeFeed"));
+    }
+    let refused = [
+        "versionAsOf",
+        "timestampAsOf",
+        "endingVersion",
+        "endingTimestamp",
+        "schemaTrackingLocation",
+        "withEventTimeOrder",
+        "excludeRegex",
+    ];
+    if let Some(name) = refused.into_iter().find(|name| options.text(name).is_some()) {
+        return Err(
+            Condition::unsupported(format!("the option {name} of a Delta stream")).instead("startingVersion")
+        );
+    }
+    let format = DeltaFormat {
+        path,
+        budget,
+        skips_changes: options.flag("skipChangeCommits", false)?,
+        ignores_changes: options.flag("ignoreChanges", false)?,
+        ignores_deletes: options.flag("ignoreDeletes", false)?,
+        options: options.0,
+    };
+    cx.check_files(Direction::Read, Some(FORMAT), &format.options)?;
+    let table = open_delta(cx, &format.path)?;
+    Ok(SourceDefinition::like_scan(
+        cx.with_files(async |files| table.read_files(&files, &format.options, &[]))?,
+        format,
+    ))
+}
+
+impl SourceFormat for DeltaFormat {
+    fn name(&self) -> String {
+        format!("DeltaSource[{}]", self.path)
+    }
+
+    fn open(&self, cx: &StatementContext<'_>, directory: Directory) -> Result<Box<dyn Source>, Condition> {
+        let table = open_delta(cx, &self.path)?;
+        // `latest` means another version at each start.
+        let first = || {
+            Ok(json!(cx.with_files(async |files| table.starting_version(&files, &self.options).await)?)
+                .to_string())
+        };
+        let first_commit = serde_json::from_str(&directory.pinned("startingVersion", first)?)
+            .map_err(|error| directory.unusable(error))?;
+        Ok(Box::new(DeltaSource {
+            format: self.clone(),
+            table,
+            first_commit,
+            pinned: None,
+            files: BTreeMap::new(),
+        }))
+    }
+}
+
+/// So many files of a version have been read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Position {
+    version: u64,
+    files: usize,
+    /// Of all files that the version has, not of those that its commit adds.
+    is_snapshot: bool,
+}
+
+impl Position {
+    fn commit(version: u64) -> Self {
+        Self { version, files: 0, is_snapshot: false }
+    }
+}
+
+struct DeltaSource {
+    format: DeltaFormat,
+    /// As it was when the query started. Its columns are the stream's.
+    table: DeltaTable,
+    first_commit: Option<u64>,
+    pinned: Option<u64>,
+    files: BTreeMap<u64, Arc<[Arc<AddFile>]>>,
+}
+
+impl DeltaSource {
+    fn replaced(&self) -> Condition {
+        let message = format!(
+            "{} is another table than the query has read so far; start anew with another checkpointLocation",
+            self.format.path
+        );
+        invalid_stream("DIFFERENT_DELTA_TABLE_READ_BY_STREAMING_SOURCE", message)
+    }
+
+    fn latest(&self, cx: &StatementContext<'_>) -> Result<u64, Condition> {
+        let now = open_delta(cx, &self.format.path)?.snapshot;
+        if now.metadata.id == self.table.snapshot.metadata.id {
+            Ok(now.version)
+        } else {
+            Err(self.replaced())
+        }
+    }
+
+    fn position(&self, offset: &Offset) -> Result<Option<Position>, Condition> {
+        let position = part_of(offset, |offset| {
+            let files = offset["index"].as_i64()?.saturating_add(1).try_into().unwrap_or(0);
+            Some(Position {
+                version: offset["reservoirVersion"].as_u64()?,
+                files,
+                is_snapshot: offset["isStartingVersion"].as_bool()?,
+            })
+        })?;
+        let is_other = offset
+            .as_ref()
+            .is_some_and(|offset| offset["reservoirId"] != self.table.snapshot.metadata.id.as_str());
+        if is_other { Err(self.replaced()) } else { Ok(position) }
+    }
+
+    /// Where the first batch begins, if the table is at this version then.
+    fn origin(&self, version: u64) -> Position {
+        self.first_commit.map_or(Position { version, files: 0, is_snapshot: true }, Position::commit)
+    }
+
+    fn files_at(
+        &mut self,
+        cx: &StatementContext<'_>,
+        at: Position,
+    ) -> Result<Arc<[Arc<AddFile>]>, Condition> {
+        if let Some(known) = self.files.get(&at.version) {
+            return Ok(Arc::clone(known));
+        }
+        let log = &self.table.log;
+        let files = if at.is_snapshot {
+            let mut files: Vec<_> =
+                cx.wait(log.at_version(at.version))?.map_err(condition)?.files().cloned().collect();
+            files.sort_by(|one, other| {
+                (one.modification_time, &one.path).cmp(&(other.modification_time, &other.path))
+            });
+            files
+        } else {
+            let commits = cx
+                .wait(log.commits(&BTreeMap::new(), at.version..=at.version, |_| true))?
+                .map_err(condition)?;
+            self.added(
+                at.version,
+                &commits.into_iter().flat_map(|commit| commit.actions).collect::<Vec<_>>(),
+            )?
+        };
+        Ok(Arc::clone(self.files.entry(at.version).or_insert(files.into())))
+    }
+
+    /// The files with a commit's new rows.
+    fn added(&self, version: u64, actions: &[Action]) -> Result<Vec<Arc<AddFile>>, Condition> {
+        let (format, known) = (&self.format, &self.table.snapshot);
+        let changes_columns = actions.iter().filter_map(|action| action.meta_data.as_ref()).any(|new| {
+            new.schema_string != known.metadata.schema_string
+                || new.partition_columns != known.metadata.partition_columns
+        });
+        if changes_columns && version > known.version {
+            let message = format!(
+                "version {version} of {} has other columns; make the DataFrame anew, and start the query again",
+                format.path
+            );
+            return Err(invalid_stream("DELTA_SCHEMA_CHANGED_WITH_VERSION", message));
+        }
+        let added: Vec<_> =
+            actions.iter().filter_map(|action| action.add.clone()).filter(|file| file.data_change).collect();
+        let removes =
+            actions.iter().any(|action| action.remove.as_ref().is_some_and(|file| file.data_change));
+        let (name, verb, option) = match added.is_empty() {
+            _ if removes && format.skips_changes => return Ok(Vec::new()),
+            _ if !removes || format.ignores_changes => return Ok(added),
+            true if format.ignores_deletes => return Ok(added),
+            true => ("DELTA_SOURCE_IGNORE_DELETE", "deleted", "ignoreDeletes"),
+            false => ("DELTA_SOURCE_TABLE_IGNORE_CHANGES", "changed", "skipChangeCommits"),
+        };
+        Err(invalid_stream(
+            name,
+            format!(
+                "version {version} of {} has {verb} rows, and a stream only adds; the option {option} skips such commits",
+                format.path
+            ),
+        ))
+    }
+}
+
+impl Source for DeltaSource {
+    fn pin(&mut self, cx: &StatementContext<'_>) -> Result<(), Condition> {
+        self.pinned = Some(self.latest(cx)?);
+        Ok(())
+    }
+
+    fn next_offset(
+        &mut self,
+        cx: &StatementContext<'_>,
+        start: &Offset,
+        is_capped: bool,
+    ) -> Result<Offset, Condition> {
+        let latest = self.pinned.map_or_else(|| self.latest(cx), Ok)?;
+        let start = self.position(start)?.unwrap_or(self.origin(latest));
+        let (mut end, mut budget) = (start, if is_capped { self.format.budget } else { Budget::default() });
+        while end.version <= latest && budget.has_room(0) {
+            let files = self.files_at(cx, end)?;
+            end.files += files.iter().skip(end.files).take_while(|file| budget.take(file.size)).count();
+            if end.files < files.len() {
+                break;
+            }
+            end = Position::commit(end.version + 1);
+        }
+        Ok((end != start).then(|| {
+            json!({
+                "sourceVersion": 1,
+                "reservoirId": self.table.snapshot.metadata.id,
+                "reservoirVersion": end.version,
+                "index": end.files as i64 - 1,
+                "isStartingVersion": end.is_snapshot,
+            })
+        }))
+    }
+
+    fn read(
+        &mut self,
+        cx: &StatementContext<'_>,
+        start: &Offset,
+        end: &Offset,
+    ) -> Result<(Rows, Option<u64>), Condition> {
+        let mut added = Vec::new();
+        if let Some(end) = self.position(end)? {
+            let first = if end.is_snapshot { end.version } else { end.version.saturating_sub(1) };
+            let mut at = self.position(start)?.unwrap_or(self.origin(first));
+            while (at.version, at.files) < (end.version, end.files) {
+                let until = if at.version == end.version { end.files } else { usize::MAX };
+                added.extend(self.files_at(cx, at)?.iter().take(until).skip(at.files).cloned());
+                at = Position::commit(at.version + 1);
+            }
+            self.files = self.files.split_off(&end.version);
+        }
+        let mut paths = std::collections::HashSet::new();
+        if !added.iter().all(|file| paths.insert(&file.path)) {
+            let what = "a batch with two versions of one file, as ignoreChanges gives with deletion vectors,";
+            return Err(Condition::unsupported(what).instead("skipChangeCommits"));
+        }
+        let scan =
+            cx.with_files(async |files| self.table.read_files(&files, &self.format.options, &added))?;
+        Ok((Rows::of(scan.with_files, &scan.schema)?, added.is_empty().then_some(0)))
+    }
+}

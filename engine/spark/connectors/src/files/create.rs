@@ -1,0 +1,83 @@
+//! `CREATE TABLE` of plain files.
+
+use crate::FileConnector;
+use firesteel_sources::catalog::TableFiles;
+use firesteel_sources::replacement::{FILE_TAG, file_tag};
+use firesteel_spark_session::StatementContext;
+use firesteel_spark_session::catalog::{Table, exists};
+use firesteel_spark_session::connector::{Connector, WriteRequest};
+use firesteel_spark_session::tables::stored;
+use firesteel_spark_tree::{Condition, DataType, Field, SaveMode, TableDefinition};
+
+/// Without a query.
+pub fn declare(cx: &StatementContext<'_>, new: TableDefinition) -> Result<(), Condition> {
+    let name = cx.qualify(&new.name)?;
+    let old = cx.load(&name)?;
+    if old.is_some() && new.if_not_exists {
+        return Ok(());
+    }
+    let table = cx.new_table(&name, &new, old.as_ref())?;
+    if let Some(DataType::Struct(fields)) = &new.schema {
+        fields.iter().try_for_each(|field| cx.check_default(field).map(drop))?;
+    }
+    match &old {
+        Some(_) if !new.replace => return cx.redeclare(&name, &table),
+        Some(old) if table.managed_location().is_some() => cx.delete_rows(old, None)?,
+        _ => {}
+    }
+    match cx.store(&name, &table, old.is_some()) {
+        Err(error) if error.name == "TABLE_OR_VIEW_ALREADY_EXISTS" && new.if_not_exists => Ok(()),
+        outcome => outcome,
+    }
+}
+
+/// Writes the files, and then enters the table. `mode` is for files that are in an external table's location.
+pub fn create_table_as(
+    cx: &StatementContext<'_>,
+    mut new: TableDefinition,
+    mode: SaveMode,
+) -> Result<(), Condition> {
+    let name = cx.qualify(&new.name)?;
+    let old = cx.load(&name)?;
+    let Some(input) = new.query.take().filter(|_| old.is_none() || !new.if_not_exists) else {
+        return Ok(());
+    };
+    let fields = cx.resolve(&input)?.fields().into_iter().map(Field::with_lengths_in_type);
+    new.schema = Some(DataType::Struct(stored(&Vec::from_iter(fields), &[])));
+    let table = cx.new_table(&name, &new, old.as_ref())?;
+    if old.is_some() && !new.replace && !cx.session.shared.declare(&table.full_name()) {
+        return Err(exists(&name.name, false));
+    }
+    let Some(TableFiles { format, mut options, location, partition_by, is_managed }) = table.files().cloned()
+    else {
+        return Ok(());
+    };
+    // Of two creators, only one can commit files to a new directory.
+    let is_exclusive = is_managed && !old.as_ref().and_then(Table::files).is_some_and(|old| old.is_managed);
+    let mode = if is_exclusive { SaveMode::ErrorIfExists } else { mode };
+    if old.is_some() && new.replace && firesteel_spark_files::is_built_in(&format) {
+        options.insert(FILE_TAG.to_owned(), file_tag(&table));
+    }
+    let mode = cx.write_mode(&FileConnector, mode, &options)?;
+    let request = WriteRequest::saved(input, mode, partition_by, options);
+    let written = FileConnector.save(cx, &format, Some(&location), request);
+    let outcome = match written {
+        // Another creator was faster, or the table was declared again with files that are still there.
+        Err(error)
+            if (old.is_none() || error.name == "PATH_ALREADY_EXISTS")
+                && matches!(cx.load(&name), Ok(Some(_))) =>
+        {
+            Err(exists(&name.name, false))
+        }
+        Err(error) => Err(error),
+        Ok(()) => cx.store(&name, &table, old.is_some()).inspect_err(|error| {
+            // Our rows must not appear in the table that another application has just declared.
+            if is_exclusive && error.name == "TABLE_OR_VIEW_ALREADY_EXISTS" {
+                let _ = cx.in_catalog(name.catalog.truncate_table(&table, None));
+            }
+        }),
+    };
+    outcome.or_else(|error| {
+        if new.if_not_exists && error.name == "TABLE_OR_VIEW_ALREADY_EXISTS" { Ok(()) } else { Err(error) }
+    })
+}

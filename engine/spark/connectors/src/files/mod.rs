@@ -1,0 +1,133 @@
+//! Plain files in a directory, and the formats of the registry that have no connector of their own.
+
+mod create;
+mod file_log;
+mod scan;
+mod stream_sink;
+mod stream_source;
+mod write;
+
+use crate::write_options::{check_no_transforms, required_path};
+use datafusion::logical_expr::LogicalPlan;
+use firesteel_spark_files::{files_of, is_built_in};
+use firesteel_spark_plans::Rows;
+use firesteel_spark_session::StatementContext;
+use firesteel_spark_session::catalog::{Names, Table};
+use firesteel_spark_session::connector::{
+    Connector, ReadRequest, Sink, SinkRequest, SinkSupport, SourceDefinition, SourceRequest, SparkTable,
+    WriteRequest,
+};
+use firesteel_spark_tree::{Condition, Options, SaveMode, TableChange, TableDefinition};
+use firesteel_state::OutputMode;
+use firesteel_stream::Timeline;
+
+pub struct FileConnector;
+
+impl Connector for FileConnector {
+    fn name(&self) -> &'static str {
+        "files"
+    }
+
+    fn has_name(&self, _: &str) -> bool {
+        false
+    }
+
+    fn read(&self, names: &Names<'_>, request: &ReadRequest<'_>) -> Result<Rows, Condition> {
+        names.bound_files(request)
+    }
+
+    fn save(
+        &self,
+        cx: &StatementContext<'_>,
+        format: &str,
+        path: Option<&str>,
+        request: WriteRequest,
+    ) -> Result<(), Condition> {
+        cx.check_format(format)?;
+        let path = cx.absolute(required_path(path)?);
+        write::write_files(cx, &cx.resolve(&request.input)?, format, &path, &request, Vec::new())
+    }
+
+    fn create(
+        &self,
+        cx: &StatementContext<'_>,
+        new: TableDefinition,
+        saved: Option<SaveMode>,
+    ) -> Result<(), Condition> {
+        cx.check_no_transaction("CREATE TABLE")?;
+        check_no_transforms(&new)?;
+        if new.query.is_none() {
+            return create::declare(cx, new);
+        }
+
+        let mode = if new.replace { SaveMode::Overwrite } else { SaveMode::ErrorIfExists };
+        create::create_table_as(cx, new, saved.unwrap_or(mode))
+    }
+
+    fn open(&self, table: Table) -> Box<dyn SparkTable> {
+        Box::new(FileTable(table))
+    }
+
+    fn scanned_addresses(&self, plan: &LogicalPlan) -> datafusion::error::Result<Vec<String>> {
+        files_of(plan)
+    }
+
+    fn stream_source(
+        &self,
+        cx: &StatementContext<'_>,
+        request: SourceRequest<'_>,
+    ) -> Result<SourceDefinition, Condition> {
+        if !is_built_in(&request.format) {
+            return Err(request.unsupported());
+        }
+        let path = cx.absolute(request.required_path()?);
+        stream_source::define(
+            cx,
+            request.format,
+            path,
+            (request.schema, request.table.is_some()),
+            request.options,
+        )
+    }
+
+    fn sink_support(&self, format: &str) -> Option<SinkSupport> {
+        is_built_in(format).then_some(SinkSupport { output_modes: &[OutputMode::Append], writes_files: true })
+    }
+
+    fn stream_sink(
+        &self,
+        cx: &StatementContext<'_>,
+        request: SinkRequest,
+        _: &str,
+        timeline: &Timeline,
+    ) -> Result<Box<dyn Sink>, Condition> {
+        Ok(Box::new(stream_sink::FileSink::open(cx, request, timeline)?))
+    }
+}
+
+struct FileTable(Table);
+
+impl SparkTable for FileTable {
+    fn entry(&self) -> &Table {
+        &self.0
+    }
+
+    fn scan(&self, names: &Names<'_>, options: &Options) -> Result<Rows, Condition> {
+        scan::scan_table(names, &self.0, options)
+    }
+
+    fn write(&self, cx: &StatementContext<'_>, request: WriteRequest) -> Result<(), Condition> {
+        write::insert(cx, &self.0, request)
+    }
+
+    fn truncate(&self, cx: &StatementContext<'_>) -> Result<(), Condition> {
+        if !self.0.files().is_some_and(|files| files.is_managed) {
+            return Err(Condition::unsupported("TRUNCATE of an external table"));
+        }
+        cx.delete_rows(&self.0, None)
+    }
+
+    fn alter(&self, cx: &StatementContext<'_>, change: TableChange) -> Result<(), Condition> {
+        cx.alter_entry(&self.0, change)
+    }
+}

@@ -1,0 +1,48 @@
+//! The rows of a table of plain files.
+
+use firesteel_sources::replacement::is_of_another_definition;
+use firesteel_spark_plans::Rows;
+use firesteel_spark_session::catalog::{Names, Table, local, not_a_table};
+use firesteel_spark_session::errors::of_engine;
+use firesteel_spark_session::tables::stored;
+use firesteel_spark_tree::{Condition, DataType, Field, Node, Options};
+
+pub fn scan_table(names: &Names<'_>, table: &Table, options: &Options) -> Result<Rows, Condition> {
+    let (metadata, files) =
+        table.metadata().zip(table.files()).ok_or_else(|| not_a_table(&table.name, "a scan", "its query"))?;
+    let options = files.options.clone().into_iter().chain(options.clone()).collect();
+    let declared = stored(&table.schema, &[]);
+    let schema = DataType::Struct(declared.iter().cloned().map(Field::with_lengths_in_metadata).collect());
+    let paths = std::slice::from_ref(&files.location);
+    let rows = match names.cx.read(Some(&files.format), Some(&schema), &options, paths) {
+        Ok(mut scan) if scan.has_files => {
+            let paths = firesteel_spark_files::files_of(&scan.plan).map_err(|error| of_engine(&error))?;
+            if paths.iter().any(|path| is_of_another_definition(metadata, path)) {
+                return Err(half_replaced(&table.name));
+            }
+            // Columns of directories come without their metadata.
+            for column in scan.schema.iter_mut().filter(|column| scan.partition_by.contains(&column.name)) {
+                let declared = declared.iter().find(|field| field.name.eq_ignore_ascii_case(&column.name));
+                column.metadata =
+                    declared.and_then(|field| field.clone().with_lengths_in_metadata().metadata);
+            }
+            let rows = Rows::of(scan.with_files, &scan.schema)?;
+            match names.cx.filled_columns(table, &metadata.properties, &paths)? {
+                none if none.is_empty() => rows,
+                columns => names.above(rows, |input| Node::WithColumns { input, columns })?,
+            }
+        }
+        Err(fault) if fault.name != "PATH_NOT_FOUND" => return Err(fault),
+        // A table has no directory until something is written.
+        _ => local(None, Some(&schema))?,
+    };
+    rows.padded(&declared, names, &names.cx.functions)
+}
+
+fn half_replaced(table: &str) -> Condition {
+    let message = format!(
+        "the files of `{table}` were written for other columns than it has: it is being replaced, or a replacement was \
+         interrupted; run the query again, and if this remains, replace the table once more"
+    );
+    Condition::new("CONCURRENT_CATALOG_CHANGE", "40001", message)
+}

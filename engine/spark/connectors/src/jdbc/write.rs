@@ -1,0 +1,136 @@
+//! Writes to a database, and the commit of a transaction's.
+
+use super::jdbc_catalog;
+use super::transactions::{joins_transaction, keep_staged};
+use super::{JdbcState, jdbc_options_of, parse_jdbc};
+use crate::row_level::trees::without_rows;
+use firesteel_jdbc::error::condition;
+use firesteel_jdbc::write::{JdbcCommitter, JdbcWrite, Mode, Planned, Published, Staged};
+use firesteel_sources::write::WritePlan;
+use firesteel_spark_plans::Resolved;
+use firesteel_spark_session::catalog::{Names, Table};
+use firesteel_spark_session::connector::unsupported_operation;
+use firesteel_spark_session::connector::{ColumnMatch, WriteMode, WriteRequest};
+use firesteel_spark_session::{Query, StatementContext};
+use firesteel_spark_settings::Direction;
+use firesteel_spark_tree::{Condition, DataType, Field, Options, SaveMode};
+use std::sync::Arc;
+
+pub fn mode(mode: SaveMode) -> Mode {
+    match mode {
+        SaveMode::Append => Mode::Append,
+        SaveMode::Overwrite => Mode::Overwrite,
+        SaveMode::ErrorIfExists => Mode::ErrorIfExists,
+        SaveMode::Ignore => Mode::Ignore,
+    }
+}
+
+/// `df.write.format("jdbc").save()`
+pub fn save_jdbc(cx: &StatementContext<'_>, write: &WriteRequest) -> Result<(), Condition> {
+    let input = cx.resolve(&write.input)?;
+    let fields = input.fields().into_iter().map(Field::with_lengths_in_type).collect();
+    write_jdbc(cx, &input, fields, &write.options, mode(write.mode.save_mode()), &write.partition_by)
+        .map(drop)
+}
+
+/// `INSERT` and its relatives. Columns that it leaves out get the database's defaults.
+pub fn insert_into_jdbc(
+    cx: &StatementContext<'_>,
+    write: &WriteRequest,
+    table: &Table,
+    own: &Options,
+) -> Result<(), Condition> {
+    let overwrites_a_part = match write.mode {
+        WriteMode::OverwriteWhere(_) => true,
+        // Spark applies the session's setting only to the tables of a database's catalog.
+        WriteMode::OverwritePartitions { is_explicit } => {
+            is_explicit || table.catalog_name().is_some_and(|name| jdbc_catalog(cx, name).is_some())
+        }
+        _ => false,
+    };
+    if overwrites_a_part {
+        let message = format!(
+            "`{}` is a database's table, which is overwritten whole; use MERGE, or an overwrite without a \
+             condition and with partitionOverwriteMode=static",
+            table.name
+        );
+        return Err(Condition { message, ..unsupported_operation(table, "overwriting a part") });
+    }
+
+    let named: Vec<String> = match &write.columns {
+        ColumnMatch::ByPosition(listed) => listed.clone(),
+        _ => cx.resolve(&write.input)?.fields().into_iter().map(|field| field.name).collect(),
+    };
+    let is_named =
+        |field: &&Field| named.is_empty() || named.iter().any(|name| cx.is_same_name(name, &field.name));
+    let written = Table {
+        schema: table.schema.iter().filter(is_named).cloned().map(Field::with_lengths_in_type).collect(),
+        ..table.clone()
+    };
+    let input = cx.assigned_rows(write, &written)?;
+    let mut options = jdbc_options_of(cx, own, &write.options);
+    // It replaces the rows, and never the table.
+    options.insert("truncate".to_owned(), "true".to_owned());
+    write_jdbc(cx, &input, written.schema, &options, mode(write.mode.save_mode()), &[]).map(drop)
+}
+
+/// `TRUNCATE`, and a `DELETE` of all rows.
+pub fn truncate_jdbc(cx: &StatementContext<'_>, table: &Table, own: &Options) -> Result<(), Condition> {
+    let options = jdbc_options_of(cx, own, &Options::from([("truncate".to_owned(), "true".to_owned())]));
+    let fields: Vec<Field> = table.schema.iter().cloned().map(Field::with_lengths_in_type).collect();
+    write_jdbc(cx, &cx.resolve(&without_rows(fields.clone()))?, fields, &options, Mode::Overwrite, &[])
+        .map(drop)
+}
+
+/// `fields` are those of `input`, as the table is to have them. In a transaction, the rows are only staged.
+pub fn write_jdbc(
+    cx: &StatementContext<'_>,
+    input: &Resolved,
+    fields: Vec<Field>,
+    options: &Options,
+    mode: Mode,
+    partition_by: &[String],
+) -> Result<Published, Condition> {
+    firesteel_spark_files::check_names(&fields, cx.functions.case_sensitive)?;
+    let options = parse_jdbc(cx, Direction::Write, options)?;
+    let ids = JdbcState::of(cx).write_ids(cx.session.settings(|settings| settings.write_id_generation));
+    let planned = JdbcWrite::plan(&options, fields, mode, partition_by, (cx.functions.conf.all(), &ids));
+    let Planned { write, notices } = cx.wait(planned)?.map_err(condition)?;
+    notices.into_iter().for_each(|notice| cx.engine.notify(notice));
+    let Some(write) = write else { return Ok(Published::default()) };
+    let defers = joins_transaction(cx, &write)?;
+    cx.report(&input.observed)?;
+    let (plan, committer) = JdbcCommitter::of_write(write, defers).map_err(condition)?;
+    let published = run_jdbc(cx, input, plan, &committer)?;
+    keep_staged(cx, committer.take_staged())?;
+    cx.session.cache().changed(&options.address());
+    Ok(published)
+}
+
+/// `COMMIT`. It is a job, so that its progress is shown and it can be cancelled.
+pub fn publish_jdbc(cx: &StatementContext<'_>, staged: Vec<Staged>) -> Result<(), Condition> {
+    let addresses: Vec<String> = staged.iter().map(|staged| staged.write.address()).collect();
+    let nothing = cx.resolve(&without_rows(vec![Field::new("nothing", DataType::Integer, true)]))?;
+    let (plan, committer) =
+        JdbcCommitter::of_transaction(staged, Arc::clone(nothing.plan()?.schema().inner()));
+    run_jdbc(cx, &nothing, plan, &committer)?;
+    addresses.iter().for_each(|address| cx.session.cache().changed(address));
+    Ok(())
+}
+
+fn run_jdbc(
+    cx: &StatementContext<'_>,
+    input: &Resolved,
+    write: WritePlan,
+    committer: &JdbcCommitter,
+) -> Result<Published, Condition> {
+    let (plan, arrangement) = input.arranged(&Names::of(cx), &cx.functions)?;
+    let in_order = firesteel_spark_plans::is_small(&plan, &cx.functions.conf);
+    let plan = WritePlan { arrangement, ..write }.logical(plan);
+    let ran = cx
+        .run(Query { plan, in_order })
+        .and_then(|mut batches| batches.try_for_each(|batch| batch.map(drop)));
+    let published = committer.take_outcome().transpose().map_err(condition)?.unwrap_or_default();
+    published.notices.iter().for_each(|notice| cx.engine.notify(notice.clone()));
+    ran.map(|()| published)
+}

@@ -1,0 +1,192 @@
+//! Kafka's topics. An offset has the next offset of each partition, as Spark logs it.
+
+use super::ask_kafka;
+use crate::kafka::Topics;
+use firesteel_kafka::KafkaReadOptions;
+use firesteel_kafka::offsets::{OffsetRange, Offsets};
+use firesteel_spark_plans::Rows;
+use firesteel_spark_session::connector::stream_options::StreamOptions;
+use firesteel_spark_session::connector::{Source, SourceDefinition, SourceFormat, part_of};
+use firesteel_spark_session::directory::Directory;
+use firesteel_spark_session::errors::invalid_stream;
+use firesteel_spark_session::{PartitionLag, StatementContext};
+use firesteel_spark_tree::{Condition, DataType};
+use firesteel_stream::Offset;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// The file with the types that were inferred for fields of the messages' JSON.
+const FIELD_TYPES: &str = "field-types";
+
+struct Kafka {
+    topics: Topics,
+    /// How long `minOffsetsPerTrigger` may hold a batch back.
+    trigger_delay_max: Duration,
+}
+
+pub fn define(
+    cx: &StatementContext<'_>,
+    schema: Option<&DataType>,
+    mut options: StreamOptions,
+) -> Result<SourceDefinition, Condition> {
+    let delay_ms = options.milliseconds("maxTriggerDelay")?.map_or(15 * 60_000, i64::unsigned_abs);
+    let topics = Topics::new(cx, schema, options.0, true)?;
+    let (rows, fields) = (topics.rows(cx, Some(Vec::new()))?, Arc::clone(&topics.fields));
+    let definition = SourceDefinition::like_rows(
+        rows,
+        Kafka { topics, trigger_delay_max: Duration::from_millis(delay_ms) },
+    )?;
+    Ok(definition.with_message_fields(fields))
+}
+
+impl Kafka {
+    /// A field must not change its type between two runs, because state and sinks have it.
+    fn pin_field_types(&self, directory: &Directory) -> Result<(), Condition> {
+        let now: BTreeMap<_, _> =
+            self.topics.fields.inferred().iter().map(|(name, own)| (name.clone(), own.sql())).collect();
+        if now.is_empty() {
+            return Ok(());
+        }
+        let pinned = directory
+            .text(FIELD_TYPES)?
+            .map(|text| serde_json::from_str(text.strip_prefix("v1\n").unwrap_or_default()));
+        let mut pinned: BTreeMap<String, String> =
+            pinned.transpose().map_err(|error| directory.unusable(error))?.unwrap_or_default();
+        for (name, data_type) in now {
+            let before = pinned.entry(name.clone()).or_insert_with(|| data_type.clone());
+            if *before != data_type {
+                let message = format!(
+                    "the field {name} was read as {before}, and the newest messages make it {data_type}; go on as before with \
+                     .schema(\"{name} {before}, …\"), or start anew with another checkpointLocation"
+                );
+                return Err(invalid_stream("INVALID_STREAMING_CHECKPOINT", message));
+            }
+        }
+        directory.overwrite(FIELD_TYPES, format!("v1\n{}", serde_json::json!(pinned)).into_bytes())
+    }
+}
+
+impl SourceFormat for Kafka {
+    fn name(&self) -> String {
+        format!("KafkaV2[{}]", self.topics.options.subscription)
+    }
+
+    fn open(&self, cx: &StatementContext<'_>, directory: Directory) -> Result<Box<dyn Source>, Condition> {
+        let options = Arc::clone(&self.topics.options);
+        // Spark's file begins with a zero byte.
+        let new = || Ok(format!("\0v1\n{}", ask_kafka(cx, move || options.starting_offsets())?.to_json()));
+        let text = directory.pinned("0", new)?;
+        let first = text
+            .strip_prefix("\0v1\n")
+            .and_then(|json| Offsets::from_json(&serde_json::from_str(json).ok()?));
+        let first = first.ok_or_else(|| directory.unusable("it is not of a Kafka source"))?;
+        self.pin_field_types(&directory)?;
+        let (topics, trigger_delay_max) = (self.topics.clone(), self.trigger_delay_max);
+        Ok(Box::new(KafkaSource {
+            topics,
+            first,
+            pinned: None,
+            trigger_delay_max,
+            last_batch: None,
+            is_behind: false,
+        }))
+    }
+}
+
+struct KafkaSource {
+    topics: Topics,
+    /// Where batch 0 begins.
+    first: Offsets,
+    pinned: Option<Offsets>,
+    trigger_delay_max: Duration,
+    last_batch: Option<Instant>,
+    is_behind: bool,
+}
+
+impl KafkaSource {
+    fn offsets(&self, offset: &Offset) -> Result<Offsets, Condition> {
+        Ok(part_of(offset, Offsets::from_json)?.unwrap_or_else(|| self.first.clone()))
+    }
+
+    fn ask<T: Send + 'static>(
+        &self,
+        cx: &StatementContext<'_>,
+        question: impl FnOnce(&KafkaReadOptions) -> Result<T, Condition> + Send + 'static,
+    ) -> Result<T, Condition> {
+        let options = Arc::clone(&self.topics.options);
+        ask_kafka(cx, move || question(&options))
+    }
+}
+
+impl Source for KafkaSource {
+    fn pin(&mut self, cx: &StatementContext<'_>) -> Result<(), Condition> {
+        let first = self.first.clone();
+        self.pinned = Some(self.ask(cx, move |options| options.latest_offsets(&first))?);
+        Ok(())
+    }
+
+    fn next_offset(
+        &mut self,
+        cx: &StatementContext<'_>,
+        offset: &Offset,
+        is_capped: bool,
+    ) -> Result<Offset, Condition> {
+        let (start, options) = (self.offsets(offset)?, Arc::clone(&self.topics.options));
+        let (known, waits) = (start.clone(), is_capped && self.pinned.is_none());
+        let latest = match &self.pinned {
+            Some(pinned) => pinned.clone(),
+            None => self.ask(cx, move |options| options.latest_offsets(&known))?,
+        };
+        let backlog = start.distance(&latest);
+        let last_batch = *self.last_batch.get_or_insert_with(Instant::now);
+        if waits
+            && options.offsets_per_trigger_min.is_some_and(|least| backlog < least)
+            && last_batch.elapsed() < self.trigger_delay_max
+        {
+            return Ok(None);
+        }
+        self.last_batch = Some(Instant::now());
+        let cap = options.offsets_per_trigger_max.filter(|most| is_capped && backlog > *most);
+        self.is_behind = cap.is_some();
+        let end = match cap {
+            // Offsets that have expired count for nothing.
+            Some(most) => {
+                let known = latest.clone();
+                start
+                    .at_least(&self.ask(cx, move |options| options.earliest_offsets(&known))?)
+                    .capped(&latest, most)
+            }
+            None => latest,
+        };
+        Ok(Some(end.to_json()))
+    }
+
+    fn read(
+        &mut self,
+        cx: &StatementContext<'_>,
+        start: &Offset,
+        end: &Offset,
+    ) -> Result<(Rows, Option<u64>), Condition> {
+        let (start, end) = (self.offsets(start)?, self.offsets(end)?);
+        let planned = self.ask(cx, move |options| options.plan(&start, &end))?;
+        planned.notices.into_iter().for_each(|notice| cx.engine.notify(notice));
+        // Not every offset has a message, so rows have to be counted.
+        let count = planned.ranges.is_empty().then_some(0);
+        Ok((self.topics.rows(cx, Some(planned.ranges))?, count))
+    }
+
+    fn is_behind(&self) -> bool {
+        self.is_behind
+    }
+
+    fn lag(&self, cx: &StatementContext<'_>, committed: &Offset) -> Result<Vec<PartitionLag>, Condition> {
+        let (committed, now_ms) = (self.offsets(committed)?, firesteel_spark_session::now_ms());
+        let lag = |(range, oldest_ms): (OffsetRange, Option<i64>)| PartitionLag {
+            partition: range.partition.to_string(),
+            messages: range.size(),
+            ms: oldest_ms.map_or(0, |ms| now_ms.saturating_sub(ms).max(0).unsigned_abs()),
+        };
+        Ok(self.ask(cx, move |options| options.backlog(&committed))?.into_iter().map(lag).collect())
+    }
+}

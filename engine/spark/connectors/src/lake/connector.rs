@@ -1,0 +1,327 @@
+//! Iceberg and Paimon tables behind the seam.
+
+use super::alter::alter_lake;
+use super::create::create_lake_table;
+use super::describe::{lake_detail, lake_history, report_output};
+use super::metadata_tables::metadata_table;
+use super::procedures::{call_procedure, restore_lake};
+use super::read::load_lake;
+use super::write::{begin_lake, insert_into_lake};
+use super::{
+    OpenTables, find_by_name, find_by_path, lake_catalog, lake_table, named_by_path, read_lake, stream_source,
+};
+use crate::LakeSink;
+use crate::row_level::{self, Target};
+use crate::write_options::required_path;
+use datafusion::execution::runtime_env::RuntimeEnv;
+use firesteel_lake::LakeFormat;
+use firesteel_lake::catalog::{describe, entry};
+use firesteel_sources::catalog::{Catalog, DEFAULT_CATALOG, Properties, TableKind};
+use firesteel_spark_lakes::lake::{self, OpenTable};
+use firesteel_spark_plans::Rows;
+use firesteel_spark_session::catalog::{Definition, LakeView, Names, Table, TableName, exists};
+use firesteel_spark_session::connector::unsupported_operation;
+use firesteel_spark_session::connector::{
+    Capabilities, Connector, ReadRequest, Sink, SinkRequest, SinkSupport, SourceDefinition, SourceRequest,
+    SparkTable, TableReport, WriteMode, WriteRequest,
+};
+use firesteel_spark_session::errors::{invalid_plan, invalid_stream};
+use firesteel_spark_session::write_target::{ClaimedLayout, PARTITIONING_MISMATCH};
+use firesteel_spark_session::{Output, StatementContext};
+use firesteel_spark_tree::{
+    Condition, Expression, Options, RowChange, SaveMode, TableChange, TableDefinition, TableMaintenance,
+};
+use firesteel_stream::Timeline;
+use std::sync::Arc;
+
+pub const ICEBERG: LakeConnector = LakeConnector(&firesteel_iceberg::Iceberg);
+pub const PAIMON: LakeConnector = LakeConnector(&firesteel_paimon::Paimon);
+
+pub struct LakeConnector(&'static dyn LakeFormat);
+
+impl Connector for LakeConnector {
+    fn name(&self) -> &'static str {
+        self.0.name()
+    }
+
+    fn capabilities(&self) -> Capabilities {
+        Capabilities {
+            is_versioned: true,
+            overwrite_mode_option: Some("overwrite-mode"),
+            data_format: Some("parquet"),
+            ..Capabilities::default()
+        }
+    }
+
+    fn read(&self, names: &Names<'_>, request: &ReadRequest<'_>) -> Result<Rows, Condition> {
+        load_lake(names, self.0, request.schema, request.options, request.paths)
+    }
+
+    /// The path is a directory or a name.
+    fn save(
+        &self,
+        cx: &StatementContext<'_>,
+        format: &str,
+        path: Option<&str>,
+        mut request: WriteRequest,
+    ) -> Result<(), Condition> {
+        let name = named_by_path(self.0, required_path(path)?)?;
+        request.options.remove("path");
+
+        match (cx.find(&name)?, &request.mode) {
+            (Some(_), WriteMode::Ignore) => Ok(()),
+            (Some(table), WriteMode::ErrorIfExists) => Err(exists(&table.name, false)),
+            (Some(table), _) => {
+                let table = cx.open(&table);
+                let layout = ClaimedLayout {
+                    format: Some(format),
+                    partition_by: &request.partition_by,
+                    ..ClaimedLayout::default()
+                };
+                layout.check(cx, table.as_ref())?;
+                table.write(cx, request)
+            }
+            (None, mode) => cx.create_table(TableDefinition {
+                name,
+                format: Some(format.to_owned()),
+                partition_by: request.partition_by,
+                options: request.options,
+                query: Some(request.input),
+                if_not_exists: *mode == WriteMode::Ignore,
+                ..TableDefinition::default()
+            }),
+        }
+    }
+
+    fn create(
+        &self,
+        cx: &StatementContext<'_>,
+        new: TableDefinition,
+        _: Option<SaveMode>,
+    ) -> Result<(), Condition> {
+        create_lake_table(cx, self.0, new)
+    }
+
+    fn open(&self, table: Table) -> Box<dyn SparkTable> {
+        Box::new(LakeEntry { format: self.0, entry: table })
+    }
+
+    fn table_at(&self, cx: &StatementContext<'_>, path: &str) -> Result<Option<Table>, Condition> {
+        let Some(open) = find_by_path(cx, self.0, path)? else { return Ok(None) };
+
+        let mut entry = entry(open.table.as_ref(), self.name(), path, Options::new());
+        if let TableKind::Table(files) = &mut entry.kind {
+            files.location = open.table.name().to_owned();
+            files.is_managed = false;
+        }
+        Table::stored(&cx.catalog(Some(DEFAULT_CATALOG))?, entry).map(Some)
+    }
+
+    fn catalogs(&self, settings: &Properties, runtime: &Arc<RuntimeEnv>) -> Vec<Arc<dyn Catalog>> {
+        lake::catalogs(self.0, settings, runtime)
+    }
+
+    fn default_namespace(&self, settings: &Properties, catalog: &str) -> Option<String> {
+        lake::default_namespace(self.0, settings, catalog)
+    }
+
+    fn load_table(&self, cx: &StatementContext<'_>, name: &TableName) -> Result<Option<Table>, Condition> {
+        let Some(catalog) = lake_catalog(cx, name.catalog.name())? else { return Ok(None) };
+        let Some(open) = find_by_name(cx, catalog.as_ref(), &name.database, &name.name)? else {
+            return Ok(None);
+        };
+
+        Table::stored(&name.catalog, entry(open.table.as_ref(), &name.database, &name.name, Options::new()))
+            .map(Some)
+    }
+
+    fn call(
+        &self,
+        cx: &StatementContext<'_>,
+        procedure: &[String],
+        arguments: &[Expression],
+    ) -> Result<Option<Output>, Condition> {
+        let (catalog, namespace, name) = match procedure {
+            [namespace, name] => (None, namespace, name),
+            [catalog, namespace, name] => (Some(catalog.as_str()), namespace, name),
+            _ => return Ok(None),
+        };
+        if !["system", "sys"].contains(&namespace.to_lowercase().as_str()) {
+            return Ok(None);
+        }
+        call_procedure(cx, catalog, name, arguments.to_vec()).map(Some)
+    }
+
+    fn stream_source(
+        &self,
+        cx: &StatementContext<'_>,
+        request: SourceRequest<'_>,
+    ) -> Result<SourceDefinition, Condition> {
+        request.check_no_schema()?;
+        let table = match request.table {
+            Some(table) => table,
+            None => &*cx.table(&named_by_path(self.0, request.required_path()?)?)?,
+        };
+
+        let Some(open) = lake_table(cx, table)?.filter(|open| open.table.format() == self.name()) else {
+            let message = format!("`{}` is no {} table; use readStream.table", table.name, self.name());
+            return Err(invalid_stream("UNSUPPORTED_STREAMING_SOURCE", message));
+        };
+        stream_source::define(cx, open, request.options)
+    }
+
+    fn sink_support(&self, _: &str) -> Option<SinkSupport> {
+        Some(LakeSink::SUPPORT)
+    }
+
+    fn stream_sink(
+        &self,
+        cx: &StatementContext<'_>,
+        request: SinkRequest,
+        query_id: &str,
+        _: &Timeline,
+    ) -> Result<Box<dyn Sink>, Condition> {
+        Ok(Box::new(LakeSink::open(cx, request, query_id)?))
+    }
+}
+
+struct LakeEntry {
+    format: &'static dyn LakeFormat,
+    entry: Table,
+}
+
+impl LakeEntry {
+    /// The version that this statement reads.
+    fn version(&self, cx: &StatementContext<'_>) -> Result<OpenTable, Condition> {
+        lake_table(cx, &self.entry)?.ok_or_else(|| lake::no_table(self.format.name(), self.entry.location()))
+    }
+
+    fn rows(&self, cx: &StatementContext<'_>, options: &Options) -> Result<Rows, Condition> {
+        let scan = read_lake(cx, &self.version(cx)?, options)?;
+        Rows::of(scan.with_files, &scan.schema)
+    }
+
+    fn target(&self, cx: &StatementContext<'_>, operation: &'static str) -> Result<Target, Condition> {
+        Ok(Target::new(&self.entry, begin_lake(cx, self.version(cx)?, operation)?))
+    }
+}
+
+impl SparkTable for LakeEntry {
+    fn entry(&self) -> &Table {
+        &self.entry
+    }
+
+    fn metadata(&self, cx: &StatementContext<'_>) -> Result<Table, Condition> {
+        let Definition::Stored(catalog, entry) = &self.entry.definition else {
+            return Ok(self.entry.clone());
+        };
+        let mut entry = entry.as_ref().clone();
+        describe(self.version(cx)?.table.as_ref(), &mut entry);
+        Table::stored(catalog, entry)
+    }
+
+    fn scan(&self, names: &Names<'_>, options: &Options) -> Result<Rows, Condition> {
+        self.rows(names.cx, options)
+    }
+
+    fn write(&self, cx: &StatementContext<'_>, request: WriteRequest) -> Result<(), Condition> {
+        insert_into_lake(cx, &self.entry, self.version(cx)?, &request)
+    }
+
+    fn truncate(&self, cx: &StatementContext<'_>) -> Result<(), Condition> {
+        row_level::truncate(cx, self.target(cx, "TRUNCATE")?)
+    }
+
+    fn alter(&self, cx: &StatementContext<'_>, change: TableChange) -> Result<(), Condition> {
+        alter_lake(cx, self.version(cx)?, &change)
+    }
+
+    fn change_rows(&self, cx: &StatementContext<'_>, change: RowChange) -> Result<Output, Condition> {
+        row_level::change_rows(cx, self.target(cx, change.keyword())?, change)
+    }
+
+    fn maintain(&self, cx: &StatementContext<'_>, task: TableMaintenance) -> Result<Output, Condition> {
+        let open = self.version(cx)?;
+        match task {
+            TableMaintenance::Optimize { partitions, order_by, .. } => row_level::optimize(
+                cx,
+                self.target(cx, "OPTIMIZE")?,
+                open.table.location(),
+                partitions,
+                order_by,
+            ),
+            TableMaintenance::Restore { version, .. } => restore_lake(cx, &open, &version),
+            TableMaintenance::Vacuum { .. } => {
+                let message = format!(
+                    "`{}` is no Delta table, and only those have VACUUM; Iceberg has \
+                     CALL catalog.system.expire_snapshots",
+                    self.entry.name
+                );
+                Err(Condition { message, ..unsupported_operation(&self.entry, "VACUUM") })
+            }
+        }
+    }
+
+    fn describe(&self, cx: &StatementContext<'_>, report: TableReport) -> Result<Output, Condition> {
+        let open = self.version(cx)?;
+        report_output(cx, report, || match report {
+            TableReport::History { limit } => lake_history(cx, &open, limit),
+            TableReport::Detail => Ok(vec![lake_detail(cx, &open)?]),
+        })
+    }
+
+    fn metadata_table(
+        &self,
+        cx: &StatementContext<'_>,
+        view: LakeView,
+        options: &Options,
+    ) -> Result<Option<Rows>, Condition> {
+        match view {
+            LakeView::Metadata(name) => {
+                metadata_table(cx, &self.entry, &name, options)?.into_rows().map(Some)
+            }
+            LakeView::Version(option, version) => {
+                let mut options = options.clone();
+                options.insert(option, version);
+                self.rows(cx, &options).map(Some)
+            }
+        }
+    }
+
+    fn rename(&self, cx: &StatementContext<'_>, to: &[String]) -> Result<(), Condition> {
+        let from = self.entry.stored_name()?;
+        let Some(catalog) = lake_catalog(cx, from.catalog.name())? else {
+            // The warehouse would move its directory.
+            if self.format.name() == "iceberg" && self.entry.files().is_some_and(|files| files.is_managed) {
+                let what = "renaming a managed Iceberg table, whose metadata has the paths of its files,";
+                return Err(Condition::unsupported(what).instead("CREATE TABLE … AS SELECT"));
+            }
+            return cx.rename_entry(&self.entry, to);
+        };
+
+        let levels = if to.len() > 2 && to[0].eq_ignore_ascii_case(catalog.name()) { &to[1..] } else { to };
+        let (name, levels) = levels.split_last().ok_or_else(|| invalid_plan("a table needs a name"))?;
+        let namespace = if levels.is_empty() { from.database.clone() } else { levels.join(".") };
+
+        cx.wait(catalog.rename_table((&from.database, &from.name), (&namespace, name)))??;
+        OpenTables::<OpenTable>::of(cx).all().clear();
+        Ok(())
+    }
+
+    fn own_condition(&self, error: Condition) -> Condition {
+        if error.name == PARTITIONING_MISMATCH {
+            firesteel_lake::error::invalid(error.message)
+        } else {
+            error
+        }
+    }
+
+    fn drop_table(&self, cx: &StatementContext<'_>, purge: bool) -> Result<(), Condition> {
+        let name = self.entry.stored_name()?;
+        let Some(catalog) = lake_catalog(cx, name.catalog.name())? else { return cx.drop_entry(&self.entry) };
+
+        cx.wait(catalog.drop_table(&name.database, &name.name, purge))??;
+        OpenTables::<OpenTable>::of(cx).all().clear();
+        Ok(())
+    }
+}

@@ -1,0 +1,170 @@
+//! Statements on Iceberg and Paimon tables. Each statement reads one version of a
+//! table, has tasks write new files, and commits once.
+
+mod alter;
+mod connector;
+mod create;
+pub mod describe;
+pub mod metadata_tables;
+mod procedures;
+pub mod read;
+mod stream_sink;
+mod stream_source;
+mod transactions;
+mod write;
+
+pub use connector::{ICEBERG, PAIMON};
+pub use stream_sink::LakeSink;
+
+use crate::row_level::trees;
+use firesteel_lake::catalog::full_name;
+use firesteel_lake::{LakeCatalog, LakeFormat, LakeTable};
+use firesteel_sources::catalog::DEFAULT_CATALOG;
+use firesteel_spark_files::Scan;
+use firesteel_spark_lakes::lake::{self, OpenTable, format_named, lake_io};
+use firesteel_spark_session::StatementContext;
+use firesteel_spark_session::catalog::{Definition, Table};
+use firesteel_spark_session::constants::text_of;
+use firesteel_spark_settings::Direction;
+use firesteel_spark_tree::{Condition, DataType, Options, TIMESTAMP_EXPRESSION};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use transactions::check_not_written;
+
+/// The version of each table that a statement has opened, by its directory or its name. So one query reads one version.
+pub struct OpenTables<T>(Mutex<BTreeMap<String, T>>);
+
+impl<T> Default for OpenTables<T> {
+    fn default() -> Self {
+        Self(Mutex::default())
+    }
+}
+
+impl<T: Send + 'static> OpenTables<T> {
+    pub fn of(cx: &StatementContext<'_>) -> Arc<Self> {
+        cx.extensions.get()
+    }
+
+    pub fn all(&self) -> MutexGuard<'_, BTreeMap<String, T>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The format and the directory in `` iceberg.`/data/t` ``.
+fn path_in(name: &[String]) -> Option<(&'static dyn LakeFormat, &str)> {
+    match name {
+        [format, path] if path.contains('/') => Some((format_named(format)?, path)),
+        _ => None,
+    }
+}
+
+/// With the value of the expression behind `TIMESTAMP AS OF`.
+pub fn with_timestamp(cx: &StatementContext<'_>, options: &Options) -> Result<Options, Condition> {
+    let mut options = options.clone();
+    if let Some(sql) = options.remove(TIMESTAMP_EXPRESSION) {
+        let time = trees::cast(cx.parse_sql(&sql)?, &DataType::Timestamp);
+        let text = text_of(cx.value_of(&time)?, &cx.functions)?;
+        options.insert("timestampasof".to_owned(), text.unwrap_or_else(|| "NULL".to_owned()));
+    }
+    Ok(options)
+}
+
+/// `None` if the catalog of this name is no lake catalog.
+pub fn lake_catalog(
+    cx: &StatementContext<'_>,
+    name: &str,
+) -> Result<Option<Arc<dyn LakeCatalog>>, Condition> {
+    if name == DEFAULT_CATALOG {
+        return Ok(None);
+    }
+    lake::catalog(cx.functions.conf.all(), name, &cx.begun_engine()?.context().runtime_env()).transpose()
+}
+
+/// The table as this statement has first seen it; `None` if there is none.
+fn opened(
+    cx: &StatementContext<'_>,
+    name: String,
+    load: impl Future<Output = Result<Option<Arc<dyn LakeTable>>, Condition>>,
+) -> Result<Option<OpenTable>, Condition> {
+    if let Some(table) = OpenTables::<OpenTable>::of(cx).all().get(&name) {
+        return Ok(Some(table.clone()));
+    }
+    if let Some(key) = ["spark.wap.branch", "spark.wap.id"].into_iter().find(|key| cx.setting(key).is_some())
+    {
+        return Err(Condition::unsupported(format!("write-audit-publish, which {key} asks for,")));
+    }
+    Ok(cx.wait(load)??.map(|table| {
+        OpenTables::<OpenTable>::of(cx).all().entry(name).or_insert(OpenTable::new(table)).clone()
+    }))
+}
+
+fn find_by_name(
+    cx: &StatementContext<'_>,
+    catalog: &dyn LakeCatalog,
+    namespace: &str,
+    name: &str,
+) -> Result<Option<OpenTable>, Condition> {
+    opened(cx, full_name(catalog.name(), namespace, name), catalog.load_table(namespace, name))
+}
+
+fn lake_location(
+    cx: &StatementContext<'_>,
+    path: &str,
+) -> Result<(String, firesteel_lake::FileIO), Condition> {
+    let path = cx.absolute(path);
+    cx.check_store(&path)?;
+    cx.with_files(async |files| Ok((lake::location(&path)?, lake_io(&files))))
+}
+
+fn find_by_path(
+    cx: &StatementContext<'_>,
+    format: &dyn LakeFormat,
+    path: &str,
+) -> Result<Option<OpenTable>, Condition> {
+    let (location, io) = lake_location(cx, path)?;
+    let found = opened(cx, location.clone(), format.open(&io, &location, &location))?;
+    Ok(found.filter(|open| open.table.format() == format.name()))
+}
+
+/// `None` for a table of any other format.
+pub fn lake_table(cx: &StatementContext<'_>, table: &Table) -> Result<Option<OpenTable>, Condition> {
+    let (Some(format), Some(files), Definition::Stored(catalog, entry)) =
+        (table.files().and_then(|files| format_named(&files.format)), table.files(), &table.definition)
+    else {
+        return Ok(None);
+    };
+    let found = match lake_catalog(cx, catalog.name())? {
+        Some(catalog) => find_by_name(cx, catalog.as_ref(), &entry.database, &entry.name)?,
+        None => find_by_path(cx, format, &files.location)?,
+    };
+    found.map(Some).ok_or_else(|| lake::no_table(format.name(), &files.location))
+}
+
+pub fn read_lake(cx: &StatementContext<'_>, open: &OpenTable, options: &Options) -> Result<Scan, Condition> {
+    cx.check_files(Direction::Read, Some(open.table.format()), options)?;
+    check_not_written(cx, open.table.as_ref())?;
+    let options = with_timestamp(cx, options)?;
+    cx.with_files(async |files| open.read(&files, &options).await)
+}
+
+/// `spark.read.format("iceberg").load(DIRECTORY)`
+pub fn read_lake_path(
+    cx: &StatementContext<'_>,
+    format: &dyn LakeFormat,
+    path: &str,
+    options: &Options,
+) -> Result<Scan, Condition> {
+    read_lake(
+        cx,
+        &find_by_path(cx, format, path)?.ok_or_else(|| lake::no_table(format.name(), &cx.absolute(path)))?,
+        options,
+    )
+}
+
+/// The table that `load` or `save` means: a directory if it has a slash, and else a name.
+pub fn named_by_path(format: &dyn LakeFormat, path: &str) -> Result<Vec<String>, Condition> {
+    match path.contains('/') {
+        true => Ok(vec![format.name().to_owned(), path.to_owned()]),
+        false => firesteel_spark_sql::parse_name(path),
+    }
+}

@@ -1,0 +1,22 @@
+//! The connectors of Spark's dialect: what each statement does with a table of each format.
+
+mod budget;
+mod delta;
+mod files;
+mod jdbc;
+pub mod kafka;
+mod lake;
+mod nested_columns;
+mod output;
+mod rate;
+pub mod row_level;
+mod socket;
+mod write_options;
+
+pub use delta::DeltaConnector;
+pub use files::FileConnector;
+pub use jdbc::JdbcConnector;
+pub use kafka::KafkaConnector;
+pub use lake::{ICEBERG, LakeSink, PAIMON};
+pub use rate::RateConnector;
+pub use socket::SocketConnector;

@@ -1,0 +1,162 @@
+//! Compaction: the small files of each partition become large ones.
+
+use super::new_rows::above;
+use super::rewrite::{Rewrite, check_written};
+use super::trees::{self, filter};
+use super::{FileStats, Target, commit_after};
+use crate::output::output;
+use arrow::compute::SortOptions;
+use firesteel_operators::{Arrangement, Spread};
+use firesteel_spark_files::FILE_NUMBER;
+use firesteel_spark_plans::{Resolved, Rows};
+use firesteel_spark_session::catalog::Names;
+use firesteel_spark_session::{Output, StatementContext};
+use firesteel_spark_tree::{Condition, Expression};
+use serde_json::{Value, json};
+use std::collections::HashMap;
+
+#[derive(Default)]
+pub struct Compaction {
+    /// Only the files with rows for which this holds are considered.
+    pub filter: Option<Expression>,
+    /// Each new file is sorted by these columns.
+    pub order_by: Vec<Vec<String>>,
+    /// In the place of the table's.
+    pub target_bytes: Option<u64>,
+    /// Fewer files are left as they are, unless they have deleted rows.
+    pub least_files: usize,
+}
+
+pub struct Compacted {
+    pub considered: usize,
+    pub removed: Vec<FileStats>,
+    pub added: Vec<FileStats>,
+}
+
+const SIZES: &str = "STRUCT<min: BIGINT, max: BIGINT, avg: DOUBLE, totalFiles: BIGINT, totalSize: BIGINT>";
+
+/// `OPTIMIZE`. With `order_by` all files are written anew, each sorted by these columns.
+pub fn optimize(
+    cx: &StatementContext<'_>,
+    table: Target,
+    path: &str,
+    partitions: Option<Expression>,
+    order_by: Vec<Vec<String>>,
+) -> Result<Output, Condition> {
+    let how = Compaction {
+        filter: partitions,
+        least_files: if order_by.is_empty() { 2 } else { 1 },
+        order_by,
+        target_bytes: None,
+    };
+    let Compacted { considered, removed, added } = compact(cx, table, &how)?;
+    let metrics = json!({
+        "numFilesAdded": added.len(),
+        "numFilesRemoved": removed.len(),
+        "filesAdded": sizes(&added),
+        "filesRemoved": sizes(&removed),
+        "totalConsideredFiles": considered,
+        "totalFilesSkipped": considered - removed.len(),
+    });
+    let columns = format!(
+        "path STRING, metrics STRUCT<numFilesAdded: BIGINT, numFilesRemoved: BIGINT, filesAdded: {SIZES}, filesRemoved: {SIZES}, \
+         totalConsideredFiles: BIGINT, totalFilesSkipped: BIGINT>"
+    );
+    output(&columns, &[json!({ "path": path, "metrics": metrics })])
+}
+
+pub fn compact(cx: &StatementContext<'_>, table: Target, how: &Compaction) -> Result<Compacted, Condition> {
+    let target = trees::plain_target();
+    let Target { name, mut transaction } = table;
+    let rewrite = Rewrite::new(cx, target, name, transaction.as_mut())?;
+    let mut considered: Vec<usize> = (0..rewrite.files.len()).collect();
+    if let Some(holds) = &how.filter {
+        let files = trees::grouped(
+            filter(rewrite.only(&considered)?, holds.clone()),
+            &[FILE_NUMBER],
+            vec![trees::count()],
+        );
+        considered = rewrite.numbers::<1>(&files)?.into_iter().map(|[file]| file as usize).collect();
+    }
+    let bytes_max = how.target_bytes.map_or_else(|| transaction.target_file_bytes(cx), Ok)?;
+    let bins = bins(&rewrite, &considered, bytes_max, how.least_files)?;
+    let compacted = bins.concat();
+    let numbered = bins.iter().enumerate().flat_map(|(bin, files)| files.iter().map(move |at| (bin, *at)));
+    let scan = rewrite.target_files.scan(&Vec::from_iter(numbered), false)?;
+    let keys = how.order_by.iter().map(|parts| Expression::Column { parts: parts.clone(), plan_id: None });
+    let keys = (0..).zip(keys).map(|(at, key): (usize, _)| trees::named(key, &format!("sort key {at}")));
+    let columns = scan.schema.iter().map(|field| Expression::column(&field.name)).chain(keys).collect();
+    let rows = above(cx, Resolved::from(Rows::of(scan.plan, &scan.schema)?), |input| {
+        trees::project(input, columns)
+    })?;
+    let mut added = Vec::new();
+    if !bins.is_empty() {
+        let bin = rewrite.columns.len();
+        let order = (bin + 1..=bin + how.order_by.len()).map(|at| (at, SortOptions::default())).collect();
+        let arrangement = Arrangement { spread: Spread::By(vec![bin]), order, file: Some(bin) };
+        added = commit_after(cx, transaction.as_mut(), |transaction| {
+            transaction.remove(&compacted);
+            let added = transaction.write_compacted(
+                cx,
+                rows.arranged(&Names::of(cx), &cx.functions)?.0,
+                arrangement,
+            )?;
+            check_written(added.iter().filter_map(|file| file.rows).sum(), rewrite.rows_in(&compacted)?)?;
+            transaction.record(&[
+                ("numAddedFiles", added.len() as u64),
+                ("numRemovedFiles", compacted.len() as u64),
+            ]);
+            Ok(added)
+        })?;
+    }
+    Ok(Compacted {
+        considered: considered.len(),
+        removed: compacted.iter().map(|at| rewrite.files[*at]).collect(),
+        added,
+    })
+}
+
+/// The groups of files that each become one. A group has one partition, and about `bytes_max` at most.
+fn bins(
+    rewrite: &Rewrite<'_>,
+    considered: &[usize],
+    bytes_max: u64,
+    least_files: usize,
+) -> Result<Vec<Vec<usize>>, Condition> {
+    let (files, mut bins) = (&rewrite.files, Vec::<(u64, Vec<usize>)>::new());
+    #[allow(clippy::mutable_key_type)]
+    let mut open = HashMap::new();
+    let mut by_size = considered.to_vec();
+    by_size.sort_by_key(|at| (files[*at].size, *at));
+    for at in by_size {
+        let (size, partition) = (files[at].size, rewrite.target_files.partition(at)?);
+        match open
+            .get(&partition)
+            .map(|bin: &usize| &mut bins[*bin])
+            .filter(|(bytes, _)| bytes + size <= bytes_max)
+        {
+            Some((bytes, bin)) => {
+                *bytes += size;
+                bin.push(at);
+            }
+            None => {
+                open.insert(partition, bins.len());
+                bins.push((size, vec![at]));
+            }
+        }
+    }
+    let gains = |bin: &Vec<usize>| bin.len() >= least_files || bin.iter().any(|at| files[*at].has_deletes);
+    Ok(bins.into_iter().map(|(_, bin)| bin).filter(gains).collect())
+}
+
+fn sizes(files: &[FileStats]) -> Value {
+    let sizes: Vec<u64> = files.iter().map(|file| file.size).collect();
+    let total: u64 = sizes.iter().sum();
+    json!({
+        "min": sizes.iter().min().unwrap_or(&0),
+        "max": sizes.iter().max().unwrap_or(&0),
+        "avg": total as f64 / sizes.len().max(1) as f64,
+        "totalFiles": sizes.len(),
+        "totalSize": total,
+    })
+}

@@ -1,0 +1,310 @@
+//! `MERGE`. The new rows come from three joins: matched rows, target rows without a match, and source rows without one. So each kind of
+//! clause sees only the tables that it may name, and no join has to hold the target.
+
+use super::rewrite::{Branch, CLAUSE, Effect, NO_CLAUSE, Rewrite, check_written, locate};
+use super::trees::{self, TRUE, call, count, grouped, join, named};
+use super::{RowLevelError, RowLevelWrite, Target, commit_after};
+use firesteel_spark_files::FILE_NUMBER;
+use firesteel_spark_lakes::delta::schema;
+use firesteel_spark_session::{Output, StatementContext};
+use firesteel_spark_tree::{
+    ColumnAssignment, Condition, Expression, Field, JoinKind, Merge, MergeAction, MergeClause, Relation,
+};
+use std::collections::BTreeSet;
+
+const ROW_ID: &str = "id of the row";
+
+type Clauses = Vec<(Option<Expression>, Effect)>;
+
+#[derive(Default)]
+struct Changed {
+    updated: u64,
+    deleted: u64,
+    inserted: u64,
+}
+
+impl Changed {
+    fn add(&mut self, clauses: &Clauses, clause: i64, rows: i64) {
+        match usize::try_from(clause).ok().and_then(|at| clauses.get(at)) {
+            Some((_, Effect::Delete)) => self.deleted += rows.unsigned_abs(),
+            Some(_) => self.updated += rows.unsigned_abs(),
+            None => {}
+        }
+    }
+}
+
+/// A statement whose clauses are resolved.
+struct Merging<'a> {
+    rewrite: &'a Rewrite<'a>,
+    source: Relation,
+    on: Expression,
+    matched: Clauses,
+    not_matched: Clauses,
+    not_matched_by_source: Clauses,
+}
+
+pub fn merge(cx: &StatementContext<'_>, table: Target, merge: Merge) -> Result<Output, Condition> {
+    check_clauses(&merge)?;
+    let Target { name, mut transaction } = table;
+    let (source_columns, evolves) =
+        (cx.resolve(&merge.source)?.fields(), merge.evolves_schema || transaction.evolves_by_default(cx));
+    if evolves {
+        evolve(transaction.as_mut(), &merge, &source_columns)?;
+    }
+    let rewrite = Rewrite::new(cx, merge.target.clone(), name, transaction.as_mut())?;
+    let merging = merging(cx, &rewrite, merge, &source_columns, evolves)?;
+    let Changed { updated, deleted, inserted } =
+        commit_after(cx, transaction.as_mut(), |transaction| merging.run(transaction))?;
+    transaction.output(&[
+        ("num_affected_rows", updated + deleted + inserted),
+        ("num_updated_rows", updated),
+        ("num_deleted_rows", deleted),
+        ("num_inserted_rows", inserted),
+    ])
+}
+
+/// The rows on which the clauses may act, for a table that is changed row by row.
+pub fn merge_branches(
+    cx: &StatementContext<'_>,
+    rewrite: &Rewrite<'_>,
+    merge: Merge,
+) -> Result<Vec<Branch>, Condition> {
+    check_clauses(&merge)?;
+    if merge.evolves_schema {
+        return Err(
+            Condition::unsupported("schema evolution in a database").instead("ALTER TABLE … ADD COLUMN")
+        );
+    }
+    let source_columns = cx.resolve(&merge.source)?.fields();
+    let merging = merging(cx, rewrite, merge, &source_columns, false)?;
+    Ok(vec![
+        merging.with_match(rewrite.all()?),
+        merging.without_match(rewrite.all()?),
+        merging.of_source_alone(rewrite.all()?),
+    ])
+}
+
+fn merging<'r>(
+    cx: &StatementContext<'_>,
+    rewrite: &'r Rewrite<'r>,
+    merge: Merge,
+    source_columns: &[Field],
+    evolves: bool,
+) -> Result<Merging<'r>, Condition> {
+    // Several queries read the source, which may give other rows each time.
+    let (source, no_rows) = (rewrite.computed_once(merge.source), rewrite.only(&[])?);
+    let star = |column: &Field| match schema::find(source_columns, &column.name) {
+        Some(at) => {
+            let value =
+                Expression::Column { parts: vec![source_columns[at].name.clone()], plan_id: source.plan_id };
+            Some(Ok(ColumnAssignment { column: vec![column.name.clone()], value }))
+        }
+        None => (!evolves).then(|| Err(not_in_source(&column.name))),
+    };
+    let resolve = |clauses: Vec<MergeClause>, input: &Relation, inserts: bool| {
+        let clause = |MergeClause { condition, action }| {
+            Option::iter(&condition).try_for_each(|holds| rewrite.check_condition(input, holds))?;
+            let assignments = match action {
+                MergeAction::Delete => return Ok((condition, Effect::Delete)),
+                MergeAction::Assign(assignments) => assignments,
+                MergeAction::AssignAll => {
+                    rewrite.columns.iter().filter_map(star).collect::<Result<_, _>>()?
+                }
+            };
+            let values = rewrite.values(&assignments, input)?;
+            Ok((
+                condition,
+                if inserts {
+                    inserted(cx, &rewrite.columns, &assignments, values)?
+                } else {
+                    Effect::Update(values)
+                },
+            ))
+        };
+        clauses.into_iter().map(clause).collect::<Result<Clauses, Condition>>()
+    };
+    let both = join(no_rows.clone(), source.clone(), JoinKind::Inner, &merge.condition);
+    rewrite.check_condition(&both, &merge.condition)?;
+    Ok(Merging {
+        matched: resolve(merge.matched, &both, false)?,
+        not_matched: resolve(merge.not_matched, &source, true)?,
+        not_matched_by_source: resolve(merge.not_matched_by_source, &no_rows, false)?,
+        rewrite,
+        source,
+        on: merge.condition,
+    })
+}
+
+/// A column that an `INSERT` leaves out gets its default.
+fn inserted(
+    cx: &StatementContext<'_>,
+    columns: &[Field],
+    assignments: &[ColumnAssignment],
+    values: Vec<Option<Expression>>,
+) -> Result<Effect, Condition> {
+    if let Some(nested) =
+        assignments.iter().find(|one| locate(columns, &one.column).is_some_and(|(_, path, _)| path.len() > 1))
+    {
+        let message = format!("INSERT takes whole columns, and `{}` is a field", nested.column.join("."));
+        return Err(RowLevelError::NestedInsert.condition(message));
+    }
+    let value = |(value, column): (Option<Expression>, &Field)| match value {
+        None if column.default_sql().is_some() => cx.column_default(column).map(Some),
+        value => Ok(value),
+    };
+    values.into_iter().zip(columns).map(value).collect::<Result<_, _>>().map(Effect::Insert)
+}
+
+impl Merging<'_> {
+    fn run(mut self, transaction: &mut dyn RowLevelWrite) -> Result<Changed, Condition> {
+        let (rewrite, mut changed) = (self.rewrite, Changed::default());
+        let source_rows = rewrite.count(self.source.clone())?;
+        if self.not_matched.is_empty() && self.not_matched_by_source.is_empty() {
+            // A match on which no clause acts then counts for nothing, and touches no file.
+            let any = self
+                .matched
+                .iter()
+                .map(|(holds, _)| holds.clone().unwrap_or(TRUE))
+                .reduce(|one, other| call("or", [one, other]));
+            self.on = call("and", [self.on, any.unwrap_or(TRUE)]);
+        }
+        let touched = self.touched_files(&mut changed)?;
+        let (target, mut branches) = (rewrite.only(&touched)?, Vec::new());
+        if !touched.is_empty() {
+            transaction.check_removal()?;
+            branches.push(self.without_match(target.clone()));
+            branches.push(self.with_match(target.clone()));
+            self.count_matches(target.clone(), &mut changed)?;
+        }
+        if !self.not_matched.is_empty() {
+            // With clauses for matched rows, all matches are in the touched files.
+            let target = if self.matched.is_empty() { rewrite.all()? } else { target };
+            branches.push(self.of_source_alone(target));
+        }
+        let (written, kept) = (
+            rewrite.write(transaction, &touched, &branches)?,
+            rewrite.rows_in(&touched)?.saturating_sub(changed.deleted),
+        );
+        changed.inserted =
+            if self.not_matched.is_empty() { 0 } else { written.saturating_sub(kept).min(source_rows) };
+        check_written(written, kept + changed.inserted)?;
+        transaction.record(&[
+            ("numSourceRows", source_rows),
+            ("numOutputRows", written),
+            ("numTargetRowsUpdated", changed.updated),
+            ("numTargetRowsDeleted", changed.deleted),
+            ("numTargetRowsInserted", changed.inserted),
+            ("numTargetRowsCopied", kept.saturating_sub(changed.updated)),
+            ("numTargetFilesAdded", transaction.file_counts().0),
+            ("numTargetFilesRemoved", touched.len() as u64),
+        ]);
+        Ok(changed)
+    }
+
+    fn without_match(&self, target: Relation) -> Branch {
+        let input = join(target, self.source.clone(), JoinKind::LeftAnti, &self.on);
+        Branch { input, clauses: self.not_matched_by_source.clone(), has_target: true }
+    }
+
+    fn of_source_alone(&self, target: Relation) -> Branch {
+        let input = join(self.source.clone(), target, JoinKind::LeftAnti, &self.on);
+        Branch { input, clauses: self.not_matched.clone(), has_target: false }
+    }
+
+    fn with_match(&self, target: Relation) -> Branch {
+        // Several source rows may match a row that is only copied, or deleted whatever they say.
+        let needs_source = !matches!(self.matched[..], [] | [(None, Effect::Delete)]);
+        let kind = if needs_source { JoinKind::Inner } else { JoinKind::LeftSemi };
+        Branch {
+            input: join(target, self.source.clone(), kind, &self.on),
+            clauses: self.matched.clone(),
+            has_target: true,
+        }
+    }
+
+    /// The files that have a matched row, or an unmatched one on which a clause acts. The latter rows are counted.
+    fn touched_files(&self, changed: &mut Changed) -> Result<Vec<usize>, Condition> {
+        let (rewrite, mut touched) = (self.rewrite, BTreeSet::new());
+        if !self.matched.is_empty() {
+            let matched = join(rewrite.all()?, self.source.clone(), JoinKind::LeftSemi, &self.on);
+            let files = rewrite.numbers::<1>(&grouped(matched, &[FILE_NUMBER], vec![count()]))?;
+            touched.extend(files.into_iter().map(|[file]| file as usize));
+        }
+        if !self.not_matched_by_source.is_empty() {
+            let unmatched = self.without_match(rewrite.all()?).with_clause_column();
+            for [file, clause, rows] in
+                rewrite.numbers(&grouped(unmatched, &[FILE_NUMBER, CLAUSE], vec![count()]))?
+            {
+                changed.add(&self.not_matched_by_source, clause, rows);
+                touched.extend((clause != NO_CLAUSE).then_some(file as usize));
+            }
+        }
+        Ok(touched.into_iter().collect())
+    }
+
+    /// Fails if two source rows match one row of the target.
+    fn count_matches(&self, target: Relation, changed: &mut Changed) -> Result<(), Condition> {
+        if self.matched.is_empty() {
+            return Ok(());
+        }
+        let matches =
+            self.with_match(trees::with_column(target, ROW_ID, call("monotonically_increasing_id", [])));
+        let of_row =
+            vec![named(call("min", [Expression::column(CLAUSE)]), CLAUSE), named(count(), "matches")];
+        let rows = grouped(matches.with_clause_column(), &[ROW_ID], of_row);
+        let clauses = grouped(rows, &[CLAUSE], vec![count(), call("max", [Expression::column("matches")])]);
+        for [clause, rows, matches] in self.rewrite.numbers(&clauses)? {
+            if matches > 1 {
+                let message = format!(
+                    "{matches} source rows match one row of the target, so it is not clear which of them counts; remove the duplicates \
+                     from the source first"
+                );
+                return Err(RowLevelError::SeveralMatches.condition(message));
+            }
+            changed.add(&self.matched, clause, rows);
+        }
+        Ok(())
+    }
+}
+
+fn check_clauses(merge: &Merge) -> Result<(), Condition> {
+    let kinds = [
+        ("MATCHED", &merge.matched),
+        ("NOT_MATCHED_BY_TARGET", &merge.not_matched),
+        ("NOT_MATCHED_BY_SOURCE", &merge.not_matched_by_source),
+    ];
+    if kinds.iter().all(|(_, clauses)| clauses.is_empty()) {
+        return Err(Condition::new("MERGE_WITHOUT_WHEN", "42601", "MERGE needs at least one WHEN clause"));
+    }
+    match kinds
+        .iter()
+        .find(|(_, clauses)| clauses.iter().rev().skip(1).any(|clause| clause.condition.is_none()))
+    {
+        Some((kind, _)) => {
+            let message = "of several WHEN clauses of one kind, only the last can be without a condition";
+            Err(Condition::new(format!("NON_LAST_{kind}_CLAUSE_OMIT_CONDITION"), "42613", message))
+        }
+        None => Ok(()),
+    }
+}
+
+/// Schema evolution: the table gets the source's columns and fields that a clause assigns.
+fn evolve(transaction: &mut dyn RowLevelWrite, merge: &Merge, source: &[Field]) -> Result<(), Condition> {
+    let is_assigned = |column: &&Field| {
+        merge.matched.iter().chain(&merge.not_matched).any(|clause| match &clause.action {
+            MergeAction::Delete => false,
+            MergeAction::AssignAll => true,
+            MergeAction::Assign(all) => all.iter().any(|one| {
+                locate(std::slice::from_ref(*column), &one.column)
+                    .is_some_and(|(_, path, _)| one.column.len() - path.len() < 2)
+            }),
+        })
+    };
+    transaction.evolve(&Vec::from_iter(source.iter().filter(is_assigned).cloned()))
+}
+
+fn not_in_source(column: &str) -> Condition {
+    let message =
+        format!("* assigns every column of the table, and the source has no `{column}`; list the columns");
+    RowLevelError::NotInSource.condition(message)
+}

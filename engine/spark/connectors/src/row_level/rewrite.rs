@@ -1,0 +1,353 @@
+//! Copy on write: a statement finds the files that have rows to change, and writes these files anew.
+
+use super::trees::{self, TRUE, call, case, conformed, filter, named, number, project, text};
+use super::{FileStats, RowLevelError, RowLevelWrite, TargetFiles};
+use arrow::array::AsArray;
+use arrow::datatypes::{DataType as Arrow, Int64Type};
+use firesteel_spark_files::Scan;
+use firesteel_spark_lakes::delta::schema::find;
+use firesteel_spark_lakes::delta::{CHANGE_TYPE, FileKind};
+use firesteel_spark_plans::Rows;
+use firesteel_spark_session::StatementContext;
+use firesteel_spark_session::catalog::CachedRelation;
+use firesteel_spark_session::errors::internal;
+use firesteel_spark_session::session_cache::{MEMORY_AND_DISK, Subject};
+use firesteel_spark_session::tables::loosened;
+use firesteel_spark_tree::{ColumnAssignment, Condition, DataType, Expression, Field, Node, Relation};
+use std::cell::RefCell;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
+
+/// The column with the index of the clause that acts on a row, or [`NO_CLAUSE`].
+pub const CLAUSE: &str = "clause of the row";
+pub const NO_CLAUSE: i64 = -1;
+
+/// A number that no DataFrame of a client has. Columns are named by it where two tables may have the same names.
+fn new_plan_id() -> i64 {
+    static LAST: AtomicI64 = AtomicI64::new(-1);
+    LAST.fetch_sub(1, Ordering::Relaxed)
+}
+
+fn with_plan_id(input: Relation, plan_id: i64) -> Relation {
+    Relation { plan_id: Some(plan_id), ..filter(input, TRUE) }
+}
+
+/// What a clause makes of a row. There is a value for each column; `None` keeps the old one.
+#[derive(Clone)]
+pub enum Effect {
+    Delete,
+    Update(Vec<Option<Expression>>),
+    Insert(Vec<Option<Expression>>),
+}
+
+/// Rows, and the clauses of which the first that holds acts on each. Without one, a row of the target is copied.
+pub struct Branch {
+    pub input: Relation,
+    pub clauses: Vec<(Option<Expression>, Effect)>,
+    pub has_target: bool,
+}
+
+impl Branch {
+    pub fn copies(input: Relation) -> Self {
+        Self { input, clauses: Vec::new(), has_target: true }
+    }
+
+    pub fn with_clause_column(&self) -> Relation {
+        let cases = (0..)
+            .zip(&self.clauses)
+            .map(|(at, (condition, _))| (condition.clone().unwrap_or(TRUE), number(at)));
+        trees::with_column(self.input.clone(), CLAUSE, case(cases, number(NO_CLAUSE)))
+    }
+
+    /// The new rows, and with `has_feed` also the old ones that have changed. Behind the columns stands what has happened to each.
+    fn outputs(
+        &self,
+        columns: &[Field],
+        old: impl Fn(&Field) -> Expression,
+        has_feed: bool,
+    ) -> Vec<Relation> {
+        let is = |at: i64| call("==", [Expression::column(CLAUSE), number(at)]);
+        let of_clauses = |kind: fn(&Effect) -> Option<&'static str>,
+                          copies: bool,
+                          values: Vec<Expression>| {
+            let kinds: Vec<_> = (0..)
+                .zip(&self.clauses)
+                .filter_map(|(at, (_, effect))| Some((is(at), text(kind(effect)?))))
+                .collect();
+            let taken = kinds.iter().map(|(is, _)| is.clone()).chain(copies.then(|| is(NO_CLAUSE)));
+            let taken = taken.reduce(|one, other| call("or", [one, other]))?;
+            let values = values.into_iter().zip(columns).map(|(value, column)| named(value, &column.name));
+            let kind = named(case(kinds, trees::null(&DataType::String)), CHANGE_TYPE);
+            Some(project(
+                filter(self.with_clause_column(), taken),
+                values.chain(has_feed.then_some(kind)).collect(),
+            ))
+        };
+        let new = |(column, field): (usize, &Field)| {
+            let value = |(at, (_, effect)): (i64, &(_, Effect))| match effect {
+                Effect::Update(values) | Effect::Insert(values) => Some((is(at), values[column].clone()?)),
+                Effect::Delete => None,
+            };
+            let otherwise =
+                if self.has_target { old(field) } else { trees::null(&loosened(&field.data_type)) };
+            case((0..).zip(&self.clauses).filter_map(value), otherwise)
+        };
+        let after = |effect: &Effect| match effect {
+            Effect::Delete => None,
+            Effect::Update(_) => Some("update_postimage"),
+            Effect::Insert(_) => Some("insert"),
+        };
+        let before = |effect: &Effect| match effect {
+            Effect::Delete => Some("delete"),
+            Effect::Update(_) => Some("update_preimage"),
+            Effect::Insert(_) => None,
+        };
+        let after = of_clauses(after, self.has_target, columns.iter().enumerate().map(new).collect());
+        let before =
+            has_feed.then(|| of_clauses(before, false, columns.iter().map(&old).collect())).flatten();
+        after.into_iter().chain(before).collect()
+    }
+}
+
+/// One statement's view of the table that it changes. What it has left in the session goes with it.
+pub struct Rewrite<'p> {
+    cx: &'p StatementContext<'p>,
+    /// As the statement has it: a table below aliases.
+    target: Relation,
+    /// By which its columns can be qualified without an alias.
+    name: Vec<String>,
+    pub target_files: Box<dyn TargetFiles>,
+    /// Of the version that is read. Their indexes are their numbers.
+    pub files: Vec<FileStats>,
+    pub columns: Vec<Field>,
+    plan_id: i64,
+    kept: RefCell<Vec<String>>,
+    persisted: RefCell<Vec<i64>>,
+    /// DataFrames of the target that the user has cached. The cache must not stand in for the files.
+    suspended: Vec<Subject>,
+}
+
+impl Drop for Rewrite<'_> {
+    fn drop(&mut self) {
+        let session = self.cx.session;
+        session.forget(self.kept.take().iter().map(String::as_str));
+        self.persisted.take().into_iter().for_each(|id| session.cache().unpersist(&Subject::DataFrame(id)));
+        self.suspended.drain(..).for_each(|subject| session.cache().persist(subject, MEMORY_AND_DISK));
+    }
+}
+
+impl<'p> Rewrite<'p> {
+    pub fn new(
+        cx: &'p StatementContext<'p>,
+        target: Relation,
+        name: Vec<String>,
+        transaction: &mut dyn RowLevelWrite,
+    ) -> Result<Self, Condition> {
+        Ok(Self::of_files(cx, target, name, transaction.target_files(cx)?))
+    }
+
+    pub fn of_files(
+        cx: &'p StatementContext<'p>,
+        target: Relation,
+        name: Vec<String>,
+        target_files: Box<dyn TargetFiles>,
+    ) -> Self {
+        let frames = std::iter::successors(Some(&target), |relation| relation.node.input());
+        let mut suspended: Vec<Subject> =
+            frames.filter_map(|relation| relation.plan_id.map(Subject::DataFrame)).collect();
+        suspended.retain(|subject| cx.session.cache().level(subject).is_some());
+        suspended.iter().for_each(|subject| cx.session.cache().unpersist(subject));
+        let (files, columns) = (target_files.facts(), target_files.columns());
+        let (plan_id, (kept, persisted)) = (new_plan_id(), Default::default());
+        Self { cx, target, name, target_files, files, columns, plan_id, kept, persisted, suspended }
+    }
+
+    /// The target with all its files. What is looked for in it decides which commits of others conflict.
+    pub fn all(&self) -> Result<Relation, Condition> {
+        self.over(self.target_files.scan(&Vec::from_iter((0..self.files.len()).map(|at| (at, at))), true)?)
+    }
+
+    /// The target with only these of its files.
+    pub fn only(&self, numbers: &[usize]) -> Result<Relation, Condition> {
+        self.over(self.target_files.scan(&Vec::from_iter(numbers.iter().map(|at| (*at, *at))), false)?)
+    }
+
+    /// The target with these rows.
+    pub fn over(&self, scan: Scan) -> Result<Relation, Condition> {
+        fn above(target: &Relation, rows: Relation) -> Relation {
+            let node = match &target.node {
+                Node::Alias { input, name, .. } => Node::Alias {
+                    input: Box::new(above(input, rows)),
+                    name: name.clone(),
+                    columns: Vec::new(),
+                },
+                _ => rows.node,
+            };
+            Relation { plan_id: target.plan_id, node }
+        }
+        let id = uuid::Uuid::new_v4().to_string();
+        self.cx
+            .session
+            .keep(&id, CachedRelation::Checkpoint(Arc::new(Rows::of(scan.with_files, &scan.schema)?)));
+        self.kept.borrow_mut().push(id.clone());
+        let rows = Node::Alias {
+            input: Box::new(Node::CachedRelation(id).into()),
+            name: self.name.clone(),
+            columns: Vec::new(),
+        };
+        Ok(with_plan_id(above(&self.target, rows.into()), self.plan_id))
+    }
+
+    /// The target's column, whatever else has that name.
+    pub fn old(&self, name: &str) -> Expression {
+        Expression::Column { parts: vec![name.to_owned()], plan_id: Some(self.plan_id) }
+    }
+
+    /// The same rows, computed once however often they are read. The relation's `plan_id` names their columns.
+    pub fn computed_once(&self, rows: Relation) -> Relation {
+        let id = new_plan_id();
+        self.cx.session.cache().persist(Subject::DataFrame(id), MEMORY_AND_DISK);
+        self.persisted.borrow_mut().push(id);
+        with_plan_id(rows, id)
+    }
+
+    /// Several queries evaluate a condition. If they disagreed, rows would be lost and others doubled.
+    pub fn check_condition(&self, input: &Relation, holds: &Expression) -> Result<(), Condition> {
+        let count = |rows: &Relation| self.cx.resolve(rows)?.nondeterministic_expressions();
+        if count(&filter(input.clone(), holds.clone()))? <= count(input)? {
+            return Ok(());
+        }
+        let message =
+            "the condition has to be deterministic; compute such values in the source of a MERGE instead";
+        Err(RowLevelError::NonDeterministic.condition(message))
+    }
+
+    /// Runs a query whose columns are numbers.
+    pub fn numbers<const N: usize>(&self, query: &Relation) -> Result<Vec<[i64; N]>, Condition> {
+        let mut rows = Vec::new();
+        for batch in self.cx.collect(&self.cx.resolve(query)?)? {
+            let columns = batch.columns().iter().map(|column| arrow::compute::cast(column, &Arrow::Int64));
+            let columns =
+                columns.collect::<Result<Vec<_>, _>>().map_err(|error| internal(error.to_string()))?;
+            rows.extend(
+                (0..batch.num_rows())
+                    .map(|row| std::array::from_fn(|at| columns[at].as_primitive::<Int64Type>().value(row))),
+            );
+        }
+        Ok(rows)
+    }
+
+    pub fn count(&self, rows: Relation) -> Result<u64, Condition> {
+        let counts = self.numbers(&trees::grouped(rows, &[], vec![trees::count()]))?;
+        Ok(counts.into_iter().map(|[count]| count.unsigned_abs()).sum())
+    }
+
+    /// How many rows these files have.
+    pub fn rows_in(&self, numbers: &[usize]) -> Result<u64, Condition> {
+        let known: Option<u64> = numbers.iter().map(|at| self.files[*at].rows).sum();
+        known.map_or_else(|| self.count(self.only(numbers)?), Ok)
+    }
+
+    /// For each column the value that the assignments give it, in its type. `input` has what the values may name.
+    pub fn values(
+        &self,
+        assignments: &[ColumnAssignment],
+        input: &Relation,
+    ) -> Result<Vec<Option<Expression>>, Condition> {
+        let all = (0..)
+            .zip(assignments)
+            .map(|(at, one): (usize, _)| named(one.value.clone(), &format!("value {at}")));
+        let types = self.cx.resolve(&project(input.clone(), all.collect()))?.fields();
+        let (mut values, mut assigned) = (vec![None; self.columns.len()], Vec::<Vec<String>>::new());
+        for (assignment, given) in assignments.iter().zip(types) {
+            let (at, path, to) = locate(&self.columns, &assignment.column)
+                .ok_or_else(|| self.no_column(&assignment.column))?;
+            if assigned.iter().any(|other| other.starts_with(&path) || path.starts_with(other)) {
+                let message = format!("`{}` is assigned twice", path.join("."));
+                return Err(RowLevelError::AssignedTwice.condition(message));
+            }
+            let value = conformed(assignment.value.clone(), &given.data_type, to, &path.join("."))?;
+            let column = &self.columns[at];
+            let old = values[at].take().unwrap_or_else(|| self.old(&column.name));
+            values[at] = Some(with_field(old, &column.data_type, &path[1..], value));
+            assigned.push(path);
+        }
+        Ok(values)
+    }
+
+    fn no_column(&self, column: &[String]) -> Condition {
+        let names: Vec<&str> = self.columns.iter().map(|field| field.name.as_str()).collect();
+        let message =
+            format!("the table has no column `{}` to assign; it has {}", column.join("."), names.join(", "));
+        Condition::new("UNRESOLVED_COLUMN.WITH_SUGGESTION", "42703", message)
+            .with("objectName", format!("`{}`", column.join("`.`")))
+    }
+
+    /// Replaces the touched files by the rows of the branches. Returns how many rows the new files have.
+    pub fn write(
+        &self,
+        transaction: &mut dyn RowLevelWrite,
+        touched: &[usize],
+        branches: &[Branch],
+    ) -> Result<u64, Condition> {
+        transaction.remove(touched);
+        // Readers of the feed take the files of a commit that only adds some for inserts.
+        let has_feed = transaction.has_change_feed() && !touched.is_empty();
+        let outputs = branches
+            .iter()
+            .flat_map(|branch| branch.outputs(&self.columns, |field| self.old(&field.name), has_feed));
+        let Some(mut rows) = trees::union_all(outputs.collect()) else { return Ok(0) };
+        let cx = self.cx;
+        if has_feed {
+            let (all, kind) = (self.computed_once(rows), || Expression::column(CHANGE_TYPE));
+            let changes = cx.resolve(&filter(all.clone(), call("isnotnull", [kind()])))?;
+            transaction.write(cx, changes, FileKind::Changes)?;
+            let is_new = trees::is_not_true(call("in", [kind(), text("delete"), text("update_preimage")]));
+            rows = project(
+                filter(all, is_new),
+                self.columns.iter().map(|field| Expression::column(&field.name)).collect(),
+            );
+        }
+        transaction.write(cx, cx.resolve(&rows)?, FileKind::Data)
+    }
+}
+
+/// The column that an assignment names, the names down to its field, and that one's type. A table's name may stand in front.
+pub fn locate<'c>(columns: &'c [Field], parts: &[String]) -> Option<(usize, Vec<String>, &'c DataType)> {
+    let from = |start: usize| {
+        let at = find(columns, parts.get(start)?)?;
+        let (mut field, mut path) = (&columns[at], vec![columns[at].name.clone()]);
+        for name in &parts[start + 1..] {
+            let DataType::Struct(fields) = &field.data_type else { return None };
+            field = &fields[find(fields, name)?];
+            path.push(field.name.clone());
+        }
+        Some((at, path, &field.data_type))
+    };
+    (0..parts.len()).find_map(from)
+}
+
+/// The struct with another value at this path.
+fn with_field(old: Expression, data_type: &DataType, path: &[String], value: Expression) -> Expression {
+    let (DataType::Struct(fields), [name, rest @ ..]) = (data_type, path) else { return value };
+    let part = |field: &Field| {
+        let own = trees::field_of(&old, &field.name);
+        [
+            text(&field.name),
+            if field.name == *name { with_field(own, &field.data_type, rest, value.clone()) } else { own },
+        ]
+    };
+    Expression::call("named_struct", fields.iter().flat_map(part).collect())
+}
+
+/// The last guard against a lost or doubled row: the queries of a statement have to agree.
+pub fn check_written(written: u64, expected: u64) -> Result<(), Condition> {
+    if written == expected {
+        return Ok(());
+    }
+    let message = format!(
+        "the statement has written {written} rows where it had counted {expected}, so nothing was changed; its conditions have to give \
+         the same answer each time that they are evaluated"
+    );
+    Err(RowLevelError::NonDeterministic.condition(message))
+}

@@ -1,0 +1,129 @@
+//! `DELETE` and `UPDATE`.
+
+use super::rewrite::{Branch, Effect, Rewrite, check_written};
+use super::trees::{self, TRUE, filter, is_not_true};
+use super::{RowLevelWrite, Target, commit_after};
+use firesteel_spark_files::FILE_NUMBER;
+use firesteel_spark_session::{Output, StatementContext};
+use firesteel_spark_tree::{ColumnAssignment, Condition, Expression, Relation, RowChange};
+
+/// Runs the statement by copy on write, and commits.
+pub fn change_rows(cx: &StatementContext<'_>, table: Target, change: RowChange) -> Result<Output, Condition> {
+    match change {
+        RowChange::Delete { target, condition } => delete(cx, table, &target, condition),
+        RowChange::Update { target, condition, assignments } => {
+            update_rows(cx, table, &target, condition, &assignments)
+        }
+        RowChange::Merge(statement) => super::merge::merge(cx, table, *statement),
+    }
+}
+
+pub fn truncate(cx: &StatementContext<'_>, table: Target) -> Result<(), Condition> {
+    delete(cx, table, &trees::plain_target(), None).map(drop)
+}
+
+fn delete(
+    cx: &StatementContext<'_>,
+    table: Target,
+    target: &Relation,
+    filter: Option<Expression>,
+) -> Result<Output, Condition> {
+    let Target { name, mut transaction } = table;
+    transaction.check_removal()?;
+    let rewrite = Rewrite::new(cx, target.clone(), name, transaction.as_mut())?;
+    let deleted = commit_after(cx, transaction.as_mut(), |transaction| {
+        delete_rows(&rewrite, transaction, filter.unwrap_or(TRUE))
+    })?;
+    transaction.output(&[("num_affected_rows", deleted)])
+}
+
+fn update_rows(
+    cx: &StatementContext<'_>,
+    table: Target,
+    target: &Relation,
+    holds: Option<Expression>,
+    assignments: &[ColumnAssignment],
+) -> Result<Output, Condition> {
+    let Target { name, mut transaction } = table;
+    transaction.check_removal()?;
+    let (rewrite, holds) =
+        (Rewrite::new(cx, target.clone(), name, transaction.as_mut())?, holds.unwrap_or(TRUE));
+    let effect = Effect::Update(rewrite.values(assignments, &rewrite.only(&[])?)?);
+    let updated = commit_after(cx, transaction.as_mut(), |transaction| {
+        let matches = matches(&rewrite, &holds)?;
+        let (touched, updated): (Vec<_>, u64) =
+            (matches.iter().map(|(at, _)| *at).collect(), matches.iter().map(|(_, rows)| rows).sum());
+        let rows = change(&rewrite, transaction, &touched, &holds, effect)?;
+        check_written(rows, rewrite.rows_in(&touched)?)?;
+        record(transaction, ("numUpdatedRows", updated), rows.saturating_sub(updated));
+        Ok(updated)
+    })?;
+    transaction.output(&[("num_affected_rows", updated)])
+}
+
+/// The numbers of the files with rows for which the condition holds, and how many each has.
+fn matches(rewrite: &Rewrite<'_>, holds: &Expression) -> Result<Vec<(usize, u64)>, Condition> {
+    rewrite.check_condition(&rewrite.only(&[])?, holds)?;
+    let counts = rewrite.numbers(&trees::grouped(
+        filter(rewrite.all()?, holds.clone()),
+        &[FILE_NUMBER],
+        vec![trees::count()],
+    ))?;
+    let mut matches: Vec<_> =
+        counts.into_iter().map(|[file, rows]| (file as usize, rows.unsigned_abs())).collect();
+    matches.sort_unstable();
+    Ok(matches)
+}
+
+/// Returns how many rows were written.
+fn change(
+    rewrite: &Rewrite<'_>,
+    transaction: &mut dyn RowLevelWrite,
+    touched: &[usize],
+    holds: &Expression,
+    effect: Effect,
+) -> Result<u64, Condition> {
+    if touched.is_empty() {
+        return Ok(0);
+    }
+    let rows = rewrite.only(touched)?;
+    let changed = Branch {
+        input: filter(rows.clone(), holds.clone()),
+        clauses: vec![(None, effect)],
+        has_target: true,
+    };
+    let others = Branch::copies(filter(rows, is_not_true(holds.clone())));
+    rewrite.write(transaction, touched, &[others, changed])
+}
+
+/// Returns how many there were.
+pub fn delete_rows(
+    rewrite: &Rewrite<'_>,
+    transaction: &mut dyn RowLevelWrite,
+    holds: Expression,
+) -> Result<u64, Condition> {
+    let matches = matches(rewrite, &holds)?;
+    let (mut whole, mut partial): (Vec<_>, Vec<_>) =
+        matches.iter().partition(|(at, rows)| rewrite.files[*at].rows == Some(*rows));
+    // A commit with change files has to have all its changes in them.
+    if !partial.is_empty() && transaction.has_change_feed() {
+        partial.append(&mut whole);
+    }
+    transaction.remove(&Vec::from_iter(whole.iter().map(|(at, _)| *at)));
+    let (touched, counts): (Vec<usize>, Vec<u64>) = partial.into_iter().unzip();
+    let copied = change(rewrite, transaction, &touched, &holds, Effect::Delete)?;
+    check_written(copied, rewrite.rows_in(&touched)?.saturating_sub(counts.iter().sum()))?;
+    let deleted = matches.iter().map(|(_, rows)| rows).sum();
+    record(transaction, ("numDeletedRows", deleted), copied);
+    Ok(deleted)
+}
+
+fn record(transaction: &mut dyn RowLevelWrite, changed: (&'static str, u64), copied: u64) {
+    let (added, removed) = transaction.file_counts();
+    transaction.record(&[
+        changed,
+        ("numCopiedRows", copied),
+        ("numAddedFiles", added),
+        ("numRemovedFiles", removed),
+    ]);
+}

@@ -1,0 +1,167 @@
+//! The change data feed: the rows that each commit has inserted, updated and deleted.
+
+use super::scan::{DeltaScanner, Extras, ScanFile};
+use super::schema::CHANGE_COLUMNS;
+use super::{DeltaTable, condition, instant_ms, version};
+use datafusion::common::ScalarValue;
+use datafusion::logical_expr::LogicalPlanBuilder;
+use firesteel_delta::{Action, AddFile, Commit, Snapshot, properties};
+use firesteel_sources::files::deletion_vector::RowMask;
+use firesteel_spark_files::scan::{Scan, failed};
+use firesteel_spark_files::{Files, options};
+use firesteel_spark_tree::{Condition, DataType, Field, Options};
+use std::collections::{BTreeMap, HashMap};
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+pub async fn read(table: &DeltaTable, files: &Files<'_>, options: &Options) -> Result<Scan, Condition> {
+    if options.contains_key("versionasof") || options.contains_key("timestampasof") {
+        return Err(options::invalid(
+            "the change data feed takes startingVersion and endingVersion, not a version to read",
+        ));
+    }
+    let log = &table.log;
+    let times = log.timestamps(&table.snapshot).await.map_err(condition)?;
+    let versions = versions(files, options, &times, table.snapshot.version)?;
+    let mut snapshot = Snapshot::clone(&*log.at_version(*versions.start()).await.map_err(condition)?);
+    let commits = log.commits(&times, versions.clone(), |_| true).await.map_err(condition)?;
+    for commit in &commits {
+        if let Some(metadata) = commit.actions.iter().find_map(|action| action.meta_data.clone()) {
+            snapshot.metadata = metadata;
+        }
+        if !properties::is_on(&snapshot.metadata, properties::CHANGE_DATA_FEED) {
+            let message = format!(
+                "{} has recorded no changes for version {}; they are recorded once delta.enableChangeDataFeed is true",
+                log.shown(),
+                commit.version
+            );
+            return Err(Condition::new("DELTA_MISSING_CHANGE_DATA", "KD002", message)
+                .raised_as("org.apache.spark.sql.AnalysisException"));
+        }
+    }
+    let scanner = DeltaScanner::new(files, log, &snapshot.metadata, options)?;
+    let (mut recorded, mut derived) = (Vec::new(), Vec::new());
+    for commit in &commits {
+        match recorded_changes(&scanner, commit)? {
+            none if none.is_empty() => derived.extend(derived_changes(&scanner, commit)?),
+            files => recorded.extend(files),
+        }
+    }
+    let [kind, version, time] = CHANGE_COLUMNS;
+    let [kind, version, time] =
+        [(kind, DataType::String), (version, DataType::Long), (time, DataType::Timestamp)]
+            .map(|(name, data_type)| Field::new(name, data_type, true));
+    let in_files = Extras { stored: vec![kind.clone()], constants: vec![version.clone(), time.clone()] };
+    let constant = Extras { stored: Vec::new(), constants: vec![kind, version, time] };
+    let mut all = scanner.scan(recorded, &in_files, Arc::default())?;
+    for files in without_repeated_paths(derived) {
+        let more = scanner.scan(files, &constant, Arc::default())?.plan;
+        all.plan = LogicalPlanBuilder::from(all.plan)
+            .union(more)
+            .and_then(LogicalPlanBuilder::build)
+            .map_err(failed)?;
+    }
+    Ok(Scan { with_files: all.plan.clone(), has_files: true, ..all })
+}
+
+fn versions(
+    files: &Files<'_>,
+    options: &Options,
+    times: &BTreeMap<u64, i64>,
+    latest: u64,
+) -> Result<RangeInclusive<u64>, Condition> {
+    let invalid = |name, message: String| {
+        Condition::new(name, "22003", message).raised_as("org.apache.spark.sql.AnalysisException")
+    };
+    let start = match (version(options, "startingversion")?, instant_ms(files, options, "startingtimestamp")?)
+    {
+        (Some(version), None) => version,
+        (None, Some(from)) => {
+            times.iter().find(|(_, at)| **at >= from).map_or(latest + 1, |(version, _)| *version)
+        }
+        _ => {
+            return Err(invalid(
+                "DELTA_NO_START_FOR_CDC_READ",
+                "give startingVersion or startingTimestamp".to_owned(),
+            ));
+        }
+    };
+    let end = match (version(options, "endingversion")?, instant_ms(files, options, "endingtimestamp")?) {
+        (version, None) => Some(version.unwrap_or(latest).min(latest)),
+        (None, Some(until)) => times.iter().rfind(|(_, at)| **at <= until).map(|(version, _)| *version),
+        _ => return Err(options::invalid("give endingVersion or endingTimestamp, not both")),
+    };
+    end.filter(|end| start <= *end).map(|end| start..=end).ok_or_else(|| {
+        invalid(
+            "DELTA_INVALID_CDC_RANGE",
+            format!("no commit lies between the start and the end; the last version is {latest}"),
+        )
+    })
+}
+
+fn version_and_time(commit: &Commit) -> Vec<ScalarValue> {
+    let time =
+        ScalarValue::TimestampMicrosecond(Some(commit.timestamp_ms.saturating_mul(1000)), Some("UTC".into()));
+    vec![commit.version.cast_signed().into(), time]
+}
+
+/// A commit that has change files has all its changes in them.
+fn recorded_changes(scanner: &DeltaScanner, commit: &Commit) -> Result<Vec<ScanFile>, Condition> {
+    let files = commit.actions.iter().filter_map(|action| action.cdc.clone()).map(|file| AddFile {
+        path: file.path,
+        partition_values: file.partition_values,
+        size: file.size,
+        ..AddFile::default()
+    });
+    files.map(|file| scanner.file(&Arc::new(file), version_and_time(commit))).collect()
+}
+
+/// Added files are inserts and removed ones deletes. A file that is both has got another deletion vector.
+fn derived_changes(scanner: &DeltaScanner, commit: &Commit) -> Result<Vec<ScanFile>, Condition> {
+    let added = commit.actions.iter().filter_map(|action| action.add.clone()).filter(|file| file.data_change);
+    let removed = commit.actions.iter().filter_map(removed_file).collect::<Result<Vec<_>, _>>()?;
+    let with_kind = |kind: &str, files: Vec<Arc<AddFile>>| {
+        let constants = [vec![kind.into()], version_and_time(commit)].concat();
+        files
+            .iter()
+            .map(|file| Ok((file.key().0, scanner.file(file, constants.clone())?)))
+            .collect::<Result<BTreeMap<_, _>, Condition>>()
+    };
+    let (inserts, deletes) = (with_kind("insert", added.collect())?, with_kind("delete", removed)?);
+    // On one side a row counts if it is there, and is deleted on the other.
+    let against = |own: &BTreeMap<String, ScanFile>, others: &BTreeMap<String, ScanFile>| -> Vec<ScanFile> {
+        let changed = |(path, file): (&String, &ScanFile)| {
+            let only = match others.get(path) {
+                Some(other) => Some(other.mask.deleted.clone()?),
+                None => None,
+            };
+            let mask = RowMask { only, ..file.mask.clone() };
+            Some(ScanFile { add: Arc::clone(&file.add), mask, constants: file.constants.clone() })
+        };
+        own.iter().filter_map(changed).collect()
+    };
+    Ok(against(&inserts, &deletes).into_iter().chain(against(&deletes, &inserts)).collect())
+}
+
+fn removed_file(action: &Action) -> Option<Result<Arc<AddFile>, Condition>> {
+    let file = action.remove.as_ref().filter(|file| file.data_change)?;
+    let Some((size, partition_values)) = file.size.zip(file.partition_values.clone()) else {
+        return Some(Err(Condition::unsupported(
+            "the change data feed of a commit that removes files without their sizes",
+        )));
+    };
+    let (path, deletion_vector) = (file.path.clone(), file.deletion_vector.clone());
+    Some(Ok(Arc::new(AddFile { path, size, partition_values, deletion_vector, ..AddFile::default() })))
+}
+
+/// As few scans as can be, in each of which a path stands once.
+fn without_repeated_paths(files: Vec<ScanFile>) -> Vec<Vec<ScanFile>> {
+    let (mut scans, mut seen) = (Vec::<Vec<ScanFile>>::new(), HashMap::<String, usize>::new());
+    for file in files {
+        let times = seen.entry(file.add.key().0).or_default();
+        scans.resize_with(scans.len().max(*times + 1), Vec::new);
+        scans[*times].push(file);
+        *times += 1;
+    }
+    scans
+}

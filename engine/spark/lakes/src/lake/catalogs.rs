@@ -1,0 +1,102 @@
+//! The catalogs that `spark.sql.catalog.NAME` and the settings below it configure.
+
+use super::format_named;
+use datafusion::execution::runtime_env::RuntimeEnv;
+use firesteel_lake::{CatalogAdapter, FileIO, LakeCatalog, LakeFormat, Properties};
+use firesteel_sources::catalog::{Catalog, DEFAULT_CATALOG, DEFAULT_DATABASE};
+use firesteel_spark_tree::Condition;
+use std::sync::Arc;
+
+/// Before a catalog's name.
+pub const CATALOG: &str = "spark.sql.catalog.";
+
+fn below<'s>(settings: &'s Properties, prefix: &str) -> impl Iterator<Item = (&'s str, &'s String)> {
+    settings
+        .range(prefix.to_owned()..)
+        .map_while(move |(key, value)| Some((key.strip_prefix(prefix)?, value)))
+}
+
+/// Each with its name as the settings spell it. The class chooses the format: `org.apache.iceberg.spark.SparkCatalog`.
+fn configured(settings: &Properties) -> impl Iterator<Item = (&str, &'static dyn LakeFormat)> {
+    below(settings, CATALOG).filter(|(name, _)| !name.contains('.') && *name != DEFAULT_CATALOG).filter_map(
+        |(name, class)| {
+            Some((
+                name,
+                format_named(class.trim().strip_prefix("org.apache.")?.strip_suffix(".spark.SparkCatalog")?)?,
+            ))
+        },
+    )
+}
+
+pub fn catalog_properties(settings: &Properties, name: &str) -> Properties {
+    below(settings, &format!("{CATALOG}{name}."))
+        .map(|(key, value)| (key.to_owned(), value.clone()))
+        .collect()
+}
+
+/// `None` if there is no lake catalog of this name. Touches nothing.
+pub fn catalog(
+    settings: &Properties,
+    name: &str,
+    runtime: &Arc<RuntimeEnv>,
+) -> Option<Result<Arc<dyn LakeCatalog>, Condition>> {
+    let (name, format) = configured(settings).find(|(own, _)| own.eq_ignore_ascii_case(name))?;
+    let mut properties = catalog_properties(settings, name);
+    // A relative path starts where the application was submitted.
+    let absolute = |path: &str| match (
+        settings.get("firesteel.submit.workingDirectory"),
+        path.strip_prefix("file:").unwrap_or(path),
+    ) {
+        (Some(directory), relative) if !relative.starts_with('/') && !path.contains("://") => {
+            super::location(&format!("{directory}/{relative}"))
+        }
+        _ => super::location(path),
+    };
+    let resolved = || {
+        if let Some(file) = properties
+            .get("uri")
+            .and_then(|uri| uri.strip_prefix("jdbc:sqlite:"))
+            .filter(|file| !file.contains("memory"))
+        {
+            properties.insert("uri".to_owned(), format!("jdbc:sqlite:{}", absolute(file)?));
+        }
+        // That of a REST catalog may be a name.
+        let is_path = !properties.get("uri").is_some_and(|uri| uri.starts_with("http"));
+        if let Some(warehouse) =
+            properties.get_mut("warehouse").filter(|path| is_path && !path.trim().is_empty())
+        {
+            *warehouse = absolute(warehouse.trim())?;
+        }
+        format.catalog(name, properties, FileIO(Arc::clone(runtime)))
+    };
+    Some({ resolved }())
+}
+
+/// Those of one format, for the statements that any catalog has.
+pub fn catalogs(
+    format: &dyn LakeFormat,
+    settings: &Properties,
+    runtime: &Arc<RuntimeEnv>,
+) -> Vec<Arc<dyn Catalog>> {
+    let adapter = |(name, _): (&str, _)| {
+        Some(Arc::new(CatalogAdapter { name: name.to_owned(), catalog: catalog(settings, name, runtime)? })
+            as _)
+    };
+    configured(settings).filter(|(_, own)| own.name() == format.name()).filter_map(adapter).collect()
+}
+
+/// Where names without a namespace are in this catalog; `None` if it is not of this format.
+pub fn default_namespace(format: &dyn LakeFormat, settings: &Properties, catalog: &str) -> Option<String> {
+    let (name, _) = configured(settings)
+        .find(|(name, own)| name.eq_ignore_ascii_case(catalog) && own.name() == format.name())?;
+    let own = ["default-namespace", "defaultDatabase"]
+        .iter()
+        .find_map(|key| settings.get(&format!("{CATALOG}{name}.{key}")));
+    Some(
+        own.map_or(
+            if format.name() == firesteel_paimon::FORMAT { DEFAULT_DATABASE } else { "" },
+            String::as_str,
+        )
+        .to_owned(),
+    )
+}

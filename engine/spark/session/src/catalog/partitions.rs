@@ -1,0 +1,198 @@
+//! The partitions of a table: the directories that have files, and those that `ADD PARTITION` has named.
+
+use super::Table;
+use super::commands::Arguments;
+use crate::constants::text_of;
+use crate::context::StatementContext;
+use crate::errors::internal;
+use firesteel_sources::catalog::TableFiles;
+use firesteel_sources::files::hive;
+use firesteel_spark_tree::{Condition, DataType, Expression, Field, Options};
+use std::collections::BTreeSet;
+
+/// A hidden property: the directories of partitions that exist without files, one a line.
+const DECLARED: &str = "firesteel.table.emptyPartitions";
+
+impl StatementContext<'_> {
+    /// As directories: `year=2024/month=1`.
+    pub fn partitions(&self, table: &Table) -> Result<BTreeSet<String>, Condition> {
+        let mut all = self.directories(table)?;
+        let declared = table.metadata().and_then(|metadata| metadata.properties.get(DECLARED));
+        all.extend(declared.into_iter().flat_map(|text| text.lines()).map(str::to_owned));
+        Ok(all)
+    }
+
+    fn directories(&self, table: &Table) -> Result<BTreeSet<String>, Condition> {
+        let Some(TableFiles { location, partition_by, .. }) =
+            table.files().filter(|files| !files.partition_by.is_empty())
+        else {
+            let message = format!("`{}` has no partitions", table.name);
+            return Err(Condition::new(
+                "INVALID_PARTITION_OPERATION.PARTITION_SCHEMA_IS_EMPTY",
+                "42601",
+                message,
+            ));
+        };
+        let directories = |file: &String| {
+            let names: Vec<&str> = file.split('/').collect();
+            names[names.len().saturating_sub(partition_by.len() + 1)..names.len() - 1].join("/")
+        };
+        Ok(self.files_below(location)?.iter().map(directories).collect())
+    }
+
+    pub fn files_below(&self, location: &String) -> Result<Vec<String>, Condition> {
+        match self.read(Some("text"), None, &Options::new(), std::slice::from_ref(location)) {
+            Err(fault) if fault.name == "PATH_NOT_FOUND" => Ok(Vec::new()),
+            scan => firesteel_spark_files::files_of(&scan?.plan).map_err(|error| internal(error.to_string())),
+        }
+    }
+
+    /// The table's columns as they are written. Older releases did not pad `CHAR` in the names of directories; a table with such names
+    /// keeps them, or an overwrite would miss the old rows.
+    pub fn written_columns(&self, table: &Table) -> Result<Vec<Field>, Condition> {
+        let mut columns = table.schema.clone();
+        let first = columns.len().saturating_sub(table.partition_by().len());
+        for (level, field) in columns[first..].iter_mut().enumerate() {
+            let DataType::Char(length) = field.data_type else { continue };
+            let is_short = |partition: &String| {
+                let value = partition.split('/').nth(level).and_then(|part| part.split_once('='));
+                value.is_some_and(|(_, value)| {
+                    value.chars().count() - 2 * value.matches('%').count().min(value.len() / 3)
+                        < length as usize
+                })
+            };
+            if self.directories(table)?.iter().any(is_short) {
+                field.data_type = DataType::VarChar(length);
+            }
+        }
+        Ok(columns)
+    }
+
+    /// The text of a value in the name of a directory.
+    pub fn partition_value(&self, field: &Field, value: &Expression) -> Result<Option<String>, Condition> {
+        let text = text_of(self.value_of(&self.as_partition(field, value))?, &self.functions)?;
+        Ok(text.map(|text| self.padded_text(field, &text)))
+    }
+
+    fn padded_text(&self, field: &Field, text: &str) -> String {
+        match field.data_type {
+            DataType::Char(length)
+                if !self.functions.conf.flag("spark.sql.legacy.charVarcharAsString", false) =>
+            {
+                let text = text.trim_end_matches(' ');
+                text.to_owned() + &" ".repeat((length as usize).saturating_sub(text.chars().count()))
+            }
+            _ => text.to_owned(),
+        }
+    }
+
+    /// The directories that `PARTITION (…)` names, from the outermost.
+    fn named_directories(&self, table: &Table, arguments: &Arguments) -> Result<Vec<String>, Condition> {
+        let names = arguments.keys().filter_map(|key| key.strip_prefix("partition."));
+        names.into_iter().try_for_each(|name| partition_column(table, name).map(drop))?;
+        let directory = |field: &Field| {
+            let value = arguments.get(&format!("partition.{}", field.name.to_lowercase()))?;
+            Some(firesteel_spark_files::directory(&field.name, Some(&self.padded_text(field, value))))
+        };
+        Ok(self.written_columns(table)?.iter().filter_map(directory).collect())
+    }
+
+    /// Those that have the values which a statement names.
+    pub fn selected_partitions(
+        &self,
+        table: &Table,
+        arguments: &Arguments,
+    ) -> Result<BTreeSet<String>, Condition> {
+        let mut partitions = self.partitions(table)?;
+        for directory in self.named_directories(table, arguments)? {
+            partitions.retain(|partition| partition.split('/').any(|part| hive::is_same(part, &directory)));
+        }
+        Ok(partitions)
+    }
+
+    fn whole_partition(&self, table: &Table, arguments: &Arguments) -> Result<String, Condition> {
+        let directories = self.named_directories(table, arguments)?;
+        if directories.len() == table.partition_by().len() {
+            return Ok(directories.join("/"));
+        }
+        let message = format!("PARTITION needs a value for each of {}", table.partition_by().join(", "));
+        Err(Condition::new("_LEGACY_ERROR_TEMP_1232", "42000", message))
+    }
+
+    /// The partition that a statement names, if it names one.
+    pub fn one_partition(&self, table: &Table, arguments: &Arguments) -> Result<Option<String>, Condition> {
+        if !arguments.keys().any(|key| key.starts_with("partition.")) {
+            return Ok(None);
+        }
+        let found = self.selected_partitions(table, arguments)?.pop_first();
+        self.whole_partition(table, arguments)?;
+        found.ok_or_else(|| not_found(table)).map(Some)
+    }
+
+    pub fn add_partition(&self, table: &Table, arguments: &Arguments) -> Result<(), Condition> {
+        if self.selected_partitions(table, arguments)?.is_empty() {
+            let directory = self.whole_partition(table, arguments)?;
+            self.change_declared(table, |declared| declared.extend([directory.clone()]))?;
+        }
+        self.session.cache().refresh(&table.subject());
+        Ok(())
+    }
+
+    /// Deletes their rows. `DROP PARTITION` also forgets them, and `TRUNCATE` does not.
+    pub fn clear_partitions(
+        &self,
+        table: &Table,
+        arguments: &Arguments,
+        drops: bool,
+    ) -> Result<(), Condition> {
+        let partitions = self.selected_partitions(table, arguments)?;
+        let is_managed = table.files().is_some_and(|files| files.is_managed);
+        if !is_managed && !partitions.is_disjoint(&self.directories(table)?) {
+            return Err(Condition::unsupported("dropping or truncating a partition of an external table")
+                .instead("removing the directory"));
+        }
+        if partitions.is_empty() && arguments.get("if_exists").is_none_or(|flag| flag != "true") {
+            return Err(not_found(table));
+        }
+        partitions.iter().try_for_each(|partition| self.delete_rows(table, Some(partition)))?;
+        self.change_declared(table, |declared| match drops {
+            true => declared.retain(|partition| !partitions.contains(partition)),
+            false => declared.extend(partitions.clone()),
+        })
+    }
+
+    fn change_declared(
+        &self,
+        table: &Table,
+        change: impl Fn(&mut BTreeSet<String>),
+    ) -> Result<(), Condition> {
+        let name: Vec<String> = table.database.iter().chain([&table.name]).cloned().collect();
+        self.update(&self.qualify(&name)?, |old| {
+            let mut new = old.clone();
+            let mut declared =
+                new.properties.remove(DECLARED).unwrap_or_default().lines().map(str::to_owned).collect();
+            change(&mut declared);
+            new.properties.extend(
+                (!declared.is_empty()).then(|| (DECLARED.to_owned(), Vec::from_iter(declared).join("\n"))),
+            );
+            Ok(new)
+        })
+    }
+}
+
+pub fn partition_column<'t>(table: &'t Table, name: &str) -> Result<&'t Field, Condition> {
+    let is_it = |column: &String| column.to_lowercase() == name.to_lowercase();
+    table.schema.iter().find(|field| is_it(&field.name) && table.partition_by().iter().any(is_it)).ok_or_else(
+        || {
+            Condition::new(
+                "NON_PARTITION_COLUMN",
+                "42000",
+                format!("`{name}` is no partition of {}", table.name),
+            )
+        },
+    )
+}
+
+fn not_found(table: &Table) -> Condition {
+    Condition::new("PARTITIONS_NOT_FOUND", "428FT", format!("{} has no such partition", table.name))
+}

@@ -1,0 +1,276 @@
+//! A session: settings, views, functions, caches and the open transaction.
+
+use crate::analysis::Outlines;
+use crate::artifacts::Artifacts;
+use crate::catalog::{ApplicationCatalog, BoundQuery, CachedRelation, Table, VariableScope};
+use crate::engine::{Engine, EngineSession};
+use crate::extensions::Extensions;
+use crate::session_cache::SessionCache;
+use crate::settings::Settings;
+use crate::transaction::OpenTransaction;
+use datafusion::error::DataFusionError;
+use firesteel_sources::catalog::{Catalogs, DEFAULT_DATABASE, FunctionMetadata};
+use firesteel_sources::warehouse::WarehouseSettings;
+use firesteel_spark_tree::PythonFunction;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use tokio::sync::OnceCell;
+
+/// The setting with the catalog of names that have none. `USE` changes it, so views and DataFrames keep it like other settings.
+pub const CURRENT_CATALOG: &str = "spark.sql.defaultCatalog";
+
+pub struct Session {
+    pub user: String,
+    pub shared: Arc<ApplicationCatalog>,
+    pub artifacts: Artifacts,
+    pub variables: VariableScope,
+    pub extensions: Extensions,
+    pub ml_objects: crate::ml::MlObjects,
+    pub graph_results: crate::graph::GraphResults,
+    engine: OnceCell<Arc<dyn EngineSession>>,
+    /// Stands in for `engine` until that is needed.
+    in_driver: OnceLock<Option<Arc<dyn EngineSession>>>,
+    catalogs: OnceLock<Catalogs>,
+    state: Mutex<State>,
+    cache: Mutex<SessionCache>,
+    outlines: Mutex<Outlines>,
+    transaction: Mutex<Option<OpenTransaction>>,
+}
+
+/// What a session has in Python. Each kind has names of its own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Registered {
+    Function,
+    Table,
+    Source,
+}
+
+#[derive(Default)]
+struct State {
+    settings: Settings,
+    /// Temporary views, by their names in lower case.
+    views: BTreeMap<String, Arc<Table>>,
+    /// The one that `USE` chose. Its catalog is in the settings.
+    database: Option<String>,
+    /// Checkpoints and bound DataFrames, by their ids.
+    kept: BTreeMap<String, CachedRelation>,
+    /// By their names in lower case.
+    python: BTreeMap<(Registered, String), Arc<PythonFunction>>,
+    sql_functions: BTreeMap<String, Arc<FunctionMetadata>>,
+}
+
+impl Session {
+    pub fn new(user: &str, shared: Arc<ApplicationCatalog>, initial: &BTreeMap<String, String>) -> Self {
+        Self {
+            user: user.to_owned(),
+            shared,
+            artifacts: Artifacts::default(),
+            variables: VariableScope::default(),
+            extensions: Extensions::default(),
+            ml_objects: Default::default(),
+            graph_results: Default::default(),
+            engine: OnceCell::new(),
+            in_driver: OnceLock::new(),
+            catalogs: OnceLock::new(),
+            cache: Mutex::default(),
+            outlines: Mutex::default(),
+            transaction: Mutex::default(),
+            state: Mutex::new(State { settings: Settings::new(initial), ..State::default() }),
+        }
+    }
+
+    /// With these, whatever its settings would choose.
+    pub fn with_catalogs(self, catalogs: Catalogs) -> Self {
+        Self { catalogs: catalogs.into(), ..self }
+    }
+
+    /// Another session that begins with this one's settings, views and files.
+    pub fn fork(&self) -> Self {
+        let mut copy = Self::new(&self.user, Arc::clone(&self.shared), &BTreeMap::new());
+        copy.catalogs = self.catalogs.clone();
+        copy.variables = self.variables.clone();
+        {
+            let (from, mut to) = (self.state(), copy.state());
+            to.settings = Settings::new(from.settings.all());
+            to.views = from.views.clone();
+            to.database = from.database.clone();
+            to.kept = from.kept.clone();
+            to.kept.retain(|_, relation| !matches!(relation, CachedRelation::DataFrame(_)));
+            to.python = from.python.clone();
+            to.sql_functions = from.sql_functions.clone();
+        }
+        copy.artifacts.copy(&self.artifacts);
+        copy
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        // Each change is one assignment: a panic leaves nothing half done.
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The session on the engine. The first call begins it, with the settings that there are by then.
+    pub async fn engine(&self, engine: &dyn Engine) -> Result<&Arc<dyn EngineSession>, DataFusionError> {
+        self.engine
+            .get_or_try_init(|| {
+                let settings = self.state().settings.begin().clone();
+                async move { engine.session(&settings).await }
+            })
+            .await
+    }
+
+    /// `None` once the session on the engine has begun, or if its settings are wrong: beginning it will say so.
+    pub fn in_driver(&self, engine: &dyn Engine) -> Option<Arc<dyn EngineSession>> {
+        let begin = || {
+            let settings = self.settings(|settings| settings.all().clone());
+            engine.in_driver(&settings).ok().map(|session| Arc::new(session) as _)
+        };
+        if self.engine.initialized() { None } else { self.in_driver.get_or_init(begin).clone() }
+    }
+
+    /// They are chosen when they are first needed, and stay.
+    pub fn catalogs(&self, engine: &Arc<dyn EngineSession>) -> &Catalogs {
+        self.catalogs.get_or_init(|| {
+            let (settings, told) =
+                (self.settings(|settings| WarehouseSettings::of(settings.all())), Arc::clone(engine));
+            Catalogs::open(
+                &settings,
+                engine.context().runtime_env(),
+                Arc::new(move |notice| told.notify(notice)),
+            )
+        })
+    }
+
+    /// `with` must not ask the session for anything else: it is locked.
+    pub fn settings<T>(&self, with: impl FnOnce(&mut Settings) -> T) -> T {
+        with(&mut self.state().settings)
+    }
+
+    pub fn view(&self, name: &str) -> Option<Arc<Table>> {
+        self.state().views.get(&name.to_lowercase()).cloned()
+    }
+
+    pub fn views(&self) -> Vec<Arc<Table>> {
+        self.state().views.values().cloned().collect()
+    }
+
+    /// False if there is one, and it is not to be replaced.
+    pub fn add_view(&self, view: Table, replace: bool) -> bool {
+        let mut state = self.state();
+        let key = view.name.to_lowercase();
+        if !replace && state.views.contains_key(&key) {
+            return false;
+        }
+        let replaced = state.views.insert(key, Arc::new(view));
+        drop(state);
+        replaced.into_iter().for_each(|view| self.uncache(view));
+        true
+    }
+
+    pub fn drop_view(&self, name: &str) -> bool {
+        let dropped = self.state().views.remove(&name.to_lowercase());
+        dropped.map(|view| self.uncache(view)).is_some()
+    }
+
+    /// Drops the cached rows of a view that is gone, and of what only the view has read.
+    fn uncache(&self, view: Arc<Table>) {
+        let subject = view.subject();
+        drop(view);
+        let mut cache = self.cache();
+        cache.unpersist(&subject);
+        cache.drop_unreachable();
+    }
+
+    pub fn register(&self, kind: Registered, function: Arc<PythonFunction>) {
+        self.state().python.insert((kind, function.name.to_lowercase()), function);
+    }
+
+    pub fn drop_function(&self, name: &str) -> bool {
+        let (mut state, name) = (self.state(), name.to_lowercase());
+        let before = state.python.len();
+        state.python.retain(|(kind, known), _| *kind == Registered::Source || *known != name);
+        state.sql_functions.remove(&name).is_some() || state.python.len() < before
+    }
+
+    /// False if a function has its name, and is not to be replaced.
+    pub fn add_sql_function(&self, function: FunctionMetadata, replace: bool) -> bool {
+        let name = function.name.to_lowercase();
+        let is_free = replace || !self.functions().contains(&name);
+        if is_free {
+            self.drop_function(&name);
+            self.state().sql_functions.insert(name, Arc::new(function));
+        }
+        is_free
+    }
+
+    pub fn sql_function(&self, name: &str) -> Option<Arc<FunctionMetadata>> {
+        self.state().sql_functions.get(&name.to_lowercase()).cloned()
+    }
+
+    pub fn registered(&self, kind: Registered, name: &str) -> Option<Arc<PythonFunction>> {
+        self.state().python.get(&(kind, name.to_lowercase())).cloned()
+    }
+
+    /// The names of the functions that it has registered.
+    pub fn functions(&self) -> Vec<String> {
+        let state = self.state();
+        state
+            .python
+            .keys()
+            .filter(|(kind, _)| *kind != Registered::Source)
+            .map(|(_, name)| name.clone())
+            .chain(state.sql_functions.keys().cloned())
+            .collect()
+    }
+
+    pub fn database(&self) -> String {
+        let state = self.state();
+        let settings = state.settings.all();
+        let of_catalog =
+            || self.shared.connectors.default_namespace(settings, settings.get(CURRENT_CATALOG)?);
+        state.database.clone().or_else(of_catalog).unwrap_or_else(|| DEFAULT_DATABASE.to_owned())
+    }
+
+    /// What `START TRANSACTION` has begun.
+    pub fn transaction(&self) -> MutexGuard<'_, Option<OpenTransaction>> {
+        self.transaction.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn use_database(&self, name: &str) {
+        self.state().database = Some(name.to_owned());
+    }
+
+    pub fn keep(&self, id: &str, relation: CachedRelation) {
+        self.state().kept.insert(id.to_owned(), relation);
+    }
+
+    pub fn kept(&self, id: &str) -> Option<CachedRelation> {
+        self.state().kept.get(id).cloned()
+    }
+
+    /// The bound DataFrame that the client knows by this number.
+    pub fn bound(&self, plan_id: i64) -> Option<BoundQuery> {
+        self.state().kept.values().find_map(|kept| match kept {
+            CachedRelation::DataFrame(query) if query.relation.plan_id == Some(plan_id) => {
+                Some(query.clone())
+            }
+            _ => None,
+        })
+    }
+
+    /// The client has dropped these. They last as long as a view or another DataFrame reads them.
+    pub fn forget<'i>(&self, ids: impl IntoIterator<Item = &'i str>) {
+        for id in ids {
+            let forgotten = self.state().kept.remove(id);
+            drop(forgotten);
+        }
+        self.cache().drop_unreachable();
+    }
+
+    pub fn outlines(&self) -> MutexGuard<'_, Outlines> {
+        self.outlines.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn cache(&self) -> MutexGuard<'_, SessionCache> {
+        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,266 @@
+//! What a session remembers between its queries: files that it has looked at, and cached rows.
+
+use crate::catalog::{Binding, BoundRead};
+use crate::connector::Connectors;
+use crate::context::StatementContext;
+use crate::engine::{Cache, Query};
+use crate::errors::of_engine;
+use datafusion::datasource::provider_as_source;
+use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
+use firesteel_sources::catalog::TableMetadata;
+use firesteel_spark_plans::{Rows, is_small};
+use firesteel_spark_tree::{Condition, Node, Relation};
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Weak};
+
+/// Of so many `spark.read`s the files and columns are remembered.
+const READS_MAX: usize = 256;
+
+#[derive(Debug, Clone, Copy)]
+pub struct StorageLevel {
+    pub use_disk: bool,
+    pub use_memory: bool,
+    pub use_off_heap: bool,
+    pub deserialized: bool,
+    pub replication: i32,
+}
+
+/// Whatever level is asked for, rows are on the workers' disks, and in memory while there is room.
+pub const MEMORY_AND_DISK: StorageLevel = StorageLevel {
+    use_disk: true,
+    use_memory: true,
+    use_off_heap: false,
+    deserialized: true,
+    replication: 1,
+};
+
+/// What can be cached.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Subject {
+    /// By the client's number.
+    DataFrame(i64),
+    /// By [`crate::catalog::Table::subject`].
+    Table(String),
+    Checkpoint(String),
+}
+
+struct Cached {
+    level: StorageLevel,
+    /// There once a query has named it, with the files that it comes from.
+    rows: Option<(Arc<dyn Cache>, Vec<String>)>,
+    /// What the catalog said of the table when it was last named.
+    table: Option<TableMetadata>,
+    origin: Origin,
+}
+
+/// What the cached rows belong to. They go when nothing can name that any more.
+enum Origin {
+    Unknown,
+    Query(Weak<Binding>),
+    Checkpoint(Weak<Rows>),
+}
+
+#[derive(Default)]
+pub struct SessionCache {
+    /// By the client's numbers. A plain client sends its `spark.read` again with each action, and `inferSchema` reads all rows.
+    reads: VecDeque<(i64, BoundRead)>,
+    cached: BTreeMap<Subject, Cached>,
+}
+
+impl SessionCache {
+    pub fn read(&self, plan_id: i64, node: &Node) -> Option<BoundRead> {
+        self.reads
+            .iter()
+            .find(|(id, read)| *id == plan_id && read.node == *node)
+            .map(|(_, read)| read.clone())
+    }
+
+    pub fn has_read(&mut self, plan_id: i64, read: BoundRead) {
+        self.reads.truncate(READS_MAX - 1);
+        self.reads.push_front((plan_id, read));
+    }
+
+    /// Files below `directory` have changed: as in Spark, what is cached lists and reads them again.
+    /// A checkpoint stays what it was.
+    pub fn changed(&mut self, directory: &str) {
+        let directory = directory.trim_end_matches('/');
+        let is_below = |file: &String| {
+            file.strip_prefix(directory).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+        };
+        // Without files, it may be of a directory that was empty.
+        let is_touched = |files: &[String]| files.is_empty() || files.iter().any(is_below);
+        self.reads.retain(|(_, read)| !is_touched(&read.files));
+        for (subject, cached) in &mut self.cached {
+            if let Origin::Query(binding) = &cached.origin
+                && let Some(binding) = binding.upgrade()
+            {
+                binding.refresh(&is_touched);
+            }
+            cached.rows.take_if(|(_, files)| match subject {
+                Subject::DataFrame(_) => files.iter().any(is_below),
+                Subject::Table(_) => is_touched(files),
+                Subject::Checkpoint(_) => false,
+            });
+        }
+    }
+
+    /// `REFRESH TABLE`: others may have changed files.
+    pub fn refresh(&mut self, subject: &Subject) {
+        self.reads.clear();
+        self.cached.entry(subject.clone()).and_modify(|cached| cached.rows = None);
+    }
+
+    pub fn persist(&mut self, subject: Subject, level: StorageLevel) {
+        self.cached.entry(subject).or_insert(Cached {
+            level,
+            rows: None,
+            table: None,
+            origin: Origin::Unknown,
+        });
+    }
+
+    /// Names the bound query of a subject, if that is cached.
+    pub fn comes_from(&mut self, subject: &Subject, binding: &Arc<Binding>) {
+        if let Some(cached) = self.cached.get_mut(subject) {
+            cached.origin = Origin::Query(Arc::downgrade(binding));
+        }
+    }
+
+    pub fn is_held_by(&mut self, subject: &Subject, checkpoint: &Arc<Rows>) {
+        if let Some(cached) = self.cached.get_mut(subject) {
+            cached.origin = Origin::Checkpoint(Arc::downgrade(checkpoint));
+        }
+    }
+
+    pub fn drop_unreachable(&mut self) {
+        self.cached.retain(|_, cached| match &cached.origin {
+            Origin::Unknown => true,
+            Origin::Query(binding) => binding.strong_count() > 0,
+            Origin::Checkpoint(rows) => rows.strong_count() > 0,
+        });
+    }
+
+    /// The rows of a table that has been replaced or altered, by whichever application, are read again.
+    pub fn follow(&mut self, subject: &Subject, table: &TableMetadata) {
+        if let Some(cached) =
+            self.cached.get_mut(subject).filter(|cached| cached.table.as_ref() != Some(table))
+        {
+            (cached.rows, cached.table) = (None, Some(table.clone()));
+        }
+    }
+
+    pub fn unpersist(&mut self, subject: &Subject) {
+        self.cached.remove(subject);
+    }
+
+    pub fn clear_cache(&mut self) {
+        self.cached.retain(|subject, _| matches!(subject, Subject::Checkpoint(_)));
+    }
+
+    pub fn level(&self, subject: &Subject) -> Option<StorageLevel> {
+        self.cached.get(subject).map(|cached| cached.level)
+    }
+
+    /// The files that a plan reads, also by way of cached rows.
+    fn files_of(&self, plan: &LogicalPlan, connectors: Connectors) -> datafusion::error::Result<Vec<String>> {
+        let mut files = Vec::new();
+        for connector in connectors.all() {
+            files.extend(connector.scanned_addresses(plan)?);
+        }
+        plan.apply_with_subqueries(|node| {
+            if let LogicalPlan::TableScan(scan) = node {
+                let read = self.cached.iter().find(|(subject, _)| subject.name() == scan.table_name.table());
+                files.extend(
+                    read.and_then(|(_, cached)| cached.rows.as_ref())
+                        .into_iter()
+                        .flat_map(|(_, files)| files.clone()),
+                );
+            }
+            Ok(datafusion::common::tree_node::TreeNodeRecursion::Continue)
+        })?;
+        Ok(files)
+    }
+}
+
+impl Subject {
+    /// For the web UI. A DataFrame has no name, so it is called after the directory of its first file.
+    fn title(&self, files: &[String]) -> String {
+        let directory =
+            files.first().and_then(|file| file.rsplit('/').skip(1).find(|part| !part.contains('=')));
+        match (self, directory) {
+            (Self::DataFrame(_), Some(directory)) => format!("DataFrame from {directory}"),
+            _ => self.name(),
+        }
+    }
+
+    fn name(&self) -> String {
+        match self {
+            Self::DataFrame(number) => format!("DataFrame {number}"),
+            Self::Table(name) => format!("table {name}"),
+            Self::Checkpoint(id) => format!("checkpoint {id}"),
+        }
+    }
+}
+
+impl StatementContext<'_> {
+    /// The same rows, from the cache if the subject has one.
+    pub fn cached(&self, subject: &Subject, rows: Rows) -> Result<Rows, Condition> {
+        if self.analysis.is_some() {
+            return Ok(rows);
+        }
+        let mut remembered = self.session.cache();
+        let Some(cached) = remembered.cached.get(subject) else { return Ok(rows) };
+        if rows.stream().is_some() {
+            return Err(Condition::unsupported("cache() of a streaming DataFrame")
+                .instead("cache() of a batch in foreachBatch"));
+        }
+        let known = cached.rows.as_ref().map(|(cache, _)| cache.table());
+        let mut keep = |plan: LogicalPlan| {
+            let types = |schema: &arrow::datatypes::Schema| {
+                schema.fields().iter().map(|field| field.data_type().clone()).collect::<Vec<_>>()
+            };
+            let table =
+                match known.clone().filter(|table| types(&table.schema()) == types(plan.schema().as_arrow()))
+                {
+                    Some(table) => table,
+                    None => {
+                        let files = remembered.files_of(&plan, self.connectors())?;
+                        let cache = self.engine.cache(
+                            &subject.title(&files),
+                            Query { in_order: is_small(&plan, &self.functions.conf), plan },
+                        )?;
+                        let table = cache.table();
+                        remembered
+                            .cached
+                            .entry(subject.clone())
+                            .and_modify(|cached| cached.rows = Some((cache, files)));
+                        table
+                    }
+                };
+            let name = datafusion::common::TableReference::bare(subject.name());
+            LogicalPlanBuilder::scan(name, provider_as_source(table), None)?.build()
+        };
+        rows.cached(&self.functions.conf, |plan| keep(plan).map_err(|error| of_engine(&error)))
+    }
+
+    /// A scan of a plan's rows, which the first query stores and which stay until the cache is dropped.
+    pub fn cached_scan(
+        &self,
+        name: &str,
+        plan: LogicalPlan,
+    ) -> Result<(LogicalPlan, Arc<dyn Cache>), Condition> {
+        let query = Query { in_order: is_small(&plan, &self.functions.conf), plan };
+        let scanned = self.engine.cache(name, query).and_then(|cache| {
+            let name = datafusion::common::TableReference::bare(name);
+            Ok((LogicalPlanBuilder::scan(name, provider_as_source(cache.table()), None)?.build()?, cache))
+        });
+        scanned.map_err(|error| of_engine(&error))
+    }
+
+    /// Has cached rows made now: any query that reads them does.
+    pub fn fill(&self, relation: Relation) -> Result<(), Condition> {
+        let limit = firesteel_spark_tree::Expression::Literal(firesteel_spark_tree::Literal::Integer(1));
+        let first = firesteel_spark_tree::Node::Limit { input: Box::new(relation), limit };
+        self.collect(&self.resolve(&first.into())?).map(drop)
+    }
+}

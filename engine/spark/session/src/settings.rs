@@ -1,0 +1,135 @@
+//! A session's settings: what clients ask for, set and read.
+
+use firesteel_common::settings::{CONNECTION, WRITE_ID};
+use firesteel_sources::warehouse::{WAREHOUSE_DIR, WarehouseSettings};
+use firesteel_spark_settings::{Setting, warning};
+use firesteel_spark_tree::Condition;
+use std::collections::{BTreeMap, BTreeSet};
+
+pub const WORKING_DIRECTORY: &str = "firesteel.submit.workingDirectory";
+
+/// They describe what the application runs on, and are fixed once it does.
+const OF_APPLICATION: [&str; 8] = [
+    "firesteel.",
+    "spark.hadoop.fs.",
+    "spark.executor.",
+    "spark.driver.",
+    "spark.cores.",
+    "spark.task.",
+    "spark.memory.",
+    "spark.dynamicAllocation.",
+];
+
+#[derive(Debug, Clone, Default)]
+pub struct Settings {
+    initial: BTreeMap<String, String>,
+    set: BTreeMap<String, String>,
+    /// Executors have been asked for.
+    begun: bool,
+    /// The cluster's warehouse, where that is the one which a session gets without naming any.
+    warehouse: Option<String>,
+    /// Keys whose values have not been looked at for warnings yet.
+    unchecked: BTreeSet<String>,
+    warned: BTreeSet<String>,
+    /// How often `firesteel.write.id` has been set. Each time, its writes are numbered anew.
+    pub write_id_generation: u64,
+}
+
+impl Settings {
+    /// `initial`: what the application was submitted with.
+    pub fn new(initial: &BTreeMap<String, String>) -> Self {
+        let choice = WarehouseSettings { explicit: None, ..WarehouseSettings::of(initial) };
+        let warehouse = choice.cluster.clone().filter(|_| choice.roots().len() == 1);
+        let unchecked = initial.keys().cloned().collect();
+        Self { initial: initial.clone(), set: initial.clone(), warehouse, unchecked, ..Self::default() }
+    }
+
+    /// About unknown keys and unsupported values, each once.
+    pub fn take_warnings(&mut self) -> Vec<String> {
+        let keys = std::mem::take(&mut self.unchecked);
+        let warnings = keys.iter().filter_map(|key| warning(key, self.set.get(key)?));
+        warnings.filter(|warning| self.warned.insert(warning.clone())).collect()
+    }
+
+    pub fn begin(&mut self) -> &BTreeMap<String, String> {
+        self.begun = true;
+        &self.set
+    }
+
+    pub fn all(&self) -> &BTreeMap<String, String> {
+        &self.set
+    }
+
+    pub fn find(&self, key: &str) -> Option<&str> {
+        let warehouse = self.warehouse.as_ref().filter(|_| key == WAREHOUSE_DIR);
+        self.set.get(key).or(warehouse).map(String::as_str).or_else(|| Setting::find(key)?.default(&self.set))
+    }
+
+    /// `None` for a setting of Spark's that has no default.
+    pub fn get(&self, key: &str) -> Result<Option<&str>, Condition> {
+        let value = self.find(key);
+        if value.is_none() && Setting::find(key).is_none() {
+            let message = format!("the setting \"{key}\" has no value");
+            return Err(
+                Condition::new("SQL_CONF_NOT_FOUND", "42K0I", message).with("sqlConf", format!("\"{key}\""))
+            );
+        }
+        Ok(value)
+    }
+
+    pub fn set(&mut self, key: &str, value: &str) -> Result<(), Condition> {
+        if self.find(key) != Some(value) {
+            self.check_modifiable(key)?;
+        }
+        check(key, value)?;
+        if key == WRITE_ID.about.name {
+            self.write_id_generation += 1;
+        }
+        self.set.insert(key.to_owned(), value.to_owned());
+        self.unchecked.insert(key.to_owned());
+        Ok(())
+    }
+
+    pub fn unset(&mut self, key: &str) -> Result<(), Condition> {
+        self.check_modifiable(key)?;
+        self.set.remove(key);
+        Ok(())
+    }
+
+    /// Back to what the application was submitted with.
+    pub fn reset(&mut self) {
+        self.set.clone_from(&self.initial);
+    }
+
+    pub fn is_modifiable(&self, key: &str) -> bool {
+        Setting::find(key).is_some_and(|setting| !setting.is_static)
+    }
+
+    fn check_modifiable(&self, key: &str) -> Result<(), Condition> {
+        if self.begun && Setting::find(key).is_some_and(|setting| setting.is_static) {
+            let message = format!("{key} is fixed once a session has begun: set it in the builder");
+            return Err(Condition::new("CANNOT_MODIFY_STATIC_CONFIG", "46110", message)
+                .with("key", format!("\"{key}\"")));
+        }
+        let is_of_session = key == WRITE_ID.about.name || key.starts_with(CONNECTION);
+        if self.begun && !is_of_session && OF_APPLICATION.iter().any(|prefix| key.starts_with(prefix)) {
+            let message = format!(
+                "{key} belongs to the application, which runs already: set it in the builder, or when submitting"
+            );
+            return Err(Condition::new("CANNOT_MODIFY_CONFIG", "46110", message)
+                .with("key", format!("\"{key}\""))
+                .with("docroot", "https://spark.apache.org/docs/latest"));
+        }
+        Ok(())
+    }
+}
+
+fn check(key: &str, value: &str) -> Result<(), Condition> {
+    if key == "spark.sql.session.timeZone" && !firesteel_spark_functions::is_time_zone(value) {
+        let message = format!("{key}: there is no time zone {value}");
+        return Err(Condition::new("INVALID_CONF_VALUE.TIME_ZONE", "22022", message)
+            .with("confValue", value)
+            .with("confName", key));
+    }
+    Setting::find(key).map_or(Ok(()), |setting| setting.validate(value))
+}

@@ -1,0 +1,39 @@
+//! What the web UI and the terminal show of a streaming query.
+
+use std::collections::VecDeque;
+
+#[derive(Debug, Clone, Default)]
+pub struct StreamStatus {
+    pub run_id: String,
+    pub name: String,
+    pub sources: Vec<String>,
+    pub sink: String,
+    pub is_active: bool,
+    /// What it waits for, or has failed with.
+    pub problem: String,
+    pub batches: u64,
+    pub rows: u64,
+    pub bad_rows: u64,
+    pub recent: VecDeque<BatchStatus>,
+    pub lag: Vec<PartitionLag>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct BatchStatus {
+    pub id: u64,
+    pub started_ms: u64,
+    pub duration_ms: u64,
+    pub rows: u64,
+    pub lag: u64,
+    pub watermark_ms: u64,
+    pub state_rows: u64,
+    pub state_bytes: u64,
+}
+
+#[derive(Debug, Clone)]
+pub struct PartitionLag {
+    pub partition: String,
+    pub messages: u64,
+    /// The age of the oldest.
+    pub ms: u64,
+}

@@ -1,0 +1,212 @@
+//! What the resolver finds while it resolves one batch: the sources' rows, and the state of the operators.
+//!
+//! Watermarks and operators are known by the order in which they are resolved. A first pass, in which nothing runs, finds them.
+
+use super::state::OperatorState;
+use arrow::array::{AsArray, RecordBatch, RecordBatchOptions};
+use arrow::datatypes::{DataType, Field, Float64Type, Int64Type, Schema, SchemaRef};
+use datafusion::error::DataFusionError;
+use datafusion::functions_aggregate::expr_fn::{avg, max, min};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, col};
+use firesteel_spark_plans::{BatchTimes, Clock, Resolved, Rows, StreamContext, is_small};
+use firesteel_spark_session::batches::fit;
+use firesteel_spark_session::connector::{MicroBatch, SourceDefinition};
+use firesteel_spark_session::errors::{internal, invalid_stream, of_engine};
+use firesteel_spark_session::{Query, StatementContext};
+use firesteel_spark_tree::{Condition, Node};
+use firesteel_state::{Epoch, OutputMode, StatefulOperator};
+use firesteel_stream::Batch;
+use std::cell::RefCell;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+pub struct BatchContext {
+    mode: OutputMode,
+    /// `None` in the first pass.
+    batch: Option<Batch>,
+    salt: i64,
+    pub parts: RefCell<Parts>,
+}
+
+#[derive(Default)]
+pub struct Parts {
+    pub sources: Vec<(Arc<SourceDefinition>, Option<Rows>)>,
+    pub operators: Vec<OperatorState>,
+    /// Of each `withWatermark` so far; `None` if it has had no rows.
+    pub event_times: Vec<Option<EventTimes>>,
+    /// Of each operator that has run: its late rows, and its time.
+    pub runs: Vec<(u64, Duration)>,
+}
+
+#[derive(Clone, Copy)]
+pub struct EventTimes {
+    pub min_ms: i64,
+    pub max_ms: i64,
+    pub avg_ms: i64,
+    pub delay_ms: i64,
+}
+
+impl BatchContext {
+    pub fn first_pass(mode: OutputMode) -> Self {
+        Self { mode, batch: None, salt: 0, parts: RefCell::default() }
+    }
+
+    pub fn new(mode: OutputMode, batch: &Batch, parts: Parts) -> Self {
+        let salt = uuid::Uuid::new_v4().as_u64_pair().1.cast_signed();
+        Self { mode, batch: Some(batch.clone()), salt, parts: RefCell::new(parts) }
+    }
+
+    /// Resolves the query, which runs its stateful operators.
+    pub fn resolve(&self, cx: &StatementContext<'_>, relation_id: &str) -> Result<Resolved, Condition> {
+        let batch = ResolvingBatch { cx, context: self };
+        let mut cx = cx.clone();
+        cx.batch = Some(&batch);
+        cx.resolve(&Node::CachedRelation(relation_id.to_owned()).into())
+    }
+}
+
+pub fn changed_plan() -> Condition {
+    let message = "the query's stateful operators have changed while it ran, as a view or a cached DataFrame may do; start it again";
+    invalid_stream("STREAMING_PLAN_CHANGED", message)
+}
+
+fn failed(error: impl Into<DataFusionError>) -> Condition {
+    of_engine(&error.into())
+}
+
+/// The plan's rows in the types that it promises, with columns that are known by their positions.
+pub(super) fn typed_rows(
+    cx: &StatementContext<'_>,
+    query: Query,
+) -> Result<(SchemaRef, impl Iterator<Item = Result<RecordBatch, Condition>>), Condition> {
+    let fields = query.plan.schema().fields().iter().enumerate();
+    let fields = fields.map(|(at, field)| Field::new(format!("c{at}"), field.data_type().clone(), true));
+    let schema = Arc::new(Schema::new(fields.collect::<Vec<_>>()));
+    let wanted = Arc::clone(&schema);
+    let typed = move |rows: RecordBatch| {
+        let columns = rows.columns().iter().zip(wanted.fields());
+        let columns = columns.map(|(column, field)| fit(column, field.data_type()));
+        let options = RecordBatchOptions::new().with_row_count(Some(rows.num_rows()));
+        let columns = columns.collect::<Result<_, _>>().map_err(failed)?;
+        RecordBatch::try_new_with_options(Arc::clone(&wanted), columns, &options).map_err(failed)
+    };
+    Ok((schema, cx.run(query)?.map(move |rows| typed(rows?))))
+}
+
+pub(super) fn all_rows(cx: &StatementContext<'_>, query: Query) -> Result<RecordBatch, Condition> {
+    let (schema, rows) = typed_rows(cx, query)?;
+    arrow::compute::concat_batches(&schema, &rows.collect::<Result<Vec<_>, _>>()?).map_err(failed)
+}
+
+/// One row of aggregates over all of a plan's.
+pub(super) fn totals(
+    cx: &StatementContext<'_>,
+    plan: LogicalPlan,
+    calls: Vec<Expr>,
+) -> Result<RecordBatch, Condition> {
+    let plan = LogicalPlanBuilder::from(plan)
+        .aggregate(Vec::<Expr>::new(), calls)
+        .and_then(LogicalPlanBuilder::build);
+    let plan = plan.map_err(failed)?;
+    let row = all_rows(cx, Query { in_order: is_small(&plan, &cx.functions.conf), plan })?;
+    if row.num_rows() == 1 { Ok(row) } else { Err(internal("an aggregate of all rows is not one row")) }
+}
+
+fn event_times(
+    cx: &StatementContext<'_>,
+    times: LogicalPlan,
+    delay_ms: i64,
+) -> Result<Option<EventTimes>, Condition> {
+    let micros = || cast(col("time"), DataType::Int64);
+    let calls = vec![
+        min(micros()).alias("min"),
+        max(micros()).alias("max"),
+        avg(cast(micros(), DataType::Float64)).alias("avg"),
+    ];
+    let row = totals(cx, times, calls)?;
+    let bound =
+        |at: usize| Some(row.column(at).as_primitive_opt::<Int64Type>()?.iter().next()??.div_euclid(1000));
+    let mean = || Some((row.column(2).as_primitive_opt::<Float64Type>()?.iter().next()?? / 1000.0) as i64);
+    Ok((|| Some(EventTimes { min_ms: bound(0)?, max_ms: bound(1)?, avg_ms: mean()?, delay_ms }))())
+}
+
+struct ResolvingBatch<'a> {
+    cx: &'a StatementContext<'a>,
+    context: &'a BatchContext,
+}
+
+impl MicroBatch for ResolvingBatch<'_> {
+    fn salt(&self) -> i64 {
+        self.context.salt
+    }
+
+    fn rows_of(&self, source: &Arc<SourceDefinition>) -> Option<Rows> {
+        let sources = &mut self.context.parts.borrow_mut().sources;
+        if let Some((_, rows)) = sources.iter().find(|(known, _)| Arc::ptr_eq(known, source)) {
+            return rows.clone();
+        }
+        sources.push((Arc::clone(source), None));
+        None
+    }
+}
+
+impl StreamContext for ResolvingBatch<'_> {
+    fn output_mode(&self) -> OutputMode {
+        self.context.mode
+    }
+
+    fn watermark(&self, times: LogicalPlan, delay_ms: i64) -> Result<(), Condition> {
+        let context = self.context;
+        let times = if context.batch.is_some() { event_times(self.cx, times, delay_ms)? } else { None };
+        context.parts.borrow_mut().event_times.push(times);
+        Ok(())
+    }
+
+    fn stateful(
+        &self,
+        operator: &dyn StatefulOperator,
+        inputs: Vec<LogicalPlan>,
+        clock: Clock,
+    ) -> Result<RecordBatch, Condition> {
+        let (context, session, began) = (self.context, self.cx.engine.context().state(), Instant::now());
+        let (mut empty, mut parts) = (operator.stores(&session).map_err(failed)?, context.parts.borrow_mut());
+        let epoch = Epoch { batch: 0, mode: context.mode, late: 0, evict: 0, session: &session };
+        let Some(batch) = &context.batch else {
+            let stores = operator.stores(&session).map_err(failed)?;
+            parts.operators.push(OperatorState { name: operator.name(), stores, clock });
+            return Ok(operator.begin(&mut empty, epoch).and_then(|run| run.finish()).map_err(failed)?.rows);
+        };
+        let number = parts.runs.len();
+        let is_same = |state: &&mut OperatorState| {
+            state.stores.len() == empty.len()
+                && state.stores.iter().zip(&empty).all(|(one, other)| one.is_like(other))
+        };
+        let state = parts.operators.get_mut(number).filter(is_same).ok_or_else(changed_plan)?;
+        let [late, evict] =
+            [batch.late_watermark_ms, batch.entry.watermark_ms].map(|ms| ms.saturating_mul(1000));
+        let mut run = operator
+            .begin(&mut state.stores, Epoch { batch: batch.id, late, evict, ..epoch })
+            .map_err(failed)?;
+        for (input, plan) in inputs.into_iter().enumerate() {
+            for rows in typed_rows(self.cx, self.cx.query(plan))?.1 {
+                run.update(input, &rows?).map_err(failed)?;
+            }
+        }
+        let output = run.finish().map_err(failed)?;
+        parts.runs.push((output.late_rows, began.elapsed()));
+        Ok(output.rows)
+    }
+
+    fn times(&self) -> BatchTimes {
+        self.context.batch.as_ref().map_or_else(BatchTimes::default, |batch| BatchTimes {
+            is_first: batch.id == 0,
+            timestamp_ms: batch.entry.timestamp_ms,
+            watermark_ms: batch.entry.watermark_ms,
+            late_watermark_ms: batch.late_watermark_ms,
+        })
+    }
+
+    fn all_rows_of(&self, plan: LogicalPlan) -> Result<RecordBatch, Condition> {
+        all_rows(self.cx, self.cx.query(plan))
+    }
+}

@@ -1,0 +1,76 @@
+//! A query's checkpoint, in Spark's layout: `metadata`, `offsets/N`, `commits/N`, `sources/I/`.
+
+use firesteel_spark_session::directory::Directory;
+use firesteel_spark_tree::Condition;
+use firesteel_stream::logs::{CommitEntry, OffsetEntry};
+use firesteel_stream::{Batch, CheckpointError, LastBatch, Timeline};
+use serde_json::{Value, json};
+
+pub struct Checkpoint {
+    pub directory: Directory,
+    offsets: Directory,
+    commits: Directory,
+    /// So many batches stay in the logs.
+    retained: u64,
+}
+
+impl Checkpoint {
+    pub fn new(directory: Directory, retained: u64) -> Self {
+        let (offsets, commits) = (directory.below("offsets"), directory.below("commits"));
+        Self { directory, offsets, commits, retained: retained.max(2) }
+    }
+
+    /// The query's id, which is new if the checkpoint is.
+    pub fn query_id(&self) -> Result<String, Condition> {
+        let new = || match self.offsets.numbers()?.is_empty() {
+            true => Ok(json!({"id": uuid::Uuid::new_v4().to_string()}).to_string()),
+            // With another id, a lake table would take the last batch twice.
+            false => Err(self.directory.unusable("it has offsets, and lacks the file `metadata`")),
+        };
+        let metadata =
+            serde_json::from_str::<Value>(&self.directory.pinned("metadata", new)?).unwrap_or_default();
+        let id = metadata["id"].as_str().filter(|id| uuid::Uuid::try_parse(id).is_ok());
+        id.map(str::to_owned).ok_or_else(|| self.directory.unusable("the file `metadata` has no id"))
+    }
+
+    pub fn recover(&self, sources: usize) -> Result<Timeline, Condition> {
+        let newest = self.offsets.numbers()?.last().copied();
+        if let Some(committed) = self.commits.numbers()?.last().filter(|committed| Some(**committed) > newest)
+        {
+            return Err(self.directory.unusable(CheckpointError::MissingBatch(*committed)));
+        }
+        let offsets = |id| entry(&self.offsets, id, OffsetEntry::parse);
+        let last = |id: u64| {
+            Ok(LastBatch {
+                id,
+                entry: offsets(id)?
+                    .ok_or_else(|| self.directory.unusable(CheckpointError::MissingBatch(id)))?,
+                previous: id.checked_sub(1).map(offsets).transpose()?.flatten(),
+                commit: entry(&self.commits, id, CommitEntry::parse)?,
+            })
+        };
+        let last: Result<_, Condition> = newest.map(last).transpose();
+        Timeline::recover(sources, last?).map_err(|error| self.directory.unusable(error))
+    }
+
+    pub fn log(&self, batch: &Batch) -> Result<(), Condition> {
+        self.offsets.create(batch.id, batch.entry.text())
+    }
+
+    pub fn commit(&self, id: u64, entry: CommitEntry) -> Result<(), Condition> {
+        self.commits.create(id, entry.text())?;
+        if let Some(old) = id.checked_sub(self.retained) {
+            self.commits.delete(old);
+            self.offsets.delete(old);
+        }
+        Ok(())
+    }
+}
+
+fn entry<T>(
+    log: &Directory,
+    id: u64,
+    parse: fn(&str) -> Result<T, CheckpointError>,
+) -> Result<Option<T>, Condition> {
+    log.text(id)?.map(|text| parse(&text).map_err(|error| log.below(id).unusable(error))).transpose()
+}

@@ -1,0 +1,20 @@
+//! Structured Streaming: each query is a thread that runs micro-batches as ordinary queries. See `README.md`.
+
+mod batch;
+mod callbacks;
+mod checkpoint;
+mod manager;
+mod monitor;
+pub mod progress;
+mod query;
+mod run;
+mod sinks;
+mod start;
+mod state;
+
+pub use callbacks::next_request;
+pub use manager::{ListenerEvent, Streams};
+pub use query::StreamingQuery;
+pub use run::RunSettings;
+pub use sinks::no_script;
+pub use start::{Launch, WriteStream, first_pass, start};

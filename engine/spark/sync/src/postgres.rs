@@ -1,0 +1,98 @@
+//! What a sync from PostgreSQL asks of the database, beside its changes. Columns and keys come from its catalog.
+
+use super::{MESSAGES_SHOWN, Sample, SampledField, beginning};
+use firesteel_common::sync::{ColumnMapping, MessageFormat, SyncDefinition};
+use firesteel_jdbc::error::{Result as JdbcResult, condition};
+use firesteel_jdbc::replication::{ReplicatedTable, Replication, ReplicationOptions};
+use firesteel_spark_session::StatementContext;
+use firesteel_spark_session::errors::invalid_stream;
+use firesteel_spark_tree::{Condition, Options};
+use serde_json::Value;
+
+pub struct Database(ReplicationOptions);
+
+impl Database {
+    /// `None` for a source of another type.
+    pub fn of(options: &Options, sync_id: &str) -> Result<Option<Self>, Condition> {
+        Ok(ReplicationOptions::of(options, sync_id).map_err(condition)?.map(Self))
+    }
+
+    fn ask<T>(
+        &self,
+        cx: &StatementContext<'_>,
+        question: impl AsyncFnOnce(Replication) -> JdbcResult<T>,
+    ) -> Result<T, Condition> {
+        cx.wait(async { question(self.0.connect().await?).await })?.map_err(condition)
+    }
+
+    pub fn describe(&self, cx: &StatementContext<'_>) -> Result<ReplicatedTable, Condition> {
+        self.ask(cx, async |mut server| {
+            server.check_server().await?;
+            server.describe().await
+        })
+    }
+
+    pub fn release(&self, cx: &StatementContext<'_>) -> Result<(), Condition> {
+        self.ask(cx, async |mut server| server.release().await)
+    }
+
+    pub fn sample(&self, cx: &StatementContext<'_>) -> Result<Sample, Condition> {
+        let table = self.describe(cx)?;
+        let rows = self.ask(cx, async |mut server| server.sample(&table, MESSAGES_SHOWN).await)?;
+        let objects: Vec<Value> = rows.iter().filter_map(|row| serde_json::from_str(row).ok()).collect();
+        let fields = table.fields.into_iter().map(|(path, data_type)| {
+            let example = objects.iter().map(|row| &row[&path.0[0]]).find(|value| !value.is_null());
+            let example =
+                example.map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned));
+            SampledField {
+                format: MessageFormat::Json,
+                levels: 1,
+                path,
+                data_type,
+                example: beginning(&example.unwrap_or_default(), 80),
+            }
+        });
+        Ok(Sample {
+            count: rows.len() as u64,
+            messages: rows.iter().map(|row| beginning(row, 2000)).collect(),
+            fields: fields.collect(),
+        })
+    }
+
+    /// Makes the sync one of change data by the table's key, and returns its first mapping.
+    pub fn prepare(
+        &self,
+        cx: &StatementContext<'_>,
+        sync: &mut SyncDefinition,
+    ) -> Result<Vec<ColumnMapping>, Condition> {
+        let table = self.describe(cx)?;
+        let mapping = sync.mapping(table.fields.iter().cloned());
+        let mut named = mapping.iter().map(|column| &column.path).chain(&sync.except);
+        if let Some(path) = named.find(|path| !table.fields.iter().any(|(own, _)| own == *path)) {
+            let missing = format!("{} has no column {}", self.0, path.0.join("."));
+            // At first that is a typo; later the column may have been dropped.
+            if !matches!(cx.find(&Vec::from_iter(sync.table.split('.').map(str::to_owned))), Ok(Some(_))) {
+                return Err(invalid_stream(
+                    "INVALID_SYNC_COLUMN",
+                    format!("{missing}; mind the case of its name, and create the sync again"),
+                ));
+            }
+            cx.engine.notify(missing);
+        }
+        let column_of = |key: &String| {
+            let column = mapping.iter().find(|column| column.path.0.iter().eq([key]));
+            column.map(|column| column.name.clone()).ok_or_else(|| {
+                invalid_stream(
+                    "INVALID_SYNC_COLUMN",
+                    format!("{key} is in the table's key, and cannot be left out"),
+                )
+            })
+        };
+        (sync.format, sync.keys) =
+            (MessageFormat::Debezium, table.keys.iter().map(column_of).collect::<Result<_, _>>()?);
+        if !table.generated.is_empty() {
+            cx.engine.notify(format!("generated columns are not synced: {}", table.generated.join(", ")));
+        }
+        Ok(mapping)
+    }
+}

@@ -1,0 +1,119 @@
+//! The table of a sync: made once, and known again by a property.
+
+use super::sql::{self, table_name};
+use super::{execute, fresh};
+use firesteel_common::sync::{ColumnMapping, SyncDefinition, TableFormat, quoted_text};
+use firesteel_spark_session::StatementContext;
+use firesteel_spark_session::catalog::Table;
+use firesteel_spark_session::directory::Directory;
+use firesteel_spark_session::errors::invalid_stream;
+use firesteel_spark_tree::Condition;
+
+/// Its value is the id of the sync that has made the table.
+const PROPERTY: &str = "firesteel.sync";
+
+pub struct SyncedTable {
+    pub name: Vec<String>,
+    pub location: String,
+    /// That of a table that was there before may be another than the sync names.
+    pub format: TableFormat,
+}
+
+fn is_made_by(table: &Table, id: &str) -> bool {
+    table.metadata().is_some_and(|metadata| metadata.properties.get(PROPERTY).is_some_and(|own| own == id))
+}
+
+pub fn open(
+    cx: &StatementContext<'_>,
+    id: &str,
+    sync: &SyncDefinition,
+    mapping: &[ColumnMapping],
+) -> Result<SyncedTable, Condition> {
+    let name: Vec<String> = sync.table.split('.').map(str::to_owned).collect();
+    let refused = |why: &str| invalid_stream("INVALID_SYNC_TABLE", format!("the table {} {why}", sync.table));
+    if let Some((_, database @ [_, ..])) = name.split_last() {
+        execute(cx, &format!("CREATE DATABASE IF NOT EXISTS {}", table_name(database)))?;
+    }
+    if fresh(cx).find(&name)?.is_none() {
+        create(cx, id, sync, &name, mapping)?;
+    }
+    let (cx, lake) = (fresh(cx), || refused("is no Iceberg, Paimon or Delta table; sync into another"));
+    let table = cx.table(&name)?;
+    let files = table.files().ok_or_else(lake)?;
+    let format: TableFormat = files.format.parse().map_err(|_| lake())?;
+    // A table whose metadata cannot be read has no properties, and its error may pass.
+    cx.open(&table).metadata(&cx)?;
+    if !is_made_by(&table, id) {
+        let normalized = firesteel_sources::warehouse::normalized;
+        if !sync.into_existing {
+            return Err(refused(
+                "exists already; create the sync INTO EXISTING to add to it, or into another table",
+            ));
+        }
+        if !sync.location.is_empty()
+            && normalized(&cx.location(&sync.location)?) != normalized(&files.location)
+        {
+            return Err(refused("lies in another location than the sync names; leave LOCATION out"));
+        }
+        if format != sync.using || !sync.partitioned_by.is_empty() {
+            cx.engine.notify(format!(
+                "{} was there before, and keeps its format ({}) and its partitions",
+                sync.table,
+                format.as_str()
+            ));
+        }
+    }
+    Ok(SyncedTable { name, location: files.location.clone(), format })
+}
+
+fn create(
+    cx: &StatementContext<'_>,
+    id: &str,
+    sync: &SyncDefinition,
+    name: &[String],
+    mapping: &[ColumnMapping],
+) -> Result<(), Condition> {
+    let (table, format, location) = (table_name(name), sync.using.as_str(), location(sync, ""));
+    if !sync.location.is_empty() && !Directory::open(cx, &sync.location)?.files()?.is_empty() {
+        // The last run may have ended between the table's first commit and its entry in the catalog.
+        let found = fresh(cx).table_by_path(&[format.to_owned(), sync.location.clone()])?;
+        if !found.is_some_and(|found| sync.into_existing || is_made_by(&found, id)) {
+            return Err(invalid_stream(
+                "INVALID_SYNC_TABLE",
+                format!("the location {} is not empty; choose another", sync.location),
+            ));
+        }
+        return execute(cx, &format!("CREATE TABLE {table} USING {format}{location}")).map(drop);
+    }
+    let (columns, partitions) = (sql::declared(&sql::columns(sync, mapping, "m")), sql::partitioned_by(sync));
+    let property = format!("'{PROPERTY}' = {}", quoted_text(id));
+    execute(
+        cx,
+        &format!(
+            "CREATE TABLE {table} ({columns}) USING {format}{partitions}{location} TBLPROPERTIES ({property})"
+        ),
+    )
+    .map(drop)
+}
+
+fn location(sync: &SyncDefinition, suffix: &str) -> String {
+    match sync.location.trim_end_matches('/') {
+        "" => String::new(),
+        location => format!(" LOCATION {}", quoted_text(&format!("{location}{suffix}"))),
+    }
+}
+
+impl SyncedTable {
+    /// The name of the table of bad messages, which is made if it is not there.
+    pub fn errors(&self, cx: &StatementContext<'_>, sync: &SyncDefinition) -> Result<Vec<String>, Condition> {
+        const SUFFIX: &str = "__errors";
+        let mut name = self.name.clone();
+        name.last_mut().into_iter().for_each(|last| last.push_str(SUFFIX));
+        let (table, format, location) = (table_name(&name), self.format.as_str(), location(sync, SUFFIX));
+        execute(
+            cx,
+            &format!("CREATE TABLE IF NOT EXISTS {table} ({}) USING {format}{location}", sql::ERROR_COLUMNS),
+        )?;
+        Ok(name)
+    }
+}

@@ -1,0 +1,106 @@
+//! The calls of `spark.catalog`, and the statements about names: `SHOW`, `DESCRIBE`, partitions.
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CatalogCommand {
+    AddPartition,
+    AnalyzeTable,
+    AnalyzeTables,
+    CacheTable,
+    ClearCache,
+    CreateDatabase,
+    CreateTable,
+    CreateTableLike,
+    CurrentCatalog,
+    CurrentDatabase,
+    DatabaseExists,
+    DescribeColumn,
+    DescribeDatabase,
+    DescribeDetail,
+    DescribeFunction,
+    DescribeHistory,
+    DescribeJson,
+    DescribeQuery,
+    DescribeTable,
+    DropDatabase,
+    DropFunction,
+    DropGlobalTempView,
+    DropPartition,
+    DropTable,
+    DropTempView,
+    DropView,
+    FunctionExists,
+    GetCreateTableString,
+    GetDatabase,
+    GetFunction,
+    GetTable,
+    GetTableProperties,
+    IsCached,
+    IsDeltaTable,
+    ListCatalogs,
+    ListColumns,
+    ListDatabases,
+    ListFunctions,
+    ListPartitions,
+    ListTables,
+    ListViews,
+    RecoverPartitions,
+    RefreshByPath,
+    RefreshFunction,
+    RefreshTable,
+    SetCurrentCatalog,
+    SetCurrentDatabase,
+    ShowCatalogs,
+    ShowColumns,
+    ShowCreateTable,
+    ShowCurrentNamespace,
+    ShowDatabases,
+    ShowFunctions,
+    ShowPartitions,
+    ShowTableExtended,
+    ShowTables,
+    ShowTblProperties,
+    ShowViews,
+    SqlKeywords,
+    TableExists,
+    TruncatePartition,
+    TruncateTable,
+    UncacheTable,
+}
+
+impl CatalogCommand {
+    pub fn is_show_or_describe(self) -> bool {
+        matches!(
+            self,
+            Self::DescribeColumn
+                | Self::DescribeDatabase
+                | Self::DescribeDetail
+                | Self::DescribeFunction
+                | Self::DescribeHistory
+                | Self::DescribeJson
+                | Self::DescribeQuery
+                | Self::DescribeTable
+                | Self::ShowCatalogs
+                | Self::ShowColumns
+                | Self::ShowCreateTable
+                | Self::ShowCurrentNamespace
+                | Self::ShowDatabases
+                | Self::ShowFunctions
+                | Self::ShowPartitions
+                | Self::ShowTableExtended
+                | Self::ShowTables
+                | Self::ShowTblProperties
+                | Self::ShowViews
+        )
+    }
+
+    pub fn is_about_partitions(self) -> bool {
+        matches!(
+            self,
+            Self::AddPartition
+                | Self::DropPartition
+                | Self::TruncatePartition
+                | Self::ShowPartitions
+                | Self::ListPartitions
+        )
+    }
+}
