@@ -31,7 +31,7 @@ MISSING = "not supported, and refused by name"
 DIFFERENCES = {
     ("parquet", "append_no_partitions"): Difference(f"ok | {BOTH}", OWN_LAYOUT),
     ("delta", "append_no_format"): Difference(f"ok | {BOTH}", OWN_LAYOUT),
-    ("paimon", "alter_rename_table"): Difference(f"UNSUPPORTED_FEATURE | {OLD}", MISSING),
+    ("paimon", "alter_rename_table"): Difference(f"UNSUPPORTED_FEATURE | {OLD} | other: no table", MISSING),
     ("paimon", "replace_as_other_columns"): Difference(f"UNSUPPORTED_FEATURE | {OLD}", MISSING),
     ("parquet", "write_to_replace_absent"): Difference("TABLE_OR_VIEW_NOT_FOUND | no table", REPLACE_FILES),
     ("parquet", "replace_absent"): Difference("TABLE_OR_VIEW_NOT_FOUND | no table", REPLACE_FILES),
