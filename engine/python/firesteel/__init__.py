@@ -1,9 +1,12 @@
 """What a PySpark script needs to run here as it stands. A driver puts this package on its script's path; the wheel installs it."""
 
+import contextlib
+import gc
 import importlib.util
 import os
 import re
 import sys
+from collections.abc import Iterator
 from importlib.machinery import PathFinder
 from types import ModuleType
 from typing import Any
@@ -14,6 +17,20 @@ OLDEST_PYSPARK = 4
 def _keep_from_jvm() -> None:
     """The full PySpark would start a JVM. After this it behaves as the thin client does, if its `__init__` has not yet run."""
     vars(importlib.import_module("pyspark.util"))["_is_remote_only"] = True
+
+
+@contextlib.contextmanager
+def paused_gc() -> Iterator[None]:
+    """New rows and modules are no garbage, and yet each few hundred objects start a collection."""
+    if not gc.isenabled():
+        yield
+        return
+
+    gc.disable()
+    try:
+        yield
+    finally:
+        gc.enable()
 
 
 def import_thin_pyspark() -> None:
@@ -28,6 +45,7 @@ def import_thin_pyspark() -> None:
     importlib.import_module("firesteel.graphs").install()
 
 
+@paused_gc()
 def become_pyspark() -> None:
     """Turns the module `pyspark` that is being imported into the installed one, and completes it."""
     site = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))

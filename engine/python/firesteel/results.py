@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-import gc
 from typing import Any
 
 import pandas as pd
@@ -12,30 +11,16 @@ from pyspark.sql.connect.client import core
 from pyspark.sql.conversion import ArrowTableToRowsConversion
 from pyspark.sql.types import StringType
 
+from firesteel import paused_gc
+
 SAMPLE_ROWS = 10_000
 
 
 def install() -> None:
-    ArrowTableToRowsConversion.convert = staticmethod(_without_gc(ArrowTableToRowsConversion.convert))
+    ArrowTableToRowsConversion.convert = staticmethod(paused_gc()(ArrowTableToRowsConversion.convert))
     # pandas 3 keeps texts in Arrow's form.
     if hasattr(core, "_convert_arrow_table_to_pandas") and pd.__version__.startswith("2."):
         core._convert_arrow_table_to_pandas = _without_interning(core._convert_arrow_table_to_pandas)
-
-
-def _without_gc(convert: Any) -> Any:
-    """New rows are no garbage, and yet each few hundred start a collection."""
-
-    @functools.wraps(convert)
-    def wrapper(*args: Any, **kwargs: Any) -> Any:
-        if not gc.isenabled():
-            return convert(*args, **kwargs)
-        gc.disable()
-        try:
-            return convert(*args, **kwargs)
-        finally:
-            gc.enable()
-
-    return wrapper
 
 
 def _rarely_repeats(column: Any) -> bool:

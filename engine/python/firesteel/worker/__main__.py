@@ -18,7 +18,7 @@ import sys
 import tempfile
 from typing import IO, Any, NoReturn
 
-from firesteel import import_thin_pyspark
+from firesteel import import_thin_pyspark, paused_gc
 
 STACK_BYTES_MAX = 2000
 
@@ -36,6 +36,7 @@ def main(python_version: str, pyspark_version: str | None = None) -> None:
         _serve(listener, control)
 
 
+@paused_gc()
 def _refusal(python_version: str, pyspark_version: str | None) -> str | None:
     here = f"{sys.version_info.major}.{sys.version_info.minor}"
     if here != python_version:
