@@ -64,7 +64,9 @@ def built(root: str) -> list[Path]:
     command += ["--message-format=json-render-diagnostics", *(f"--bin={name}" for name in PROGRAMS)]
     build = subprocess.run(command, cwd=root, stdout=subprocess.PIPE, check=False)
     if build.returncode != 0:
-        raise failure("the build failed", "it needs a C compiler, make, Perl, and the Rust that Cargo.toml names")
+        raise failure(
+            "the build failed", "it needs C and C++ compilers, make, Perl, and the Rust that Cargo.toml names"
+        )
     # Only Cargo knows its build directory.
     messages = map(json.loads, build.stdout.splitlines())
     return [Path(message["executable"]) for message in messages if message.get("executable")]
