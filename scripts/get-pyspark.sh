@@ -51,7 +51,7 @@ fi
 for package in "${wanted[@]}"; do
     # Without bytecode, each Python process of a test may compile the client again.
     option=--no-deps
-    [ "${package%%==*}" != pyspark ] || option=--no-compile
+    [ "${package%%==*}" != pyspark ] || option=--compile
     fill "$dir/releases/${package/==/-}" install "$option" "$package" --target
 done
 [ -e "$dir/oldest" ] || ln -s "releases/pyspark-client-$oldest" "$dir/oldest"

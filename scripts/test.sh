@@ -86,6 +86,9 @@ run_tests() {
     # Many tests wait, for an election or a timeout.
     export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$(($(nproc) + 2))}
 
+    # The threads of NumPy spin for a while in each Python that imports it.
+    export OPENBLAS_NUM_THREADS=1
+
     if [ -z "$nextest" ]; then
         echo "test: without cargo-nextest, no test is timed or has a time limit" >&2
         cargo test "${cargo_flags[@]}" --no-fail-fast "${runner_args[@]}"

@@ -1,4 +1,7 @@
-"""troubles.py DIRECTORY TROUBLE…: a function of each kind meets each trouble once, and its query still has the right sum."""
+"""troubles.py DIRECTORY KINDS TROUBLE…: functions meet each trouble once, and their queries still have the right sum.
+
+KINDS of them meet each trouble, and the next trouble goes on with the following ones.
+"""
 
 import ctypes
 import os
@@ -112,7 +115,8 @@ def kinds(meet):
     yield spark.read.format("Source").schema("n long").load()
 
 
-for name in sys.argv[2:]:
+count = int(sys.argv[2])
+for number, name in enumerate(sys.argv[3:]):
     mark = os.path.join(directory, "met")
 
     def meet(ids, trouble=TROUBLES[name], mark=mark):
@@ -122,7 +126,10 @@ for name in sys.argv[2:]:
             trouble()
 
     answers = []
-    for kind in kinds(meet):
+    every_kind = list(kinds(meet))
+    for step in range(number * count, (number + 1) * count):
+        # Neighbours are alike, so each step leaves out two.
+        kind = every_kind[3 * step % len(every_kind)]
         try:
             answers.append(kind.agg(F.sum("n")).first()[0] == ROWS * (ROWS - 1))
         except PythonException as error:

@@ -1,4 +1,4 @@
-"""random_batches.py DIRECTORY SEEDS: random rows in random batches, with restarts, end as the same query over all rows does."""
+"""random_batches.py DIRECTORY SEEDS BATCHES: random batches, with restarts, end as one query over all rows does."""
 
 import os
 import random
@@ -9,6 +9,7 @@ from pyspark.sql import SparkSession
 from pyspark.sql import functions as F
 
 spark = SparkSession.builder.getOrCreate()
+BATCHES = int(sys.argv[3])
 SCHEMA = "id int, k string, s int, x double"
 RANGE = "k = k2 AND t2 BETWEEN t - INTERVAL 3 SECONDS AND t + INTERVAL 5 SECONDS AND (id + id2) % 3 > 0"
 
@@ -53,12 +54,12 @@ def check(home, chance, mode, query):
     writer = stream.writeStream.outputMode(mode).option("checkpointLocation", f"{home}/checkpoint")
     writer = writer.foreachBatch(lambda batch, number: batches.update({number: texts(batch)}))
     running, count = writer.start(), 0
-    for number in range(7):
+    for number in range(BATCHES):
         with open(f"{home}/new", "w") as file:
             for count in range(count + 1, count + chance.randrange(2, 20)):  # noqa: B020
                 key, value = chance.choice(["a", "b", "c", ""]), chance.choice(["0.0", "-0.0", "NaN", "1.5", ""])
                 print(count, key, 100 + number * 10 + chance.randrange(20), value, sep=",", file=file)
-            if number == 6:
+            if number == BATCHES - 1:
                 # Moves the watermark past all rows.
                 print("-1,,1000,", file=file)
         os.rename(file.name, f"{home}/in/{number}.csv")

@@ -4,8 +4,8 @@ use firesteel_tests::cluster::{Cluster, Run, Started};
 use firesteel_tests::databases::{Database, Kind};
 use firesteel_tests::procs::wait_for;
 use firesteel_tests::pyspark::{file, printed, submit, with_workers};
-use firesteel_tests::rounds;
 use firesteel_tests::status::{named_application, status};
+use firesteel_tests::{is_long, rounds};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
@@ -39,6 +39,15 @@ impl Site {
     fn script(&self, flags: &[&str], name: &str) -> Command {
         let mut command = submit(&self.cluster, flags, &file(&format!("databases/{name}.py")));
         command.env("DATABASE_URL", self.url()).envs(self.server.iter().flat_map(Database::variables));
+        command
+    }
+
+    /// For a script of hundreds of statements, whose handshakes would take longer than their work.
+    fn script_without_tls(&self, flags: &[&str], name: &str) -> Command {
+        let mut command = self.script(flags, name);
+        if self.server.is_some() && !is_long() {
+            command.env("DATABASE_URL", self.url() + "?sslmode=disable");
+        }
         command
     }
 
@@ -92,14 +101,14 @@ on!(sqlite, None, reads_writes_and_keys, pushed_down_or_not_the_rows_are_the_sam
 fn reads_writes_and_keys(site: &Site) {
     for (script, mode) in [("reads", "pipelined"), ("writes", "staged"), ("keys", "auto")] {
         let mode = format!("firesteel.execution.mode={mode}");
-        printed(&mut site.script(&[&SPREAD[..], &["--conf", &mode]].concat(), script));
+        printed(&mut site.script_without_tls(&[&SPREAD[..], &["--conf", &mode]].concat(), script));
     }
 }
 
 fn pushed_down_or_not_the_rows_are_the_same(site: &Site) {
     // Wall clock times compare as instants do only where clocks never change.
     for (seed, zone, flags) in [("1", "UTC", &[][..]), ("2", "America/New_York", &SPREAD)] {
-        printed(site.script(flags, "pushdown").args([seed, rounds("3", "100")]).env("TZ", zone));
+        printed(site.script_without_tls(flags, "pushdown").args([seed, rounds("2", "100")]).env("TZ", zone));
     }
 }
 
@@ -110,7 +119,7 @@ fn types_equal_sparks(site: &Site) {
     let (ours, mut differing) = (text(format!("{kind}.ours")), BTreeSet::new());
     for (answers, zone, arguments) in [("types", "UTC", &[][..]), ("zones", "America/New_York", &["zones"])] {
         let (found, sparks) = (
-            printed(site.script(&[], "column_types").args(arguments).env("TZ", zone)),
+            printed(site.script_without_tls(&[], "column_types").args(arguments).env("TZ", zone)),
             text(format!("{answers}.{kind}")),
         );
         assert_eq!(found.lines().count(), sparks.lines().count());

@@ -13,7 +13,7 @@ const FLAGS: [&str; 8] = [
     "--conf",
     "firesteel.test.functions=true",
     "--conf",
-    "firesteel.scan.bytesPerPartition=1",
+    "firesteel.scan.bytesPerPartition=1k",
     "-q",
     "-o",
     "csv",

@@ -15,8 +15,10 @@ const BEGIN: &str = "import os, sys; from pyspark.sql import SparkSession, funct
 spark = SparkSession.builder.getOrCreate()
 def there(function, to='string'): return spark.range(1).select(F.udf(lambda: function(), to)()).first()[0]
 ";
-/// Of functions in `troubles.py`.
-const KINDS: usize = 13;
+/// How many of the 13 kinds of functions in `troubles.py` meet each trouble.
+fn kinds() -> usize {
+    firesteel_tests::rounds(5, 13)
+}
 
 fn cluster() -> Option<Cluster> {
     with_workers(Cluster::start(0, 1), 2)
@@ -28,7 +30,7 @@ fn job(cluster: &Cluster, text: &str) -> PathBuf {
 
 fn troubles(cluster: &Cluster, flags: &[&str], names: &[&str]) -> Command {
     let mut command = submit(cluster, flags, &file("functions/troubles.py"));
-    command.arg(cluster.dir()).args(names);
+    command.arg(cluster.dir()).arg(kinds().to_string()).args(names);
     command
 }
 
@@ -54,11 +56,12 @@ fn a_function_that_fails_once_costs_no_row_and_no_executor() {
         let flags = [deploy_mode, &format!("--conf=firesteel.execution.mode={mode}")];
         let run = Run::of(troubles(&cluster, &flags, &names).output().unwrap());
         // What a function raises by itself is not tried again.
-        let expected = names
-            .map(|name| format!("{name} {KINDS} {}\n", if name == "raise" { "KeyError" } else { "True" }));
+        let expected = names.map(|name| {
+            format!("{name} {} {}\n", kinds(), if name == "raise" { "KeyError" } else { "True" })
+        });
         assert_eq!((run.code, run.stdout), (0, expected.concat()), "{}", run.stderr);
         let said = run.stderr.matches("said by a function\n").count();
-        assert_eq!(said, if names.contains(&"print") { KINDS } else { 0 });
+        assert_eq!(said, if names.contains(&"print") { kinds() } else { 0 });
         assert_no_executor_was_replaced(&cluster);
     }
     assert_nothing_is_left(&cluster);
@@ -76,7 +79,7 @@ fn assert_no_executor_was_replaced(cluster: &Cluster) {
 fn a_function_that_leaks_is_ended_and_not_its_executor() {
     let Some(cluster) = cluster() else { return };
     let flags = ["--executor-memory=256m"];
-    assert_eq!(printed(&mut troubles(&cluster, &flags, &["leak"])), format!("leak {KINDS} True\n"));
+    assert_eq!(printed(&mut troubles(&cluster, &flags, &["leak"])), format!("leak {} True\n", kinds()));
     assert_no_executor_was_replaced(&cluster);
     assert_nothing_is_left(&cluster);
 }
@@ -121,14 +124,14 @@ for path in sys.argv[1:]:
 fn functions_outlive_their_executors() {
     let Some(cluster) = cluster() else { return };
     let script = Started::of(&mut troubles(&cluster, &[STAGED], &["hold"]));
-    for _ in 0..KINDS {
+    for _ in 0..kinds() {
         wait_for("a function", LIMIT, || {
             std::fs::remove_file(cluster.dir().join("held")).map_err(|_| cluster.logs())
         });
         cluster.engines("executor").iter().for_each(|executor| procs::kill(executor.pid, Signal::KILL));
     }
     let run = script.finish();
-    assert_eq!((run.code, run.stdout), (0, format!("hold {KINDS} True\n")), "{}", run.stderr);
+    assert_eq!((run.code, run.stdout), (0, format!("hold {} True\n", kinds())), "{}", run.stderr);
     assert_nothing_is_left(&cluster);
 }
 

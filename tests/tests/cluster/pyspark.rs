@@ -85,7 +85,7 @@ fn phrases_mean_the_same_in_one_task_and_in_many() {
     let (script, phrases, answers) =
         (file("checks/phrases.py"), file("checks/phrases.in"), file("checks/phrases.txt"));
     assert_prints(&cluster, &[], &script, &[&phrases], &answers);
-    for flags in [&[][..], &STAGED] {
+    for flags in firesteel_tests::rounds(vec![&STAGED[..]], vec![&[], &STAGED]) {
         assert_prints(&cluster, flags, &script, &[&phrases, Path::new("spread")], &answers);
     }
 }

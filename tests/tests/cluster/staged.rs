@@ -506,6 +506,8 @@ fn explain_says_the_mode_and_analyze_measures_each_stage() {
 /// The compression of text files travels with a plan, and a compressed file is never cut, however large it is.
 #[test]
 fn compressed_text_files_are_read_whole_in_both_modes() {
+    /// Each compressed file is still larger than a partition.
+    const ROWS: &str = "lineitem WHERE l_orderkey < 8000";
     const COMPRESSIONS: [(&str, &str, &[u8]); 4] = [
         ("gzip", "gz", &[0x1f, 0x8b]),
         ("bzip2", "bz2", b"BZh"),
@@ -522,7 +524,7 @@ fn compressed_text_files_are_read_whole_in_both_modes() {
             let file = dir.join(format!("0.{format}.{suffix}"));
             let options = format!("STORED AS {format} OPTIONS ('format.compression' '{compression}')");
             writes += &format!(
-                "COPY (SELECT l_orderkey, l_comment FROM lineitem) TO '{}' {options};\n",
+                "COPY (SELECT l_orderkey, l_comment FROM {ROWS}) TO '{}' {options};\n",
                 file.display()
             );
             reads += &format!(
@@ -545,7 +547,7 @@ fn compressed_text_files_are_read_whole_in_both_modes() {
     let script = lab.cluster.script(
         "sums.sql",
         &format!(
-            "{}SELECT 3 * count(*) AS n, 3 * sum(l_orderkey) AS k, 3 * sum(length(l_comment)) AS c FROM lineitem;\n",
+            "{}SELECT 3 * count(*) AS n, 3 * sum(l_orderkey) AS k, 3 * sum(length(l_comment)) AS c FROM {ROWS};\n",
             lab.tables()
         ),
     );

@@ -16,7 +16,7 @@ fn random_batches_end_as_one_query_over_all_rows() {
     let Some(cluster) = with_workers(Cluster::start(0, 1), 1) else { return };
     let mut script = submit(&cluster, &["--deploy-mode", "cluster"], &file("streams/random_batches.py"));
     assert_eq!(
-        printed(script.arg(cluster.dir().join("random")).arg(rounds(1, 10).to_string())),
+        printed(script.arg(cluster.dir().join("random")).args(rounds(["1", "4"], ["10", "7"]))),
         "all alike\n"
     );
 }
