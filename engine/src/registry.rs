@@ -17,7 +17,6 @@ use firesteel_sources::columnar::ArrowFiles;
 use firesteel_spark_connectors as connectors;
 use firesteel_spark_files::{FileFormat, FilesCodec, KeysAsViews, PruneNestedFields};
 use firesteel_spark_functions as functions;
-use firesteel_spark_lakes::delta::DeltaFormat;
 use firesteel_spark_lakes::lake;
 use firesteel_spark_python::{PythonCodec, python_tasks};
 use firesteel_spark_session::connector::Connectors;
@@ -46,8 +45,9 @@ pub fn registry(conf: &BTreeMap<String, String>) -> Arc<Registry> {
     let mut registry = Registry::new(spark::settings_for_formats(conf));
     FileFormat::all().for_each(|format| registry.add_format(format));
     FileType::ALL.into_iter().for_each(|format| registry.add_format(format));
-    registry.add_format(DeltaFormat);
-    lake::FORMATS.into_iter().for_each(|format| registry.add_format(lake::RegisteredFormat(format)));
+    firesteel_spark_lakes::FORMATS
+        .into_iter()
+        .for_each(|format| registry.add_format(lake::RegisteredFormat(format)));
     registry.add_format(JdbcFormat::new(functions::spark_type, firesteel_runtime::notices::say));
     registry.add_format(firesteel_kafka::KafkaFormat);
     registry.add_codec(PlanCodec);

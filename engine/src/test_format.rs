@@ -31,7 +31,7 @@ use firesteel_sources::{Context, LoadedTable, SaveMode, SourceError, TableFormat
 use firesteel_spark_connectors::FileConnector;
 use firesteel_spark_connectors::row_level::{self, FileStats, RowLevelWrite, Target, TargetFiles, trees};
 use firesteel_spark_files::{FILE_NUMBER, Scan};
-use firesteel_spark_lakes::delta::FileKind;
+use firesteel_spark_lakes::lake::FileKind;
 use firesteel_spark_plans::{Resolved, Rows};
 use firesteel_spark_session::catalog::{Names, Table};
 use firesteel_spark_session::connector::{Connector, ReadRequest, SparkTable, WriteMode, WriteRequest};

@@ -184,12 +184,6 @@ impl AddFile {
         self.partition_values.get(column)?.as_deref().filter(|value| !value.is_empty())
     }
 
-    /// Without the deleted ones; `None` if its writer has left no statistics.
-    pub fn rows(&self) -> Option<u64> {
-        let stored = crate::statistics::FileStatistics::of(self).num_records?;
-        stored.checked_sub(self.deletion_vector.as_ref().map_or(0, |vector| vector.cardinality))
-    }
-
     pub(crate) fn removal(&self, at_ms: i64, data_change: bool) -> RemoveFile {
         RemoveFile {
             path: self.path.clone(),

@@ -1,7 +1,7 @@
 //! Commits and their times: for `DESCRIBE HISTORY`, time travel and the change data feed.
 
-use crate::log::REQUESTS_AT_ONCE;
 use crate::{Action, DeltaError, DeltaLog, Result, Snapshot, properties};
+use firesteel_lake::REQUESTS_AT_ONCE;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
@@ -20,8 +20,12 @@ impl Commit {
     }
 }
 
-pub(crate) fn commit_info(actions: &[Action]) -> Option<&Map<String, Value>> {
+fn commit_info(actions: &[Action]) -> Option<&Map<String, Value>> {
     actions.iter().find_map(|action| action.commit_info.as_ref())
+}
+
+pub(crate) fn info_text<'a>(actions: &'a [Action], key: &str) -> Option<&'a str> {
+    commit_info(actions)?.get(key)?.as_str()
 }
 
 pub(crate) fn in_commit_timestamp(actions: &[Action]) -> Option<i64> {

@@ -4,8 +4,10 @@ use crate::actions::{self, Action, DeletionVectorDescriptor, decode_path};
 use crate::{DeltaError, Result, Snapshot, checkpoint, properties, protocol};
 use bytes::Bytes;
 use datafusion::execution::object_store::ObjectStoreUrl;
+use firesteel_lake::{FileIO, Location, REQUESTS_AT_ONCE};
 use firesteel_sources::directory::{DiskStorage, ObjectStorage, Storage};
 use firesteel_sources::files::deletion_vector::DeletionVector;
+use firesteel_types::Condition;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
@@ -14,7 +16,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 pub(crate) const DIRECTORY: &str = "_delta_log";
 const LAST_CHECKPOINT: &str = "_last_checkpoint";
-pub(crate) const REQUESTS_AT_ONCE: usize = 16;
 const CACHED_TABLES: usize = 32;
 
 /// The newest snapshots of this process, so that a query replays only the commits since the last one.
@@ -81,16 +82,28 @@ impl LogSegment {
 }
 
 impl DeltaLog {
+    /// Touches nothing.
+    pub fn at(io: &FileIO, location: &str) -> Result<Self, Condition> {
+        let Location { store: url, path: root } = Location::parse(location)?;
+        let store = io.0.object_store(&url);
+        let store =
+            store.map_err(|error| Condition::new("PATH_NOT_FOUND", "42K03", error.strip_backtrace()))?;
+        Ok(Self { store, url, root })
+    }
+
     pub fn is_local(&self) -> bool {
         self.url.as_str().starts_with("file:")
     }
 
+    /// Of a file or directory in the table's store, as Spark spells it.
+    pub fn address(&self, path: &Path) -> String {
+        [if self.is_local() { "file:/" } else { self.url.as_str() }, path.as_ref()].concat()
+    }
+
     /// The table, for messages.
     pub fn shown(&self) -> String {
-        match self.is_local() {
-            true => format!("file:/{}", self.root),
-            false => firesteel_common::redacted(&format!("{}{}", self.url, self.root)).into_owned(),
-        }
+        let address = self.address(&self.root);
+        if self.is_local() { address } else { firesteel_common::redacted(&address).into_owned() }
     }
 
     pub(crate) fn storage(&self) -> Arc<dyn Storage> {
@@ -165,7 +178,7 @@ impl DeltaLog {
         self.get(&path).await?.map(|lines| actions::parse(&lines, format!("/{path}"))).transpose()
     }
 
-    pub(crate) async fn commit(&self, version: u64) -> Result<Vec<Action>> {
+    pub async fn commit(&self, version: u64) -> Result<Vec<Action>> {
         self.find_commit(version).await?.ok_or_else(|| {
             let message = format!("the log of {} lacks the commit of version {version}", self.shown());
             DeltaError::new("DELTA_VERSIONS_NOT_CONTIGUOUS", "KD00C", message)

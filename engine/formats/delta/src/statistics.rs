@@ -1,18 +1,15 @@
-//! The statistics of data files: made from a Parquet footer, and used for data skipping. Pure.
+//! The statistics of a data file as the JSON in its `add` action. Pure.
 
 use crate::AddFile;
-use arrow::array::{ArrayRef, BooleanArray, UInt64Array};
 use arrow::compute::kernels::cast_utils::string_to_datetime;
-use arrow::datatypes::{DataType, Date32Type, Decimal128Type, DecimalType, Schema, TimeUnit};
+use arrow::datatypes::{DataType, Date32Type, Decimal128Type, DecimalType, TimeUnit};
 use chrono::{DateTime, Utc};
-use datafusion::common::pruning::PruningStatistics;
-use datafusion::common::{Column, ScalarValue};
-use parquet::file::metadata::ParquetMetaData;
-use parquet::file::statistics::Statistics;
+use datafusion::common::ScalarValue;
+use firesteel_lake::statistics::{ColumnKey, FileStatistics};
+use firesteel_lake::{DataFile, Datum, FileEntry};
+use firesteel_types::{DataType as SparkType, Field};
 use serde::Deserialize;
 use serde_json::{Map, Value};
-use std::collections::HashSet;
-use std::sync::Arc;
 
 /// Spark cuts longer strings.
 const PREFIX_CHARS: usize = 32;
@@ -23,41 +20,41 @@ const WHOLE_MINUTES_SINCE_MICROS: i64 = 94_694_400_000_000;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub(crate) struct FileStatistics {
-    pub num_records: Option<u64>,
+struct LoggedStatistics {
+    num_records: Option<u64>,
     min_values: Map<String, Value>,
     max_values: Map<String, Value>,
     null_count: Map<String, Value>,
 }
 
-impl FileStatistics {
-    pub fn of(file: &AddFile) -> Self {
-        file.stats.as_deref().and_then(|json| serde_json::from_str(json).ok()).unwrap_or_default()
+impl FileEntry for AddFile {
+    fn statistics(&self) -> Box<dyn FileStatistics> {
+        let parsed = self.stats.as_deref().and_then(|json| serde_json::from_str(json).ok());
+        Box::<LoggedStatistics>::new(parsed.unwrap_or_default())
+    }
+
+    fn live_rows(&self) -> Option<u64> {
+        let deleted = self.deletion_vector.as_ref().map_or(0, |vector| vector.cardinality);
+        self.statistics().rows()?.checked_sub(deleted)
+    }
+
+    fn modified_ms(&self) -> i64 {
+        self.modification_time
     }
 }
 
-/// The statistics of some files, for a `PruningPredicate` over columns with their physical names.
-pub struct DataSkipping<'a> {
-    files: Vec<FileStatistics>,
-    schema: &'a Schema,
-}
-
-impl<'a> DataSkipping<'a> {
-    pub fn new<'f>(files: impl Iterator<Item = &'f AddFile>, schema: &'a Schema) -> Self {
-        Self { files: files.map(FileStatistics::of).collect(), schema }
+impl FileStatistics for LoggedStatistics {
+    fn rows(&self) -> Option<u64> {
+        self.num_records
     }
 
-    fn bounds(&self, column: &Column, is_max: bool) -> Option<ArrayRef> {
-        let data_type = self.schema.field_with_name(&column.name).ok()?.data_type();
-        let unknown = ScalarValue::try_new_null(data_type).ok()?;
-        let of_file = |file: &FileStatistics| {
-            let values = if is_max { &file.max_values } else { &file.min_values };
-            values
-                .get(&column.name)
-                .and_then(|value| bound(value, data_type, is_max))
-                .unwrap_or(unknown.clone())
-        };
-        ScalarValue::iter_to_array(self.files.iter().map(of_file)).ok()
+    fn nulls(&self, column: ColumnKey<'_>) -> Option<u64> {
+        self.null_count.get(column.name)?.as_u64()
+    }
+
+    fn bound(&self, column: ColumnKey<'_>, is_max: bool) -> Option<ScalarValue> {
+        let values = if is_max { &self.max_values } else { &self.min_values };
+        bound(values.get(column.name)?, column.data_type, is_max)
     }
 }
 
@@ -94,106 +91,54 @@ fn bound(value: &Value, data_type: &DataType, is_max: bool) -> Option<ScalarValu
     }
 }
 
-impl PruningStatistics for DataSkipping<'_> {
-    fn min_values(&self, column: &Column) -> Option<ArrayRef> {
-        self.bounds(column, false)
-    }
+/// The JSON for a new file. The ids of its statistics are indexes of the `physical` columns.
+pub fn encode(file: &DataFile, physical: &[Field]) -> String {
+    let mut mins = Vec::new();
+    let mut maxes = Vec::new();
+    let mut nulls = Vec::new();
 
-    fn max_values(&self, column: &Column) -> Option<ArrayRef> {
-        self.bounds(column, true)
-    }
+    for known in &file.statistics {
+        let Some(column) = physical.get(known.id as usize) else { continue };
+        let entry = |json: String| format!("{}:{json}", Value::from(column.name.as_str()));
 
-    fn num_containers(&self) -> usize {
-        self.files.len()
-    }
-
-    fn null_counts(&self, column: &Column) -> Option<ArrayRef> {
-        // For lists and maps some writers count the NULLs inside.
-        self.schema.field_with_name(&column.name).ok().filter(|field| !field.data_type().is_nested())?;
-        let counts = self.files.iter().map(|file| file.null_count.get(&column.name)?.as_u64());
-        Some(Arc::new(UInt64Array::from_iter(counts)))
-    }
-
-    fn row_counts(&self) -> Option<ArrayRef> {
-        Some(Arc::new(UInt64Array::from_iter(self.files.iter().map(|file| file.num_records))))
-    }
-
-    fn contained(&self, _: &Column, _: &HashSet<ScalarValue>) -> Option<BooleanArray> {
-        None
-    }
-}
-
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Stored {
-    Number(i128),
-    Text(String),
-}
-
-/// The JSON for a new file, with the plain ones among its first `indexed` columns. `schema` has the file's columns.
-pub fn of_footer(footer: &ParquetMetaData, schema: &Schema, indexed: usize) -> String {
-    let (mut mins, mut maxes, mut nulls) = (Vec::new(), Vec::new(), Vec::new());
-    for (leaf, column) in footer.file_metadata().schema_descr().columns().iter().enumerate().take(indexed) {
-        let [name] = column.path().parts() else { continue };
-        let Ok(field) = schema.field_with_name(name) else { continue };
-        let chunks = footer
-            .row_groups()
-            .iter()
-            .map(|group| Some((group.column(leaf).statistics()?, group.num_rows())));
-        let Some(mut chunks) = chunks.collect::<Option<Vec<_>>>() else { continue };
-        let entry = |json: String| format!("{}:{json}", Value::from(name.as_str()));
-        let null_count: Option<u64> = chunks.iter().map(|(chunk, _)| chunk.null_count_opt()).sum();
-        nulls.extend(null_count.map(|count| entry(count.to_string())));
-        chunks.retain(|(chunk, rows)| chunk.null_count_opt() != u64::try_from(*rows).ok());
-        let all = |is_max| chunks.iter().map(|(chunk, _)| stored(chunk, is_max)).collect::<Option<Vec<_>>>();
-        // A session may have timestamps written as milliseconds.
-        let is_millis = column.converted_type() == parquet::basic::ConvertedType::TIMESTAMP_MILLIS;
-        let min = all(false).and_then(|all| json(all.into_iter().min()?, field.data_type(), false));
-        let max = all(true).and_then(|all| json(all.into_iter().max()?, field.data_type(), true));
-        if let Some((min, max)) = min.zip(max).filter(|_| !is_millis) {
+        nulls.extend(known.nulls.map(|count| entry(count.to_string())));
+        if let Some((min, max)) = &known.bounds
+            && let Some(min) = json(min, &column.data_type, false)
+            && let Some(max) = json(max, &column.data_type, true)
+        {
             mins.push(entry(min));
             maxes.push(entry(max));
         }
     }
+
     format!(
         r#"{{"numRecords":{},"minValues":{{{}}},"maxValues":{{{}}},"nullCount":{{{}}}}}"#,
-        footer.file_metadata().num_rows(),
+        file.rows,
         mins.join(","),
         maxes.join(","),
         nulls.join(",")
     )
 }
 
-fn stored(chunk: &Statistics, is_max: bool) -> Option<Stored> {
-    let bytes = if is_max { chunk.max_bytes_opt() } else { chunk.min_bytes_opt() }?;
-    match chunk {
-        Statistics::Int32(_) => Some(Stored::Number(i32::from_le_bytes(bytes.try_into().ok()?).into())),
-        Statistics::Int64(_) => Some(Stored::Number(i64::from_le_bytes(bytes.try_into().ok()?).into())),
-        Statistics::FixedLenByteArray(_) if bytes.len() <= 16 => {
-            let sign = i128::from(bytes.first()?.cast_signed() >> 7);
-            Some(Stored::Number(bytes.iter().fold(sign, |number, byte| number << 8 | i128::from(*byte))))
-        }
-        Statistics::ByteArray(_) => Some(Stored::Text(std::str::from_utf8(bytes).ok()?.to_owned())),
-        _ => None,
-    }
-}
-
-fn json(value: Stored, data_type: &DataType, is_max: bool) -> Option<String> {
+fn json(value: &Datum, data_type: &SparkType, is_max: bool) -> Option<String> {
     // Readers differ in how they spell other years.
     let quoted = |text: String| (text.find('-') == Some(4)).then(|| format!("\"{text}\""));
     match (value, data_type) {
-        (Stored::Text(text), _) if data_type.is_string() => Some(Value::from(text).to_string()),
-        (Stored::Number(number), _) if data_type.is_signed_integer() => Some(number.to_string()),
-        (Stored::Number(number), DataType::Decimal128(precision, scale)) => {
+        (Datum::Text(text), _) => Some(Value::from(text.as_str()).to_string()),
+        (Datum::Long(number), SparkType::Byte | SparkType::Short | SparkType::Integer | SparkType::Long) => {
+            Some(number.to_string())
+        }
+        (&Datum::Decimal(number), SparkType::Decimal { precision, scale }) => {
             Some(Decimal128Type::format_decimal(number, *precision, *scale))
         }
-        (Stored::Number(days), DataType::Date32) => {
+        (&Datum::Long(days), SparkType::Date) => {
             quoted(Date32Type::to_naive_date_opt(days.try_into().ok()?)?.to_string())
         }
-        (Stored::Number(micros), DataType::Timestamp(TimeUnit::Microsecond, zone)) => {
-            let millis = (micros + if is_max { 999 } else { 0 }).div_euclid(1000);
+        (&Datum::Long(micros), SparkType::Timestamp | SparkType::TimestampNtz) => {
+            let millis = (i128::from(micros) + if is_max { 999 } else { 0 }).div_euclid(1000);
             let time =
                 DateTime::from_timestamp_millis(millis.try_into().ok()?)?.format("%Y-%m-%dT%H:%M:%S%.3f");
-            quoted(format!("{time}{}", if zone.is_some() { "Z" } else { "" }))
+            quoted(format!("{time}{}", if *data_type == SparkType::Timestamp { "Z" } else { "" }))
         }
         _ => None,
     }

@@ -1,9 +1,10 @@
 //! `VACUUM`: which files no version within the retention period needs.
 
 use crate::actions::DeletionVectorDescriptor;
+use crate::schema::DeltaSchema;
 use crate::{CHANGE_DIRECTORY, DeltaError, DeltaLog, Result, now_ms, protocol};
+use firesteel_lake::orphans::{TableDirectory, is_hidden};
 use firesteel_sources::files::deletion_vector::DeletionVector;
-use firesteel_sources::files::lake::LakeTable;
 use futures::TryStreamExt;
 use object_store::ObjectMeta;
 use object_store::path::Path;
@@ -42,47 +43,32 @@ impl DeltaLog {
             paths.insert(self.resolve(&file.path)?);
             paths.extend(self.deletion_vector_path(file.deletion_vector.as_ref())?);
         }
-        let mut inner_tables = LakeTable::find(&self.root, &objects);
-        inner_tables.retain(|table| table.directory != self.root);
+
         let is_old =
             |file: &ObjectMeta| file.last_modified.timestamp_millis() < cutoff.min(now_ms() - UNCOMMITTED_MS);
-        let can_go = |file: &ObjectMeta| {
-            let path = &file.location;
-            !needed.contains(path)
-                && (expired.contains(path) || is_old(file))
-                && !self.is_hidden(path)
-                && !inner_tables.iter().any(|table| table.contains(path))
-        };
-        let mut paths: Vec<Path> = objects.into_iter().filter(can_go).map(|file| file.location).collect();
-        paths.sort_unstable();
-        Ok(paths)
-    }
 
-    /// The log, and what else users keep there, such as the checkpoints of streams.
-    fn is_hidden(&self, path: &Path) -> bool {
-        let is_hidden =
-            |name: &str| name.starts_with(['_', '.']) && name != CHANGE_DIRECTORY && !name.contains('=');
-        path == &self.root
-            || path
-                .prefix_match(&self.root)
-                .is_none_or(|mut names| names.any(|name| is_hidden(name.as_ref())))
+        let partitions =
+            DeltaSchema::of(&snapshot.metadata).map(|schema| schema.partition_keys()).unwrap_or_default();
+        let directory = TableDirectory {
+            root: &self.root,
+            partition_names: partitions.iter().map(String::as_str).collect(),
+            change_directory: Some(CHANGE_DIRECTORY),
+        };
+        Ok(directory.orphans(objects, |file| {
+            !needed.contains(&file.location) && (expired.contains(&file.location) || is_old(file))
+        }))
     }
 
     /// Whether the directory has files beside hidden ones.
     pub async fn has_data_files(&self) -> Result<bool> {
         let files = self.store.list(Some(&self.root));
-        Ok(files.try_any(|file| std::future::ready(!self.is_hidden(&file.location))).await?)
+        let may_be_own = |name: &str| name == CHANGE_DIRECTORY || name.contains('=');
+        Ok(files
+            .try_any(|file| std::future::ready(!is_hidden(&self.root, &file.location, may_be_own)))
+            .await?)
     }
 
     pub async fn delete(&self, paths: Vec<Path>) -> Result<()> {
         Ok(self.storage().delete(paths.into_iter().map(String::from).collect()).await?)
-    }
-
-    /// Deletes the files whose names have the id of a write that has failed.
-    pub async fn delete_files_of(&self, write_id: &str) -> Result<()> {
-        let paths: Vec<Path> =
-            self.store.list(Some(&self.root)).map_ok(|file| file.location).try_collect().await?;
-        let is_own = |path: &Path| path.filename().is_some_and(|name| name.contains(write_id));
-        self.delete(paths.into_iter().filter(is_own).collect()).await
     }
 }

@@ -14,7 +14,7 @@ mod table;
 use async_trait::async_trait;
 use firesteel_lake::error::invalid;
 use firesteel_lake::{
-    Definition, DirectoryCatalog, FileIO, LakeCatalog, LakeFormat, LakeTable, Properties, Result,
+    Definition, DirectoryCatalog, FileIO, FormatRules, LakeCatalog, LakeFormat, LakeTable, Properties, Result,
 };
 use firesteel_types::{Condition, Field};
 use std::collections::BTreeSet;
@@ -30,6 +30,10 @@ pub struct Iceberg;
 impl LakeFormat for Iceberg {
     fn name(&self) -> &'static str {
         FORMAT
+    }
+
+    fn rules(&self) -> FormatRules {
+        FormatRules { has_absolute_paths: true, ignores_empty_overwrite: true, ..FormatRules::default() }
     }
 
     fn catalog(&self, name: &str, properties: Properties, io: FileIO) -> Result<Arc<dyn LakeCatalog>> {

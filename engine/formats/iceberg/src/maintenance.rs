@@ -4,6 +4,7 @@ use crate::commit::{TableCommit, publish};
 use crate::metadata::{MAIN, Snapshot, TableMetadata, TableUpdate};
 use crate::table::IcebergTable;
 use firesteel_lake::error::{conflict, invalid, unknown_state};
+use firesteel_lake::orphans::TableDirectory;
 use firesteel_lake::{
     Attempt, DeleteKind, LakeTable, Location, Maintenance, MetadataRows, Result, Version, now_ms,
 };
@@ -62,7 +63,7 @@ async fn update(
         match attempt {
             Attempt::Committed => return Ok(before),
             Attempt::Lost => {}
-            Attempt::Unclear(cause) => return Err(unknown_state(&table.name, &cause)),
+            Attempt::Unclear(cause) => return Err(unknown_state(table, &cause)),
         }
     }
     Err(conflict(format!("other writers of {} were faster {ATTEMPTS_MAX} times", table.name)))
@@ -237,19 +238,21 @@ async fn remove_orphan_files(
     for address in metadata_files(now.table()?) {
         needed.insert(Location::parse(&address)?.key());
     }
-    let is_orphan = |file: &Location| {
-        let names: Vec<_> = file.path.prefix_match(&root.path).into_iter().flatten().collect();
-        let is_own = names.first().is_some_and(|first| ["data", "metadata"].contains(&first.as_ref()));
-        let is_kept = names.last().is_some_and(|last| {
-            last.as_ref().starts_with(['.', '_']) || last.as_ref() == "version-hint.text"
-        });
-        is_own && !is_kept && !needed.contains(&file.key())
-    };
-    let old = listed.into_iter().filter(|file| file.last_modified.timestamp_millis() < cutoff);
-    let orphans =
-        old.map(|file| Location { store: root.store.clone(), path: file.location }).filter(is_orphan);
-    let mut orphans: Vec<String> = orphans.map(|file| file.address()).collect();
-    orphans.sort_unstable();
+
+    let fields = now.table()?.metadata.partition_specs.iter().flat_map(|spec| &spec.fields);
+    let partition_names = fields.map(|field| field.name.as_str()).collect();
+    let directory = TableDirectory { root: &root.path, partition_names, change_directory: None };
+    let own = ["data", "metadata"].map(|name| root.path.clone().join(name));
+    let located = |path| Location { store: root.store.clone(), path };
+
+    let orphans = directory.orphans(listed, |file| {
+        file.last_modified.timestamp_millis() < cutoff
+            && own.iter().any(|own| file.location.prefix_matches(own))
+            && file.location.filename() != Some("version-hint.text")
+            && !needed.contains(&located(file.location.clone()).key())
+    });
+    let orphans = Vec::from_iter(orphans.into_iter().map(|path| located(path).address()));
+
     let rows = orphans.iter().map(|address| json!({ "orphan_file_location": address })).collect();
     if !is_dry_run {
         table.io.delete(orphans).await?;

@@ -297,7 +297,10 @@ impl TableMetadata {
         properties.insert(FORMAT_VERSION.to_owned(), self.format_version.to_string());
         let partitioning =
             self.spec(self.default_spec_id).map(PartitionSpec::partitioning).unwrap_or_default();
-        (Definition { columns, last_id: self.last_column_id, partitioning, properties }, limits)
+        (
+            Definition { columns, last_id: self.last_column_id, partitioning, properties, description: None },
+            limits,
+        )
     }
 
     pub fn apply(&mut self, update: TableUpdate, now_ms: i64) {

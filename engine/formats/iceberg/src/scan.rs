@@ -105,7 +105,7 @@ fn with_deletes(entries: &[&ManifestEntry], name_mapping: Option<Arc<[MappedFiel
         if deletes.iter().any(|delete| matches!(delete.kind, DeleteKind::Vector { .. })) {
             deletes.retain(|delete| delete.kind != DeleteKind::Positions);
         }
-        FileScanTask { file: Arc::clone(file), deletes, name_mapping: name_mapping.clone() }
+        FileScanTask { file: Arc::clone(file), deletes, mask: None, name_mapping: name_mapping.clone() }
     };
     let mut tasks: Vec<_> = entries.iter().filter(|entry| entry.deletes.is_none()).map(task).collect();
     // Rows come in the order in which they were written.

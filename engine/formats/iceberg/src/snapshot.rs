@@ -236,7 +236,7 @@ fn summary(
         ("position-deletes", "removed", 0, sum(&deletes(false), rows)),
         ("equality-deletes", "removed", 0, sum(&deletes(true), rows)),
     ];
-    let mut summary = transaction.summary.clone();
+    let mut summary = transaction.info.summary.clone();
     for (name, verb, added, removed) in counts {
         let (total, before) = (format!("total-{name}"), |total: &str| {
             parent.map_or(Some(0u64), |parent| parent.summary.get(total)?.parse().ok())

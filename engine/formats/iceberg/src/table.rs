@@ -4,13 +4,14 @@ use crate::catalog::{Identifier, RestCatalog, SqlCatalog, hadoop};
 use crate::commit::{TableCommit, definition_updates, publish};
 use crate::metadata::{FORMAT_VERSION, Snapshot, TableMetadata, WRITE_ID};
 use crate::schema::{self, Limits, int};
-use crate::{FORMAT, snapshot};
+use crate::{Iceberg, snapshot};
 use async_trait::async_trait;
 use firesteel_lake::definition::id_of;
 use firesteel_lake::error::{damaged, invalid, no_snapshot};
 use firesteel_lake::{
-    Attempt, ChangeKind, Definition, FileIO, FileLayout, FileScanTask, LakeCatalog, LakeTable, Location,
-    Maintenance, MetadataRows, PathStyle, PreparedCommit, Result, SnapshotInfo, Transform, Version, now_ms,
+    Attempt, ChangeKind, Definition, FileEncoding, FileIO, FileLayout, FileScanTask, FileSpec, LakeCatalog,
+    LakeFormat, LakeTable, Location, Maintenance, MetadataRows, PathStyle, PreparedCommit, Result,
+    SnapshotInfo, Transaction, Transform, Version, WinningCommit, now_ms,
 };
 use firesteel_types::{Condition, DataType, Field};
 use std::any::Any;
@@ -199,8 +200,8 @@ impl IcebergTable {
 
 #[async_trait]
 impl LakeTable for IcebergTable {
-    fn format(&self) -> &'static str {
-        FORMAT
+    fn format(&self) -> &'static dyn LakeFormat {
+        &Iceberg
     }
 
     fn name(&self) -> &str {
@@ -239,8 +240,8 @@ impl LakeTable for IcebergTable {
             .any(|schema| schema::column(schema, id).is_some_and(|column| column["type"] == "uuid"))
     }
 
-    fn snapshot(&self) -> Option<SnapshotInfo> {
-        self.current().map(Snapshot::info)
+    fn snapshot_id(&self) -> Option<i64> {
+        self.current().map(|snapshot| snapshot.snapshot_id)
     }
 
     async fn history(&self, limit: usize) -> Result<Vec<SnapshotInfo>> {
@@ -366,10 +367,7 @@ impl LakeTable for IcebergTable {
         }
         let directory =
             ["write.data.path", "write.folder-storage.path"].iter().find_map(|key| definition.property(key));
-        Ok(FileLayout {
-            directory: directory.map_or(format!("{}/data", self.location()), |directory| {
-                directory.trim_end_matches('/').to_owned()
-            }),
+        let spec = FileSpec {
             style: PathStyle::Iceberg,
             compression: definition.property(COMPRESSION).unwrap_or("zstd").to_owned(),
             target_bytes: definition
@@ -380,6 +378,12 @@ impl LakeTable for IcebergTable {
                 .property("write.distribution-mode")
                 .is_some_and(|mode| mode.eq_ignore_ascii_case("none")),
             millisecond_ids: Vec::new(),
+        };
+        Ok(FileLayout {
+            directory: directory.map_or(format!("{}/data", self.location()), |directory| {
+                directory.trim_end_matches('/').to_owned()
+            }),
+            encoding: FileEncoding::Specified(spec),
         })
     }
 
@@ -413,6 +417,10 @@ impl LakeTable for IcebergTable {
             }
             _ => Err(firesteel_lake::error::not_joinable(&self.name, other.name())),
         }
+    }
+
+    async fn winning_commits(&self, own: &Transaction, _: Option<i64>) -> Result<Vec<WinningCommit>> {
+        Ok(vec![WinningCommit::between(own.base().as_ref(), self).await?])
     }
 
     async fn try_commit(&self, commits: &[PreparedCommit<'_>], written: &mut Vec<String>) -> Result<Attempt> {

@@ -1,13 +1,13 @@
 //! Catalogs of lake tables, as `spark.sql.catalog.NAME` configures them.
 
 use crate::definition::{COMMENT, without_ids};
-use crate::{Definition, FileIO, LakeTable, Properties, Result};
+use crate::{Definition, LakeFormat, LakeTable, Properties, Result};
 use async_trait::async_trait;
 use firesteel_sources::catalog::{
     self as stored, Catalog, CatalogError, DatabaseMetadata, FunctionMetadata, TableFiles, TableKind,
     TableMetadata,
 };
-use firesteel_types::{Condition, DataType, Field};
+use firesteel_types::{Condition, DataType};
 use std::fmt::Debug;
 use std::sync::Arc;
 
@@ -16,33 +16,6 @@ pub const IDENTIFIER: [&str; 3] = ["catalog", "namespace", "table"];
 /// The property with the owner of a table or a namespace.
 pub const OWNER: &str = "owner";
 const LOCATION: &str = "location";
-
-#[async_trait]
-pub trait LakeFormat: Debug + Send + Sync {
-    /// As after `USING`.
-    fn name(&self) -> &'static str;
-
-    /// Touches nothing. `properties` are the settings below the catalog's name.
-    fn catalog(&self, name: &str, properties: Properties, io: FileIO) -> Result<Arc<dyn LakeCatalog>>;
-
-    /// The table in a directory, which needs no catalog.
-    async fn open(&self, io: &FileIO, location: &str, name: &str) -> Result<Option<Arc<dyn LakeTable>>>;
-
-    /// A table for a directory, which its first commit creates.
-    fn stage(
-        &self,
-        io: &FileIO,
-        location: &str,
-        name: &str,
-        definition: Definition,
-    ) -> Result<Arc<dyn LakeTable>>;
-
-    /// Whether a directory with these names in it is a table.
-    fn is_table(&self, children: &std::collections::BTreeSet<String>) -> bool;
-
-    /// New columns with the types that a table has for theirs.
-    fn stored_columns(&self, columns: Vec<Field>) -> Vec<Field>;
-}
 
 /// The levels of a namespace have dots between them. The root is the empty text.
 #[async_trait]
@@ -105,7 +78,7 @@ pub fn describe(table: &dyn LakeTable, entry: &mut TableMetadata) {
 
 /// The entry that a lake catalog would have for it.
 pub fn entry(table: &dyn LakeTable, namespace: &str, name: &str, options: Properties) -> TableMetadata {
-    let (format, location) = (table.format().to_owned(), table.location().to_owned());
+    let (format, location) = (table.format().name().to_owned(), table.location().to_owned());
     let kind = TableKind::Table(TableFiles {
         format,
         options,

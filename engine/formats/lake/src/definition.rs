@@ -10,6 +10,8 @@ use serde_json::{Map, Value};
 
 const ID: &str = "parquet.field.id";
 const NESTED_IDS: &str = "parquet.field.nested.ids";
+/// Stands in for the id of a column in a format that needs none. It is never stored.
+const POSITION: &str = "lake.column.position";
 /// The property with a table's comment.
 pub const COMMENT: &str = "comment";
 
@@ -20,6 +22,8 @@ pub struct Definition {
     pub last_id: i32,
     pub partitioning: Vec<PartitionField>,
     pub properties: Properties,
+    /// The comment, in a format that does not keep it in the property [`COMMENT`].
+    pub description: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -149,8 +153,11 @@ impl Definition {
 }
 
 pub fn find(fields: &[Field], id: i32) -> Option<(Vec<String>, &Field)> {
+    // A column comes first: a field inside another may have kept the same id from some other table.
+    if let Some(field) = fields.iter().find(|field| id_of(field) == Some(id)) {
+        return Some((vec![field.name.clone()], field));
+    }
     fields.iter().find_map(|field| match &field.data_type {
-        _ if id_of(field) == Some(id) => Some((vec![field.name.clone()], field)),
         DataType::Struct(inner) => {
             find(inner, id).map(|(path, found)| ([vec![field.name.clone()], path].concat(), found))
         }
@@ -158,12 +165,63 @@ pub fn find(fields: &[Field], id: i32) -> Option<(Vec<String>, &Field)> {
     })
 }
 
-fn entries(field: &Field) -> Map<String, Value> {
+/// Of its metadata.
+pub fn entries(field: &Field) -> Map<String, Value> {
     field.metadata.as_deref().and_then(|json| serde_json::from_str(json).ok()).unwrap_or_default()
 }
 
+pub fn with_entries(field: Field, entries: Map<String, Value>) -> Field {
+    Field { metadata: (!entries.is_empty()).then(|| Value::Object(entries).to_string()), ..field }
+}
+
+/// Changes each field at every depth, a struct before its fields.
+pub fn map_fields(fields: &[Field], change: &mut dyn FnMut(Field) -> Field) -> Vec<Field> {
+    fn inside(data_type: &mut DataType, change: &mut dyn FnMut(Field) -> Field) {
+        match data_type {
+            DataType::Struct(fields) => *fields = map_fields(fields, change),
+            DataType::Array { element, .. } => inside(element, change),
+            DataType::Map { key, value, .. } => {
+                [key, value].into_iter().for_each(|part| inside(part, change))
+            }
+            _ => {}
+        }
+    }
+    let changed = |field: &Field| {
+        let mut field = change(field.clone());
+        inside(&mut field.data_type, change);
+        field
+    };
+    fields.iter().map(changed).collect()
+}
+
+/// Compares names without case, whatever the session says. An exact match comes first.
+pub fn index_of(fields: &[Field], name: &str) -> Option<usize> {
+    let exact = fields.iter().position(|field| field.name == name);
+    exact.or_else(|| fields.iter().position(|field| field.name.to_lowercase() == name.to_lowercase()))
+}
+
 pub fn id_of(field: &Field) -> Option<i32> {
-    entries(field).get(ID)?.as_i64()?.try_into().ok()
+    let entries = entries(field);
+    entries.get(POSITION).or(entries.get(ID))?.as_i64()?.try_into().ok()
+}
+
+/// Gives each column its index as its id. Such ids hold until a column is dropped or moved.
+pub fn with_positions(columns: Vec<Field>) -> Vec<Field> {
+    let numbered = |(index, column): (usize, Field)| {
+        let mut entries = entries(&column);
+        entries.insert(POSITION.to_owned(), index.into());
+        with_entries(column, entries)
+    };
+    columns.into_iter().enumerate().map(numbered).collect()
+}
+
+pub fn without_positions(columns: &[Field]) -> Vec<Field> {
+    let plain = |column: &Field| {
+        let mut entries = entries(column);
+        entries.retain(|key, _| key != POSITION);
+        with_entries(column.clone(), entries)
+    };
+    columns.iter().map(plain).collect()
 }
 
 /// From the outside in, and those of a key before those of a value. The fields of structs have their own.

@@ -1,10 +1,58 @@
-//! The error conditions of Iceberg and Paimon tables.
+//! The error conditions of lake tables.
 
+use crate::LakeTable;
 use firesteel_types::Condition;
 use std::fmt::Display;
 
 pub const CONFLICT: &str = "LAKE_COMMIT_CONFLICT";
 const RUNTIME: &str = "org.apache.spark.SparkException";
+
+/// The errors of shared code for which a format may have conditions of its own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LakeError {
+    ProtocolChanged,
+    MetadataChanged,
+    ConcurrentTransaction,
+    ConcurrentAppend,
+    ConcurrentDeleteRead,
+    ConcurrentDeleteDelete,
+    /// Any other lost race.
+    ConcurrentWrite,
+    UnknownState,
+    FileNotFound,
+    PartitionValue,
+    PathExists,
+    /// Rows have other columns or partitions than their table.
+    LayoutMismatch,
+    IncompatibleTypes,
+    IllegalOption,
+}
+
+impl LakeError {
+    pub(crate) fn condition(self, message: String) -> Condition {
+        match self {
+            Self::ProtocolChanged
+            | Self::MetadataChanged
+            | Self::ConcurrentTransaction
+            | Self::ConcurrentAppend
+            | Self::ConcurrentDeleteRead
+            | Self::ConcurrentDeleteDelete
+            | Self::ConcurrentWrite => conflict(message),
+            Self::UnknownState => {
+                Condition::new("LAKE_COMMIT_STATE_UNKNOWN", "40003", message).raised_as(RUNTIME)
+            }
+            Self::FileNotFound => storage(message),
+            Self::PartitionValue => damaged("a manifest", message),
+            Self::PathExists => Condition::new("PATH_ALREADY_EXISTS", "42K04", message),
+            Self::LayoutMismatch => Condition::new("INVALID_PARAMETER_VALUE", "22023", message),
+            Self::IllegalOption => invalid(message),
+            Self::IncompatibleTypes => {
+                Condition::new("INCOMPATIBLE_DATA_FOR_TABLE.CANNOT_SAFELY_CAST", "KD000", message)
+                    .raised_as("org.apache.spark.sql.AnalysisException")
+            }
+        }
+    }
+}
 
 pub fn no_snapshot(table: &str, id: i64) -> Condition {
     invalid(format!("{table} has no snapshot {id}: it has expired, or never was"))
@@ -29,11 +77,13 @@ pub fn conflict(message: impl Into<String>) -> Condition {
     Condition::new(CONFLICT, "40001", message).raised_as(RUNTIME)
 }
 
-pub fn unknown_state(table: &str, cause: &str) -> Condition {
+pub fn unknown_state(table: &dyn LakeTable, cause: &str) -> Condition {
     let message = format!(
-        "it is not known whether the change of {table} was committed: {cause}\nhint: look at DESCRIBE HISTORY before you write again"
+        "it is not known whether the change of {} was committed: {cause}\n\
+         hint: look at DESCRIBE HISTORY before you write again",
+        table.name()
     );
-    Condition::new("LAKE_COMMIT_STATE_UNKNOWN", "40003", message).raised_as(RUNTIME)
+    table.format().condition(LakeError::UnknownState, message)
 }
 
 pub fn invalid(message: impl Into<String>) -> Condition {

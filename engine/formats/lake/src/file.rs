@@ -1,8 +1,22 @@
 //! The files of a snapshot.
 
+use crate::statistics::FileStatistics;
 use crate::{ColumnStatistics, Datum, PartitionField, Transform};
+use firesteel_sources::files::deletion_vector::RowMask;
 use serde::{Deserialize, Serialize};
+use std::any::Any;
+use std::fmt::Debug;
 use std::sync::Arc;
+
+/// A format's own record of a file. It goes back into the metadata untouched, and is decoded only on demand.
+pub trait FileEntry: Any + Debug + Send + Sync {
+    fn statistics(&self) -> Box<dyn FileStatistics>;
+
+    /// Without the deleted ones; `None` if its writer has not said.
+    fn live_rows(&self) -> Option<u64>;
+
+    fn modified_ms(&self) -> i64;
+}
 
 /// A Parquet file. As a task's commit message it lacks what the driver knows.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -14,14 +28,23 @@ pub struct DataFile {
     /// That of the table when the file was written.
     #[serde(skip)]
     pub partitioning: Arc<[PartitionField]>,
+    /// Texts or NULL, if the format has [plain files](crate::FormatRules::has_plain_files).
     pub partition: Vec<Datum>,
     pub statistics: Vec<ColumnStatistics>,
     /// Of the commit whose rows it has. Equality deletes apply to files with a lower one.
     #[serde(skip)]
     pub sequence_number: i64,
+    /// Takes the place of `rows` and `statistics`, which are then empty.
+    #[serde(skip)]
+    pub entry: Option<Arc<dyn FileEntry>>,
 }
 
 impl DataFile {
+    /// `None` if they have to be counted. Delete files are not considered.
+    pub fn live_rows(&self) -> Option<u64> {
+        self.entry.as_ref().map_or(Some(self.rows), |entry| entry.live_rows())
+    }
+
     /// The value that this column has in all its rows, if the file is partitioned by it.
     pub fn identity(&self, id: i32) -> Option<&Datum> {
         let is_it = |field: &PartitionField| field.source_id == id && field.transform == Transform::Identity;
@@ -72,12 +95,22 @@ pub struct MappedField {
 pub struct FileScanTask {
     pub file: Arc<DataFile>,
     pub deletes: Vec<Arc<DeleteFile>>,
+    /// From a deletion vector that the file's own entry names.
+    pub mask: Option<Arc<RowMask>>,
     pub name_mapping: Option<Arc<[MappedField]>>,
 }
 
 impl FileScanTask {
+    pub fn new(file: impl Into<Arc<DataFile>>) -> Self {
+        Self { file: file.into(), deletes: Vec::new(), mask: None, name_mapping: None }
+    }
+
     /// `None` if they have to be counted.
     pub fn rows(&self) -> Option<u64> {
-        self.deletes.is_empty().then_some(self.file.rows)
+        self.file.live_rows().filter(|_| self.deletes.is_empty())
+    }
+
+    pub fn has_deletes(&self) -> bool {
+        self.mask.is_some() || !self.deletes.is_empty()
     }
 }

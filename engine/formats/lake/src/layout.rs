@@ -10,9 +10,22 @@ use serde::{Deserialize, Serialize};
 /// Iceberg's readers never parse a directory's name, so a long value can be cut.
 const VALUE_CHARS_MAX: usize = 16;
 
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone)]
 pub struct FileLayout {
     pub directory: String,
+    pub encoding: FileEncoding,
+}
+
+#[derive(Debug, Clone)]
+pub enum FileEncoding {
+    /// As the session writes a plain table. So many leading columns get statistics.
+    Plain { indexed_columns: usize },
+    /// With all columns and their field ids, whatever the session says.
+    Specified(FileSpec),
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct FileSpec {
     pub style: PathStyle,
     pub compression: String,
     /// A larger file is closed, and another begun.

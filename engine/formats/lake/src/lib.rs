@@ -1,31 +1,41 @@
-//! What Iceberg and Paimon have in common: tables with field ids and snapshots, their catalogs, and optimistic commits. It touches no rows.
+//! What Delta, Iceberg and Paimon have in common: tables with snapshots, their files and catalogs, and
+//! optimistic commits. It touches no rows.
 
 pub mod avro;
 mod cache;
 pub mod catalog;
+mod commit;
+mod conflicts;
 mod datum;
 pub mod definition;
 mod directory_catalog;
 pub mod error;
+pub mod evolution;
 mod file;
+mod format;
 mod io;
 mod layout;
+pub mod orphans;
 pub mod statistics;
 mod table;
 mod transaction;
 mod transform;
 
 pub use cache::FileCache;
-pub use catalog::{CatalogAdapter, LakeCatalog, LakeFormat};
+pub use catalog::{CatalogAdapter, LakeCatalog};
+pub use commit::{Committed, PreparedCommit, commit_all};
+pub use conflicts::{WinningCommit, lost_race, snapshots_after};
 pub use datum::Datum;
 pub use definition::{Definition, PartitionField};
 pub use directory_catalog::DirectoryCatalog;
-pub use file::{DataFile, DeleteFile, DeleteKind, FileScanTask, MappedField};
+pub use error::LakeError;
+pub use file::{DataFile, DeleteFile, DeleteKind, FileEntry, FileScanTask, MappedField};
+pub use format::{FormatRules, LakeFormat, TableColumns};
 pub use io::{FileIO, Location};
-pub use layout::{FileLayout, PathStyle};
+pub use layout::{FileEncoding, FileLayout, FileSpec, PathStyle};
 pub use statistics::ColumnStatistics;
 pub use table::{Attempt, ChangeKind, LakeTable, Maintenance, MetadataRows, SnapshotInfo, Version};
-pub use transaction::{Committed, Overwrite, PreparedCommit, ReadSet, Transaction, commit_all};
+pub use transaction::{CommitInfo, Overwrite, ReadSet, Transaction};
 pub use transform::Transform;
 
 pub type Result<T, E = firesteel_types::Condition> = std::result::Result<T, E>;

@@ -21,11 +21,30 @@ pub struct ColumnStatistics {
     pub bounds: Option<(Datum, Datum)>,
 }
 
+/// Which columns of a new file get statistics, and under which ids.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub enum FooterIds {
+    /// All that have a field id.
+    Stored,
+    /// These top-level columns, as far as they are among the first leaves.
+    Named { ids: HashMap<String, i32>, leaves_max: usize },
+}
+
+impl FooterIds {
+    fn of(&self, leaf: usize, column: &ColumnDescriptor) -> Option<i32> {
+        let info = column.self_type().get_basic_info();
+        match (self, column.path().parts()) {
+            (Self::Stored, _) => info.has_id().then(|| info.id()),
+            (Self::Named { ids, leaves_max }, [name]) if leaf < *leaves_max => ids.get(name).copied(),
+            (Self::Named { .. }, _) => None,
+        }
+    }
+}
+
 /// Of the columns, and fields of structs, that have one value in each row.
-pub fn of_footer(footer: &ParquetMetaData) -> Vec<ColumnStatistics> {
+pub fn of_footer(footer: &ParquetMetaData, ids: &FooterIds) -> Vec<ColumnStatistics> {
     let of_column = |(leaf, column): (usize, &Arc<ColumnDescriptor>)| {
-        let info = Some(column.self_type().get_basic_info())
-            .filter(|info| info.has_id() && column.max_rep_level() == 0)?;
+        let id = ids.of(leaf, column).filter(|_| column.max_rep_level() == 0)?;
         let chunks = footer
             .row_groups()
             .iter()
@@ -36,7 +55,7 @@ pub fn of_footer(footer: &ParquetMetaData) -> Vec<ColumnStatistics> {
         let all =
             |is_max| chunks.iter().map(|(chunk, _)| bound(chunk, column, is_max)).collect::<Option<Vec<_>>>();
         let bounds = || Some((all(false)?.into_iter().min()?, all(true)?.into_iter().max()?));
-        Some(ColumnStatistics { id: info.id(), nulls, bounds: bounds() })
+        Some(ColumnStatistics { id, nulls, bounds: bounds() })
     };
     footer.file_metadata().schema_descr().columns().iter().enumerate().filter_map(of_column).collect()
 }
@@ -60,29 +79,74 @@ fn bound(chunk: &Statistics, column: &ColumnDescriptor, is_max: bool) -> Option<
     }
 }
 
-/// The statistics and partition values of some files, for a `PruningPredicate`.
-pub struct DataSkipping<'a> {
-    pub files: Vec<&'a DataFile>,
-    pub schema: &'a Schema,
-    /// By the names in `schema`.
-    pub ids: &'a HashMap<String, i32>,
+/// A column of a scan. Statistics know it by its id or by its physical name.
+#[derive(Clone, Copy)]
+pub struct ColumnKey<'a> {
+    pub id: i32,
+    pub name: &'a str,
+    pub data_type: &'a DataType,
 }
 
-impl DataSkipping<'_> {
-    fn column(&self, column: &Column) -> Option<(i32, &DataType)> {
-        let data_type = self.schema.field_with_name(&column.name).ok()?.data_type();
-        Some((*self.ids.get(&column.name)?, data_type)).filter(|_| !data_type.is_nested())
+/// Decodes the statistics of one file. `None` is unknown.
+pub trait FileStatistics {
+    /// With the deleted ones.
+    fn rows(&self) -> Option<u64>;
+
+    fn nulls(&self, column: ColumnKey<'_>) -> Option<u64>;
+
+    /// A value that no row goes beyond.
+    fn bound(&self, column: ColumnKey<'_>, is_max: bool) -> Option<ScalarValue>;
+}
+
+impl FileStatistics for &DataFile {
+    fn rows(&self) -> Option<u64> {
+        Some(self.rows)
+    }
+
+    fn nulls(&self, column: ColumnKey<'_>) -> Option<u64> {
+        of(self, column.id)?.nulls
+    }
+
+    fn bound(&self, column: ColumnKey<'_>, is_max: bool) -> Option<ScalarValue> {
+        let bounds = of(self, column.id).and_then(|all| all.bounds.as_ref());
+        let bound = bounds.map(|(min, max)| if is_max { max } else { min });
+        self.identity(column.id).or(bound)?.scalar(column.data_type)
+    }
+}
+
+/// The statistics and partition values of some files, for a `PruningPredicate`.
+pub struct DataSkipping<'a> {
+    files: Vec<&'a DataFile>,
+    statistics: Vec<Box<dyn FileStatistics + 'a>>,
+    schema: &'a Schema,
+    ids: &'a HashMap<String, i32>,
+}
+
+impl<'a> DataSkipping<'a> {
+    /// `ids` are by the names in `schema`, which are the physical ones.
+    pub fn new(files: Vec<&'a DataFile>, schema: &'a Schema, ids: &'a HashMap<String, i32>) -> Self {
+        let decode = |file: &'a DataFile| -> Box<dyn FileStatistics + 'a> {
+            match &file.entry {
+                Some(entry) => entry.statistics(),
+                None => Box::new(file),
+            }
+        };
+        Self { statistics: files.iter().copied().map(decode).collect(), files, schema, ids }
+    }
+
+    fn column(&self, column: &Column) -> Option<ColumnKey<'_>> {
+        // For lists and maps some writers count the NULLs inside.
+        let field =
+            self.schema.field_with_name(&column.name).ok().filter(|field| !field.data_type().is_nested())?;
+        Some(ColumnKey { id: *self.ids.get(&column.name)?, name: field.name(), data_type: field.data_type() })
     }
 
     fn bounds(&self, column: &Column, is_max: bool) -> Option<ArrayRef> {
-        let (id, data_type) = self.column(column).filter(|(_, data_type)| !data_type.is_floating())?;
-        let unknown = ScalarValue::try_new_null(data_type).ok()?;
-        let of_file = |file: &&DataFile| {
-            let bounds = of(file, id).and_then(|all| all.bounds.as_ref());
-            let bound = file.identity(id).or(bounds.map(|(min, max)| if is_max { max } else { min }));
-            bound.and_then(|bound| bound.scalar(data_type)).unwrap_or(unknown.clone())
-        };
-        ScalarValue::iter_to_array(self.files.iter().map(of_file)).ok()
+        let key = self.column(column).filter(|key| !key.data_type.is_floating())?;
+        let unknown = ScalarValue::try_new_null(key.data_type).ok()?;
+
+        let bounds = self.statistics.iter().map(|file| file.bound(key, is_max).unwrap_or(unknown.clone()));
+        ScalarValue::iter_to_array(bounds).ok()
     }
 }
 
@@ -104,17 +168,17 @@ impl PruningStatistics for DataSkipping<'_> {
     }
 
     fn null_counts(&self, column: &Column) -> Option<ArrayRef> {
-        let (id, _) = self.column(column)?;
-        Some(Arc::new(UInt64Array::from_iter(self.files.iter().map(|file| of(file, id)?.nulls))))
+        let key = self.column(column)?;
+        Some(Arc::new(UInt64Array::from_iter(self.statistics.iter().map(|file| file.nulls(key)))))
     }
 
     fn row_counts(&self) -> Option<ArrayRef> {
-        Some(Arc::new(UInt64Array::from_iter_values(self.files.iter().map(|file| file.rows))))
+        Some(Arc::new(UInt64Array::from_iter(self.statistics.iter().map(|file| file.rows()))))
     }
 
     /// A file has none of the values if none of them belongs in its bucket.
     fn contained(&self, column: &Column, values: &HashSet<ScalarValue>) -> Option<BooleanArray> {
-        let (id, data_type) = self.column(column)?;
+        let ColumnKey { id, data_type, .. } = self.column(column)?;
         let datum = |value: &ScalarValue| {
             Datum::of(&value.to_array().ok().filter(|array| array.data_type() == data_type)?, 0)
         };

@@ -1,8 +1,11 @@
 //! One version of a table, whatever its format.
 
-use crate::{Definition, FileIO, FileLayout, FileScanTask, PreparedCommit, Properties, Result};
+use crate::{
+    Definition, FileIO, FileLayout, FileScanTask, LakeFormat, PreparedCommit, Properties, Result,
+    TableColumns, Transaction, WinningCommit,
+};
 use async_trait::async_trait;
-use firesteel_types::Field;
+use firesteel_types::{Condition, Field};
 use std::any::Any;
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -70,8 +73,7 @@ pub enum Maintenance {
 
 #[async_trait]
 pub trait LakeTable: Any + Debug + Send + Sync {
-    /// As after `USING`.
-    fn format(&self) -> &'static str;
+    fn format(&self) -> &'static dyn LakeFormat;
 
     /// `catalog.database.table`, or the directory.
     fn name(&self) -> &str;
@@ -88,6 +90,11 @@ pub trait LakeTable: Any + Debug + Send + Sync {
 
     fn definition(&self) -> &Arc<Definition>;
 
+    /// Of this version's definition, or of one that it is about to get.
+    fn columns(&self, definition: &Definition) -> Result<TableColumns> {
+        Ok(TableColumns::by_field_ids(definition))
+    }
+
     /// Also a column that has been dropped.
     fn any_column(&self, id: i32) -> Option<Field> {
         self.definition().find(id).filter(|(path, _)| path.len() == 1).map(|(_, field)| field.clone())
@@ -98,7 +105,7 @@ pub trait LakeTable: Any + Debug + Send + Sync {
         false
     }
 
-    fn snapshot(&self) -> Option<SnapshotInfo>;
+    fn snapshot_id(&self) -> Option<i64>;
 
     /// The snapshots that lead to this version, the newest first.
     async fn history(&self, limit: usize) -> Result<Vec<SnapshotInfo>>;
@@ -106,6 +113,7 @@ pub trait LakeTable: Any + Debug + Send + Sync {
     /// To be read, not changed.
     async fn as_of(&self, version: &Version) -> Result<Arc<dyn LakeTable>>;
 
+    /// All of them: a scan gets its files when its name is resolved, before any filter is pushed down.
     async fn files(&self) -> Result<Arc<[FileScanTask]>>;
 
     /// Those of an earlier snapshot, to be read with this version's columns.
@@ -115,7 +123,9 @@ pub trait LakeTable: Any + Debug + Send + Sync {
     async fn change_of(&self, snapshot_id: i64) -> Result<(ChangeKind, Arc<[FileScanTask]>)>;
 
     /// `None` if the format has none of this name.
-    async fn metadata_table(&self, name: &str) -> Result<Option<MetadataRows>>;
+    async fn metadata_table(&self, _name: &str) -> Result<Option<MetadataRows>> {
+        Ok(None)
+    }
 
     /// The newest version; `None` if there is no table now.
     async fn refresh(&self) -> Result<Option<Arc<dyn LakeTable>>>;
@@ -125,6 +135,11 @@ pub trait LakeTable: Any + Debug + Send + Sync {
 
     /// Fails if the table cannot be written, or cannot get this definition.
     fn check_change(&self, definition: &Definition, replaces_table: bool) -> Result<()>;
+
+    /// Fails if the table takes only appends.
+    fn check_removal(&self) -> Result<()> {
+        Ok(())
+    }
 
     /// Fails if no rows can be written for this definition.
     fn layout(&self, definition: &Definition) -> Result<FileLayout>;
@@ -138,6 +153,19 @@ pub trait LakeTable: Any + Debug + Send + Sync {
     /// Whether the commit with this id is among the snapshots after `since`.
     async fn has_snapshot(&self, commit_id: uuid::Uuid, since: Option<i64>) -> Result<bool>;
 
+    /// What others have committed between the transaction's base and this version. What leads up to the
+    /// snapshot `checked` may be left out.
+    async fn winning_commits(
+        &self,
+        transaction: &Transaction,
+        checked: Option<i64>,
+    ) -> Result<Vec<WinningCommit>>;
+
+    /// The error for a writer that wanted to create this table, too.
+    async fn already_created(&self) -> Condition {
+        crate::error::table_exists(self.name())
+    }
+
     /// Fails unless one commit can change both.
     fn check_joinable(&self, other: &dyn LakeTable) -> Result<()> {
         Err(crate::error::not_joinable(self.name(), other.name()))
@@ -146,6 +174,11 @@ pub trait LakeTable: Any + Debug + Send + Sync {
     /// Makes all changes visible in one step, if their tables are still as they have them. The first is of this table. `written` gets
     /// the files that serve only this attempt.
     async fn try_commit(&self, commits: &[PreparedCommit<'_>], written: &mut Vec<String>) -> Result<Attempt>;
+
+    /// Work that follows a commit, and whose failure does not undo it.
+    async fn after_commit(&self, _definition: &Definition, _snapshot_id: i64) -> Result<()> {
+        Ok(())
+    }
 
     async fn maintain(&self, task: &Maintenance) -> Result<MetadataRows>;
 }

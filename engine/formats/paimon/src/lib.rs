@@ -10,7 +10,7 @@ mod table;
 use async_trait::async_trait;
 use firesteel_lake::error::invalid;
 use firesteel_lake::{
-    Definition, DirectoryCatalog, FileIO, LakeCatalog, LakeFormat, LakeTable, Properties, Result,
+    Definition, DirectoryCatalog, FileIO, FormatRules, LakeCatalog, LakeFormat, LakeTable, Properties, Result,
 };
 use firesteel_types::{Condition, Field};
 use std::collections::BTreeSet;
@@ -26,6 +26,10 @@ pub struct Paimon;
 impl LakeFormat for Paimon {
     fn name(&self) -> &'static str {
         FORMAT
+    }
+
+    fn rules(&self) -> FormatRules {
+        FormatRules { default_namespace: "default", ..FormatRules::default() }
     }
 
     fn catalog(&self, name: &str, properties: Properties, io: FileIO) -> Result<Arc<dyn LakeCatalog>> {

@@ -190,6 +190,7 @@ impl Schema {
             partition_columns,
             partitioning: partitioning.as_slice().into(),
             definition: Arc::new(Definition {
+                description: None,
                 columns,
                 last_id: file.highest_field_id,
                 partitioning,

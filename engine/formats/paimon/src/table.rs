@@ -2,15 +2,15 @@
 
 use crate::schema::{self, Schema, SchemaFile};
 use crate::snapshot::{Directory, Snapshot};
-use crate::{FORMAT, manifest};
+use crate::{Paimon, manifest};
 use async_trait::async_trait;
 use firesteel_lake::avro::Value;
 use firesteel_lake::definition::{id_of, is_widened};
 use firesteel_lake::error::{damaged, invalid, no_snapshot, not_joinable};
 use firesteel_lake::{
-    Attempt, ChangeKind, DataFile, Datum, Definition, FileCache, FileIO, FileLayout, FileScanTask, LakeTable,
-    Maintenance, MetadataRows, PathStyle, PreparedCommit, REQUESTS_AT_ONCE, Result, SnapshotInfo, Version,
-    now_ms,
+    Attempt, ChangeKind, DataFile, Datum, Definition, FileCache, FileEncoding, FileIO, FileLayout,
+    FileScanTask, FileSpec, LakeFormat, LakeTable, Maintenance, MetadataRows, PathStyle, PreparedCommit,
+    REQUESTS_AT_ONCE, Result, SnapshotInfo, Transaction, Version, WinningCommit, now_ms,
 };
 use firesteel_types::{Condition, DataType, Field, SqlConf};
 use futures::FutureExt;
@@ -273,9 +273,14 @@ impl PaimonTable {
                 partitioning,
                 partition,
                 statistics,
-                sequence_number: 0,
+                ..DataFile::default()
             });
-            Ok(FileScanTask { file, deletes: Vec::new(), name_mapping: Some(Arc::clone(mapping)) })
+            Ok(FileScanTask {
+                file,
+                deletes: Vec::new(),
+                mask: None,
+                name_mapping: Some(Arc::clone(mapping)),
+            })
         };
         live.iter().map(task).collect()
     }
@@ -315,8 +320,8 @@ impl PaimonTable {
 
 #[async_trait]
 impl LakeTable for PaimonTable {
-    fn format(&self) -> &'static str {
-        FORMAT
+    fn format(&self) -> &'static dyn LakeFormat {
+        &Paimon
     }
 
     fn name(&self) -> &str {
@@ -343,8 +348,8 @@ impl LakeTable for PaimonTable {
         &self.schema.definition
     }
 
-    fn snapshot(&self) -> Option<SnapshotInfo> {
-        self.snapshot.as_ref().map(Snapshot::info)
+    fn snapshot_id(&self) -> Option<i64> {
+        self.snapshot.as_ref().map(|snapshot| snapshot.id)
     }
 
     async fn history(&self, limit: usize) -> Result<Vec<SnapshotInfo>> {
@@ -524,8 +529,7 @@ impl LakeTable for PaimonTable {
             (self.data_directory(definition), self.definition().columns.iter().zip(&self.schema.types));
         let target =
             definition.property("target-file-size").map(|size| ("size".to_owned(), size.replace(' ', "")));
-        Ok(FileLayout {
-            directory,
+        let spec = FileSpec {
             style,
             compression: definition.property("file.compression").unwrap_or("zstd").to_owned(),
             target_bytes: SqlConf::new(target.into_iter().collect()).bytes("size", 256 << 20),
@@ -536,7 +540,8 @@ impl LakeTable for PaimonTable {
                 .filter(|(_, own)| own.has_only_millis)
                 .filter_map(|(column, _)| id_of(column))
                 .collect(),
-        })
+        };
+        Ok(FileLayout { directory, encoding: FileEncoding::Specified(spec) })
     }
 
     async fn write_version(&self, app_id: &str) -> Result<Option<i64>> {
@@ -553,6 +558,10 @@ impl LakeTable for PaimonTable {
     async fn has_snapshot(&self, commit_id: uuid::Uuid, since: Option<i64>) -> Result<bool> {
         let id = Some(commit_id.to_string());
         Ok(self.newest_with(since.unwrap_or(0), |snapshot| snapshot.uuid == id).await?.is_some())
+    }
+
+    async fn winning_commits(&self, own: &Transaction, _: Option<i64>) -> Result<Vec<WinningCommit>> {
+        Ok(vec![WinningCommit::between(own.base().as_ref(), self).await?])
     }
 
     async fn try_commit(&self, commits: &[PreparedCommit<'_>], written: &mut Vec<String>) -> Result<Attempt> {

@@ -1,6 +1,6 @@
 //! Columns and their fields by their paths, for `ALTER TABLE` of lake tables. Pure.
 
-use firesteel_spark_lakes::delta::schema::find;
+use firesteel_lake::definition::index_of;
 use firesteel_spark_tree::{ColumnPosition, Condition, DataType, Field, NewColumn};
 
 pub fn add(
@@ -16,7 +16,7 @@ pub fn add(
     let at = match position {
         ColumnPosition::First => 0,
         ColumnPosition::After(name) => {
-            find(fields, name).ok_or_else(|| no_column(std::slice::from_ref(name)))? + 1
+            index_of(fields, name).ok_or_else(|| no_column(std::slice::from_ref(name)))? + 1
         }
         ColumnPosition::Last => fields.len(),
     };
@@ -28,14 +28,14 @@ pub fn add(
 pub fn locate<'f>(columns: &'f mut Vec<Field>, path: &[String]) -> Option<(&'f mut Vec<Field>, usize)> {
     let (name, parent) = path.split_last()?;
     let fields = fields_of(columns, parent)?;
-    let at = find(fields, name)?;
+    let at = index_of(fields, name)?;
     Some((fields, at))
 }
 
 /// The fields of the struct at this path, which may lead through arrays and maps.
 fn fields_of<'f>(columns: &'f mut Vec<Field>, path: &[String]) -> Option<&'f mut Vec<Field>> {
     let Some((name, mut rest)) = path.split_first() else { return Some(columns) };
-    let at = find(columns, name)?;
+    let at = index_of(columns, name)?;
     let mut inner = &mut columns[at].data_type;
     loop {
         inner = match (inner, rest.first().map(|part| part.to_lowercase()).as_deref()) {

@@ -2,3 +2,6 @@
 
 pub mod delta;
 pub mod lake;
+
+pub const FORMATS: [&dyn lake::SparkFormat; 3] =
+    [&firesteel_delta::Delta, &firesteel_iceberg::Iceberg, &firesteel_paimon::Paimon];

@@ -9,8 +9,10 @@ use super::store::{Answer, Steps};
 use super::table::TestTable;
 use crate::commit::faults::Fault;
 use firesteel_delta::DeltaError;
+use firesteel_lake::{Transaction, commit_all};
 use firesteel_spark_tree::Condition;
 use futures::future::{join, join_all};
+use std::sync::Arc;
 
 for_each_format!(
     the_slower_writer_commits_or_fails_as_the_matrix_says,
@@ -18,6 +20,7 @@ for_each_format!(
     a_reader_that_is_overtaken_at_any_request_sees_a_whole_version,
     four_writers_that_race_for_one_version_all_commit,
     a_conflict_is_found_behind_harmless_commits,
+    a_compaction_is_told_from_new_rows,
     only_one_of_two_creators_succeeds,
     a_write_does_not_reach_a_table_that_was_dropped_or_created_again,
     a_write_id_counts_once_for_each_application,
@@ -168,6 +171,36 @@ async fn a_conflict_is_found_behind_harmless_commits(format: TestFormat) {
 
     assert!(is_conflict(&pending.await.unwrap_err()));
     assert_eq!(table.read().await, Some(state));
+}
+
+async fn a_compaction_is_told_from_new_rows(format: TestFormat) {
+    // As in Spark, only Delta minds that a file which was read has gone.
+    for (faster, of_delta, of_others) in [
+        (&[Compact(1)][..], "R", "."),
+        (&[Append(1), Compact(1)], "A", "C"),
+        (&[Compact(1), Append(1)], "R", "C"),
+    ] {
+        let (table, mut state) = TestTable::with_commits(format, 1).await;
+        let base = table.open(format.format).await.unwrap().unwrap();
+
+        // It reads all partitions, and deletes the rows of one.
+        let mut merge = Transaction::begin(Arc::clone(&base), "MERGE");
+        merge.reads.push(Arc::new(|_| true));
+        merge.removed = base.files().await.unwrap().to_vec();
+        merge.removed.retain(|task| task.file.path.contains("p=0"));
+
+        for change in faster {
+            table.apply(&mut state, *change).await;
+        }
+        let error = commit_all(&[merge]).await.err().map(|error| error.name);
+
+        let expected = expected_error(if format.name() == "delta" { of_delta } else { of_others });
+        assert_eq!(error.as_deref(), expected, "{faster:?}");
+        if error.is_none() {
+            state = state.after(&TableWrite::new(Delete(0)));
+        }
+        assert_eq!(table.read().await, Some(state), "{faster:?}");
+    }
 }
 
 async fn create_another(table: &TestTable) -> TableState {

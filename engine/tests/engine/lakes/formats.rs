@@ -1,25 +1,22 @@
-//! The adapters through which the shared scenarios reach a format: one for each `LakeFormat`, one for Delta.
+//! The adapter through which the shared scenarios reach a format.
 
 use super::model::{Change, TableFile, TableState, TableWrite};
 use super::table::TestTable;
-use async_trait::async_trait;
-use firesteel_delta::{AddFile, Metadata};
 use firesteel_lake::{
-    DataFile, Datum, Definition, FileScanTask, LakeFormat, Overwrite, PartitionField, Result, Transaction,
-    Transform, Version, commit_all,
+    DataFile, Datum, Definition, FileScanTask, Overwrite, PartitionField, Result, Transaction, Transform,
+    Version, commit_all,
 };
-use firesteel_spark_lakes::delta::condition;
-use firesteel_spark_lakes::delta::schema::DeltaSchema;
+use firesteel_spark_lakes::lake::SparkFormat;
 use firesteel_spark_tree::{DataType, Field};
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 use std::sync::Arc;
 
-pub type TestFormat = &'static dyn FormatAdapter;
+pub type TestFormat = &'static LakeAdapter;
 /// A transaction that has read its table. It commits when it is awaited.
 pub type PendingCommit = LocalBoxFuture<'static, Result<()>>;
 
-pub const DELTA: TestFormat = &DeltaAdapter;
+pub const DELTA: TestFormat = &LakeAdapter { format: &firesteel_delta::Delta, checkpoint_interval: 10 };
 pub const ICEBERG: TestFormat = &LakeAdapter { format: &firesteel_iceberg::Iceberg, checkpoint_interval: 10 };
 pub const PAIMON: TestFormat = &LakeAdapter { format: &firesteel_paimon::Paimon, checkpoint_interval: 30 };
 
@@ -27,21 +24,6 @@ pub const PAIMON: TestFormat = &LakeAdapter { format: &firesteel_paimon::Paimon,
 pub struct HistoryEntry {
     pub id: i64,
     pub timestamp_ms: i64,
-}
-
-#[async_trait(?Send)]
-pub trait FormatAdapter {
-    fn name(&self) -> &'static str;
-
-    /// After so many appends the next commit writes a checkpoint, or merges manifests.
-    fn checkpoint_interval(&self) -> usize;
-
-    async fn begin(&self, table: &TestTable, write: &TableWrite) -> Result<PendingCommit>;
-
-    async fn read(&self, table: &TestTable, version: Option<Version>) -> Result<Option<TableState>>;
-
-    /// The oldest first.
-    async fn history(&self, table: &TestTable) -> Vec<HistoryEntry>;
 }
 
 fn columns<'a>(names: impl IntoIterator<Item = &'a String>) -> Vec<Field> {
@@ -71,30 +53,41 @@ pub fn definition(columns: Vec<Field>, keys: usize) -> Definition {
     definition
 }
 
-struct LakeAdapter {
-    format: &'static dyn LakeFormat,
+pub struct LakeAdapter {
+    pub format: &'static dyn SparkFormat,
     checkpoint_interval: usize,
 }
 
 fn lake_file(task: &FileScanTask) -> TableFile {
-    let [Datum::Long(partition)] = task.file.partition[..] else { panic!("{task:?}") };
+    let partition = match &task.file.partition[..] {
+        [Datum::Long(partition)] => *partition,
+        [Datum::Text(partition)] if task.file.entry.is_some() => partition.parse().unwrap(),
+        _ => panic!("{task:?}"),
+    };
     TableFile { partition, path: task.file.path.split_once("/t/").unwrap().1.to_owned() }
 }
 
-#[async_trait(?Send)]
-impl FormatAdapter for LakeAdapter {
-    fn name(&self) -> &'static str {
+impl LakeAdapter {
+    pub fn name(&self) -> &'static str {
         self.format.name()
     }
 
-    fn checkpoint_interval(&self) -> usize {
+    /// After so many appends the next commit writes a checkpoint, or merges manifests.
+    pub fn checkpoint_interval(&self) -> usize {
         self.checkpoint_interval
     }
 
-    async fn begin(&self, table: &TestTable, write: &TableWrite) -> Result<PendingCommit> {
+    pub async fn begin(&self, table: &TestTable, write: &TableWrite) -> Result<PendingCommit> {
         let change = write.change;
+        let has_plain_files = self.format.rules().has_plain_files;
+        // As a new process does, so that the requests of a log's replay are steps, too.
+        let table = &if self.name() == "delta" { table.uncached() } else { table.clone() };
         let base = if change == Change::Create {
-            let mut new = definition(columns(&TableState::empty().columns), 1);
+            let mut new = self.format.with_columns(
+                &Definition::default(),
+                columns(&TableState::empty().columns),
+                &["p".to_owned()],
+            )?;
             let interval = self.checkpoint_interval.to_string();
             new.properties.insert("commit.manifest.min-count-to-merge".to_owned(), interval);
             self.format.stage(&table.io(), &table.location(), "t", new)?
@@ -116,15 +109,18 @@ impl FormatAdapter for LakeAdapter {
                 }
             }
             Change::AddColumn => {
-                let mut wider = Definition::clone(base.definition());
-                wider.set_columns([wider.columns.clone(), columns(&write.column)].concat());
-                transaction.set_definition(wider)?;
+                let wider = [base.definition().columns.clone(), columns(&write.column)].concat();
+                transaction.set_definition(self.format.with_columns(base.definition(), wider, &[])?)?;
             }
         }
 
         let added = write.files.iter().map(|file| DataFile {
             path: format!("{}/{}", table.location(), file.path),
-            partition: vec![Datum::Long(file.partition)],
+            partition: vec![if has_plain_files {
+                Datum::Text(file.partition.to_string())
+            } else {
+                Datum::Long(file.partition)
+            }],
             rows: 1,
             ..DataFile::default()
         });
@@ -134,7 +130,7 @@ impl FormatAdapter for LakeAdapter {
         Ok(async move { commit_all(&[transaction]).await.map(drop) }.boxed_local())
     }
 
-    async fn read(&self, table: &TestTable, version: Option<Version>) -> Result<Option<TableState>> {
+    pub async fn read(&self, table: &TestTable, version: Option<Version>) -> Result<Option<TableState>> {
         let Some(mut opened) = table.open(self.format).await? else { return Ok(None) };
         if let Some(version) = version {
             opened = opened.as_of(&version).await?;
@@ -144,97 +140,14 @@ impl FormatAdapter for LakeAdapter {
         Ok(Some(state(&opened.definition().columns, files)))
     }
 
-    async fn history(&self, table: &TestTable) -> Vec<HistoryEntry> {
+    /// The oldest first.
+    pub async fn history(&self, table: &TestTable) -> Vec<HistoryEntry> {
         let opened = table.open(self.format).await.unwrap().unwrap();
         let snapshots = opened.history(usize::MAX).await.unwrap();
         snapshots
             .iter()
             .rev()
             .map(|own| HistoryEntry { id: own.id, timestamp_ms: own.timestamp_ms })
-            .collect()
-    }
-}
-
-struct DeltaAdapter;
-
-fn delta_file(file: &Arc<AddFile>) -> TableFile {
-    TableFile { partition: file.partition_value("p").unwrap().parse().unwrap(), path: file.path.clone() }
-}
-
-#[async_trait(?Send)]
-impl FormatAdapter for DeltaAdapter {
-    fn name(&self) -> &'static str {
-        "delta"
-    }
-
-    fn checkpoint_interval(&self) -> usize {
-        10
-    }
-
-    async fn begin(&self, table: &TestTable, write: &TableWrite) -> Result<PendingCommit> {
-        let change = write.change;
-        // As a new process does, so that the requests of the replay are steps, too.
-        let log = table.uncached().delta_log();
-        let base = if change == Change::Create { None } else { log.latest().await.map_err(condition)? };
-
-        let mut transaction =
-            firesteel_delta::Transaction::begin(&log, base.clone(), change.operation()).map_err(condition)?;
-        let is_removed = move |file: &Arc<AddFile>| change.removes(delta_file(file).partition);
-        match change {
-            Change::Append(_) => {}
-            Change::Compact(_) => transaction.changes_data = false,
-            Change::Create | Change::AddColumn => {
-                let mut metadata = Metadata::clone(transaction.metadata());
-                let new = write.column.clone().map_or(TableState::empty().columns, |name| vec![name]);
-                let all = [DeltaSchema::of(&metadata)?.stored, columns(&new)].concat();
-                metadata.schema_string = DataType::Struct(all).json();
-                metadata.partition_columns = vec!["p".to_owned()];
-                transaction.set_metadata(metadata).map_err(condition)?;
-            }
-            _ => transaction.reads.push(Arc::new(move |files: &[Arc<AddFile>]| files.iter().any(is_removed))),
-        }
-
-        let live = base.iter().flat_map(|base| base.files());
-        let added = write.files.iter().map(|file| AddFile {
-            path: file.path.clone(),
-            partition_values: [("p".to_owned(), Some(file.partition.to_string()))].into(),
-            ..AddFile::default()
-        });
-        transaction.removed = live.filter(|file| is_removed(file)).cloned().collect();
-        transaction.added = added.collect();
-        transaction.write_id = write.write_id.clone();
-
-        let commit = async move {
-            // Delta leaves this check to the statement.
-            if transaction.is_repeated() {
-                return Ok(());
-            }
-            transaction.commit().await.map(drop).map_err(condition)
-        };
-        Ok(commit.boxed_local())
-    }
-
-    async fn read(&self, table: &TestTable, version: Option<Version>) -> Result<Option<TableState>> {
-        let log = table.delta_log();
-        let Some(mut snapshot) = log.latest().await.map_err(condition)? else { return Ok(None) };
-        if let Some(version) = version {
-            let number = match version {
-                Version::Named(number) => number.parse().unwrap(),
-                Version::AtMillis(time) => log.version_at(&snapshot, time).await.map_err(condition)?,
-            };
-            snapshot = log.at_version(number).await.map_err(condition)?;
-        }
-
-        let files = snapshot.files().map(delta_file).collect();
-        Ok(Some(state(&DeltaSchema::of(&snapshot.metadata)?.stored, files)))
-    }
-
-    async fn history(&self, table: &TestTable) -> Vec<HistoryEntry> {
-        let log = table.delta_log();
-        let times = log.timestamps(&log.latest().await.unwrap().unwrap()).await.unwrap();
-        times
-            .into_iter()
-            .map(|(id, timestamp_ms)| HistoryEntry { id: id.cast_signed(), timestamp_ms })
             .collect()
     }
 }

@@ -81,7 +81,7 @@ async fn a_snapshot_tells_what_it_has_added_and_how_many_rows_there_are() {
             table.apply(&mut state, change).await;
 
             let opened = table.open(format).await.unwrap().unwrap();
-            let snapshot = opened.snapshot().unwrap();
+            let snapshot = opened.history(1).await.unwrap().remove(0);
             let (kind, added) = opened.change_of(snapshot.id).await.unwrap();
             assert_eq!(kind, expected);
             assert_eq!(snapshot.summary["total-records"], state.files.len().to_string());

@@ -29,6 +29,7 @@ mod formats;
 mod iceberg;
 mod metadata;
 mod model;
+mod orphans;
 mod paimon;
 mod statistics;
 mod store;

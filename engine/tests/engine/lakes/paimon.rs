@@ -62,7 +62,9 @@ async fn other_spellings_of_a_type_are_read() {
 async fn the_precision_of_a_timestamp_counts_in_any_case_of_letters() {
     for (spelling, ids) in [("TIMESTAMP(3)", vec![0]), ("timestamp(3)", vec![0]), ("TIMESTAMP(6)", vec![])] {
         let table = with_type(spelling).await;
-        assert_eq!(table.layout(table.definition()).unwrap().millisecond_ids, ids, "{spelling}");
+        let encoding = table.layout(table.definition()).unwrap().encoding;
+        let firesteel_lake::FileEncoding::Specified(spec) = encoding else { panic!("{encoding:?}") };
+        assert_eq!(spec.millisecond_ids, ids, "{spelling}");
     }
 }
 

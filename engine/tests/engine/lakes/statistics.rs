@@ -38,7 +38,8 @@ impl KnownStats {
 
     fn of_delta(json: String, data_type: &DataType) -> Self {
         let file = AddFile { stats: Some(json), ..AddFile::default() };
-        Self::of(&delta::DataSkipping::new([&file].into_iter(), &schema(data_type)))
+        let file = DataFile { entry: Some(Arc::new(file)), ..DataFile::default() };
+        Self::of(&lake::DataSkipping::new(vec![&file], &schema(data_type), &[("c".to_owned(), 0)].into()))
     }
 
     fn admits(&self, value: &Datum) -> bool {
@@ -78,6 +79,13 @@ fn footer(data_type: &DataType, rows: &[Datum]) -> ParquetMetaData {
     writer.close().unwrap()
 }
 
+fn delta_json(data_type: &DataType, rows: &[Datum]) -> String {
+    let ids = lake::FooterIds::Named { ids: [("c".to_owned(), 0)].into(), leaves_max: 32 };
+    let statistics = lake::of_footer(&footer(data_type, rows), &ids);
+    let file = DataFile { rows: rows.len() as u64, statistics, ..DataFile::default() };
+    delta::encode(&file, &[firesteel_spark_tree::Field::new("c", data_type.clone(), true)])
+}
+
 /// Around the lengths at which writers cut, with characters that have no successor or mark a cut.
 const LONG_TEXT: &str = "a{0,31}[a\u{7f}\u{d7ff}\u{fffd}\u{10ffff}]{0,36}";
 
@@ -92,17 +100,18 @@ fn column() -> impl Strategy<Value = (DataType, Vec<Datum>)> {
 proptest! {
     #[test]
     fn deltas_statistics_hold_for_each_row((data_type, rows) in column()) {
-        let json = delta::of_footer(&footer(&data_type, &rows), &schema(&data_type), 32);
+        let json = delta_json(&data_type, &rows);
         KnownStats::of_delta(json, &data_type).check(&data_type, &rows);
     }
 
     #[test]
     fn the_statistics_of_manifests_hold_for_each_row((data_type, rows) in column()) {
-        let statistics = lake::of_footer(&footer(&data_type, &rows));
+        let statistics = lake::of_footer(&footer(&data_type, &rows), &lake::FooterIds::Stored);
         let file = DataFile { statistics, ..DataFile::default() };
         let ids = [("c".to_owned(), 1)].into();
 
-        let skipping = lake::DataSkipping { files: vec![&file], schema: &schema(&data_type), ids: &ids };
+        let schema = schema(&data_type);
+        let skipping = lake::DataSkipping::new(vec![&file], &schema, &ids);
         KnownStats::of(&skipping).check(&data_type, &rows);
     }
 
@@ -124,7 +133,7 @@ fn deltas_bounds_are_spelt_as_other_readers_expect() {
         (DataType::Decimal { precision: 20, scale: 2 }, Datum::Decimal(-25), json!(-0.25)),
         (DataType::String, Datum::Text("\"é\n".to_owned()), json!("\"é\n")),
     ] {
-        let json = delta::of_footer(&footer(&data_type, &[value, Datum::Null]), &schema(&data_type), 32);
+        let json = delta_json(&data_type, &[value, Datum::Null]);
         let expected = json!({
             "numRecords": 2,
             "minValues": { "c": bound },
@@ -160,8 +169,8 @@ fn only_the_files_of_other_buckets_are_skipped() {
         ..DataFile::default()
     });
     let ids = [("c".to_owned(), 1)].into();
-    let skipping =
-        lake::DataSkipping { files: files.iter().collect(), schema: &schema(&DataType::Long), ids: &ids };
+    let schema = schema(&DataType::Long);
+    let skipping = lake::DataSkipping::new(files.iter().collect(), &schema, &ids);
 
     let contained = skipping.contained(&Column::from_name("c"), &[34i64.into()].into()).unwrap();
     assert_eq!(Vec::from_iter(&contained), [None, Some(false)]);

@@ -1,14 +1,13 @@
 //! `ALTER TABLE` of a Delta table: a commit with new metadata.
 
 use super::create::check_no_secrets;
-use super::write::check_constraints_resolve;
 use super::{begin, open_delta};
 use crate::nested_columns::{add, locate, no_column};
 use crate::row_level::commit_after;
 use crate::row_level::trees::{self, filter};
-use firesteel_delta::{Metadata, properties};
-use firesteel_spark_lakes::delta::schema::{self, DeltaSchema, PhysicalNames};
-use firesteel_spark_lakes::delta::{FORMAT, condition};
+use firesteel_delta::schema::DeltaSchema;
+use firesteel_delta::{FORMAT, Metadata, properties};
+use firesteel_spark_lakes::delta::schema::{self, PhysicalNames};
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::{Table, change_properties, column_index};
 use firesteel_spark_session::errors::ANALYSIS;
@@ -85,9 +84,10 @@ pub fn alter_delta(cx: &StatementContext<'_>, stored: &Table, change: &TableChan
     };
     schema::set_columns(&mut metadata, &columns, names)?;
     check_constraints_resolve(cx, &metadata)?;
-    let mut transaction = begin(cx, &table.log, operation)?;
-    transaction.set_metadata(metadata).map_err(condition)?;
-    commit_after(cx, &mut transaction, |_| Ok(()))
+
+    let mut lake = begin(cx, stored.location(), operation)?;
+    lake.transaction.set_definition(metadata.definition()?)?;
+    commit_after(cx, &mut lake, |_| Ok(()))
 }
 
 /// Fails if a row of the table violates a new constraint.
@@ -119,11 +119,8 @@ fn constraint_key(name: &str) -> String {
 fn set_properties(metadata: &mut Metadata, change: &MetadataChange) -> Result<&'static str, Condition> {
     let (change, operation) = match change {
         MetadataChange::SetProperties(new) => {
-            let new = new
-                .iter()
-                .map(|(key, value)| properties::checked(key, value))
-                .collect::<Result<_, _>>()
-                .map_err(condition)?;
+            let new =
+                new.iter().map(|(key, value)| properties::checked(key, value)).collect::<Result<_, _>>()?;
             let new = Metadata { configuration: new, ..Metadata::default() };
             check_no_secrets(&new)?;
             (MetadataChange::SetProperties(new.configuration), "SET TBLPROPERTIES")
@@ -172,4 +169,19 @@ fn require_mapping(metadata: &Metadata, verb: &str) -> Result<(), Condition> {
     let name =
         if verb == "DROP" { "DELTA_UNSUPPORTED_DROP_COLUMN" } else { "DELTA_UNSUPPORTED_RENAME_COLUMN" };
     properties::column_mapping(metadata).map(drop).ok_or_else(|| Condition::new(name, "0AKDC", message))
+}
+
+/// Fails if a constraint names a column that the table would no longer have.
+fn check_constraints_resolve(cx: &StatementContext<'_>, metadata: &Metadata) -> Result<(), Condition> {
+    let columns = DeltaSchema::of(metadata)?.columns();
+    for (name, sql) in properties::constraints(metadata) {
+        cx.resolve(&filter(trees::without_rows(columns.clone()), cx.parse_sql(sql)?)).map_err(|error| {
+            let message = format!(
+                "the constraint {name} ({sql}) depends on this column; drop it first. {}",
+                error.message
+            );
+            Condition::new("DELTA_CONSTRAINT_DEPENDENT_COLUMN_CHANGE", "42K09", message)
+        })?;
+    }
+    Ok(())
 }

@@ -4,18 +4,22 @@ use super::alter::alter_delta;
 use super::create::create_delta_table;
 use super::describe::describe_delta;
 use super::maintenance::{check_optimize, restore, vacuum};
-use super::write::{DeltaWrite, merges_schemas, write_delta};
-use super::{begin, delta_log, find_delta, open_delta, read_delta, stream_source};
+use super::write::{DeltaWrite, write_delta};
+use super::{begin, delta_log, open_delta, stream_source};
 use crate::LakeSink;
 use crate::lake::describe::report_output;
 use crate::lake::metadata_tables::metadata_table;
 use crate::lake::read::newest;
+use crate::lake::stream_sink::SinkTarget;
+use crate::lake::{find_by_path, open_by_path, read_lake};
 use crate::row_level::new_rows::{inserted_rows, mode_with_partition};
 use crate::row_level::{self, RowLevelError, Target};
 use crate::write_options::{check_no_transforms, flag, required_path};
+use firesteel_delta::schema::DeltaSchema;
+use firesteel_delta::{Delta, FORMAT};
 use firesteel_sources::catalog::{DEFAULT_CATALOG, TableFiles, TableKind};
-use firesteel_spark_lakes::delta::schema::DeltaSchema;
-use firesteel_spark_lakes::delta::{FORMAT, condition};
+use firesteel_spark_lakes::delta::path_of;
+use firesteel_spark_lakes::lake::{OpenTable, SparkFormat};
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::catalog::{Definition, LakeView, Names, Table, no_table};
 use firesteel_spark_session::connector::{
@@ -69,7 +73,8 @@ impl Connector for DeltaConnector {
 
     fn read(&self, names: &Names<'_>, request: &ReadRequest<'_>) -> Result<Rows, Condition> {
         let ReadRequest { schema, options, paths, .. } = *request;
-        newest(names, read_delta(names.cx, options, paths)?, schema, options, paths)
+        let open = open_by_path(names.cx, &Delta, path_of(paths, options)?)?;
+        newest(names, read_lake(names.cx, &open, options)?, schema, options, paths)
     }
 
     fn save(
@@ -99,7 +104,7 @@ impl Connector for DeltaConnector {
     }
 
     fn table_at(&self, cx: &StatementContext<'_>, path: &str) -> Result<Option<Table>, Condition> {
-        if find_delta(cx, &delta_log(cx, path)?)?.is_none() {
+        if find_by_path(cx, &Delta, path)?.is_none() {
             return Ok(None);
         }
 
@@ -117,7 +122,7 @@ impl Connector for DeltaConnector {
     }
 
     fn has_table_at(&self, cx: &StatementContext<'_>, path: &str) -> Result<bool, Condition> {
-        cx.wait(delta_log(cx, path)?.exists())?.map_err(condition)
+        Ok(cx.wait(delta_log(cx, path)?.exists())??)
     }
 
     fn no_table_at(&self, cx: &StatementContext<'_>, path: &str) -> Condition {
@@ -144,16 +149,29 @@ impl Connector for DeltaConnector {
         query_id: &str,
         _: &Timeline,
     ) -> Result<Box<dyn Sink>, Condition> {
-        Ok(Box::new(LakeSink::open(cx, request, query_id)?))
+        LakeSink::open(cx, request, query_id, |request| {
+            let path = request.path.as_deref();
+            let path = match &request.table {
+                Some(name) => request.open_table(cx, name, path, Options::new())?.location().to_owned(),
+                None => cx.absolute(path.unwrap_or_default()),
+            };
+            Ok(SinkTarget::Directory { connector: &Self, description: format!("DeltaSink[{path}]"), path })
+        })
     }
 }
 
 struct DeltaEntry(Table);
 
 impl DeltaEntry {
+    /// The version that this statement reads.
+    fn version(&self, cx: &StatementContext<'_>) -> Result<OpenTable, Condition> {
+        open_by_path(cx, &Delta, self.0.location())
+    }
+
     fn target(&self, cx: &StatementContext<'_>, operation: &'static str) -> Result<Target, Condition> {
-        let table = open_delta(cx, self.0.location())?;
-        Ok(Target::new(&self.0, begin(cx, &table.log, operation)?))
+        // Only a write may create the table.
+        self.version(cx)?;
+        Ok(Target::new(&self.0, begin(cx, self.0.location(), operation)?))
     }
 }
 
@@ -179,12 +197,13 @@ impl SparkTable for DeltaEntry {
     }
 
     fn scan(&self, names: &Names<'_>, options: &Options) -> Result<Rows, Condition> {
-        let scan = read_delta(names.cx, options, &[self.0.location().to_owned()])?;
+        let scan = read_lake(names.cx, &self.version(names.cx)?, options)?;
         Rows::of(scan.with_files, &scan.schema)
     }
 
     fn write(&self, cx: &StatementContext<'_>, request: WriteRequest) -> Result<(), Condition> {
-        let evolves = flag(&request.options, "mergeschema")?.unwrap_or(merges_schemas(cx));
+        let evolves =
+            flag(&request.options, "mergeschema")?.unwrap_or(Delta.evolves_by_default(&cx.functions.conf));
         let rows = inserted_rows(cx, &self.0, &request, evolves || request.columns == ColumnMatch::Saved)
             .map_err(as_delta_error)?;
 
@@ -232,7 +251,7 @@ impl SparkTable for DeltaEntry {
         options: &Options,
     ) -> Result<Option<Rows>, Condition> {
         let LakeView::Metadata(name) = view else { return Ok(None) };
-        metadata_table(cx, &self.0, &name, options)?.into_rows().map(Some)
+        metadata_table(cx, &self.version(cx)?, &name, options)?.into_rows().map(Some)
     }
 
     fn own_condition(&self, error: Condition) -> Condition {

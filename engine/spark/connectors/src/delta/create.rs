@@ -1,12 +1,14 @@
 //! `CREATE TABLE … USING delta` and `saveAsTable`: first the log, then the entry in the catalog.
 
-use super::write::{DeltaWrite, scanner, write_delta};
-use super::{SETTINGS, begin, delta_log, find_delta, open_delta};
+use super::write::{DeltaWrite, write_delta};
+use super::{SETTINGS, begin, delta_log, open_delta};
 use crate::DeltaConnector;
+use crate::lake::find_by_path;
 use crate::row_level::commit_after;
-use firesteel_delta::{Metadata, Transaction, properties};
-use firesteel_spark_lakes::delta::schema::{self, DeltaSchema, PhysicalNames};
-use firesteel_spark_lakes::delta::{DeltaTable, FORMAT, Overwrite, condition, is_delta};
+use firesteel_delta::schema::DeltaSchema;
+use firesteel_delta::{Delta, DeltaTable, FORMAT, Metadata, properties};
+use firesteel_lake::{Overwrite, Transaction};
+use firesteel_spark_lakes::delta::schema::{self, PhysicalNames};
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::{Table, exists, of_catalog};
 use firesteel_spark_tree::{Condition, DataType, Field, Options, SaveMode, TableDefinition};
@@ -33,7 +35,7 @@ pub fn create_delta_table(
     let own = old
         .as_ref()
         .and_then(Table::files)
-        .filter(|files| is_delta(&files.format))
+        .filter(|files| files.format.eq_ignore_ascii_case(FORMAT))
         .map(|files| files.location.clone())
         .or(by_path.clone());
     let is_in_place = |own: &String| {
@@ -114,9 +116,9 @@ fn create_empty(
         Some(DataType::Struct(columns)) => columns.as_slice(),
         _ => &[],
     };
-    match find_delta(cx, &log)? {
-        Some(table) if !new.replace => return check_declaration(&table, columns, new),
-        None if cx.wait(log.has_data_files())?.map_err(condition)? => {
+    match find_by_path(cx, &Delta, location)? {
+        Some(open) if !new.replace => return check_declaration(&*DeltaTable::of(&open.table)?, columns, new),
+        None if cx.wait(log.has_data_files())?? => {
             let message = format!(
                 "{} has files and no Delta log; VACUUM would delete them, so choose an empty directory",
                 log.shown()
@@ -130,11 +132,11 @@ fn create_empty(
             .instead("the option of each write"));
     }
     columns.iter().try_for_each(|column| cx.check_default(column).map(drop))?;
-    let mut transaction = begin(cx, &log, write.operation)?;
-    define(cx, &mut transaction, columns, write)?;
-    commit_after(cx, &mut transaction, |transaction| {
-        scanner(cx, transaction)?.overwrite(transaction, Overwrite::All)
-    })
+
+    let mut lake = begin(cx, location, write.operation)?;
+    define(cx, &mut lake.transaction, columns, write)?;
+    lake.overwrite(cx, Overwrite::All)?;
+    commit_after(cx, &mut lake, |_| Ok(()))
 }
 
 /// Gives a table that is created or replaced its columns and properties.
@@ -151,17 +153,18 @@ pub(super) fn define(
     let of_options = write.options.clone().into_iter().filter(|(key, _)| key.starts_with("delta."));
     let all = defaults.chain(of_options).chain(write.properties.clone());
     let configuration = all.map(|(key, value)| properties::checked(&key, &value)).collect::<Result<_, _>>();
-    let old = transaction.metadata();
+    let table = DeltaTable::of(transaction.base())?;
+    let old = &table.snapshot.metadata;
     let mut metadata = Metadata {
         description: write.comment.clone(),
         partition_columns: write.partition_by.to_vec(),
-        configuration: configuration.map_err(condition)?,
+        configuration: configuration?,
         ..Metadata::clone(old)
     };
     properties::keep_lasting(old, &mut metadata);
     check_no_secrets(&metadata)?;
     schema::set_columns(&mut metadata, columns, PhysicalNames::Random)?;
-    transaction.set_metadata(metadata).map_err(condition)
+    transaction.set_definition(metadata.definition()?)
 }
 
 /// Whoever reads the table reads its properties.

@@ -2,7 +2,6 @@
 
 use super::open_delta;
 use firesteel_delta::Commit;
-use firesteel_spark_lakes::delta::condition;
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::Table;
 use firesteel_spark_session::connector::TableReport;
@@ -16,13 +15,11 @@ pub fn describe_delta(
 ) -> Result<Vec<Value>, Condition> {
     let table = open_delta(cx, stored.location())?;
     let (log, snapshot) = (&table.log, &table.snapshot);
-    let times = cx.wait(log.timestamps(snapshot))?.map_err(condition)?;
     if let TableReport::History { limit } = report {
-        let first = times.keys().rev().take(limit).next_back().map_or(snapshot.version + 1, |first| *first);
-        let commits =
-            cx.wait(log.commits(&times, first..=snapshot.version, |action| action.commit_info.is_some()))?;
-        return Ok(Vec::from_iter(commits.map_err(condition)?.iter().rev().map(history_row)));
+        return Ok(cx.wait(table.commit_infos(limit))??.iter().map(history_row).collect());
     }
+
+    let times = cx.wait(log.timestamps(snapshot))??;
     let (metadata, protocol) = (&snapshot.metadata, &snapshot.protocol);
     let full_name = [stored.catalog_name(), stored.database.as_deref(), Some(&stored.name)]
         .map(Option::unwrap_or_default)

@@ -1,13 +1,12 @@
 //! `OPTIMIZE`, `VACUUM` and `RESTORE`.
 
-use super::write::scanner;
 use super::{SETTINGS, begin, delta_setting, open_delta};
 use crate::lake::with_timestamp;
 use crate::output::{counts_output, output};
 use crate::row_level::commit_after;
 use crate::row_level::trees::{self, filter};
-use firesteel_delta::{AddFile, Metadata, Transaction, properties};
-use firesteel_spark_lakes::delta::{Overwrite, condition};
+use firesteel_delta::{DeltaTable, Metadata, properties};
+use firesteel_lake::FileScanTask;
 use firesteel_spark_session::catalog::Table;
 use firesteel_spark_session::{Output, StatementContext};
 use firesteel_spark_tree::{Condition, Expression, Options};
@@ -67,27 +66,35 @@ pub fn vacuum(
             .raised_as("java.lang.IllegalArgumentException"));
     }
     let log = &table.log;
-    let files = cx.wait(log.unreferenced(retention_ms))?.map_err(condition)?;
+    let files = cx.wait(log.unreferenced(retention_ms))??;
     if is_dry_run {
         let path = |file| json!({ "path": firesteel_delta::DeltaLog { root: file, ..log.clone() }.shown() });
         return output("path STRING", &Vec::from_iter(files.into_iter().map(path)));
     }
-    cx.wait(log.delete(files))?.map_err(condition)?;
+    cx.wait(log.delete(files))??;
     output("path STRING", &[json!({ "path": log.shown() })])
 }
 
 pub fn restore(cx: &StatementContext<'_>, stored: &Table, version: &Options) -> Result<Output, Condition> {
     let table = open_delta(cx, stored.location())?;
     let version = with_timestamp(cx, version)?;
-    let then = cx.with_files(async |files| table.as_of(&files, &version).await)?.snapshot;
-    let mut transaction = begin(cx, &table.log, "RESTORE")?;
-    transaction.parameters.insert("version", then.version.to_string());
+    let mut lake = begin(cx, stored.location(), "RESTORE")?;
+    let earlier =
+        DeltaTable::of(&cx.with_files(async |files| lake.open.as_of(&files, &version).await)?.table)?;
+    let then = &earlier.snapshot;
+
+    let transaction = &mut lake.transaction;
+    transaction.info.parameters.insert("version", then.version.to_string());
     // It counts as a read of all rows.
-    scanner(cx, &transaction)?.overwrite(&mut transaction, Overwrite::All)?;
-    transaction.removed.retain(|file| !then.contains(file));
-    transaction.restored = then.files().filter(|file| !table.snapshot.contains(file)).cloned().collect();
-    restore_metadata(&mut transaction, &then.metadata)?;
-    let bytes = |files: &[Arc<AddFile>]| files.iter().map(|file| file.size).sum();
+    transaction.reads.push(Arc::new(|_| true));
+    transaction.removed = table.tasks(table.snapshot.files().filter(|file| !then.contains(file)))?;
+    transaction.restored = earlier.tasks(then.files().filter(|file| !table.snapshot.contains(file)))?;
+
+    let mut metadata = Metadata::clone(&then.metadata);
+    properties::keep_lasting(&table.snapshot.metadata, &mut metadata);
+    transaction.set_definition(metadata.definition()?)?;
+
+    let bytes = |tasks: &[FileScanTask]| tasks.iter().map(|task| task.file.size).sum();
     let counts = [
         ("table_size_after_restore", "tableSizeAfterRestore", then.files().map(|file| file.size).sum()),
         ("num_of_files_after_restore", "numOfFilesAfterRestore", then.files().len() as u64),
@@ -96,13 +103,7 @@ pub fn restore(cx: &StatementContext<'_>, stored: &Table, version: &Options) -> 
         ("removed_files_size", "removedFilesSize", bytes(&transaction.removed)),
         ("restored_files_size", "restoredFilesSize", bytes(&transaction.restored)),
     ];
-    transaction.metrics.extend(counts.map(|(_, metric, count)| (metric, count)));
-    commit_after(cx, &mut transaction, |_| Ok(()))?;
+    transaction.info.metrics.extend(counts.map(|(_, metric, count)| (metric, count)));
+    commit_after(cx, &mut lake, |_| Ok(()))?;
     counts_output(&counts.map(|(column, _, count)| (column, count)))
-}
-
-fn restore_metadata(transaction: &mut Transaction, then: &Metadata) -> Result<(), Condition> {
-    let mut metadata = then.clone();
-    properties::keep_lasting(transaction.metadata(), &mut metadata);
-    transaction.set_metadata(metadata).map_err(condition)
 }

@@ -1,9 +1,15 @@
-//! A Delta table: first the files of one version, then those that each commit adds. Offsets are those of Delta's own connector.
+//! A Delta table: first the files of one version, then those that each commit adds.
+//!
+//! It is not the source of the other formats, because its offsets are those of Delta's own connector. They
+//! name the next version, which need not exist yet; the others name the last snapshot that was read.
 
 use super::open_delta;
 use crate::budget::Budget;
-use firesteel_delta::{Action, AddFile};
-use firesteel_spark_lakes::delta::{DeltaTable, FORMAT, condition};
+use crate::lake::open_by_path;
+use firesteel_delta::{Action, Delta, DeltaTable, FORMAT};
+use firesteel_lake::{ChangeKind, FileScanTask, LakeTable};
+use firesteel_spark_lakes::delta::starting_version;
+use firesteel_spark_lakes::lake::OpenTable;
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::connector::stream_options::StreamOptions;
@@ -65,7 +71,7 @@ pub fn define(
         options: options.0,
     };
     cx.check_files(Direction::Read, Some(FORMAT), &format.options)?;
-    let table = open_delta(cx, &format.path)?;
+    let table = open_by_path(cx, &Delta, &format.path)?;
     Ok(SourceDefinition::like_scan(
         cx.with_files(async |files| table.read_files(&files, &format.options, &[]))?,
         format,
@@ -81,7 +87,7 @@ impl SourceFormat for DeltaFormat {
         let table = open_delta(cx, &self.path)?;
         // `latest` means another version at each start.
         let first = || {
-            Ok(json!(cx.with_files(async |files| table.starting_version(&files, &self.options).await)?)
+            Ok(json!(cx.with_files(async |files| starting_version(&table, &files, &self.options).await)?)
                 .to_string())
         };
         let first_commit = serde_json::from_str(&directory.pinned("startingVersion", first)?)
@@ -114,10 +120,10 @@ impl Position {
 struct DeltaSource {
     format: DeltaFormat,
     /// As it was when the query started. Its columns are the stream's.
-    table: DeltaTable,
+    table: Arc<DeltaTable>,
     first_commit: Option<u64>,
     pinned: Option<u64>,
-    files: BTreeMap<u64, Arc<[Arc<AddFile>]>>,
+    files: BTreeMap<u64, Arc<[FileScanTask]>>,
 }
 
 impl DeltaSource {
@@ -130,7 +136,7 @@ impl DeltaSource {
     }
 
     fn latest(&self, cx: &StatementContext<'_>) -> Result<u64, Condition> {
-        let now = open_delta(cx, &self.format.path)?.snapshot;
+        let now = &open_delta(cx, &self.format.path)?.snapshot;
         if now.metadata.id == self.table.snapshot.metadata.id {
             Ok(now.version)
         } else {
@@ -162,32 +168,20 @@ impl DeltaSource {
         &mut self,
         cx: &StatementContext<'_>,
         at: Position,
-    ) -> Result<Arc<[Arc<AddFile>]>, Condition> {
+    ) -> Result<Arc<[FileScanTask]>, Condition> {
         if let Some(known) = self.files.get(&at.version) {
             return Ok(Arc::clone(known));
         }
-        let log = &self.table.log;
         let files = if at.is_snapshot {
-            let mut files: Vec<_> =
-                cx.wait(log.at_version(at.version))?.map_err(condition)?.files().cloned().collect();
-            files.sort_by(|one, other| {
-                (one.modification_time, &one.path).cmp(&(other.modification_time, &other.path))
-            });
-            files
+            cx.wait(self.table.files_at(at.version.cast_signed()))??
         } else {
-            let commits = cx
-                .wait(log.commits(&BTreeMap::new(), at.version..=at.version, |_| true))?
-                .map_err(condition)?;
-            self.added(
-                at.version,
-                &commits.into_iter().flat_map(|commit| commit.actions).collect::<Vec<_>>(),
-            )?
+            self.added(at.version, &cx.wait(self.table.log.commit(at.version))??)?.into()
         };
-        Ok(Arc::clone(self.files.entry(at.version).or_insert(files.into())))
+        Ok(Arc::clone(self.files.entry(at.version).or_insert(files)))
     }
 
     /// The files with a commit's new rows.
-    fn added(&self, version: u64, actions: &[Action]) -> Result<Vec<Arc<AddFile>>, Condition> {
+    fn added(&self, version: u64, actions: &[Action]) -> Result<Vec<FileScanTask>, Condition> {
         let (format, known) = (&self.format, &self.table.snapshot);
         let changes_columns = actions.iter().filter_map(|action| action.meta_data.as_ref()).any(|new| {
             new.schema_string != known.metadata.schema_string
@@ -200,16 +194,15 @@ impl DeltaSource {
             );
             return Err(invalid_stream("DELTA_SCHEMA_CHANGED_WITH_VERSION", message));
         }
-        let added: Vec<_> =
-            actions.iter().filter_map(|action| action.add.clone()).filter(|file| file.data_change).collect();
-        let removes =
-            actions.iter().any(|action| action.remove.as_ref().is_some_and(|file| file.data_change));
-        let (name, verb, option) = match added.is_empty() {
-            _ if removes && format.skips_changes => return Ok(Vec::new()),
-            _ if !removes || format.ignores_changes => return Ok(added),
-            true if format.ignores_deletes => return Ok(added),
-            true => ("DELTA_SOURCE_IGNORE_DELETE", "deleted", "ignoreDeletes"),
-            false => ("DELTA_SOURCE_TABLE_IGNORE_CHANGES", "changed", "skipChangeCommits"),
+
+        let (kind, added) = self.table.change_in(actions)?;
+        let (name, verb, option) = match kind {
+            ChangeKind::Append | ChangeKind::Compaction => return Ok(added),
+            _ if format.skips_changes => return Ok(Vec::new()),
+            _ if format.ignores_changes => return Ok(added),
+            ChangeKind::Delete if format.ignores_deletes => return Ok(added),
+            ChangeKind::Delete => ("DELTA_SOURCE_IGNORE_DELETE", "deleted", "ignoreDeletes"),
+            ChangeKind::Overwrite => ("DELTA_SOURCE_TABLE_IGNORE_CHANGES", "changed", "skipChangeCommits"),
         };
         Err(invalid_stream(
             name,
@@ -238,7 +231,7 @@ impl Source for DeltaSource {
         let (mut end, mut budget) = (start, if is_capped { self.format.budget } else { Budget::default() });
         while end.version <= latest && budget.has_room(0) {
             let files = self.files_at(cx, end)?;
-            end.files += files.iter().skip(end.files).take_while(|file| budget.take(file.size)).count();
+            end.files += files.iter().skip(end.files).take_while(|task| budget.take(task.file.size)).count();
             if end.files < files.len() {
                 break;
             }
@@ -273,12 +266,12 @@ impl Source for DeltaSource {
             self.files = self.files.split_off(&end.version);
         }
         let mut paths = std::collections::HashSet::new();
-        if !added.iter().all(|file| paths.insert(&file.path)) {
+        if !added.iter().all(|task| paths.insert(&task.file.path)) {
             let what = "a batch with two versions of one file, as ignoreChanges gives with deletion vectors,";
             return Err(Condition::unsupported(what).instead("skipChangeCommits"));
         }
-        let scan =
-            cx.with_files(async |files| self.table.read_files(&files, &self.format.options, &added))?;
+        let open = OpenTable::new(&Delta, Arc::clone(&self.table) as _);
+        let scan = cx.with_files(async |files| open.read_files(&files, &self.format.options, &added))?;
         Ok((Rows::of(scan.with_files, &scan.schema)?, added.is_empty().then_some(0)))
     }
 }

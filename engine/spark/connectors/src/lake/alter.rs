@@ -15,7 +15,7 @@ use firesteel_spark_tree::{
 };
 
 pub fn alter_lake(cx: &StatementContext<'_>, open: OpenTable, change: &TableChange) -> Result<(), Condition> {
-    let (name, format) = (open.table.name().to_owned(), open.table.format());
+    let (name, format) = (open.table.name().to_owned(), open.format.name());
     let mut lake = begin_lake(cx, open, "ALTER")?;
     let mut definition = Definition::clone(lake.transaction.definition());
     let mut columns = definition.columns.clone();
@@ -32,6 +32,8 @@ pub fn alter_lake(cx: &StatementContext<'_>, open: OpenTable, change: &TableChan
             for new in added {
                 // `add` refuses a default, which the stored field would lose.
                 let stored = lake
+                    .open
+                    .format
                     .new_columns(std::slice::from_ref(&new.field))
                     .pop()
                     .filter(|_| new.field.default_sql().is_none());

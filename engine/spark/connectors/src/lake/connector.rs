@@ -6,6 +6,8 @@ use super::describe::{lake_detail, lake_history, report_output};
 use super::metadata_tables::metadata_table;
 use super::procedures::{call_procedure, restore_lake};
 use super::read::load_lake;
+use super::stream_sink::SinkTarget;
+use super::stream_source::{LakeStream, StreamParser};
 use super::write::{begin_lake, insert_into_lake};
 use super::{
     OpenTables, find_by_name, find_by_path, lake_catalog, lake_table, named_by_path, read_lake, stream_source,
@@ -14,10 +16,9 @@ use crate::LakeSink;
 use crate::row_level::{self, Target};
 use crate::write_options::required_path;
 use datafusion::execution::runtime_env::RuntimeEnv;
-use firesteel_lake::LakeFormat;
 use firesteel_lake::catalog::{describe, entry};
 use firesteel_sources::catalog::{Catalog, DEFAULT_CATALOG, Properties, TableKind};
-use firesteel_spark_lakes::lake::{self, OpenTable};
+use firesteel_spark_lakes::lake::{self, OpenTable, SparkFormat};
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::catalog::{Definition, LakeView, Names, Table, TableName, exists};
 use firesteel_spark_session::connector::unsupported_operation;
@@ -34,14 +35,19 @@ use firesteel_spark_tree::{
 use firesteel_stream::Timeline;
 use std::sync::Arc;
 
-pub const ICEBERG: LakeConnector = LakeConnector(&firesteel_iceberg::Iceberg);
-pub const PAIMON: LakeConnector = LakeConnector(&firesteel_paimon::Paimon);
+pub const ICEBERG: LakeConnector =
+    LakeConnector { format: &firesteel_iceberg::Iceberg, parse_stream: LakeStream::of_iceberg };
+pub const PAIMON: LakeConnector =
+    LakeConnector { format: &firesteel_paimon::Paimon, parse_stream: LakeStream::of_paimon };
 
-pub struct LakeConnector(&'static dyn LakeFormat);
+pub struct LakeConnector {
+    format: &'static dyn SparkFormat,
+    parse_stream: StreamParser,
+}
 
 impl Connector for LakeConnector {
     fn name(&self) -> &'static str {
-        self.0.name()
+        self.format.name()
     }
 
     fn capabilities(&self) -> Capabilities {
@@ -54,7 +60,7 @@ impl Connector for LakeConnector {
     }
 
     fn read(&self, names: &Names<'_>, request: &ReadRequest<'_>) -> Result<Rows, Condition> {
-        load_lake(names, self.0, request.schema, request.options, request.paths)
+        load_lake(names, self.format, request.schema, request.options, request.paths)
     }
 
     /// The path is a directory or a name.
@@ -65,7 +71,7 @@ impl Connector for LakeConnector {
         path: Option<&str>,
         mut request: WriteRequest,
     ) -> Result<(), Condition> {
-        let name = named_by_path(self.0, required_path(path)?)?;
+        let name = named_by_path(self.format, required_path(path)?)?;
         request.options.remove("path");
 
         match (cx.find(&name)?, &request.mode) {
@@ -99,15 +105,15 @@ impl Connector for LakeConnector {
         new: TableDefinition,
         _: Option<SaveMode>,
     ) -> Result<(), Condition> {
-        create_lake_table(cx, self.0, new)
+        create_lake_table(cx, self.format, new)
     }
 
     fn open(&self, table: Table) -> Box<dyn SparkTable> {
-        Box::new(LakeEntry { format: self.0, entry: table })
+        Box::new(LakeEntry { format: self.format, entry: table })
     }
 
     fn table_at(&self, cx: &StatementContext<'_>, path: &str) -> Result<Option<Table>, Condition> {
-        let Some(open) = find_by_path(cx, self.0, path)? else { return Ok(None) };
+        let Some(open) = find_by_path(cx, self.format, path)? else { return Ok(None) };
 
         let mut entry = entry(open.table.as_ref(), self.name(), path, Options::new());
         if let TableKind::Table(files) = &mut entry.kind {
@@ -118,16 +124,16 @@ impl Connector for LakeConnector {
     }
 
     fn catalogs(&self, settings: &Properties, runtime: &Arc<RuntimeEnv>) -> Vec<Arc<dyn Catalog>> {
-        lake::catalogs(self.0, settings, runtime)
+        lake::catalogs(self.format, settings, runtime)
     }
 
     fn default_namespace(&self, settings: &Properties, catalog: &str) -> Option<String> {
-        lake::default_namespace(self.0, settings, catalog)
+        lake::default_namespace(self.format, settings, catalog)
     }
 
     fn load_table(&self, cx: &StatementContext<'_>, name: &TableName) -> Result<Option<Table>, Condition> {
         let Some(catalog) = lake_catalog(cx, name.catalog.name())? else { return Ok(None) };
-        let Some(open) = find_by_name(cx, catalog.as_ref(), &name.database, &name.name)? else {
+        let Some(open) = find_by_name(cx, self.format, catalog.as_ref(), &name.database, &name.name)? else {
             return Ok(None);
         };
 
@@ -160,14 +166,14 @@ impl Connector for LakeConnector {
         request.check_no_schema()?;
         let table = match request.table {
             Some(table) => table,
-            None => &*cx.table(&named_by_path(self.0, request.required_path()?)?)?,
+            None => &*cx.table(&named_by_path(self.format, request.required_path()?)?)?,
         };
 
-        let Some(open) = lake_table(cx, table)?.filter(|open| open.table.format() == self.name()) else {
+        let Some(open) = lake_table(cx, table)?.filter(|open| open.format.name() == self.name()) else {
             let message = format!("`{}` is no {} table; use readStream.table", table.name, self.name());
             return Err(invalid_stream("UNSUPPORTED_STREAMING_SOURCE", message));
         };
-        stream_source::define(cx, open, request.options)
+        stream_source::define(cx, open, request.options, self.parse_stream)
     }
 
     fn sink_support(&self, _: &str) -> Option<SinkSupport> {
@@ -181,12 +187,20 @@ impl Connector for LakeConnector {
         query_id: &str,
         _: &Timeline,
     ) -> Result<Box<dyn Sink>, Condition> {
-        Ok(Box::new(LakeSink::open(cx, request, query_id)?))
+        LakeSink::open(cx, request, query_id, |request| {
+            let path = request.path.as_deref();
+            let (name, location) = match &request.table {
+                Some(name) => (name.clone(), path),
+                None => (named_by_path(self.format, path.unwrap_or_default())?, None),
+            };
+            request.open_table(cx, &name, location, Options::new())?;
+            Ok(SinkTarget::Table(name))
+        })
     }
 }
 
 struct LakeEntry {
-    format: &'static dyn LakeFormat,
+    format: &'static dyn SparkFormat,
     entry: Table,
 }
 
@@ -278,7 +292,7 @@ impl SparkTable for LakeEntry {
     ) -> Result<Option<Rows>, Condition> {
         match view {
             LakeView::Metadata(name) => {
-                metadata_table(cx, &self.entry, &name, options)?.into_rows().map(Some)
+                metadata_table(cx, &self.version(cx)?, &name, options)?.into_rows().map(Some)
             }
             LakeView::Version(option, version) => {
                 let mut options = options.clone();
@@ -292,7 +306,9 @@ impl SparkTable for LakeEntry {
         let from = self.entry.stored_name()?;
         let Some(catalog) = lake_catalog(cx, from.catalog.name())? else {
             // The warehouse would move its directory.
-            if self.format.name() == "iceberg" && self.entry.files().is_some_and(|files| files.is_managed) {
+            if self.format.rules().has_absolute_paths
+                && self.entry.files().is_some_and(|files| files.is_managed)
+            {
                 let what = "renaming a managed Iceberg table, whose metadata has the paths of its files,";
                 return Err(Condition::unsupported(what).instead("CREATE TABLE … AS SELECT"));
             }
@@ -304,7 +320,7 @@ impl SparkTable for LakeEntry {
         let namespace = if levels.is_empty() { from.database.clone() } else { levels.join(".") };
 
         cx.wait(catalog.rename_table((&from.database, &from.name), (&namespace, name)))??;
-        OpenTables::<OpenTable>::of(cx).all().clear();
+        OpenTables::of(cx).all().clear();
         Ok(())
     }
 
@@ -321,7 +337,7 @@ impl SparkTable for LakeEntry {
         let Some(catalog) = lake_catalog(cx, name.catalog.name())? else { return cx.drop_entry(&self.entry) };
 
         cx.wait(catalog.drop_table(&name.database, &name.name, purge))??;
-        OpenTables::<OpenTable>::of(cx).all().clear();
+        OpenTables::of(cx).all().clear();
         Ok(())
     }
 }

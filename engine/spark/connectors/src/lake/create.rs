@@ -3,20 +3,20 @@
 use super::write::{LakeWrite, begin_lake, write_lake};
 use super::{find_by_path, lake_catalog, lake_location, lake_table, path_in};
 use crate::row_level::commit_after;
+use firesteel_lake::Definition;
 use firesteel_lake::catalog::{OWNER, check_no_secrets};
 use firesteel_lake::definition::{COMMENT, without_ids};
 use firesteel_lake::error::invalid;
-use firesteel_lake::{Definition, LakeFormat};
+use firesteel_lake::evolution::of_query;
 use firesteel_sources::catalog::{DEFAULT_CATALOG, TableMetadata};
-use firesteel_spark_lakes::delta::schema::of_query;
-use firesteel_spark_lakes::lake::{CATALOG, OpenTable, catalog_properties};
+use firesteel_spark_lakes::lake::{CATALOG, OpenTable, SparkFormat, catalog_properties};
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::{Table, TableName, exists, of_catalog, reserved};
 use firesteel_spark_tree::{Condition, DataType, Field, Options, PartitionTransform, TableDefinition};
 
 pub fn create_lake_table(
     cx: &StatementContext<'_>,
-    format: &'static dyn LakeFormat,
+    format: &'static dyn SparkFormat,
     mut new: TableDefinition,
 ) -> Result<(), Condition> {
     cx.check_no_transaction("CREATE TABLE")?;
@@ -46,7 +46,7 @@ pub fn create_lake_table(
     if input.is_none() {
         new.properties.extend(std::mem::take(&mut new.options));
     }
-    let columns = format.stored_columns(without_ids(&columns));
+    let columns = format.new_columns(&columns);
     let (lake, entry) = match &old {
         Some(old) => (Some(replacement(cx, format, old, &new, columns)?), None),
         None => creation(cx, format, by_path.is_none().then_some(&name), &new, columns, input.is_some())?,
@@ -65,13 +65,13 @@ pub fn create_lake_table(
 /// The transaction that creates the table, unless one lies in its location already, and its entry if it is of the warehouse.
 fn creation(
     cx: &StatementContext<'_>,
-    format: &'static dyn LakeFormat,
+    format: &'static dyn SparkFormat,
     name: Option<&TableName>,
     new: &TableDefinition,
     columns: Vec<Field>,
     has_query: bool,
 ) -> Result<(Option<LakeWrite>, Option<TableMetadata>), Condition> {
-    let begin = |table| begin_lake(cx, OpenTable::new(table), "CREATE").map(Some);
+    let begin = |table| begin_lake(cx, OpenTable::new(format, table), "CREATE").map(Some);
     if let Some(name) = name
         && let Some(catalog) = lake_catalog(cx, name.catalog.name())?
     {
@@ -120,7 +120,7 @@ fn creation(
 /// It has only the table's place: all else is in its own metadata.
 fn warehouse_entry(
     cx: &StatementContext<'_>,
-    format: &dyn LakeFormat,
+    format: &'static dyn SparkFormat,
     name: &TableName,
     new: &TableDefinition,
     columns: Vec<Field>,
@@ -151,12 +151,12 @@ fn warehouse_entry(
 /// The table keeps its history and its properties.
 fn replacement(
     cx: &StatementContext<'_>,
-    format: &dyn LakeFormat,
+    format: &'static dyn SparkFormat,
     old: &Table,
     new: &TableDefinition,
     columns: Vec<Field>,
 ) -> Result<LakeWrite, Condition> {
-    let open = lake_table(cx, old)?.filter(|open| open.table.format() == format.name());
+    let open = lake_table(cx, old)?.filter(|open| open.format.name() == format.name());
     let open = open.ok_or_else(|| {
         Condition::unsupported(format!("replacing `{}` by a table USING {}", old.name, format.name()))
             .instead("DROP first")

@@ -57,14 +57,15 @@ pub fn lake_history(
 
 pub fn lake_detail(cx: &StatementContext<'_>, open: &OpenTable) -> Result<Value, Condition> {
     let (table, files) = (&open.table, cx.wait(open.table.files())??);
+    let newest = cx.wait(table.history(1))??.pop();
     let mut properties = table.definition().properties.clone();
     Ok(json!({
-        "format": table.format(),
+        "format": table.format().name(),
         "id": table.id(),
         "name": table.name(),
         "description": properties.remove(COMMENT),
         "location": table.location(),
-        "lastModified": table.snapshot().map(|snapshot| snapshot.timestamp_ms.saturating_mul(1000)),
+        "lastModified": newest.map(|snapshot| snapshot.timestamp_ms.saturating_mul(1000)),
         "partitionColumns": table.definition().partitioning_sql(),
         "clusteringColumns": [],
         "numFiles": files.len(),

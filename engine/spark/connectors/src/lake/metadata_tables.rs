@@ -1,15 +1,13 @@
 //! The metadata tables of lake tables: `t.snapshots`, `t.files`, `t.partitions`.
 
-use super::{lake_table, with_timestamp};
-use crate::delta::open_delta;
+use super::with_timestamp;
 use crate::output::output;
 use arrow::array::{Array, ArrayRef, RecordBatch, StructArray, new_empty_array};
 use arrow::datatypes::DataType as Arrow;
 use datafusion::common::ScalarValue;
 use firesteel_lake::{DataFile, DeleteKind, PartitionField};
 use firesteel_spark_functions::arrow_type;
-use firesteel_spark_lakes::delta::DeltaScanner;
-use firesteel_spark_session::catalog::Table;
+use firesteel_spark_lakes::lake::{LakeScanner, OpenTable};
 use firesteel_spark_session::errors::{internal, of_engine};
 use firesteel_spark_session::{Output, StatementContext};
 use firesteel_spark_tree::{Condition, DataType, Field, Options};
@@ -28,31 +26,24 @@ struct FileRow {
 
 pub fn metadata_table(
     cx: &StatementContext<'_>,
-    table: &Table,
+    open: &OpenTable,
     name: &str,
     options: &Options,
 ) -> Result<Output, Condition> {
-    let (options, is_of_files) = (
-        with_timestamp(cx, options)?,
-        name == "partitions" || ["files", "data_files", "delete_files"].contains(&name),
-    );
-    let refused = || {
-        let format = table.files().map(|files| files.format.as_str()).unwrap_or_default();
-        Condition::unsupported(format!("the metadata table {name} of this {format} table"))
-            .instead("files, partitions, and DESCRIBE HISTORY")
-    };
-    let (partition, mut files) = match lake_table(cx, table)? {
-        Some(open) => {
-            let then = cx.with_files(async |files| open.as_of(&files, &options).await)?.table;
-            if !is_of_files {
-                let found = cx.wait(then.metadata_table(name))??.ok_or_else(refused)?;
-                return output(found.columns, &found.rows);
-            }
-            lake_files(then.as_ref(), &cx.wait(then.files())??)?
-        }
-        None if is_of_files => delta_files(cx, table.location(), &options)?,
-        _ => return Err(refused()),
-    };
+    let options = with_timestamp(cx, options)?;
+    let table = cx.with_files(async |files| open.as_of(&files, &options).await)?.table;
+
+    if !["partitions", "files", "data_files", "delete_files"].contains(&name) {
+        let found = cx.wait(table.metadata_table(name))??.ok_or_else(|| {
+            Condition::unsupported(format!("the metadata table {name} of this {} table", open.format.name()))
+                .instead("files, partitions, and DESCRIBE HISTORY")
+        })?;
+        return output(found.columns, &found.rows);
+    }
+
+    let scanner =
+        cx.with_files(async |files| LakeScanner::new(&files, &table, table.definition(), &Options::new()))?;
+    let (partition, mut files) = lake_files(table.as_ref(), &scanner, &cx.wait(table.files())??)?;
     if name == "partitions" {
         return partitions(partition, files);
     }
@@ -71,39 +62,10 @@ pub fn metadata_table(
     )
 }
 
-fn delta_files(
-    cx: &StatementContext<'_>,
-    location: &str,
-    options: &Options,
-) -> Result<(Vec<Field>, Vec<FileRow>), Condition> {
-    let now = open_delta(cx, location)?;
-    let table = cx.with_files(async |files| now.as_of(&files, options).await)?;
-    let scanner = cx.with_files(async |files| {
-        DeltaScanner::new(&files, &table.log, &table.snapshot.metadata, &Options::new())
-    })?;
-    let row = |file: &Arc<firesteel_delta::AddFile>| {
-        let root = table.log.resolve(&file.path).map_err(firesteel_spark_lakes::delta::condition)?;
-        let path = firesteel_delta::DeltaLog { root, ..table.log.clone() }.shown();
-        Ok(FileRow {
-            content: 0,
-            path,
-            partition: scanner.partition_values(file)?,
-            rows: file.rows(),
-            size: file.size,
-        })
-    };
-    let columns = scanner.schema.columns();
-    let partition = scanner
-        .schema
-        .partition_by
-        .iter()
-        .map(|at| Field::new(&columns[*at].name, columns[*at].data_type.clone(), true));
-    Ok((partition.collect(), table.snapshot.files().map(row).collect::<Result<_, Condition>>()?))
-}
-
 /// With the partition fields of the table and of all its files.
 fn lake_files(
     table: &dyn firesteel_lake::LakeTable,
+    scanner: &LakeScanner,
     tasks: &[firesteel_lake::FileScanTask],
 ) -> Result<(Vec<Field>, Vec<FileRow>), Condition> {
     let deletes: BTreeMap<&str, _> = tasks
@@ -131,8 +93,9 @@ fn lake_files(
         }
     }
     let row = |(content, file): &(u8, &DataFile)| {
+        let values = scanner.partition(file)?;
         let value = |(field, data_type): &(&PartitionField, DataType)| {
-            let own = file.partitioning.iter().zip(&file.partition).find(|(own, _)| is_same(own, field));
+            let own = file.partitioning.iter().zip(&values).find(|(own, _)| is_same(own, field));
             own.and_then(|(_, value)| value.scalar(&arrow_type(data_type)))
                 .map_or_else(|| ScalarValue::try_new_null(&arrow_type(data_type)), Ok)
         };
@@ -142,7 +105,7 @@ fn lake_files(
             content: *content,
             path: file.path.clone(),
             partition,
-            rows: Some(file.rows),
+            rows: file.live_rows(),
             size: file.size,
         })
     };

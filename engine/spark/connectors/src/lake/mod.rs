@@ -1,5 +1,7 @@
-//! Statements on Iceberg and Paimon tables. Each statement reads one version of a
-//! table, has tasks write new files, and commits once.
+//! Statements on lake tables. Each reads one version of a table, has tasks write new files, and commits once.
+//!
+//! `connector`, `create`, `alter`, `procedures` and `stream_source` are for the formats with catalogs and
+//! field ids. The other modules serve every format.
 
 mod alter;
 mod connector;
@@ -8,20 +10,20 @@ pub mod describe;
 pub mod metadata_tables;
 mod procedures;
 pub mod read;
-mod stream_sink;
+pub mod stream_sink;
 mod stream_source;
 mod transactions;
-mod write;
+pub mod write;
 
 pub use connector::{ICEBERG, PAIMON};
 pub use stream_sink::LakeSink;
 
 use crate::row_level::trees;
 use firesteel_lake::catalog::full_name;
-use firesteel_lake::{LakeCatalog, LakeFormat, LakeTable};
+use firesteel_lake::{LakeCatalog, LakeTable};
 use firesteel_sources::catalog::DEFAULT_CATALOG;
 use firesteel_spark_files::Scan;
-use firesteel_spark_lakes::lake::{self, OpenTable, format_named, lake_io};
+use firesteel_spark_lakes::lake::{self, OpenTable, SparkFormat, catalog_format, lake_io};
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::{Definition, Table};
 use firesteel_spark_session::constants::text_of;
@@ -31,29 +33,31 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use transactions::check_not_written;
 
-/// The version of each table that a statement has opened, by its directory or its name. So one query reads one version.
-pub struct OpenTables<T>(Mutex<BTreeMap<String, T>>);
+/// A format's name, and a table's directory or name.
+type TableKey = (&'static str, String);
 
-impl<T> Default for OpenTables<T> {
-    fn default() -> Self {
-        Self(Mutex::default())
-    }
-}
+/// The version of each table that a statement has opened. So one query reads one version.
+#[derive(Default)]
+struct OpenTables(Mutex<BTreeMap<TableKey, OpenTable>>);
 
-impl<T: Send + 'static> OpenTables<T> {
-    pub fn of(cx: &StatementContext<'_>) -> Arc<Self> {
+impl OpenTables {
+    fn of(cx: &StatementContext<'_>) -> Arc<Self> {
         cx.extensions.get()
     }
 
-    pub fn all(&self) -> MutexGuard<'_, BTreeMap<String, T>> {
+    fn all(&self) -> MutexGuard<'_, BTreeMap<TableKey, OpenTable>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn forget(&self, table: &dyn LakeTable) {
+        self.all().retain(|_, open| open.table.name() != table.name());
     }
 }
 
 /// The format and the directory in `` iceberg.`/data/t` ``.
-fn path_in(name: &[String]) -> Option<(&'static dyn LakeFormat, &str)> {
+fn path_in(name: &[String]) -> Option<(&'static dyn SparkFormat, &str)> {
     match name {
-        [format, path] if path.contains('/') => Some((format_named(format)?, path)),
+        [format, path] if path.contains('/') => Some((catalog_format(format)?, path)),
         _ => None,
     }
 }
@@ -83,31 +87,32 @@ pub fn lake_catalog(
 /// The table as this statement has first seen it; `None` if there is none.
 fn opened(
     cx: &StatementContext<'_>,
+    format: &'static dyn SparkFormat,
     name: String,
     load: impl Future<Output = Result<Option<Arc<dyn LakeTable>>, Condition>>,
 ) -> Result<Option<OpenTable>, Condition> {
-    if let Some(table) = OpenTables::<OpenTable>::of(cx).all().get(&name) {
+    let key = (format.name(), name);
+    if let Some(table) = OpenTables::of(cx).all().get(&key) {
         return Ok(Some(table.clone()));
     }
-    if let Some(key) = ["spark.wap.branch", "spark.wap.id"].into_iter().find(|key| cx.setting(key).is_some())
-    {
-        return Err(Condition::unsupported(format!("write-audit-publish, which {key} asks for,")));
-    }
-    Ok(cx.wait(load)??.map(|table| {
-        OpenTables::<OpenTable>::of(cx).all().entry(name).or_insert(OpenTable::new(table)).clone()
-    }))
+
+    format.check_settings(&cx.functions.conf)?;
+    Ok(cx
+        .wait(load)??
+        .map(|table| OpenTables::of(cx).all().entry(key).or_insert(OpenTable::new(format, table)).clone()))
 }
 
 fn find_by_name(
     cx: &StatementContext<'_>,
+    format: &'static dyn SparkFormat,
     catalog: &dyn LakeCatalog,
     namespace: &str,
     name: &str,
 ) -> Result<Option<OpenTable>, Condition> {
-    opened(cx, full_name(catalog.name(), namespace, name), catalog.load_table(namespace, name))
+    opened(cx, format, full_name(catalog.name(), namespace, name), catalog.load_table(namespace, name))
 }
 
-fn lake_location(
+pub fn lake_location(
     cx: &StatementContext<'_>,
     path: &str,
 ) -> Result<(String, firesteel_lake::FileIO), Condition> {
@@ -116,53 +121,49 @@ fn lake_location(
     cx.with_files(async |files| Ok((lake::location(&path)?, lake_io(&files))))
 }
 
-fn find_by_path(
+pub fn find_by_path(
     cx: &StatementContext<'_>,
-    format: &dyn LakeFormat,
+    format: &'static dyn SparkFormat,
     path: &str,
 ) -> Result<Option<OpenTable>, Condition> {
     let (location, io) = lake_location(cx, path)?;
-    let found = opened(cx, location.clone(), format.open(&io, &location, &location))?;
-    Ok(found.filter(|open| open.table.format() == format.name()))
+    opened(cx, format, location.clone(), format.open(&io, &location, &location))
 }
 
-/// `None` for a table of any other format.
+/// `None` unless its format is one with catalogs.
 pub fn lake_table(cx: &StatementContext<'_>, table: &Table) -> Result<Option<OpenTable>, Condition> {
     let (Some(format), Some(files), Definition::Stored(catalog, entry)) =
-        (table.files().and_then(|files| format_named(&files.format)), table.files(), &table.definition)
+        (table.files().and_then(|files| catalog_format(&files.format)), table.files(), &table.definition)
     else {
         return Ok(None);
     };
     let found = match lake_catalog(cx, catalog.name())? {
-        Some(catalog) => find_by_name(cx, catalog.as_ref(), &entry.database, &entry.name)?,
+        Some(catalog) => find_by_name(cx, format, catalog.as_ref(), &entry.database, &entry.name)?,
         None => find_by_path(cx, format, &files.location)?,
     };
     found.map(Some).ok_or_else(|| lake::no_table(format.name(), &files.location))
 }
 
 pub fn read_lake(cx: &StatementContext<'_>, open: &OpenTable, options: &Options) -> Result<Scan, Condition> {
-    cx.check_files(Direction::Read, Some(open.table.format()), options)?;
+    cx.check_files(Direction::Read, Some(open.format.name()), options)?;
     check_not_written(cx, open.table.as_ref())?;
     let options = with_timestamp(cx, options)?;
     cx.with_files(async |files| open.read(&files, &options).await)
 }
 
-/// `spark.read.format("iceberg").load(DIRECTORY)`
-pub fn read_lake_path(
+pub fn open_by_path(
     cx: &StatementContext<'_>,
-    format: &dyn LakeFormat,
+    format: &'static dyn SparkFormat,
     path: &str,
-    options: &Options,
-) -> Result<Scan, Condition> {
-    read_lake(
-        cx,
-        &find_by_path(cx, format, path)?.ok_or_else(|| lake::no_table(format.name(), &cx.absolute(path)))?,
-        options,
-    )
+) -> Result<OpenTable, Condition> {
+    match find_by_path(cx, format, path)? {
+        Some(open) => Ok(open),
+        None => cx.with_files(async |files| Err(format.no_table(&files, &cx.absolute(path)).await)),
+    }
 }
 
 /// The table that `load` or `save` means: a directory if it has a slash, and else a name.
-pub fn named_by_path(format: &dyn LakeFormat, path: &str) -> Result<Vec<String>, Condition> {
+pub fn named_by_path(format: &'static dyn SparkFormat, path: &str) -> Result<Vec<String>, Condition> {
     match path.contains('/') {
         true => Ok(vec![format.name().to_owned(), path.to_owned()]),
         false => firesteel_spark_sql::parse_name(path),

@@ -163,8 +163,8 @@ pub(super) fn restore_lake(
 ) -> Result<Output, Condition> {
     cx.check_no_transaction("RESTORE")?;
     let version = with_timestamp(cx, version)?;
-    let then = cx.with_files(async |files| open.as_of(&files, &version).await)?.table.snapshot();
-    let id = then.ok_or_else(|| invalid(format!("{} has no snapshot", open.table.name())))?.id;
+    let then = cx.with_files(async |files| open.as_of(&files, &version).await)?.table.snapshot_id();
+    let id = then.ok_or_else(|| invalid(format!("{} has no snapshot", open.table.name())))?;
     maintain(
         cx,
         open,
@@ -174,7 +174,7 @@ pub(super) fn restore_lake(
 
 fn maintain(cx: &StatementContext<'_>, open: &OpenTable, task: &Maintenance) -> Result<Output, Condition> {
     let done = cx.wait(open.table.maintain(task))??;
-    OpenTables::<OpenTable>::of(cx).all().remove(open.table.name());
+    OpenTables::of(cx).forget(open.table.as_ref());
     cx.changed(open.table.location())?;
     output(done.columns, &done.rows)
 }

@@ -1,9 +1,8 @@
 //! Reads of lake tables by their directories or names.
 
-use super::read_lake_path;
-use crate::lake::named_by_path;
-use firesteel_lake::LakeFormat;
+use super::{named_by_path, open_by_path, read_lake};
 use firesteel_spark_files::Scan;
+use firesteel_spark_lakes::lake::SparkFormat;
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::catalog::Names;
 use firesteel_spark_tree::{Condition, DataType, Options};
@@ -32,7 +31,7 @@ pub fn newest(
 /// `spark.read.format("iceberg").load(…)`, of a directory or a name.
 pub(super) fn load_lake(
     names: &Names<'_>,
-    format: &dyn LakeFormat,
+    format: &'static dyn SparkFormat,
     given: Option<&DataType>,
     options: &Options,
     paths: &[String],
@@ -47,7 +46,8 @@ pub(super) fn load_lake(
     match names.below_table(&name, options)? {
         Some(rows) if path.contains('/') => Ok(rows),
         _ if path.contains('/') => {
-            newest(names, read_lake_path(names.cx, format, path, options)?, given, options, paths)
+            let open = open_by_path(names.cx, format, path)?;
+            newest(names, read_lake(names.cx, &open, options)?, given, options, paths)
         }
         _ if given.is_some() => {
             Err(firesteel_lake::error::invalid("a lake table has its own schema; leave out .schema(…)"))

@@ -2,8 +2,8 @@
 
 use crate::budget::Budget;
 use firesteel_lake::definition::id_of;
-use firesteel_lake::{ChangeKind, FileScanTask, LakeTable, SnapshotInfo};
-use firesteel_spark_lakes::lake::{OpenTable, lake_version};
+use firesteel_lake::{ChangeKind, FileScanTask, LakeTable, snapshots_after};
+use firesteel_spark_lakes::lake::OpenTable;
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::connector::stream_options::StreamOptions;
@@ -45,7 +45,7 @@ enum OnChange {
 }
 
 #[derive(Clone)]
-struct LakeStream {
+pub struct LakeStream {
     /// As it was when the DataFrame was made. Its columns are the stream's.
     table: OpenTable,
     options: Options,
@@ -55,19 +55,20 @@ struct LakeStream {
     on_overwrite: OnChange,
 }
 
+/// Takes the options of a format's own connector.
+pub type StreamParser = fn(OpenTable, &mut StreamOptions) -> Result<LakeStream, Condition>;
+
 pub fn define(
     cx: &StatementContext<'_>,
     table: OpenTable,
     mut options: StreamOptions,
+    parse: StreamParser,
 ) -> Result<SourceDefinition, Condition> {
-    let format = table.table.format();
-    let mut stream = match format {
-        "paimon" => LakeStream::of_paimon(table, &mut options)?,
-        _ => LakeStream::of_iceberg(table, &mut options)?,
-    };
+    let format = table.table.format().name();
+    let mut stream = parse(table, &mut options)?;
     stream.options = options.0;
     cx.check_files(Direction::Read, Some(format), &stream.options)?;
-    if cx.with_files(async |files| lake_version(&files, &stream.options))?.is_some() {
+    if cx.with_files(async |files| stream.table.format.version(&files, &stream.options))?.is_some() {
         return Err(Condition::unsupported("a stream of a branch, a tag or an earlier version")
             .instead("stream-from-timestamp for Iceberg, and scan.snapshot-id for Paimon"));
     }
@@ -80,7 +81,7 @@ fn limit(options: &mut StreamOptions, name: &str) -> Result<Option<u64>, Conditi
 }
 
 impl LakeStream {
-    fn of_iceberg(table: OpenTable, options: &mut StreamOptions) -> Result<Self, Condition> {
+    pub fn of_iceberg(table: OpenTable, options: &mut StreamOptions) -> Result<Self, Condition> {
         let budget = Budget {
             files_max: limit(options, "streaming-max-files-per-micro-batch")?,
             rows_max: limit(options, "streaming-max-rows-per-micro-batch")?,
@@ -93,7 +94,7 @@ impl LakeStream {
         Ok(Self { table, options: Options::new(), start, budget, on_delete, on_overwrite })
     }
 
-    fn of_paimon(table: OpenTable, options: &mut StreamOptions) -> Result<Self, Condition> {
+    pub fn of_paimon(table: OpenTable, options: &mut StreamOptions) -> Result<Self, Condition> {
         // A table's properties are the defaults of its readers.
         for (name, value) in &table.table.definition().properties {
             let is_start =
@@ -137,7 +138,7 @@ impl LakeStream {
 
 impl SourceFormat for LakeStream {
     fn name(&self) -> String {
-        format!("{}[{}]", self.table.table.format(), self.table.table.name())
+        format!("{}[{}]", self.table.table.format().name(), self.table.table.name())
     }
 
     fn open(&self, cx: &StatementContext<'_>, directory: Directory) -> Result<Box<dyn Source>, Condition> {
@@ -145,7 +146,7 @@ impl SourceFormat for LakeStream {
         let mut source = LakeSource { stream, directory, newest, is_pinned: false, steps: VecDeque::new() };
         source.refresh(cx)?;
         if let Start::Latest = self.start {
-            let now = || Ok(json!(source.newest.snapshot().map(|snapshot| snapshot.id)).to_string());
+            let now = || Ok(json!(source.newest.snapshot_id()).to_string());
             let id: Option<i64> = serde_json::from_str(&source.directory.pinned("latest", now)?)
                 .map_err(|error| source.directory.unusable(error))?;
             source.stream.start = id.map_or(Start::Oldest, |id| Start::At(Position::after(id)));
@@ -246,7 +247,7 @@ impl LakeSource {
             return self
                 .position(&serde_json::from_str(&text).map_err(|error| self.directory.unusable(error))?);
         }
-        let Some(newest) = self.newest.snapshot() else { return Ok(None) };
+        let Some(newest) = cx.wait(self.newest.history(1))??.pop() else { return Ok(None) };
         let history = || cx.wait(self.newest.history(usize::MAX))?;
         let origin = match self.stream.start {
             Start::Oldest | Start::Latest => history()?.pop().map(|first| Position::before(first.id, true)),
@@ -322,25 +323,6 @@ impl LakeSource {
             }
         }
         Ok(Arc::default())
-    }
-}
-
-/// The newest first. `None` unless they all follow on that snapshot, which itself may have expired.
-async fn snapshots_after(table: &dyn LakeTable, id: i64) -> Result<Option<Vec<SnapshotInfo>>, Condition> {
-    if table.snapshot().is_some_and(|newest| newest.id == id) {
-        return Ok(Some(Vec::new()));
-    }
-    let mut limit = 2usize;
-    loop {
-        let mut history = table.history(limit).await?;
-        match history.iter().position(|snapshot| snapshot.parent_id == Some(id)) {
-            Some(at) => {
-                history.truncate(at + 1);
-                return Ok(Some(history));
-            }
-            None if history.len() < limit => return Ok(None),
-            None => limit = limit.saturating_mul(8),
-        }
     }
 }
 

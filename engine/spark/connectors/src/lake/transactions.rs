@@ -28,13 +28,6 @@ fn changes_in(open: &OpenTransaction) -> &[Transaction] {
     open.pending::<PendingCommits>().map_or(&[], |pending| &pending.0)
 }
 
-fn is_append(change: &Transaction) -> bool {
-    change.removed.is_empty()
-        && change.reads.is_empty()
-        && change.overwrite.is_none()
-        && change.write_id.is_none()
-}
-
 fn written(table: &str) -> Condition {
     let message = format!("this transaction has changed {table}, so it can only append to it until COMMIT");
     Condition::new("LAKE_TABLE_WRITTEN_IN_TRANSACTION", "25000", message)
@@ -69,7 +62,8 @@ pub(super) fn commit_or_keep(cx: &StatementContext<'_>, change: Transaction) -> 
     match changes.iter_mut().find(|earlier| earlier.base().name() == change.base().name()) {
         None => changes.push(change),
         Some(earlier)
-            if is_append(&change)
+            if change.is_blind_append()
+                && change.write_id.is_none()
                 && earlier.definition() == change.definition()
                 && earlier.overwrite != Some(firesteel_lake::Overwrite::Partitions) =>
         {
@@ -85,9 +79,9 @@ pub(super) fn commit_or_keep(cx: &StatementContext<'_>, change: Transaction) -> 
 }
 
 fn commit_together(cx: &StatementContext<'_>, changes: &[Transaction]) -> Result<(), Condition> {
-    for done in cx.wait(commit_all(changes))?? {
+    for done in cx.wait(commit_all(changes))??.into_iter().filter(|done| done.added + done.removed > 0) {
         let files = CommittedFiles {
-            table: &done.location,
+            table: &firesteel_common::redacted(&done.location),
             version: done.snapshot_id,
             added: done.added as u64,
             removed: done.removed as u64,

@@ -1,31 +1,36 @@
-//! New rows for an Iceberg or Paimon table, and its transaction as the target of row-level statements.
+//! New rows for a lake table, and its transaction as the target of row-level statements.
 
 use super::OpenTables;
 use super::transactions::{check_joinable, check_not_written, commit_or_keep};
-use crate::row_level::new_rows::{by_column_names, inserted_rows, mode_with_partition, with_checked_nulls};
+use crate::output::counts_output;
+use crate::row_level::new_rows::{
+    above, by_column_names, inserted_rows, mode_with_partition, with_checked_nulls,
+};
 use crate::row_level::{FileStats, Rewrite, RowLevelWrite, TargetFiles, commit_after, delete_rows, trees};
-use crate::write_options::{flag, write_id};
+use crate::write_options::flag;
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::LogicalPlan;
-use firesteel_lake::definition::without_ids;
-use firesteel_lake::{Definition, FileScanTask, Overwrite, Transaction};
+use firesteel_lake::evolution::{OtherTypes, merged};
+use firesteel_lake::{FileScanTask, LakeError, Overwrite, Transaction};
 use firesteel_operators::Arrangement;
 use firesteel_spark_files::Scan;
-use firesteel_spark_lakes::delta::FileKind;
-use firesteel_spark_lakes::delta::schema::{OtherTypes, merged};
-use firesteel_spark_lakes::lake::{LakeScanner, OpenTable, format_named, lake_write_plan};
+use firesteel_spark_lakes::lake::{
+    CHANGE_TYPE, FileKind, LakeScanner, OpenTable, RowCheck, lake_write_plan, set_overwrite,
+};
 use firesteel_spark_plans::Resolved;
 use firesteel_spark_session::catalog::{Names, Table};
 use firesteel_spark_session::connector::{ColumnMatch, WriteMode, WriteRequest};
-use firesteel_spark_session::errors::ANALYSIS;
-use firesteel_spark_session::{Query, StatementContext};
+use firesteel_spark_session::{Output, Query, StatementContext};
 use firesteel_spark_settings::Direction;
 use firesteel_spark_tree::{Condition, Expression, Field, Options};
 use std::sync::Arc;
 
+/// Begins the error that a task raises for a row which fails a check. The check's index follows.
+const FAILED_CHECK: &str = "failed row check ";
+
 pub struct LakeWrite {
     pub transaction: Transaction,
-    open: OpenTable,
+    pub open: OpenTable,
     /// Of the version that was read, once a statement has asked for them.
     files: Arc<[FileScanTask]>,
 }
@@ -47,7 +52,7 @@ impl TargetFiles for LakeFiles {
             .map(|task| FileStats {
                 rows: task.rows(),
                 size: task.file.size,
-                has_deletes: !task.deletes.is_empty(),
+                has_deletes: task.has_deletes(),
             })
             .collect()
     }
@@ -56,7 +61,8 @@ impl TargetFiles for LakeFiles {
         let file = &self.files[file].file;
         // Files of an earlier partitioning are compacted together, and so get the present one.
         let is_current = *file.partitioning == *self.open.table.definition().partitioning;
-        Ok(Vec::from_iter(is_current.then(|| format!("{:?}", file.partition).into())))
+        let values = self.scanner.partition(file)?;
+        Ok(Vec::from_iter(is_current.then(|| format!("{values:?}").into())))
     }
 
     fn scan(&self, files: &[(usize, usize)], is_read: bool) -> Result<Scan, Condition> {
@@ -68,41 +74,117 @@ impl TargetFiles for LakeFiles {
 }
 
 impl LakeWrite {
-    /// New columns as the table's format stores them, without the ids of any other table.
-    pub fn new_columns(&self, columns: &[Field]) -> Vec<Field> {
-        format_named(self.open.table.format())
-            .map(|format| format.stored_columns(without_ids(columns)))
-            .unwrap_or_default()
+    /// Takes `txnAppId` and `txnVersion` from the options. False if the table has that write already.
+    pub fn claim_write_id(
+        &mut self,
+        cx: &StatementContext<'_>,
+        options: &Options,
+    ) -> Result<bool, Condition> {
+        let version = options.get("txnversion").map(|version| version.trim().parse());
+        self.transaction.write_id = match (options.get("txnappid"), version) {
+            (None, None) => None,
+            (Some(app_id), Some(Ok(version @ 0..))) => Some((app_id.clone(), version)),
+            _ => {
+                let message = "an idempotent write needs both txnAppId and txnVersion, a number from 0 on";
+                return Err(self.open.format.condition(LakeError::IllegalOption, message.to_owned()));
+            }
+        };
+
+        let is_repeated = cx.wait(self.transaction.is_repeated_in(self.open.table.as_ref()))??;
+        if is_repeated {
+            let name = self.open.table.name();
+            cx.engine.notify(format!(
+                "{name} has a write with this txnAppId and txnVersion already, so it is skipped"
+            ));
+        }
+        Ok(!is_repeated)
     }
 
-    fn add_columns(&mut self, columns: &[Field], other_types: OtherTypes) -> Result<(), Condition> {
-        let mut definition = Definition::clone(self.transaction.definition());
-        let all = merged(&definition.columns, &self.new_columns(columns), other_types).map_err(|error| {
-            Condition::new("INCOMPATIBLE_DATA_FOR_TABLE.CANNOT_SAFELY_CAST", "KD000", error.message)
-                .raised_as(ANALYSIS)
-        })?;
-        if all == definition.columns {
+    pub fn overwrite(&mut self, cx: &StatementContext<'_>, scope: Overwrite) -> Result<(), Condition> {
+        cx.with_files(async |files| set_overwrite(&files, &mut self.transaction, scope))
+    }
+
+    /// Writes the rows, whose columns are found by name, deletes those that are `replaced`, and commits.
+    pub fn insert(
+        mut self,
+        cx: &StatementContext<'_>,
+        input: &Resolved,
+        options: &Options,
+        replaced: Option<Expression>,
+        checks: Vec<RowCheck<Expression>>,
+    ) -> Result<(), Condition> {
+        let columns = self.open.table.columns(self.transaction.definition())?.logical;
+        let rows = by_column_names(cx, input, &columns)?;
+        cx.report(&input.observed)?;
+
+        commit_after(cx, &mut self, |lake| {
+            lake.write_rows(cx, rows, FileKind::Data, options, checks)?;
+            lake.transaction.record_output();
+            match replaced {
+                Some(filter) if lake.open.table.exists() => lake.delete_replaced(cx, filter),
+                _ => Ok(()),
+            }
+        })
+    }
+
+    /// Once the rows that take their place are written.
+    fn delete_replaced(&mut self, cx: &StatementContext<'_>, filter: Expression) -> Result<(), Condition> {
+        let new = Vec::from_iter(self.transaction.added.iter().cloned().map(FileScanTask::new));
+        let rewrite = Rewrite::new(cx, trees::plain_target(), vec![self.open.table.name().to_owned()], self)?;
+        delete_rows(&rewrite, self, filter)?;
+        if self.transaction.change_files.is_empty() {
             return Ok(());
         }
-        definition.set_columns(all);
-        self.transaction.set_definition(definition)
+
+        // A commit with change files has to have all its changes in them.
+        let rows = rewrite.over(self.scanner(cx)?.numbered(new.iter().enumerate(), None)?)?;
+        let columns = rewrite.columns.iter().map(|field| rewrite.old(&field.name));
+        let columns = columns.chain([trees::named(trees::text("insert"), CHANGE_TYPE)]).collect();
+        self.write(cx, cx.resolve(&trees::project(rows, columns))?, FileKind::Changes).map(drop)
     }
 
-    /// The rows have the table's columns, in its order.
+    /// For files of the version that was read, with the columns that will be committed.
+    fn scanner(&self, cx: &StatementContext<'_>) -> Result<LakeScanner, Condition> {
+        cx.with_files(async |files| {
+            LakeScanner::new(&files, &self.open.table, self.transaction.definition(), &Options::new())
+        })
+    }
+
+    /// The rows have the table's columns, in its order. They get the table's own checks, too.
     fn write_rows(
         &mut self,
         cx: &StatementContext<'_>,
         rows: Resolved,
+        kind: FileKind,
         options: &Options,
+        mut checks: Vec<RowCheck<Expression>>,
     ) -> Result<Vec<FileStats>, Condition> {
-        let rows = with_checked_nulls(
-            cx,
-            rows,
-            self.open.table.name(),
-            &without_ids(&self.transaction.definition().columns),
-        )?;
+        let format = self.open.format;
+        let mut columns = self.open.table.columns(self.transaction.definition())?.declared;
+        columns.extend(kind.extra_column());
+        let mut rows = with_checked_nulls(cx, rows, self.open.table.name(), &columns)?;
+
+        for RowCheck { holds, error } in format.row_checks(self.transaction.definition())? {
+            checks.push(RowCheck { holds: cx.parse_sql(&holds)?, error });
+        }
+        if let Some(first) = columns.first().filter(|_| !checks.is_empty()) {
+            // In a filter the optimizer could move a check below a join, to rows that are never written.
+            let failures = checks.iter().enumerate().map(|(index, check)| {
+                let message = trees::text(&format!("{FAILED_CHECK}{index}: {}", check.error.message));
+                (trees::is_not_true(check.holds.clone()), trees::call("raise_error", [message]))
+            });
+            let checked = trees::case(failures, Expression::column(&first.name));
+            rows = above(cx, rows, |input| trees::with_column(input, &first.name, checked))?;
+        }
+
+        let failed_check = |error: &Condition| {
+            let (index, _) =
+                error.parameters.get("errorMessage")?.strip_prefix(FAILED_CHECK)?.split_once(':')?;
+            Some(checks.get(index.parse::<usize>().ok()?)?.error.clone())
+        };
         let (plan, arrangement) = rows.arranged(&Names::of(cx), &cx.functions)?;
-        self.write_plan(cx, plan, arrangement, options)
+        self.write_plan(cx, plan, arrangement, kind, options)
+            .map_err(|error| failed_check(&error).unwrap_or_else(|| format.write_error(error)))
     }
 
     fn write_plan(
@@ -110,20 +192,25 @@ impl LakeWrite {
         cx: &StatementContext<'_>,
         plan: LogicalPlan,
         arrangement: Arrangement,
+        kind: FileKind,
         options: &Options,
     ) -> Result<Vec<FileStats>, Condition> {
         let in_order = firesteel_spark_plans::is_small(&plan, &cx.functions.conf);
         let (plan, written) = cx.with_files(async |files| {
-            lake_write_plan(&files, &self.transaction, options, plan, arrangement)
+            lake_write_plan(&files, &self.transaction, kind, options, plan, arrangement)
         })?;
         cx.run(Query { plan, in_order })?.try_for_each(|batch| batch.map(drop))?;
+
         let files = written.take();
-        let facts = files
+        let stats = files
             .iter()
             .map(|file| FileStats { rows: Some(file.rows), size: file.size, has_deletes: false })
             .collect();
-        self.transaction.add(files);
-        Ok(facts)
+        match kind {
+            FileKind::Data => self.transaction.add(files),
+            FileKind::Changes => self.transaction.change_files.extend(files),
+        }
+        Ok(stats)
     }
 }
 
@@ -132,26 +219,58 @@ impl RowLevelWrite for LakeWrite {
         let (table, definition) = (&self.open.table, self.transaction.definition());
         check_not_written(cx, table.as_ref())?;
         table.check_change(definition, false)?;
+        // The partition values of its files would be taken for those of other columns.
+        if table.format().rules().has_plain_files
+            && definition.partitioning != table.definition().partitioning
+        {
+            return Err(Condition::unsupported(
+                "keeping rows of a table whose partition columns are replaced",
+            ));
+        }
+
         self.files = cx.wait(table.files())??;
-        let scanner =
-            cx.with_files(async |files| LakeScanner::new(&files, table, definition, &Options::new()))?;
+        let scanner = self.scanner(cx)?;
         Ok(Box::new(LakeFiles { open: self.open.clone(), scanner, files: Arc::clone(&self.files) }))
     }
 
     fn evolve(&mut self, columns: &[Field]) -> Result<(), Condition> {
-        self.add_columns(columns, OtherTypes::Cast)
+        let format = self.open.format;
+        let old = self.transaction.definition();
+        let all = merged(&old.columns, &format.new_columns(columns), OtherTypes::Cast)
+            .map_err(|message| format.condition(LakeError::IncompatibleTypes, message))?;
+
+        if all == old.columns {
+            return Ok(());
+        }
+        self.transaction.set_definition(format.with_columns(old, all, &[])?)
     }
 
-    fn target_file_bytes(&self, _: &StatementContext<'_>) -> Result<u64, Condition> {
-        Ok(self.open.table.layout(self.transaction.definition())?.target_bytes)
+    fn evolves_by_default(&self, cx: &StatementContext<'_>) -> bool {
+        self.open.format.evolves_by_default(&cx.functions.conf)
+    }
+
+    fn check_removal(&self) -> Result<(), Condition> {
+        self.open.table.check_removal()
+    }
+
+    fn has_change_feed(&self) -> bool {
+        self.open.format.change_directory(self.transaction.definition()).is_some()
+    }
+
+    fn target_file_bytes(&self, cx: &StatementContext<'_>) -> Result<u64, Condition> {
+        self.open.format.compaction_bytes(&self.transaction, &cx.functions.conf)
     }
 
     fn remove(&mut self, files: &[usize]) {
         self.transaction.removed.extend(files.iter().map(|at| self.files[*at].clone()));
     }
 
-    fn write(&mut self, cx: &StatementContext<'_>, rows: Resolved, _: FileKind) -> Result<u64, Condition> {
-        Ok(self.write_rows(cx, rows, &Options::new())?.iter().filter_map(|file| file.rows).sum())
+    fn write(&mut self, cx: &StatementContext<'_>, rows: Resolved, kind: FileKind) -> Result<u64, Condition> {
+        Ok(self
+            .write_rows(cx, rows, kind, &Options::new(), Vec::new())?
+            .iter()
+            .filter_map(|file| file.rows)
+            .sum())
     }
 
     fn write_compacted(
@@ -160,20 +279,34 @@ impl RowLevelWrite for LakeWrite {
         plan: LogicalPlan,
         arrangement: Arrangement,
     ) -> Result<Vec<FileStats>, Condition> {
-        self.write_plan(cx, plan, arrangement, &Options::new())
+        self.write_plan(cx, plan, arrangement, FileKind::Data, &Options::new())
     }
 
     fn file_counts(&self) -> (u64, u64) {
         (self.transaction.added.len() as u64, self.transaction.removed.len() as u64)
     }
 
+    fn record(&mut self, metrics: &[(&'static str, u64)]) {
+        self.transaction.info.metrics.extend(metrics.iter().copied());
+    }
+
+    fn output(&self, counts: &[(&str, u64)]) -> Result<Output, Condition> {
+        if self.open.format.rules().reports_row_counts {
+            counts_output(counts)
+        } else {
+            Ok(Output::default())
+        }
+    }
+
     fn commit_now(&mut self, cx: &StatementContext<'_>) -> Result<(), Condition> {
-        OpenTables::<OpenTable>::of(cx).all().remove(self.open.table.name());
+        OpenTables::of(cx).forget(self.open.table.as_ref());
+
         let operation = self.transaction.operation.to_lowercase();
         let level = self.transaction.definition().property(&format!("write.{operation}.isolation-level"));
-        // As in Spark, an append conflicts with nothing, even if it has read its table.
+        // As in Spark, an append that has read its table conflicts only where all commits are serializable.
         let is_checked = operation != "write" || self.transaction.overwrite.is_some();
-        if is_checked && !level.is_some_and(|level| level.eq_ignore_ascii_case("snapshot")) {
+        let is_relaxed = level.is_some_and(|level| level.eq_ignore_ascii_case("snapshot"));
+        if self.open.format.rules().is_serializable || is_checked && !is_relaxed {
             let reads = cx.with_files(async |files| self.open.read_set(&files));
             self.transaction.reads.extend(reads.inspect_err(|_| self.abort_now(cx))?);
         }
@@ -193,7 +326,11 @@ pub fn begin_lake(
 ) -> Result<LakeWrite, Condition> {
     check_joinable(cx, open.table.as_ref())?;
     let mut transaction = Transaction::begin(Arc::clone(&open.table), operation);
-    transaction.summary.extend(cx.setting("spark.app.id").map(|id| ("app-id".to_owned(), id.to_owned())));
+    transaction.info.user = cx.owner();
+    transaction
+        .info
+        .summary
+        .extend(cx.setting("spark.app.id").map(|id| ("app-id".to_owned(), id.to_owned())));
     Ok(LakeWrite { transaction, open, files: Arc::default() })
 }
 
@@ -208,29 +345,30 @@ pub fn insert_into_lake(
     let input = inserted_rows(cx, table, request, evolves)?;
     // Without rows, a dynamic overwrite empties a table without partitions. Only Iceberg's insert does not.
     let is_one_partition = table.partition_by().is_empty()
-        && (open.table.format() != "iceberg" || request.columns == ColumnMatch::Saved);
+        && (!open.format.rules().ignores_empty_overwrite || request.columns == ColumnMatch::Saved);
 
     let mut lake = begin_lake(cx, open, "WRITE")?;
     let mut replaced = None;
     match mode_with_partition(cx, table, request)? {
         WriteMode::OverwritePartitions { .. } if !is_one_partition => {
-            lake.transaction.overwrite = Some(Overwrite::Partitions)
+            lake.overwrite(cx, Overwrite::Partitions)?
         }
-        WriteMode::Overwrite | WriteMode::OverwritePartitions { .. } => {
-            lake.transaction.overwrite = Some(Overwrite::All)
+        WriteMode::Overwrite | WriteMode::OverwritePartitions { .. } => lake.overwrite(cx, Overwrite::All)?,
+        WriteMode::OverwriteWhere(condition) => {
+            lake.transaction.operation = "OVERWRITE";
+            replaced = Some(condition);
         }
-        WriteMode::OverwriteWhere(condition) => replaced = Some(condition),
         WriteMode::Append | WriteMode::ErrorIfExists | WriteMode::Ignore => {}
     }
 
     if evolves {
         firesteel_spark_files::check_names(&input.fields(), false)?;
-        lake.add_columns(&input.fields(), OtherTypes::Cast)?;
+        lake.evolve(&input.fields())?;
     }
     write_lake(cx, lake, &input, &request.options, replaced)
 }
 
-/// Writes the rows, whose columns are found by name, and commits.
+/// [`LakeWrite::insert`] with the options of Iceberg's and Paimon's connectors.
 pub(super) fn write_lake(
     cx: &StatementContext<'_>,
     mut lake: LakeWrite,
@@ -238,31 +376,16 @@ pub(super) fn write_lake(
     options: &Options,
     replaced: Option<Expression>,
 ) -> Result<(), Condition> {
-    let table = Arc::clone(lake.transaction.base());
-    cx.check_files(Direction::Write, Some(table.format()), options)?;
-    lake.transaction.write_id =
-        write_id(options).map_err(|error| firesteel_lake::error::invalid(error.message))?;
-    if cx.wait(lake.transaction.is_repeated_in(table.as_ref()))?? {
-        cx.engine.notify(format!(
-            "{} has a write with this txnAppId and txnVersion already, so it is skipped",
-            table.name()
-        ));
+    cx.check_files(Direction::Write, Some(lake.open.format.name()), options)?;
+    if !lake.claim_write_id(cx, options)? {
         return Ok(());
     }
+
     let own = options
         .iter()
         .filter_map(|(key, value)| Some((key.strip_prefix("snapshot-property.")?.to_owned(), value.clone())));
-    lake.transaction.summary.extend(own);
-    let rows = by_column_names(cx, input, &without_ids(&lake.transaction.definition().columns))?;
-    cx.report(&input.observed)?;
-    commit_after(cx, &mut lake, |lake| {
-        lake.write_rows(cx, rows, options)?;
-        let Some(condition) = replaced else { return Ok(()) };
-        lake.transaction.operation = "OVERWRITE";
-        let target = trees::plain_target();
-        delete_rows(&Rewrite::new(cx, target, vec![table.name().to_owned()], lake)?, lake, condition)
-            .map(drop)
-    })
+    lake.transaction.info.summary.extend(own);
+    lake.insert(cx, input, options, replaced, Vec::new())
 }
 
 /// Whether a write asks for the columns that its table lacks.

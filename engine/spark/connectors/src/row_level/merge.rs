@@ -4,8 +4,8 @@
 use super::rewrite::{Branch, CLAUSE, Effect, NO_CLAUSE, Rewrite, check_written, locate};
 use super::trees::{self, TRUE, call, count, grouped, join, named};
 use super::{RowLevelError, RowLevelWrite, Target, commit_after};
+use firesteel_lake::definition::index_of;
 use firesteel_spark_files::FILE_NUMBER;
-use firesteel_spark_lakes::delta::schema;
 use firesteel_spark_session::{Output, StatementContext};
 use firesteel_spark_tree::{
     ColumnAssignment, Condition, Expression, Field, JoinKind, Merge, MergeAction, MergeClause, Relation,
@@ -93,7 +93,7 @@ fn merging<'r>(
 ) -> Result<Merging<'r>, Condition> {
     // Several queries read the source, which may give other rows each time.
     let (source, no_rows) = (rewrite.computed_once(merge.source), rewrite.only(&[])?);
-    let star = |column: &Field| match schema::find(source_columns, &column.name) {
+    let star = |column: &Field| match index_of(source_columns, &column.name) {
         Some(at) => {
             let value =
                 Expression::Column { parts: vec![source_columns[at].name.clone()], plan_id: source.plan_id };

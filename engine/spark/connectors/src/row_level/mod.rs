@@ -17,7 +17,7 @@ use datafusion::common::ScalarValue;
 use datafusion::logical_expr::LogicalPlan;
 use firesteel_operators::Arrangement;
 use firesteel_spark_files::Scan;
-use firesteel_spark_lakes::delta::FileKind;
+use firesteel_spark_lakes::lake::FileKind;
 use firesteel_spark_plans::Resolved;
 use firesteel_spark_session::catalog::Table;
 use firesteel_spark_session::{Output, StatementContext};

@@ -1,8 +1,8 @@
 //! Fits rows to the columns of a lake table.
 
 use super::trees::{self, conformed, named, project};
+use firesteel_lake::definition::index_of;
 use firesteel_spark_functions as functions;
-use firesteel_spark_lakes::delta::schema::find;
 use firesteel_spark_plans::{Assignment, Resolved};
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::{Names, Table, partition_column};
@@ -50,7 +50,7 @@ pub fn by_column_names(
 ) -> Result<Resolved, Condition> {
     let given = input.fields();
     let column = |field: &Field| {
-        let value = match find(&given, &field.name).map(|at| &given[at]) {
+        let value = match index_of(&given, &field.name).map(|at| &given[at]) {
             Some(own) => {
                 conformed(Expression::column(&own.name), &own.data_type, &field.data_type, &field.name)?
             }

@@ -4,9 +4,9 @@ use super::trees::{self, TRUE, call, case, conformed, filter, named, number, pro
 use super::{FileStats, RowLevelError, RowLevelWrite, TargetFiles};
 use arrow::array::AsArray;
 use arrow::datatypes::{DataType as Arrow, Int64Type};
+use firesteel_lake::definition::index_of;
 use firesteel_spark_files::Scan;
-use firesteel_spark_lakes::delta::schema::find;
-use firesteel_spark_lakes::delta::{CHANGE_TYPE, FileKind};
+use firesteel_spark_lakes::lake::{CHANGE_TYPE, FileKind};
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::CachedRelation;
@@ -315,11 +315,11 @@ impl<'p> Rewrite<'p> {
 /// The column that an assignment names, the names down to its field, and that one's type. A table's name may stand in front.
 pub fn locate<'c>(columns: &'c [Field], parts: &[String]) -> Option<(usize, Vec<String>, &'c DataType)> {
     let from = |start: usize| {
-        let at = find(columns, parts.get(start)?)?;
+        let at = index_of(columns, parts.get(start)?)?;
         let (mut field, mut path) = (&columns[at], vec![columns[at].name.clone()]);
         for name in &parts[start + 1..] {
             let DataType::Struct(fields) = &field.data_type else { return None };
-            field = &fields[find(fields, name)?];
+            field = &fields[index_of(fields, name)?];
             path.push(field.name.clone());
         }
         Some((at, path, &field.data_type))

@@ -1,7 +1,7 @@
 //! The expressions and relations from which statements on lake tables are put together. Pure.
 
 use super::RowLevelError;
-use firesteel_spark_lakes::delta::schema::find;
+use firesteel_lake::definition::index_of;
 use firesteel_spark_session::tables::loosened;
 use firesteel_spark_tree::{
     CastMode, Condition, DataType, Expression, Field, GroupKind, JoinCondition, JoinKind, Literal, Node,
@@ -116,14 +116,14 @@ pub fn conformed(
     let rebuilt = match (from, to) {
         _ if has_same_fields(from, to) => value,
         (DataType::Struct(given), DataType::Struct(fields)) => {
-            if let Some(extra) = given.iter().find(|field| find(fields, &field.name).is_none()) {
+            if let Some(extra) = given.iter().find(|field| index_of(fields, &field.name).is_none()) {
                 let message =
                     format!("`{column}` has no field `{}`; add it, or ask for schema evolution", extra.name);
                 return Err(RowLevelError::ExtraField.condition(message));
             }
             let mut arguments = Vec::new();
             for field in fields {
-                let part = find(given, &field.name).map(|at| &given[at]).map(|own| {
+                let part = index_of(given, &field.name).map(|at| &given[at]).map(|own| {
                     conformed(
                         field_of(&value, &own.name),
                         &own.data_type,

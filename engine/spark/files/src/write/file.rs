@@ -20,7 +20,6 @@ use datafusion::object_store::ObjectStore;
 use datafusion::object_store::buffered::BufWriter;
 use datafusion::object_store::path::Path;
 use datafusion::parquet::basic::{Compression, GzipLevel, ZstdLevel};
-use datafusion::parquet::file::metadata::ParquetMetaData;
 use firesteel_spark_tree::{Condition, DataType, Field, Options};
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
@@ -133,6 +132,10 @@ impl Codec {
         }
     }
 
+    pub fn parquet_extension(self) -> String {
+        format!("{}.parquet", if self == Self::Zstd { ".zstd" } else { self.extension() })
+    }
+
     fn of_text(self) -> FileCompressionType {
         match self {
             Self::None | Self::Snappy | Self::Lz4 | Self::Deflate => CompressionTypeVariant::UNCOMPRESSED,
@@ -242,8 +245,7 @@ impl Encoding {
 
     pub fn extension(&self) -> String {
         match self {
-            Self::Parquet { codec: Codec::Zstd, .. } => ".zstd.parquet".to_owned(),
-            Self::Parquet { codec, .. } => format!("{}.parquet", codec.extension()),
+            Self::Parquet { codec, .. } => codec.parquet_extension(),
             Self::Orc { codec: Codec::None, .. } => ".orc".to_owned(),
             Self::Orc { codec, .. } => format!(".{:?}.orc", codec.of_orc()).to_lowercase(),
             Self::Avro { .. } => ".avro".to_owned(),
@@ -361,10 +363,10 @@ impl OpenFile {
         }
     }
 
-    /// Only now others can see it. Of a Parquet file it gives the footer and the size.
-    pub async fn close(self) -> Result<Option<(ParquetMetaData, u64)>> {
+    /// Only now others can see it.
+    pub async fn close(self) -> Result<()> {
         let (mut output, rest): (Box<dyn AsyncWrite + Send + Unpin>, _) = match self {
-            Self::Parquet(writer) => return writer.close().await.map(Some),
+            Self::Parquet(writer) => return writer.close().await.map(drop),
             Self::Orc { writer, mut pending, output } => {
                 writer.close(&mut pending)?;
                 (output, pending)
@@ -376,8 +378,7 @@ impl OpenFile {
             }
         };
         output.write_all(&rest).await?;
-        output.shutdown().await?;
-        Ok(None)
+        Ok(output.shutdown().await?)
     }
 }
 

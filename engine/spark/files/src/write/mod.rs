@@ -9,8 +9,10 @@ pub mod parquet;
 mod values;
 mod writer;
 
+pub use calendar::OldValues;
 pub use file::Codec;
-pub use writer::{ClosedFile, Destination, FileWriter};
+pub use values::text as partition_text;
+pub(crate) use writer::FileWriter;
 
 use crate::place::{self, Address};
 use crate::scan::{Kind, arrow, check_names, check_types, failed};

@@ -16,7 +16,6 @@ use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::object_store::ObjectStore;
 use datafusion::object_store::path::Path;
-use datafusion::parquet::file::metadata::ParquetMetaData;
 use firesteel_sources::codec::to_json;
 use firesteel_sources::directory::IF_EMPTY;
 use firesteel_sources::write::{Attempt, CommitMessage, DataWriter};
@@ -103,7 +102,6 @@ impl DataWriter for FileWriter {
             directory,
             id: &id,
             number: attempt.partition,
-            on_close: None,
         };
         let count = self.write_to(to(staging.clone()), rows).await?;
         // A result without rows has a file, too: it says which columns there are.
@@ -117,22 +115,12 @@ impl DataWriter for FileWriter {
 }
 
 /// Where the files of one partition of the plan go.
-pub struct Destination<'a> {
-    pub store: Arc<dyn ObjectStore>,
-    pub directory: Path,
+struct Destination<'a> {
+    store: Arc<dyn ObjectStore>,
+    directory: Path,
     /// Of the write.
-    pub id: &'a str,
-    pub number: usize,
-    /// Is told of each Parquet file.
-    pub on_close: Option<&'a mut (dyn FnMut(ClosedFile<'_>) + Send)>,
-}
-
-pub struct ClosedFile<'a> {
-    pub path: &'a Path,
-    /// The names of its partition's directories.
-    pub directories: &'a [String],
-    pub size: u64,
-    pub footer: &'a ParquetMetaData,
+    id: &'a str,
+    number: usize,
 }
 
 impl FileWriter {
@@ -141,7 +129,7 @@ impl FileWriter {
     }
 
     /// Returns how many rows there were.
-    pub async fn write_to(&self, to: Destination<'_>, mut rows: SendableRecordBatchStream) -> Result<u64> {
+    async fn write_to(&self, to: Destination<'_>, mut rows: SendableRecordBatchStream) -> Result<u64> {
         let (schema, kept, mut output) = (rows.schema(), self.stored_columns(), Output::new(self, to));
         let (mut count, zone) = (0, instants::zone(&self.zone).unwrap_or(Zone::UTC));
         while let Some(batch) = rows.try_next().await? {
@@ -183,7 +171,6 @@ struct Output<'w, 'a> {
 }
 
 struct Open {
-    path: Path,
     directories: Vec<String>,
     file: OpenFile,
     rows: u64,
@@ -227,7 +214,7 @@ impl<'w, 'a> Output<'w, 'a> {
                 self.close().await?;
                 let path = self.next_path(directories)?;
                 let file = self.writer.encoding.open(&self.to.store, &path, rows).await?;
-                Open { path, directories: directories.to_vec(), file, rows: 0 }
+                Open { directories: directories.to_vec(), file, rows: 0 }
             }
         };
         Ok(self.open.insert(file))
@@ -249,10 +236,7 @@ impl<'w, 'a> Output<'w, 'a> {
     }
 
     async fn close(&mut self) -> Result<()> {
-        let Some(Open { path, directories, file, .. }) = self.open.take() else { return Ok(()) };
-        if let (Some((footer, size)), Some(on_close)) = (file.close().await?, &mut self.to.on_close) {
-            on_close(ClosedFile { path: &path, directories: &directories, size, footer: &footer });
-        }
-        Ok(())
+        let Some(open) = self.open.take() else { return Ok(()) };
+        open.file.close().await
     }
 }

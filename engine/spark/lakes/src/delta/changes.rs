@@ -1,11 +1,12 @@
 //! The change data feed: the rows that each commit has inserted, updated and deleted.
 
-use super::scan::{DeltaScanner, Extras, ScanFile};
 use super::schema::CHANGE_COLUMNS;
-use super::{DeltaTable, condition, instant_ms, version};
+use super::{instant_ms, version};
+use crate::lake::{ExtraColumns, LakeScanner, ScanFile};
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::LogicalPlanBuilder;
-use firesteel_delta::{Action, AddFile, Commit, Snapshot, properties};
+use firesteel_delta::{Action, AddFile, Commit, DeltaTable, Snapshot, properties};
+use firesteel_lake::{FileScanTask, LakeTable};
 use firesteel_sources::files::deletion_vector::RowMask;
 use firesteel_spark_files::scan::{Scan, failed};
 use firesteel_spark_files::{Files, options};
@@ -21,10 +22,10 @@ pub async fn read(table: &DeltaTable, files: &Files<'_>, options: &Options) -> R
         ));
     }
     let log = &table.log;
-    let times = log.timestamps(&table.snapshot).await.map_err(condition)?;
+    let times = log.timestamps(&table.snapshot).await?;
     let versions = versions(files, options, &times, table.snapshot.version)?;
-    let mut snapshot = Snapshot::clone(&*log.at_version(*versions.start()).await.map_err(condition)?);
-    let commits = log.commits(&times, versions.clone(), |_| true).await.map_err(condition)?;
+    let mut snapshot = Snapshot::clone(&*log.at_version(*versions.start()).await?);
+    let commits = log.commits(&times, versions.clone(), |_| true).await?;
     for commit in &commits {
         if let Some(metadata) = commit.actions.iter().find_map(|action| action.meta_data.clone()) {
             snapshot.metadata = metadata;
@@ -39,11 +40,13 @@ pub async fn read(table: &DeltaTable, files: &Files<'_>, options: &Options) -> R
                 .raised_as("org.apache.spark.sql.AnalysisException"));
         }
     }
-    let scanner = DeltaScanner::new(files, log, &snapshot.metadata, options)?;
+
+    let last = DeltaTable::new(table.io(), log, Arc::new(snapshot));
+    let scanner = LakeScanner::new(files, &(Arc::clone(&last) as _), last.definition(), options)?;
     let (mut recorded, mut derived) = (Vec::new(), Vec::new());
     for commit in &commits {
-        match recorded_changes(&scanner, commit)? {
-            none if none.is_empty() => derived.extend(derived_changes(&scanner, commit)?),
+        match recorded_changes(&last, commit)? {
+            none if none.is_empty() => derived.extend(derived_changes(&last, commit)?),
             files => recorded.extend(files),
         }
     }
@@ -51,11 +54,12 @@ pub async fn read(table: &DeltaTable, files: &Files<'_>, options: &Options) -> R
     let [kind, version, time] =
         [(kind, DataType::String), (version, DataType::Long), (time, DataType::Timestamp)]
             .map(|(name, data_type)| Field::new(name, data_type, true));
-    let in_files = Extras { stored: vec![kind.clone()], constants: vec![version.clone(), time.clone()] };
-    let constant = Extras { stored: Vec::new(), constants: vec![kind, version, time] };
-    let mut all = scanner.scan(recorded, &in_files, Arc::default())?;
+    let in_files =
+        ExtraColumns { stored: vec![kind.clone()], constants: vec![version.clone(), time.clone()] };
+    let constant = ExtraColumns { stored: Vec::new(), constants: vec![kind, version, time] };
+    let mut all = scanner.scan(recorded, in_files, &Arc::default())?;
     for files in without_repeated_paths(derived) {
-        let more = scanner.scan(files, &constant, Arc::default())?.plan;
+        let more = scanner.scan(files, constant.clone(), &Arc::default())?.plan;
         all.plan = LogicalPlanBuilder::from(all.plan)
             .union(more)
             .and_then(LogicalPlanBuilder::build)
@@ -106,41 +110,40 @@ fn version_and_time(commit: &Commit) -> Vec<ScalarValue> {
 }
 
 /// A commit that has change files has all its changes in them.
-fn recorded_changes(scanner: &DeltaScanner, commit: &Commit) -> Result<Vec<ScanFile>, Condition> {
+fn recorded_changes(table: &DeltaTable, commit: &Commit) -> Result<Vec<ScanFile>, Condition> {
     let files = commit.actions.iter().filter_map(|action| action.cdc.clone()).map(|file| AddFile {
         path: file.path,
         partition_values: file.partition_values,
         size: file.size,
         ..AddFile::default()
     });
-    files.map(|file| scanner.file(&Arc::new(file), version_and_time(commit))).collect()
+    files.map(|file| Ok((table.task(&Arc::new(file))?, version_and_time(commit)))).collect()
 }
 
 /// Added files are inserts and removed ones deletes. A file that is both has got another deletion vector.
-fn derived_changes(scanner: &DeltaScanner, commit: &Commit) -> Result<Vec<ScanFile>, Condition> {
-    let added = commit.actions.iter().filter_map(|action| action.add.clone()).filter(|file| file.data_change);
+fn derived_changes(table: &DeltaTable, commit: &Commit) -> Result<Vec<ScanFile>, Condition> {
+    let by_path = |tasks: Vec<FileScanTask>| {
+        BTreeMap::from_iter(tasks.into_iter().map(|task| (task.file.path.clone(), task)))
+    };
     let removed = commit.actions.iter().filter_map(removed_file).collect::<Result<Vec<_>, _>>()?;
-    let with_kind = |kind: &str, files: Vec<Arc<AddFile>>| {
-        let constants = [vec![kind.into()], version_and_time(commit)].concat();
-        files
-            .iter()
-            .map(|file| Ok((file.key().0, scanner.file(file, constants.clone())?)))
-            .collect::<Result<BTreeMap<_, _>, Condition>>()
-    };
-    let (inserts, deletes) = (with_kind("insert", added.collect())?, with_kind("delete", removed)?);
-    // On one side a row counts if it is there, and is deleted on the other.
-    let against = |own: &BTreeMap<String, ScanFile>, others: &BTreeMap<String, ScanFile>| -> Vec<ScanFile> {
-        let changed = |(path, file): (&String, &ScanFile)| {
-            let only = match others.get(path) {
-                Some(other) => Some(other.mask.deleted.clone()?),
-                None => None,
+    let removed = by_path(table.tasks(&removed)?);
+    let added = by_path(table.change_in(&commit.actions)?.1);
+    let deleted = |task: &FileScanTask| task.mask.as_ref()?.deleted.clone();
+
+    let mut files = Vec::new();
+    for (kind, own, others) in [("insert", &added, &removed), ("delete", &removed, &added)] {
+        for (path, task) in own {
+            // On one side a row counts if it is there, and is deleted on the other.
+            let mask = match others.get(path).map(deleted) {
+                None => task.mask.clone(),
+                Some(None) => continue,
+                Some(only) => Some(Arc::new(RowMask { deleted: deleted(task), only })),
             };
-            let mask = RowMask { only, ..file.mask.clone() };
-            Some(ScanFile { add: Arc::clone(&file.add), mask, constants: file.constants.clone() })
-        };
-        own.iter().filter_map(changed).collect()
-    };
-    Ok(against(&inserts, &deletes).into_iter().chain(against(&deletes, &inserts)).collect())
+            let constants = [vec![kind.into()], version_and_time(commit)].concat();
+            files.push((FileScanTask { mask, ..task.clone() }, constants));
+        }
+    }
+    Ok(files)
 }
 
 fn removed_file(action: &Action) -> Option<Result<Arc<AddFile>, Condition>> {
@@ -158,7 +161,7 @@ fn removed_file(action: &Action) -> Option<Result<Arc<AddFile>, Condition>> {
 fn without_repeated_paths(files: Vec<ScanFile>) -> Vec<Vec<ScanFile>> {
     let (mut scans, mut seen) = (Vec::<Vec<ScanFile>>::new(), HashMap::<String, usize>::new());
     for file in files {
-        let times = seen.entry(file.add.key().0).or_default();
+        let times = seen.entry(file.0.file.path.clone()).or_default();
         scans.resize_with(scans.len().max(*times + 1), Vec::new);
         scans[*times].push(file);
         *times += 1;

@@ -1,80 +1,123 @@
-//! The rows of Delta tables. Their files are scanned and written as Spark's Parquet files are; the crate `delta` has their log.
+//! What Delta adds to the shared scanner and writer: its options, constraints and change data feed.
 
 mod changes;
-mod format;
-mod scan;
 pub mod schema;
-mod write;
 
-pub use format::DeltaFormat;
-pub use scan::DeltaScanner;
-pub use write::{FileKind, Overwrite, WrittenFiles, delta_write_plan};
-
-use firesteel_delta::{AddFile, DeltaError, DeltaLog, ReadSet, Snapshot};
+use crate::lake::{self, RowCheck, SparkFormat};
+use async_trait::async_trait;
+use firesteel_delta::schema::DeltaSchema;
+use firesteel_delta::{Delta, DeltaLog, DeltaTable, Metadata, properties};
+use firesteel_lake::definition::without_positions;
+use firesteel_lake::{Definition, LakeTable, Transaction, Version};
 use firesteel_spark_files::place::{self, Address};
-use firesteel_spark_files::scan::ScanFilters;
-use firesteel_spark_files::{Files, Scan, instants, options};
-use firesteel_spark_functions::time::parse;
-use firesteel_spark_tree::{Condition, Options};
+use firesteel_spark_files::{Files, Scan, options};
+use firesteel_spark_tree::{Condition, Field, Options, SqlConf};
+use schema::PhysicalNames;
 use std::sync::Arc;
 
-pub const FORMAT: &str = "delta";
-/// The column that says what has happened to a row of the change data feed.
-pub const CHANGE_TYPE: &str = "_change_type";
+/// Before the names of Delta's own settings.
+pub const SETTINGS: &str = "spark.databricks.delta.";
 
-pub fn is_delta(format: &str) -> bool {
-    format.eq_ignore_ascii_case(FORMAT)
-}
+#[async_trait]
+impl SparkFormat for Delta {
+    fn check_settings(&self, _: &SqlConf) -> Result<(), Condition> {
+        Ok(())
+    }
 
-/// Conflicts get the classes that the package `delta-spark` knows: scripts catch them and try again.
-pub fn condition(error: DeltaError) -> Condition {
-    let class = match error.condition {
-        "DELTA_CONCURRENT_APPEND" => Some("io.delta.exceptions.ConcurrentAppendException"),
-        "DELTA_CONCURRENT_DELETE_DELETE" => Some("io.delta.exceptions.ConcurrentDeleteDeleteException"),
-        "DELTA_CONCURRENT_DELETE_READ" => Some("io.delta.exceptions.ConcurrentDeleteReadException"),
-        "DELTA_CONCURRENT_TRANSACTION" => Some("io.delta.exceptions.ConcurrentTransactionException"),
-        "DELTA_METADATA_CHANGED" => Some("io.delta.exceptions.MetadataChangedException"),
-        "DELTA_PROTOCOL_CHANGED" => Some("io.delta.exceptions.ProtocolChangedException"),
-        "DELTA_VERSION_NOT_FOUND" | "DELTA_UNKNOWN_CONFIGURATION" => {
-            Some("org.apache.spark.sql.AnalysisException")
+    async fn no_table(&self, files: &Files<'_>, location: &str) -> Condition {
+        let log = match log_at(files, location) {
+            Ok(log) => log,
+            Err(error) => return error,
+        };
+        match async { place::exists(files.state, &Address::parse(location)?).await }.await {
+            Ok(false) => Condition::new("PATH_NOT_FOUND", "42K03", format!("there is no {}", log.shown()))
+                .with("path", log.shown()),
+            _ => log.no_table().into(),
         }
-        _ => None,
-    };
-    Condition { class, ..Condition::new(error.condition, error.sqlstate, error.message) }
+    }
+
+    fn version(&self, files: &Files<'_>, options: &Options) -> Result<Option<Version>, Condition> {
+        match (version(options, "versionasof")?, instant_ms(files, options, "timestampasof")?) {
+            (None, time) => Ok(time.map(Version::AtMillis)),
+            (Some(version), None) => Ok(Some(Version::Named(version.to_string()))),
+            (Some(_), Some(_)) => Err(options::invalid("give versionAsOf or timestampAsOf, not both")),
+        }
+    }
+
+    fn change_feed_options(&self) -> &'static [&'static str] {
+        &["readchangefeed", "startingversion", "startingtimestamp", "endingversion", "endingtimestamp"]
+    }
+
+    async fn read_changes(
+        &self,
+        table: &Arc<dyn LakeTable>,
+        files: &Files<'_>,
+        options: &Options,
+    ) -> Result<Option<Scan>, Condition> {
+        if options::flag(options, "readchangefeed", options::flag(options, "readchangedata", false)?)? {
+            return changes::read(&*DeltaTable::of(table)?, files, options).await.map(Some);
+        }
+        match options.keys().find(|name| name.starts_with("starting") || name.starts_with("ending")) {
+            Some(name) => Err(options::invalid(format!("{name} needs readChangeFeed=true"))),
+            None => Ok(None),
+        }
+    }
+
+    fn new_columns(&self, columns: &[Field]) -> Vec<Field> {
+        columns.to_vec()
+    }
+
+    fn with_columns(
+        &self,
+        old: &Definition,
+        columns: Vec<Field>,
+        partition_by: &[String],
+    ) -> Result<Definition, Condition> {
+        let mut metadata = Metadata::default().with_definition(old);
+        metadata.partition_columns.extend_from_slice(partition_by);
+        schema::set_columns(&mut metadata, &without_positions(&columns), PhysicalNames::Random)?;
+        metadata.definition()
+    }
+
+    fn evolves_by_default(&self, conf: &SqlConf) -> bool {
+        let setting = conf.all().get(&format!("{SETTINGS}schema.autoMerge.enabled"));
+        setting.is_some_and(|on| on.trim().eq_ignore_ascii_case("true"))
+    }
+
+    fn row_checks(&self, definition: &Definition) -> Result<Vec<RowCheck<String>>, Condition> {
+        let metadata = Metadata::default().with_definition(definition);
+        let invariants = DeltaSchema::of(&metadata)?.invariants();
+        let invariants = invariants.iter().map(|sql| ("of a column", sql.as_str()));
+
+        let check = |(name, sql): (&str, &str)| {
+            let message = format!("a row violates the CHECK constraint {name} ({sql})");
+            let error = Condition::new("DELTA_VIOLATE_CONSTRAINT_WITH_VALUES", "23001", message);
+            RowCheck { holds: sql.to_owned(), error }
+        };
+        Ok(properties::constraints(&metadata).chain(invariants).map(check).collect())
+    }
+
+    fn write_error(&self, error: Condition) -> Condition {
+        if error.name != "NOT_NULL_ASSERT_VIOLATION" {
+            return error;
+        }
+        Condition::new("DELTA_NOT_NULL_CONSTRAINT_VIOLATED", "23502", error.message)
+    }
+
+    fn compaction_bytes(&self, transaction: &Transaction, conf: &SqlConf) -> Result<u64, Condition> {
+        let of_session = conf.bytes(&format!("{SETTINGS}optimize.maxFileSize"), 1 << 30);
+        Ok(SqlConf::new(transaction.definition().properties.clone())
+            .bytes(properties::TARGET_FILE_SIZE, of_session))
+    }
 }
 
-/// One version of a table, and the filters with which a statement has scanned it.
-#[derive(Debug, Clone)]
-pub struct DeltaTable {
-    pub log: DeltaLog,
-    pub snapshot: Arc<Snapshot>,
-    scans: Arc<ScanFilters>,
+fn log_at(files: &Files<'_>, path: &str) -> Result<DeltaLog, Condition> {
+    DeltaLog::at(&lake::lake_io(files), &lake::location(path)?)
 }
 
-/// Touches nothing.
-pub fn log_at(files: &Files<'_>, path: &str) -> Result<DeltaLog, Condition> {
-    let address = Address::parse(path)?;
-    Ok(DeltaLog {
-        store: place::store(files.state, &address.store)?,
-        root: address.path()?,
-        url: address.store,
-    })
-}
-
-/// An option that is a time, in milliseconds.
-pub(crate) fn instant_ms(files: &Files<'_>, options: &Options, name: &str) -> Result<Option<i64>, Condition> {
-    let instant = |text: &String| {
-        let (moment, zone) = (parse::timestamp(text), instants::zone(&files.session.time_zone));
-        let micros =
-            moment.filter(|moment| !moment.only_time).zip(zone).map(|(moment, zone)| moment.instant(&zone));
-        let message = format!("'{text}' is no timestamp; write it like 2026-06-01 13:00:00");
-        micros.map(|micros| micros.div_euclid(1000)).ok_or(Condition::new(
-            "DELTA_TIMESTAMP_INVALID",
-            "42816",
-            message,
-        ))
-    };
-    options.get(name).map(instant).transpose()
+fn instant_ms(files: &Files<'_>, options: &Options, name: &str) -> Result<Option<i64>, Condition> {
+    lake::instant_ms(files, options, name)
+        .map_err(|error| Condition::new("DELTA_TIMESTAMP_INVALID", "42816", error.message))
 }
 
 fn version(options: &Options, name: &str) -> Result<Option<u64>, Condition> {
@@ -84,85 +127,6 @@ fn version(options: &Options, name: &str) -> Result<Option<u64>, Condition> {
             .map_err(|_| options::invalid(format!("a version is a number from 0 on, not '{text}'")))
     };
     options.get(name).map(parse).transpose()
-}
-
-impl DeltaTable {
-    fn new(log: &DeltaLog, snapshot: Arc<Snapshot>) -> Self {
-        Self { log: log.clone(), snapshot, scans: Arc::default() }
-    }
-
-    /// The newest version; `None` if there is no table.
-    pub async fn open(log: &DeltaLog) -> Result<Option<Self>, Condition> {
-        Ok(log.latest().await.map_err(condition)?.map(|snapshot| Self::new(log, snapshot)))
-    }
-
-    /// The version that `versionAsOf` or `timestampAsOf` names, or else this one.
-    pub async fn as_of(&self, files: &Files<'_>, options: &Options) -> Result<Self, Condition> {
-        let version = match (version(options, "versionasof")?, instant_ms(files, options, "timestampasof")?) {
-            (None, None) => return Ok(self.clone()),
-            (Some(version), None) => version,
-            (None, Some(at_ms)) => self.log.version_at(&self.snapshot, at_ms).await.map_err(condition)?,
-            (Some(_), Some(_)) => {
-                return Err(options::invalid("give versionAsOf or timestampAsOf, not both"));
-            }
-        };
-        Ok(Self::new(&self.log, self.log.at_version(version).await.map_err(condition)?))
-    }
-
-    /// `spark.read`: the rows, those of an earlier version, or the change data feed.
-    pub async fn read(&self, files: &Files<'_>, options: &Options) -> Result<Scan, Condition> {
-        if options::flag(options, "readchangefeed", options::flag(options, "readchangedata", false)?)? {
-            return changes::read(self, files, options).await;
-        }
-        if let Some(name) =
-            options.keys().find(|name| name.starts_with("starting") || name.starts_with("ending"))
-        {
-            return Err(options::invalid(format!("{name} needs readChangeFeed=true")));
-        }
-        let table = self.as_of(files, options).await?;
-        DeltaScanner::new(files, &table.log, &table.snapshot.metadata, options)?.all(&table)
-    }
-
-    /// The rows of these files, which this or an earlier version has added.
-    pub fn read_files(
-        &self,
-        files: &Files<'_>,
-        options: &Options,
-        added: &[Arc<AddFile>],
-    ) -> Result<Scan, Condition> {
-        let scanner = DeltaScanner::new(files, &self.log, &self.snapshot.metadata, options)?;
-        let added = added.iter().map(|file| scanner.file(file, Vec::new())).collect::<Result<_, _>>()?;
-        scanner.scan(added, &scan::Extras::default(), Arc::default())
-    }
-
-    /// The first commit that a stream reads. `None`: it begins with all rows of the table.
-    pub async fn starting_version(
-        &self,
-        files: &Files<'_>,
-        options: &Options,
-    ) -> Result<Option<u64>, Condition> {
-        let next = self.snapshot.version + 1;
-        match (options.get("startingversion"), instant_ms(files, options, "startingtimestamp")?) {
-            (Some(_), Some(_)) => {
-                Err(options::invalid("give startingVersion or startingTimestamp, not both"))
-            }
-            (Some(latest), None) if latest.trim().eq_ignore_ascii_case("latest") => Ok(Some(next)),
-            (_, None) => version(options, "startingversion"),
-            (None, Some(from)) => {
-                let times = self.log.timestamps(&self.snapshot).await.map_err(condition)?;
-                let first = times.iter().find(|(_, at)| **at >= from).map(|(version, _)| Some(*version));
-                first.ok_or_else(|| {
-                    options::invalid("startingTimestamp is after the last commit; use startingVersion=latest")
-                })
-            }
-        }
-    }
-
-    /// What the scans of it have looked for so far; `None` if there were none.
-    pub fn read_set(&self, files: &Files<'_>) -> Result<Option<Arc<dyn ReadSet>>, Condition> {
-        let scanner = DeltaScanner::new(files, &self.log, &self.snapshot.metadata, &Options::new())?;
-        Ok(scan::read_set(&self.scans, scanner, files.state))
-    }
 }
 
 /// The one directory that a read names.
@@ -177,21 +141,23 @@ pub fn path_of<'a>(paths: &'a [String], options: &'a Options) -> Result<&'a str,
     }
 }
 
-/// The error for a directory without a table.
-pub async fn missing(files: &Files<'_>, log: &DeltaLog, path: &str) -> Condition {
-    match async { place::exists(files.state, &Address::parse(path)?).await }.await {
-        Ok(false) => Condition::new("PATH_NOT_FOUND", "42K03", format!("there is no {}", log.shown()))
-            .with("path", log.shown()),
-        _ => condition(log.no_table()),
-    }
-}
-
-/// `spark.read`, where no session keeps the table for its statement.
-pub(crate) async fn read(files: &Files<'_>, options: &Options, paths: &[String]) -> Result<Scan, Condition> {
-    let path = path_of(paths, options)?;
-    let log = log_at(files, path)?;
-    match DeltaTable::open(&log).await? {
-        Some(table) => table.read(files, options).await,
-        None => Err(missing(files, &log, path).await),
+/// The first commit that a stream reads. `None`: it begins with all rows of the table.
+pub async fn starting_version(
+    table: &DeltaTable,
+    files: &Files<'_>,
+    options: &Options,
+) -> Result<Option<u64>, Condition> {
+    let next = table.snapshot.version + 1;
+    match (options.get("startingversion"), instant_ms(files, options, "startingtimestamp")?) {
+        (Some(_), Some(_)) => Err(options::invalid("give startingVersion or startingTimestamp, not both")),
+        (Some(latest), None) if latest.trim().eq_ignore_ascii_case("latest") => Ok(Some(next)),
+        (_, None) => version(options, "startingversion"),
+        (None, Some(from)) => {
+            let times = table.log.timestamps(&table.snapshot).await?;
+            let first = times.iter().find(|(_, at)| **at >= from).map(|(version, _)| Some(*version));
+            first.ok_or_else(|| {
+                options::invalid("startingTimestamp is after the last commit; use startingVersion=latest")
+            })
+        }
     }
 }

@@ -1,14 +1,20 @@
 //! The catalogs that `spark.sql.catalog.NAME` and the settings below it configure.
 
-use super::format_named;
+use super::SparkFormat;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use firesteel_lake::{CatalogAdapter, FileIO, LakeCatalog, LakeFormat, Properties};
-use firesteel_sources::catalog::{Catalog, DEFAULT_CATALOG, DEFAULT_DATABASE};
+use firesteel_sources::catalog::{Catalog, DEFAULT_CATALOG};
 use firesteel_spark_tree::Condition;
 use std::sync::Arc;
 
 /// Before a catalog's name.
 pub const CATALOG: &str = "spark.sql.catalog.";
+
+/// The format of this name, if it has catalogs and procedures of its own.
+pub fn catalog_format(name: &str) -> Option<&'static dyn SparkFormat> {
+    let formats: [&dyn SparkFormat; 2] = [&firesteel_iceberg::Iceberg, &firesteel_paimon::Paimon];
+    formats.into_iter().find(|format| format.name().eq_ignore_ascii_case(name))
+}
 
 fn below<'s>(settings: &'s Properties, prefix: &str) -> impl Iterator<Item = (&'s str, &'s String)> {
     settings
@@ -17,12 +23,14 @@ fn below<'s>(settings: &'s Properties, prefix: &str) -> impl Iterator<Item = (&'
 }
 
 /// Each with its name as the settings spell it. The class chooses the format: `org.apache.iceberg.spark.SparkCatalog`.
-fn configured(settings: &Properties) -> impl Iterator<Item = (&str, &'static dyn LakeFormat)> {
+fn configured(settings: &Properties) -> impl Iterator<Item = (&str, &'static dyn SparkFormat)> {
     below(settings, CATALOG).filter(|(name, _)| !name.contains('.') && *name != DEFAULT_CATALOG).filter_map(
         |(name, class)| {
             Some((
                 name,
-                format_named(class.trim().strip_prefix("org.apache.")?.strip_suffix(".spark.SparkCatalog")?)?,
+                catalog_format(
+                    class.trim().strip_prefix("org.apache.")?.strip_suffix(".spark.SparkCatalog")?,
+                )?,
             ))
         },
     )
@@ -92,11 +100,5 @@ pub fn default_namespace(format: &dyn LakeFormat, settings: &Properties, catalog
     let own = ["default-namespace", "defaultDatabase"]
         .iter()
         .find_map(|key| settings.get(&format!("{CATALOG}{name}.{key}")));
-    Some(
-        own.map_or(
-            if format.name() == firesteel_paimon::FORMAT { DEFAULT_DATABASE } else { "" },
-            String::as_str,
-        )
-        .to_owned(),
-    )
+    Some(own.map_or(format.rules().default_namespace, String::as_str).to_owned())
 }

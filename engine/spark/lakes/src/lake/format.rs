@@ -1,196 +1,128 @@
-//! Iceberg and Paimon tables in the registry, through which the default dialect and programs read and write them.
+//! What a lake format supplies that needs Spark's options, settings or plans.
 
-use super::write::{self, LakeWriter, WrittenFiles};
-use super::{OpenTable, catalog, lake_io, lake_version, location, no_table};
-use crate::delta::schema::of_query;
 use async_trait::async_trait;
-use datafusion::datasource::ViewTable;
-use datafusion::error::Result;
-use datafusion::execution::runtime_env::RuntimeEnv;
-use firesteel_lake::catalog::IDENTIFIER;
-use firesteel_lake::definition::{id_of, without_ids};
-use firesteel_lake::{Definition, LakeFormat, LakeTable, Overwrite, Transaction, Transform, commit_all};
-use firesteel_macros::outline_futures;
-use firesteel_sources::codec::from_json;
-use firesteel_sources::write::{CommitMessage, Committer, DataWriter, WritePlan, WriteRun};
-use firesteel_sources::{Context, LoadedTable, SaveMode, TableFormat, TableSpec};
-use firesteel_spark_files::format::{fields, files, session, source_error};
-use firesteel_spark_files::{Files, options};
-use firesteel_spark_tree::{Condition, DataType, Field, PartitionTransform};
-use std::fmt;
+use firesteel_lake::definition::without_ids;
+use firesteel_lake::{Definition, FileEncoding, LakeFormat, LakeTable, Transaction, Version};
+use firesteel_spark_files::{Files, Scan, instants, options};
+use firesteel_spark_functions::time::parse;
+use firesteel_spark_tree::{Condition, Field, Options, PartitionTransform, SqlConf};
 use std::sync::Arc;
 
-const OPTIONS: [&str; 4] = ["versionasof", "timestampasof", "compression", "maxrecordsperfile"];
+/// A condition that each new row has to meet.
+pub struct RowCheck<E> {
+    /// As SQL, or parsed.
+    pub holds: E,
+    pub error: Condition,
+}
 
-#[derive(Debug)]
-pub struct RegisteredFormat(pub &'static dyn LakeFormat);
+/// The defaults are those of a format with field ids, branches and tags.
+#[allow(unused_variables)]
+#[async_trait]
+pub trait SparkFormat: LakeFormat {
+    /// Fails if the session asks for what the format's own connector does, and this one does not.
+    fn check_settings(&self, conf: &SqlConf) -> Result<(), Condition> {
+        match ["spark.wap.branch", "spark.wap.id"].into_iter().find(|key| conf.all().contains_key(*key)) {
+            Some(key) => Err(Condition::unsupported(format!("write-audit-publish, which {key} asks for,"))),
+            None => Ok(()),
+        }
+    }
 
-impl RegisteredFormat {
-    async fn open(
-        &self,
-        files: &Files<'_>,
-        spec: &TableSpec,
-        path: &str,
-    ) -> Result<Option<Arc<dyn LakeTable>>, Condition> {
-        if let Some(name) = spec
-            .options
-            .keys()
-            .find(|name| !OPTIONS.contains(&name.as_str()) && !IDENTIFIER.contains(&name.as_str()))
+    /// The error for a directory without a table.
+    async fn no_table(&self, files: &Files<'_>, location: &str) -> Condition {
+        super::no_table(self.name(), location)
+    }
+
+    /// The version that options of time travel name.
+    fn version(&self, files: &Files<'_>, options: &Options) -> Result<Option<Version>, Condition> {
+        let names = ["versionasof", "snapshot-id", "branch", "tag", "scan.snapshot-id", "scan.tag-name"];
+        let mut versions: Vec<Version> =
+            names.iter().filter_map(|key| options.get(*key).cloned().map(Version::Named)).collect();
+        for (key, text) in
+            ["as-of-timestamp", "scan.timestamp-millis"].iter().filter_map(|key| options.get_key_value(*key))
         {
-            return Err(options::invalid(format!(
-                "this {} table cannot have the option {name}; there are {}",
-                self.0.name(),
-                OPTIONS.join(", ")
-            )));
+            let invalid =
+                |_| options::invalid(format!("{key} is a number of milliseconds since 1970, not '{text}'"));
+            versions.push(Version::AtMillis(text.trim().parse().map_err(invalid)?));
         }
-        match IDENTIFIER.map(|key| spec.options.get(key)) {
-            [None, None, None] => self.0.open(&lake_io(files), &location(path)?, &location(path)?).await,
-            [Some(name), Some(namespace), Some(table)]
-                if let Some(found) = catalog(files.settings, name, files.state.runtime_env()) =>
-            {
-                found?
-                    .load_table(namespace, table)
-                    .await?
-                    .map(Some)
-                    .ok_or_else(|| no_table(self.0.name(), path))
-            }
-            _ => Err(options::invalid("a table of a catalog is named as catalog.namespace.table")),
+        let instant = instant_ms(files, options, "timestampasof")?;
+        versions.extend(instant.map(Version::AtMillis));
+        match versions.len() {
+            0 | 1 => Ok(versions.pop()),
+            _ => Err(options::invalid("give one snapshot, branch, tag or time, not several")),
         }
     }
 
-    async fn plan(
+    /// The options that [`Self::read_changes`] takes in the default dialect.
+    fn change_feed_options(&self) -> &'static [&'static str] {
+        &[]
+    }
+
+    /// `None` unless the options ask for the change feed.
+    async fn read_changes(
         &self,
+        table: &Arc<dyn LakeTable>,
         files: &Files<'_>,
-        spec: &TableSpec,
-        path: &str,
-        given: &[Field],
-        mode: &SaveMode,
-    ) -> Result<Option<WritePlan>, Condition> {
-        let old = self.open(files, spec, path).await?;
-        let overwrite = match mode {
-            _ if lake_version(files, &spec.options)?.is_some() => {
-                return Err(options::invalid("an earlier version cannot be written"));
-            }
-            SaveMode::Ignore if old.is_some() => return Ok(None),
-            SaveMode::ErrorIfExists if old.is_some() => {
-                return Err(Condition::new("PATH_ALREADY_EXISTS", "42K04", format!("{path} exists")));
-            }
-            SaveMode::Append | SaveMode::Ignore | SaveMode::ErrorIfExists => None,
-            SaveMode::Overwrite => Some(Overwrite::All),
-            SaveMode::OverwritePartitions => Some(Overwrite::Partitions),
-            SaveMode::OverwriteWhere(_) => return Err(needs_spark("overwriting named partitions")),
-        };
-        let table = match old {
-            Some(table) => table,
-            None => {
-                let mut definition = Definition::default();
-                definition.set_columns(self.0.stored_columns(without_ids(&of_query(given))));
-                for column in &spec.partition_by {
-                    definition
-                        .add_partition_field(&PartitionTransform::identity(vec![column.clone()]), None)?;
-                }
-                self.0.stage(&lake_io(files), &location(path)?, &location(path)?, definition)?
-            }
-        };
-        let partition_columns =
-            check_table(table.definition(), &self.0.stored_columns(given.to_vec()), &spec.partition_by)?;
-        let mut transaction = Transaction::begin(table, "WRITE");
-        transaction.overwrite = overwrite;
-        let committer = Arc::new(LakeCommitter {
-            written: WrittenFiles::of(&transaction)?,
-            transaction: transaction.clone(),
-        });
-        write::plan(files, &transaction, &spec.options, (partition_columns, Default::default()), committer)
-            .map(Some)
+        options: &Options,
+    ) -> Result<Option<Scan>, Condition> {
+        Ok(None)
+    }
+
+    /// A query's columns as the format stores them, without the ids of any other table.
+    fn new_columns(&self, columns: &[Field]) -> Vec<Field> {
+        self.stored_columns(without_ids(columns))
+    }
+
+    /// The definition with these columns, of which the new ones get ids, and with more partition columns.
+    fn with_columns(
+        &self,
+        old: &Definition,
+        columns: Vec<Field>,
+        partition_by: &[String],
+    ) -> Result<Definition, Condition> {
+        let mut new = old.clone();
+        new.set_columns(columns);
+        for column in partition_by {
+            new.add_partition_field(&PartitionTransform::identity(vec![column.clone()]), None)?;
+        }
+        Ok(new)
+    }
+
+    /// Whether the session asks for schema evolution in every statement.
+    fn evolves_by_default(&self, conf: &SqlConf) -> bool {
+        false
+    }
+
+    /// The constraints of a table, beside `NOT NULL` and the lengths of strings.
+    fn row_checks(&self, definition: &Definition) -> Result<Vec<RowCheck<String>>, Condition> {
+        Ok(Vec::new())
+    }
+
+    /// Its own condition for the error of a task that writes rows.
+    fn write_error(&self, error: Condition) -> Condition {
+        error
+    }
+
+    /// The size of the files that a compaction aims for.
+    fn compaction_bytes(&self, transaction: &Transaction, conf: &SqlConf) -> Result<u64, Condition> {
+        match transaction.base().layout(transaction.definition())?.encoding {
+            FileEncoding::Specified(spec) => Ok(spec.target_bytes),
+            FileEncoding::Plain { .. } => Ok(u64::MAX),
+        }
     }
 }
 
-#[async_trait]
-#[outline_futures]
-impl TableFormat for RegisteredFormat {
-    fn name(&self) -> &str {
-        self.0.name()
-    }
+impl SparkFormat for firesteel_iceberg::Iceberg {}
 
-    async fn read(&self, spec: &TableSpec, cx: &Context<'_>) -> Result<LoadedTable> {
-        let (session, path) = (session(cx), spec.path()?);
-        let files = files(cx, &session);
-        let read = async {
-            let table = self.open(&files, spec, path).await?.ok_or_else(|| no_table(self.name(), path))?;
-            OpenTable::new(table).read(&files, &spec.options).await
-        };
-        let scan = read.await.map_err(source_error)?;
-        Ok(LoadedTable { provider: Arc::new(ViewTable::new(scan.plan, None)), partition_by: Vec::new() })
-    }
+impl SparkFormat for firesteel_paimon::Paimon {}
 
-    async fn write(&self, spec: &TableSpec, mode: &SaveMode, cx: &Context<'_>) -> Result<Option<WritePlan>> {
-        let given = fields(spec.write_schema()?)?;
-        self.plan(&files(cx, &session(cx)), spec, spec.path()?, &given, mode).await.map_err(source_error)
-    }
-
-    fn decode_writer(&self, bytes: &[u8]) -> Result<Arc<dyn DataWriter>> {
-        Ok(Arc::new(from_json::<LakeWriter>(bytes)?))
-    }
-}
-
-/// The indexes of the partition columns. Only Spark's resolver fits rows to other columns, and computes partition values.
-fn check_table(
-    definition: &Definition,
-    given: &[Field],
-    partition_by: &[String],
-) -> Result<Vec<usize>, Condition> {
-    let index = |id: i32| definition.columns.iter().position(|column| id_of(column) == Some(id));
-    let indexes = definition
-        .partitioning
-        .iter()
-        .map(|field| index(field.source_id).filter(|_| field.transform == Transform::Identity));
-    let has_lengths = definition.columns.iter().any(|column| column.data_type.has_lengths());
-    let indexes = indexes.collect::<Option<_>>().filter(|_| !has_lengths);
-    let indexes = indexes
-        .ok_or_else(|| needs_spark("writing a table with hidden partitioning or lengths of strings"))?;
-    let spelt = |fields: &[Field]| DataType::Struct(fields.to_vec()).simple_string();
-    let (own, given, own_partitions) =
-        (spelt(&definition.columns), spelt(given), definition.partitioning_sql().join(", "));
-    if own != given {
-        return Err(options::invalid(format!("the table has the columns {own}, and the rows {given}")));
-    }
-    if !partition_by.is_empty() && !partition_by.join(", ").eq_ignore_ascii_case(&own_partitions) {
-        return Err(options::invalid(format!("the table is partitioned by ({own_partitions})")));
-    }
-    Ok(indexes)
-}
-
-fn needs_spark(what: &str) -> Condition {
-    Condition::unsupported(format!("{what} in the default dialect")).instead("--dialect spark")
-}
-
-struct LakeCommitter {
-    written: WrittenFiles,
-    transaction: Transaction,
-}
-
-impl fmt::Debug for LakeCommitter {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "LakeCommitter({})", self.transaction.base().name())
-    }
-}
-
-#[async_trait]
-impl Committer for LakeCommitter {
-    async fn begin(&self, _: &WriteRun, _: &RuntimeEnv) -> Result<()> {
-        Ok(())
-    }
-
-    async fn commit(&self, run: &WriteRun, messages: &[CommitMessage], runtime: &RuntimeEnv) -> Result<()> {
-        self.written.commit(run, messages, runtime).await?;
-        // A program may run one plan several times.
-        let mut transaction = self.transaction.clone();
-        transaction.id = uuid::Uuid::new_v4();
-        transaction.add(self.written.take());
-        commit_all(&[transaction]).await.map(drop).map_err(source_error)
-    }
-
-    async fn abort(&self, run: &WriteRun, runtime: &RuntimeEnv) {
-        self.written.abort(run, runtime).await;
-    }
+/// An option that is a time, in milliseconds.
+pub(crate) fn instant_ms(files: &Files<'_>, options: &Options, name: &str) -> Result<Option<i64>, Condition> {
+    let instant = |text: &String| {
+        let (moment, zone) = (parse::timestamp(text), instants::zone(&files.session.time_zone));
+        let micros =
+            moment.filter(|moment| !moment.only_time).zip(zone).map(|(moment, zone)| moment.instant(&zone));
+        let message = format!("'{text}' is no timestamp; write it like 2026-06-01 13:00:00");
+        micros.map(|micros| micros.div_euclid(1000)).ok_or(options::invalid(message))
+    };
+    options.get(name).map(instant).transpose()
 }

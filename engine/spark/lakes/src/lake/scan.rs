@@ -1,7 +1,7 @@
-//! The files of a snapshot as ordinary scans of Parquet: columns by field id, without deleted rows, pruned by their metadata.
+//! The files of a snapshot as ordinary scans of Parquet, without deleted rows, pruned by their metadata.
 
 use super::{OpenTable, functions};
-use ::arrow::datatypes::Schema;
+use ::arrow::datatypes::{DataType as Arrow, Schema};
 use datafusion::common::{Column, JoinType, NullEquality, ScalarValue};
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::provider_as_source;
@@ -11,23 +11,24 @@ use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, lit};
 use datafusion::object_store::ObjectMeta;
 use datafusion::object_store::path::Path;
 use datafusion::physical_optimizer::pruning::PruningPredicate;
-use firesteel_lake::definition::{id_of, without_ids};
-use firesteel_lake::error::damaged;
+use firesteel_lake::definition::id_of;
 use firesteel_lake::statistics::DataSkipping;
 use firesteel_lake::{
-    DataFile, Definition, DeleteKind, FileScanTask, LakeTable, Location, MappedField, ReadSet,
+    DataFile, Datum, Definition, DeleteKind, FileScanTask, LakeError, LakeTable, Location, MappedField,
+    ReadSet, TableColumns,
 };
 use firesteel_parquet::{FieldIds, TableField};
 use firesteel_sources::files::deletion_vector::{DeletionVector, RowMask};
 use firesteel_sources::files::version;
-use firesteel_spark_files::place::Found;
+use firesteel_spark_files::place::{self, Found};
 use firesteel_spark_files::scan::{
     Content, FILE, FILE_NUMBER, FileIndex, FileStatistics, FilesTable, Kind, Scan, ScanFilters, arrow,
     by_ids, failed,
 };
-use firesteel_spark_files::{Files, typed};
-use firesteel_spark_functions::arrow_type;
-use firesteel_spark_tree::{Condition, DataType, Field, Options, SqlConf};
+use firesteel_spark_files::{Files, instants, options, typed};
+use firesteel_spark_functions::time::zone::Zone;
+use firesteel_spark_functions::{Session, Typed, arrow_type, cast};
+use firesteel_spark_tree::{CastMode, Condition, DataType, Field, Options};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
@@ -40,7 +41,15 @@ const GLOBAL: i64 = -1;
 const VECTOR_FRAME_BYTES: u64 = 8;
 
 /// A file, with its values of the columns that are constant for each.
-type Listed = (FileScanTask, Vec<ScalarValue>);
+pub type ScanFile = (FileScanTask, Vec<ScalarValue>);
+
+/// Columns behind the table's own.
+#[derive(Clone, Default)]
+pub struct ExtraColumns {
+    pub stored: Vec<Field>,
+    /// These have one value for each file.
+    pub constants: Vec<Field>,
+}
 
 #[derive(Debug)]
 struct KnownFiles {
@@ -57,7 +66,7 @@ impl FileStatistics for KnownFiles {
     ) -> Option<Vec<bool>> {
         let files =
             files.iter().map(|file| self.files.get(file.path()).map(Arc::as_ref)).collect::<Option<_>>()?;
-        predicate.prune(&DataSkipping { files, schema, ids: &self.ids }).ok()
+        predicate.prune(&DataSkipping::new(files, schema, &self.ids)).ok()
     }
 }
 
@@ -65,9 +74,14 @@ impl FileStatistics for KnownFiles {
 #[derive(Debug, Clone)]
 pub struct LakeScanner {
     table: Arc<dyn LakeTable>,
-    definition: Arc<Definition>,
+    columns: TableColumns,
+    has_plain_files: bool,
+    /// The columns that plain files lack, in the order of a file's partition values.
+    partition_columns: Vec<Field>,
     options: typed::Options,
-    conf: SqlConf,
+    session: Session,
+    /// Of partition values that name none.
+    zone: Zone,
 }
 
 impl LakeScanner {
@@ -77,27 +91,83 @@ impl LakeScanner {
         definition: &Arc<Definition>,
         given: &Options,
     ) -> Result<Self, Condition> {
-        // Files get the table's names by their ids, so no case is in doubt.
+        let has_plain_files = table.format().rules().has_plain_files;
+        let columns = table.columns(definition)?;
+        let zone = instants::zone(&options::time_zone(given, files.session)).unwrap_or(Zone::UTC);
+
+        let mut given = given.clone();
+        let mut partition_columns = Vec::new();
+        if has_plain_files {
+            let sources = definition.partitioning.iter().filter_map(|field| definition.find(field.source_id));
+            partition_columns.extend(sources.map(|(_, column)| column.clone()));
+        } else {
+            // The format has one calendar, whatever the session says of plain files.
+            given.insert("datetimerebasemode".to_owned(), "CORRECTED".to_owned());
+            given.insert("int96rebasemode".to_owned(), "CORRECTED".to_owned());
+        }
+
         let options = typed::Options {
-            case_sensitive: true,
+            case_sensitive: !has_plain_files,
             is_listed_by_log: true,
-            ..typed::Options::of(Kind::Parquet, files, given)?
+            ..typed::Options::of(Kind::Parquet, files, &given)?
         };
         Ok(Self {
             table: Arc::clone(table),
-            definition: Arc::clone(definition),
+            columns,
+            has_plain_files,
+            partition_columns,
             options,
-            conf: files.session.conf.clone(),
+            session: files.session.clone(),
+            zone,
         })
     }
 
     /// As queries see them.
     pub fn columns(&self) -> Vec<Field> {
-        without_ids(&self.definition.columns).into_iter().map(Field::with_lengths_in_metadata).collect()
+        self.columns.logical.clone()
+    }
+
+    /// A file's partition values in their types. Writers spell a text in several ways, so compare these.
+    pub fn partition(&self, file: &DataFile) -> Result<Vec<Datum>, Condition> {
+        let mut values = file.partition.clone();
+        for (value, column) in values.iter_mut().zip(&self.partition_columns) {
+            let scalar = self.partition_value(file, value, column, &arrow_type(&column.data_type))?;
+            if let Some(typed) = Datum::of(&scalar.to_array().map_err(failed)?, 0) {
+                *value = typed;
+            }
+        }
+        Ok(values)
+    }
+
+    fn partition_value(
+        &self,
+        file: &DataFile,
+        value: &Datum,
+        column: &Field,
+        data_type: &Arrow,
+    ) -> Result<ScalarValue, Condition> {
+        let scalar = match value {
+            Datum::Text(text) if self.has_plain_files => {
+                place::partition_value(Some(text), &column.data_type, &self.zone)
+            }
+            typed => typed.scalar(data_type),
+        };
+
+        scalar.ok_or_else(|| {
+            let shown =
+                if let Datum::Text(text) = value { format!("'{text}'") } else { format!("{value:?}") };
+            let path = firesteel_common::redacted(&file.path);
+            let message = format!("the partition value {shown} of {path} is no {}", column.data_type.sql());
+            self.table.format().condition(LakeError::PartitionValue, message)
+        })
     }
 
     pub(super) fn all(&self, tasks: &[FileScanTask], scans: &Arc<ScanFilters>) -> Result<Scan, Condition> {
-        self.scan(tasks.iter().map(|task| (task.clone(), Vec::new())).collect(), Vec::new(), scans)
+        self.scan(
+            tasks.iter().map(|task| (task.clone(), Vec::new())).collect(),
+            ExtraColumns::default(),
+            scans,
+        )
     }
 
     /// For a statement that rewrites files: their rows, each with the number that is given for its file. The scans count as reads of
@@ -116,15 +186,15 @@ impl LakeScanner {
             ..self.clone()
         };
         let scans = table.map(|table| Arc::clone(&table.scans)).unwrap_or_default();
-        strict.scan(listed.collect(), vec![Field::new(FILE_NUMBER, DataType::Integer, true)], &scans)
+        let constants = vec![Field::new(FILE_NUMBER, DataType::Integer, true)];
+        strict.scan(listed.collect(), ExtraColumns { stored: Vec::new(), constants }, &scans)
     }
 
-    pub(super) fn read_set(self, scans: Vec<Vec<Expr>>, state: SessionState) -> Option<ReadSet> {
-        let has_scans = !scans.is_empty();
+    pub(super) fn read_set(self, scans: Vec<Vec<Expr>>, state: SessionState) -> ReadSet {
         let may_match = move |tasks: &[FileScanTask]| {
             let listed = tasks.iter().map(|task| (task.clone(), Vec::new())).collect();
             let Ok(tables) =
-                self.tables(listed, &self.stored(&self.definition.columns), &[], Some(&Arc::default()))
+                self.tables(listed, &self.stored(&self.columns.physical), &[], Some(&Arc::default()))
             else {
                 return true;
             };
@@ -132,7 +202,7 @@ impl LakeScanner {
                 scans.iter().any(|filters| !table.files(&state, filters).is_ok_and(|files| files.is_empty()))
             })
         };
-        has_scans.then(|| Arc::new(may_match) as _)
+        Arc::new(may_match)
     }
 
     fn is_uuid(&self, column: &Field) -> bool {
@@ -151,16 +221,21 @@ impl LakeScanner {
         columns.iter().map(stored).collect()
     }
 
-    fn scan(
+    /// No path may be among the files twice.
+    pub(crate) fn scan(
         &self,
-        mut listed: Vec<Listed>,
-        mut constants: Vec<Field>,
+        mut listed: Vec<ScanFile>,
+        extras: ExtraColumns,
         scans: &Arc<ScanFilters>,
     ) -> Result<Scan, Condition> {
-        let (has_files, mut schema) = (!listed.is_empty(), self.columns());
-        schema.extend(constants.clone());
-        let (deletes, mut columns) =
-            (equality_deletes(&mut listed, &mut constants), self.definition.columns.clone());
+        let ExtraColumns { stored, mut constants } = extras;
+        let has_files = !listed.is_empty();
+
+        let mut schema = [self.columns(), stored.clone(), constants.clone()].concat();
+        schema.iter_mut().for_each(|field| field.nullable |= self.has_plain_files);
+
+        let deletes = equality_deletes(&mut listed, &mut constants);
+        let mut columns = [self.columns.physical.clone(), stored].concat();
         for id in deletes.keys().flatten() {
             if !columns.iter().any(|column| id_of(column) == Some(*id)) {
                 let refused = || {
@@ -187,14 +262,19 @@ impl LakeScanner {
             let deleted = self.rows(files, &keys, &constants[constants.len() - 2..], None, &name)?;
             rows = without_deleted(rows, deleted, &name, &keys).map_err(failed)?;
         }
-        let own = self.definition.columns.iter().map(|column| match self.is_uuid(column) {
-            true => functions::uuid_text(column_of("files", &column.name)),
-            false => column_of("files", &column.name),
-        });
-        let more =
-            schema[self.definition.columns.len()..].iter().map(|field| column_of("files", &field.name));
-        let named: Vec<Expr> =
-            own.chain(more).zip(&schema).map(|(value, field)| value.alias(&field.name)).collect();
+
+        let mut named = Vec::new();
+        for (index, field) in schema.iter().enumerate() {
+            let physical = self.columns.physical.get(index).unwrap_or(field);
+            let mut value = column_of("files", &physical.name);
+            if self.is_uuid(physical) {
+                value = functions::uuid_text(value);
+            } else if self.has_plain_files {
+                value = renamed(value, physical, field, &self.session)?;
+            }
+            named.push(value.alias(&field.name));
+        }
+
         let with = |last: Option<Expr>| {
             LogicalPlanBuilder::from(rows.clone())
                 .project(named.iter().cloned().chain(last))
@@ -202,13 +282,14 @@ impl LakeScanner {
                 .map_err(failed)
         };
         let (plan, with_files) = (with(None)?, with(Some(column_of("files", FILE)))?);
-        Ok(Scan { plan, with_files, schema, partition_by: Vec::new(), has_files })
+        let partition_by = self.partition_columns.iter().map(|column| column.name.clone()).collect();
+        Ok(Scan { plan, with_files, schema, partition_by, has_files })
     }
 
     /// The columns, the constants and [`FILE`], qualified by `name`.
     fn rows(
         &self,
-        listed: Vec<Listed>,
+        listed: Vec<ScanFile>,
         columns: &[Field],
         constants: &[Field],
         scans: Option<&Arc<ScanFilters>>,
@@ -237,18 +318,19 @@ impl LakeScanner {
     /// One for each group of files that are read alike, and at least one.
     fn tables(
         &self,
-        listed: Vec<Listed>,
+        listed: Vec<ScanFile>,
         columns: &[Field],
         constants: &[Field],
         scans: Option<&Arc<ScanFilters>>,
     ) -> Result<Vec<FilesTable>, Condition> {
-        let mut groups = Vec::<(ObjectStoreUrl, Vec<(Path, Listed)>)>::new();
+        let mut groups = Vec::<(ObjectStoreUrl, Vec<(Path, ScanFile)>)>::new();
+        let mut parser = LocationParser::default();
         for (task, values) in listed {
-            let Location { store, path } = Location::parse(&task.file.path)?;
-            let is_alike = |(own_store, files): &(ObjectStoreUrl, Vec<(Path, Listed)>)| {
+            let (store, path) = parser.parse(&task.file.path)?;
+            let is_alike = |(own_store, files): &(ObjectStoreUrl, Vec<(Path, ScanFile)>)| {
                 let other = &files[0].1.0;
                 // A file that was written without the table may lack the columns that it is partitioned by.
-                *own_store == store
+                own_store == store
                     && match (&task.name_mapping, &other.name_mapping) {
                         (Some(one), Some(mapping)) => {
                             Arc::ptr_eq(one, mapping) && task.file.partitioning == other.file.partitioning
@@ -258,7 +340,7 @@ impl LakeScanner {
             };
             match groups.iter().position(is_alike) {
                 Some(at) => groups[at].1.push((path, (task, values))),
-                None => groups.push((store, vec![(path, (task, values))])),
+                None => groups.push((store.clone(), vec![(path, (task, values))])),
             }
         }
         if groups.is_empty() {
@@ -274,36 +356,41 @@ impl LakeScanner {
     fn files_table(
         &self,
         store: ObjectStoreUrl,
-        files: Vec<(Path, Listed)>,
+        files: Vec<(Path, ScanFile)>,
         columns: &[Field],
         constants: &[Field],
         scans: Option<&Arc<ScanFilters>>,
     ) -> Result<FilesTable, Condition> {
-        let is_partition = |(id, _): &(i32, &Field)| {
-            scans.is_some()
-                && !files.is_empty()
-                && files.iter().all(|(_, (task, _))| task.file.identity(*id).is_some())
+        let is_partition = |column: &Field| {
+            let has_value = |id| files.iter().all(|(_, (task, _))| task.file.identity(id).is_some());
+            scans.is_some() && !files.is_empty() && id_of(column).is_some_and(has_value)
         };
-        let with_ids = columns.iter().filter_map(|column| Some((id_of(column)?, column)));
-        let (partitions, stored): (Vec<_>, Vec<_>) = with_ids.partition(is_partition);
-        let types: Vec<_> =
-            partitions.iter().map(|(id, column)| (*id, arrow_type(&column.data_type))).collect();
+        let (mut partitions, stored): (Vec<_>, Vec<_>) = columns.iter().cloned().partition(is_partition);
+        let keys = Vec::from_iter(
+            partitions
+                .iter()
+                .filter_map(|column| Some((id_of(column)?, column, arrow_type(&column.data_type)))),
+        );
         let name_mapping =
             files.first().and_then(|(_, (task, _))| task.name_mapping.as_deref()).map(mapped_fields);
-        let (mut found, mut masks, mut known) =
-            (Vec::<(_, Arc<Vec<_>>)>::new(), BTreeMap::new(), HashMap::new());
+
+        let mut found = Vec::<(_, Arc<Vec<_>>)>::new();
+        let mut masks = BTreeMap::new();
+        let mut known = HashMap::with_capacity(files.len());
         for (location, (task, own)) in files {
-            let value = |(id, data_type): &(i32, _)| task.file.identity(*id)?.scalar(data_type);
-            let values: Option<Vec<_>> = types.iter().map(value).chain(own.into_iter().map(Some)).collect();
-            let values = values.ok_or_else(|| {
-                damaged(&task.file.path, "a partition value has another type than its column")
-            })?;
+            let values = keys.iter().map(|(id, column, data_type)| {
+                let value = task.file.identity(*id).unwrap_or(&Datum::Null);
+                self.partition_value(&task.file, value, column, data_type)
+            });
+            let values = values.chain(own.into_iter().map(Ok)).collect::<Result<Vec<_>, _>>()?;
             masks.extend(row_mask(&task)?.map(|mask| (location.to_string(), mask)));
             // Filters are evaluated once for neighbours that share their values.
             let shared = found.last().map(|(_, last)| last).filter(|last| ***last == values).cloned();
             let file = ObjectMeta {
                 location: location.clone(),
-                last_modified: version::immutable(0),
+                last_modified: version::immutable(
+                    task.file.entry.as_ref().map_or(0, |entry| entry.modified_ms()),
+                ),
                 size: task.file.size,
                 e_tag: None,
                 version: None,
@@ -311,25 +398,57 @@ impl LakeScanner {
             found.push((file, shared.unwrap_or_else(|| Arc::new(values))));
             known.insert(location, task.file);
         }
-        let ids = stored.iter().map(|(id, column)| (column.name.clone(), *id)).collect();
-        let stored: Vec<Field> = stored.into_iter().map(|(_, column)| column.clone()).collect();
-        let partitions: Vec<Field> =
-            partitions.into_iter().map(|(_, column)| column).chain(constants).cloned().collect();
-        let field_ids = Some(FieldIds { name_mapping, ..by_ids(&stored, false) });
+
+        let ids = stored.iter().filter_map(|column| Some((column.name.clone(), id_of(column)?))).collect();
+        let field_ids =
+            self.columns.are_read_by_id.then(|| FieldIds { name_mapping, ..by_ids(&stored, false) });
+        partitions.extend_from_slice(constants);
+
         let content = Content::Parquet(typed::Options {
             field_ids,
             row_masks: Arc::new(masks),
             ..self.options.clone()
         });
         let found = Arc::new(Found { store, files: found, partition_columns: partitions.clone() });
-        let table = FilesTable::new(found, content, arrow(&stored), partitions, &self.conf);
+        let table = FilesTable::new(found, content, arrow(&stored), partitions, &self.session.conf);
         let Some(scans) = scans.cloned() else { return Ok(table) };
         Ok(table.with_index(FileIndex {
-            table: self.table.location().to_owned(),
+            table: firesteel_common::redacted(self.table.location()).into_owned(),
             statistics: Box::new(KnownFiles { files: known, ids }),
             scans,
         }))
     }
+}
+
+/// Parses the URL of a store once for a run of files, not for each.
+#[derive(Default)]
+struct LocationParser {
+    /// With the text that has stood before the path.
+    last: Option<(ObjectStoreUrl, String)>,
+}
+
+impl LocationParser {
+    fn parse(&mut self, address: &str) -> Result<(&ObjectStoreUrl, Path), Condition> {
+        let known = self.last.take().and_then(|last| {
+            let path = Path::parse(address.strip_prefix(&last.1).filter(|_| last.1.ends_with('/'))?).ok()?;
+            Some((last, path))
+        });
+
+        let (last, path) = match known {
+            Some(known) => known,
+            None => {
+                let Location { store, path } = Location::parse(address)?;
+                ((store, address.strip_suffix(path.as_ref()).unwrap_or_default().to_owned()), path)
+            }
+        };
+        Ok((&self.last.insert(last).0, path))
+    }
+}
+
+/// The value with the other names for the fields of its structs. Spark's cast goes by their positions.
+pub(super) fn renamed(expr: Expr, from: &Field, to: &Field, session: &Session) -> Result<Expr, Condition> {
+    let value = Typed { expr, data_type: from.data_type.clone(), nullable: true };
+    Ok(cast(value, &to.data_type, CastMode::Ansi, session)?.expr)
 }
 
 fn column_of(table: &str, name: &str) -> Expr {
@@ -349,6 +468,10 @@ fn mapped_fields(fields: &[MappedField]) -> Vec<TableField> {
 
 /// The rows that position deletes and deletion vectors take away.
 fn row_mask(task: &FileScanTask) -> Result<Option<RowMask>, Condition> {
+    if let Some(mask) = &task.mask {
+        return Ok(Some(RowMask::clone(mask)));
+    }
+
     let (mut vector, mut paths) = (None, Vec::new());
     for delete in task.deletes.iter().filter(|delete| !matches!(delete.kind, DeleteKind::Equality(_))) {
         let (own, data) = (Location::parse(&delete.file.path)?, Location::parse(&task.file.path)?);
@@ -375,7 +498,10 @@ fn row_mask(task: &FileScanTask) -> Result<Option<RowMask>, Condition> {
 }
 
 /// The equality delete files by the ids that they compare. If there are any, all files get [`SEQUENCE`] and [`PARTITION`].
-fn equality_deletes(listed: &mut [Listed], constants: &mut Vec<Field>) -> BTreeMap<Vec<i32>, Vec<Listed>> {
+fn equality_deletes(
+    listed: &mut [ScanFile],
+    constants: &mut Vec<Field>,
+) -> BTreeMap<Vec<i32>, Vec<ScanFile>> {
     let mut deletes = BTreeMap::<Vec<i32>, BTreeMap<String, Arc<DataFile>>>::new();
     for delete in listed.iter().flat_map(|(task, _)| &task.deletes) {
         if let DeleteKind::Equality(ids) = &delete.kind
@@ -404,7 +530,7 @@ fn equality_deletes(listed: &mut [Listed], constants: &mut Vec<Field>) -> BTreeM
     listed.iter_mut().for_each(|(task, own)| own.extend(values(&task.file)));
     let mut as_listed = |file: Arc<DataFile>| {
         let own = values(&file);
-        (FileScanTask { file, deletes: Vec::new(), name_mapping: None }, own)
+        (FileScanTask::new(file), own)
     };
     deletes.into_iter().map(|(ids, files)| (ids, files.into_values().map(&mut as_listed).collect())).collect()
 }

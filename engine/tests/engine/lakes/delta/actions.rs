@@ -1,22 +1,24 @@
 //! What actions hold: their fields, paths, schemas and partition values.
 
-use super::{add, begin, checkpoint, latest, log_file, paths, schema, table_with};
+use super::{add, base_of, begin, checkpoint, commit, latest, log_file, paths, schema, table_with};
 use crate::lakes::formats::DELTA;
 use crate::lakes::strategies::{mutations, nested_columns, text};
 use crate::lakes::table::TestTable;
 use datafusion::execution::SessionStateBuilder;
-use firesteel_delta::{AddFile, Metadata, encode_path, properties};
-use firesteel_lake::Datum;
+use firesteel_delta::schema::DeltaSchema;
+use firesteel_delta::{AddFile, Delta, DeltaTable, Metadata, encode_path, properties};
+use firesteel_lake::{DataFile, Datum, LakeFormat, Overwrite};
 use firesteel_spark_files::Files;
 use firesteel_spark_functions::Session;
-use firesteel_spark_lakes::delta::DeltaScanner;
-use firesteel_spark_lakes::delta::schema::{DeltaSchema, PhysicalNames, set_columns};
+use firesteel_spark_lakes::delta::schema::{PhysicalNames, set_columns};
+use firesteel_spark_lakes::lake::{LakeScanner, set_overwrite};
 use firesteel_spark_tree::{Options, SqlConf};
 use futures::executor::block_on;
 use proptest::collection::{btree_map, vec};
 use proptest::option;
 use proptest::prelude::*;
 use serde_json::{Value as Json, json};
+use std::sync::Arc;
 
 fn add_file() -> impl Strategy<Value = AddFile> {
     let values = || btree_map(text(4), option::of(text(6)), 0..3);
@@ -32,14 +34,18 @@ fn add_file() -> impl Strategy<Value = AddFile> {
     })
 }
 
+fn carried(add: AddFile) -> DataFile {
+    DataFile { path: format!("memory://b/{}", add.path), entry: Some(Arc::new(add)), ..DataFile::default() }
+}
+
 async fn assert_files_come_back(mut files: Vec<AddFile>) {
     for (index, file) in files.iter_mut().enumerate() {
         file.path = index.to_string();
     }
     let table = table_with(&[]).await;
     let mut transaction = begin(&table).await.unwrap();
-    transaction.added = files.clone();
-    transaction.commit().await.unwrap();
+    transaction.added = files.iter().cloned().map(carried).collect();
+    commit(&transaction).await.unwrap();
 
     let from_checkpoint = latest(&table).await.unwrap();
     assert!(table.has(&log_file(1, "checkpoint.parquet")).await);
@@ -48,7 +54,7 @@ async fn assert_files_come_back(mut files: Vec<AddFile>) {
 
     for snapshot in [from_commit, from_checkpoint] {
         assert_eq!(Vec::from_iter(snapshot.files().map(|file| AddFile::clone(file))), files);
-        assert_eq!(&snapshot.metadata, transaction.metadata());
+        assert_eq!(&snapshot.metadata, &base_of(&transaction).metadata);
     }
 }
 
@@ -96,11 +102,15 @@ fn a_path_stays_within_its_store() {
 async fn a_commit_has_the_fields_of_the_protocol() {
     let table = table_with(&[add("old")]).await;
     let mut transaction = begin(&table).await.unwrap();
-    transaction.removed = transaction.base().unwrap().files().cloned().collect();
-    transaction.added =
-        vec![AddFile { path: "new".to_owned(), size: 1, modification_time: 1, ..AddFile::default() }];
+    transaction.removed = transaction.base().files().await.unwrap().to_vec();
+    transaction.added = vec![carried(AddFile {
+        path: "new".to_owned(),
+        size: 1,
+        modification_time: 1,
+        ..AddFile::default()
+    })];
     transaction.write_id = Some(("app".to_owned(), 7));
-    transaction.commit().await.unwrap();
+    commit(&transaction).await.unwrap();
 
     let text = String::from_utf8(table.get(&log_file(1, "json")).await).unwrap();
     let actions: Vec<Json> = text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
@@ -137,26 +147,31 @@ fn a_damaged_schema_is_refused_or_keeps_its_column() {
     }
 }
 
-/// As a session in the zone +01:00 reads it. `None` after an error.
-fn partition_value(data_type: &str, text: &str) -> Option<Datum> {
+fn with_files<T>(work: impl FnOnce(&Files<'_>) -> T) -> T {
     let settings = Options::from([("spark.sql.session.timeZone".to_owned(), "+01:00".to_owned())]);
-    let files = Files {
+    work(&Files {
         session: &Session::new(SqlConf::new(settings.clone().into_iter().collect())),
         state: &SessionStateBuilder::new().build(),
         settings: &settings,
         run: &|_| unreachable!("no query runs"),
-    };
+    })
+}
+
+/// As a session in the zone +01:00 reads it. `None` after an error.
+fn partition_value(data_type: &str, text: &str) -> Option<Datum> {
     let metadata = Metadata {
         schema_string: schema(json!(data_type), json!({})),
         partition_columns: vec!["c".to_owned()],
         ..Metadata::default()
     };
-    let log = TestTable::absent(DELTA).delta_log();
-    let scanner = DeltaScanner::new(&files, &log, &metadata, &Options::new()).unwrap();
+    let place = TestTable::absent(DELTA);
+    let table = Delta.stage(&place.io(), &place.location(), "t", metadata.definition().unwrap()).unwrap();
+    let scanner =
+        with_files(|files| LakeScanner::new(files, &table, table.definition(), &Options::new())).unwrap();
 
     let partition_values = [("c".to_owned(), Some(text.to_owned()))].into();
-    let values = scanner.partition_values(&AddFile { partition_values, ..AddFile::default() }).ok()?;
-    Datum::of(&values[0].to_array().unwrap(), 0)
+    let add = Arc::new(AddFile { partition_values, ..AddFile::default() });
+    scanner.partition(&DeltaTable::of(&table).unwrap().task(&add).unwrap().file).ok()?.pop()
 }
 
 #[test]
@@ -199,4 +214,50 @@ proptest! {
         prop_assert_eq!(read("timestamp_ntz", "%F %T%.6f"), Some(Datum::Long(micros)));
         prop_assert_eq!(read("date", "%F"), Some(Datum::Long(micros.div_euclid(86_400_000_000))));
     }
+}
+
+#[test]
+fn metadata_comes_back_from_its_definition() {
+    let nested =
+        json!({ "name": "x", "type": "long", "nullable": true, "metadata": { "parquet.field.id": 1 } });
+    let id = json!({ "parquet.field.id": 7 });
+    let field = |name, own| json!({ "name": name, "type": own, "nullable": true, "metadata": id });
+    let fields = [field("s", json!({ "type": "struct", "fields": [nested] })), field("p", json!("long"))];
+    let schema = json!({ "type": "struct", "fields": fields });
+    let metadata = Metadata {
+        description: Some("one".to_owned()),
+        configuration: [("comment".to_owned(), "another".to_owned())].into(),
+        schema_string: schema.to_string(),
+        partition_columns: vec!["P".to_owned()],
+        ..Metadata::default()
+    };
+
+    let definition = metadata.definition().unwrap();
+    assert_eq!(definition.partitioning_sql(), ["p"], "a field id of another table has counted");
+
+    let back = Metadata::default().with_definition(&definition);
+    assert_eq!(serde_json::from_str::<Json>(&back.schema_string).unwrap(), schema);
+    assert_eq!(Metadata { schema_string: schema.to_string(), ..back }, metadata);
+}
+
+#[tokio::test]
+async fn an_overwrite_finds_its_partition_under_any_spelling() {
+    let mut metadata = super::metadata();
+    metadata["metaData"]["schemaString"] = schema(json!("timestamp"), json!({})).into();
+    metadata["metaData"]["partitionColumns"] = json!(["c"]);
+    let file = |path, value| json!({ "add": { "path": path, "size": 1, "partitionValues": { "c": value } } });
+    let table =
+        table_with(&[metadata, file("same", "1970-01-01 01:00:00"), file("other", "1970-01-01 00:00:00")])
+            .await;
+
+    let mut transaction = begin(&table).await.unwrap();
+    with_files(|files| set_overwrite(files, &mut transaction, Overwrite::Partitions)).unwrap();
+    transaction.add(vec![DataFile {
+        path: format!("{}/new", table.location()),
+        partition: vec![Datum::Text("1970-01-01T00:00:00Z".to_owned())],
+        ..DataFile::default()
+    }]);
+    commit(&transaction).await.unwrap();
+
+    assert_eq!(paths(&latest(&table).await.unwrap()), ["new", "other"]);
 }

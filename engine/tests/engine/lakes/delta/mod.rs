@@ -6,7 +6,9 @@ mod replay;
 
 use super::formats::DELTA;
 use super::table::TestTable;
-use firesteel_delta::{Result, Snapshot, Transaction};
+use firesteel_delta::{DeltaTable, Result, Snapshot};
+use firesteel_lake::{Transaction, commit_all};
+use firesteel_spark_tree::Condition;
 use serde_json::{Value as Json, json};
 use std::sync::Arc;
 
@@ -63,13 +65,25 @@ async fn latest(table: &TestTable) -> Result<Arc<Snapshot>> {
     table.uncached().delta_log().latest().await.map(Option::unwrap)
 }
 
-async fn begin(table: &TestTable) -> Result<Transaction> {
-    Transaction::begin(&table.delta_log(), Some(latest(table).await?), "SET TBLPROPERTIES")
+async fn begin(table: &TestTable) -> Result<Transaction, Condition> {
+    let base: Arc<dyn firesteel_lake::LakeTable> =
+        DeltaTable::new(&table.io(), &table.delta_log(), latest(table).await?);
+    base.check_change(base.definition(), false)?;
+    Ok(Transaction::begin(base, "SET TBLPROPERTIES"))
+}
+
+fn base_of(transaction: &Transaction) -> Arc<Snapshot> {
+    Arc::clone(&DeltaTable::of(transaction.base()).unwrap().snapshot)
+}
+
+/// Returns the new version.
+async fn commit(transaction: &Transaction) -> Result<u64, Condition> {
+    Ok(commit_all(std::slice::from_ref(transaction)).await?[0].snapshot_id.cast_unsigned())
 }
 
 /// Writes a checkpoint with an empty commit, and deletes all commits, so that readers depend on it.
 async fn checkpoint(table: &TestTable) -> u64 {
-    let version = begin(table).await.unwrap().commit().await.unwrap();
+    let version = commit(&begin(table).await.unwrap()).await.unwrap();
     for old in 0..=version {
         table.delete(&log_file(old, "json")).await;
     }

@@ -1,6 +1,8 @@
 //! Table features and properties.
 
-use super::{add, begin, latest, legacy_protocol, lines, log_file, metadata, schema, table_with};
+use super::{
+    add, base_of, begin, commit, latest, legacy_protocol, lines, log_file, metadata, schema, table_with,
+};
 use firesteel_delta::{Metadata, properties};
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -45,7 +47,7 @@ async fn an_unknown_writer_feature_is_refused_only_for_writes() {
         assert!(latest(&table).await.is_ok());
 
         let error = begin(&table).await.err().unwrap();
-        assert_eq!(error.condition, "DELTA_UNSUPPORTED_FEATURES_FOR_WRITE");
+        assert_eq!(error.name, "DELTA_UNSUPPORTED_FEATURES_FOR_WRITE");
         assert!(error.message.contains(named), "{error}");
     }
 }
@@ -56,7 +58,7 @@ async fn a_feature_that_comes_during_a_write_stops_it_and_vacuum() {
     let transaction = begin(&table).await.unwrap();
     table.put(&log_file(1, "json"), lines(&[with_features(&[], &["future"])])).await;
 
-    assert_eq!(transaction.commit().await.unwrap_err().condition, "DELTA_PROTOCOL_CHANGED");
+    assert_eq!(commit(&transaction).await.unwrap_err().name, "DELTA_PROTOCOL_CHANGED");
     assert!(table.delta_log().unreferenced(0).await.is_err());
 }
 
@@ -78,11 +80,11 @@ async fn the_protocol_rises_as_far_as_the_metadata_needs() {
     ] {
         let table = table_with(&[]).await;
         let mut transaction = begin(&table).await.unwrap();
-        let mut metadata = Metadata::clone(transaction.metadata());
+        let mut metadata = Metadata::clone(&base_of(&transaction).metadata);
         metadata.configuration.insert(key.to_owned(), value.to_owned());
         metadata.schema_string = schema(data_type, json!({}));
-        transaction.set_metadata(metadata).unwrap();
-        transaction.commit().await.unwrap();
+        transaction.set_definition(metadata.definition().unwrap()).unwrap();
+        commit(&transaction).await.unwrap();
 
         assert_eq!(json!({ "protocol": latest(&table).await.unwrap().protocol }), expected, "{key}");
     }
@@ -95,11 +97,11 @@ async fn an_append_only_table_loses_files_only_by_compaction() {
     let table = table_with(&[metadata, add("a")]).await;
 
     let mut transaction = begin(&table).await.unwrap();
-    transaction.removed = transaction.base().unwrap().files().cloned().collect();
-    assert_eq!(transaction.commit().await.unwrap_err().condition, "DELTA_CANNOT_MODIFY_APPEND_ONLY");
+    transaction.removed = transaction.base().files().await.unwrap().to_vec();
+    assert_eq!(commit(&transaction).await.unwrap_err().name, "DELTA_CANNOT_MODIFY_APPEND_ONLY");
 
-    transaction.changes_data = false;
-    assert_eq!(transaction.commit().await, Ok(1));
+    transaction.operation = "OPTIMIZE";
+    assert_eq!(commit(&transaction).await, Ok(1));
 }
 
 const RETENTION: &str = "delta.deletedFileRetentionDuration";

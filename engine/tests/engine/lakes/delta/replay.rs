@@ -1,6 +1,9 @@
 //! Action reconciliation, the kinds of checkpoints, and `VACUUM`.
 
-use super::{add, begin, checkpoint, latest, legacy_protocol, lines, log_file, metadata, paths, table_with};
+use super::{
+    add, base_of, begin, checkpoint, commit, latest, legacy_protocol, lines, log_file, metadata, paths,
+    table_with,
+};
 use crate::lakes::formats::DELTA;
 use crate::lakes::model::{Change, TableWrite};
 use crate::lakes::strategies::{damage, mutations, samples};
@@ -175,10 +178,10 @@ async fn any_wrong_value_in_a_commit_gives_an_error_or_a_table_that_can_be_check
         table.put(&log_file(0, "json"), lines(damaged)).await;
         match begin(&table).await {
             Ok(transaction) => {
-                assert_eq!(transaction.commit().await, Ok(1));
-                assert_eq!(paths(&latest(&table).await.unwrap()), paths(transaction.base().unwrap()));
+                assert_eq!(commit(&transaction).await, Ok(1));
+                assert_eq!(paths(&latest(&table).await.unwrap()), paths(&base_of(&transaction)));
             }
-            Err(error) => assert!(["XXKDS", "56038"].contains(&error.sqlstate), "{error}"),
+            Err(error) => assert!(["XXKDS", "56038"].contains(&error.state), "{error}"),
         }
     }
 }
@@ -222,8 +225,8 @@ async fn in_commit_timestamps_rise_although_another_writers_clock_is_ahead() {
     let table = table_with(&[json!({ "commitInfo": { "inCommitTimestamp": ahead } }), metadata]).await;
 
     let slower = begin(&table).await.unwrap();
-    begin(&table).await.unwrap().commit().await.unwrap();
-    slower.commit().await.unwrap();
+    commit(&begin(&table).await.unwrap()).await.unwrap();
+    commit(&slower).await.unwrap();
 
     let history = DELTA.history(&table).await;
     assert_eq!(Vec::from_iter(history.iter().map(|entry| entry.timestamp_ms - ahead)), [0, 1, 2]);
@@ -263,4 +266,14 @@ async fn a_vacuum_at_any_request_of_a_write_deletes_only_replaced_files() {
             assert_eq!(table.has(&file.path).await, file.partition == 1, "at {at}");
         }
     }
+}
+
+#[tokio::test]
+async fn a_commit_takes_no_version_that_a_log_cleanup_has_freed() {
+    let table = table_with(&[]).await;
+    let slower = begin(&table).await.unwrap();
+    checkpoint(&table).await;
+
+    assert_eq!(commit(&slower).await.unwrap_err().name, "DELTA_CONCURRENT_WRITE");
+    assert!(!table.has(&log_file(1, "json")).await);
 }
