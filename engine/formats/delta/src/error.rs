@@ -37,6 +37,7 @@ impl DeltaError {
             LakeError::PathExists => ("DELTA_PATH_EXISTS", "42K04"),
             LakeError::LayoutMismatch => ("DELTA_METADATA_MISMATCH", "42KDG"),
             LakeError::IncompatibleTypes => ("DELTA_FAILED_TO_MERGE_FIELDS", "22005"),
+            LakeError::NoColumns => ("DELTA_EMPTY_DATA", "428GU"),
             LakeError::IllegalOption => ("DELTA_ILLEGAL_OPTION", "42616"),
         };
         Self::new(condition, sqlstate, message)

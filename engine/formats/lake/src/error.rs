@@ -25,6 +25,7 @@ pub enum LakeError {
     /// Rows have other columns or partitions than their table.
     LayoutMismatch,
     IncompatibleTypes,
+    NoColumns,
     IllegalOption,
 }
 
@@ -45,7 +46,7 @@ impl LakeError {
             Self::PartitionValue => damaged("a manifest", message),
             Self::PathExists => Condition::new("PATH_ALREADY_EXISTS", "42K04", message),
             Self::LayoutMismatch => Condition::new("INVALID_PARAMETER_VALUE", "22023", message),
-            Self::IllegalOption => invalid(message),
+            Self::NoColumns | Self::IllegalOption => invalid(message),
             Self::IncompatibleTypes => {
                 Condition::new("INCOMPATIBLE_DATA_FOR_TABLE.CANNOT_SAFELY_CAST", "KD000", message)
                     .raised_as("org.apache.spark.sql.AnalysisException")

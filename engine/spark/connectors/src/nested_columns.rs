@@ -1,9 +1,69 @@
 //! Columns and their fields by their paths, for `ALTER TABLE` of lake tables. Pure.
 
+use firesteel_lake::LakeError;
 use firesteel_lake::definition::index_of;
-use firesteel_spark_tree::{ColumnPosition, Condition, DataType, Field, NewColumn};
+use firesteel_spark_lakes::lake::SparkFormat;
+use firesteel_spark_session::catalog::column_index;
+use firesteel_spark_tree::{
+    ColumnChange, ColumnPosition, Condition, DataType, Field, NewColumn, TableChange,
+};
 
-pub fn add(
+/// Adds, alters, renames or drops columns, and refuses any other change. `alter` gets what formats differ
+/// in: another type, or a default.
+pub fn change_columns(
+    format: &dyn SparkFormat,
+    table: &str,
+    columns: &mut Vec<Field>,
+    change: &TableChange,
+    alter: impl Fn(Field, &ColumnChange) -> Result<Field, Condition>,
+) -> Result<(), Condition> {
+    match change {
+        TableChange::AddColumns(added) => added.iter().try_for_each(|new| add(format, columns, new))?,
+        TableChange::AlterColumns(changes) => {
+            for (name, change) in changes {
+                let at = column_index(table, columns, name)?;
+                let column = columns[at].clone();
+                let declared = column.clone().with_lengths_in_type().data_type;
+                columns[at] = match change {
+                    ColumnChange::Comment(comment) => column.with_comment(comment),
+                    ColumnChange::DropNotNull => Field { nullable: true, ..column },
+                    ColumnChange::Type(to) if to.simple_string() == declared.simple_string() => column,
+                    ColumnChange::Type(_) | ColumnChange::Default(_) => alter(column, change)?,
+                };
+            }
+        }
+        TableChange::RenameColumn { column, to } => {
+            let (fields, at) = locate(columns, column).ok_or_else(|| no_column(column))?;
+            fields[at].name.clone_from(to);
+        }
+        TableChange::DropColumns { columns: dropped, if_exists } => {
+            for column in dropped {
+                match locate(columns, column) {
+                    Some((fields, _)) if fields.len() == 1 => {
+                        let message = format!("`{}` is the last of its table or struct", column.join("."));
+                        return Err(format.condition(LakeError::NoColumns, message));
+                    }
+                    Some((fields, at)) => drop(fields.remove(at)),
+                    None if *if_exists => {}
+                    None => return Err(no_column(column)),
+                }
+            }
+        }
+        TableChange::Unsupported(operation) => {
+            return Err(Condition::unsupported(format!("{operation} of this {} table", format.name())));
+        }
+        _ => {
+            return Err(Condition::unsupported(format!(
+                "this change of the {} table {table}",
+                format.name()
+            )));
+        }
+    }
+    Ok(())
+}
+
+fn add(
+    format: &dyn SparkFormat,
     columns: &mut Vec<Field>,
     NewColumn { parent, field, position }: &NewColumn,
 ) -> Result<(), Condition> {
@@ -20,12 +80,12 @@ pub fn add(
         }
         ColumnPosition::Last => fields.len(),
     };
-    fields.insert(at, field.clone());
+    fields.splice(at..at, format.new_columns(std::slice::from_ref(field)));
     Ok(())
 }
 
 /// The fields among which the named one is, and its index.
-pub fn locate<'f>(columns: &'f mut Vec<Field>, path: &[String]) -> Option<(&'f mut Vec<Field>, usize)> {
+fn locate<'f>(columns: &'f mut Vec<Field>, path: &[String]) -> Option<(&'f mut Vec<Field>, usize)> {
     let (name, parent) = path.split_last()?;
     let fields = fields_of(columns, parent)?;
     let at = index_of(fields, name)?;
@@ -49,7 +109,7 @@ fn fields_of<'f>(columns: &'f mut Vec<Field>, path: &[String]) -> Option<&'f mut
     }
 }
 
-pub fn no_column(path: &[String]) -> Condition {
+fn no_column(path: &[String]) -> Condition {
     Condition::new(
         "UNRESOLVED_COLUMN.WITHOUT_SUGGESTION",
         "42703",

@@ -2,53 +2,40 @@
 
 use super::create::check_no_secrets;
 use super::{begin, open_delta};
-use crate::nested_columns::{add, locate, no_column};
+use crate::nested_columns::change_columns;
 use crate::row_level::commit_after;
 use crate::row_level::trees::{self, filter};
 use firesteel_delta::schema::DeltaSchema;
-use firesteel_delta::{FORMAT, Metadata, properties};
+use firesteel_delta::{Delta, FORMAT, Metadata, properties};
 use firesteel_spark_lakes::delta::schema::{self, PhysicalNames};
 use firesteel_spark_session::StatementContext;
-use firesteel_spark_session::catalog::{Table, change_properties, column_index};
+use firesteel_spark_session::catalog::{Table, change_properties};
 use firesteel_spark_session::errors::ANALYSIS;
 use firesteel_spark_tree::{ColumnChange, Condition, Field, MetadataChange, Node, Options, TableChange};
 
 pub fn alter_delta(cx: &StatementContext<'_>, stored: &Table, change: &TableChange) -> Result<(), Condition> {
     let table = open_delta(cx, stored.location())?;
     let old = &table.snapshot.metadata;
-    let (mut metadata, mut columns) = (Metadata::clone(old), DeltaSchema::of(old)?.stored);
+    let mut metadata = Metadata::clone(old);
+    let DeltaSchema { stored: mut columns, partition_by, .. } = DeltaSchema::of(old)?;
+    let mut apply =
+        || change_columns(&Delta, &stored.name, &mut columns, change, |old, new| changed(cx, old, new));
+
     let operation = match change {
         TableChange::Metadata(change) => set_properties(&mut metadata, change)?,
-        TableChange::AddColumns(added) => {
-            added.iter().try_for_each(|new| add(&mut columns, new))?;
+        TableChange::AddColumns(_) => {
+            apply()?;
             "ADD COLUMNS"
         }
-        TableChange::AlterColumns(changes) => {
-            for (column, change) in changes {
-                let at = column_index(&stored.name, &columns, column)?;
-                columns[at] = changed(columns[at].clone(), change)?;
-                cx.check_default(&columns[at])?;
-            }
-            "CHANGE COLUMN"
-        }
-        TableChange::RenameColumn { column, to } => {
+        TableChange::RenameColumn { .. } => {
             require_mapping(old, "RENAME")?;
-            let (fields, at) = locate(&mut columns, column).ok_or_else(|| no_column(column))?;
-            let from = std::mem::replace(&mut fields[at].name, to.clone());
-            let partition =
-                metadata.partition_columns.iter_mut().find(|name| column.len() == 1 && **name == from);
-            partition.into_iter().for_each(|name| name.clone_from(to));
+            apply()?;
+            metadata.partition_columns = partition_by.iter().map(|at| columns[*at].name.clone()).collect();
             "RENAME COLUMN"
         }
-        TableChange::DropColumns { columns: dropped, if_exists } => {
+        TableChange::DropColumns { .. } => {
             require_mapping(old, "DROP")?;
-            for column in dropped {
-                match locate(&mut columns, column) {
-                    Some((fields, at)) => drop(fields.remove(at)),
-                    None if *if_exists => {}
-                    None => return Err(no_column(column)),
-                }
-            }
+            apply()?;
             "DROP COLUMNS"
         }
         TableChange::AddConstraint { name: constraint, sql } => {
@@ -69,10 +56,10 @@ pub fn alter_delta(cx: &StatementContext<'_>, stored: &Table, change: &TableChan
             }
             "DROP CONSTRAINT"
         }
-        TableChange::Unsupported(operation) => {
-            return Err(Condition::unsupported(format!("{operation} of a Delta table")));
+        _ => {
+            apply()?;
+            "CHANGE COLUMN"
         }
-        _ => return Err(Condition::unsupported("this ALTER TABLE of a Delta table")),
     };
     let names = match (properties::column_mapping(old), properties::column_mapping(&metadata)) {
         (None, Some("name")) => PhysicalNames::Logical,
@@ -140,14 +127,12 @@ fn set_properties(metadata: &mut Metadata, change: &MetadataChange) -> Result<&'
     Ok(operation)
 }
 
-fn changed(column: Field, change: &ColumnChange) -> Result<Field, Condition> {
+fn changed(cx: &StatementContext<'_>, column: Field, change: &ColumnChange) -> Result<Field, Condition> {
     match change {
-        ColumnChange::Comment(comment) => Ok(column.with_comment(comment)),
-        ColumnChange::DropNotNull => Ok(Field { nullable: true, ..column }),
-        ColumnChange::Default(sql) => Ok(column.with_default(sql.as_deref())),
-        ColumnChange::Type(to)
-            if to.simple_string() == column.clone().with_lengths_in_type().data_type.simple_string() =>
-        {
+        ColumnChange::Comment(_) | ColumnChange::DropNotNull => Ok(column),
+        ColumnChange::Default(sql) => {
+            let column = column.with_default(sql.as_deref());
+            cx.check_default(&column)?;
             Ok(column)
         }
         ColumnChange::Type(to) => {

@@ -1,7 +1,7 @@
 //! `ALTER TABLE` of an Iceberg or Paimon table. No data file changes: they know columns by their ids.
 
 use super::write::begin_lake;
-use crate::nested_columns::{add, locate, no_column};
+use crate::nested_columns::change_columns;
 use crate::row_level::commit_after;
 use firesteel_lake::catalog::check_no_secrets;
 use firesteel_lake::definition::{COMMENT, is_widened};
@@ -9,13 +9,12 @@ use firesteel_lake::error::invalid;
 use firesteel_lake::{Definition, PartitionField, Transform};
 use firesteel_spark_lakes::lake::OpenTable;
 use firesteel_spark_session::StatementContext;
-use firesteel_spark_session::catalog::{change_properties, column_index, of_catalog};
+use firesteel_spark_session::catalog::{change_properties, of_catalog};
 use firesteel_spark_tree::{
-    ColumnChange, Condition, DataType, Field, MetadataChange, NewColumn, PartitionTransform, TableChange,
+    ColumnChange, Condition, DataType, Field, MetadataChange, PartitionTransform, TableChange,
 };
 
 pub fn alter_lake(cx: &StatementContext<'_>, open: OpenTable, change: &TableChange) -> Result<(), Condition> {
-    let (name, format) = (open.table.name().to_owned(), open.format.name());
     let mut lake = begin_lake(cx, open, "ALTER")?;
     let mut definition = Definition::clone(lake.transaction.definition());
     let mut columns = definition.columns.clone();
@@ -28,43 +27,6 @@ pub fn alter_lake(cx: &StatementContext<'_>, open: OpenTable, change: &TableChan
             change_properties(change, &mut definition.properties, &mut comment)?;
             definition.properties.extend(comment.map(|comment| (COMMENT.to_owned(), comment)));
         }
-        TableChange::AddColumns(added) => {
-            for new in added {
-                // `add` refuses a default, which the stored field would lose.
-                let stored = lake
-                    .open
-                    .format
-                    .new_columns(std::slice::from_ref(&new.field))
-                    .pop()
-                    .filter(|_| new.field.default_sql().is_none());
-                add(&mut columns, &NewColumn { field: stored.unwrap_or(new.field.clone()), ..new.clone() })?;
-            }
-        }
-        TableChange::AlterColumns(changes) => {
-            for (column, change) in changes {
-                let at = column_index(&name, &columns, column)?;
-                columns[at] = changed(columns[at].clone(), change)?;
-            }
-        }
-        TableChange::RenameColumn { column, to } => {
-            let (fields, at) = locate(&mut columns, column).ok_or_else(|| no_column(column))?;
-            fields[at].name.clone_from(to);
-        }
-        TableChange::DropColumns { columns: dropped, if_exists } => {
-            for column in dropped {
-                match locate(&mut columns, column) {
-                    Some((fields, _)) if fields.len() == 1 => {
-                        return Err(invalid(format!(
-                            "`{}` is the last of its table or struct",
-                            column.join(".")
-                        )));
-                    }
-                    Some((fields, at)) => drop(fields.remove(at)),
-                    None if *if_exists => {}
-                    None => return Err(no_column(column)),
-                }
-            }
-        }
         TableChange::PartitionField { dropped, added } => {
             dropped.iter().try_for_each(|field| drop_partition_field(&mut definition, field))?;
             if let Some((field, name)) = added {
@@ -76,10 +38,7 @@ pub fn alter_lake(cx: &StatementContext<'_>, open: OpenTable, change: &TableChan
                 )?;
             }
         }
-        TableChange::Unsupported(operation) => {
-            return Err(Condition::unsupported(format!("{operation} of this {format} table")));
-        }
-        _ => return Err(Condition::unsupported(format!("this change of the {format} table {name}"))),
+        _ => change_columns(lake.open.format, lake.open.table.name(), &mut columns, change, widened)?,
     }
     check_unique(&columns, cx.functions.case_sensitive)?;
     definition.set_columns(columns);
@@ -120,22 +79,18 @@ fn drop_partition_field(definition: &mut Definition, given: &PartitionTransform)
     }
 }
 
-fn changed(column: Field, change: &ColumnChange) -> Result<Field, Condition> {
-    match change {
-        ColumnChange::Comment(comment) => Ok(column.with_comment(comment)),
-        ColumnChange::DropNotNull => Ok(Field { nullable: true, ..column }),
-        ColumnChange::Default(_) => Err(Condition::unsupported("a DEFAULT in an Iceberg or Paimon table")),
-        ColumnChange::Type(to) if to.simple_string() == column.data_type.simple_string() => Ok(column),
-        ColumnChange::Type(to) if is_widened(&column.data_type, to) => {
-            Ok(Field { data_type: to.clone(), ..column })
-        }
-        ColumnChange::Type(to) => {
-            let message = format!(
-                "`{}` cannot become {}: a type can only be widened, as from INT to BIGINT",
-                column.name,
-                to.sql()
-            );
-            Err(Condition::new("NOT_SUPPORTED_CHANGE_COLUMN", "0A000", message))
-        }
+fn widened(column: Field, change: &ColumnChange) -> Result<Field, Condition> {
+    let ColumnChange::Type(to) = change else {
+        return Err(Condition::unsupported("a DEFAULT in an Iceberg or Paimon table"));
+    };
+    if is_widened(&column.data_type, to) {
+        return Ok(Field { data_type: to.clone(), ..column });
     }
+
+    let message = format!(
+        "`{}` cannot become {}: a type can only be widened, as from INT to BIGINT",
+        column.name,
+        to.sql()
+    );
+    Err(Condition::new("NOT_SUPPORTED_CHANGE_COLUMN", "0A000", message))
 }
