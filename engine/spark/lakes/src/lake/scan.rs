@@ -374,18 +374,27 @@ impl LakeScanner {
         let name_mapping =
             files.first().and_then(|(_, (task, _))| task.name_mapping.as_deref()).map(mapped_fields);
 
-        let mut found = Vec::<(_, Arc<Vec<_>>)>::new();
+        let mut found = Vec::<(_, Arc<Vec<ScalarValue>>)>::new();
         let mut masks = BTreeMap::new();
         let mut known = HashMap::with_capacity(files.len());
+        let mut previous = None::<Arc<DataFile>>;
         for (location, (task, own)) in files {
-            let values = keys.iter().map(|(id, column, data_type)| {
-                let value = task.file.identity(*id).unwrap_or(&Datum::Null);
-                self.partition_value(&task.file, value, column, data_type)
+            // Neighbours that share their values have them parsed, and filters evaluated, only once.
+            let is_same_partition = previous.replace(Arc::clone(&task.file)).is_some_and(|last| {
+                keys.iter().all(|(id, ..)| last.identity(*id) == task.file.identity(*id))
             });
-            let values = values.chain(own.into_iter().map(Ok)).collect::<Result<Vec<_>, _>>()?;
+            let values = match found.last() {
+                Some((_, last)) if is_same_partition && last[keys.len()..] == own[..] => Arc::clone(last),
+                _ => {
+                    let values = keys.iter().map(|(id, column, data_type)| {
+                        let value = task.file.identity(*id).unwrap_or(&Datum::Null);
+                        self.partition_value(&task.file, value, column, data_type)
+                    });
+                    Arc::new(values.chain(own.into_iter().map(Ok)).collect::<Result<_, _>>()?)
+                }
+            };
+
             masks.extend(row_mask(&task)?.map(|mask| (location.to_string(), mask)));
-            // Filters are evaluated once for neighbours that share their values.
-            let shared = found.last().map(|(_, last)| last).filter(|last| ***last == values).cloned();
             let file = ObjectMeta {
                 location: location.clone(),
                 last_modified: version::immutable(
@@ -395,7 +404,7 @@ impl LakeScanner {
                 e_tag: None,
                 version: None,
             };
-            found.push((file, shared.unwrap_or_else(|| Arc::new(values))));
+            found.push((file, values));
             known.insert(location, task.file);
         }
 
