@@ -8,6 +8,8 @@ from pyspark.sql import functions as F
 from targets import Target
 
 TABLE_FORMATS = ("parquet", "delta", "iceberg", "paimon", "jdbc")
+CATALOG_LAKES = ("iceberg", "paimon")
+IN_FILES = ("parquet", "delta", *CATALOG_LAKES)
 FORMATS = (*TABLE_FORMATS, "csv", "json", "orc")
 
 # The columns are id, v and p. `new` shares one id and one partition with `old`.
@@ -63,6 +65,58 @@ def merge_from_delta(target: Target) -> None:
 
 
 DYNAMIC = {"spark.sql.sources.partitionOverwriteMode": "dynamic"}
+NO_ROWS = "id < 0"
+OVERWRITE_X = "INSERT OVERWRITE {t} PARTITION (p = 'x') SELECT id, v FROM new"
+
+
+def no_rows_cases(layout: str, start: Start, columns: list[str]) -> list[Case]:
+    def save(target: Target) -> None:
+        writer = target.writer("overwrite", NO_ROWS)
+        target.save(writer.partitionBy(*columns) if columns else writer)
+
+    return [
+        Case(
+            f"dyn_none_{layout}_insert_into",
+            start,
+            lambda t: t.rows(NO_ROWS).write.insertInto(t.table, True),
+            IN_FILES,
+            settings=DYNAMIC,
+        ),
+        Case(f"dyn_none_{layout}_save", start, save, IN_FILES, settings=DYNAMIC, by_path=True),
+        Case(
+            f"dyn_none_{layout}_save_as_table",
+            start,
+            lambda t: t.writer("overwrite", NO_ROWS).saveAsTable(t.table, partitionBy=columns or None),
+            IN_FILES,
+            settings=DYNAMIC,
+        ),
+        Case(
+            f"none_{layout}_overwrite_partitions",
+            start,
+            lambda t: t.rows(NO_ROWS).writeTo(t.table).overwritePartitions(),
+            IN_FILES,
+        ),
+    ]
+
+
+def create_with(clauses: str) -> str:
+    return f"CREATE TABLE {{t}} {{using}} {clauses} AS SELECT * FROM old"
+
+
+def twice(write: Callable[[Target], object]) -> Callable[[Target], object]:
+    return lambda target: [write(target), write(target)]
+
+
+def overwrite_after_new_field(target: Target) -> None:
+    target.sql("ALTER TABLE {t} ADD PARTITION FIELD p")
+    target.sql(OVERWRITE_X)
+
+
+def jdbc_view(target: Target) -> str:
+    view = f"v_{target.name}"
+    target.sql(f"CREATE TEMPORARY VIEW {view} USING jdbc OPTIONS (url '{target.url}', dbtable '{target.name}')")
+    return view
+
 
 CASES = [
     *(
@@ -152,6 +206,244 @@ CASES = [
     Case("drop_existing", PLAIN, "DROP TABLE {t}"),
     Case("drop_absent", ABSENT, "DROP TABLE {t}"),
     Case("drop_if_exists", ABSENT, "DROP TABLE IF EXISTS {t}"),
+    # Each way to write has its own rule for partitionOverwriteMode, as a setting (dyn_) and as an option.
+    Case("dyn_none_named", PARTITIONED, OVERWRITE_X + " WHERE id < 0", IN_FILES, settings=DYNAMIC),
+    Case("dyn_named", PARTITIONED, OVERWRITE_X, IN_FILES, settings=DYNAMIC),
+    Case(
+        "dyn_none_plain_sql", PLAIN, "INSERT OVERWRITE {t} SELECT * FROM new WHERE id < 0", IN_FILES, settings=DYNAMIC
+    ),
+    Case("dyn_plain_sql", PLAIN, "INSERT OVERWRITE {t} SELECT * FROM new", TABLE_FORMATS, settings=DYNAMIC),
+    *no_rows_cases("plain", PLAIN, []),
+    *no_rows_cases("parts", PARTITIONED, ["p"]),
+    Case(
+        "dyn_save",
+        PARTITIONED,
+        lambda t: t.save(t.writer("overwrite").partitionBy("p")),
+        IN_FILES,
+        settings=DYNAMIC,
+        by_path=True,
+    ),
+    Case(
+        "static_save",
+        PARTITIONED,
+        lambda t: t.save(t.writer("overwrite").partitionBy("p")),
+        CATALOG_LAKES,
+        by_path=True,
+    ),
+    Case(
+        "dyn_save_as_table",
+        PARTITIONED,
+        lambda t: t.writer("overwrite").partitionBy("p").saveAsTable(t.table),
+        IN_FILES,
+        settings=DYNAMIC,
+    ),
+    Case(
+        "dyn_save_as_table_no_parts",
+        PARTITIONED,
+        lambda t: t.writer("overwrite").saveAsTable(t.table),
+        IN_FILES,
+        settings=DYNAMIC,
+    ),
+    Case(
+        "dyn_save_as_table_other_parts",
+        PARTITIONED,
+        lambda t: t.writer("overwrite").partitionBy("v").saveAsTable(t.table),
+        ("parquet",),
+        settings=DYNAMIC,
+    ),
+    Case(
+        "dyn_save_as_table_was_plain",
+        PLAIN,
+        lambda t: t.writer("overwrite").partitionBy("p").saveAsTable(t.table),
+        ("parquet",),
+        settings=DYNAMIC,
+    ),
+    Case(
+        "dyn_replace_as",
+        PARTITIONED,
+        "CREATE OR REPLACE TABLE {t} {using} PARTITIONED BY (p) AS SELECT * FROM new",
+        IN_FILES,
+        settings=DYNAMIC,
+    ),
+    Case(
+        "option_insert_into",
+        PARTITIONED,
+        lambda t: t.rows().write.option("partitionOverwriteMode", "dynamic").insertInto(t.table, True),
+        TABLE_FORMATS,
+    ),
+    Case(
+        "option_static_insert_into",
+        PARTITIONED,
+        lambda t: t.rows().write.option("partitionOverwriteMode", "static").insertInto(t.table, True),
+        TABLE_FORMATS,
+        settings=DYNAMIC,
+    ),
+    Case(
+        "option_overwrite_true",
+        PARTITIONED,
+        lambda t: t.rows().writeTo(t.table).option("overwrite-mode", "dynamic").overwrite(F.lit(True)),
+        ("iceberg",),
+    ),
+    Case(
+        "dyn_named_bucket",
+        ABSENT,
+        OVERWRITE_X,
+        ("iceberg",),
+        prepare=create_with("PARTITIONED BY (p, bucket(16, id))"),
+        settings=DYNAMIC,
+    ),
+    Case("dyn_named_evolved", PLAIN, overwrite_after_new_field, ("iceberg",), settings=DYNAMIC),
+    Case(
+        "dyn_plain_evolved",
+        PARTITIONED,
+        "INSERT OVERWRITE {t} SELECT * FROM new",
+        ("iceberg",),
+        prepare="ALTER TABLE {t} DROP PARTITION FIELD p",
+        settings=DYNAMIC,
+    ),
+    # Writes that repeat what their table has.
+    Case(
+        "append_upper",
+        PARTITIONED,
+        lambda t: t.writer("append").format(t.format.upper()).partitionBy("P").saveAsTable(t.table),
+        IN_FILES,
+    ),
+    Case(
+        "append_parquet", PLAIN, lambda t: t.writer("append").format("parquet").saveAsTable(t.table), TABLE_FORMATS[1:]
+    ),
+    Case(
+        "append_hive",
+        PLAIN,
+        lambda t: t.writer("append").format("hive").saveAsTable(t.table),
+        ("parquet", *CATALOG_LAKES),
+    ),
+    Case(
+        "append_class",
+        PLAIN,
+        lambda t: (
+            t.writer("append")
+            .format("org.apache.spark.sql.execution.datasources.parquet.ParquetFileFormat")
+            .saveAsTable(t.table)
+        ),
+        ("parquet",),
+    ),
+    Case(
+        "append_same_buckets",
+        ABSENT,
+        twice(lambda t: t.writer("append").partitionBy("p").bucketBy(2, "id").saveAsTable(t.table)),
+        ("parquet", *CATALOG_LAKES),
+    ),
+    Case(
+        "append_same_sorted",
+        ABSENT,
+        twice(lambda t: t.writer("append").bucketBy(2, "ID", "p").sortBy("V").saveAsTable(t.table)),
+        ("parquet",),
+    ),
+    Case(
+        "append_sql_buckets",
+        ABSENT,
+        lambda t: t.writer("append").bucketBy(2, "id").saveAsTable(t.table),
+        ("parquet", "iceberg"),
+        prepare=create_with("CLUSTERED BY (id) INTO 2 BUCKETS"),
+    ),
+    Case(
+        "append_transform_buckets",
+        ABSENT,
+        lambda t: t.writer("append").bucketBy(2, "id").saveAsTable(t.table),
+        ("iceberg",),
+        prepare=create_with("PARTITIONED BY (bucket(2, id))"),
+    ),
+    Case(
+        "append_same_path",
+        ABSENT,
+        lambda t: [
+            t.writer("append").saveAsTable(t.table, path=p)
+            for p in (t.other_path, f"file:{t.other_path}/", f"file://{t.other_path}")
+        ],
+        ("parquet", "delta"),
+    ),
+    Case("append_own_path", PLAIN, lambda t: t.writer("append").saveAsTable(t.table, path=str(t.path)), CATALOG_LAKES),
+    Case(
+        "append_name_is_path",
+        PLAIN,
+        lambda t: t.writer("append").saveAsTable(f"delta.`{t.path}`"),
+        ("delta",),
+        by_path=True,
+    ),
+    Case("write_to_append_other_parts", PLAIN, lambda t: t.creator().partitionedBy("p").append(), TABLE_FORMATS[1:]),
+    Case(
+        "write_to_partitions_subset",
+        ABSENT,
+        lambda t: t.creator().partitionedBy("p").overwritePartitions(),
+        ("iceberg",),
+        prepare=create_with("PARTITIONED BY (p, bucket(2, id))"),
+    ),
+    Case(
+        "write_to_append_transform",
+        ABSENT,
+        lambda t: t.creator().partitionedBy("p", F.partitioning.bucket(2, "id")).append(),
+        ("iceberg",),
+        prepare=create_with("PARTITIONED BY (p, bucket(2, id))"),
+    ),
+    Case(
+        "write_to_append_parts_order",
+        ABSENT,
+        lambda t: t.creator().partitionedBy("p", "v").append(),
+        ("delta", "iceberg"),
+        prepare=create_with("PARTITIONED BY (v, p)"),
+    ),
+    Case(
+        "insert_into_partition_by",
+        PARTITIONED,
+        lambda t: t.writer("append").partitionBy("p").insertInto(t.table),
+        ("parquet",),
+    ),
+    Case("save_twice", ABSENT, twice(lambda t: t.save(t.writer("append"))), ("jdbc",), by_path=True),
+    Case(
+        "save_path_option",
+        PLAIN,
+        lambda t: t.save(t.writer("append").option("path", t.other_path)),
+        ("jdbc",),
+        by_path=True,
+    ),
+    Case(
+        "dyn_view",
+        PLAIN,
+        lambda t: t.sql(f"INSERT OVERWRITE {jdbc_view(t)} SELECT * FROM new"),
+        ("jdbc",),
+        settings=DYNAMIC,
+    ),
+    Case(
+        "option_view",
+        PLAIN,
+        lambda t: t.rows().write.option("partitionOverwriteMode", "DYNAMIC").insertInto(jdbc_view(t), True),
+        ("jdbc",),
+    ),
+    Case("dyn_save_jdbc", PLAIN, lambda t: t.save(t.writer("overwrite")), ("jdbc",), settings=DYNAMIC),
+    Case(
+        "default_json_append",
+        PLAIN,
+        lambda t: t.rows().write.mode("append").saveAsTable(t.table),
+        ("parquet", "iceberg", "jdbc"),
+        settings={"spark.sql.sources.default": "json"},
+    ),
+    Case(
+        "option_none_plain_save",
+        PLAIN,
+        lambda t: t.save(t.writer("overwrite", NO_ROWS).option("overwrite-mode", "dynamic")),
+        ("iceberg",),
+        by_path=True,
+    ),
+    Case(
+        "option_none_plain_insert_into",
+        PLAIN,
+        lambda t: t.writer("overwrite", NO_ROWS).option("overwrite-mode", "dynamic").insertInto(t.table),
+        ("iceberg",),
+    ),
+    Case("column_list_too_many", PLAIN, "INSERT INTO {t} (id, v) SELECT * FROM new", ("delta",)),
+    Case("by_name_too_many", PLAIN, "INSERT INTO {t} BY NAME SELECT *, 1 AS n FROM new", ("delta",)),
+    Case("named_too_many", PARTITIONED, "INSERT INTO {t} PARTITION (p = 'x') SELECT * FROM new", ("delta",)),
+    Case("dyn_insert_into", PLAIN, lambda t: t.rows().write.insertInto(t.table, True), ("jdbc",), settings=DYNAMIC),
 ]
 
 

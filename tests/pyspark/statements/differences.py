@@ -1,7 +1,7 @@
 """Where Firesteel's answer differs from Spark's on purpose.
 
-Three kinds belong here: what Firesteel supports and Spark lacks, what Spark silently ignores and Firesteel refuses,
-and what the manual lists as missing. Each entry has one format, one case and the whole answer.
+These belong here: what Firesteel supports and Spark lacks, what Spark silently ignores and Firesteel follows or
+refuses, and what the manual lists as missing. Each entry has one format, one case and the whole answer.
 """
 
 from typing import NamedTuple
@@ -15,6 +15,7 @@ class Difference(NamedTuple):
 COLUMNS = "id bigint, v string, p string"
 OLD = f"{COLUMNS} | 1,NULL,x 2,b,x 3,c,y"
 NEW = f"{COLUMNS} | 3,C,y 4,D,z"
+MERGED = f"{COLUMNS} | 1,NULL,x 2,b,x 3,C,y 4,D,z"
 BOTH = f"{COLUMNS} | 1,NULL,x 2,b,x 3,C,y 3,c,y 4,D,z"
 
 REPLACE_FILES = "Spark cannot replace a table of files"
@@ -26,6 +27,8 @@ CHANGE_JDBC = "Spark lacks DELETE, UPDATE, MERGE and TRUNCATE for a database"
 IGNORED_PATH = "Spark silently ignores the path"
 IGNORED_PARTITIONS = "Spark silently ignores partitionBy"
 OWN_LAYOUT = "an append need not repeat its table's format and partitions"
+IGNORED_OPTION = "Spark's insertInto silently ignores partitionOverwriteMode=dynamic, and deletes all partitions"
+OTHER_CASE = "Spark needs partitionBy in the letter case of the table"
 MISSING = "not supported, and refused by name"
 
 DIFFERENCES = {
@@ -41,9 +44,7 @@ DIFFERENCES = {
     ("parquet", "replace_existing"): Difference(f"ok | {COLUMNS} | no rows", REPLACE_FILES),
     ("parquet", "replace_as_other_columns"): Difference("ok | id bigint, w string | 3,C 4,D", REPLACE_FILES),
     ("parquet", "write_to_append_existing"): Difference(f"ok | {BOTH}", WRITE_TO_FILES),
-    ("parquet", "write_to_overwrite_partitions"): Difference(
-        f"ok | {COLUMNS} | 1,NULL,x 2,b,x 3,C,y 4,D,z", WRITE_TO_FILES
-    ),
+    ("parquet", "write_to_overwrite_partitions"): Difference(f"ok | {MERGED}", WRITE_TO_FILES),
     ("parquet", "write_to_overwrite_where"): Difference(f"ok | {COLUMNS} | 1,NULL,x 2,b,x 3,C,y", WRITE_TO_FILES),
     ("parquet", "insert_replace_where"): Difference(f"ok | {COLUMNS} | 1,NULL,x 2,b,x 3,C,y", WRITE_TO_FILES),
     ("delta", "append_other_path"): Difference(f"DELTA_AMBIGUOUS_PATHS_IN_CREATE_TABLE | {OLD}", IGNORED_PATH),
@@ -67,7 +68,26 @@ DIFFERENCES = {
     ("jdbc", "delete_partition"): Difference(f"ok | {COLUMNS} | 3,c,y", CHANGE_JDBC),
     ("jdbc", "merge_by_source"): Difference(f"ok | {COLUMNS} | 3,c,y", CHANGE_JDBC),
     ("jdbc", "update_where"): Difference(f"ok | {COLUMNS} | 1,NULL,x 2,B,x 3,c,y", CHANGE_JDBC),
-    ("jdbc", "merge_upsert"): Difference(f"ok | {COLUMNS} | 1,NULL,x 2,b,x 3,C,y 4,D,z", CHANGE_JDBC),
+    ("jdbc", "merge_upsert"): Difference(f"ok | {MERGED}", CHANGE_JDBC),
     ("jdbc", "merge_two_for_one"): Difference(f"MERGE_CARDINALITY_VIOLATION | {OLD}", CHANGE_JDBC),
     ("jdbc", "truncate"): Difference(f"ok | {COLUMNS} | no rows", CHANGE_JDBC),
+    ("parquet", "none_plain_overwrite_partitions"): Difference(f"ok | {COLUMNS} | no rows", WRITE_TO_FILES),
+    ("parquet", "none_parts_overwrite_partitions"): Difference(f"ok | {OLD}", WRITE_TO_FILES),
+    ("parquet", "dyn_replace_as"): Difference(f"ok | {NEW}", REPLACE_FILES),
+    ("parquet", "insert_into_partition_by"): Difference(f"ok | {BOTH}", "insertInto may repeat the partitions"),
+    ("parquet", "default_json_append"): Difference(f"ok | {BOTH}", OWN_LAYOUT),
+    ("parquet", "option_insert_into"): Difference(f"ok | {MERGED}", IGNORED_OPTION),
+    ("delta", "option_insert_into"): Difference(f"ok | {MERGED}", IGNORED_OPTION),
+    ("iceberg", "option_insert_into"): Difference(f"ok | {MERGED}", IGNORED_OPTION),
+    ("paimon", "option_insert_into"): Difference(f"ok | {MERGED}", IGNORED_OPTION),
+    ("jdbc", "option_insert_into"): Difference(f"UNSUPPORTED_FEATURE.TABLE_OPERATION | {OLD}", IGNORED_OPTION),
+    ("jdbc", "option_view"): Difference(f"UNSUPPORTED_FEATURE.TABLE_OPERATION | {OLD}", IGNORED_OPTION),
+    ("delta", "append_upper"): Difference(f"ok | {BOTH}", OTHER_CASE),
+    ("iceberg", "append_upper"): Difference(f"ok | {BOTH}", OTHER_CASE),
+    ("paimon", "append_upper"): Difference(f"ok | {BOTH}", OTHER_CASE),
+    ("jdbc", "save_path_option"): Difference(f"UNSUPPORTED_FEATURE | {OLD}", IGNORED_PATH),
+    ("delta", "named_too_many"): Difference(
+        f"DELTA_METADATA_MISMATCH | {OLD}", "both refuse the extra column; Spark calls it a duplicate"
+    ),
+    ("parquet", "append_hive"): Difference(f"ok | {BOTH}", "USING parquet and STORED AS PARQUET are one format here"),
 }

@@ -41,6 +41,7 @@ impl StatementContext<'_> {
             Statement::CreateView(_) => "create-view",
             Statement::AlterTable { .. } => "alter-table",
             Statement::Write(_)
+            | Statement::InsertInto(_)
             | Statement::OverwriteWhere(..)
             | Statement::OverwritePartitions(_)
             | Statement::Lake(_) => "insert",

@@ -3,6 +3,7 @@
 use crate::catalog::{Answer, run_command};
 use crate::context::StatementContext;
 use crate::errors::of_engine;
+use crate::writes::InsertKind;
 use arrow::array::RecordBatch;
 use firesteel_sources::catalog::DatabaseMetadata;
 use firesteel_spark_plans::{Rows, in_memory};
@@ -66,12 +67,16 @@ impl StatementContext<'_> {
                 self.save(write)?;
                 done
             }
+            Statement::InsertInto(write) => {
+                self.insert(write, InsertKind::InsertInto)?;
+                done
+            }
             Statement::SaveAsTable(table, mode) => self.save_table(table, mode).map(|()| done)?,
             Statement::OverwriteWhere(write, condition) => {
-                self.overwrite_where(write, condition).map(|()| done)?
+                self.insert(write, InsertKind::OverwriteWhere(condition)).map(|()| done)?
             }
             Statement::OverwritePartitions(write) => {
-                self.overwrite_partitions(write)?;
+                self.insert(write, InsertKind::OverwritePartitions)?;
                 done
             }
             Statement::Lake(statement) => return self.lake_statement(statement),

@@ -29,12 +29,13 @@ impl ClaimedLayout<'_> {
 
     fn check_format(&self, cx: &StatementContext<'_>, table: &Table) -> Result<(), Condition> {
         let Some((given, files)) = self.format.zip(table.files()) else { return Ok(()) };
-        if cx.connectors().is_same_format(&files.format, given) {
+        // `hive` stands for whatever the table is stored as.
+        if given.eq_ignore_ascii_case("hive") || cx.connectors().is_same_format(&files.format, given) {
             return Ok(());
         }
 
         cx.check_format(given)?;
-        // As in Spark, a catalog with one format takes any name: it cannot choose another table.
+        // As in Spark, a catalog with one format takes the name of any format that exists.
         if table.catalog_name().is_some_and(|catalog| cx.connector_of_catalog(catalog).is_some()) {
             return Ok(());
         }

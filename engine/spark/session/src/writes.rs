@@ -2,7 +2,7 @@
 
 use crate::Registered;
 use crate::catalog::{Names, Table, partition_column};
-use crate::connector::{ColumnMatch, WriteMode, WriteRequest};
+use crate::connector::{ColumnMatch, Connector, OVERWRITE_MODE, WriteMode, WriteRequest};
 use crate::context::StatementContext;
 use crate::engine::Query;
 use crate::errors::{invalid_plan, of_engine};
@@ -13,21 +13,33 @@ use firesteel_spark_ml::{is_libsvm, libsvm_lines};
 use firesteel_spark_settings::Direction;
 use firesteel_spark_tree::{Condition, Expression, Literal, SaveMode, TableDefinition, Write, WriteTarget};
 
+/// The ways to write into an existing table. In Spark each has its own rule for the rows that are replaced.
+pub(crate) enum InsertKind {
+    Sql,
+    InsertInto,
+    /// `writeTo(table).overwrite(condition)`, `INSERT … REPLACE WHERE`
+    OverwriteWhere(Expression),
+    OverwritePartitions,
+}
+
 impl StatementContext<'_> {
     /// Runs a write to its end.
     pub fn save(&self, write: Write) -> Result<(), Condition> {
+        let path = match &write.target {
+            WriteTarget::Insert(_) => return self.insert(write, InsertKind::Sql),
+            WriteTarget::Path(path) => Some(path.clone()),
+            WriteTarget::None => write.options.get("path").cloned(),
+        };
+
         let format = self.format_or_default(write.format.as_deref());
         if let Some(source) = self.session.registered(Registered::Source, format) {
             self.check_no_transaction("a write to a data source in Python")?;
             return self.write_to_python(&source, write);
         }
 
-        let path = match &write.target {
-            WriteTarget::Insert(_) => return self.insert(write, None),
-            _ if format == "noop" => return self.discard(&write),
-            WriteTarget::Path(path) => Some(path.clone()),
-            WriteTarget::None => write.options.get("path").cloned(),
-        };
+        if format == "noop" {
+            return self.discard(&write);
+        }
         if is_libsvm(Some(format)) {
             let input = libsvm_lines(&InSession { cx: self, names: None }, &write.input)?.as_table();
             return self.save(Write { input, format: Some("text".to_owned()), ..write });
@@ -59,19 +71,8 @@ impl StatementContext<'_> {
         let old = self.find_stored(&new.name)?;
         if mode == SaveMode::Append
             && let Some(table) = &old
-            && let Some(input) = new.query
         {
-            let table = self.connector_to_write(table, "INSERT")?.open(table.clone());
-            let path = new.options.remove("path");
-            let layout = ClaimedLayout {
-                format: new.format.as_deref(),
-                path: path.as_deref(),
-                partition_by: &new.partition_by,
-                buckets: new.buckets.as_ref(),
-            };
-            layout.check(self, table.as_ref())?;
-            return table
-                .write(self, WriteRequest::saved(input, WriteMode::Append, new.partition_by, new.options));
+            return self.save_into(table, new, WriteMode::Append);
         }
 
         new.if_not_exists = mode == SaveMode::Ignore;
@@ -85,22 +86,29 @@ impl StatementContext<'_> {
         self.connector_of_new(&new)?.create(self, new, Some(mode))
     }
 
-    /// `writeTo(table).overwrite(condition)`, `INSERT … REPLACE WHERE`
-    pub(crate) fn overwrite_where(&self, write: Write, condition: Expression) -> Result<(), Condition> {
-        let mode = match condition {
-            Expression::Literal(Literal::Boolean(true)) => WriteMode::Overwrite,
-            condition => WriteMode::OverwriteWhere(condition),
+    /// A `saveAsTable` that keeps the definition of its table.
+    pub fn save_into(
+        &self,
+        table: &Table,
+        mut new: TableDefinition,
+        mode: WriteMode,
+    ) -> Result<(), Condition> {
+        let input = new.query.ok_or_else(|| invalid_plan("saveAsTable needs rows"))?;
+        let table = self.connector_to_write(table, "INSERT")?.open(table.clone());
+        let path = new.options.remove("path");
+        let layout = ClaimedLayout {
+            format: new.format.as_deref(),
+            path: path.as_deref(),
+            partition_by: &new.partition_by,
+            buckets: new.buckets.as_ref(),
         };
-        self.insert(write, Some(mode))
+        layout.check(self, table.as_ref())?;
+
+        table.write(self, WriteRequest::saved(input, mode, new.partition_by, new.options))
     }
 
-    pub(crate) fn overwrite_partitions(&self, write: Write) -> Result<(), Condition> {
-        self.insert(write, Some(WriteMode::OverwritePartitions { is_explicit: true }))
-    }
-
-    /// Without `mode`, the save mode, the options and the settings say which rows are replaced.
-    fn insert(&self, write: Write, mode: Option<WriteMode>) -> Result<(), Condition> {
-        let WriteTarget::Insert(target) = write.target else {
+    pub(crate) fn insert(&self, write: Write, kind: InsertKind) -> Result<(), Condition> {
+        let WriteTarget::Insert(target) = write.target.clone() else {
             return Err(invalid_plan("an insert needs a table"));
         };
         let entry = self.table(&target.table)?;
@@ -115,15 +123,7 @@ impl StatementContext<'_> {
             static_partition.extend(value.map(|value| (column.name.clone(), value)));
         }
 
-        let mode = match mode {
-            Some(mode) => mode,
-            None if write.mode == SaveMode::Overwrite => {
-                let mut options = entry.files().map(|files| files.options.clone()).unwrap_or_default();
-                options.extend(write.options.clone());
-                self.write_mode(connector, write.mode, &options)?
-            }
-            None => WriteMode::Append,
-        };
+        let mode = self.insert_mode(connector, &entry, &write, kind)?;
         let columns =
             if target.by_name { ColumnMatch::ByName } else { ColumnMatch::ByPosition(target.columns) };
 
@@ -136,5 +136,49 @@ impl StatementContext<'_> {
             options: write.options,
         };
         table.write(self, request)
+    }
+
+    fn insert_mode(
+        &self,
+        connector: &dyn Connector,
+        table: &Table,
+        write: &Write,
+        kind: InsertKind,
+    ) -> Result<WriteMode, Condition> {
+        const BY_OPTION: WriteMode = WriteMode::OverwritePartitions { is_explicit: true };
+        const BY_SETTING: WriteMode = WriteMode::OverwritePartitions { is_explicit: false };
+        if write.mode != SaveMode::Overwrite {
+            return Ok(WriteMode::Append);
+        }
+
+        let mut options = table.files().map(|files| files.options.clone()).unwrap_or_default();
+        let mut given = write.options.clone();
+        match kind {
+            InsertKind::OverwritePartitions => Ok(BY_OPTION),
+            // Only the format's own option narrows it.
+            InsertKind::OverwriteWhere(Expression::Literal(Literal::Boolean(true))) => {
+                given.remove(OVERWRITE_MODE);
+                let mode = self.write_mode(connector, write.mode, &given)?;
+                Ok(if mode == BY_OPTION { mode } else { WriteMode::Overwrite })
+            }
+            InsertKind::OverwriteWhere(condition) => Ok(WriteMode::OverwriteWhere(condition)),
+            InsertKind::Sql => {
+                options.extend(given);
+                self.write_mode(connector, write.mode, &options)
+            }
+            InsertKind::InsertInto => {
+                // Spark ignores the option here. It is followed unless it would delete more than Spark does.
+                given.retain(|key, value| {
+                    key != OVERWRITE_MODE || !value.trim().eq_ignore_ascii_case("static")
+                });
+                options.extend(given);
+                let mode = self.write_mode(connector, write.mode, &options)?;
+                Ok(if mode == BY_SETTING && table.partition_by().is_empty() {
+                    WriteMode::Overwrite
+                } else {
+                    mode
+                })
+            }
+        }
     }
 }

@@ -46,6 +46,8 @@ pub enum Statement {
         name: Vec<String>,
     },
     Write(Write),
+    /// `insertInto`, whose overwrite differs from that of SQL.
+    InsertInto(Write),
     /// `saveAsTable`: creates the table of its query, or else does what the mode says.
     SaveAsTable(TableDefinition, SaveMode),
     /// `writeTo(table).overwrite(condition)`, `INSERT … REPLACE WHERE`

@@ -78,7 +78,9 @@ impl Reader<'_> {
             let child = Expression::Column { parts: super::expression::column_name(name)?, plan_id: None };
             Ok(SortOrder { child, descending: false, nulls_first: None })
         };
-        Ok(Statement::Write(Write {
+        let is_insert = matches!(target, WriteTarget::Insert(_)) && format.as_deref() != Some("noop");
+        let statement = if is_insert { Statement::InsertInto } else { Statement::Write };
+        Ok(statement(Write {
             input: self.relation(&write.input)?,
             target: if format.as_deref() == Some("noop") { WriteTarget::None } else { target },
             format,
@@ -142,7 +144,8 @@ impl Reader<'_> {
                     target,
                     format,
                     mode,
-                    partition_by: table.partition_by,
+                    // As in Spark, `partitionedBy` is only for a table that the writer creates.
+                    partition_by: Vec::new(),
                     sort_by: Vec::new(),
                     options: own,
                 };

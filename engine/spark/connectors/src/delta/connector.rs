@@ -53,9 +53,7 @@ fn as_delta_error(error: Condition) -> Condition {
         (None, LOCATION_MISMATCH) => {
             Condition::new("DELTA_AMBIGUOUS_PATHS_IN_CREATE_TABLE", "42613", error.message)
         }
-        (None, PARTITIONING_MISMATCH | "INSERT_COLUMN_ARITY_MISMATCH.TOO_MANY_DATA_COLUMNS") => {
-            Condition::new("DELTA_METADATA_MISMATCH", "42KDG", error.message)
-        }
+        (None, PARTITIONING_MISMATCH) => Condition::new("DELTA_METADATA_MISMATCH", "42KDG", error.message),
         (None, _) => error,
     }
 }
@@ -205,7 +203,15 @@ impl SparkTable for DeltaEntry {
         let evolves =
             flag(&request.options, "mergeschema")?.unwrap_or(Delta.evolves_by_default(&cx.functions.conf));
         let rows = inserted_rows(cx, &self.0, &request, evolves || request.columns == ColumnMatch::Saved)
-            .map_err(as_delta_error)?;
+            .map_err(|error| {
+                let lists_columns =
+                    matches!(&request.columns, ColumnMatch::ByPosition(listed) if !listed.is_empty());
+                if error.name.ends_with("TOO_MANY_DATA_COLUMNS") && !lists_columns {
+                    Condition::new("DELTA_METADATA_MISMATCH", "42KDG", error.message)
+                } else {
+                    error
+                }
+            })?;
 
         let write = DeltaWrite::new(
             mode_with_partition(cx, &self.0, &request)?,

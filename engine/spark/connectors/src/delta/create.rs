@@ -82,7 +82,6 @@ pub fn create_delta_table(
     };
     let write = DeltaWrite {
         operation: match (new.replace, input.is_some()) {
-            (false, true) if old.is_some() => "WRITE",
             (false, true) => "CREATE TABLE AS SELECT",
             (true, true) => "CREATE OR REPLACE TABLE AS SELECT",
             (false, false) => "CREATE TABLE",

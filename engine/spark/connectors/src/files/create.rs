@@ -5,7 +5,7 @@ use firesteel_sources::catalog::TableFiles;
 use firesteel_sources::replacement::{FILE_TAG, file_tag};
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::{Table, exists};
-use firesteel_spark_session::connector::{Connector, WriteRequest};
+use firesteel_spark_session::connector::{Connector, WriteMode, WriteRequest};
 use firesteel_spark_session::tables::stored;
 use firesteel_spark_tree::{Condition, DataType, Field, SaveMode, TableDefinition};
 
@@ -31,11 +31,11 @@ pub fn declare(cx: &StatementContext<'_>, new: TableDefinition) -> Result<(), Co
     }
 }
 
-/// Writes the files, and then enters the table. `mode` is for files that are in an external table's location.
+/// Writes the files, and then enters the table. `saved` is the mode of `saveAsTable`.
 pub fn create_table_as(
     cx: &StatementContext<'_>,
     mut new: TableDefinition,
-    mode: SaveMode,
+    saved: Option<SaveMode>,
 ) -> Result<(), Condition> {
     let name = cx.qualify(&new.name)?;
     let old = cx.load(&name)?;
@@ -54,11 +54,26 @@ pub fn create_table_as(
     };
     // Of two creators, only one can commit files to a new directory.
     let is_exclusive = is_managed && !old.as_ref().and_then(Table::files).is_some_and(|old| old.is_managed);
-    let mode = if is_exclusive { SaveMode::ErrorIfExists } else { mode };
+    let mode = if is_exclusive {
+        SaveMode::ErrorIfExists
+    } else if new.replace {
+        SaveMode::Overwrite
+    } else {
+        saved.unwrap_or(SaveMode::ErrorIfExists)
+    };
     if old.is_some() && new.replace && firesteel_spark_files::is_built_in(&format) {
         options.insert(FILE_TAG.to_owned(), file_tag(&table));
     }
-    let mode = cx.write_mode(&FileConnector, mode, &options)?;
+    let mut mode = cx.write_mode(&FileConnector, mode, &options)?;
+    if let WriteMode::OverwritePartitions { is_explicit } = mode {
+        // Spark drops a managed table first, with its files. Those of an external table stay.
+        let has_same_partitions =
+            old.as_ref().map_or(Ok(true), |old| cx.open(old).is_partitioned_by(cx, &partition_by))?;
+        if is_managed && !(is_explicit && saved.is_some() && has_same_partitions) {
+            mode = WriteMode::Overwrite;
+        }
+    }
+
     let request = WriteRequest::saved(input, mode, partition_by, options);
     let written = FileConnector.save(cx, &format, Some(&location), request);
     let outcome = match written {

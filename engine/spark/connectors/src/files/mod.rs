@@ -60,8 +60,7 @@ impl Connector for FileConnector {
             return create::declare(cx, new);
         }
 
-        let mode = if new.replace { SaveMode::Overwrite } else { SaveMode::ErrorIfExists };
-        create::create_table_as(cx, new, saved.unwrap_or(mode))
+        create::create_table_as(cx, new, saved)
     }
 
     fn open(&self, table: Table) -> Box<dyn SparkTable> {

@@ -35,14 +35,22 @@ use firesteel_spark_tree::{
 use firesteel_stream::Timeline;
 use std::sync::Arc;
 
-pub const ICEBERG: LakeConnector =
-    LakeConnector { format: &firesteel_iceberg::Iceberg, parse_stream: LakeStream::of_iceberg };
-pub const PAIMON: LakeConnector =
-    LakeConnector { format: &firesteel_paimon::Paimon, parse_stream: LakeStream::of_paimon };
+pub const ICEBERG: LakeConnector = LakeConnector {
+    format: &firesteel_iceberg::Iceberg,
+    parse_stream: LakeStream::of_iceberg,
+    saves_tables_dynamically: false,
+};
+pub const PAIMON: LakeConnector = LakeConnector {
+    format: &firesteel_paimon::Paimon,
+    parse_stream: LakeStream::of_paimon,
+    saves_tables_dynamically: true,
+};
 
 pub struct LakeConnector {
     format: &'static dyn SparkFormat,
     parse_stream: StreamParser,
+    /// Whether `saveAsTable` follows `partitionOverwriteMode`. Otherwise it always replaces the table.
+    saves_tables_dynamically: bool,
 }
 
 impl Connector for LakeConnector {
@@ -73,6 +81,10 @@ impl Connector for LakeConnector {
     ) -> Result<(), Condition> {
         let name = named_by_path(self.format, required_path(path)?)?;
         request.options.remove("path");
+        // The `save` of Spark's DataSource V2 overwrites all rows, whatever the session says.
+        if request.mode == (WriteMode::OverwritePartitions { is_explicit: false }) {
+            request.mode = WriteMode::Overwrite;
+        }
 
         match (cx.find(&name)?, &request.mode) {
             (Some(_), WriteMode::Ignore) => Ok(()),
@@ -103,8 +115,14 @@ impl Connector for LakeConnector {
         &self,
         cx: &StatementContext<'_>,
         new: TableDefinition,
-        _: Option<SaveMode>,
+        saved: Option<SaveMode>,
     ) -> Result<(), Condition> {
+        if let Some(saved) = saved.filter(|_| self.saves_tables_dynamically)
+            && let mode @ WriteMode::OverwritePartitions { .. } = cx.write_mode(self, saved, &new.options)?
+            && let Some(old) = cx.find_stored(&new.name)?
+        {
+            return cx.save_into(&old, new, mode);
+        }
         create_lake_table(cx, self.format, new)
     }
 

@@ -19,7 +19,7 @@ use firesteel_spark_lakes::lake::{
 };
 use firesteel_spark_plans::Resolved;
 use firesteel_spark_session::catalog::{Names, Table};
-use firesteel_spark_session::connector::{ColumnMatch, WriteMode, WriteRequest};
+use firesteel_spark_session::connector::{WriteMode, WriteRequest};
 use firesteel_spark_session::{Output, Query, StatementContext};
 use firesteel_spark_settings::Direction;
 use firesteel_spark_tree::{Condition, Expression, Field, Options};
@@ -343,9 +343,8 @@ pub fn insert_into_lake(
 ) -> Result<(), Condition> {
     let evolves = merges_schema(&request.options)?;
     let input = inserted_rows(cx, table, request, evolves)?;
-    // Without rows, a dynamic overwrite empties a table without partitions. Only Iceberg's insert does not.
-    let is_one_partition = table.partition_by().is_empty()
-        && (!open.format.rules().ignores_empty_overwrite || request.columns == ColumnMatch::Saved);
+    // Without rows, a dynamic overwrite empties a table without partitions. Only Iceberg's does not.
+    let is_one_partition = table.partition_by().is_empty() && !open.format.rules().ignores_empty_overwrite;
 
     let mut lake = begin_lake(cx, open, "WRITE")?;
     let mut replaced = None;
