@@ -28,12 +28,6 @@ pub async fn try_commit(table: &DeltaTable, commit: &PreparedCommit<'_>) -> Resu
         made.map_err(|error| DeltaError::storage(error.message))?;
     }
 
-    // Another writer's crash may have left an empty commit, which no snapshot counts.
-    let mut version = version_after(table.snapshot_id());
-    while log.is_local() && matches!(storage.size(log.commit_path(version).as_ref()).await, Ok(Some(0))) {
-        version += 1;
-    }
-
     let mut own_timestamp = None;
     if table.exists() && commit.definition.is_on(properties::IN_COMMIT_TIMESTAMPS) {
         let before = in_commit_timestamp(&log.commit(table.snapshot.version).await?).unwrap_or(0);
@@ -46,7 +40,17 @@ pub async fn try_commit(table: &DeltaTable, commit: &PreparedCommit<'_>) -> Resu
         lines.push(b'\n');
     }
 
-    match storage.create(log.commit_path(version).as_ref(), lines.into()).await {
+    let mut version = version_after(table.snapshot_id());
+    let size = async |version| storage.size(log.commit_path(version).as_ref()).await;
+    let created = loop {
+        match storage.create(log.commit_path(version).as_ref(), lines.clone().into()).await {
+            // Another writer's crash may have left an empty commit, which no snapshot counts.
+            Ok(Created::Exists) if matches!(size(version).await, Ok(Some(0))) => version += 1,
+            created => break created,
+        }
+    };
+
+    match created {
         Ok(Created::Yes) => Ok(Attempt::Committed),
         Ok(Created::Exists) => Ok(Attempt::Lost),
         Ok(Created::Unsupported) => {
@@ -54,8 +58,10 @@ pub async fn try_commit(table: &DeltaTable, commit: &PreparedCommit<'_>) -> Resu
                 format!("the store of {} has no conditional put, which a commit needs", table.name());
             Err(DeltaError::new("DELTA_STORAGE_ERROR", "0A000", message).into())
         }
-        // An object store may deny the retry of a put that it has taken.
-        Err(error) if log.is_local() && error.is_denied() => Err(DeltaError::from(error).into()),
+        // An object store may deny the retry of a put that it has taken, or take one late.
+        Err(error) if log.is_local() && (error.is_denied() || matches!(size(version).await, Ok(None))) => {
+            Err(DeltaError::from(error).into())
+        }
         Err(error) => Ok(Attempt::Unclear(DeltaError::from(error).message)),
     }
 }

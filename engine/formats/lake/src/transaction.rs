@@ -146,8 +146,11 @@ impl Transaction {
             return Ok(tasks.to_vec());
         }
 
+        // Plain files all have the table's partitioning, however it was spelt when they were written.
+        let has_specs = !self.base.format().rules().has_plain_files;
         let key = |file: &DataFile| {
-            (self.partition_of)(file).map(|values| (Arc::clone(&file.partitioning), values))
+            (self.partition_of)(file)
+                .map(|values| (has_specs.then(|| Arc::clone(&file.partitioning)), values))
         };
         let written: HashSet<_> = self.added.iter().map(key).collect::<Result<_>>()?;
 

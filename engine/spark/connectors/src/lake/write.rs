@@ -11,7 +11,7 @@ use crate::write_options::flag;
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::LogicalPlan;
 use firesteel_lake::evolution::{OtherTypes, merged};
-use firesteel_lake::{FileScanTask, LakeError, Overwrite, Transaction};
+use firesteel_lake::{DataFile, Definition, FileScanTask, LakeError, LakeTable, Overwrite, Transaction};
 use firesteel_operators::Arrangement;
 use firesteel_spark_files::Scan;
 use firesteel_spark_lakes::lake::{
@@ -219,16 +219,14 @@ impl RowLevelWrite for LakeWrite {
         let (table, definition) = (&self.open.table, self.transaction.definition());
         check_not_written(cx, table.as_ref())?;
         table.check_change(definition, false)?;
-        // The partition values of its files would be taken for those of other columns.
+
+        self.files = cx.wait(table.files())??;
         if table.format().rules().has_plain_files
             && definition.partitioning != table.definition().partitioning
         {
-            return Err(Condition::unsupported(
-                "keeping rows of a table whose partition columns are replaced",
-            ));
+            self.files = with_moved_partitions(table.as_ref(), definition, &self.files)?;
         }
 
-        self.files = cx.wait(table.files())??;
         let scanner = self.scanner(cx)?;
         Ok(Box::new(LakeFiles { open: self.open.clone(), scanner, files: Arc::clone(&self.files) }))
     }
@@ -316,6 +314,31 @@ impl RowLevelWrite for LakeWrite {
     fn abort_now(&self, cx: &StatementContext<'_>) {
         let _ = cx.wait(self.transaction.abort());
     }
+}
+
+/// Plain files know a partition column by its position, which a new definition may change.
+fn with_moved_partitions(
+    table: &dyn LakeTable,
+    new: &Definition,
+    tasks: &[FileScanTask],
+) -> Result<Arc<[FileScanTask]>, Condition> {
+    let partition_columns = |definition: &Definition| {
+        let physical = table.columns(definition)?.physical;
+        let columns = definition.partitioning.iter().map(|field| physical.get(field.source_id as usize));
+        Ok::<Vec<_>, Condition>(
+            columns.flatten().map(|column| (column.name.clone(), column.data_type.clone())).collect(),
+        )
+    };
+    if partition_columns(new)? != partition_columns(table.definition())? {
+        return Err(Condition::unsupported("keeping rows of a table whose partition columns are replaced"));
+    }
+
+    let partitioning: Arc<[_]> = new.partitioning.clone().into();
+    let moved = |task: &FileScanTask| {
+        let file = DataFile { partitioning: Arc::clone(&partitioning), ..DataFile::clone(&task.file) };
+        FileScanTask { file: Arc::new(file), ..task.clone() }
+    };
+    Ok(tasks.iter().map(moved).collect())
 }
 
 /// A transaction on the version that this statement reads.

@@ -244,13 +244,16 @@ fn metadata_comes_back_from_its_definition() {
 async fn an_overwrite_finds_its_partition_under_any_spelling() {
     let mut metadata = super::metadata();
     metadata["metaData"]["schemaString"] = schema(json!("timestamp"), json!({})).into();
-    metadata["metaData"]["partitionColumns"] = json!(["c"]);
+    metadata["metaData"]["partitionColumns"] = json!(["C"]);
     let file = |path, value| json!({ "add": { "path": path, "size": 1, "partitionValues": { "c": value } } });
     let table =
         table_with(&[metadata, file("same", "1970-01-01 01:00:00"), file("other", "1970-01-01 00:00:00")])
             .await;
 
     let mut transaction = begin(&table).await.unwrap();
+    let mut respelt = transaction.definition().as_ref().clone();
+    respelt.partitioning[0].name = "c".to_owned();
+    transaction.set_definition(respelt).unwrap();
     with_files(|files| set_overwrite(files, &mut transaction, Overwrite::Partitions)).unwrap();
     transaction.add(vec![DataFile {
         path: format!("{}/new", table.location()),
@@ -260,4 +263,17 @@ async fn an_overwrite_finds_its_partition_under_any_spelling() {
     commit(&transaction).await.unwrap();
 
     assert_eq!(paths(&latest(&table).await.unwrap()), ["new", "other"]);
+}
+
+#[tokio::test]
+async fn a_commit_steps_over_the_empty_one_of_a_crashed_writer() {
+    let table = table_with(&[]).await;
+    table.put(&log_file(1, "json"), "").await;
+
+    let mut transaction = begin(&table).await.unwrap();
+    transaction.add(vec![DataFile { path: format!("{}/new", table.location()), ..DataFile::default() }]);
+    commit(&transaction).await.unwrap();
+
+    let snapshot = latest(&table).await.unwrap();
+    assert_eq!((snapshot.version, paths(&snapshot)), (2, vec!["new"]));
 }
