@@ -1,15 +1,17 @@
 """The cases. Each has a target of its own, which holds the rows of the view `old` unless the case says otherwise."""
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 
+from pyspark.sql import DataFrameWriter
 from pyspark.sql import functions as F
 from targets import Target
 
 TABLE_FORMATS = ("parquet", "delta", "iceberg", "paimon", "jdbc")
 CATALOG_LAKES = ("iceberg", "paimon")
-IN_FILES = ("parquet", "delta", *CATALOG_LAKES)
+LAKES = ("delta", *CATALOG_LAKES)
+IN_FILES = ("parquet", *LAKES)
 FORMATS = (*TABLE_FORMATS, "csv", "json", "orc")
 
 # The columns are id, v and p. `new` shares one id and one partition with `old`.
@@ -97,6 +99,25 @@ def no_rows_cases(layout: str, start: Start, columns: list[str]) -> list[Case]:
             IN_FILES,
         ),
     ]
+
+
+def overwrite_option_cases(
+    name: str, settings: Mapping[str, str], key: str, value: str, formats: tuple[str, ...]
+) -> list[Case]:
+    """Each way to overwrite a partitioned table, with one option."""
+
+    def writer(target: Target) -> DataFrameWriter:
+        return target.writer("overwrite").option(key, value)
+
+    lakes = tuple(one for one in formats if one != "parquet")
+    cases = [
+        Case("sql", PARTITIONED, f"INSERT OVERWRITE {{t}} WITH ('{key}' = '{value}') SELECT * FROM new", formats),
+        Case("insert_into", PARTITIONED, lambda t: writer(t).insertInto(t.table), formats),
+        Case("save", PARTITIONED, lambda t: t.save(writer(t).partitionBy("p")), formats, by_path=True),
+        Case("save_as_table", PARTITIONED, lambda t: writer(t).partitionBy("p").saveAsTable(t.table), formats),
+        Case("true", PARTITIONED, lambda t: t.rows().writeTo(t.table).option(key, value).overwrite(F.lit(True)), lakes),
+    ]
+    return [replace(case, name=f"{name}_{case.name}", settings=settings) for case in cases]
 
 
 def create_with(clauses: str) -> str:
@@ -300,6 +321,42 @@ CASES = [
         ("iceberg",),
         prepare="ALTER TABLE {t} DROP PARTITION FIELD p",
         settings=DYNAMIC,
+    ),
+    *overwrite_option_cases("dyn_but_static", DYNAMIC, "partitionOverwriteMode", "static", IN_FILES),
+    *overwrite_option_cases("dyn_but_own_static", DYNAMIC, "overwrite-mode", "static", CATALOG_LAKES),
+    Case(
+        "dyn_overwrite_true",
+        PARTITIONED,
+        lambda t: t.rows().writeTo(t.table).overwrite(F.lit(True)),
+        LAKES,
+        settings=DYNAMIC,
+    ),
+    Case(
+        "dyn_replace_where_true",
+        PARTITIONED,
+        "INSERT INTO {t} REPLACE WHERE true SELECT * FROM new",
+        LAKES,
+        settings=DYNAMIC,
+    ),
+    Case(
+        "option_dynamic_overwrite_true",
+        PARTITIONED,
+        lambda t: t.rows().writeTo(t.table).option("partitionOverwriteMode", "dynamic").overwrite(F.lit(True)),
+        LAKES,
+    ),
+    Case(
+        "replace_where_moves_partition",
+        PARTITIONED,
+        lambda t: (
+            t.rows("p = 'y'")
+            .selectExpr("id", "v", "'n' AS n", "p")
+            .writeTo(t.table)
+            .using("delta")
+            .partitionedBy("p")
+            .option("replaceWhere", "p = 'y'")
+            .createOrReplace()
+        ),
+        ("delta",),
     ),
     # Writes that repeat what their table has.
     Case(

@@ -2,7 +2,9 @@
 
 use crate::Registered;
 use crate::catalog::{Names, Table, partition_column};
-use crate::connector::{ColumnMatch, Connector, OVERWRITE_MODE, WriteMode, WriteRequest};
+use crate::connector::{
+    ColumnMatch, Connector, OVERWRITE_MODE, WriteMode, WriteRequest, without_static_mode,
+};
 use crate::context::StatementContext;
 use crate::engine::Query;
 use crate::errors::{invalid_plan, of_engine};
@@ -155,23 +157,25 @@ impl StatementContext<'_> {
         let mut given = write.options.clone();
         match kind {
             InsertKind::OverwritePartitions => Ok(BY_OPTION),
-            // Only the format's own option narrows it.
             InsertKind::OverwriteWhere(Expression::Literal(Literal::Boolean(true))) => {
+                if connector.capabilities().truncates_dynamically {
+                    return self.write_mode(connector, write.mode, &given);
+                }
+                // Only the format's own option narrows it.
                 given.remove(OVERWRITE_MODE);
                 let mode = self.write_mode(connector, write.mode, &given)?;
                 Ok(if mode == BY_OPTION { mode } else { WriteMode::Overwrite })
             }
             InsertKind::OverwriteWhere(condition) => Ok(WriteMode::OverwriteWhere(condition)),
+            InsertKind::Sql if connector.capabilities().is_versioned => {
+                self.write_mode(connector, write.mode, &without_static_mode(connector, &given))
+            }
             InsertKind::Sql => {
                 options.extend(given);
                 self.write_mode(connector, write.mode, &options)
             }
             InsertKind::InsertInto => {
-                // Spark ignores the option here. It is followed unless it would delete more than Spark does.
-                given.retain(|key, value| {
-                    key != OVERWRITE_MODE || !value.trim().eq_ignore_ascii_case("static")
-                });
-                options.extend(given);
+                options.extend(without_static_mode(connector, &given));
                 let mode = self.write_mode(connector, write.mode, &options)?;
                 Ok(if mode == BY_SETTING && table.partition_by().is_empty() {
                     WriteMode::Overwrite

@@ -21,10 +21,9 @@ use firesteel_sources::catalog::{Catalog, DEFAULT_CATALOG, Properties, TableKind
 use firesteel_spark_lakes::lake::{self, OpenTable, SparkFormat};
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::catalog::{Definition, LakeView, Names, Table, TableName, exists};
-use firesteel_spark_session::connector::unsupported_operation;
 use firesteel_spark_session::connector::{
     Capabilities, Connector, ReadRequest, Sink, SinkRequest, SinkSupport, SourceDefinition, SourceRequest,
-    SparkTable, TableReport, WriteMode, WriteRequest,
+    SparkTable, TableReport, WriteMode, WriteRequest, unsupported_operation, without_static_mode,
 };
 use firesteel_spark_session::errors::{invalid_plan, invalid_stream};
 use firesteel_spark_session::write_target::{ClaimedLayout, PARTITIONING_MISMATCH};
@@ -118,7 +117,8 @@ impl Connector for LakeConnector {
         saved: Option<SaveMode>,
     ) -> Result<(), Condition> {
         if let Some(saved) = saved.filter(|_| self.saves_tables_dynamically)
-            && let mode @ WriteMode::OverwritePartitions { .. } = cx.write_mode(self, saved, &new.options)?
+            && let mode @ WriteMode::OverwritePartitions { .. } =
+                cx.write_mode(self, saved, &without_static_mode(self, &new.options))?
             && let Some(old) = cx.find_stored(&new.name)?
         {
             return cx.save_into(&old, new, mode);

@@ -14,7 +14,7 @@ pub use lookup::Connectors;
 pub use sink::{InputCounts, Sink, SinkRequest, SinkSupport, as_relation};
 pub use source::{MicroBatch, Source, SourceDefinition, SourceFormat, SourceRequest, part_of};
 pub use table::{SparkTable, TableReport, unsupported_operation};
-pub use write::{ColumnMatch, OVERWRITE_MODE, WriteMode, WriteRequest};
+pub use write::{ColumnMatch, OVERWRITE_MODE, WriteMode, WriteRequest, without_static_mode};
 
 use crate::catalog::{Names, Table, TableName, no_table};
 use crate::{Output, StatementContext};
@@ -36,6 +36,8 @@ pub struct Capabilities {
     pub has_writable_views: bool,
     /// Its own name for the option `partitionOverwriteMode`.
     pub overwrite_mode_option: Option<&'static str>,
+    /// Whether `partitionOverwriteMode` also narrows `writeTo(…).overwrite(lit(True))`.
+    pub truncates_dynamically: bool,
     /// A format that statements may name in the place of its own, to mean that of the data files.
     pub data_format: Option<&'static str>,
 }

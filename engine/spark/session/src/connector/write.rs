@@ -101,3 +101,11 @@ impl StatementContext<'_> {
         })
     }
 }
+
+/// For the writes in which Spark ignores the option. Following `static` would delete rows that Spark keeps.
+pub fn without_static_mode(connector: &dyn Connector, options: &Options) -> Options {
+    let keys = [Some(OVERWRITE_MODE), connector.capabilities().overwrite_mode_option];
+    let mut options = options.clone();
+    options.retain(|key, value| !(keys.contains(&Some(key)) && value.trim().eq_ignore_ascii_case("static")));
+    options
+}
