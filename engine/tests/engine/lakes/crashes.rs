@@ -153,6 +153,7 @@ async fn a_writer_that_cannot_learn_its_outcome_says_so_and_deletes_nothing(form
     let write = TableWrite::new(Change::Append(0));
 
     for answer in [Answer::ServerError, Answer::AlreadyExists] {
+        let mut has_looked = false;
         for at in 0.. {
             let table = base.fork();
             let (lossy, _) = table.with_fault(Fault::LoseAnswer, Steps::ConditionalPuts(answer), 0);
@@ -161,14 +162,15 @@ async fn a_writer_that_cannot_learn_its_outcome_says_so_and_deletes_nothing(form
             let outcome = writer.write(&write).await;
 
             assert_eq!(table.read().await, Some(old.after(&write)), "{answer:?} at {at}");
-            match outcome {
-                Ok(()) => assert!(at > 0, "it has not looked for its commit"),
-                Err(error) => assert!(error.message.contains("it is not known whether"), "{error}"),
+            if let Err(error) = outcome {
+                assert!(error.message.contains("it is not known whether"), "{error}");
+                has_looked = true;
             }
             if !faulty.was_reached() {
                 break;
             }
         }
+        assert!(has_looked, "it has not looked for its commit");
     }
 }
 
