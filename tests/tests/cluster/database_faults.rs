@@ -2,13 +2,12 @@
 
 use firesteel_tests::cluster::{Cluster, Started};
 use firesteel_tests::databases::{Database, Kind};
-use firesteel_tests::{is_long, procs, rounds};
+use firesteel_tests::{is_long, procs};
 use rustix::process::Signal;
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::process::Stdio;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 /// A step is a message to the database with one of these.
 const CHANGES: [&str; 8] =
@@ -160,7 +159,7 @@ impl Tables {
         Started::of(&mut submit)
     }
 
-    /// Reads both tables again and again while a writer makes version `next`. Returns whether that has succeeded, and its steps.
+    /// Reads both tables without a pause while a writer makes version `next`. Returns whether that has succeeded, and its steps.
     fn write(
         &mut self,
         next: u64,
@@ -184,8 +183,6 @@ impl Tables {
         let mut writer = self.start(&format!("START TRANSACTION; {writes}; COMMIT"), &next.to_string(), mode);
         let whole = |version: u64| format!("200\t{version}\t{version}\t{}\t{version}", 100 * (version + 1));
         loop {
-            // Each read starts a client. Without a pause, they take a core from the writer.
-            std::thread::sleep(Duration::from_millis(rounds(100, 0)));
             let has_ended = writer.ended().is_some();
             match self.read() {
                 Some(seen) => {
