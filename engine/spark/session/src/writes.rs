@@ -177,11 +177,12 @@ impl StatementContext<'_> {
             InsertKind::InsertInto => {
                 options.extend(without_static_mode(connector, &given));
                 let mode = self.write_mode(connector, write.mode, &options)?;
-                Ok(if mode == BY_SETTING && table.partition_by().is_empty() {
-                    WriteMode::Overwrite
-                } else {
-                    mode
-                })
+
+                // The lookup hides a failed read of the metadata, and the table then seems to have no partitions.
+                if mode == BY_SETTING && self.open(table).metadata(self)?.partition_by().is_empty() {
+                    return Ok(WriteMode::Overwrite);
+                }
+                Ok(mode)
             }
         }
     }

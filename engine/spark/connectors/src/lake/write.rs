@@ -367,7 +367,8 @@ pub fn insert_into_lake(
     let evolves = merges_schema(&request.options)?;
     let input = inserted_rows(cx, table, request, evolves)?;
     // Without rows, a dynamic overwrite empties a table without partitions. Only Iceberg's does not.
-    let is_one_partition = table.partition_by().is_empty() && !open.format.rules().ignores_empty_overwrite;
+    let is_one_partition =
+        open.table.definition().partitioning.is_empty() && !open.format.rules().ignores_empty_overwrite;
 
     let mut lake = begin_lake(cx, open, "WRITE")?;
     let mut replaced = None;
