@@ -133,6 +133,11 @@ def overwrite_after_new_field(target: Target) -> None:
     target.sql(OVERWRITE_X)
 
 
+def replace_then_overwrite_partitions(target: Target) -> None:
+    target.writer("overwrite").partitionBy("p").saveAsTable(target.table)
+    target.writer("overwrite", "p = 'z'").partitionBy("p").saveAsTable(target.table, partitionOverwriteMode="dynamic")
+
+
 def jdbc_view(target: Target) -> str:
     view = f"v_{target.name}"
     target.sql(f"CREATE TEMPORARY VIEW {view} USING jdbc OPTIONS (url '{target.url}', dbtable '{target.name}')")
@@ -358,6 +363,7 @@ CASES = [
         ),
         ("delta",),
     ),
+    Case("option_save_as_table", PARTITIONED, replace_then_overwrite_partitions, ("parquet",)),
     # Writes that repeat what their table has.
     Case(
         "append_upper",

@@ -27,7 +27,7 @@ CHANGE_JDBC = "Spark lacks DELETE, UPDATE, MERGE and TRUNCATE for a database"
 IGNORED_PATH = "Spark silently ignores the path"
 IGNORED_PARTITIONS = "Spark silently ignores partitionBy"
 OWN_LAYOUT = "an append need not repeat its table's format and partitions"
-IGNORED_OPTION = "Spark's insertInto silently ignores partitionOverwriteMode=dynamic, and deletes all partitions"
+IGNORED_OPTION = "Spark silently ignores the option partitionOverwriteMode=dynamic, and deletes all partitions"
 OTHER_CASE = "Spark needs partitionBy in the letter case of the table"
 MISSING = "not supported, and refused by name"
 
@@ -90,4 +90,5 @@ DIFFERENCES = {
         f"DELTA_METADATA_MISMATCH | {OLD}", "both refuse the extra column; Spark calls it a duplicate"
     ),
     ("parquet", "append_hive"): Difference(f"ok | {BOTH}", "USING parquet and STORED AS PARQUET are one format here"),
+    ("parquet", "option_save_as_table"): Difference(f"ok | {NEW}", IGNORED_OPTION),
 }

@@ -39,6 +39,17 @@ pub fn create_table_as(
 ) -> Result<(), Condition> {
     let name = cx.qualify(&new.name)?;
     let old = cx.load(&name)?;
+    // The files that the option keeps are those of the old definition, so that stays too.
+    if let Some(saved) = saved
+        && let mode @ WriteMode::OverwritePartitions { is_explicit: true } =
+            cx.write_mode(&FileConnector, saved, &new.options)?
+        && let Some(old) = old.as_ref().filter(|old| old.files().is_some_and(|files| files.is_managed))
+        && !new.partition_by.is_empty()
+        && cx.open(old).is_partitioned_by(cx, &new.partition_by)?
+    {
+        return cx.save_into(old, new, mode);
+    }
+
     let Some(input) = new.query.take().filter(|_| old.is_none() || !new.if_not_exists) else {
         return Ok(());
     };
@@ -65,13 +76,9 @@ pub fn create_table_as(
         options.insert(FILE_TAG.to_owned(), file_tag(&table));
     }
     let mut mode = cx.write_mode(&FileConnector, mode, &options)?;
-    if let WriteMode::OverwritePartitions { is_explicit } = mode {
-        // Spark drops a managed table first, with its files. Those of an external table stay.
-        let has_same_partitions =
-            old.as_ref().map_or(Ok(true), |old| cx.open(old).is_partitioned_by(cx, &partition_by))?;
-        if is_managed && !(is_explicit && saved.is_some() && has_same_partitions) {
-            mode = WriteMode::Overwrite;
-        }
+    // Spark drops a managed table first, with its files. Those of an external table stay.
+    if is_managed && matches!(mode, WriteMode::OverwritePartitions { .. }) {
+        mode = WriteMode::Overwrite;
     }
 
     let request = WriteRequest::saved(input, mode, partition_by, options);
