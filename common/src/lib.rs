@@ -10,6 +10,7 @@ mod duration;
 mod hex;
 mod hint;
 mod ids;
+pub mod key_table;
 mod launch;
 pub mod local;
 mod master_url;

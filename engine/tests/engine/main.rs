@@ -14,6 +14,7 @@ mod forecast;
 mod hosts;
 mod jdbc;
 mod joins;
+mod keys;
 mod lakes;
 mod memory;
 mod mode;

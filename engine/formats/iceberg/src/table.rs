@@ -365,8 +365,13 @@ impl LakeTable for IcebergTable {
             return Err(Condition::unsupported(format!("writing {format} files to {}", self.name))
                 .instead("'write.format.default' = 'parquet'"));
         }
-        let directory =
-            ["write.data.path", "write.folder-storage.path"].iter().find_map(|key| definition.property(key));
+        let object_storage = definition
+            .property("write.object-storage.path")
+            .filter(|_| definition.is_on("write.object-storage.enabled"));
+        let directory = definition
+            .property("write.data.path")
+            .or(object_storage)
+            .or(definition.property("write.folder-storage.path"));
         let spec = FileSpec {
             style: PathStyle::Iceberg,
             compression: definition.property(COMPRESSION).unwrap_or("zstd").to_owned(),

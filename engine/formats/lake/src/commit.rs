@@ -54,6 +54,9 @@ impl<'a> PreparedCommit<'a> {
             Some(_) => transaction.overwritten(&table.files().await?)?,
             None => transaction.removed.clone(),
         };
+        if !(removed.is_empty() && transaction.added.is_empty() && transaction.restored.is_empty()) {
+            crate::keys::check_properties(table.as_ref(), &definition)?;
+        }
         if !removed.is_empty() && !transaction.is_compaction() {
             table.check_removal()?;
         }

@@ -14,6 +14,7 @@ pub mod evolution;
 mod file;
 mod format;
 mod io;
+pub mod keys;
 mod layout;
 pub mod orphans;
 pub mod statistics;

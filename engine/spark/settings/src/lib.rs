@@ -7,7 +7,7 @@ mod trigger;
 mod values;
 
 pub use guard::Guard;
-pub use options::{Direction, FORMATS, FormatOption, check_options};
+pub use options::{Direction, FORMATS, FormatOption, check_options, check_overwrite_options};
 pub use settings::{Setting, warning};
 pub use trigger::{Feature, Triggers};
 

@@ -50,9 +50,13 @@ impl FormatOption {
         &TABLE
     }
 
+    pub fn is_listed(format: &str, name: &str) -> bool {
+        rows_of(format).any(|row| row.is_called(name))
+    }
+
     fn is_called(&self, name: &str) -> bool {
         match self.name.strip_suffix('*') {
-            Some(prefix) => name.starts_with(prefix),
+            Some(prefix) => name.to_lowercase().starts_with(&prefix.to_lowercase()),
             None => self.name.eq_ignore_ascii_case(name),
         }
     }
@@ -80,8 +84,7 @@ pub fn check_options(
     direction: Direction,
     options: &Options,
 ) -> Result<Vec<String>, Condition> {
-    let is_of_format = |row: &&FormatOption| row.formats.split(' ').any(|one| one == format || one == "all");
-    let rows = || TABLE.iter().filter(is_of_format);
+    let rows = || rows_of(format);
     let mut warnings = Vec::new();
     for (name, value) in options.iter().filter(|_| FORMATS.contains(&format)) {
         let mut alike = rows().filter(|row| row.is_called(name)).peekable();
@@ -94,4 +97,25 @@ pub fn check_options(
         }
     }
     Ok(warnings)
+}
+
+fn rows_of(format: &str) -> impl Iterator<Item = &'static FormatOption> {
+    TABLE.iter().filter(move |row| row.formats.split(' ').any(|one| one == format || one == "all"))
+}
+
+/// Fails for an unknown option that seems meant to narrow an overwrite. Without it, all rows would go.
+pub fn check_overwrite_options(format: &str, options: &Options) -> Result<(), Condition> {
+    const NARROWING: [&str; 6] =
+        ["replaceWhere", "replaceOn", "replaceUsing", "partitionOverwriteMode", "overwrite-mode", "branch"];
+
+    for name in options.keys().filter(|name| !FormatOption::is_listed(format, name)) {
+        let last_part = name.rsplit('.').next().unwrap_or(name);
+        if firesteel_common::nearest(last_part, NARROWING.iter()).is_some() {
+            let near = suggestion("", last_part, rows_of(format).map(|row| row.name));
+            let message =
+                format!("{format} has no option {name}, and would overwrite rows without regard to it{near}");
+            return Err(Condition { message, ..Condition::unsupported(name) });
+        }
+    }
+    Ok(())
 }

@@ -6,14 +6,6 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 const PREFIX: &str = "spark.sql.";
-/// How the names of Delta Lake's settings go on that are followed.
-const OF_DELTA: [&str; 5] = [
-    "commitInfo.userMetadata",
-    "optimize.maxFileSize",
-    "properties.defaults.",
-    "retentionDurationCheck.enabled",
-    "schema.autoMerge.enabled",
-];
 
 /// The settings below the name of an Iceberg, Paimon or JDBC catalog that are followed or change nothing. A dot at the end stands for more.
 const OF_CATALOGS: &str = "type catalog-impl metastore warehouse uri default-namespace defaultDatabase table-default. table-override. \
@@ -123,9 +115,9 @@ impl Setting {
 
 /// What to tell a user who has set this.
 pub fn warning(key: &str, value: &str) -> Option<String> {
-    if let Some(name) = key.strip_prefix("spark.databricks.delta.") {
-        let is_followed = OF_DELTA.iter().any(|known| name.starts_with(known));
-        return (!is_followed).then(|| format!("{key} is not supported and is ignored"));
+    // The lake connectors check their own.
+    if key.starts_with("spark.sql.iceberg.") {
+        return None;
     }
     let of_catalog = key.strip_prefix("spark.sql.catalog.").and_then(|rest| rest.split_once('.'));
     let is_followed = |name: &str| {

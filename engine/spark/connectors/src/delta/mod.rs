@@ -39,10 +39,6 @@ fn open_delta(cx: &StatementContext<'_>, path: &str) -> Result<Arc<DeltaTable>, 
 /// A transaction on the version that this statement reads, or on a new table without columns.
 fn begin(cx: &StatementContext<'_>, path: &str, operation: &'static str) -> Result<LakeWrite, Condition> {
     cx.check_no_transaction("a change of a Delta table")?;
-    if delta_setting(cx, "write.txnAppId").is_some() {
-        return Err(Condition::unsupported(format!("{SETTINGS}write.txnAppId"))
-            .instead("the option txnAppId of a write"));
-    }
 
     let open = match find_by_path(cx, &Delta, path)? {
         Some(open) => open,

@@ -20,14 +20,14 @@ pub use stream_sink::LakeSink;
 
 use crate::row_level::trees;
 use firesteel_lake::catalog::full_name;
-use firesteel_lake::{LakeCatalog, LakeTable};
+use firesteel_lake::{LakeCatalog, LakeTable, keys};
 use firesteel_sources::catalog::DEFAULT_CATALOG;
 use firesteel_spark_files::Scan;
 use firesteel_spark_lakes::lake::{self, OpenTable, SparkFormat, catalog_format, lake_io};
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::{Definition, Table};
 use firesteel_spark_session::constants::text_of;
-use firesteel_spark_settings::Direction;
+use firesteel_spark_settings::{Direction, FormatOption};
 use firesteel_spark_tree::{Condition, DataType, Options, TIMESTAMP_EXPRESSION};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -96,10 +96,11 @@ fn opened(
         return Ok(Some(table.clone()));
     }
 
-    format.check_settings(&cx.functions.conf)?;
-    Ok(cx
-        .wait(load)??
-        .map(|table| OpenTables::of(cx).all().entry(key).or_insert(OpenTable::new(format, table)).clone()))
+    let Some(table) = cx.wait(load)?? else { return Ok(None) };
+    for key in keys::check_settings(table.as_ref(), Direction::Read.name(), cx.functions.conf.all())? {
+        cx.engine.notify(format!("{key} is no setting for {}, so it is ignored", table.name()));
+    }
+    Ok(Some(OpenTables::of(cx).all().entry(key).or_insert(OpenTable::new(format, table)).clone()))
 }
 
 fn find_by_name(
@@ -144,8 +145,33 @@ pub fn lake_table(cx: &StatementContext<'_>, table: &Table) -> Result<Option<Ope
     found.map(Some).ok_or_else(|| lake::no_table(format.name(), &files.location))
 }
 
+fn check_options(
+    cx: &StatementContext<'_>,
+    open: &OpenTable,
+    direction: Direction,
+    options: &Options,
+) -> Result<(), Condition> {
+    let format = open.format.name();
+    for (name, value) in options {
+        let repeats_property = open.table.definition().property(name) == Some(value.trim());
+        if open.format.takes_settings_as_options()
+            && !FormatOption::is_listed(format, name)
+            && !repeats_property
+        {
+            keys::check(
+                open.table.as_ref(),
+                direction.name(),
+                name,
+                value,
+                &format!("the option {name} of {format}"),
+            )?;
+        }
+    }
+    cx.check_files(direction, Some(format), options)
+}
+
 pub fn read_lake(cx: &StatementContext<'_>, open: &OpenTable, options: &Options) -> Result<Scan, Condition> {
-    cx.check_files(Direction::Read, Some(open.format.name()), options)?;
+    check_options(cx, open, Direction::Read, options)?;
     check_not_written(cx, open.table.as_ref())?;
     let options = with_timestamp(cx, options)?;
     cx.with_files(async |files| open.read(&files, &options).await)

@@ -11,7 +11,9 @@ use crate::write_options::flag;
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::LogicalPlan;
 use firesteel_lake::evolution::{OtherTypes, merged};
-use firesteel_lake::{DataFile, Definition, FileScanTask, LakeError, LakeTable, Overwrite, Transaction};
+use firesteel_lake::{
+    DataFile, Definition, FileScanTask, LakeError, LakeTable, Overwrite, Transaction, keys,
+};
 use firesteel_operators::Arrangement;
 use firesteel_spark_files::Scan;
 use firesteel_spark_lakes::lake::{
@@ -21,7 +23,7 @@ use firesteel_spark_plans::Resolved;
 use firesteel_spark_session::catalog::{Names, Table};
 use firesteel_spark_session::connector::{WriteMode, WriteRequest};
 use firesteel_spark_session::{Output, Query, StatementContext};
-use firesteel_spark_settings::Direction;
+use firesteel_spark_settings::{Direction, check_overwrite_options};
 use firesteel_spark_tree::{Condition, Expression, Field, Options};
 use std::sync::Arc;
 
@@ -113,6 +115,10 @@ impl LakeWrite {
         replaced: Option<Expression>,
         checks: Vec<RowCheck<Expression>>,
     ) -> Result<(), Condition> {
+        if self.transaction.overwrite.is_some() && self.open.table.exists() {
+            check_overwrite_options(self.open.format.name(), options)?;
+        }
+
         let columns = self.open.table.columns(self.transaction.definition())?.logical;
         let rows = by_column_names(cx, input, &columns)?;
         cx.report(&input.observed)?;
@@ -195,6 +201,9 @@ impl LakeWrite {
         kind: FileKind,
         options: &Options,
     ) -> Result<Vec<FileStats>, Condition> {
+        // The commit checks this, too, but only after all files are written.
+        keys::check_properties(self.open.table.as_ref(), self.transaction.definition())?;
+
         let in_order = firesteel_spark_plans::is_small(&plan, &cx.functions.conf);
         let (plan, written) = cx.with_files(async |files| {
             lake_write_plan(&files, &self.transaction, kind, options, plan, arrangement)
@@ -348,6 +357,8 @@ pub fn begin_lake(
     operation: &'static str,
 ) -> Result<LakeWrite, Condition> {
     check_joinable(cx, open.table.as_ref())?;
+    keys::check_settings(open.table.as_ref(), Direction::Write.name(), cx.functions.conf.all())?;
+
     let mut transaction = Transaction::begin(Arc::clone(&open.table), operation);
     transaction.info.user = cx.owner();
     transaction
@@ -364,7 +375,8 @@ pub fn insert_into_lake(
     open: OpenTable,
     request: &WriteRequest,
 ) -> Result<(), Condition> {
-    let evolves = merges_schema(&request.options)?;
+    let evolves =
+        merges_schema(&request.options)?.or(merges_schema(&session_options(cx, &open))?) == Some(true);
     let input = inserted_rows(cx, table, request, evolves)?;
     // Without rows, a dynamic overwrite empties a table without partitions. Only Iceberg's does not.
     let is_one_partition =
@@ -399,21 +411,29 @@ pub(super) fn write_lake(
     options: &Options,
     replaced: Option<Expression>,
 ) -> Result<(), Condition> {
-    cx.check_files(Direction::Write, Some(lake.open.format.name()), options)?;
+    super::check_options(cx, &lake.open, Direction::Write, options)?;
     if !lake.claim_write_id(cx, options)? {
         return Ok(());
     }
 
-    let own = options
+    let defaults = session_options(cx, &lake.open);
+    let own = defaults
         .iter()
+        .chain(options)
         .filter_map(|(key, value)| Some((key.strip_prefix("snapshot-property.")?.to_owned(), value.clone())));
     lake.transaction.info.summary.extend(own);
     lake.insert(cx, input, options, replaced, Vec::new())
 }
 
+/// The connector's session settings, which are defaults for the options of the same names.
+fn session_options(cx: &StatementContext<'_>, open: &OpenTable) -> Options {
+    let settings = keys::settings_of(open.table.as_ref(), cx.functions.conf.all());
+    settings.iter().map(|setting| (setting.name.to_owned(), setting.value.to_owned())).collect()
+}
+
 /// Whether a write asks for the columns that its table lacks.
-pub fn merges_schema(options: &Options) -> Result<bool, Condition> {
+fn merges_schema(options: &Options) -> Result<Option<bool>, Condition> {
     ["mergeschema", "merge-schema", "write.merge-schema"]
         .iter()
-        .try_fold(false, |any, name| Ok(any || flag(options, name)? == Some(true)))
+        .try_fold(None, |any, name| Ok(flag(options, name)?.max(any)))
 }

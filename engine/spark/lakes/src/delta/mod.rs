@@ -20,10 +20,6 @@ pub const SETTINGS: &str = "spark.databricks.delta.";
 
 #[async_trait]
 impl SparkFormat for Delta {
-    fn check_settings(&self, _: &SqlConf) -> Result<(), Condition> {
-        Ok(())
-    }
-
     async fn no_table(&self, files: &Files<'_>, location: &str) -> Condition {
         let log = match log_at(files, location) {
             Ok(log) => log,

@@ -19,12 +19,9 @@ pub struct RowCheck<E> {
 #[allow(unused_variables)]
 #[async_trait]
 pub trait SparkFormat: LakeFormat {
-    /// Fails if the session asks for what the format's own connector does, and this one does not.
-    fn check_settings(&self, conf: &SqlConf) -> Result<(), Condition> {
-        match ["spark.wap.branch", "spark.wap.id"].into_iter().find(|key| conf.all().contains_key(*key)) {
-            Some(key) => Err(Condition::unsupported(format!("write-audit-publish, which {key} asks for,"))),
-            None => Ok(()),
-        }
+    /// Whether each session setting of its connector is an option of reads and writes, too.
+    fn takes_settings_as_options(&self) -> bool {
+        false
     }
 
     /// The error for a directory without a table.
@@ -113,7 +110,11 @@ pub trait SparkFormat: LakeFormat {
 
 impl SparkFormat for firesteel_iceberg::Iceberg {}
 
-impl SparkFormat for firesteel_paimon::Paimon {}
+impl SparkFormat for firesteel_paimon::Paimon {
+    fn takes_settings_as_options(&self) -> bool {
+        true
+    }
+}
 
 /// An option that is a time, in milliseconds.
 pub(crate) fn instant_ms(files: &Files<'_>, options: &Options, name: &str) -> Result<Option<i64>, Condition> {

@@ -100,6 +100,7 @@ impl RegisteredFormat {
         let partition_columns =
             check_table(self.0, table.as_ref(), &self.0.stored_columns(given.to_vec()), &spec.partition_by)?;
 
+        firesteel_lake::keys::check_settings(table.as_ref(), "write", files.settings)?;
         let mut transaction = Transaction::begin(table, "WRITE");
         let mode = if overwrite.is_some() { "Overwrite" } else { "Append" };
         transaction.info.parameters.insert("mode", mode.to_owned());

@@ -1,6 +1,9 @@
 //! Warnings and errors.
 
-use firesteel_spark_settings::{Direction, FormatOption, Guard, Setting, check_options, warning};
+use firesteel_common::key_table::KeyTable;
+use firesteel_spark_settings::{
+    Direction, FormatOption, Guard, Setting, check_options, check_overwrite_options, warning,
+};
 use std::collections::BTreeMap;
 
 fn map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
@@ -53,4 +56,24 @@ fn options_are_checked_by_format_and_direction() {
     assert_eq!(check("parquet", Direction::Write, "parquet.bloom.filter.enabled#id", "true"), Ok(Vec::new()));
     let error = check("parquet", Direction::Write, "parquet.encryption.footer.key", "hunter2").unwrap_err();
     assert!(error.message.contains("footer.key") && !error.message.contains("hunter2"), "{error}");
+}
+
+#[test]
+fn each_option_of_the_lake_connectors_has_a_class() {
+    let known = KeyTable::parse(include_str!("lake_options.txt"));
+    for format in ["delta", "iceberg"] {
+        assert!(known.rules(format).count() > 30);
+        for option in known.rules(format) {
+            assert!(FormatOption::is_listed(format, option.pattern), "{format}: {}", option.pattern);
+        }
+    }
+}
+
+#[test]
+fn an_overwrite_refuses_a_mistyped_option_only_if_that_would_narrow_it() {
+    let check = |name| check_overwrite_options("delta", &map(&[(name, "x")]));
+
+    assert!(check("replace_where").unwrap_err().message.ends_with("did you mean replaceWhere?"));
+    assert!(check("spark.sql.sources.partitionoverwritemode").is_err());
+    assert_eq!(check("header"), Ok(()));
 }
