@@ -63,6 +63,7 @@ async fn update(
         match attempt {
             Attempt::Committed => return Ok(before),
             Attempt::Lost => {}
+            Attempt::Refused(error) => return Err(error),
             Attempt::Unclear(cause) => return Err(unknown_state(table, &cause)),
         }
     }

@@ -1,6 +1,6 @@
 //! Optimistic concurrency control. The loop of a commit: refresh, check, try, find out.
 
-use crate::conflicts::{check_conflicts, lost_race};
+use crate::conflicts::{check_conflicts, lost_race, snapshots_after};
 use crate::error::{self, unknown_state};
 use crate::{
     Attempt, DataFile, Definition, FileScanTask, LakeError, LakeTable, Location, Result, Transaction,
@@ -136,6 +136,7 @@ async fn race<'a>(
     let mut commits = Vec::new();
     let mut lost_files = Vec::new();
     let mut unclear = 0;
+    let mut refusal = None;
 
     for attempt in 0..ATTEMPTS_MAX {
         let mut tables = Vec::new();
@@ -149,6 +150,14 @@ async fn race<'a>(
             // The store may have taken this very commit, and lost its answer.
             if attempt > 0 && table.has_snapshot(transaction.id, *checked).await? {
                 return Ok(Some(commits));
+            }
+            if unclear > 0
+                && let Some(since) = *checked
+                && snapshots_after(table.as_ref(), since).await?.is_none()
+            {
+                return Err(error::storage(
+                    "the snapshots that would tell have expired, or were rolled back",
+                ));
             }
             tables.push(table);
         }
@@ -169,11 +178,19 @@ async fn race<'a>(
         commits.retain(|commit| !commit.is_empty());
         let Some(commit) = commits.first() else { return Ok(Some(commits)) };
 
+        if let Some(refusal) = refusal {
+            return Err(refusal);
+        }
+
         let mut written = Vec::new();
         let answer = commit.table.try_commit(&commits, &mut written).await?;
         match answer {
             Attempt::Committed => return Ok(Some(commits)),
             Attempt::Lost => lost_files = written,
+            Attempt::Refused(error) => {
+                lost_files = written;
+                refusal = Some(error);
+            }
             Attempt::Unclear(cause) if unclear == UNCLEAR_MAX => return Err(error::storage(cause)),
             Attempt::Unclear(_) => unclear += 1,
         }

@@ -43,6 +43,8 @@ pub enum Attempt {
     Committed,
     /// Another commit was first. It may be this one, if an answer was lost.
     Lost,
+    /// The catalog has said so in its protocol's words. A proxy may have sent it the request twice, though.
+    Refused(Condition),
     /// With the cause.
     Unclear(String),
 }

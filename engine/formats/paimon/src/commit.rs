@@ -43,6 +43,11 @@ pub async fn commit(
     firesteel_lake::all(files.into_iter().map(|file| create(file).boxed()).collect()).await?;
     let json = serde_json::to_vec_pretty(&snapshot).map_err(storage)?;
     let attempt = directory.io.try_create(&directory.numbered("snapshot", snapshot.id), json).await?;
+    if attempt == Attempt::Committed && may_reuse_expired_id(table, snapshot.id).await {
+        directory.io.discard(vec![directory.numbered("snapshot", snapshot.id)]).await;
+        return Ok(Attempt::Unclear("the snapshot before it has expired during the commit".to_owned()));
+    }
+
     for hint in ["LATEST", "EARLIEST"]
         .into_iter()
         .take(1 + usize::from(snapshot.id == 1))
@@ -52,6 +57,14 @@ pub async fn commit(
         let _ = directory.io.replace(&directory.hint(hint), snapshot.id.to_string().into_bytes()).await;
     }
     Ok(attempt)
+}
+
+/// Snapshots expire the oldest first, and their ids are free then. No reader would see one that takes such an id.
+async fn may_reuse_expired_id(table: &PaimonTable, id: i64) -> bool {
+    let directory = &table.directory;
+    id > 1
+        && directory.io.exists(&directory.numbered("snapshot", id - 1)).await == Ok(false)
+        && directory.ids("snapshot").await.is_ok_and(|ids| ids.last() > Some(&id))
 }
 
 /// With the manifests and lists to be written, by their addresses.

@@ -76,6 +76,13 @@ pub async fn commit(commit: &TableCommit<'_>, directory: &str, version: u64) -> 
     let (ending, content) = encode(&metadata, &commit.table.metadata.properties)?;
     let attempt = io.try_create(&format!("{directory}/metadata/v{version}{ending}"), content).await?;
     if attempt == Attempt::Committed {
+        // Old versions are deleted the oldest first. Without its predecessor, this number may have been used before.
+        if let Some(base) = &commit.table.metadata_location
+            && io.exists(base).await == Ok(false)
+        {
+            return Ok(Attempt::Unclear(format!("{base} was deleted during the commit")));
+        }
+
         // Hadoop's checksum of the old hint would make Spark distrust the new one.
         let checksum =
             Location::parse(directory)?.is_local().then(|| format!("{directory}/metadata/.{HINT}.crc"));

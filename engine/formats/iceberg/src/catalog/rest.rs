@@ -63,6 +63,17 @@ fn requirements(TableCommit { table, updates }: &TableCommit<'_>) -> Vec<Value> 
     all
 }
 
+/// Whether the catalog's answer is a version of the table that has the commit.
+fn is_confirmed(commit: &TableCommit<'_>, answer: &Value) -> bool {
+    let Ok(metadata) = TableMetadata::parse(answer["metadata"].clone(), "") else { return false };
+    let is_applied = |update: &TableUpdate| match update {
+        TableUpdate::AddSnapshot { snapshot } => metadata.snapshot(snapshot.snapshot_id).is_some(),
+        _ => true,
+    };
+    answer["metadata-location"].as_str() != commit.table.metadata_location.as_deref()
+        && commit.updates.iter().all(is_applied)
+}
+
 /// The updates that make a staged table out of nothing.
 fn creation(metadata: &TableMetadata) -> Vec<TableUpdate> {
     let schema = metadata.schema(metadata.current_schema_id).cloned().unwrap_or_default();
@@ -129,20 +140,24 @@ impl RestCatalog {
             Ok(response) => response,
             Err(error) => return Ok(Attempt::Unclear(error.message)),
         };
-        match response.status.as_u16() {
-            200..300 => Ok(Attempt::Committed),
-            409 | 429 => Ok(Attempt::Lost),
-            404..=406 | 501
-                if commits.len() > 1 && response.body["error"]["type"] != "NoSuchTableException" =>
-            {
-                Err(Condition::unsupported(format!(
-                    "a transaction over several tables by the server of the catalog {}",
-                    self.name()
-                )))
+        let refusal = self.client.refusal(&response);
+        let error_type = response.body["error"]["type"].as_str();
+
+        // A proxy may answer with any status, whatever the catalog has done.
+        Ok(match (response.status.as_u16(), commits) {
+            (200..300, [commit]) if is_confirmed(commit, &response.body) => Attempt::Committed,
+            (200..300, _) => {
+                Attempt::Unclear(format!("{} without the new version; check its uri", refusal.message))
             }
-            500.. => Ok(Attempt::Unclear(self.client.refusal(&response).message)),
-            _ => Err(self.client.refusal(&response)),
-        }
+            (409, _) => Attempt::Lost,
+            (404..=406 | 501, [_, _, ..]) if error_type != Some("NoSuchTableException") => {
+                let what =
+                    format!("a transaction over several tables by the server of the catalog {}", self.name());
+                Attempt::Refused(Condition::unsupported(what))
+            }
+            (400..=406 | 419 | 422, _) if error_type.is_some() => Attempt::Refused(refusal),
+            _ => Attempt::Unclear(refusal.message),
+        })
     }
 }
 

@@ -15,11 +15,17 @@ use std::time::Duration;
 /// By the properties of their catalogs, so that a statement needs no login of its own.
 static SESSIONS: Mutex<BTreeMap<Properties, Arc<Session>>> = Mutex::new(BTreeMap::new());
 
+const RETRIES_MAX: u32 = 5;
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+/// Between the levels of a namespace in a path, unless the server names another.
+const SEPARATOR: &str = "%1F";
+
 struct Session {
     http: HttpClient,
     token: Option<String>,
     /// Of all requests but the first two.
     base: String,
+    separator: String,
 }
 
 #[derive(Clone)]
@@ -98,13 +104,34 @@ impl RestClient {
         error::catalog(&self.name, format!("has answered {}{said}{hint}", response.status))
     }
 
+    /// Repeats a `GET` while the server or a proxy is busy.
     async fn send(
+        &self,
+        session: &Session,
+        method: Method,
+        url: &str,
+        body: (&str, String),
+    ) -> Result<Response> {
+        let retries = if method == Method::GET { RETRIES_MAX } else { 0 };
+        for retry in 0..retries {
+            match self.send_once(session, method.clone(), url, body.clone()).await {
+                Ok(response) if ![408, 429, 500, 502, 503, 504].contains(&response.status.as_u16()) => {
+                    return Ok(response);
+                }
+                _ => tokio::time::sleep(FIRST_PAUSE * (1 << retry)).await,
+            }
+        }
+        self.send_once(session, method, url, body).await
+    }
+
+    async fn send_once(
         &self,
         session: &Session,
         method: Method,
         url: &str,
         (kind, body): (&str, String),
     ) -> Result<Response> {
+        let needs_body = method == Method::GET;
         let mut request = http::Request::builder().method(method).uri(url).header(CONTENT_TYPE, kind);
         for (name, value) in
             self.properties.iter().filter_map(|(key, value)| Some((key.strip_prefix("header.")?, value)))
@@ -122,15 +149,26 @@ impl RestClient {
             response.status(),
             response.into_body().bytes().await.map_err(|error| self.unreachable(&error))?,
         );
-        Ok(Response { status, body: serde_json::from_slice(&body).unwrap_or_default() })
+
+        let json = serde_json::from_slice(&body);
+        if status.is_success() && json.is_err() && (needs_body || !body.is_empty()) {
+            let why =
+                format!("has answered {status} without JSON; check its uri, and the login at any proxy");
+            return Err(error::catalog(&self.name, why));
+        }
+        Ok(Response { status, body: json.unwrap_or_default() })
     }
 
     async fn log_in(&self) -> Result<Session> {
         let property = |key: &str| self.properties.get(key).map(String::as_str);
         let options = ClientOptions::new().with_allow_http(true).with_timeout(Duration::from_secs(120));
         let http = ReqwestConnector::default().connect(&options).map_err(|error| self.unreachable(&error))?;
-        let mut session =
-            Session { http, token: property("token").map(str::to_owned), base: format!("{}/v1", self.uri) };
+        let mut session = Session {
+            http,
+            token: property("token").map(str::to_owned),
+            base: format!("{}/v1", self.uri),
+            separator: SEPARATOR.to_owned(),
+        };
         if let (None, Some(credential)) = (&session.token, property("credential")) {
             let (id, secret) =
                 credential.split_once(':').map_or((None, credential), |(id, secret)| (Some(id), secret));
@@ -169,10 +207,16 @@ impl RestClient {
         if !config.status.is_success() {
             return Err(self.refusal(&config));
         }
-        let prefix = config.body["overrides"]["prefix"]
-            .as_str()
-            .or(property("prefix"))
-            .or(config.body["defaults"]["prefix"].as_str());
+
+        let configured = |key: &str| {
+            config.body["overrides"][key].as_str().or(property(key)).or(config.body["defaults"][key].as_str())
+        };
+        if let Some(uri) = config.body["overrides"]["uri"].as_str() {
+            session.base = format!("{}/v1", uri.trim_end_matches('/'));
+        }
+        configured("namespace-separator").unwrap_or(SEPARATOR).clone_into(&mut session.separator);
+
+        let prefix = configured("prefix");
         if let Some(prefix) =
             prefix.map(|prefix| prefix.trim_matches('/')).filter(|prefix| !prefix.is_empty())
         {
@@ -186,6 +230,7 @@ impl RestClient {
         let sessions = || SESSIONS.lock().unwrap_or_else(PoisonError::into_inner);
         let send = async |session: &Session| {
             let body = ("application/json", body.map(Value::to_string).unwrap_or_default());
+            let path = path.replace(SEPARATOR, &session.separator);
             self.send(session, method.clone(), &format!("{}/{path}", session.base), body).await
         };
         let known = sessions().get(&*self.properties).cloned();
