@@ -51,12 +51,11 @@ impl DeltaLog {
             DeltaSchema::of(&snapshot.metadata).map(|schema| schema.partition_keys()).unwrap_or_default();
         let directory = TableDirectory {
             root: &self.root,
+            is_local: self.is_local(),
             partition_names: partitions.iter().map(String::as_str).collect(),
             change_directory: Some(CHANGE_DIRECTORY),
         };
-        Ok(directory.orphans(objects, |file| {
-            !needed.contains(&file.location) && (expired.contains(&file.location) || is_old(file))
-        }))
+        Ok(directory.orphans(objects, &needed, |file| expired.contains(&file.location) || is_old(file)))
     }
 
     /// Whether the directory has files beside hidden ones.

@@ -150,7 +150,9 @@ async fn expire_snapshots(
     let mut files = reachable(before.table()?).await?;
     // Read after the commit, so that it has what others have made of the old files meanwhile.
     let needed = reachable(Newest::of(table).await?.table()?).await?;
-    files.retain(|key, _| !needed.contains_key(key));
+    // A file may have come back under another spelling of its directory.
+    let needed: HashSet<_> = needed.keys().map(|key| key.rsplit('/').next()).collect();
+    files.retain(|key, _| !needed.contains(&key.rsplit('/').next()));
     let mut counts = Map::new();
     for kind in [
         "data_files",
@@ -235,22 +237,27 @@ async fn remove_orphan_files(
     // The files are listed first, so the metadata knows each one that was committed by then.
     let listed = table.io.list(table.location()).await?;
     let now = Newest::of(table).await?;
-    let mut needed: HashSet<String> = reachable(now.table()?).await?.into_keys().collect();
-    for address in metadata_files(now.table()?) {
-        needed.insert(Location::parse(&address)?.key());
+    let live = reachable(now.table()?).await?.into_values().map(|(address, _)| address);
+    let mut needed = HashSet::new();
+    for address in live.chain(metadata_files(now.table()?)) {
+        needed.insert(Location::parse(&address)?.path);
     }
 
     let fields = now.table()?.metadata.partition_specs.iter().flat_map(|spec| &spec.fields);
     let partition_names = fields.map(|field| field.name.as_str()).collect();
-    let directory = TableDirectory { root: &root.path, partition_names, change_directory: None };
+    let directory = TableDirectory {
+        root: &root.path,
+        is_local: root.is_local(),
+        partition_names,
+        change_directory: None,
+    };
     let own = ["data", "metadata"].map(|name| root.path.clone().join(name));
     let located = |path| Location { store: root.store.clone(), path };
 
-    let orphans = directory.orphans(listed, |file| {
+    let orphans = directory.orphans(listed, &needed, |file| {
         file.last_modified.timestamp_millis() < cutoff
             && own.iter().any(|own| file.location.prefix_matches(own))
             && file.location.filename() != Some("version-hint.text")
-            && !needed.contains(&located(file.location.clone()).key())
     });
     let orphans = Vec::from_iter(orphans.into_iter().map(|path| located(path).address()));
 

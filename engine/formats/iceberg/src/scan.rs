@@ -4,7 +4,7 @@ use crate::manifest::{ManifestCodec, ManifestEntry, ManifestFile};
 use crate::metadata::Snapshot;
 use crate::table::IcebergTable;
 use firesteel_lake::error::damaged;
-use firesteel_lake::{DeleteFile, DeleteKind, FileCache, FileScanTask, MappedField, Result};
+use firesteel_lake::{DeleteFile, DeleteKind, FileCache, FileScanTask, MappedField, Result, avro};
 use firesteel_types::Condition;
 use futures::FutureExt;
 use std::collections::HashMap;
@@ -17,12 +17,21 @@ static MANIFESTS: FileCache<ManifestEntry> = FileCache::new(200_000);
 
 impl IcebergTable {
     pub async fn manifests(&self, snapshot: Option<&Snapshot>) -> Result<Arc<[ManifestFile]>> {
-        let Some(Snapshot { manifest_list: path, .. }) = snapshot else { return Ok(Arc::default()) };
+        let Some(Snapshot { manifest_list: path, summary, .. }) = snapshot else { return Ok(Arc::default()) };
         let load = async {
             let records = self.io.read_avro(path).await?.into_iter();
+            if records.len() == 0 && summary.get("added-data-files").is_some_and(|count| count != "0") {
+                return Err(damaged(path, "it is empty, and its snapshot has files"));
+            }
             records.map(|record| ManifestFile::of(record).map_err(|why| damaged(path, why))).collect()
         };
         LISTS.get(path, load).await
+    }
+
+    pub async fn read_manifest(&self, manifest: &ManifestFile) -> Result<Vec<avro::Value>> {
+        self.io
+            .read_manifest(&manifest.path, &manifest.record, &["added_files_count", "existing_files_count"])
+            .await
     }
 
     /// For each manifest its live files.
@@ -30,11 +39,8 @@ impl IcebergTable {
         let load = async |manifest: &ManifestFile| {
             let damaged = |why| damaged(&manifest.path, why);
             let codec = ManifestCodec::new(&self.metadata, &self.types, manifest.spec_id).map_err(damaged)?;
-            let records = if manifest.may_have_live_files() {
-                self.io.read_avro(&manifest.path).await?
-            } else {
-                Vec::new()
-            };
+            let records =
+                if manifest.may_have_live_files() { self.read_manifest(manifest).await? } else { Vec::new() };
             manifest.live(records).iter().map(|entry| codec.decode(entry).map_err(damaged)).collect()
         };
         firesteel_lake::all(

@@ -177,7 +177,7 @@ impl SnapshotProducer<'_> {
 
     async fn rewritten(&mut self, manifests: &[ManifestFile]) -> Result<ManifestFile> {
         let records = firesteel_lake::all(
-            manifests.iter().map(|manifest| self.table.io.read_avro(&manifest.path).boxed()).collect(),
+            manifests.iter().map(|manifest| self.table.read_manifest(manifest).boxed()).collect(),
         )
         .await?;
         let mut entries: Vec<Value> =

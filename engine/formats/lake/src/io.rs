@@ -6,6 +6,7 @@ use bytes::Bytes;
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use firesteel_sources::directory::{Created, DiskStorage, ObjectStorage, Storage};
+use firesteel_types::Condition;
 use futures::TryStreamExt;
 use object_store::ObjectMeta;
 use object_store::path::Path;
@@ -24,19 +25,20 @@ impl Location {
         let refused = |why: &dyn std::fmt::Display| {
             invalid(format!("{} is no location: {why}", firesteel_common::redacted(address)))
         };
-        let (store, path) =
-            match (address.strip_prefix("file:").unwrap_or(address), address.split_once("://")) {
-                (path, _) if path.starts_with('/') => (ObjectStoreUrl::local_filesystem(), path),
-                (_, Some((scheme, rest))) => {
-                    let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
-                    (
-                        ObjectStoreUrl::parse(format!("{scheme}://{authority}"))
-                            .map_err(|error| refused(&error))?,
-                        path,
-                    )
-                }
-                _ => return Err(refused(&"it is relative")),
-            };
+        let local = address.strip_prefix("file://localhost").filter(|path| path.starts_with('/'));
+        let local = local.or(address.strip_prefix("file:")).unwrap_or(address);
+        let (store, path) = match (local, address.split_once("://")) {
+            (path, _) if path.starts_with('/') => (ObjectStoreUrl::local_filesystem(), path),
+            (_, Some((scheme, rest))) => {
+                let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
+                (
+                    ObjectStoreUrl::parse(format!("{scheme}://{authority}"))
+                        .map_err(|error| refused(&error))?,
+                    path,
+                )
+            }
+            _ => return Err(refused(&"it is relative")),
+        };
         let names: Vec<&str> = path.split('/').filter(|name| !["", "."].contains(name)).collect();
         Ok(Self { store, path: Path::parse(names.join("/")).map_err(|error| refused(&error))? })
     }
@@ -87,7 +89,26 @@ impl FileIO {
     }
 
     pub async fn read_avro(&self, address: &str) -> Result<Vec<avro::Value>> {
-        avro::read(&self.read(address).await?).map_err(|why| damaged(address, why))
+        let content = self.read(address).await?;
+        if content.starts_with(b"ORC") {
+            return Err(Condition::unsupported(format!("the ORC manifest {address}")).instead("Avro"));
+        }
+        avro::read(&content).map_err(|why| damaged(address, why))
+    }
+
+    /// An Avro file that is cut between two blocks is still valid. Only the count in its manifest list tells.
+    pub async fn read_manifest(
+        &self,
+        address: &str,
+        listed: &avro::Value,
+        counts: &[&str],
+    ) -> Result<Vec<avro::Value>> {
+        let expected = counts.iter().filter_map(|name| listed.get(name).count()).fold(0, u64::saturating_add);
+        let entries = self.read_avro(address).await?;
+        if (entries.len() as u64) < expected {
+            return Err(damaged(address, format!("it has only {} of its {expected} entries", entries.len())));
+        }
+        Ok(entries)
     }
 
     pub async fn exists(&self, address: &str) -> Result<bool> {

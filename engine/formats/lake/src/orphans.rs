@@ -1,12 +1,14 @@
-//! The search for orphan files: which files below a table are its own to delete. Pure.
+//! The search for orphan files: which files below a table are its own to delete.
 
 use firesteel_sources::files::hive::Partition;
 use firesteel_sources::files::lake::LakeTable;
 use object_store::ObjectMeta;
 use object_store::path::Path;
+use std::collections::HashSet;
 
 pub struct TableDirectory<'a> {
     pub root: &'a Path,
+    pub is_local: bool,
     /// The directories of these partition fields are not hidden, whatever their names begin with.
     pub partition_names: Vec<&'a str>,
     pub change_directory: Option<&'a str>,
@@ -16,7 +18,26 @@ impl TableDirectory<'_> {
     /// The unneeded files of a listing, sorted, without hidden ones and those of tables inside this one.
     ///
     /// List before you load the metadata, so that it knows each file that was committed by then.
-    pub fn orphans(&self, listed: Vec<ObjectMeta>, is_unneeded: impl Fn(&ObjectMeta) -> bool) -> Vec<Path> {
+    pub fn orphans(
+        &self,
+        mut listed: Vec<ObjectMeta>,
+        needed: &HashSet<Path>,
+        is_expired: impl Fn(&ObjectMeta) -> bool,
+    ) -> Vec<Path> {
+        if self.is_local {
+            remove_linked(self.root, &mut listed);
+        }
+
+        // A live file that is not listed may be here under another spelling: a link, a mount, a bucket's alias.
+        let found: HashSet<&Path> = listed.iter().map(|file| &file.location).collect();
+        let unlisted: HashSet<Option<&str>> =
+            needed.iter().filter(|path| !found.contains(path)).map(Path::filename).collect();
+        let is_unneeded = |file: &ObjectMeta| {
+            is_expired(file)
+                && !needed.contains(&file.location)
+                && !unlisted.contains(&file.location.filename())
+        };
+
         let mut inner_tables = LakeTable::find(self.root, &listed);
         inner_tables.retain(|table| table.directory != *self.root);
 
@@ -34,6 +55,17 @@ impl TableDirectory<'_> {
         paths.sort_unstable();
         paths
     }
+}
+
+/// A listing of a disk follows symbolic links, and a delete would go through them.
+fn remove_linked(root: &Path, listed: &mut Vec<ObjectMeta>) {
+    let real = |path: &Path| std::fs::canonicalize(format!("/{path}")).ok();
+    let real_root = real(root).unwrap_or_default();
+
+    listed.retain(|file| {
+        let relative = file.location.as_ref().strip_prefix(root.as_ref()).unwrap_or_default();
+        real(&file.location) == Some(real_root.join(relative.trim_start_matches('/')))
+    });
 }
 
 /// Users keep other things below a table under such names, for example the checkpoints of streams.

@@ -151,13 +151,22 @@ impl PaimonTable {
             .map(|name| self.directory.manifest(name));
         let (base, delta) =
             futures::try_join!(self.directory.io.read_avro(&base), self.directory.io.read_avro(&delta))?;
+        if let Some((total, change)) = snapshot.total_record_count.zip(snapshot.delta_record_count)
+            && (base.is_empty() && total > change || delta.is_empty() && change != 0)
+        {
+            return Err(damaged(
+                self.directory.numbered("snapshot", snapshot.id),
+                "a manifest list that should have rows is empty",
+            ));
+        }
         Ok([base, delta].concat())
     }
 
     pub async fn entries(&self, manifests: &[Value]) -> Result<Vec<Arc<[Value]>>> {
         let load = async |manifest: &Value| {
             let path = self.directory.manifest(manifest.get("_FILE_NAME").text().unwrap_or_default());
-            MANIFESTS.get(&path, self.directory.io.read_avro(&path)).await
+            let counts = ["_NUM_ADDED_FILES", "_NUM_DELETED_FILES"];
+            MANIFESTS.get(&path, self.directory.io.read_manifest(&path, manifest, &counts)).await
         };
         firesteel_lake::all(manifests.iter().map(|manifest| load(manifest).boxed()).collect()).await
     }

@@ -3,7 +3,6 @@
 use crate::{FieldIds, footer, schema, thrift};
 use arrow::datatypes::{DataType, SchemaRef};
 use datafusion::config::ParquetOptions;
-use datafusion::datasource::physical_plan::parquet::metadata::DFParquetMetadata;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::cache::cache_manager::{CachedFileMetadataEntry, FileMetadata, FileMetadataCache};
 use firesteel_sources::columnar::{CalendarOptions, Rebase, Stored, unreadable};
@@ -11,10 +10,13 @@ use firesteel_sources::files::deletion_vector::RowMask;
 use firesteel_sources::files::error::is_transient;
 use firesteel_sources::files::ignored::IgnoredFiles;
 
-use datafusion::common::HashMap;
+use datafusion::common::{HashMap, exec_err};
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
+use parquet::DecodeResult;
 use parquet::basic::Type;
-use parquet::file::metadata::{ColumnChunkMetaData, PageIndexPolicy, ParquetMetaData, ParquetMetaDataReader};
+use parquet::file::metadata::{
+    ColumnChunkMetaData, PageIndexPolicy, ParquetMetaData, ParquetMetaDataPushDecoder, ParquetMetaDataReader,
+};
 use parquet::file::statistics::Statistics;
 use serde::{Deserialize, Serialize};
 use std::any::Any;
@@ -87,11 +89,8 @@ impl FileLoader {
         {
             return Ok(Arc::clone(footer));
         }
-        let stored = DFParquetMetadata::new(store, object)
-            .with_metadata_size_hint(self.footer_size_hint)
-            .with_page_index_policy(Some(PageIndexPolicy::Skip));
-        let stored = match stored.fetch_metadata().await {
-            Ok(stored) => Arc::unwrap_or_clone(stored),
+        let stored = match fetch_footer(store, object, self.footer_size_hint).await {
+            Ok(stored) => stored,
             Err(error) if is_transient(&error) => return Err(error),
             Err(error) => repaired_footer(store, object).await.ok_or(error)?,
         };
@@ -125,6 +124,34 @@ impl FileLoader {
             mins.any(|min| min.is_none_or(|min| Rebase::may_change(&data_type, min))).then_some(rebase)
         });
         Ok(ParquetFile { rebases: rebases.collect(), schema: Arc::new(schema), has_own_schema, footer })
+    }
+}
+
+/// DataFusion's own panics if the file is shorter than a lake table's metadata says.
+async fn fetch_footer(
+    store: &dyn ObjectStore,
+    object: &ObjectMeta,
+    size_hint: Option<usize>,
+) -> Result<ParquetMetaData> {
+    let size = object.size;
+    let mut decoder =
+        ParquetMetaDataPushDecoder::try_new(size)?.with_page_index_policy(PageIndexPolicy::Skip);
+    let mut ranges = Vec::from_iter(size_hint.map(|bytes| size.saturating_sub(bytes as u64)..size));
+
+    loop {
+        for range in ranges {
+            let bytes = store.get_range(&object.location, range.clone()).await?;
+            if bytes.len() as u64 != range.end - range.start {
+                return exec_err!("it is shorter than the {size} bytes with which it is listed");
+            }
+            decoder.push_range(range, bytes)?;
+        }
+
+        ranges = match decoder.try_decode()? {
+            DecodeResult::Data(footer) => return Ok(footer),
+            DecodeResult::NeedsData(ranges) => ranges,
+            DecodeResult::Finished => return exec_err!("it has no footer"),
+        };
     }
 }
 
