@@ -3,23 +3,33 @@
 
 use crate::actions::{self, Action};
 use crate::{DeltaError, Result};
+use arrow::array::{Array, AsArray, RecordBatch};
 use arrow::datatypes::{DataType, Field, Schema};
-use arrow::json::writer::LineDelimited;
+use arrow::error::ArrowError;
+use arrow::json::writer::{EncoderOptions, LineDelimited, make_encoder};
 use arrow::json::{ReaderBuilder, WriterBuilder};
 use bytes::Bytes;
 use parquet::arrow::arrow_reader::{ArrowReaderOptions, ParquetRecordBatchReaderBuilder};
 use parquet::arrow::{ArrowWriter, ProjectionMask};
-use parquet::basic::Compression;
+use parquet::basic::{Compression, ConvertedType, Type};
 use parquet::file::metadata::ColumnChunkMetaData;
 use parquet::file::properties::WriterProperties;
+use parquet::schema::types::ColumnDescriptor;
 use std::error::Error;
 use std::panic::catch_unwind;
 use std::sync::Arc;
 
+const STATS_PARSED: &str = "stats_parsed";
 const BATCH_ROWS: usize = 8192;
 
+struct JsonRows {
+    lines: Vec<u8>,
+    /// For each line its `stats_parsed`, where it lacks `stats`.
+    statistics: Vec<Option<String>>,
+}
+
 pub fn read(file: Bytes, name: impl std::fmt::Display) -> Result<Vec<Action>> {
-    let as_json = || -> Result<Vec<u8>, Box<dyn Error>> {
+    let as_json = || -> Result<JsonRows, Box<dyn Error>> {
         // The reader panics at a damaged Arrow schema in the footer, and at a negative range.
         let options = ArrowReaderOptions::new().with_skip_arrow_metadata(true);
         let reader = ParquetRecordBatchReaderBuilder::try_new_with_options(file, options)?;
@@ -27,24 +37,66 @@ pub fn read(file: Bytes, name: impl std::fmt::Display) -> Result<Vec<Action>> {
             return Err("a column has a negative offset or size".into());
         }
 
-        // `stats_parsed` and `partitionValues_parsed` repeat other fields, in the table's types.
         let is_read = |at: &usize| {
             let column = reader.parquet_schema().column(*at);
-            column.path().parts().get(1).is_none_or(|field| !field.ends_with("_parsed"))
+            match column.path().parts().get(1).map(String::as_str) {
+                Some(STATS_PARSED) => has_json_form(&column),
+                field => field != Some("partitionValues_parsed"),
+            }
         };
         let leaves = (0..reader.parquet_schema().num_columns()).filter(is_read);
         let mask = ProjectionMask::leaves(reader.parquet_schema(), leaves);
         // By default a map would lose its keys with NULL, such as that of a NULL partition.
         let mut lines = WriterBuilder::new().with_explicit_nulls(true).build::<_, LineDelimited>(Vec::new());
+        let mut statistics = Vec::new();
         for batch in reader.with_projection(mask).with_batch_size(BATCH_ROWS).build()? {
-            lines.write(&batch?)?;
+            let batch = batch?;
+            lines.write(&batch)?;
+            statistics.extend(struct_statistics(&batch)?);
         }
-        Ok(lines.into_inner())
+        Ok(JsonRows { lines: lines.into_inner(), statistics })
     };
 
     // A last resort for damaged pages: a panic also fails the queries that run beside this one.
-    let lines = catch_unwind(as_json).unwrap_or_else(|_| Err("it cannot be decoded".into()));
-    actions::parse(&lines.map_err(|error| DeltaError::damaged(&name, error))?, name)
+    let rows = catch_unwind(as_json).unwrap_or_else(|_| Err("it cannot be decoded".into()));
+    let rows = rows.map_err(|error| DeltaError::damaged(&name, error))?;
+
+    let mut actions = actions::parse(&rows.lines, name)?;
+    for (action, statistics) in actions.iter_mut().zip(rows.statistics) {
+        if let Some(add) = action.add.as_mut().filter(|add| add.stats.is_none()) {
+            Arc::make_mut(add).stats = statistics;
+        }
+    }
+    Ok(actions)
+}
+
+/// A bound of another type is left out: printed wrongly, it would make readers skip files.
+fn has_json_form(column: &ColumnDescriptor) -> bool {
+    match column.physical_type() {
+        Type::INT96 => false,
+        Type::BYTE_ARRAY => column.converted_type() != ConvertedType::NONE,
+        _ => true,
+    }
+}
+
+/// With `delta.checkpoint.writeStatsAsJson=false` a checkpoint has statistics only as structs.
+fn struct_statistics(batch: &RecordBatch) -> Result<Vec<Option<String>>, ArrowError> {
+    let of_add = |name| batch.column_by_name("add")?.as_struct_opt()?.column_by_name(name);
+    let Some(parsed) = of_add(STATS_PARSED) else { return Ok(vec![None; batch.num_rows()]) };
+
+    let field = Arc::new(Field::new(STATS_PARSED, parsed.data_type().clone(), true));
+    let options = EncoderOptions::default();
+    let mut encoder = make_encoder(&field, parsed, &options)?;
+    let texts = of_add("stats");
+    let json = |row: usize| {
+        if parsed.is_null(row) || texts.is_some_and(|texts| texts.is_valid(row)) {
+            return None;
+        }
+        let mut json = Vec::new();
+        encoder.encode(row, &mut json);
+        String::from_utf8(json).ok()
+    };
+    Ok((0..batch.num_rows()).map(json).collect())
 }
 
 fn has_negative_range(chunk: &ColumnChunkMetaData) -> bool {

@@ -6,6 +6,7 @@ mod maintenance;
 mod manifest;
 mod metadata;
 mod metadata_tables;
+mod name_mapping;
 mod scan;
 mod schema;
 mod snapshot;

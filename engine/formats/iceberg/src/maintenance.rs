@@ -3,11 +3,13 @@
 use crate::commit::{TableCommit, publish};
 use crate::metadata::{MAIN, Snapshot, TableMetadata, TableUpdate};
 use crate::table::IcebergTable;
+use firesteel_lake::definition::id_of;
 use firesteel_lake::error::{conflict, invalid, unknown_state};
 use firesteel_lake::orphans::TableDirectory;
 use firesteel_lake::{
     Attempt, DeleteKind, LakeTable, Location, Maintenance, MetadataRows, Result, Version, now_ms,
 };
+use firesteel_types::Field;
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -85,7 +87,7 @@ async fn set_snapshot(table: &IcebergTable, version: &Version, is_rollback: bool
     };
     let change = |now: &IcebergTable| {
         let metadata = &now.metadata;
-        now.find_snapshot(&Version::Named(snapshot_id.to_string()))?;
+        check_same_types(now, now.find_snapshot(&Version::Named(snapshot_id.to_string()))?)?;
         if is_rollback
             && !metadata
                 .ancestors(metadata.current_snapshot_id)
@@ -104,6 +106,22 @@ async fn set_snapshot(table: &IcebergTable, version: &Version, is_rollback: bool
     let previous = update(table, change).await?.table()?.metadata.current_snapshot_id;
     let rows = vec![json!({ "previous_snapshot_id": previous, "current_snapshot_id": snapshot_id })];
     Ok(MetadataRows { columns: "previous_snapshot_id BIGINT, current_snapshot_id BIGINT", rows })
+}
+
+/// A rollback keeps the present columns. One that was replaced by another type would read as NULL.
+fn check_same_types(table: &IcebergTable, snapshot: &Snapshot) -> Result<()> {
+    let (then, _) = table.metadata.definition(snapshot.schema_id.unwrap_or(table.metadata.current_schema_id));
+    let is_replaced = |now: &&Field| {
+        then.columns
+            .iter()
+            .any(|old| old.name == now.name && id_of(old) != id_of(now) && old.data_type != now.data_type)
+    };
+
+    let Some(column) = table.definition().columns.iter().find(is_replaced) else { return Ok(()) };
+    Err(invalid(format!(
+        "`{}` had another type then; use REPLACE TABLE … AS SELECT * FROM … VERSION AS OF {}",
+        column.name, snapshot.snapshot_id
+    )))
 }
 
 /// The snapshots that no tag has, and no branch keeps.

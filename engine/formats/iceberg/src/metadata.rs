@@ -74,6 +74,8 @@ pub struct Snapshot {
     pub manifest_list: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub schema_id: Option<i32>,
+    #[serde(flatten)]
+    pub other: Map<String, Value>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -2,6 +2,7 @@
 
 use crate::manifest::{ManifestCodec, ManifestEntry, ManifestFile};
 use crate::metadata::Snapshot;
+use crate::name_mapping::NAME_MAPPING;
 use crate::table::IcebergTable;
 use firesteel_lake::error::damaged;
 use firesteel_lake::{DeleteFile, DeleteKind, FileCache, FileScanTask, MappedField, Result, avro};
@@ -9,8 +10,6 @@ use firesteel_types::Condition;
 use futures::FutureExt;
 use std::collections::HashMap;
 use std::sync::Arc;
-
-const NAME_MAPPING: &str = "schema.name-mapping.default";
 
 static LISTS: FileCache<ManifestFile> = FileCache::new(10_000);
 static MANIFESTS: FileCache<ManifestEntry> = FileCache::new(200_000);

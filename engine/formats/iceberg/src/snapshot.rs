@@ -50,6 +50,7 @@ pub async fn produce(
         summary: summary(commit, &dangling, parent),
         manifest_list: metadata.metadata_file(&format!("snap-{id}-1-{}.avro", uuid::Uuid::new_v4())),
         schema_id: Some(metadata.current_schema_id),
+        other: Default::default(),
     };
     let removed =
         commit.removed.iter().map(|task| &task.file).chain(dangling.iter().map(|delete| &delete.file));

@@ -3,6 +3,7 @@
 use crate::catalog::{Identifier, RestCatalog, SqlCatalog, hadoop};
 use crate::commit::{TableCommit, definition_updates, publish};
 use crate::metadata::{FORMAT_VERSION, Snapshot, TableMetadata, WRITE_ID};
+use crate::name_mapping::{self, NAME_MAPPING};
 use crate::schema::{self, Limits, int};
 use crate::{Iceberg, snapshot};
 use async_trait::async_trait;
@@ -304,9 +305,17 @@ impl LakeTable for IcebergTable {
         }
     }
 
-    fn normalized(&self, definition: Definition) -> Result<Definition> {
+    fn normalized(&self, mut definition: Definition) -> Result<Definition> {
         self.check_change(&definition, true)?;
-        Ok(Definition { columns: schema::columns(&schema::json(&definition.columns)?).0, ..definition })
+        let schema = schema::json(&definition.columns)?;
+        definition.columns = schema::columns(&schema).0;
+
+        if definition.columns != self.definition.columns
+            && let Some(mapping) = definition.properties.get_mut(NAME_MAPPING)
+        {
+            *mapping = name_mapping::updated(mapping, &schema)?;
+        }
+        Ok(definition)
     }
 
     fn check_change(&self, definition: &Definition, replaces_table: bool) -> Result<()> {

@@ -64,6 +64,9 @@ impl Datum {
             (Self::Long(micros), DataType::Timestamp(TimeUnit::Microsecond, zone)) => {
                 ScalarValue::TimestampMicrosecond(Some(micros), zone.clone())
             }
+            (Self::Long(micros), DataType::Time64(TimeUnit::Nanosecond)) => {
+                ScalarValue::Time64Nanosecond(Some(micros.checked_mul(1000)?))
+            }
             (Self::Double(bits), DataType::Float32) => (f64::from_bits(bits) as f32).into(),
             (Self::Double(bits), DataType::Float64) => f64::from_bits(bits).into(),
             (Self::Decimal(unscaled), DataType::Decimal128(precision, scale)) => {

@@ -279,6 +279,33 @@ fn assign_ids(fields: &mut [Field], last: &mut i32) {
     });
 }
 
+/// Gives fields the ids of the old ones of their names, where old files can be read in the new types.
+pub fn keep_ids(fields: &mut [Field], old: &[Field]) {
+    fn fits(new: &mut DataType, old: &DataType) -> bool {
+        match (new, old) {
+            (DataType::Struct(new), DataType::Struct(old)) => {
+                keep_ids(new, old);
+                true
+            }
+            (DataType::Array { element: new, .. }, DataType::Array { element: old, .. }) => fits(new, old),
+            (DataType::Map { key, value, .. }, DataType::Map { key: old_key, value: old_value, .. }) => {
+                fits(key, old_key) && fits(value, old_value)
+            }
+            (new, old) => new == old || is_widened(old, new),
+        }
+    }
+
+    for field in fields {
+        let mut kept = field.clone();
+        if let Some(old) = old.iter().find(|old| old.name == field.name)
+            && let Some(id) = id_of(old)
+            && fits(&mut kept.data_type, &old.data_type)
+        {
+            *field = with_ids(kept, id, nested_ids(old));
+        }
+    }
+}
+
 /// With nothing in their metadata but comments.
 pub fn without_ids(fields: &[Field]) -> Vec<Field> {
     let mut fields = fields.to_vec();

@@ -1,5 +1,6 @@
 //! Schema evolution: the columns that a table gets from the rows that are written to it. Pure.
 
+use crate::Properties;
 use crate::definition::{entries, index_of, map_fields, with_entries};
 use firesteel_types::{DataType, Field};
 
@@ -83,4 +84,49 @@ fn merge_types(
         }
     }
     Ok(())
+}
+
+/// Table properties that have a column in their key, between these two texts.
+const KEYS_WITH_COLUMN: [(&str, &str); 8] = [
+    ("write.metadata.metrics.column.", ""),
+    ("write.parquet.bloom-filter-enabled.column.", ""),
+    ("write.parquet.bloom-filter-fpp.column.", ""),
+    ("write.parquet.bloom-filter-ndv.column.", ""),
+    ("write.parquet.dict-encoding-enabled.column.", ""),
+    ("write.parquet.stats-enabled.column.", ""),
+    ("fields.", ".stats-mode"),
+    ("fields.", ".default-value"),
+];
+
+fn lists_columns(key: &str) -> bool {
+    ["delta.dataSkippingStatsColumns", "clustering.columns", "write.orc.bloom.filter.columns"].contains(&key)
+        || key.starts_with("file-index.") && key.ends_with(".columns")
+}
+
+/// Renames a column, or without a new name drops it, in the properties that name it. Other engines refuse to
+/// write a table whose properties name an unknown column.
+pub fn rename_in_properties(properties: &mut Properties, column: &[String], new_name: Option<&str>) {
+    let renamed = |name: &str| {
+        let mut parts: Vec<&str> = name.trim().split('.').collect();
+        let same =
+            parts.iter().zip(column).filter(|(part, own)| part.trim_matches('`').eq_ignore_ascii_case(own));
+        if same.count() == column.len() {
+            parts[column.len().checked_sub(1)?] = new_name?;
+        }
+        Some(parts.join("."))
+    };
+
+    let entry = |(key, value): (String, String)| {
+        for (before, after) in KEYS_WITH_COLUMN {
+            if let Some(name) = key.strip_prefix(before).and_then(|rest| rest.strip_suffix(after)) {
+                return Some((format!("{before}{}{after}", renamed(name)?), value));
+            }
+        }
+        if !lists_columns(&key) {
+            return Some((key, value));
+        }
+        let names = Vec::from_iter(value.split(',').filter_map(renamed));
+        (!names.is_empty()).then(|| (key, names.join(",")))
+    };
+    *properties = std::mem::take(properties).into_iter().filter_map(entry).collect();
 }

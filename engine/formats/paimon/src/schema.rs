@@ -160,7 +160,14 @@ fn mapped(field: &Field) -> MappedField {
 
 impl Schema {
     /// `None` if a partition key is no column.
-    pub fn of(file: SchemaFile) -> Option<Self> {
+    pub fn of(mut file: SchemaFile) -> Option<Self> {
+        // Older versions of the file have other defaults.
+        for (last_version, option, default) in [(1, "bucket", "1"), (2, "file.format", "orc")] {
+            if file.version <= last_version {
+                file.options.entry(option.to_owned()).or_insert_with(|| default.to_owned());
+            }
+        }
+
         let mut reader = Reader::default();
         let columns = reader.fields(&file.fields, true);
         let index = |key: &String| columns.iter().position(|column| column.name == *key);

@@ -1,7 +1,9 @@
 //! Columns and their fields by their paths, for `ALTER TABLE` of lake tables. Pure.
 
 use firesteel_lake::LakeError;
+use firesteel_lake::Properties;
 use firesteel_lake::definition::index_of;
+use firesteel_lake::evolution::rename_in_properties;
 use firesteel_spark_lakes::lake::SparkFormat;
 use firesteel_spark_session::catalog::column_index;
 use firesteel_spark_tree::{
@@ -115,4 +117,15 @@ fn no_column(path: &[String]) -> Condition {
         "42703",
         format!("the table has no column `{}`", path.join(".")),
     )
+}
+
+/// Applies a change of columns to the table properties that name them.
+pub fn follow_in_properties(properties: &mut Properties, change: &TableChange) {
+    match change {
+        TableChange::RenameColumn { column, to } => rename_in_properties(properties, column, Some(to)),
+        TableChange::DropColumns { columns, .. } => {
+            columns.iter().for_each(|column| rename_in_properties(properties, column, None))
+        }
+        _ => {}
+    }
 }

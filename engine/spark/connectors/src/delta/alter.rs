@@ -2,7 +2,7 @@
 
 use super::create::check_no_secrets;
 use super::{begin, open_delta};
-use crate::nested_columns::change_columns;
+use crate::nested_columns::{change_columns, follow_in_properties};
 use crate::row_level::commit_after;
 use crate::row_level::trees::{self, filter};
 use firesteel_delta::schema::DeltaSchema;
@@ -69,6 +69,7 @@ pub fn alter_delta(cx: &StatementContext<'_>, stored: &Table, change: &TableChan
                 .instead("the one from none to name"));
         }
     };
+    follow_in_properties(&mut metadata.configuration, change);
     schema::set_columns(&mut metadata, &columns, names)?;
     check_constraints_resolve(cx, &metadata)?;
 

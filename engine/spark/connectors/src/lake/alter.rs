@@ -1,7 +1,7 @@
 //! `ALTER TABLE` of an Iceberg or Paimon table. No data file changes: they know columns by their ids.
 
 use super::write::begin_lake;
-use crate::nested_columns::change_columns;
+use crate::nested_columns::{change_columns, follow_in_properties};
 use crate::row_level::commit_after;
 use firesteel_lake::catalog::check_no_secrets;
 use firesteel_lake::definition::{COMMENT, is_widened};
@@ -41,6 +41,7 @@ pub fn alter_lake(cx: &StatementContext<'_>, open: OpenTable, change: &TableChan
         _ => change_columns(lake.open.format, lake.open.table.name(), &mut columns, change, widened)?,
     }
     check_unique(&columns, cx.functions.case_sensitive)?;
+    follow_in_properties(&mut definition.properties, change);
     definition.set_columns(columns);
     lake.transaction.set_definition(definition)?;
     commit_after(cx, &mut lake, |_| Ok(()))

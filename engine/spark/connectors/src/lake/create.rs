@@ -5,7 +5,7 @@ use super::{find_by_path, lake_catalog, lake_location, lake_table, path_in};
 use crate::row_level::commit_after;
 use firesteel_lake::Definition;
 use firesteel_lake::catalog::{OWNER, check_no_secrets};
-use firesteel_lake::definition::{COMMENT, without_ids};
+use firesteel_lake::definition::{COMMENT, keep_ids, without_ids};
 use firesteel_lake::error::invalid;
 use firesteel_lake::evolution::of_query;
 use firesteel_sources::catalog::{DEFAULT_CATALOG, TableMetadata};
@@ -154,7 +154,7 @@ fn replacement(
     format: &'static dyn SparkFormat,
     old: &Table,
     new: &TableDefinition,
-    columns: Vec<Field>,
+    mut columns: Vec<Field>,
 ) -> Result<LakeWrite, Condition> {
     let open = lake_table(cx, old)?.filter(|open| open.format.name() == format.name());
     let open = open.ok_or_else(|| {
@@ -178,15 +178,7 @@ fn replacement(
     }
     let mut lake = begin_lake(cx, open, "CREATE")?;
     let before = Definition::clone(lake.transaction.definition());
-    let kept = |column: Field| {
-        before
-            .columns
-            .iter()
-            .find(|old| without_ids(std::slice::from_ref(old)) == [column.clone()])
-            .cloned()
-            .unwrap_or(column)
-    };
-    let columns = columns.into_iter().map(kept).collect();
+    keep_ids(&mut columns, &before.columns);
     let mut definition = Definition { partitioning: Vec::new(), ..before };
     definition.properties.remove(COMMENT);
     lake.transaction.replace_table();

@@ -190,7 +190,10 @@ fn fits(from: &DataType, to: &DataType, case_sensitive: bool) -> bool {
         // All are 32 bits in the file, and nobody has said more of them.
         (Int32, Int8 | Int16) => true,
         (Int8 | Int16 | Int32 | Float32, Float64) => true,
-        (UInt64, Decimal128(20.., 0)) => true,
+        (Int8 | Int16 | Int32, Decimal128(precision, scale)) => {
+            i16::from(*precision) - i16::from(*scale) >= 10
+        }
+        (Int64 | UInt64, Decimal128(precision, scale)) => i16::from(*precision) - i16::from(*scale) >= 20,
         (
             Decimal32(precision, scale) | Decimal64(precision, scale) | Decimal128(precision, scale),
             Decimal128(to_precision, to_scale),
@@ -199,7 +202,7 @@ fn fits(from: &DataType, to: &DataType, case_sensitive: bool) -> bool {
                 && i16::from(*precision) - i16::from(*scale)
                     <= i16::from(*to_precision) - i16::from(*to_scale)
         }
-        (Timestamp(_, Some(_)), Timestamp(_, Some(_))) | (Timestamp(_, None), Timestamp(..)) => true,
+        (Timestamp(..), Timestamp(..)) => true,
         (Date32, Timestamp(_, None)) | (Int64, DataType::Duration(_)) => true,
         (Timestamp(TimeUnit::Nanosecond, _), Int64) => true,
         (List(from) | DataType::LargeList(from), List(to)) => fits(from.data_type(), to.data_type()),

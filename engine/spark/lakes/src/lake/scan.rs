@@ -15,7 +15,7 @@ use firesteel_lake::definition::id_of;
 use firesteel_lake::statistics::DataSkipping;
 use firesteel_lake::{
     DataFile, Datum, Definition, DeleteKind, FileScanTask, LakeError, LakeTable, Location, MappedField,
-    ReadSet, TableColumns,
+    ReadSet, TableColumns, Transform,
 };
 use firesteel_parquet::{FieldIds, TableField};
 use firesteel_sources::files::deletion_vector::{DeletionVector, RowMask};
@@ -104,6 +104,10 @@ impl LakeScanner {
             // The format has one calendar, whatever the session says of plain files.
             given.insert("datetimerebasemode".to_owned(), "CORRECTED".to_owned());
             given.insert("int96rebasemode".to_owned(), "CORRECTED".to_owned());
+            // Nor do Spark's connectors skip files: a copy would silently lack their rows.
+            for option in ["ignorecorruptfiles", "ignoremissingfiles"] {
+                given.entry(option.to_owned()).or_insert_with(|| "false".to_owned());
+            }
         }
 
         let options = typed::Options {
@@ -331,10 +335,9 @@ impl LakeScanner {
                 let other = &files[0].1.0;
                 // A file that was written without the table may lack the columns that it is partitioned by.
                 own_store == store
+                    && identity_ids(&task.file).eq(identity_ids(&other.file))
                     && match (&task.name_mapping, &other.name_mapping) {
-                        (Some(one), Some(mapping)) => {
-                            Arc::ptr_eq(one, mapping) && task.file.partitioning == other.file.partitioning
-                        }
+                        (Some(one), Some(mapping)) => Arc::ptr_eq(one, mapping),
                         (one, mapping) => one.is_none() && mapping.is_none(),
                     }
             };
@@ -427,6 +430,14 @@ impl LakeScanner {
             scans,
         }))
     }
+}
+
+/// The columns whose values are in the file's partition.
+fn identity_ids(file: &DataFile) -> impl Iterator<Item = i32> {
+    file.partitioning
+        .iter()
+        .filter(|field| field.transform == Transform::Identity)
+        .map(|field| field.source_id)
 }
 
 /// Parses the URL of a store once for a run of files, not for each.
