@@ -4,7 +4,7 @@ use crate::actions::{Action, AddFile, ChangeFile, SetTransaction};
 use crate::history::{in_commit_timestamp, info_text};
 use crate::schema::DeltaSchema;
 use crate::table::version_after;
-use crate::{DeltaError, DeltaTable, encode_path, now_ms, properties, statistics};
+use crate::{DeltaError, DeltaTable, clustering, encode_path, now_ms, properties, statistics};
 use firesteel_lake::error::invalid;
 use firesteel_lake::{
     Attempt, DataFile, Datum, LakeError, LakeTable, PreparedCommit, Result, Transaction, WinningCommit,
@@ -118,6 +118,9 @@ fn actions(
     };
 
     let mut actions = vec![Action { commit_info: Some(commit_info(own, now, own_timestamp)), ..none() }];
+    if let Some(domain) = clustering::domain(&table.snapshot, &metadata, own.cluster_by.as_deref())? {
+        actions.push(Action { domain_metadata: Some(domain), ..none() });
+    }
     if protocol != table.snapshot.protocol {
         actions.push(Action { protocol: Some(protocol), ..none() });
     }

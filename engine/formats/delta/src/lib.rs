@@ -2,6 +2,7 @@
 
 mod actions;
 mod checkpoint;
+pub mod clustering;
 mod commit;
 mod error;
 mod history;

@@ -15,7 +15,7 @@ pub struct Snapshot {
     /// Removed files that older versions may still read.
     pub(crate) tombstones: BTreeMap<FileKey, Arc<RemoveFile>>,
     transactions: BTreeMap<String, SetTransaction>,
-    domains: BTreeMap<String, DomainMetadata>,
+    pub(crate) domains: BTreeMap<String, DomainMetadata>,
 }
 
 impl Snapshot {

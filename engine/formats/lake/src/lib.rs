@@ -36,7 +36,7 @@ pub use io::{FileIO, Location};
 pub use layout::{FileEncoding, FileLayout, FileSpec, PathStyle};
 pub use statistics::ColumnStatistics;
 pub use table::{Attempt, ChangeKind, LakeTable, Maintenance, MetadataRows, SnapshotInfo, Version};
-pub use transaction::{CommitInfo, Overwrite, ReadSet, Transaction};
+pub use transaction::{ColumnPath, CommitInfo, Overwrite, ReadSet, Transaction};
 pub use transform::Transform;
 
 pub type Result<T, E = firesteel_types::Condition> = std::result::Result<T, E>;

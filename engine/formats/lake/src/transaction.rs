@@ -8,6 +8,9 @@ use std::sync::Arc;
 /// Says whether a statement would have read one of these files, had it been there.
 pub type ReadSet = Arc<dyn Fn(&[FileScanTask]) -> bool + Send + Sync>;
 
+/// The names down to a field.
+pub type ColumnPath = Vec<String>;
+
 /// Which files a write replaces.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Overwrite {
@@ -49,6 +52,8 @@ pub struct Transaction {
     pub reads: Vec<ReadSet>,
     /// `txnAppId` and `txnVersion`.
     pub write_id: Option<(String, i64)>,
+    /// New clustering columns, in a format that keeps them beside its definition.
+    pub cluster_by: Option<Vec<ColumnPath>>,
     pub info: CommitInfo,
 }
 
@@ -68,6 +73,7 @@ impl Transaction {
             removed: Vec::new(),
             reads: Vec::new(),
             write_id: None,
+            cluster_by: None,
             info: CommitInfo::default(),
         }
     }

@@ -37,6 +37,6 @@ pub use relation::{
     Relation, Sampling, SetOperator, Unpivot,
 };
 pub use statement::{
-    Buckets, ColumnChange, ColumnPosition, InsertTarget, MetadataChange, NewColumn, SaveMode, Statement,
-    TableChange, TableDefinition, ViewDefinition, Write, WriteTarget,
+    Buckets, CLUSTER_BY, ColumnChange, ColumnPosition, InsertTarget, MetadataChange, NewColumn, SaveMode,
+    Statement, TableChange, TableDefinition, ViewDefinition, Write, WriteTarget,
 };

@@ -253,3 +253,6 @@ pub enum SaveMode {
     Overwrite,
     Ignore,
 }
+
+/// The option with the `clusterBy` of a `save`: one column a line. No user's option has a blank in its name.
+pub const CLUSTER_BY: &str = "cluster by";

@@ -5,8 +5,8 @@ use crate::protocol as wire;
 use crate::protocol::relation::RelType;
 use firesteel_spark_sql::parse_name;
 use firesteel_spark_tree::{
-    Buckets, Condition, Expression, InsertTarget, PartitionTransform, Relation, SaveMode, SortOrder,
-    Statement, TableDefinition, Write, WriteTarget,
+    Buckets, CLUSTER_BY, Condition, Expression, InsertTarget, PartitionTransform, Relation, SaveMode,
+    SortOrder, Statement, TableDefinition, Write, WriteTarget,
 };
 use prost::bytes::Bytes;
 
@@ -74,6 +74,10 @@ impl Reader<'_> {
             }
             None => options.remove("path").map_or(WriteTarget::None, WriteTarget::Path),
         };
+        if !is_table && !write.clustering_columns.is_empty() {
+            options.insert(CLUSTER_BY.to_owned(), write.clustering_columns.join("\n"));
+        }
+
         let order = |name: &String| {
             let child = Expression::Column { parts: super::expression::column_name(name)?, plan_id: None };
             Ok(SortOrder { child, descending: false, nulls_first: None })

@@ -6,7 +6,7 @@ use crate::nested_columns::{change_columns, follow_in_properties};
 use crate::row_level::commit_after;
 use crate::row_level::trees::{self, filter};
 use firesteel_delta::schema::DeltaSchema;
-use firesteel_delta::{Delta, FORMAT, Metadata, properties};
+use firesteel_delta::{Delta, FORMAT, Metadata, clustering, properties};
 use firesteel_spark_lakes::delta::schema::{self, PhysicalNames};
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::{Table, change_properties};
@@ -23,6 +23,7 @@ pub fn alter_delta(cx: &StatementContext<'_>, stored: &Table, change: &TableChan
 
     let operation = match change {
         TableChange::Metadata(change) => set_properties(&mut metadata, change)?,
+        TableChange::ClusterBy(_) => "CLUSTER BY",
         TableChange::AddColumns(_) => {
             apply()?;
             "ADD COLUMNS"
@@ -75,6 +76,9 @@ pub fn alter_delta(cx: &StatementContext<'_>, stored: &Table, change: &TableChan
 
     let mut lake = begin(cx, stored.location(), operation)?;
     lake.transaction.set_definition(metadata.definition()?)?;
+    if let TableChange::ClusterBy(columns) = change {
+        clustering::cluster_by(&mut lake.transaction, columns.clone())?;
+    }
     commit_after(cx, &mut lake, |_| Ok(()))
 }
 

@@ -21,7 +21,7 @@ use firesteel_sources::catalog::{DEFAULT_CATALOG, TableFiles, TableKind};
 use firesteel_spark_lakes::delta::path_of;
 use firesteel_spark_lakes::lake::{OpenTable, SparkFormat};
 use firesteel_spark_plans::Rows;
-use firesteel_spark_session::catalog::{Definition, LakeView, Names, Table, no_table};
+use firesteel_spark_session::catalog::{Definition, LakeView, Names, Table, no_table, record_clustering};
 use firesteel_spark_session::connector::{
     Capabilities, ColumnMatch, Connector, ReadRequest, Sink, SinkRequest, SinkSupport, SourceDefinition,
     SourceRequest, SparkTable, TableReport, WriteRequest,
@@ -187,6 +187,12 @@ impl SparkTable for DeltaEntry {
         let mut entry = entry.as_ref().clone();
         entry.schema = DataType::Struct(schema.declared()).json();
         entry.properties.extend(now.configuration.clone());
+        record_clustering(
+            &mut entry.properties,
+            &schema.stored,
+            None,
+            &table.snapshot.clustering_columns()?,
+        )?;
         entry.comment.clone_from(&now.description);
         if let TableKind::Table(files) = &mut entry.kind {
             files.partition_by = schema.partition_names();
@@ -235,7 +241,10 @@ impl SparkTable for DeltaEntry {
 
     fn maintain(&self, cx: &StatementContext<'_>, task: TableMaintenance) -> Result<Output, Condition> {
         match task {
-            TableMaintenance::Optimize { partitions, order_by, .. } => {
+            TableMaintenance::Optimize { partitions, mut order_by, .. } => {
+                if order_by.is_empty() {
+                    order_by = open_delta(cx, self.0.location())?.snapshot.clustering_columns()?;
+                }
                 let path = check_optimize(cx, &self.0, partitions.as_ref())?;
                 row_level::optimize(cx, self.target(cx, "OPTIMIZE")?, &path, partitions, order_by)
             }

@@ -6,7 +6,7 @@ use crate::DeltaConnector;
 use crate::lake::find_by_path;
 use crate::row_level::commit_after;
 use firesteel_delta::schema::DeltaSchema;
-use firesteel_delta::{Delta, DeltaTable, FORMAT, Metadata, properties};
+use firesteel_delta::{Delta, DeltaTable, FORMAT, Metadata, clustering, properties};
 use firesteel_lake::{Overwrite, Transaction};
 use firesteel_spark_lakes::delta::schema::{self, PhysicalNames};
 use firesteel_spark_session::StatementContext;
@@ -59,6 +59,7 @@ pub fn create_delta_table(
                 schema,
                 format: Some(FORMAT.to_owned()),
                 options: Options::new(),
+                cluster_by: Vec::new(),
                 ..new.clone()
             };
             let mut own_schema = None;
@@ -88,6 +89,7 @@ pub fn create_delta_table(
             (true, false) => "CREATE OR REPLACE TABLE",
         },
         properties: new.properties.clone(),
+        cluster_by: new.cluster_by.clone(),
         comment: new.comment.clone(),
         replaces_table,
         ..DeltaWrite::new(
@@ -163,7 +165,8 @@ pub(super) fn define(
     properties::keep_lasting(old, &mut metadata);
     check_no_secrets(&metadata)?;
     schema::set_columns(&mut metadata, columns, PhysicalNames::Random)?;
-    transaction.set_definition(metadata.definition()?)
+    transaction.set_definition(metadata.definition()?)?;
+    clustering::cluster_by(transaction, write.cluster_by.clone())
 }
 
 /// Whoever reads the table reads its properties.

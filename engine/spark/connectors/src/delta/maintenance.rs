@@ -22,9 +22,7 @@ pub fn check_optimize(
     partitions: Option<&Expression>,
 ) -> Result<String, Condition> {
     let table = open_delta(cx, stored.location())?;
-    if table.snapshot.protocol.features().contains("clustering") {
-        return Err(Condition::unsupported("OPTIMIZE of a table with liquid clustering"));
-    }
+
     if let Some(holds) = partitions {
         let columns = stored.schema.iter().filter(|column| stored.partition_by().contains(&column.name));
         cx.resolve(&filter(trees::without_rows(columns.cloned().collect()), holds.clone())).map_err(
@@ -93,6 +91,7 @@ pub fn restore(cx: &StatementContext<'_>, stored: &Table, version: &Options) -> 
     let mut metadata = Metadata::clone(&then.metadata);
     properties::keep_lasting(&table.snapshot.metadata, &mut metadata);
     transaction.set_definition(metadata.definition()?)?;
+    transaction.cluster_by = Some(then.clustering_columns()?);
 
     let bytes = |tasks: &[FileScanTask]| tasks.iter().map(|task| task.file.size).sum();
     let counts = [

@@ -6,9 +6,9 @@ use crate::lake::find_by_path;
 use crate::row_level::trees::call;
 use crate::write_options::flag;
 use firesteel_delta::schema::DeltaSchema;
-use firesteel_delta::{Delta, DeltaTable, FORMAT, Metadata};
+use firesteel_delta::{Delta, DeltaTable, FORMAT, Metadata, clustering};
 use firesteel_lake::evolution::{OtherTypes, merged, of_query};
-use firesteel_lake::{LakeError, LakeFormat, LakeTable, Overwrite, Transaction};
+use firesteel_lake::{ColumnPath, LakeError, LakeFormat, LakeTable, Overwrite, Transaction};
 use firesteel_spark_lakes::delta::schema::{self, PhysicalNames};
 use firesteel_spark_lakes::lake::{RowCheck, SparkFormat};
 use firesteel_spark_plans::Resolved;
@@ -16,7 +16,7 @@ use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::connector::WriteMode;
 use firesteel_spark_session::errors::ANALYSIS;
 use firesteel_spark_settings::Direction;
-use firesteel_spark_tree::{Condition, Expression, Field, Options, SaveMode};
+use firesteel_spark_tree::{CLUSTER_BY, Condition, Expression, Field, Options, SaveMode};
 
 /// What a statement says of its write.
 pub struct DeltaWrite<'a> {
@@ -28,6 +28,7 @@ pub struct DeltaWrite<'a> {
     pub replace_where: Option<Expression>,
     /// For a table that is created or replaced.
     pub properties: Options,
+    pub cluster_by: Vec<ColumnPath>,
     pub comment: Option<String>,
     /// Whether the columns and properties of a table that exists go, as in `CREATE OR REPLACE TABLE`.
     pub replaces_table: bool,
@@ -48,6 +49,7 @@ impl<'a> DeltaWrite<'a> {
             replace_where,
             properties,
             comment,
+            cluster_by: Vec::new(),
             replaces_table: false,
         }
     }
@@ -61,6 +63,10 @@ pub(super) fn write_delta(
 ) -> Result<(), Condition> {
     let options = write.options;
     cx.check_files(Direction::Write, Some(FORMAT), options)?;
+    if let Some(names) = options.get(CLUSTER_BY) {
+        write.cluster_by = names.lines().map(firesteel_spark_sql::parse_name).collect::<Result<_, _>>()?;
+    }
+
     match (write.mode.save_mode(), find_by_path(cx, &Delta, path)?) {
         (SaveMode::Ignore, Some(_)) => return Ok(()),
         (SaveMode::ErrorIfExists, Some(open)) => {
@@ -181,7 +187,17 @@ fn fit_metadata(
         merged
     };
     schema::set_columns(&mut metadata, &columns, PhysicalNames::Random)?;
-    transaction.set_definition(metadata.definition()?)
+    transaction.set_definition(metadata.definition()?)?;
+
+    if overwrites_schema {
+        // The columns may have new physical names.
+        let kept = DeltaTable::of(transaction.base())?.snapshot.clustering_columns()?;
+        clustering::cluster_by(
+            transaction,
+            if write.cluster_by.is_empty() { kept } else { write.cluster_by.clone() },
+        )?;
+    }
+    Ok(())
 }
 
 fn check_has_data_column(transaction: &Transaction, given: &[Field]) -> Result<(), Condition> {
