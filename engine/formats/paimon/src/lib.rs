@@ -2,6 +2,7 @@
 
 pub mod binary_row;
 mod commit;
+mod expiry;
 mod manifest;
 mod schema;
 mod snapshot;

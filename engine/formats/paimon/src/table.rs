@@ -1,5 +1,6 @@
 //! One version of a Paimon table.
 
+use crate::expiry::{Retention, expire};
 use crate::schema::{self, Schema, SchemaFile};
 use crate::snapshot::{Directory, Snapshot};
 use crate::{Paimon, manifest};
@@ -142,11 +143,11 @@ impl PaimonTable {
         self.manifests_of(snapshot).await
     }
 
-    async fn stored_snapshot(&self, id: i64) -> Result<Snapshot> {
+    pub async fn stored_snapshot(&self, id: i64) -> Result<Snapshot> {
         self.directory.snapshot(id).await?.ok_or_else(|| no_snapshot(&self.name, id))
     }
 
-    async fn manifests_of(&self, snapshot: &Snapshot) -> Result<Vec<Value>> {
+    pub async fn manifests_of(&self, snapshot: &Snapshot) -> Result<Vec<Value>> {
         let [base, delta] = [&snapshot.base_manifest_list, &snapshot.delta_manifest_list]
             .map(|name| self.directory.manifest(name));
         let (base, delta) =
@@ -225,7 +226,7 @@ impl PaimonTable {
     }
 
     /// In the order of their entries.
-    async fn plan_files(&self, manifests: &[Value]) -> Result<Arc<[FileScanTask]>> {
+    pub async fn plan_files(&self, manifests: &[Value]) -> Result<Arc<[FileScanTask]>> {
         self.check_readable(self.definition())?;
         let entries = self.entries(manifests).await?;
         let mut live = manifest::merged(entries.iter().flat_map(|entries| entries.iter()));
@@ -483,6 +484,7 @@ impl LakeTable for PaimonTable {
                 self.name
             )));
         }
+        Retention::of(definition)?;
         let keys = schema::next(Some(&self.schema), definition, 0)?.partition_keys;
         if replaces_table && !definition.has_layout_of(old) {
             // A new schema and a new snapshot are two steps, between which readers would see neither table.
@@ -581,7 +583,15 @@ impl LakeTable for PaimonTable {
         }
     }
 
+    async fn after_commit(&self, definition: &Definition, _: i64) -> Result<()> {
+        match Retention::of(definition)? {
+            Some(retention) => expire(self, &retention).await,
+            None => Ok(()),
+        }
+    }
+
     async fn maintain(&self, _: &Maintenance) -> Result<MetadataRows> {
-        Err(Condition::unsupported("expiry, rollback and removal of orphan files of a Paimon table"))
+        Err(Condition::unsupported("this procedure on a Paimon table")
+            .instead("compact, and the option snapshot.time-retained"))
     }
 }
