@@ -5,6 +5,7 @@ use firesteel_sources::catalog::{
     Catalog, CatalogError, Catalogs, DEFAULT_CATALOG, DatabaseMetadata, TableFiles, TableKind, TableMetadata,
     ViewDefinition,
 };
+use firesteel_sources::replacement::{announce, file_tag};
 use firesteel_sources::warehouse::WarehouseSettings;
 use futures::TryStreamExt;
 use futures::future::join_all;
@@ -350,4 +351,20 @@ async fn older_drivers_can_read_a_view() {
         assert_eq!(std::mem::discriminant(&stored[key]), std::mem::discriminant(value), "{key}");
     }
     assert_eq!((&stored["version"], &stored["is_managed"]), (&1.into(), &false.into()));
+}
+
+#[tokio::test]
+async fn an_interrupted_replacement_counts_once_its_files_are_committed() {
+    for site in sites() {
+        let catalog = site.open("w");
+        let old = site.create(&catalog, "default", "t").await;
+        let new = TableMetadata { schema: "other columns".to_owned(), created: Some(7), ..old.clone() };
+
+        announce(catalog.as_ref(), &old, &new).await.unwrap();
+        assert_eq!(load(&catalog, "default", "t").await.schema, old.schema);
+
+        site.put(&format!("w/t/part-0-{}.csv", file_tag(&new)), "row").await;
+        assert_eq!(load(&site.open("w"), "default", "t").await, new);
+        catalog.drop_table(&new).await.unwrap();
+    }
 }

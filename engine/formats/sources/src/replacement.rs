@@ -1,9 +1,75 @@
-//! Detects a table whose files and description are of different definitions.
+//! Replacing a table of plain files with other columns, in one step.
 //!
-//! Replacing a table commits its files first and its description then. So the files' names carry a tag of the definition that they
-//! were written for, and a reader compares it with the description.
+//! The old description first announces the new one. The files are then committed with a tag of the new
+//! definition in their names. From that moment the warehouse gives the announced description, whether or
+//! not the writer lives to store it. A new directory would be simpler, but older releases and other
+//! programs know a managed table's directory by the table's name.
 
-use crate::catalog::TableMetadata;
+use crate::catalog::{Catalog, Properties, Result, TableFiles, TableKind, TableMetadata};
+use serde::{Deserialize, Serialize};
+
+/// Before a [`file_tag`], the hidden table property with an [`Announcement`].
+const ANNOUNCED: &str = "firesteel.table.replacement.";
+
+/// What a replacement changes of a description.
+#[derive(Serialize, Deserialize)]
+struct Announcement {
+    schema: String,
+    format: String,
+    options: Properties,
+    partition_by: Vec<String>,
+    comment: Option<String>,
+    properties: Properties,
+    owner: Option<String>,
+    created: Option<i64>,
+}
+
+/// Call it before the files of `new` are written.
+pub async fn announce(
+    catalog: &(dyn Catalog + 'static),
+    old: &TableMetadata,
+    new: &TableMetadata,
+) -> Result<()> {
+    let TableMetadata { schema, comment, properties, owner, created, kind, .. } = new.clone();
+    let TableKind::Table(files) = kind else { return Ok(()) };
+    if layout(old) == layout(new) || old.files().is_none_or(|old| old.location != files.location) {
+        return Ok(());
+    }
+
+    let announcement = Announcement {
+        schema,
+        format: files.format,
+        options: files.options,
+        partition_by: files.partition_by,
+        comment,
+        properties,
+        owner,
+        created,
+    };
+    let json = serde_json::json!(announcement).to_string();
+    let add = |now: &TableMetadata| {
+        let mut table = now.clone();
+        table.properties.insert(format!("{ANNOUNCED}{}", file_tag(new)), json.clone());
+        Ok(table)
+    };
+    catalog.update_table(&old.database, &old.name, add).await
+}
+
+pub(crate) fn is_announced(table: &TableMetadata) -> bool {
+    table.properties.keys().any(|key| key.starts_with(ANNOUNCED))
+}
+
+/// The announced description for which these committed files were written, if there is one.
+pub(crate) fn committed(old: &TableMetadata, files: &[String]) -> Option<TableMetadata> {
+    let has_files = |tag: &str| files.iter().any(|file| file.contains(tag));
+    let (_, json) =
+        old.properties.iter().find(|(key, _)| key.strip_prefix(ANNOUNCED).is_some_and(has_files))?;
+    let Announcement { schema, format, options, partition_by, comment, properties, owner, created } =
+        serde_json::from_str(json).ok()?;
+
+    let kind = TableKind::Table(TableFiles { format, options, partition_by, ..old.files()?.clone() });
+    Some(TableMetadata { schema, comment, properties, owner, created, kind, ..old.clone() })
+}
 
 /// The writer's option with a tag for the names of its files. No user's option has a space in its name.
 pub const FILE_TAG: &str = "file tag";

@@ -12,6 +12,7 @@ use firesteel_sources::SaveMode;
 use firesteel_sources::catalog::{
     Catalog, CatalogError, DatabaseMetadata, Properties, TableFiles, TableKind, TableMetadata,
 };
+use firesteel_sources::replacement;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -86,6 +87,14 @@ impl NewTable {
             LogicalPlan::Dml(DmlStatement::new(reference.clone(), provider_as_source(target), insert, input))
         });
         Ok(Some(Self { catalog: name.catalog, table, old, if_not_exists: create.if_not_exists, write }))
+    }
+
+    /// Before the rows are written.
+    pub async fn announce(&self) -> Result<()> {
+        if let Some(old) = self.old.as_ref().filter(|_| self.write.is_some()) {
+            replacement::announce(self.catalog.as_ref(), old, &self.table).await?;
+        }
+        Ok(())
     }
 
     /// Whether another application has created such a table since this one was planned.

@@ -114,6 +114,7 @@ async fn run_statement<B: Backend, R: Results>(
     match &logical {
         LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)) => {
             let Some(table) = NewTable::plan(&ctx.state(), create).await? else { return Ok(0) };
+            table.announce().await?;
             let written = match &table.write {
                 Some(write) => match run_write(session, write, job).await {
                     Ok(rows) => Some(rows),

@@ -4,6 +4,7 @@ use super::description::{DatabaseDescription, TableDescription, parse};
 use super::storage::{Storage, Version};
 use super::{DATABASE, TABLES, is_name};
 use crate::catalog::{CatalogError, DEFAULT_DATABASE, DatabaseMetadata, Result, TableMetadata};
+use crate::replacement;
 
 const DATABASE_END: &str = ".db";
 
@@ -74,7 +75,13 @@ impl Root {
         {
             description.anchor(&self.location, own);
         }
-        Ok(Some((description.decode(&self.location, database, name), version)))
+
+        let mut table = description.decode(&self.location, database, name);
+        if let Some(files) = table.files().filter(|_| replacement::is_announced(&table)) {
+            let files = self.storage.committed_files(&super::normalized(&files.location)).await?;
+            table = replacement::committed(&table, &files).unwrap_or(table);
+        }
+        Ok(Some((table, version)))
     }
 
     /// Older releases stored only a managed table's absolute `path`. That is either in the warehouse as it was before it was copied or

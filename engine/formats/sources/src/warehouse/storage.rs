@@ -1,6 +1,7 @@
 //! Small files that change atomically, and the directories of tables, on disks and in object stores.
 
 use crate::catalog::{CatalogError, Result};
+use crate::directory::committed_files;
 use bytes::Bytes;
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::execution::runtime_env::RuntimeEnv;
@@ -163,6 +164,15 @@ impl Storage {
                 files.try_collect().await.map_err(in_store("list", location))
             }
         }
+    }
+
+    /// The files that a query of the directory would read, also after an interrupted commit.
+    pub async fn committed_files(&self, location: &str) -> Result<Vec<String>> {
+        let url = if location.starts_with('/') { format!("file://{location}") } else { location.to_owned() };
+        let Entry::Object(store, path) = self.entry(&url)? else { return Ok(Vec::new()) };
+
+        let files = committed_files(&store, &path, || store.list(Some(&path)).try_collect()).await;
+        Ok(files.map_err(in_store("list", location))?.into_iter().map(|file| file.location.into()).collect())
     }
 
     /// Copies these files of one directory into another of the same store. On a disk they are hard links.

@@ -2,7 +2,7 @@
 
 use crate::FileConnector;
 use firesteel_sources::catalog::TableFiles;
-use firesteel_sources::replacement::{FILE_TAG, file_tag};
+use firesteel_sources::replacement::{FILE_TAG, announce, file_tag};
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::{Table, exists};
 use firesteel_spark_session::connector::{Connector, WriteMode, WriteRequest};
@@ -72,7 +72,11 @@ pub fn create_table_as(
     } else {
         saved.unwrap_or(SaveMode::ErrorIfExists)
     };
-    if old.is_some() && new.replace && firesteel_spark_files::is_built_in(&format) {
+    if let Some(old) = old.as_ref().and_then(Table::metadata)
+        && new.replace
+        && firesteel_spark_files::is_built_in(&format)
+    {
+        cx.in_catalog(announce(name.catalog.as_ref(), old, &table))?;
         options.insert(FILE_TAG.to_owned(), file_tag(&table));
     }
     let mut mode = cx.write_mode(&FileConnector, mode, &options)?;
