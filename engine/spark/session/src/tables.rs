@@ -1,8 +1,8 @@
 //! The entries of tables: how they are declared, emptied and dropped.
 
 use crate::catalog::{
-    Definition, Table, TableName, exists, no_table, not_a_view, of_catalog, record_clustering, reserved,
-    same_kind,
+    Definition, HIVE_SERDE, Table, TableName, exists, no_table, not_a_view, of_catalog, record_clustering,
+    reserved, same_kind,
 };
 use crate::context::StatementContext;
 use firesteel_sources::catalog::{TableFiles, TableKind, TableMetadata};
@@ -102,6 +102,9 @@ impl StatementContext<'_> {
                 scan.schema
             }
         };
+        if new.is_hive_serde {
+            table.properties.insert(HIVE_SERDE.to_owned(), "true".to_owned());
+        }
         record_clustering(&mut table.properties, &schema, new.buckets.as_ref(), &new.cluster_by)?;
         let table =
             TableMetadata { schema: DataType::Struct(schema).json(), kind: TableKind::Table(files), ..table };

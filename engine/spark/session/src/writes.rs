@@ -167,6 +167,8 @@ impl StatementContext<'_> {
                 Ok(if mode == BY_OPTION { mode } else { WriteMode::Overwrite })
             }
             InsertKind::OverwriteWhere(condition) => Ok(WriteMode::OverwriteWhere(condition)),
+            // As in Hive, whatever the setting says.
+            InsertKind::Sql | InsertKind::InsertInto if table.is_hive_serde() => Ok(BY_SETTING),
             InsertKind::Sql if connector.capabilities().is_versioned => {
                 self.write_mode(connector, write.mode, &without_static_mode(connector, &given))
             }

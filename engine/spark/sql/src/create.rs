@@ -188,6 +188,7 @@ impl Parser<'_> {
                     .instead("USING csv, json, text or parquet"));
             }
             table.format = Some(format);
+            table.is_hive_serde = true;
         } else if self.take("OPTIONS") {
             table.options.extend(self.properties()?);
         } else if self.take("TBLPROPERTIES") {

@@ -203,6 +203,8 @@ pub struct TableDefinition {
     pub buckets: Option<Buckets>,
     /// `CLUSTER BY`: columns, or fields of them.
     pub cluster_by: Vec<Vec<String>>,
+    /// Whether the format was named by `STORED AS`.
+    pub is_hive_serde: bool,
     pub location: Option<String>,
     pub query: Option<Relation>,
     pub comment: Option<String>,

@@ -262,6 +262,7 @@ pub fn reserved(properties: &Properties) -> Result<(), Condition> {
 pub fn like(new: TableDefinition, like: &Table) -> Result<TableDefinition, Condition> {
     let mut new = TableDefinition {
         schema: Some(DataType::Struct(like.schema.clone())),
+        is_hive_serde: new.is_hive_serde || new.format.is_none() && like.is_hive_serde(),
         format: new.format.or_else(|| like.files().map(|files| files.format.clone())),
         options: like.files().map(|files| files.options.clone()).unwrap_or_default(),
         buckets: like.buckets(),

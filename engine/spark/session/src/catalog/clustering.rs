@@ -8,11 +8,17 @@ use firesteel_spark_tree::{Buckets, Condition, DataType, Field};
 const CLUSTER_BY: &str = "clusteringColumns";
 /// Hidden, as all that begin with [`HIDDEN`]: count, columns and sort columns as a JSON array.
 const BUCKETS: &str = "firesteel.table.buckets";
+/// Marks a table that was created with `STORED AS`.
+pub const HIVE_SERDE: &str = "firesteel.table.hiveSerde";
 pub const HIDDEN: &str = "firesteel.table.";
 
 impl Table {
     fn property(&self, key: &str) -> Option<&str> {
         self.metadata()?.properties.get(key).map(String::as_str)
+    }
+
+    pub fn is_hive_serde(&self) -> bool {
+        self.property(HIVE_SERDE).is_some()
     }
 
     pub fn buckets(&self) -> Option<Buckets> {

@@ -24,7 +24,7 @@ mod views;
 
 pub use alter::{change_properties, reserved};
 pub use binding::{Binding, BoundQuery, BoundRead, CachedRelation};
-pub use clustering::record_clustering;
+pub use clustering::{HIVE_SERDE, record_clustering};
 pub use commands::run_command;
 pub use describe::column_index;
 pub use errors::{exists, no_table, not_a_table, not_a_view, of_catalog};
