@@ -1,6 +1,7 @@
 //! `START TRANSACTION … COMMIT`: statements write their files or stage their rows at once, and their commits
 //! wait to become one.
 
+use crate::catalog::Names;
 use crate::{EngineSession, StatementContext};
 use firesteel_spark_tree::Condition;
 use std::any::Any;
@@ -93,5 +94,14 @@ impl StatementContext<'_> {
             .transaction()
             .as_ref()
             .map_or(Ok(()), |_| Err(Condition::new("ACTIVE_TRANSACTION", "25001", message)))
+    }
+}
+
+impl Names<'_> {
+    /// Fails with `written`, unless this DataFrame was made before the transaction wrote the table. It then
+    /// reads the old rows, which are there until `COMMIT`.
+    pub fn check_read_first(&self, table: &str, written: Result<(), Condition>) -> Result<(), Condition> {
+        let was_first = self.binding.remember("read before a write", table, || written.is_ok());
+        if was_first { Ok(()) } else { written }
     }
 }

@@ -72,7 +72,7 @@ impl Connector for DeltaConnector {
     fn read(&self, names: &Names<'_>, request: &ReadRequest<'_>) -> Result<Rows, Condition> {
         let ReadRequest { schema, options, paths, .. } = *request;
         let open = open_by_path(names.cx, &Delta, path_of(paths, options)?)?;
-        newest(names, read_lake(names.cx, &open, options)?, schema, options, paths)
+        newest(names, read_lake(names, &open, options)?, schema, options, paths)
     }
 
     fn save(
@@ -201,7 +201,7 @@ impl SparkTable for DeltaEntry {
     }
 
     fn scan(&self, names: &Names<'_>, options: &Options) -> Result<Rows, Condition> {
-        let scan = read_lake(names.cx, &self.version(names.cx)?, options)?;
+        let scan = read_lake(names, &self.version(names.cx)?, options)?;
         Rows::of(scan.with_files, &scan.schema)
     }
 

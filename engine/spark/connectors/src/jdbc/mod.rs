@@ -98,10 +98,7 @@ pub fn open_jdbc(
     Ok(Arc::new(table))
 }
 
-pub fn scan_jdbc(cx: &StatementContext<'_>, table: Arc<JdbcTable>) -> Result<Scan, Condition> {
-    check_not_staged(cx, &table)?;
-    scan(table)
-}
+
 
 pub fn scan(table: Arc<JdbcTable>) -> Result<Scan, Condition> {
     let schema = table.fields().into_iter().map(Field::with_lengths_in_metadata).collect();
@@ -155,6 +152,7 @@ pub(super) fn read_jdbc(
         None => open_jdbc(names.cx, options, columns).map(|table| Arc::clone(known.get_or_init(|| table)))?,
     };
     let declared = table.fields();
-    let scan = scan_jdbc(names.cx, table)?;
+    names.check_read_first(&table.options.address(), check_not_staged(names.cx, &table))?;
+    let scan = scan(table)?;
     Rows::of(scan.with_files, &scan.schema)?.padded(&declared, names, &names.cx.functions)
 }

@@ -228,11 +228,6 @@ impl LakeEntry {
         lake_table(cx, &self.entry)?.ok_or_else(|| lake::no_table(self.format.name(), self.entry.location()))
     }
 
-    fn rows(&self, cx: &StatementContext<'_>, options: &Options) -> Result<Rows, Condition> {
-        let scan = read_lake(cx, &self.version(cx)?, options)?;
-        Rows::of(scan.with_files, &scan.schema)
-    }
-
     fn target(&self, cx: &StatementContext<'_>, operation: &'static str) -> Result<Target, Condition> {
         Ok(Target::new(&self.entry, begin_lake(cx, self.version(cx)?, operation)?))
     }
@@ -253,7 +248,8 @@ impl SparkTable for LakeEntry {
     }
 
     fn scan(&self, names: &Names<'_>, options: &Options) -> Result<Rows, Condition> {
-        self.rows(names.cx, options)
+        let scan = read_lake(names, &self.version(names.cx)?, options)?;
+        Rows::of(scan.with_files, &scan.schema)
     }
 
     fn write(&self, cx: &StatementContext<'_>, request: WriteRequest) -> Result<(), Condition> {
@@ -315,7 +311,7 @@ impl SparkTable for LakeEntry {
             LakeView::Version(option, version) => {
                 let mut options = options.clone();
                 options.insert(option, version);
-                self.rows(cx, &options).map(Some)
+                self.scan(&Names::of(cx), &options).map(Some)
             }
         }
     }

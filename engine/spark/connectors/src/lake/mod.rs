@@ -25,7 +25,7 @@ use firesteel_sources::catalog::DEFAULT_CATALOG;
 use firesteel_spark_files::Scan;
 use firesteel_spark_lakes::lake::{self, OpenTable, SparkFormat, catalog_format, lake_io};
 use firesteel_spark_session::StatementContext;
-use firesteel_spark_session::catalog::{Definition, Table};
+use firesteel_spark_session::catalog::{Definition, Names, Table};
 use firesteel_spark_session::constants::text_of;
 use firesteel_spark_settings::{Direction, FormatOption};
 use firesteel_spark_tree::{Condition, DataType, Options, TIMESTAMP_EXPRESSION};
@@ -170,9 +170,10 @@ fn check_options(
     cx.check_files(direction, Some(format), options)
 }
 
-pub fn read_lake(cx: &StatementContext<'_>, open: &OpenTable, options: &Options) -> Result<Scan, Condition> {
+pub fn read_lake(names: &Names<'_>, open: &OpenTable, options: &Options) -> Result<Scan, Condition> {
+    let cx = names.cx;
     check_options(cx, open, Direction::Read, options)?;
-    check_not_written(cx, open.table.as_ref())?;
+    names.check_read_first(open.table.name(), check_not_written(cx, open.table.as_ref()))?;
     let options = with_timestamp(cx, options)?;
     cx.with_files(async |files| open.read(&files, &options).await)
 }

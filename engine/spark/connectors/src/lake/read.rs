@@ -47,7 +47,7 @@ pub(super) fn load_lake(
         Some(rows) if path.contains('/') => Ok(rows),
         _ if path.contains('/') => {
             let open = open_by_path(names.cx, format, path)?;
-            newest(names, read_lake(names.cx, &open, options)?, given, options, paths)
+            newest(names, read_lake(names, &open, options)?, given, options, paths)
         }
         _ if given.is_some() => {
             Err(firesteel_lake::error::invalid("a lake table has its own schema; leave out .schema(…)"))
