@@ -1,8 +1,9 @@
 //! The pure parts of `firesteel-jdbc`. What needs a server is in the cluster tests.
 
+use firesteel_common::key_table::KeyClass;
 use firesteel_jdbc::read::{boundaries, conditions};
 use firesteel_jdbc::write::translate_condition;
-use firesteel_jdbc::{Dialect, JdbcOptions, TableName, find_password, without_password};
+use firesteel_jdbc::{Dialect, JdbcOptions, KEYS, TableName, find_password, without_password};
 use std::collections::BTreeMap;
 
 fn map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
@@ -75,4 +76,26 @@ fn a_condition_is_printed_anew_or_refused() {
     for wrong in ["pg_sleep(1) = 1", "v IN (SELECT 1)", "true; DROP TABLE t", "other.v = 1", ""] {
         assert_eq!(sql(wrong), None, "{wrong}");
     }
+}
+
+#[test]
+fn a_drivers_property_is_followed_harmless_or_refused() {
+    let parse =
+        |url: &str| JdbcOptions::parse(&map(&[("url", url), ("dbtable", "t"), ("password", "")]), &map(&[]));
+
+    for dialect in ["PostgreSQL", "MySQL"] {
+        for rule in KEYS.rules(dialect).filter(|rule| rule.class == KeyClass::Followed) {
+            let parsed = parse(&format!("jdbc:{dialect}://h/d?{}=true", rule.pattern));
+            assert!(
+                parsed.iter().all(|options| options.notices.is_empty()),
+                "nothing reads {}",
+                rule.pattern
+            );
+        }
+    }
+    assert_eq!(parse("jdbc:mysql://h/d?useCompression=true&yearIsDateType=true").unwrap().notices, [""; 0]);
+    assert!(
+        parse("jdbc:mysql://h/d?yearIsDateType=false").unwrap_err().message.ends_with("it can only be true")
+    );
+    assert!(parse("jdbc:postgresql://h/d?PGDBNAME=other").is_err());
 }

@@ -2,6 +2,7 @@
 
 use crate::error::{Result, invalid, unsupported};
 use crate::options::Properties;
+use crate::session::SessionOptions;
 use crate::{ADDRESS, Dialect, pgpass};
 use firesteel_common::Secret;
 use percent_encoding::percent_decode_str;
@@ -16,6 +17,9 @@ pub struct Endpoint {
     pub dialect: Dialect,
     pub host: String,
     pub port: u16,
+    /// The hosts and ports that are tried after the first.
+    pub(crate) fallbacks: Vec<(String, u16)>,
+    pub(crate) session: SessionOptions,
     /// For SQLite, the file's absolute path.
     pub database: String,
     pub user: String,
@@ -73,9 +77,16 @@ impl Endpoint {
             properties.insert(&name, &value);
         }
         let decoded = |text: &str| percent_decode_str(text).decode_utf8_lossy().into_owned();
+        let (place, fallbacks) = match dialect {
+            Dialect::Postgres => split_hosts(place, port).ok_or_else(usage)?,
+            _ => (place.to_owned(), Vec::new()),
+        };
+        let place = place.as_str();
         let (host, port, database) = match dialect {
             Dialect::Sqlite => (String::new(), 0, sqlite_file(place, absolute)?),
-            _ if place.contains(',') => return Err(unsupported("a url with several hosts", "name one")),
+            Dialect::MySql if place.contains(',') => {
+                return Err(unsupported("a url of MySQL with several hosts", "name one"));
+            }
             _ => {
                 let place =
                     if place.starts_with("//") { place.to_owned() } else { format!("//localhost/{place}") };
@@ -124,6 +135,8 @@ impl Endpoint {
             connect_seconds: connect_timeout.map_or(CONNECT_SECONDS, |time| time.div_ceil(per_second)),
             query_seconds: properties.number("queryTimeout")?.unwrap_or(0),
             time_zone: "UTC".to_owned(),
+            session: SessionOptions::default(),
+            fallbacks,
             dialect,
             host,
             port,
@@ -145,6 +158,7 @@ impl Endpoint {
         let is_same_database = self.database == other.database || self.dialect == Dialect::MySql;
         (self.dialect, &self.host, self.port) == (other.dialect, &other.host, other.port)
             && is_same_database
+            && self.session == other.session
             && (self.user == other.user || self.dialect == Dialect::Sqlite)
     }
 }
@@ -156,6 +170,21 @@ impl fmt::Display for Endpoint {
             dialect => write!(f, "{} at {}:{}/{}", dialect.name(), self.host, self.port, self.database),
         }
     }
+}
+
+/// `//a,b:5433/db` as `//a/db` and the other hosts with their ports.
+fn split_hosts(place: &str, default_port: u16) -> Option<(String, Vec<(String, u16)>)> {
+    let rest = place.strip_prefix("//").unwrap_or_default();
+    let (hosts, database) = rest.split_once('/').unwrap_or((rest, ""));
+    let Some((first, others)) = hosts.split_once(',').filter(|(_, others)| !others.contains('@')) else {
+        return Some((place.to_owned(), Vec::new()));
+    };
+
+    let parse = |host: &str| {
+        let url = url::Url::parse(&format!("jdbc://{host}")).ok()?;
+        Some((url.host_str()?.trim_matches(['[', ']']).to_owned(), url.port().unwrap_or(default_port)))
+    };
+    Some((format!("//{first}/{database}"), others.split(',').map(parse).collect::<Option<_>>()?))
 }
 
 fn sqlite_file(place: &str, absolute: Absolute<'_>) -> Result<String> {
@@ -175,9 +204,15 @@ fn tls_mode(dialect: Dialect, properties: &mut Properties) -> Result<TlsMode> {
     let ssl = properties.take("ssl").map(|value| !value.eq_ignore_ascii_case("false"));
     let (uses, requires) = (properties.flag("useSSL")?, properties.flag("requireSSL")?);
     let verifies = properties.flag("verifyServerCertificate")?;
+    let trusts_all = match properties.take("sslfactory").as_deref() {
+        Some("org.postgresql.ssl.NonValidatingFactory") => true,
+        None | Some("org.postgresql.ssl.LibPQFactory") => false,
+        Some(_) => return Err(unsupported("this sslfactory", "use sslmode and sslrootcert")),
+    };
+
     let Some(mode) = properties.take("sslmode") else {
         return Ok(match () {
-            () if ssl == Some(true) && dialect == Dialect::Postgres => TlsMode::VerifyFull,
+            () if ssl == Some(true) && dialect == Dialect::Postgres && !trusts_all => TlsMode::VerifyFull,
             () if uses == Some(false) => TlsMode::Disable,
             () if verifies == Some(true) => TlsMode::VerifyCa,
             () if [ssl, uses, requires].contains(&Some(true)) => TlsMode::Require,

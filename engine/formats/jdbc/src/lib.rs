@@ -12,6 +12,7 @@ mod options;
 mod pgpass;
 pub mod read;
 pub mod replication;
+mod session;
 mod table_info;
 mod time;
 mod values;
@@ -21,7 +22,7 @@ pub use dialect::Dialect;
 pub use endpoint::Endpoint;
 pub use format::JdbcFormat;
 pub use names::TableName;
-pub use options::{JdbcOptions, Relation, without_password};
+pub use options::{JdbcOptions, KEYS, Relation, without_password};
 pub use pgpass::find_password;
 pub use table_info::is_partitioned_by;
 

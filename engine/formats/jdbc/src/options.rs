@@ -1,19 +1,19 @@
 //! The options of a read or a write, checked. Spark's keep their names and meanings.
 
-use crate::error::{Result, invalid, unsupported};
+use crate::error::{Result, UNSUPPORTED, invalid, unsupported};
 use crate::read::ReadOptions;
+use crate::session::SessionOptions;
 use crate::write::WriteOptions;
-use crate::{Endpoint, TableName};
+use crate::{Dialect, Endpoint, TableName};
+use firesteel_common::key_table::{KeyClass, KeyTable};
 use firesteel_common::settings::{CONNECTION, TIME_ZONE, WORKING_DIRECTORY};
+use firesteel_sources::SourceError;
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 pub(crate) const CATALOG: &str = "spark.sql.catalog.";
 
-/// They tune a JDBC driver or ask for what is done anyway, so they change no result here.
-const WITHOUT_EFFECT: &str = "driver fetchsize batchsize isolationLevel connectionProvider pushDownOffset pushDownTableSample \
-    pushDownJoin reWriteBatchedInserts rewriteBatchedStatements useServerPrepStmts cachePrepStmts useCursorFetch defaultRowFetchSize \
-    prepareThreshold stringtype useUnicode characterEncoding allowPublicKeyRetrieval permitMysqlScheme tcpKeepAlive autoReconnect \
-    partitionOverwriteMode";
+pub static KEYS: LazyLock<KeyTable> = LazyLock::new(|| KeyTable::parse(include_str!("keys.txt")));
 
 type Settings = BTreeMap<String, String>;
 
@@ -62,8 +62,19 @@ impl Properties {
         names.map(|name| name.trim().trim_matches('`').to_owned()).filter(|name| !name.is_empty()).collect()
     }
 
-    /// A misspelt `keys` or `sslmode` must not pass; what only some JDBC driver knows gets a notice.
-    fn unread(self) -> Result<Vec<String>> {
+    /// A misspelt `keys` or `sslmode` must not pass; what no JDBC driver knows gets a notice.
+    fn unread(self, dialect: Dialect) -> Result<Vec<String>> {
+        let mut unknown = Vec::new();
+        for (name, value) in &self.values {
+            match KEYS.find(dialect.name(), name).filter(|rule| rule.class != KeyClass::Followed) {
+                Some(rule) if let Some(message) = rule.refusal(&format!("the jdbc option {name}"), value) => {
+                    return Err(SourceError::new(UNSUPPORTED, message));
+                }
+                Some(_) => {}
+                None => unknown.push(name),
+            }
+        }
+
         let notice = |name: &String| {
             let lower: Vec<String> = self.asked.iter().map(|known| known.to_lowercase()).collect();
             let is_near =
@@ -75,7 +86,7 @@ impl Properties {
                 None => Ok(format!("the jdbc option {name} is not supported and is ignored")),
             }
         };
-        self.values.keys().map(notice).collect()
+        unknown.into_iter().map(notice).collect()
     }
 }
 
@@ -83,7 +94,7 @@ impl Properties {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Relation {
     Table(TableName),
-    /// `(SELECT …) alias`, in the database's own SQL.
+    /// Whatever else may follow `FROM`, such as `(SELECT …) alias`, in the database's own SQL.
     Subquery(String),
 }
 
@@ -139,9 +150,17 @@ impl JdbcOptions {
         {
             endpoint.time_zone.clone_from(zone);
         }
+        endpoint.session =
+            SessionOptions::parse(&url, endpoint.dialect, &mut endpoint.time_zone, &mut properties)?;
+
         let relation = match (properties.take("dbtable"), properties.take("query")) {
             (Some(table), None) if table.trim_start().starts_with('(') => Relation::Subquery(table),
-            (Some(table), None) => Relation::Table(TableName::parse(&table, endpoint.dialect)?),
+            (Some(table), None) => match TableName::parse(&table, endpoint.dialect) {
+                Err(_) if !table.trim().is_empty() && !table.contains(';') => {
+                    Relation::Subquery(table + "\n")
+                }
+                name => Relation::Table(name?),
+            },
             (None, Some(query)) => {
                 Relation::Subquery(format!("({}\n) firesteel_query", query.trim().trim_end_matches(';')))
             }
@@ -157,16 +176,16 @@ impl JdbcOptions {
         }
         let read = ReadOptions::parse(&mut properties, num_partitions, settings)?;
         let write = WriteOptions::parse(&mut properties)?;
-        WITHOUT_EFFECT.split_whitespace().for_each(|name| drop(properties.take(name)));
-        Ok(Self { endpoint, relation, num_partitions, read, write, notices: properties.unread()? })
+        let notices = properties.unread(endpoint.dialect)?;
+        Ok(Self { endpoint, relation, num_partitions, read, write, notices })
     }
 
     pub fn table(&self) -> Result<&TableName> {
         match &self.relation {
             Relation::Table(name) => Ok(name),
-            Relation::Subquery(_) => {
-                Err(invalid("a query cannot be written; name a table in the option dbtable"))
-            }
+            Relation::Subquery(_) => Err(invalid(
+                "a query cannot be written; name a table in the option dbtable, in double quotes if need be",
+            )),
         }
     }
 

@@ -19,3 +19,8 @@ fn settings_and_properties_of_the_lake_connectors() {
         ["delta.write", "delta.table", "iceberg.write", "iceberg.table", "paimon.write", "paimon.table"];
     assert_classed(&firesteel_lake::keys::KEYS, include_str!("lakes.txt"), &scopes);
 }
+
+#[test]
+fn properties_of_the_jdbc_drivers() {
+    assert_classed(&firesteel_jdbc::KEYS, include_str!("jdbc.txt"), &["PostgreSQL", "MySQL", "SQLite"]);
+}

@@ -97,7 +97,8 @@ impl Endpoint {
     pub(crate) async fn within_timeout<T>(&self, connect: impl Future<Output = Result<T>>) -> Result<T> {
         let silent =
             || of_server(&self.to_string(), UNREACHABLE, &format!("no answer in {} s", self.connect_seconds));
-        tokio::time::timeout(Duration::from_secs(self.connect_seconds), connect)
+        let tries = (1 + self.fallbacks.len()) * self.session.server_types.len().max(1);
+        tokio::time::timeout(Duration::from_secs(self.connect_seconds.saturating_mul(tries as u64)), connect)
             .await
             .map_err(|_| silent())?
     }

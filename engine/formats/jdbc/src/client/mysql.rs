@@ -66,8 +66,13 @@ pub async fn connect(endpoint: &Endpoint) -> Result<Connection> {
         };
     let connection = connection.map_err(|error| failed(&server, &error, error::UNREACHABLE))?;
     let mut client = MySql { connection, server, zone: time::zone(&endpoint.time_zone) };
+    client.execute("SET NAMES utf8mb4").await?;
+    for statement in &endpoint.session.statements {
+        client.execute(statement).await?;
+    }
+
     // A slow consumer must not end a read, and a value that does not fit must not be cut.
-    let session = "SET NAMES utf8mb4, SESSION net_write_timeout = 86400, SESSION autocommit = 1, SESSION sql_mode = \
+    let session = "SET SESSION net_write_timeout = 86400, SESSION autocommit = 1, SESSION sql_mode = \
                    CONCAT_WS(',', NULLIF(@@sql_mode, ''), 'STRICT_ALL_TABLES')";
     client.execute(session).await?;
     if endpoint.query_seconds > 0 {

@@ -60,6 +60,10 @@ impl JdbcWrite {
         (settings, ids): (&BTreeMap<String, String>, &WriteIds),
     ) -> Result<Planned> {
         let endpoint = given.endpoint.clone();
+        if endpoint.session.is_read_only {
+            return Err(invalid("the connection has readOnly=true; write through another"));
+        }
+
         let mut client = match endpoint.dialect {
             Dialect::Sqlite => open_sqlite(&endpoint, &endpoint.database, true)?,
             _ => endpoint.connect().await?,

@@ -8,6 +8,7 @@ use super::{Client, CustomTypes, Row, Scan, causes, tls};
 use crate::column::{Column, TypeOptions};
 use crate::endpoint::TlsMode;
 use crate::error::{self, Result, of_server};
+use crate::session::ServerType;
 use crate::{Dialect, Endpoint, time};
 use arrow::array::RecordBatch;
 use async_trait::async_trait;
@@ -16,9 +17,10 @@ use firesteel_sources::SourceError;
 use firesteel_sources::columnar::Zone;
 use futures::{SinkExt, TryStreamExt};
 use std::pin::pin;
+use std::time::Duration;
 use tokio::sync::mpsc::Sender;
 use tokio::task::AbortHandle;
-use tokio_postgres::config::SslMode;
+use tokio_postgres::config::{ChannelBinding, SslMode, TargetSessionAttrs};
 use tokio_postgres::{Config, SimpleQueryMessage};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
@@ -39,7 +41,7 @@ impl Drop for Postgres {
         let connection = self.connection.clone();
         if let Ok(runtime) = tokio::runtime::Handle::try_current() {
             runtime.spawn(async move {
-                tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+                tokio::time::sleep(Duration::from_millis(100)).await;
                 connection.abort();
             });
         }
@@ -58,8 +60,30 @@ pub async fn open(endpoint: &Endpoint) -> Result<Postgres> {
         config.password(password.expose());
     }
     let server = endpoint.to_string();
-    let connected = config.connect(MakeRustlsConnect::new(tls::config(endpoint)?)).await;
-    let (client, connection) = connected.map_err(|error| failed(&server, &error, error::UNREACHABLE))?;
+    for (host, port) in &endpoint.fallbacks {
+        config.host(host).port(*port);
+    }
+    config.connect_timeout(Duration::from_secs(endpoint.connect_seconds));
+    if let Some(options) = &endpoint.session.startup_options {
+        config.options(options);
+    }
+    if endpoint.session.requires_channel_binding {
+        config.channel_binding(ChannelBinding::Require);
+    }
+
+    let mut server_types = endpoint.session.server_types.iter();
+    let (client, connection) = loop {
+        config.target_session_attrs(match server_types.next() {
+            Some(ServerType::Primary) => TargetSessionAttrs::ReadWrite,
+            Some(ServerType::Secondary) => TargetSessionAttrs::ReadOnly,
+            Some(ServerType::Any) | None => TargetSessionAttrs::Any,
+        });
+        let connected = config.connect(MakeRustlsConnect::new(tls::config(endpoint)?)).await;
+        if connected.is_ok() || server_types.len() == 0 {
+            break connected.map_err(|error| failed(&server, &error, error::UNREACHABLE))?;
+        }
+    };
+
     let mut client = Postgres { client, connection: tokio::spawn(connection).abort_handle(), server };
     let text = |text: &str| Dialect::Postgres.text(text);
     let zone = match time::zone(&endpoint.time_zone) {
