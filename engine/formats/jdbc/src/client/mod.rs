@@ -32,6 +32,11 @@ pub trait Client: Send {
 
     async fn query(&mut self, sql: &str) -> Result<Vec<Row>>;
 
+    /// Call it before a statement that may change the session's settings, such as a user's own.
+    async fn use_session(&mut self) -> Result<()> {
+        Ok(())
+    }
+
     /// The columns of a query, which does not run. `custom` gives the type that a column is to be read as, if not its own.
     async fn describe(
         &mut self,

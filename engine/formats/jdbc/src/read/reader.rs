@@ -61,6 +61,7 @@ impl JdbcReader {
     async fn begin(&self) -> Result<Connection> {
         let (dialect, mut client) = (self.endpoint.dialect, self.endpoint.connect().await?);
         if let Some(statement) = &self.session_init {
+            client.use_session().await?;
             client.execute(statement).await?;
         }
         let begin = match dialect {

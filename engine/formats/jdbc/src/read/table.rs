@@ -52,6 +52,7 @@ impl JdbcTable {
     pub async fn open(options: JdbcOptions, declared: Option<&[Field]>) -> Result<Self> {
         let (dialect, mut client) = (options.endpoint.dialect, options.endpoint.connect().await?);
         if let Some(statement) = &options.read.session_init {
+            client.use_session().await?;
             client.execute(statement).await?;
         }
         let (name, table, from, bytes) = match &options.relation {

@@ -66,7 +66,9 @@ impl ReplicationOptions {
     }
 
     pub async fn connect(&self) -> Result<Replication> {
-        let mut postgres = self.endpoint.within_timeout(postgres::open(&self.endpoint)).await?;
+        let endpoint = Endpoint { query_seconds: 0, ..self.endpoint.clone() };
+        let mut postgres = endpoint.within_timeout(postgres::open(&endpoint)).await?;
+        postgres.use_session().await?;
         // Row security would leave rows out of a snapshot; this makes it an error.
         postgres.execute("SET row_security = off; SET extra_float_digits = 3; SET bytea_output = hex; SET statement_timeout = 0").await?;
         let mut replication = Replication { options: self.clone(), postgres };

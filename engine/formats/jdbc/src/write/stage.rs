@@ -312,11 +312,14 @@ async fn remove(endpoint: &Endpoint, name: &StageName) {
         let mut client = endpoint.connect().await?;
         match endpoint.dialect {
             Dialect::Postgres => {
-                client.execute(&format!("SET lock_timeout = '60s'; {}", end_loaders(name))).await?
+                client
+                    .execute(&format!("BEGIN; SET LOCAL lock_timeout = '60s'; {}", end_loaders(name)))
+                    .await?
             }
             _ => client.execute("SET lock_wait_timeout = 60").await?,
         };
-        name.remove(&mut client).await
+        name.remove(&mut client).await?;
+        client.execute("COMMIT").await.map(drop)
     };
     if let Err(error) = removed.await {
         tracing::warn!("{} stays until the next write: {error}", name.0);

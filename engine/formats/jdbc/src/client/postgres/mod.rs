@@ -21,6 +21,7 @@ use std::time::Duration;
 use tokio::sync::mpsc::Sender;
 use tokio::task::AbortHandle;
 use tokio_postgres::config::{ChannelBinding, SslMode, TargetSessionAttrs};
+use tokio_postgres::types::Type;
 use tokio_postgres::{Config, SimpleQueryMessage};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
@@ -32,6 +33,14 @@ pub struct Postgres {
     pub client: tokio_postgres::Client,
     connection: AbortHandle,
     server: String,
+    /// What follows `SET`, until the session has got it. Behind a pooler such as PgBouncer each transaction may
+    /// have another session, which others use too. So each sets these anew, with `SET LOCAL`.
+    settings: Vec<String>,
+    /// The same for timeouts, which never go to the session.
+    timeouts: Vec<String>,
+    is_in_transaction: bool,
+    /// The library keeps prepared statements for them, whose names would clash with the next client's.
+    has_type_lookups: bool,
 }
 
 /// Closes the socket, so that a cancelled `COPY` is not read to its end.
@@ -84,24 +93,51 @@ pub async fn open(endpoint: &Endpoint) -> Result<Postgres> {
         }
     };
 
-    let mut client = Postgres { client, connection: tokio::spawn(connection).abort_handle(), server };
+    let mut client = Postgres {
+        client,
+        connection: tokio::spawn(connection).abort_handle(),
+        server,
+        settings: settings(endpoint),
+        timeouts: Vec::new(),
+        is_in_transaction: false,
+        has_type_lookups: false,
+    };
+
+    if endpoint.query_seconds > 0 {
+        client.timeouts.push(format!("statement_timeout = '{}s'", endpoint.query_seconds));
+    }
+    // The statement of a process that was killed ends, and frees its locks.
+    let interval = "client_connection_check_interval";
+    let has_it =
+        format!("SELECT WHERE current_setting('{interval}', true) <> '' AND version() LIKE '%linux%'");
+    if client.execute(&has_it).await? > 0 {
+        client.timeouts.push(format!("{interval} = 1000"));
+    }
+    Ok(client)
+}
+
+fn settings(endpoint: &Endpoint) -> Vec<String> {
     let text = |text: &str| Dialect::Postgres.text(text);
     let zone = match time::zone(&endpoint.time_zone) {
         Zone::Fixed(seconds) => format!("INTERVAL '{seconds} seconds'"),
         Zone::Region(region) => text(&region.to_string()),
     };
-    let mut session = format!("SET TIME ZONE {zone}; SET DateStyle = ISO");
-    if endpoint.query_seconds > 0 {
-        session += &format!("; SET statement_timeout = '{}s'", endpoint.query_seconds);
-    }
+    let mut settings = vec![format!("TIME ZONE {zone}"), "DateStyle = ISO".to_owned()];
+
     if let Some(path) = &endpoint.search_path {
-        session += &format!("; SELECT set_config('search_path', {}, false)", text(path));
+        let mut is_quoted = false;
+        let names = path.split(|letter| {
+            is_quoted ^= letter == '"';
+            letter == ',' && !is_quoted
+        });
+        let schema = |name: &str| match name.strip_prefix('"').and_then(|name| name.strip_suffix('"')) {
+            Some(quoted) => text(&quoted.replace("\"\"", "\"")),
+            None => text(&name.to_ascii_lowercase()),
+        };
+        settings
+            .push(format!("search_path = {}", Vec::from_iter(names.map(str::trim).map(schema)).join(", ")));
     }
-    // The statement of a process that was killed ends, and frees its locks.
-    session += "; SELECT set_config(name, '1000', false) FROM pg_settings WHERE name = 'client_connection_check_interval' \
-                AND version() LIKE '%linux%'";
-    client.execute(&session).await?;
-    Ok(client)
+    settings
 }
 
 /// `broken` is the SQLSTATE of a connection that fails.
@@ -149,41 +185,15 @@ fn failed(server: &str, failure: &tokio_postgres::Error, broken: &'static str) -
 }
 
 impl Postgres {
-    pub fn lost(&self) -> impl Fn(tokio_postgres::Error) -> SourceError {
-        |error| failed(&self.server, &error, error::CONNECTION_LOST)
-    }
-}
-
-#[async_trait]
-impl Client for Postgres {
-    fn dialect(&self) -> Dialect {
-        Dialect::Postgres
-    }
-
-    async fn execute(&mut self, sql: &str) -> Result<u64> {
-        match self.client.simple_query(sql).await.map_err(self.lost())?.last() {
-            Some(SimpleQueryMessage::CommandComplete(rows)) => Ok(*rows),
-            _ => Ok(0),
-        }
-    }
-
-    async fn query(&mut self, sql: &str) -> Result<Vec<Row>> {
-        let row = |message: &SimpleQueryMessage| match message {
-            SimpleQueryMessage::Row(row) => {
-                Some((0..row.len()).map(|at| row.get(at).unwrap_or_default().to_owned()).collect())
-            }
-            _ => None,
-        };
-        Ok(self.client.simple_query(sql).await.map_err(self.lost())?.iter().filter_map(row).collect())
-    }
-
-    async fn describe(
+    async fn columns_of(
         &mut self,
         query: &str,
         types: TypeOptions,
         custom: &CustomTypes,
     ) -> Result<Vec<Column>> {
         let statement = self.client.prepare(query).await.map_err(self.lost())?;
+        self.has_type_lookups |=
+            statement.columns().iter().any(|column| Type::from_oid(column.type_().oid()).is_none());
         let is_utf8 = self.query("SHOW server_encoding").await?.concat() == ["UTF8"];
         let mut columns = Vec::new();
         for column in statement.columns() {
@@ -199,6 +209,85 @@ impl Client for Postgres {
             columns.push(types::column(column, dimensions, is_utf8, types, custom.get(column.name()))?);
         }
         Ok(columns)
+    }
+
+    async fn send(&mut self, sql: &str) -> Result<Vec<SimpleQueryMessage>> {
+        let ends_transaction = ["COMMIT", "ROLLBACK"].contains(&sql);
+        if ends_transaction && std::mem::take(&mut self.has_type_lookups) {
+            self.close_prepared().await?;
+        }
+
+        let mut text = String::new();
+        if !self.is_in_transaction {
+            text.extend(
+                self.settings.iter().chain(&self.timeouts).map(|setting| format!("SET LOCAL {setting}; ")),
+            );
+        }
+        self.is_in_transaction = sql.starts_with("BEGIN") || self.is_in_transaction && !ends_transaction;
+        self.client.simple_query(&(text + sql)).await.map_err(self.lost())
+    }
+
+    async fn close_prepared(&self) -> Result<()> {
+        let own =
+            "SELECT name FROM pg_prepared_statements WHERE prepare_time >= now() AND name ~ '^s[0-9]+$'";
+        for message in self.client.simple_query(own).await.map_err(self.lost())? {
+            if let SimpleQueryMessage::Row(row) = message
+                && let Some(name) = row.get(0)
+            {
+                self.client.batch_execute(&format!("DEALLOCATE {name}")).await.map_err(self.lost())?;
+            }
+        }
+        Ok(())
+    }
+
+    pub fn lost(&self) -> impl Fn(tokio_postgres::Error) -> SourceError {
+        |error| failed(&self.server, &error, error::CONNECTION_LOST)
+    }
+}
+
+#[async_trait]
+impl Client for Postgres {
+    fn dialect(&self) -> Dialect {
+        Dialect::Postgres
+    }
+
+    async fn execute(&mut self, sql: &str) -> Result<u64> {
+        match self.send(sql).await?.last() {
+            Some(SimpleQueryMessage::CommandComplete(rows)) => Ok(*rows),
+            _ => Ok(0),
+        }
+    }
+
+    async fn query(&mut self, sql: &str) -> Result<Vec<Row>> {
+        let row = |message: &SimpleQueryMessage| match message {
+            SimpleQueryMessage::Row(row) => {
+                Some((0..row.len()).map(|at| row.get(at).unwrap_or_default().to_owned()).collect())
+            }
+            _ => None,
+        };
+        Ok(self.send(sql).await?.iter().filter_map(row).collect())
+    }
+
+    async fn use_session(&mut self) -> Result<()> {
+        let settings: String = self.settings.drain(..).map(|setting| format!("SET {setting};")).collect();
+        self.client.batch_execute(&settings).await.map_err(self.lost())
+    }
+
+    /// In a transaction, because a pooler keeps a prepared statement's session only so long.
+    async fn describe(
+        &mut self,
+        query: &str,
+        types: TypeOptions,
+        custom: &CustomTypes,
+    ) -> Result<Vec<Column>> {
+        if self.is_in_transaction {
+            return self.columns_of(query, types, custom).await;
+        }
+
+        self.execute("BEGIN").await?;
+        let columns = self.columns_of(query, types, custom).await;
+        let ended = self.execute("ROLLBACK").await;
+        columns.and_then(|columns| ended.map(|_| columns))
     }
 
     async fn read(&mut self, scan: Scan, batches: Sender<RecordBatch>) -> Result<()> {
