@@ -1,9 +1,11 @@
 //! What a database's own catalog says of a table.
 
 use crate::client::{Connection, Row};
+use crate::column::is_text;
 use crate::error::{Result, invalid, no_column};
 use crate::names::position;
 use crate::{Dialect, JdbcOptions, TableName};
+use firesteel_types::Field;
 
 #[derive(Debug, Clone, Default)]
 pub struct TableInfo {
@@ -17,6 +19,8 @@ pub struct TableInfo {
     /// False for views, and for MySQL's engines that cannot roll back.
     pub is_transactional: bool,
     pub bytes: u64,
+    /// By PostgreSQL's declarative partitioning.
+    pub is_partitioned: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -30,6 +34,15 @@ pub struct StoredColumn {
     pub collation: String,
     /// `NOT NULL`
     pub is_required: bool,
+    /// MySQL's `FLOAT` or `DOUBLE`.
+    pub is_float: bool,
+}
+
+impl StoredColumn {
+    /// The type that the values of this field have to be cast to, if any.
+    pub fn cast_of(&self, field: &Field) -> Option<&str> {
+        Some(self.cast.as_str()).filter(|cast| !cast.is_empty() && field.data_type.contains(&is_text))
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -81,7 +94,8 @@ fn queries(dialect: Dialect, table: &TableName) -> [String; 3] {
                      EXISTS (SELECT FROM pg_constraint WHERE confrelid = c.oid AND conrelid <> c.oid \
                        AND confdeltype IN ('c', 'n', 'd'))::int, \
                      (relkind IN ('r', 'p'))::int, \
-                     coalesce((SELECT sum(pg_relation_size(relid)) FROM pg_partition_tree(c.oid)), pg_relation_size(c.oid)) \
+                     coalesce((SELECT sum(pg_relation_size(relid)) FROM pg_partition_tree(c.oid)), pg_relation_size(c.oid)), \
+                     (relkind = 'p')::int \
                      FROM pg_class c WHERE c.oid = {oid}"
                 ),
                 format!(
@@ -118,7 +132,8 @@ fn queries(dialect: Dialect, table: &TableName) -> [String; 3] {
                 ),
                 format!(
                     "SELECT column_name, CASE WHEN extra NOT LIKE '%auto_increment%' AND extra NOT LIKE '% GENERATED%' THEN 'DEFAULT' END, \
-                     '', collation_name, is_nullable = 'NO' FROM information_schema.columns WHERE {own} ORDER BY ordinal_position"
+                     '', collation_name, is_nullable = 'NO', data_type IN ('float', 'double') \
+                     FROM information_schema.columns WHERE {own} ORDER BY ordinal_position"
                 ),
                 format!(
                     "SELECT index_name, index_name = 'PRIMARY', non_unique = 0 AND sub_part IS NULL, column_name \
@@ -162,6 +177,7 @@ impl TableInfo {
             cast: text(row, 2),
             collation: text(row, 3),
             is_required: flag(row, 4),
+            is_float: flag(row, 5),
         };
         let index = |rows: &[Row]| Index {
             name: text(&rows[0], 0),
@@ -180,6 +196,7 @@ impl TableInfo {
             has_dependents: flag(&about, 0),
             cascades: flag(&about, 1),
             is_transactional: flag(&about, 2),
+            is_partitioned: flag(&about, 4),
             bytes: text(&about, 3).parse().unwrap_or(0),
         }))
     }

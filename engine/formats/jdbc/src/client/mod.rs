@@ -56,9 +56,23 @@ pub trait Client: Send {
         batches: &[RecordBatch],
         tag: Option<i64>,
     ) -> Result<()>;
+
+    /// Adds rows by plain `INSERT`s, which the server converts and checks as it does Spark's.
+    async fn insert(&mut self, template: &InsertTemplate, batch: &RecordBatch) -> Result<()> {
+        self.load(&template.table, &template.columns, std::slice::from_ref(batch), None).await
+    }
 }
 
 pub type CustomTypes = std::collections::BTreeMap<String, DataType>;
+
+/// The parts of an `INSERT`, as SQL.
+pub struct InsertTemplate {
+    pub table: String,
+    pub columns: String,
+    pub overriding: &'static str,
+    /// What follows each parameter of a row in PostgreSQL.
+    pub casts: Vec<String>,
+}
 
 pub struct Scan {
     pub query: String,

@@ -9,6 +9,7 @@ use crate::time::{self, DAY, SECOND};
 use crate::values::Value;
 use crate::{Dialect, Endpoint};
 use arrow::array::RecordBatch;
+use arrow::datatypes::DataType as Arrow;
 use async_trait::async_trait;
 use firesteel_common::hex;
 use firesteel_sources::SourceError;
@@ -247,7 +248,9 @@ impl Client for MySql {
                     let _ = match cell(batch, at, row, &self.zone)? {
                         Cell::Null => insert.write_str("NULL"),
                         Cell::Int(number) => write!(insert, "{number}"),
-                        Cell::Float(number) if number.is_finite() => write!(insert, "{number:e}"),
+                        Cell::Float(number) if number.is_finite() => {
+                            insert.write_str(&float_literal(number, batch.column(at).data_type()))
+                        }
                         Cell::Float(_) => {
                             return Err(misfit(batch, at, "Infinity, which MySQL cannot hold; replace it"));
                         }
@@ -267,6 +270,19 @@ impl Client for MySql {
             self.execute(insert.trim_end_matches(',')).await?;
         }
         Ok(())
+    }
+}
+
+/// The shortest digits, as Java prints them. Without an exponent the server takes them for a decimal, and rounds half up.
+fn float_literal(number: f64, data_type: &Arrow) -> String {
+    // The shortest digits of the largest float lie above it.
+    let is_single = *data_type == Arrow::Float32 && number.abs() < f32::MAX.into();
+    let number = if is_single { (number as f32).to_string().parse().unwrap_or(number) } else { number };
+
+    if (1e-3..1e7).contains(&number.abs()) || number.to_bits() == 0 {
+        format!("{number:?}")
+    } else {
+        format!("{number:e}")
     }
 }
 

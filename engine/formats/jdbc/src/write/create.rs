@@ -34,6 +34,7 @@ impl JdbcWrite {
                 cast,
                 collation: String::new(),
                 is_required: !field.nullable,
+                is_float: matches!(data_type, DataType::Float | DataType::Double),
             }
         };
         let columns = self.fields.iter().map(column);
@@ -188,7 +189,10 @@ impl Staged {
     ) -> Result<Vec<String>> {
         let (write, dialect, indexes) = (&self.write, Dialect::Postgres, self.write.indexes(old));
         let stage = self.name.rows().sql(dialect);
-        let mut renames = vec![format!("ALTER TABLE {stage} RENAME TO {}", dialect.quote(&write.table.name))];
+        let mut renames = vec![
+            format!("ALTER TABLE {stage} DISABLE ROW LEVEL SECURITY"),
+            format!("ALTER TABLE {stage} RENAME TO {}", dialect.quote(&write.table.name)),
+        ];
         for (at, index) in indexes.iter().enumerate() {
             let (temporary, columns) = (self.name.part(&at.to_string()), dialect.quote_all(&index.columns));
             let name = dialect.quote(&temporary.name);
@@ -223,7 +227,7 @@ impl Staged {
     /// Gives a table of PostgreSQL a partition for each new value, if it is partitioned by a list and all its partitions are ours.
     pub(super) async fn add_partitions(&self, client: &mut Connection) -> Result<()> {
         let (write, dialect) = (&self.write, client.dialect());
-        if dialect != Dialect::Postgres {
+        if dialect != Dialect::Postgres || self.spool.is_some() {
             return Ok(());
         }
         let (table, prefix) = (write.table.sql(dialect), format!("{}_part_", short(&write.table.name)));

@@ -24,11 +24,16 @@ impl JdbcWrite {
 
     /// A staged value as its column takes it. A cast to a type with a length would cut it, so the assignment checks that.
     pub(super) fn value(&self, field: &Field, column: &StoredColumn) -> String {
-        let is_cast = !column.cast.is_empty() && field.data_type.contains(&is_text);
-        if is_cast {
-            format!("CAST({} AS {})", self.quoted(&field.name), column.cast)
+        let name = self.quoted(&field.name);
+        column.cast_of(field).into_iter().fold(name, |name, to| format!("CAST({name} AS {to})"))
+    }
+
+    /// Rows that were read from the table come back with their identity columns.
+    pub(super) fn overriding(&self) -> &'static str {
+        if self.endpoint.dialect == Dialect::Postgres && matches!(self.mode, Mode::Overwrite) {
+            " OVERRIDING SYSTEM VALUE"
         } else {
-            self.quoted(&field.name)
+            ""
         }
     }
 
@@ -62,12 +67,7 @@ impl JdbcWrite {
         let columns = dialect.quote_all(stored.collect::<Result<Vec<_>>>()?);
         let values: Vec<String> =
             self.fields.iter().map(|field| format!("{NEW}.{}", self.quoted(&field.name))).collect();
-        // Rows that were read from the table come back with their identity columns.
-        let overriding = if dialect == Dialect::Postgres && matches!(self.mode, Mode::Overwrite) {
-            " OVERRIDING SYSTEM VALUE"
-        } else {
-            ""
-        };
+        let overriding = self.overriding();
         Ok(format!(
             "INSERT INTO {} ({columns}){overriding} SELECT {} FROM {source} {NEW}{rest}",
             target.sql(dialect),
@@ -254,6 +254,10 @@ impl Staged {
         progress: Progress<'_>,
     ) -> Result<()> {
         let (write, dialect) = (&self.write, client.dialect());
+        if let Some(spool) = &self.spool {
+            return spool.insert(client, &write.insert_template(target, info)?, progress.shown).await;
+        }
+
         let source = progress.watch("checking keys", None, self.source(client, info)).await?;
         let (mut update, mut unless_there) = (None, String::new());
         if !is_empty && write.options.on_conflict != OnConflict::Fail {

@@ -1,7 +1,7 @@
 //! Write ids: a write that has one is published once, however often it runs. The table `firesteel_writes` has those that were.
 
 use crate::client::Connection;
-use crate::error::{NO_TABLE, Result};
+use crate::error::{NO_TABLE, Result, unsupported};
 use crate::table_info::TableInfo;
 use crate::{Dialect, TableName};
 use firesteel_common::hex;
@@ -111,4 +111,14 @@ pub async fn create_table(client: &mut Connection, beside: &TableName) -> Result
         Err(error) if TableInfo::load(client, &writes).await?.is_none() => Err(error),
         _ => Ok(()),
     }
+}
+
+/// A subscriber stops at the first row of a table that it lacks.
+pub async fn require_table(client: &mut Connection, beside: &TableName) -> Result<()> {
+    let writes = beside.sibling(WRITES);
+    if TableInfo::load(client, &writes).await?.is_some() {
+        return Ok(());
+    }
+    let way_out = format!("run this on all subscribers, and then here: CREATE TABLE {writes} {COLUMNS}");
+    Err(unsupported("creating the table of write ids where a publication would replicate it", &way_out))
 }

@@ -1,8 +1,10 @@
 //! How staged rows get into their table. Pure.
 
+use super::environment::Environment;
 use super::{JdbcWrite, Mode};
 use crate::column::{Column, Comparison};
 use crate::error::{Result, TABLE_EXISTS, unsupported};
+use crate::names::position;
 use crate::table_info::TableInfo;
 use crate::{Dialect, error};
 use firesteel_sources::SourceError;
@@ -15,6 +17,8 @@ pub struct Existing {
     pub columns: Vec<Column>,
     /// Whether the new rows have a NULL where the table takes none. Known once they are staged.
     pub refuses_rows: bool,
+    /// Whether an overwrite must not use `DELETE`.
+    pub needs_truncate: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,7 +36,7 @@ pub enum Method {
 impl JdbcWrite {
     pub(super) fn method(&self, existing: Option<&Existing>) -> Result<Method> {
         let (table, dialect) = (&self.table, self.endpoint.dialect);
-        let Some(Existing { info, columns, refuses_rows }) = existing else {
+        let Some(Existing { info, columns, refuses_rows, needs_truncate }) = existing else {
             return match self.mode {
                 Mode::Change(_) => {
                     Err(SourceError::new(error::NO_TABLE, format!("{table} has been dropped")))
@@ -62,7 +66,13 @@ impl JdbcWrite {
                 );
                 return Err(unsupported(
                     what,
-                    "use onConflict=update, or allow it with cascadeTruncate=true",
+                    "use onConflict=update, or allow it with truncate=true and cascadeTruncate=true",
+                ));
+            }
+            Mode::Overwrite if *needs_truncate && dialect == Dialect::Sqlite => {
+                return Err(unsupported(
+                    format!("overwriting {table}, which would fire its DELETE trigger,"),
+                    "use DELETE and an append",
                 ));
             }
             Mode::Overwrite => Method::Insert { empties: true },
@@ -76,6 +86,60 @@ impl JdbcWrite {
             ));
         }
         Ok(method)
+    }
+
+    /// Whether the rows have to go through one connection. What only we offer, such as an upsert, needs a staging table.
+    pub fn needs_spool(&self, is_in_transaction: bool) -> bool {
+        let Environment { forbids_staging, observes_staging, .. } = self.environment;
+        let may_add_partitions = self.partition_by.is_some()
+            || !forbids_staging && self.target.as_ref().is_some_and(|info| info.is_partitioned);
+        let needs_stage = self.method == Method::Change
+            || self.options.merges_duplicates()
+            || self.options.resume
+            || may_add_partitions;
+
+        (forbids_staging || observes_staging)
+            && !needs_stage
+            && (is_in_transaction || !self.is_direct(self.method))
+    }
+
+    /// The rows' columns, each with the table's of its name.
+    fn pairs<'a>(&'a self, columns: &'a [Column]) -> impl Iterator<Item = (&'a Field, &'a Column)> {
+        let names = || columns.iter().map(|column| column.name.as_str());
+        self.fields.iter().filter_map(move |field| Some((field, &columns[position(names(), &field.name)?])))
+    }
+
+    /// For a table that keeps its types where Spark would give it those of the rows.
+    pub(super) fn check_rounds_nothing(&self, columns: &[Column]) -> Result<()> {
+        let rounded = self
+            .pairs(columns)
+            .find(|(field, column)| may_round(self.created_type(field), &column.data_type));
+        let Some((field, column)) = rounded else { return Ok(()) };
+
+        let what = format!(
+            "changing {} from {} to {} while other objects depend on {}",
+            column.name,
+            column.data_type.sql(),
+            field.data_type.sql(),
+            self.table
+        );
+        Err(unsupported(what, "cast the column, or let the database round it with truncate=true"))
+    }
+
+    /// Notices. A job that writes back what it has computed widens a decimal with each run, in Spark too.
+    pub(super) fn changed_decimals(&self, columns: &[Column]) -> Vec<String> {
+        let notice = |(field, column): (&Field, &Column)| match (&column.data_type, self.created_type(field))
+        {
+            (old @ DataType::Decimal { .. }, new @ DataType::Decimal { .. }) if old != new => Some(format!(
+                "{}.{} changes from {} to {}; a cast or truncate=true keeps its type",
+                self.table,
+                column.name,
+                old.sql(),
+                new.sql()
+            )),
+            _ => None,
+        };
+        self.pairs(columns).filter_map(notice).collect()
     }
 
     /// Whether tasks write into the table itself.
@@ -112,5 +176,23 @@ impl JdbcWrite {
         };
         let keys = sorted(&self.options.keys);
         keys.is_empty() || info.indexes.iter().any(|index| index.is_unique && sorted(&index.columns) == keys)
+    }
+}
+
+/// Whether a database may store another value without an error.
+fn may_round(from: &DataType, to: &DataType) -> bool {
+    use DataType as T;
+    let scale = |data_type: &T| match data_type {
+        T::Boolean | T::Byte | T::Short | T::Integer | T::Long => Some(0),
+        T::Decimal { scale, .. } => Some(*scale),
+        _ => None,
+    };
+
+    match (from, to) {
+        (T::Array { element: from, .. }, T::Array { element: to, .. }) => may_round(from, to),
+        (_, T::Float) => !matches!(from, T::Byte | T::Short | T::Float),
+        (_, T::Double) => !matches!(from, T::Byte | T::Short | T::Integer | T::Float | T::Double),
+        (_, T::Date) => *from != T::Date,
+        _ => scale(to).is_some_and(|kept| scale(from).is_none_or(|given| given > kept)),
     }
 }

@@ -5,6 +5,9 @@ use crate::options::Properties;
 use crate::read::fields;
 use firesteel_types::Field;
 
+/// The option that marks an overwrite without rows as a `DELETE`. No user's option has a blank in its name.
+pub const DELETE_ALL: &str = "delete all";
+
 /// What becomes of a row whose key the table has already.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OnConflict {
@@ -26,6 +29,8 @@ pub struct WriteOptions {
     pub sequence_by: Vec<String>,
     pub truncate: bool,
     pub cascade_truncate: bool,
+    /// A `DELETE` of all rows, which fires triggers and follows policies as any other does.
+    pub is_delete: bool,
     pub create_options: String,
     pub column_types: Vec<Field>,
     pub comment: Option<String>,
@@ -63,11 +68,13 @@ impl WriteOptions {
             [None, Some(application), Some(version)] => Some(format!("{application}/{version}")),
             _ => return Err(invalid("give either writeId, or both txnAppId and txnVersion")),
         };
+        let truncate = properties.flag("truncate")?.unwrap_or(false);
         Ok(Self {
             keys: properties.names("keys"),
             sequence_by: properties.names("sequenceBy"),
-            truncate: properties.flag("truncate")?.unwrap_or(false),
-            cascade_truncate: properties.flag("cascadeTruncate")?.unwrap_or(false),
+            truncate,
+            is_delete: properties.take(DELETE_ALL).is_some(),
+            cascade_truncate: properties.flag("cascadeTruncate")?.unwrap_or(false) && truncate,
             create_options: properties.take("createTableOptions").unwrap_or_default(),
             column_types: fields(properties, "createTableColumnTypes")?,
             comment: properties.take("tableComment"),

@@ -1,6 +1,7 @@
 //! A write before it begins: everything is checked that can be without its rows.
 
-use super::ids::{WriteId, WriteIds};
+use super::environment::{Environment, delete_differs};
+use super::ids::{self, WriteId, WriteIds};
 use super::method::{Existing, Method};
 use super::{RowChanges, WriteOptions, stage};
 use crate::client::{Connection, CustomTypes, open_sqlite};
@@ -42,6 +43,9 @@ pub struct JdbcWrite {
     /// The target when the write was planned, unless it is to be created. The commit looks again.
     pub(super) target: Option<TableInfo>,
     pub(super) method: Method,
+    pub(super) environment: Environment,
+    /// Whether its rows wait in a [`super::Spool`] instead of a staging table.
+    pub(super) is_spooled: bool,
 }
 
 pub struct Planned {
@@ -77,7 +81,10 @@ impl JdbcWrite {
             _ => return Err(unsupported("partitioning a database's table by several columns", "name one")),
         };
         let (options, connections_max) = (given.write.clone(), given.num_partitions);
+        let environment = Environment::of(&mut client, &table).await?;
         let mut write = Self {
+            environment,
+            is_spooled: false,
             endpoint,
             table,
             fields,
@@ -99,6 +106,10 @@ impl JdbcWrite {
             notices.push(id.skipped(&write.table));
             return Ok(Planned { write: None, notices });
         }
+        if write.id.is_some() && environment.publishes_new_tables {
+            ids::require_table(&mut client, &write.table).await?;
+        }
+
         let existing = write.existing(&mut client).await?;
         write.resolve_columns(existing.as_ref().map(|existing| &existing.info))?;
         write.method = write.method(existing.as_ref())?;
@@ -107,6 +118,7 @@ impl JdbcWrite {
             (Method::Insert { empties }, Some(Existing { info, columns, .. })) => {
                 write.check_target(&info, empties)?;
                 if empties && !write.options.truncate && write.redefines(&info, &columns) {
+                    write.check_rounds_nothing(&columns)?;
                     notices.push(format!(
                         "other objects depend on {}, so it keeps its columns and their types",
                         write.table
@@ -114,6 +126,7 @@ impl JdbcWrite {
                 }
                 write.target = Some(info);
             }
+            (Method::Create, Some(existing)) => notices.extend(write.changed_decimals(&existing.columns)),
             (Method::Change, existing) => write.target = existing.map(|existing| existing.info),
             _ => {}
         }
@@ -133,7 +146,10 @@ impl JdbcWrite {
             Mode::Overwrite => client.describe(&all, TypeOptions::default(), &CustomTypes::new()).await?,
             _ => Vec::new(),
         };
-        Ok(Some(Existing { info, columns, refuses_rows: false }))
+        let needs_truncate = matches!(self.mode, Mode::Overwrite)
+            && !self.options.is_delete
+            && delete_differs(client, &self.table).await?;
+        Ok(Some(Existing { info, columns, refuses_rows: false, needs_truncate }))
     }
 
     /// Fails unless every name that the options have is a column of the rows.

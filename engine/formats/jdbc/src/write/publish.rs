@@ -3,23 +3,19 @@
 use super::ids::{self, WRITES};
 use super::method::{Existing, Method};
 use super::options::OnConflict;
+use super::outcome::{Evidence, was_published};
 use super::progress::Progress;
-use super::stage::{self, PUBLISHED, TAG, lock};
+use super::stage::{self, TAG, lock};
 use super::{Mode, Staged};
 use crate::client::Connection;
 use crate::error::{self, Result};
-use crate::table_info::TableInfo;
 use crate::{Dialect, TableName};
 use firesteel_sources::SourceError;
 use firesteel_sources::write::CommitProgress;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
 
 /// Of a transaction that the database has ended to break a deadlock.
 const ATTEMPTS_MAX: usize = 10;
-/// How long a database may be away before the outcome of a commit counts as unknown.
-const OUTCOME_TIME: Duration = Duration::from_secs(60);
-const OUTCOME_PAUSE: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Clone, Default)]
 pub struct Published {
@@ -34,33 +30,52 @@ pub(super) struct Publication<'a> {
     pub published: Published,
     /// The write that is being applied.
     pub current: Option<&'a Staged>,
-    /// The statement that commits has been sent.
-    pub is_decided: bool,
+    /// There once the statement that commits is sent.
+    pub evidence: Option<Evidence>,
+    /// MySQL has committed the removal of the old rows by itself.
+    pub has_emptied: bool,
+    /// Whether MySQL has got tables under the names of the stages.
+    pub has_swap_tables: bool,
 }
 
 /// All are of one login. Their stages are removed afterwards.
 pub async fn publish(all: Vec<Staged>, progress: &CommitProgress) -> Result<Published> {
     let Some(first) = all.first() else { return Ok(Published::default()) };
+    let mut publication = Publication {
+        all: &all,
+        published: Published::default(),
+        current: None,
+        evidence: None,
+        has_emptied: false,
+        has_swap_tables: false,
+    };
     let mut attempts = 0;
     let outcome = loop {
-        let mut publication =
-            Publication { all: &all, published: Published::default(), current: None, is_decided: false };
         attempts += 1;
+        publication.current = None;
+        publication.evidence = None;
         break match publication.run(first, progress).await {
             Ok(()) => Ok(publication.published),
             Err(error) if error.sqlstate == error::DEADLOCK && attempts < ATTEMPTS_MAX => continue,
-            Err(error) if error.sqlstate == error::CONNECTION_LOST && publication.is_decided => {
+            Err(error)
+                if error.sqlstate == error::CONNECTION_LOST
+                    && let Some(evidence) = &publication.evidence =>
+            {
                 progress.report("waiting for the database", None);
-                match was_published(&all, first).await {
+                match was_published(&all, first, evidence).await {
                     Some(true) => Ok(publication.published),
-                    Some(false) => Err(explained(error, None).await),
+                    Some(false) => Err(explained(error, &publication).await),
                     None => Err(unknown(&error)),
                 }
             }
-            Err(error) => Err(explained(error, publication.current).await),
+            Err(error) => Err(explained(error, &publication).await),
         };
     };
+    let has_swap_tables = publication.has_swap_tables;
     for staged in all {
+        if has_swap_tables && staged.spool.is_some() {
+            stage::remove(&staged.write.endpoint, &staged.name).await;
+        }
         if outcome.is_ok() {
             staged.write.id.iter().for_each(ids::WriteId::keep);
             staged.remove().await;
@@ -71,8 +86,8 @@ pub async fn publish(all: Vec<Staged>, progress: &CommitProgress) -> Result<Publ
     outcome
 }
 
-async fn explained(mut error: SourceError, current: Option<&Staged>) -> SourceError {
-    if let Some(staged) = current {
+async fn explained(mut error: SourceError, publication: &Publication<'_>) -> SourceError {
+    if let Some(staged) = publication.current {
         let (write, stage) = (&staged.write, &staged.name.rows().name);
         // The user knows the table by its own name.
         for (temporary, own) in [
@@ -84,6 +99,7 @@ async fn explained(mut error: SourceError, current: Option<&Staged>) -> SourceEr
         match error.sqlstate {
             error::BAD_VALUE => {
                 if write.endpoint.dialect == Dialect::Postgres
+                    && staged.spool.is_none()
                     && let Some(column) = staged.misfit_column().await
                 {
                     error.message += &format!(" in the column {column} of {}", write.table);
@@ -99,7 +115,9 @@ async fn explained(mut error: SourceError, current: Option<&Staged>) -> SourceEr
             _ => {}
         }
     }
-    SourceError::new(error.sqlstate, format!("{}. No table has changed", error.message))
+    let state =
+        if publication.has_emptied { "The table has lost its old rows" } else { "No table has changed" };
+    SourceError::new(error.sqlstate, format!("{}. {state}", error.message))
 }
 
 fn unknown(error: &SourceError) -> SourceError {
@@ -112,7 +130,7 @@ fn unknown(error: &SourceError) -> SourceError {
 }
 
 /// Our writers take turns at a table, so each sees the definition and the write ids that the one before has left.
-async fn lock_tables(client: &mut Connection, all: &[Staged]) -> Result<()> {
+pub(super) async fn lock_tables(client: &mut Connection, all: &[Staged]) -> Result<()> {
     let dialect = client.dialect();
     let tables: BTreeSet<&TableName> = all.iter().map(|staged| &staged.write.table).collect();
     let begin = match dialect {
@@ -126,29 +144,6 @@ async fn lock_tables(client: &mut Connection, all: &[Staged]) -> Result<()> {
         client.query(&lock(dialect, &table.to_string(), true)).await?;
     }
     Ok(())
-}
-
-/// Asks the database, once the lost connection's locks are gone. `None` if it does not come back, or the stage's log is gone.
-async fn was_published(all: &[Staged], first: &Staged) -> Option<bool> {
-    let (endpoint, deadline) = (&first.write.endpoint, Instant::now() + OUTCOME_TIME);
-    let ask = async || {
-        let mut client = endpoint.connect().await?;
-        lock_tables(&mut client, all).await?;
-        let entry = format!(
-            "SELECT count(*) FROM {} WHERE entry = '{PUBLISHED}'",
-            first.name.log().sql(endpoint.dialect)
-        );
-        let is_swapped = TableInfo::load(&mut client, &first.name.part("receipt")).await?.is_some();
-        Ok::<_, SourceError>(is_swapped || client.number(&entry).await? > 0)
-    };
-    loop {
-        match tokio::time::timeout_at(deadline.into(), ask()).await.ok()? {
-            Err(error) if error.is_retryable && Instant::now() < deadline => {
-                tokio::time::sleep(OUTCOME_PAUSE).await
-            }
-            answer => return answer.ok(),
-        }
-    }
 }
 
 impl<'a> Publication<'a> {
@@ -170,7 +165,7 @@ impl<'a> Publication<'a> {
         lock_tables(&mut client, self.all).await?;
         match endpoint.dialect {
             Dialect::MySql => self.run_in_mysql(&mut client, first, progress).await,
-            _ => self.transaction(&mut client, first, &[], progress).await,
+            _ => self.transaction(&mut client, &[], progress).await,
         }
     }
 
@@ -185,11 +180,10 @@ impl<'a> Publication<'a> {
         Ok(is_repeated)
     }
 
-    /// Applies all writes in the open transaction, and commits it. `created` are the stages whose tables were just created empty.
+    /// Applies all writes in the open transaction, and commits it. `created` are the stages whose tables were just created or emptied.
     pub async fn transaction(
         &mut self,
         client: &mut Connection,
-        first: &Staged,
         created: &[&TableName],
         progress: Progress<'_>,
     ) -> Result<()> {
@@ -212,8 +206,8 @@ impl<'a> Publication<'a> {
                     return Err(super::swap::mixed(&write.table));
                 }
                 (Method::Create, _, old) => staged.create_table(client, old, progress).await?,
-                (Method::Insert { empties }, _, Some(info)) => {
-                    staged.insert(client, info, empties, progress).await?
+                (Method::Insert { empties }, ..) if let Some(existing) = &existing => {
+                    staged.insert(client, existing, empties, progress).await?
                 }
                 (Method::Change, Mode::Change(changes), Some(info)) => {
                     staged.add_partitions(client).await?;
@@ -228,13 +222,7 @@ impl<'a> Publication<'a> {
             }
         }
         self.current = None;
-        // A file cannot go away in the middle of a commit, and a second one in it would cost SQLite a journal for both.
-        if dialect != Dialect::Sqlite {
-            client
-                .execute(&format!("INSERT INTO {} VALUES ('{PUBLISHED}', 0)", first.name.log().sql(dialect)))
-                .await?;
-        }
-        self.is_decided = true;
+        self.evidence = Some(Evidence::leave(client, self.all).await?);
         client.execute("COMMIT").await.map(drop)
     }
 }
@@ -245,6 +233,11 @@ impl Staged {
         let Some(mut existing) = write.existing(client).await? else { return Ok(None) };
         let is_required =
             |name: &str| existing.info.column(name, &write.table).is_ok_and(|column| column.is_required);
+        if let Some(spool) = &self.spool {
+            existing.refuses_rows = spool.columns_with_nulls.iter().any(|name| is_required(name));
+            return Ok(Some(existing));
+        }
+
         let doubtful = write.fields.iter().filter(|field| field.nullable && is_required(&field.name));
         let any_null =
             Vec::from_iter(doubtful.map(|field| format!("{} IS NULL", dialect.quote(&field.name))))
@@ -259,6 +252,10 @@ impl Staged {
 
     /// Fails unless every chunk that counts is there, whole. Rows of other attempts are kept out.
     pub(super) async fn verify(&self, client: &mut Connection) -> Result<()> {
+        if self.spool.is_some() {
+            return Ok(());
+        }
+
         let (dialect, rows) = (client.dialect(), self.name.rows().sql(client.dialect()));
         let tag = if dialect == Dialect::Postgres { "xmin" } else { TAG };
         if dialect == Dialect::Postgres {
@@ -293,11 +290,12 @@ impl Staged {
     async fn insert(
         &self,
         client: &mut Connection,
-        info: &TableInfo,
+        existing: &Existing,
         empties: bool,
         progress: Progress<'_>,
     ) -> Result<()> {
         let (write, dialect) = (&self.write, client.dialect());
+        let info = &existing.info;
         let table = write.table.sql(dialect);
         if dialect == Dialect::Postgres && (empties || write.options.on_conflict != OnConflict::Fail) {
             // Readers go on. Another writer could add a key between the two statements.
@@ -305,10 +303,16 @@ impl Staged {
             progress.watch("waiting for the table", None, client.execute(&lock)).await?;
         }
         if empties {
-            // After TRUNCATE, a reader with an older snapshot would see an empty table; in MySQL it commits.
-            let cascades = dialect == Dialect::Postgres && write.options.cascade_truncate;
-            let empty =
-                if cascades { format!("TRUNCATE {table} CASCADE") } else { format!("DELETE FROM {table}") };
+            let is_postgres = dialect == Dialect::Postgres;
+            let only =
+                if is_postgres && !info.is_partitioned && !write.options.is_delete { "ONLY " } else { "" };
+            let empty = match (is_postgres, existing.needs_truncate) {
+                (true, _) if write.options.cascade_truncate => format!("TRUNCATE {only}{table} CASCADE"),
+                (true, true) => format!("TRUNCATE {only}{table}"),
+                (false, true) => return Err(super::swap::not_atomic(&write.table)),
+                // After TRUNCATE, a reader with an older snapshot would see an empty table.
+                (_, false) => format!("DELETE FROM {only}{table}"),
+            };
             progress.watch("deleting old rows", None, client.execute(&empty)).await?;
         }
         self.add_partitions(client).await?;

@@ -2,7 +2,7 @@
 
 use super::ids::{WRITES, digest};
 use super::method::Method;
-use super::{JdbcWrite, RowIdentity};
+use super::{JdbcWrite, RowIdentity, Spool};
 use crate::client::{Connection, open_sqlite};
 use crate::column::is_text;
 use crate::error::{self, Result, other};
@@ -81,12 +81,15 @@ impl StageName {
         if dialect == Dialect::MySql {
             client.execute_all(&["new", "pending", "old"].map(|suffix| drop(self.part(suffix)))).await?;
             let (receipt, writes) = (self.part("receipt").sql(dialect), self.0.sibling(WRITES).sql(dialect));
-            match client.execute(&format!("INSERT IGNORE INTO {writes} SELECT * FROM {receipt}")).await {
-                Err(error) if error.sqlstate != error::NO_TABLE => return Err(error),
-                _ => client.execute(&drop(self.part("receipt"))).await?,
-            };
+            let copied =
+                client.execute(&format!("INSERT IGNORE INTO {writes} SELECT * FROM {receipt}")).await;
+            if let Err(error) = copied
+                && error.sqlstate != error::NO_TABLE
+            {
+                return Err(error);
+            }
         }
-        client.execute_all(&[drop(self.0.clone()), drop(self.log())]).await
+        client.execute_all(&[drop(self.0.clone()), drop(self.log()), drop(self.part("receipt"))]).await
     }
 
     /// Whether a later try may still want its rows.
@@ -201,6 +204,8 @@ pub struct Staged {
     /// The tags of the chunks that count, with their numbers of rows.
     pub(super) chunks: BTreeMap<i64, u64>,
     lease: Option<Lease>,
+    /// Has the rows in place of a staging table.
+    pub(super) spool: Option<Spool>,
 }
 
 impl std::fmt::Debug for Staged {
@@ -210,6 +215,12 @@ impl std::fmt::Debug for Staged {
 }
 
 impl Staged {
+    pub fn spooled(write: JdbcWrite, spool: Spool) -> Self {
+        let name = StageName::new(write.endpoint.dialect, &write.table, &uuid::Uuid::new_v4().to_string());
+        let write = Arc::new(JdbcWrite { is_spooled: true, ..write });
+        Self { write, name, chunks: BTreeMap::new(), lease: None, spool: Some(spool) }
+    }
+
     /// Waits for another driver that has a resumable stage of this name.
     pub(super) async fn create(write: Arc<JdbcWrite>, name: StageName) -> Result<Self> {
         let (endpoint, dialect) = (&write.endpoint, write.endpoint.dialect);
@@ -231,11 +242,11 @@ impl Staged {
             Dialect::Sqlite => open_sqlite(endpoint, &name.file(endpoint), true)?,
             _ => endpoint.connect().await?,
         };
-        let mut staged = Self { write, name, chunks: BTreeMap::new(), lease: Some(lease) };
+        let mut staged = Self { write, name, chunks: BTreeMap::new(), lease: Some(lease), spool: None };
         match client.execute_all(&staged.definition()?).await {
             Ok(()) => Ok(staged),
             Err(mut error) if error.sqlstate == error::NO_RIGHT => {
-                error.message += ". A write stages its rows in a table beside its target; an append with atomic=false needs none";
+                error.message += ". This write stages its rows in a table beside its target";
                 staged.lease = None;
                 Err(error)
             }
@@ -250,18 +261,31 @@ impl Staged {
         let (write, dialect) = (&self.write, self.write.endpoint.dialect);
         let (log, rows, columns) =
             (self.name.log().sql(dialect), self.name.0.sql(dialect), write.staged_columns()?);
-        // A crash empties an unlogged table, which the commit notices.
-        let is_unlogged =
-            dialect == Dialect::Postgres && !write.options.resume && !write.stages_final_table();
-        let tag = if dialect == Dialect::Postgres { String::new() } else { format!(", {TAG} BIGINT") };
+        // A crash empties an unlogged table, which the commit notices. No publication has one.
+        let is_durable = write.options.resume && !write.environment.publishes_new_tables;
+        let create = |is_logged: bool| {
+            let unlogged = if dialect == Dialect::Postgres && !is_logged { "UNLOGGED " } else { "" };
+            format!("CREATE {unlogged}TABLE IF NOT EXISTS")
+        };
+        let more_columns = match dialect {
+            Dialect::Postgres => String::new(),
+            // Managed servers have sql_require_primary_key.
+            Dialect::MySql => format!(", {TAG} BIGINT, firesteel_row BIGINT AUTO_INCREMENT PRIMARY KEY"),
+            Dialect::Sqlite => format!(", {TAG} BIGINT"),
+        };
         let engine = if dialect == Dialect::MySql { " ENGINE = InnoDB" } else { "" };
+
         let mut statements = vec![
-            format!("CREATE TABLE IF NOT EXISTS {log} (entry VARCHAR(64) PRIMARY KEY, tag BIGINT){engine}"),
+            format!("{} {log} (entry VARCHAR(64) PRIMARY KEY, tag BIGINT){engine}", create(is_durable)),
             format!(
-                "CREATE {}TABLE IF NOT EXISTS {rows} ({columns}{tag}){engine}",
-                if is_unlogged { "UNLOGGED " } else { "" }
+                "{} {rows} ({columns}{more_columns}){engine}",
+                create(is_durable || write.stages_final_table())
             ),
         ];
+        if dialect == Dialect::Postgres {
+            // Without a policy only the owner sees rows, whatever default privileges grant.
+            statements.push(format!("ALTER TABLE {rows} ENABLE ROW LEVEL SECURITY"));
+        }
         if write.options.resume {
             statements.push(format!("DELETE FROM {log} WHERE entry = '{RESUMABLE}'"));
             statements.push(format!("INSERT INTO {log} VALUES ('{RESUMABLE}', {})", now()));
@@ -270,13 +294,14 @@ impl Staged {
     }
 
     pub fn rows(&self) -> u64 {
-        self.chunks.values().sum()
+        self.spool.as_ref().map_or_else(|| self.chunks.values().sum(), |spool| spool.rows)
     }
 
     /// After a commit or a rollback.
     pub async fn remove(mut self) {
-        let _lease = self.lease.take();
-        remove(&self.write.endpoint, &self.name).await;
+        if let Some(_lease) = self.lease.take() {
+            remove(&self.write.endpoint, &self.name).await;
+        }
     }
 
     /// After a failure: resumable rows stay.
@@ -304,7 +329,7 @@ async fn lock_directory(path: String) -> Result<File> {
         .map_err(|error| SourceError::new(error::NO_RIGHT, format!("cannot stage rows in {shown}: {error}")))
 }
 
-async fn remove(endpoint: &Endpoint, name: &StageName) {
+pub(super) async fn remove(endpoint: &Endpoint, name: &StageName) {
     let removed = async {
         if endpoint.dialect == Dialect::Sqlite {
             return std::fs::remove_dir_all(name.directory(endpoint)).map_err(other);
@@ -356,6 +381,8 @@ impl JdbcWrite {
     pub(super) fn stages_final_table(&self) -> bool {
         self.endpoint.dialect == Dialect::Postgres
             && self.method == Method::Create
+            && !self.is_spooled
+            && !self.environment.publishes_new_tables
             && self.partition_by.is_none()
             && self.options.create_options.is_empty()
             && self.options.column_types.is_empty()
@@ -372,6 +399,18 @@ impl JdbcWrite {
                         + if field.nullable { "" } else { " NOT NULL" }
                 }
                 (Dialect::MySql, DataType::Timestamp) => "DATETIME(6)".to_owned(),
+                (Dialect::MySql, DataType::Float | DataType::Double) => {
+                    // Other types get the digits that a JDBC driver would send, and not the binary value.
+                    let stored =
+                        self.target.as_ref().and_then(|info| info.column(&field.name, &self.table).ok());
+                    let is_compared = self.options.keys.contains(&field.name)
+                        || self.options.sequence_by.contains(&field.name);
+                    match stored.filter(|_| !is_compared) {
+                        Some(column) if column.is_float => "DOUBLE PRECISION".to_owned(),
+                        Some(_) => "VARCHAR(40)".to_owned(),
+                        None => dialect.column_type(&field.name, &field.data_type)?,
+                    }
+                }
                 (Dialect::MySql, DataType::Boolean) => "TINYINT".to_owned(),
                 (Dialect::MySql, DataType::Binary) => "LONGBLOB".to_owned(),
                 // Keys are equal here if they are in the target.

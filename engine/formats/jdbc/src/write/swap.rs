@@ -3,9 +3,10 @@
 use super::Staged;
 use super::ids::COLUMNS;
 use super::method::Method;
+use super::outcome::Evidence;
 use super::progress::Progress;
 use super::publish::Publication;
-use super::stage::remove_abandoned;
+use super::stage::{lock, remove_abandoned};
 use crate::client::Connection;
 use crate::error::{Result, unsupported};
 use crate::table_info::TableInfo;
@@ -21,7 +22,28 @@ pub fn mixed(table: &TableName) -> SourceError {
     )
 }
 
+pub fn not_atomic(table: &TableName) -> SourceError {
+    unsupported(
+        format!("in MySQL, a transaction that has to truncate or drop {table}"),
+        "overwrite it by itself, or use DELETE",
+    )
+}
+
 impl<'a> Publication<'a> {
+    /// As Spark does, where triggers or missing rights leave no atomic way. The new rows are all computed by now.
+    async fn empty_first(&mut self, client: &mut Connection, verb: &str, table: &TableName) -> Result<()> {
+        if self.all.len() > 1 {
+            return Err(not_atomic(table));
+        }
+
+        let emptied = client.execute(&format!("{verb} TABLE {}", table.sql(MYSQL))).await;
+        self.has_emptied |= emptied.as_ref().err().is_none_or(|error| error.is_retryable);
+        self.published.notices.push(format!(
+            "{table} was overwritten in two steps, with {verb}, because of a trigger or a missing right"
+        ));
+        emptied.map(drop)
+    }
+
     pub(super) async fn run_in_mysql(
         &mut self,
         client: &mut Connection,
@@ -29,6 +51,8 @@ impl<'a> Publication<'a> {
         progress: Progress<'_>,
     ) -> Result<()> {
         let (mut new, mut changes_rows) = (Vec::<(&Staged, Option<TableInfo>)>::new(), false);
+        let mut empty = Vec::new();
+        let mut prefers_rows = false;
         for staged in self.all {
             let write = &staged.write;
             if write.id.is_some() {
@@ -41,13 +65,26 @@ impl<'a> Publication<'a> {
             let existing = staged.existing(client).await?;
             match write.method(existing.as_ref())? {
                 Method::Create if new.iter().all(|(earlier, _)| earlier.write.table != write.table) => {
-                    new.push((staged, existing.map(|existing| existing.info)));
+                    let mut old = existing.map(|existing| existing.info);
+                    if staged.spool.is_some() && write.environment.forbids_staging && old.take().is_some() {
+                        self.empty_first(client, "DROP", &write.table).await?;
+                    }
+                    // Readers of the binlog have to see the rows arrive under the table's own name.
+                    prefers_rows |= staged.spool.is_some();
+                    new.push((staged, old));
+                }
+                Method::Insert { empties: true }
+                    if existing.as_ref().is_some_and(|existing| existing.needs_truncate) =>
+                {
+                    staged.verify(client).await?;
+                    self.empty_first(client, "TRUNCATE", &write.table).await?;
+                    empty.push(staged.name.rows());
                 }
                 Method::Skip => {}
                 _ => changes_rows = true,
             }
         }
-        if !changes_rows && !new.is_empty() {
+        if !changes_rows && new.iter().any(|(_, old)| old.is_some() || !prefers_rows) {
             return self.swap(client, first, &new, progress).await;
         }
         if let Some((replacing, _)) = new.iter().find(|(_, old)| old.is_some()) {
@@ -59,15 +96,10 @@ impl<'a> Publication<'a> {
             for (staged, _) in &new {
                 client.execute_all(&staged.write.definition(&staged.write.table, None)?).await?;
                 created.push(*staged);
+                empty.push(staged.name.rows());
             }
             client.execute("BEGIN").await?;
-            self.transaction(
-                client,
-                first,
-                &Vec::from_iter(created.iter().map(|staged| staged.name.rows())),
-                progress,
-            )
-            .await
+            self.transaction(client, &empty, progress).await
         }
         .await;
         if outcome.is_err() && client.execute("ROLLBACK").await.is_ok() {
@@ -92,6 +124,7 @@ impl<'a> Publication<'a> {
         new: &[(&'a Staged, Option<TableInfo>)],
         progress: Progress<'_>,
     ) -> Result<()> {
+        self.has_swap_tables = true;
         let mut renames = Vec::new();
         let mut rename = |from: &TableName, to: &TableName| {
             renames.push(format!("{} TO {}", from.sql(MYSQL), to.sql(MYSQL)))
@@ -101,6 +134,10 @@ impl<'a> Publication<'a> {
             let own = new.iter().find(|(own, _)| std::ptr::eq(*own, staged));
             if own.is_none() && !std::ptr::eq(staged, first) {
                 continue;
+            }
+            if staged.spool.is_some() {
+                // It has no lease, and others would take its tables for abandoned.
+                client.query(&lock(MYSQL, &staged.name.rows().to_string(), true)).await?;
             }
             client
                 .execute(&format!("DROP TABLE IF EXISTS {}, {}", pending.sql(MYSQL), filled.sql(MYSQL)))
@@ -121,7 +158,8 @@ impl<'a> Publication<'a> {
             }
             rename(&filled, &write.table);
         }
-        (self.current, self.is_decided) = (None, true);
+        self.current = None;
+        self.evidence = Some(Evidence::Stage(first.name.clone()));
         client.execute(&format!("RENAME TABLE {}", renames.join(", "))).await?;
         // Before the tables' locks go, the next writer has to find the ids where it looks.
         for (staged, _) in new.iter().filter(|(staged, _)| staged.write.id.is_some()) {

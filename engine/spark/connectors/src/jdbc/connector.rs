@@ -117,7 +117,7 @@ impl SparkTable for DatabaseTable {
     }
 
     fn truncate(&self, cx: &StatementContext<'_>) -> Result<(), Condition> {
-        truncate_jdbc(cx, &self.entry, &self.options)
+        truncate_jdbc(cx, &self.entry, &self.options, &Options::new())
     }
 
     fn alter(&self, cx: &StatementContext<'_>, change: TableChange) -> Result<(), Condition> {

@@ -11,7 +11,7 @@ use crate::row_level::{FileStats, Rewrite, TargetFiles, qualifier};
 use datafusion::common::ScalarValue;
 use firesteel_jdbc::error::{CONFLICT, DUPLICATE_KEY, condition};
 use firesteel_jdbc::read::JdbcTable;
-use firesteel_jdbc::write::{ACTION, Mode, RowAction, RowChanges};
+use firesteel_jdbc::write::{ACTION, DELETE_ALL, Mode, RowAction, RowChanges};
 use firesteel_spark_files::Scan;
 use firesteel_spark_session::catalog::Table;
 use firesteel_spark_session::errors::invalid_plan;
@@ -53,7 +53,8 @@ pub fn change_database(
     statement: &RowChange,
 ) -> Result<Output, Condition> {
     if let RowChange::Delete { condition: None, .. } = statement {
-        return truncate_jdbc(cx, table, own).map(|()| Output::default());
+        let as_delete = Options::from([(DELETE_ALL.to_owned(), String::new())]);
+        return truncate_jdbc(cx, table, own, &as_delete).map(|()| Output::default());
     }
     let mut attempts = 1;
     loop {

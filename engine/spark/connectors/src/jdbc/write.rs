@@ -5,7 +5,7 @@ use super::transactions::{joins_transaction, keep_staged};
 use super::{JdbcState, jdbc_options_of, parse_jdbc};
 use crate::row_level::trees::without_rows;
 use firesteel_jdbc::error::condition;
-use firesteel_jdbc::write::{JdbcCommitter, JdbcWrite, Mode, Planned, Published, Staged};
+use firesteel_jdbc::write::{JdbcCommitter, JdbcWrite, Mode, Planned, Published, Spool, Staged};
 use firesteel_sources::write::WritePlan;
 use firesteel_spark_plans::Resolved;
 use firesteel_spark_session::catalog::{Names, Table};
@@ -75,8 +75,14 @@ pub fn insert_into_jdbc(
 }
 
 /// `TRUNCATE`, and a `DELETE` of all rows.
-pub fn truncate_jdbc(cx: &StatementContext<'_>, table: &Table, own: &Options) -> Result<(), Condition> {
-    let options = jdbc_options_of(cx, own, &Options::from([("truncate".to_owned(), "true".to_owned())]));
+pub fn truncate_jdbc(
+    cx: &StatementContext<'_>,
+    table: &Table,
+    own: &Options,
+    given: &Options,
+) -> Result<(), Condition> {
+    let mut options = jdbc_options_of(cx, own, given);
+    options.insert("truncate".to_owned(), "true".to_owned());
     let fields: Vec<Field> = table.schema.iter().cloned().map(Field::with_lengths_in_type).collect();
     write_jdbc(cx, &cx.resolve(&without_rows(fields.clone()))?, fields, &options, Mode::Overwrite, &[])
         .map(drop)
@@ -100,11 +106,29 @@ pub fn write_jdbc(
     let Some(write) = write else { return Ok(Published::default()) };
     let defers = joins_transaction(cx, &write)?;
     cx.report(&input.observed)?;
+    if write.needs_spool(defers) {
+        let staged = vec![spool_rows(cx, input, write)?];
+        if defers {
+            keep_staged(cx, staged)?;
+        } else {
+            publish_jdbc(cx, staged)?;
+        }
+        return Ok(Published::default());
+    }
+
     let (plan, committer) = JdbcCommitter::of_write(write, defers).map_err(condition)?;
     let published = run_jdbc(cx, input, plan, &committer)?;
     keep_staged(cx, committer.take_staged())?;
     cx.session.cache().changed(&options.address());
     Ok(published)
+}
+
+fn spool_rows(cx: &StatementContext<'_>, input: &Resolved, write: JdbcWrite) -> Result<Staged, Condition> {
+    let mut spool = Spool::new(&write).map_err(condition)?;
+    for batch in cx.run(cx.query(input.plan()?))? {
+        spool.push(&batch?).map_err(condition)?;
+    }
+    Ok(Staged::spooled(write, spool))
 }
 
 /// `COMMIT`. It is a job, so that its progress is shown and it can be cancelled.

@@ -2,9 +2,10 @@
 
 mod decode;
 mod encode;
+mod insert;
 pub mod types;
 
-use super::{Client, CustomTypes, Row, Scan, causes, tls};
+use super::{Client, CustomTypes, InsertTemplate, Row, Scan, causes, tls};
 use crate::column::{Column, TypeOptions};
 use crate::endpoint::TlsMode;
 use crate::error::{self, Result, of_server};
@@ -313,6 +314,10 @@ impl Client for Postgres {
             let _ = batches.send(batch).await;
         }
         Ok(())
+    }
+
+    async fn insert(&mut self, template: &InsertTemplate, batch: &RecordBatch) -> Result<()> {
+        insert::insert(self, template, batch).await
     }
 
     async fn load(

@@ -1,0 +1,107 @@
+//! Rows that wait on the driver's disk, for a write that can have no staging table.
+//!
+//! Only one connection can insert them atomically, and that is the driver's: a task might run twice.
+
+use super::JdbcWrite;
+use crate::client::{Connection, InsertTemplate};
+use crate::error::{Result, other};
+use crate::table_info::TableInfo;
+use crate::{TableName, column};
+use arrow::array::RecordBatch;
+use arrow::compute::{CastOptions, cast_with_options};
+use arrow::datatypes::SchemaRef;
+use arrow::ipc::reader::StreamReader;
+use arrow::ipc::writer::StreamWriter;
+use firesteel_sources::SourceError;
+use firesteel_sources::write::CommitProgress;
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::Seek;
+
+pub struct Spool {
+    /// The file has no name, so nobody else reads it, and it ends with the process.
+    writer: StreamWriter<File>,
+    schema: SchemaRef,
+    pub(super) rows: u64,
+    pub(super) columns_with_nulls: BTreeSet<String>,
+}
+
+fn failed(error: impl std::fmt::Display) -> SourceError {
+    let directory = std::env::temp_dir();
+    other(format!(
+        "the driver cannot keep the rows in {}: {error}; TMPDIR names another place",
+        directory.display()
+    ))
+}
+
+impl Spool {
+    pub fn new(write: &JdbcWrite) -> Result<Self> {
+        let schema = column::schema(write.fields.iter().map(|field| (field.name.as_str(), &field.data_type)));
+        let writer = StreamWriter::try_new(tempfile::tempfile().map_err(failed)?, &schema).map_err(failed)?;
+        Ok(Self { writer, schema, rows: 0, columns_with_nulls: BTreeSet::new() })
+    }
+
+    pub fn push(&mut self, batch: &RecordBatch) -> Result<()> {
+        let strict = CastOptions { safe: false, ..CastOptions::default() };
+        let mut columns = Vec::new();
+        for (values, field) in batch.columns().iter().zip(self.schema.fields()) {
+            if values.logical_null_count() > 0 {
+                self.columns_with_nulls.insert(field.name().clone());
+            }
+            columns.push(cast_with_options(values, field.data_type(), &strict).map_err(other)?);
+        }
+
+        self.rows += batch.num_rows() as u64;
+        self.writer.write(&RecordBatch::try_new(self.schema.clone(), columns).map_err(other)?).map_err(failed)
+    }
+
+    /// Within the transaction that publishes the write.
+    pub(super) async fn insert(
+        &self,
+        client: &mut Connection,
+        template: &InsertTemplate,
+        progress: &CommitProgress,
+    ) -> Result<()> {
+        let mut file = self.writer.get_ref();
+        file.rewind().map_err(failed)?;
+
+        let mut sent = 0;
+        for batch in StreamReader::try_new_buffered(file, None).map_err(failed)? {
+            let batch = batch.map_err(failed)?;
+            progress.report("publishing", Some(sent as f64 / self.rows.max(1) as f64));
+            client.insert(template, &batch).await?;
+            sent += batch.num_rows() as u64;
+        }
+
+        if sent != self.rows {
+            return Err(failed(format!("only {sent} of {} are left", self.rows)));
+        }
+        Ok(())
+    }
+}
+
+impl JdbcWrite {
+    pub(super) fn insert_template(&self, target: &TableName, info: &TableInfo) -> Result<InsertTemplate> {
+        let dialect = self.endpoint.dialect;
+        let mut columns = Vec::new();
+        let mut casts = Vec::new();
+        for field in &self.fields {
+            let column = info.column(&field.name, &self.table)?;
+            let own_type = dialect.column_type(&field.name, &field.data_type.clone().without_lengths())?;
+            casts.push(
+                column
+                    .cast_of(field)
+                    .into_iter()
+                    .fold(format!("::{own_type}"), |own, to| format!("{own}::{to}")),
+            );
+            columns.push(&column.name);
+        }
+
+        Ok(InsertTemplate {
+            table: target.sql(dialect),
+            columns: dialect.quote_all(columns),
+            overriding: self.overriding(),
+            casts,
+        })
+    }
+}
