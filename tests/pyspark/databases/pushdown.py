@@ -1,5 +1,7 @@
 """Random filters and aggregates over awkward values give the same rows with and without pushdown.
 
+Filters on strings follow the collation, as in Spark, so only those on a binary one are compared. guest.py has the others.
+
 usage: pushdown.py SEED ROUNDS
 """
 
@@ -48,9 +50,12 @@ COLLATED = {
     "mariadb": "varchar(9) COLLATE utf8mb4_unicode_ci",
     "sqlite": "text COLLATE NOCASE",
 }
+BINARY = {"postgresql": 'text COLLATE "C"', "mariadb": "text COLLATE utf8mb4_nopad_bin", "sqlite": "text"}
+# SQLite's LIKE ignores letter case under any collation.
+PATTERNS = ["1%" if KIND == "sqlite" else "a%", "_", "A_c"]
 # The column's type, the type of constants to compare it with, and its values.
 COLUMNS = {
-    "s": ("text", "STRING", TEXTS),
+    "s": (BINARY[KIND], "STRING", TEXTS),
     "v": (COLLATED[KIND], "STRING", TEXTS),
     "c": ("char(4)", "STRING", TEXTS),
     "i": ("smallint", "INT", ["0", "1", "-1", "2", "32767", "-32768"]),
@@ -86,7 +91,7 @@ def constant(name):
 
 
 def condition(depth):
-    name, kind = chance.choice(list(COLUMNS)), chance.random()
+    name, kind = chance.choice([name for name in COLUMNS if name not in "vc"]), chance.random()
     if depth and kind < 0.4:
         return f"({condition(depth - 1)} {chance.choice(['AND', 'OR'])} {condition(depth - 1)})"
     if depth and kind < 0.5:
@@ -95,7 +100,7 @@ def condition(depth):
         [f"{name} {operator} {constant(name)}" for operator in ["=", "=", "<>", "<", "<=", ">", ">=", "<=>"]]
         + [f"{name} {no}IN ({', '.join(constant(name) for _ in range(4))})" for no in ["", "NOT "]]
         + [f"{name} IS {chance.choice(['', 'NOT '])}NULL", f"{name} BETWEEN {constant(name)} AND {constant(name)}"]
-        + [f"{name} LIKE {literal(chance.choice(['a%', '_', 'A_c']), True)}"] * (name in "svc")
+        + [f"{name} LIKE {literal(chance.choice(PATTERNS), True)}"] * (name == "s")
     )
 
 

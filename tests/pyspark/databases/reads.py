@@ -34,7 +34,7 @@ def test_the_database_filters_limits_and_aggregates():
     people = read("people")
     for frame, sent, expected in [
         (people.filter("id > 1 AND name = 'ada'").select("id"), "> (1)", [(2,)]),
-        (people.filter("name <> 'ada'").select("id"), "!=", [(-5,), (1,), (40,)]),
+        (people.filter("name <> 'ada'").select("id"), "!=", [(-5,), *[(1,)] * (KIND != "mariadb"), (40,)]),
         (people.filter("id = 2").select("score").limit(1), "LIMIT 1", [(20,)]),
         (people.filter("id > 0").selectExpr("count(*)", "max(id)", "sum(id)"), "count(*)", [(4, 40, 46)]),
         (people.filter("id < 3").groupBy("id").count(), "GROUP BY", [(-5, 1), (1, 1), (2, 1)]),

@@ -23,6 +23,10 @@ pub enum Comparison {
     Same,
     /// Stored as wall clock times, read as instants.
     LocalTime,
+    /// Text with an equality of its own, such as `citext`.
+    Collated,
+    /// Read as text, and compared with a text that the server parses: `uuid`, an enum.
+    Parsed,
     /// Only `IS NULL` means the same.
     NullsOnly,
     Different,

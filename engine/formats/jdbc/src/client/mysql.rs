@@ -330,10 +330,10 @@ fn spark_type(column: &mysql_async::Column, types: TypeOptions) -> (DataType, Co
         MYSQL_TYPE_JSON | MYSQL_TYPE_NULL => (DataType::String, NullsOnly),
         _ if column.character_set() == BINARY => (DataType::Binary, NullsOnly),
         _ if flags.intersects(ColumnFlags::ENUM_FLAG | ColumnFlags::SET_FLAG) => {
-            (DataType::String, NullsOnly)
+            (DataType::String, Comparison::Collated)
         }
         // In bytes of utf8mb4. MariaDB sends its UUID and INET types as CHAR, too.
-        MYSQL_TYPE_STRING => (DataType::Char(length / 4), NullsOnly),
+        MYSQL_TYPE_STRING => (DataType::Char(length / 4), Comparison::Collated),
         MYSQL_TYPE_VAR_STRING | MYSQL_TYPE_VARCHAR => (DataType::VarChar(length / 4), Same),
         _ => (DataType::String, Same),
     }

@@ -1,4 +1,4 @@
-//! Filter pushdown. A condition goes to the database only where that cannot change a row. Pure.
+//! Filter pushdown. A condition goes to the database only where that cannot change a row, or where Spark sends it. Pure.
 
 use crate::Dialect;
 use crate::column::{Column, Comparison, is_text};
@@ -27,6 +27,8 @@ pub struct Translator<'a> {
     pub dialect: Dialect,
     pub columns: &'a [Column],
     pub zone: Zone,
+    /// Otherwise strings are compared by their bytes.
+    pub follows_collation: bool,
 }
 
 impl<'a> Translator<'a> {
@@ -65,9 +67,41 @@ impl<'a> Translator<'a> {
                 let sql = self.exactly(&list.expr, "IN", &values)?;
                 exact(if list.negated { format!("(NOT {sql})") } else { sql })
             }
+            Expr::Like(like) if !like.case_insensitive => {
+                let pattern = like.pattern.as_literal()?.try_as_str()??;
+                let text = pattern.trim_matches('%');
+                // Spark sends a prefix, a suffix or a part, and evaluates other patterns itself.
+                let is_simple = !text.is_empty() && !text.contains(['%', '_', '\\']);
+                let sql = self.like(&like.expr, &pattern.replace('!', "!!")).filter(|_| is_simple)?;
+                exact(if like.negated { format!("(NOT {sql})") } else { sql })
+            }
+            Expr::ScalarFunction(call) => {
+                let [.., value, part] = call.args.as_slice() else { return None };
+                let part = part
+                    .as_literal()?
+                    .try_as_str()??
+                    .replace('!', "!!")
+                    .replace('%', "!%")
+                    .replace('_', "!_");
+                let pattern = match call.name().trim_start_matches("spark_") {
+                    "startswith" => format!("{part}%"),
+                    "endswith" => format!("%{part}"),
+                    "contains" => format!("%{part}%"),
+                    _ => return None,
+                };
+                exact(self.like(value, &pattern)?)
+            }
             Expr::Column(_) => self.compare(condition, Operator::Eq, &ScalarValue::Boolean(Some(true))),
             _ => None,
         }
+    }
+
+    fn like(&self, value: &Expr, pattern: &str) -> Option<String> {
+        let column = self.column(value).filter(|column| is_text(&column.data_type))?;
+        let has_like = matches!(column.comparison, Comparison::Same | Comparison::Collated);
+        (self.follows_collation && has_like && !pattern.contains('\0')).then(|| {
+            format!("({} LIKE {} ESCAPE '!')", self.dialect.quote(&column.name), self.dialect.text(pattern))
+        })
     }
 
     /// The column whose values an expression has, perhaps in a wider type.
@@ -128,10 +162,17 @@ impl<'a> Translator<'a> {
         }
         let texts: Vec<&str> =
             constants.iter().map(|constant| constant.try_as_str()?).collect::<Option<_>>()?;
-        if column.comparison != Comparison::Same || texts.iter().any(|text| text.contains('\0')) {
+        let is_sent = column.comparison == Comparison::Same
+            || self.follows_collation
+                && matches!(column.comparison, Comparison::Collated | Comparison::Parsed);
+        if !is_sent || texts.iter().any(|text| text.contains('\0')) {
             return None;
         }
         let quoted: Vec<String> = texts.iter().map(|text| self.dialect.text(text)).collect();
+        if self.follows_collation {
+            return Some(test(&name, quoted));
+        }
+
         let bytes = match self.dialect {
             Dialect::MySql => texts.iter().map(|text| format!("X'{}'", hex(text.as_bytes()))).collect(),
             Dialect::Postgres | Dialect::Sqlite => quoted.clone(),

@@ -43,6 +43,7 @@ pub struct JdbcTable {
     pub(super) columns: Vec<Column>,
     pub(super) bytes: Option<u64>,
     pub(super) is_grouped: bool,
+    follows_collation: bool,
     /// About options that are ignored.
     pub notices: Vec<String>,
 }
@@ -71,8 +72,17 @@ impl JdbcTable {
             }
         };
         let (notices, options) = (options.notices.clone(), Arc::new(options));
-        let mut opened =
-            Self { options, name, table, from, columns: Vec::new(), bytes, is_grouped: false, notices };
+        let mut opened = Self {
+            options,
+            name,
+            table,
+            from,
+            columns: Vec::new(),
+            bytes,
+            is_grouped: false,
+            follows_collation: false,
+            notices,
+        };
         opened.columns = match opened.describe(&mut client, declared).await {
             Err(error) if error.sqlstate == NO_TABLE => {
                 return Err(opened.with_suggestion(&mut client, error).await);
@@ -144,6 +154,12 @@ impl JdbcTable {
         error
     }
 
+    /// Spark sends its filters on strings as they are, and takes the rows that the database finds.
+    #[must_use]
+    pub fn with_sparks_filters(&self) -> Self {
+        Self { follows_collation: true, ..self.clone() }
+    }
+
     /// With the lengths of `CHAR` and `VARCHAR`.
     pub fn fields(&self) -> Vec<Field> {
         self.columns.iter().map(|column| Field::new(&column.name, column.data_type.clone(), true)).collect()
@@ -173,6 +189,7 @@ impl JdbcTable {
         Translator {
             dialect: endpoint.dialect,
             columns: &self.columns,
+            follows_collation: self.follows_collation,
             zone: time::zone(&endpoint.time_zone),
         }
     }

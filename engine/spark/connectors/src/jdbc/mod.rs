@@ -98,8 +98,6 @@ pub fn open_jdbc(
     Ok(Arc::new(table))
 }
 
-
-
 pub fn scan(table: Arc<JdbcTable>) -> Result<Scan, Condition> {
     let schema = table.fields().into_iter().map(Field::with_lengths_in_metadata).collect();
     let plans = || {
@@ -153,6 +151,6 @@ pub(super) fn read_jdbc(
     };
     let declared = table.fields();
     names.check_read_first(&table.options.address(), check_not_staged(names.cx, &table))?;
-    let scan = scan(table)?;
+    let scan = scan(Arc::new(table.with_sparks_filters()))?;
     Rows::of(scan.with_files, &scan.schema)?.padded(&declared, names, &names.cx.functions)
 }

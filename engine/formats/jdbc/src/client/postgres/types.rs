@@ -24,8 +24,10 @@ pub fn column(
         _ => (column.type_(), "", 0),
     };
     let (element, mut comparison, wire) = spark_type(own, column.type_modifier(), types);
-    if dimensions > 0 || (is_text(&element) && !is_utf8) {
+    if dimensions > 0 {
         comparison = Comparison::NullsOnly;
+    } else if is_text(&element) && !is_utf8 && comparison == Comparison::Same {
+        comparison = Comparison::Collated;
     }
     let array = |element, _| DataType::Array { element: Box::new(element), contains_null: true };
     let data_type = (0..dimensions).fold(element, array);
@@ -112,7 +114,7 @@ fn spark_type(own: &Type, modifier: i32, types: TypeOptions) -> (DataType, Compa
         }
         Type::TEXT => (DataType::String, Same),
         Type::VARCHAR => (length.map_or(DataType::String, DataType::VarChar), Same),
-        Type::BPCHAR => (length.map_or(DataType::String, DataType::Char), NullsOnly),
+        Type::BPCHAR => (length.map_or(DataType::String, DataType::Char), Comparison::Collated),
         Type::BYTEA => (DataType::Binary, NullsOnly),
         Type::BIT if modifier == 1 => return (DataType::Boolean, NullsOnly, Type::TEXT),
         Type::BIT => return (DataType::Binary, NullsOnly, Type::TEXT),
@@ -121,6 +123,13 @@ fn spark_type(own: &Type, modifier: i32, types: TypeOptions) -> (DataType, Compa
         Type::TIMETZ => (DataType::Timestamp, NullsOnly),
         Type::TIMESTAMP => types.timestamp(),
         Type::TIMESTAMPTZ => (DataType::Timestamp, Same),
+        _ if own.name() == "citext" => return (DataType::String, Comparison::Collated, Type::TEXT),
+        _ if matches!(own.kind(), Kind::Enum(_))
+            || [Type::UUID, Type::INET, Type::CIDR, Type::MACADDR, Type::JSONB, Type::INTERVAL]
+                .contains(own) =>
+        {
+            return (DataType::String, Comparison::Parsed, Type::TEXT);
+        }
         _ => return (DataType::String, NullsOnly, Type::TEXT),
     };
     (data_type, comparison, own.clone())
