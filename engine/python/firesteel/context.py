@@ -84,7 +84,8 @@ class SparkContext:
         self.listArchives: list[str] = []
         self._checkpoint_directory: str | None = None
         self._properties = session.client.local_properties = threading.local()
-        vars(self).update(_jvm=jvm.packages(), _jsc=jvm.context(session))
+        packages = jvm.packages(session)
+        vars(self).update(_jvm=packages, _gateway=jvm.Names("_gateway", jvm=packages), _jsc=jvm.context(session))
         self._under_frames: list[object] = []
 
     def stop(self) -> None:

@@ -13,6 +13,7 @@ mod pgpass;
 pub mod read;
 pub mod replication;
 mod session;
+pub mod statements;
 mod table_info;
 mod time;
 mod values;

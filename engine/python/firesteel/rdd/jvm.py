@@ -1,11 +1,13 @@
-"""The two things for which scripts reach into the JVM: a logger of log4j, and Hadoop's settings."""
+"""What scripts reach into the JVM for: a logger of log4j, JDBC connections, and Hadoop's settings."""
 
 from __future__ import annotations
 
 import sys
 import time
-from functools import cache, partialmethod
+from functools import cache, partial, partialmethod
 from typing import Any, NoReturn
+
+from ..driver_manager import Connection, Properties
 
 LEVELS = ("ALL", "TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL", "OFF")
 
@@ -47,12 +49,15 @@ def logger(name: str = "") -> Logger:
     return _logger(name)
 
 
-def packages() -> Names:
+def packages(session: Any) -> Names:
     """`sc._jvm`"""
     path, loggers = "org.apache.log4j", {"getLogger": logger, "getRootLogger": logger}
     classes = {name: Names(f"{path}.{name}", **loggers) for name in ("LogManager", "Logger")}
     log4j = Names(path, **classes, Level=Names(f"{path}.Level", **{level: level for level in LEVELS}))
-    return Names("_jvm", org=Names("org", apache=Names("org.apache", log4j=log4j)))
+
+    manager = Names("java.sql.DriverManager", getConnection=partial(Connection, session))
+    java = Names("java", sql=Names("java.sql", DriverManager=manager), util=Names("java.util", Properties=Properties))
+    return Names("_jvm", java=java, org=Names("org", apache=Names("org.apache", log4j=log4j)))
 
 
 def context(session: Any) -> Names:

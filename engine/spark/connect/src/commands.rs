@@ -55,13 +55,20 @@ pub fn execute(
         }
         CommandType::MlCommand(command) => answers
             .send(ResponseType::MlCommandResult(crate::ml_commands::execute(cx, &mut reader, &command)?)),
+        CommandType::ExecuteExternalCommand(external) => {
+            let connector = cx.connectors().of_format(&external.runner);
+            let output =
+                connector.execute_command(cx, &external.command, convert::options(&external.options))?;
+            answers
+                .send(ResponseType::SqlCommandResult(SqlCommandResult { relation: local(cx, output, None)? }))
+        }
         CommandType::GetResourcesCommand(_) => {
             answers.send(ResponseType::GetResourcesCommandResult(GetResourcesCommandResult::default()))
         }
         other => Err(Condition::unsupported(match other {
             CommandType::PipelineCommand(_) => "pyspark.pipelines",
             CommandType::CreateResourceProfileCommand(_) => "a resource profile",
-            CommandType::ExecuteExternalCommand(_) => "executeCommand",
+
             _ => "this command",
         })),
     }

@@ -10,7 +10,8 @@ pub use postgres::types::oid;
 pub use sqlite::open as open_sqlite;
 
 use crate::column::{Column, TypeOptions};
-use crate::error::{Result, UNREACHABLE, of_server};
+use crate::error::{Result, UNREACHABLE, of_server, unsupported};
+use crate::statements::StatementResult;
 use crate::values::BatchBuilder;
 use crate::{Dialect, Endpoint};
 use arrow::array::RecordBatch;
@@ -35,6 +36,14 @@ pub trait Client: Send {
     /// Call it before a statement that may change the session's settings, such as a user's own.
     async fn use_session(&mut self) -> Result<()> {
         Ok(())
+    }
+
+    /// A user's statement, with nothing around it.
+    async fn run_verbatim(&mut self, _sql: &str) -> Result<StatementResult> {
+        Err(unsupported(
+            format!("DriverManager for {}", self.dialect().name()),
+            "use Python's module sqlite3",
+        ))
     }
 
     /// The columns of a query, which does not run. `custom` gives the type that a column is to be read as, if not its own.

@@ -5,6 +5,7 @@ use super::{Client, Connection, CustomTypes, Row, Scan, causes};
 use crate::column::{Column, Comparison, TypeOptions, arrow_type, decimal};
 use crate::endpoint::TlsMode;
 use crate::error::{self, Result, of_server};
+use crate::statements::StatementResult;
 use crate::time::{self, DAY, SECOND};
 use crate::values::Value;
 use crate::{Dialect, Endpoint};
@@ -128,13 +129,23 @@ impl Client for MySql {
     }
 
     async fn query(&mut self, sql: &str) -> Result<Vec<Row>> {
-        let rows = self.connection.query::<mysql_async::Row, _>(sql).await;
+        let rows = self.run_verbatim(sql).await?.rows;
+        Ok(rows.into_iter().map(|row| row.into_iter().map(Option::unwrap_or_default).collect()).collect())
+    }
+
+    async fn run_verbatim(&mut self, sql: &str) -> Result<StatementResult> {
+        let lost = |error| failed(&self.server, &error, error::CONNECTION_LOST);
         let text = |value: mysql_async::Value| match value {
-            mysql_async::Value::Bytes(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
-            _ => String::new(),
+            mysql_async::Value::Bytes(bytes) => Some(String::from_utf8_lossy(&bytes).into_owned()),
+            _ => None,
         };
-        let rows = rows.map_err(|error| failed(&self.server, &error, error::CONNECTION_LOST))?;
-        Ok(rows.into_iter().map(|row| row.unwrap_raw().into_iter().flatten().map(text).collect()).collect())
+
+        let result = self.connection.query_iter(sql).await.map_err(lost)?;
+        let columns = result.columns_ref().iter().map(|column| column.name_str().into_owned()).collect();
+        let rows: Vec<mysql_async::Row> = result.collect_and_drop().await.map_err(lost)?;
+        let rows =
+            rows.into_iter().map(|row| row.unwrap_raw().into_iter().flatten().map(text).collect()).collect();
+        Ok(StatementResult { columns, rows, count: self.connection.affected_rows() })
     }
 
     async fn describe(

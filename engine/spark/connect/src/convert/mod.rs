@@ -150,7 +150,9 @@ fn missing(what: &str) -> Condition {
 }
 
 /// Options are compared without case.
-fn options<'o>(options: impl IntoIterator<Item = (&'o String, &'o String)>) -> firesteel_spark_tree::Options {
+pub fn options<'o>(
+    options: impl IntoIterator<Item = (&'o String, &'o String)>,
+) -> firesteel_spark_tree::Options {
     options.into_iter().map(|(key, value)| (key.to_lowercase(), value.clone())).collect()
 }
 

@@ -5,6 +5,7 @@ use super::parse_jdbc;
 use super::row_level::change_database;
 use super::write::{insert_into_jdbc, save_jdbc, truncate_jdbc};
 use super::{jdbc_catalog, jdbc_options, jdbc_options_of, read_jdbc, schema_change};
+use crate::output::output;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::logical_expr::LogicalPlan;
 use firesteel_jdbc::catalog::JdbcCatalog;
@@ -79,6 +80,16 @@ impl Connector for JdbcConnector {
 
     fn scanned_addresses(&self, plan: &LogicalPlan) -> datafusion::error::Result<Vec<String>> {
         firesteel_jdbc::read::addresses(plan)
+    }
+
+    fn execute_command(
+        &self,
+        cx: &StatementContext<'_>,
+        command: &str,
+        options: Options,
+    ) -> Result<Output, Condition> {
+        let result = super::driver_manager::execute(cx, command, options)?;
+        output("command_output STRING", &[serde_json::json!({ "command_output": result.to_string() })])
     }
 
     fn is_unreachable(&self, error: &Condition) -> bool {

@@ -2,6 +2,7 @@
 
 mod connector;
 mod create;
+mod driver_manager;
 mod row_level;
 mod transactions;
 mod write;

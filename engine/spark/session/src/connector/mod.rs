@@ -165,6 +165,16 @@ pub trait Connector: Send + Sync {
         Err(unsupported_format("writeStream", self.name()))
     }
 
+    /// `executeCommand`: a command for the system behind the connector.
+    fn execute_command(
+        &self,
+        cx: &StatementContext<'_>,
+        command: &str,
+        options: Options,
+    ) -> Result<Output, Condition> {
+        Err(Condition::unsupported("executeCommand"))
+    }
+
     /// Whether the error says that its server is away. A streaming query then waits.
     fn is_unreachable(&self, error: &Condition) -> bool {
         false

@@ -10,6 +10,7 @@ use crate::column::{Column, TypeOptions};
 use crate::endpoint::TlsMode;
 use crate::error::{self, Result, of_server};
 use crate::session::ServerType;
+use crate::statements::StatementResult;
 use crate::{Dialect, Endpoint, time};
 use arrow::array::RecordBatch;
 use async_trait::async_trait;
@@ -267,6 +268,26 @@ impl Client for Postgres {
             _ => None,
         };
         Ok(self.send(sql).await?.iter().filter_map(row).collect())
+    }
+
+    async fn run_verbatim(&mut self, sql: &str) -> Result<StatementResult> {
+        let mut current = StatementResult::default();
+        let mut last = StatementResult::default();
+        for message in self.client.simple_query(sql).await.map_err(self.lost())? {
+            match message {
+                SimpleQueryMessage::RowDescription(columns) => {
+                    current.columns = columns.iter().map(|column| column.name().to_owned()).collect()
+                }
+                SimpleQueryMessage::Row(row) => {
+                    current.rows.push((0..row.len()).map(|index| row.get(index).map(str::to_owned)).collect())
+                }
+                SimpleQueryMessage::CommandComplete(count) => {
+                    last = StatementResult { count, ..std::mem::take(&mut current) }
+                }
+                _ => {}
+            }
+        }
+        Ok(last)
     }
 
     async fn use_session(&mut self) -> Result<()> {

@@ -1,0 +1,214 @@
+"""`spark._jvm.java.sql.DriverManager`, with which scripts run their own statements around a write."""
+
+from __future__ import annotations
+
+import json
+import math
+import re
+import uuid
+from decimal import Decimal
+from typing import Any
+
+# A question mark in a string, a quoted name or a comment is no parameter.
+QUOTED = r"""|"[^"]*"|`[^`]*`|--[^\n]*|/\*.*?\*/|\?\??"""
+ESCAPED_STRING = r"'(?:[^'\\]|\\.)*'"
+POSTGRES_TOKEN = re.compile(rf"\b[eE]{ESCAPED_STRING}|'[^']*'|(\$\w*\$).*?\1" + QUOTED, re.DOTALL)
+MYSQL_TOKEN = re.compile(rf"{ESCAPED_STRING}|#[^\n]*" + QUOTED, re.DOTALL)
+
+
+class Properties(dict[str, str]):
+    """`java.util.Properties`"""
+
+    setProperty = put = dict.__setitem__
+    getProperty = dict.get
+
+
+class Connection:
+    def __init__(self, session: Any, url: str, user: str | dict[str, str] | None = None, password: str | None = None) -> None:
+        self._client = session.client
+        self._id = str(uuid.uuid4())
+        self._is_postgres = url.lower().startswith("jdbc:postgres")
+        self._commits_each = True
+        self._is_in_transaction = False
+        self._has_failed = False
+        self._is_closed = False
+
+        login = user if isinstance(user, dict) else {"user": user, "password": password}
+        self._send("open", {"url": url, **{key: value for key, value in login.items() if value is not None}})
+
+    def _send(self, name: str, options: dict[str, str]) -> Any:
+        import pyarrow as pa
+        from pyspark.sql.connect import proto
+
+        external = proto.ExecuteExternalCommand(runner="jdbc", command=name, options={**options, "connection id": self._id})
+        _, properties, _ = self._client.execute_command(proto.Command(execute_external_command=external))
+        rows = pa.ipc.open_stream(properties["sql_command_result"].local_relation.data).read_all()
+        return json.loads(rows[0][0].as_py())
+
+    def _run(self, parts: list[str]) -> Any:
+        if not self._commits_each and not self._is_in_transaction:
+            self._send("run", {"parts": json.dumps(["BEGIN"])})
+            self._is_in_transaction = True
+
+        self._has_failed = True
+        result = self._send("run", {"parts": json.dumps(parts)})
+        self._has_failed = False
+        return result
+
+    def _end(self, statement: str) -> None:
+        if self._is_in_transaction:
+            self._is_in_transaction = False
+            self._send("run", {"parts": json.dumps([statement])})
+
+    def createStatement(self) -> Statement:
+        return Statement(self, "")
+
+    def prepareStatement(self, sql: str) -> Statement:
+        return Statement(self, sql)
+
+    def prepareCall(self, sql: str) -> Statement:
+        # pgJDBC takes the escape for a call of a function.
+        verb = "SELECT * FROM" if self._is_postgres else "CALL"
+        return Statement(self, re.sub(r"(?is)^\s*\{\s*call\s(.*)\}\s*$", rf"{verb} \1", sql))
+
+    def setAutoCommit(self, commits_each: bool) -> None:
+        if commits_each:
+            self.commit()
+        self._commits_each = commits_each
+
+    def getAutoCommit(self) -> bool:
+        return self._commits_each
+
+    def commit(self) -> None:
+        if self._is_postgres and self._is_in_transaction and self._has_failed:
+            self.rollback()
+            raise RuntimeError("a statement of the transaction has failed, so PostgreSQL has rolled it back")
+        self._end("COMMIT")
+
+    def rollback(self) -> None:
+        self._end("ROLLBACK")
+
+    def close(self) -> None:
+        self._send("close", {})
+        self._is_closed = True
+
+    def isClosed(self) -> bool:
+        return self._is_closed
+
+
+class Statement:
+    """Also `PreparedStatement`. The driver quotes the parameters."""
+
+    def __init__(self, connection: Connection, sql: str) -> None:
+        self._connection = connection
+        self._sql = sql
+        self._parameters: dict[int, object] = {}
+        self._batch: list[list[str]] = []
+        self._result: dict[str, Any] = {"columns": [], "rows": [], "count": -1}
+
+    def _parts(self, sql: str | None) -> list[str]:
+        """SQL and text parameters in turns."""
+        if sql is not None:
+            return [sql]
+
+        parts = [""]
+        end = number = 0
+        for token in (POSTGRES_TOKEN if self._connection._is_postgres else MYSQL_TOKEN).finditer(self._sql):
+            parts[-1] += self._sql[end : token.start()]
+            end = token.end()
+            if token[0] != "?":
+                parts[-1] += "?" if token[0] == "??" else token[0]
+                continue
+
+            number += 1
+            if number not in self._parameters:
+                raise ValueError(f"parameter {number} of the statement has no value")
+            value = self._parameters[number]
+            if value is None:
+                parts[-1] += " NULL "
+            elif isinstance(value, (int, float, Decimal)) and math.isfinite(value):
+                parts[-1] += f"({value})" if value < 0 else f" {value} "
+            else:
+                parts += [str(value), ""]
+
+        parts[-1] += self._sql[end:]
+        return parts
+
+    def setObject(self, number: int, value: object) -> None:
+        if value is not None and not isinstance(value, (str, int, float, Decimal)):
+            raise TypeError(f"a parameter of the type {type(value).__name__} is not supported; pass it as a string")
+        self._parameters[number] = value
+
+    setString = setInt = setLong = setFloat = setDouble = setBigDecimal = setBoolean = setObject
+
+    def setNull(self, number: int, _type: int) -> None:
+        self.setObject(number, None)
+
+    def execute(self, sql: str | None = None) -> bool:
+        self._result = self._connection._run(self._parts(sql))
+        return bool(self._result["columns"])
+
+    def executeUpdate(self, sql: str | None = None) -> int:
+        self.execute(sql)
+        return self.getUpdateCount()
+
+    def executeQuery(self, sql: str | None = None) -> ResultSet:
+        self.execute(sql)
+        return self.getResultSet()
+
+    def addBatch(self, sql: str | None = None) -> None:
+        self._batch.append(self._parts(sql))
+
+    def executeBatch(self) -> list[int]:
+        batch = self._batch
+        self._batch = []
+        return [self._connection._run(parts)["count"] for parts in batch]
+
+    def getUpdateCount(self) -> int:
+        return -1 if self._result["columns"] else int(self._result["count"])
+
+    def getResultSet(self) -> ResultSet:
+        return ResultSet(self._result["columns"], self._result["rows"])
+
+    def close(self) -> None:
+        self._batch.clear()
+
+
+class ResultSet:
+    def __init__(self, columns: list[str], rows: list[list[str | None]]) -> None:
+        self._columns = [name.lower() for name in columns]
+        self._rows = iter(rows)
+        self._row: list[str | None] | None = None
+        self._last: str | None = None
+
+    def next(self) -> bool:
+        self._row = next(self._rows, None)
+        return self._row is not None
+
+    def getString(self, column: int | str) -> str | None:
+        number = self._columns.index(column.lower()) + 1 if isinstance(column, str) else column
+        if self._row is None or not 1 <= number <= len(self._row):
+            raise ValueError(f"the result has no current row with the column {column}; call next(), and count from 1")
+        self._last = self._row[number - 1]
+        return self._last
+
+    def getBigDecimal(self, column: int | str) -> Decimal | None:
+        text = self.getString(column)
+        return None if text is None else Decimal(text)
+
+    def getLong(self, column: int | str) -> int:
+        return int(self.getBigDecimal(column) or 0)
+
+    getInt = getLong
+
+    def getDouble(self, column: int | str) -> float:
+        return float(self.getString(column) or 0)
+
+    def getBoolean(self, column: int | str) -> bool:
+        return (self.getString(column) or "0").lower() not in ("0", "f", "false", "n", "no", "off", "\0")
+
+    def wasNull(self) -> bool:
+        return self._last is None
+
+    def close(self) -> None:
+        self._rows = iter(())
