@@ -20,6 +20,7 @@ from pyspark.sql.connect.streaming import query as queries
 from pyspark.sql.connect.streaming.readwriter import DataStreamWriter
 from pyspark.sql.streaming.readwriter import DataStreamWriter as ClassicWriter
 
+from firesteel import query_session
 from firesteel.binding import binder_of
 
 STREAM_CALLBACK = "/spark.connect.SparkConnectService/StreamCallback"
@@ -32,6 +33,7 @@ _threads: weakref.WeakValueDictionary[str, threading.Thread] = weakref.WeakValue
 
 
 def install() -> None:
+    query_session.install()
     DataStreamWriter.foreachBatch = _kept(DataStreamWriter.foreachBatch, lambda function: function)
     DataStreamWriter.foreach = _kept(DataStreamWriter.foreach, _for_rows)
     DataStreamWriter._start_internal = _with_callbacks(DataStreamWriter._start_internal)
@@ -128,7 +130,7 @@ def _without_lock(plain: Any) -> Any:
 def _serve(session: Any, run_id: str, function: BatchFunction) -> None:
     """Until the query ends. Each call answers the last request, and waits for the next."""
     client, error = session._client, None
-    type(session)._active_session.session = session
+    session = query_session.enter(session, run_id)
     call = client._channel.unary_unary(
         STREAM_CALLBACK, request_serializer=StringValue.SerializeToString, response_deserializer=StringValue.FromString
     )

@@ -15,12 +15,16 @@ use std::ops::Deref;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::time::Instant;
+use tonic::metadata::MetadataMap;
 
 /// An operation that nobody reads is dropped after this.
 const ABANDONED: Duration = Duration::from_secs(300);
 
 /// Of so many faults clients can still fetch the details.
 const FAULTS_MAX: usize = 64;
+
+/// On calls from `foreachBatch`: `RUN_ID/batch` through `batch.sparkSession`, `RUN_ID/script` through `spark`.
+const QUERY_HEADER: &str = "firesteel-query";
 
 pub struct ClientSession {
     pub id: String,
@@ -35,6 +39,8 @@ struct State {
     operations: BTreeMap<String, Arc<Operation>>,
     faults: VecDeque<(String, Condition)>,
     used: Option<Instant>,
+    /// The sessions of `foreachBatch`, by the values of [`QUERY_HEADER`].
+    of_queries: BTreeMap<String, Arc<Session>>,
 }
 
 impl Deref for ClientSession {
@@ -57,6 +63,30 @@ impl ClientSession {
 
     fn state(&self) -> MutexGuard<'_, State> {
         lock(&self.state)
+    }
+
+    /// The session that a call is for. A DataFrame that outlives its query is the script's.
+    pub fn addressed(&self, headers: &MetadataMap) -> Arc<Session> {
+        let name = headers.get(QUERY_HEADER).and_then(|value| value.to_str().ok());
+        let of_query = name.and_then(|name| self.state().of_queries.get(name).cloned());
+        of_query.unwrap_or_else(|| Arc::clone(&self.session))
+    }
+
+    pub fn begin_callbacks(&self, run_id: &str, starter: &Session) {
+        let batch = starter.for_query();
+        let script = starter.inside(&batch);
+
+        let mut state = self.state();
+        state.of_queries.insert(format!("{run_id}/batch"), Arc::new(batch));
+        state.of_queries.insert(format!("{run_id}/script"), Arc::new(script));
+    }
+
+    pub fn end_callbacks(&self, run_id: &str) {
+        for name in ["batch", "script"] {
+            // An open transaction is rolled back outside the lock.
+            let ended = self.state().of_queries.remove(&format!("{run_id}/{name}"));
+            drop(ended);
+        }
     }
 
     /// An operation never runs twice: its id is taken as long as it is known.

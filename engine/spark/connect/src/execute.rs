@@ -1,5 +1,6 @@
 //! `ExecutePlan`: the schema, batches, metrics, the end; in this order.
 
+use crate::client_session::ClientSession;
 use crate::convert::{self, Plan, Reader};
 use crate::observed::report_accumulators;
 use crate::operation::Answering;
@@ -9,10 +10,9 @@ use crate::protocol::{self as wire, ExecutePlanResponse};
 use crate::{commands, stream_commands};
 use arrow::array::RecordBatch;
 use firesteel_spark_plans::Finish;
+use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::batches::Encoder;
-use firesteel_spark_session::{Session, StatementContext};
 use firesteel_spark_tree::{Condition, Field, Node, Relation};
-use std::sync::Arc;
 
 /// Well below the 128 MiB that a client takes in one message.
 const CHUNK_BYTES: usize = 32 << 20;
@@ -27,7 +27,7 @@ struct Delivery {
 
 pub fn execute(
     cx: &mut StatementContext<'_>,
-    session: &Arc<Session>,
+    session: &ClientSession,
     plan: Option<wire::Plan>,
     answers: &Answering<'_>,
     takes_chunks: bool,
@@ -35,7 +35,7 @@ pub fn execute(
     // An iterator holds one batch at a time. A plain client does not say whether it is one.
     let is_collected = !(cx.label.is_empty() || cx.label.contains("toLocalIterator"));
     let delivery = Delivery { bytes_max: cx.engine.result_max().filter(|_| is_collected), takes_chunks };
-    let mut reader = Reader::new(session.as_ref());
+    let mut reader = Reader::new(cx.session);
     let plan = reader.plan(plan)?;
     if cx.label.is_empty() {
         // A plain client says only where it has made its expressions.

@@ -152,7 +152,7 @@ impl SparkConnectService for Service {
         &self,
         request: Request<wire::ExecutePlanRequest>,
     ) -> Result<Response<Answers>, Status> {
-        let request = request.into_inner();
+        let (headers, _, request) = request.into_parts();
         let seen = request.client_observed_server_side_session_id.as_deref();
         let session = self.session(&request.session_id, request.user_context.as_ref(), seen)?;
         let options = request.request_options.iter().filter_map(|option| option.request_option.as_ref());
@@ -176,8 +176,9 @@ impl SparkConnectService for Service {
         let operation =
             session.begin(&id, request.tags, reattachable).map_err(|condition| session.fault(condition))?;
         let (engine, own, plan) = (Arc::clone(&self.engine), Arc::clone(&session), request.plan);
+        let addressed = session.addressed(&headers);
         let started = operation.start(move |work, answers| {
-            let mut cx = caller.context(&own, engine.as_ref(), work)?;
+            let mut cx = caller.context(&addressed, engine.as_ref(), work)?;
             cx.client = Some(answers);
             execute(&mut cx, &own, plan, answers, takes_chunks)
         });
@@ -189,10 +190,10 @@ impl SparkConnectService for Service {
         &self,
         request: Request<wire::ExecutePlanRequest>,
     ) -> Result<Response<wire::BindPlanResponse>, Status> {
-        let request = request.into_inner();
+        let (headers, _, request) = request.into_parts();
         let seen = request.client_observed_server_side_session_id.as_deref();
         let session = self.session(&request.session_id, request.user_context.as_ref(), seen)?;
-        let (engine, own) = (Arc::clone(&self.engine), Arc::clone(&session));
+        let (engine, own) = (Arc::clone(&self.engine), session.addressed(&headers));
         let columns = ask(move |work| bind_request(&request, &own, engine.as_ref(), work));
         let columns = columns.await.map_err(|condition| session.fault(condition))?;
         Ok(Response::new(wire::BindPlanResponse { columns: serde_json::json!(columns).to_string() }))
@@ -250,10 +251,10 @@ impl SparkConnectService for Service {
         &self,
         request: Request<wire::AnalyzePlanRequest>,
     ) -> Result<Response<wire::AnalyzePlanResponse>, Status> {
-        let request = request.into_inner();
+        let (headers, _, request) = request.into_parts();
         let seen = request.client_observed_server_side_session_id.as_deref();
         let session = self.session(&request.session_id, request.user_context.as_ref(), seen)?;
-        let (engine, own) = (Arc::clone(&self.engine), Arc::clone(&session));
+        let (engine, own) = (Arc::clone(&self.engine), session.addressed(&headers));
         let answer = ask(move |work| {
             let question =
                 request.analyze.ok_or_else(|| crate::convert::invalid("the question is missing"))?;
@@ -278,12 +279,14 @@ impl SparkConnectService for Service {
         &self,
         request: Request<wire::ConfigRequest>,
     ) -> Result<Response<wire::ConfigResponse>, Status> {
-        let request = request.into_inner();
+        let (headers, _, request) = request.into_parts();
         let seen = request.client_observed_server_side_session_id.as_deref();
         let session = self.session(&request.session_id, request.user_context.as_ref(), seen)?;
         let operation = request.operation.and_then(|operation| operation.op_type);
         let answer = match operation {
-            Some(operation) => session.settings(|settings| crate::config::answer(settings, operation)),
+            Some(operation) => {
+                session.addressed(&headers).settings(|settings| crate::config::answer(settings, operation))
+            }
             None => Err(crate::convert::invalid("the operation on settings is missing")),
         };
         let (pairs, warnings) = answer.map_err(|condition| session.fault(condition))?;

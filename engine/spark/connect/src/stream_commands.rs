@@ -1,13 +1,14 @@
 //! The commands of `StreamingQuery`, `StreamingQueryManager` and the listener bus.
 
 use crate::Sessions;
+use crate::client_session::ClientSession;
 use crate::convert::{Reader, invalid, write_stream};
 use crate::operation::Answering;
 use crate::protocol::command::CommandType;
 use crate::protocol::execute_plan_response::ResponseType;
 use crate::protocol::{self as wire, StreamingQueryInstanceId, StreamingQueryListenerEventsResult};
 use firesteel_spark_session::errors::of_engine;
-use firesteel_spark_session::{Session, StatementContext, now_ms};
+use firesteel_spark_session::{StatementContext, now_ms};
 use firesteel_spark_streaming::{ListenerEvent, StreamingQuery, Streams, next_request};
 use firesteel_spark_tree::Condition;
 use std::sync::Arc;
@@ -25,7 +26,7 @@ pub fn is_command(command: &CommandType) -> bool {
 
 pub fn execute(
     cx: &StatementContext<'_>,
-    session: &Arc<Session>,
+    session: &ClientSession,
     mut reader: Reader<'_>,
     command: CommandType,
     answers: &Answering<'_>,
@@ -38,6 +39,9 @@ pub fn execute(
                 reader.child(&start.input)?,
                 write_stream(cx, start)?,
             )?;
+            if query.callbacks.is_some() {
+                session.begin_callbacks(&query.run_id, cx.session);
+            }
             ResponseType::WriteStreamOperationStartResult(wire::WriteStreamOperationStartResult {
                 query_id: Some(instance_id(&query)),
                 name: query.name.clone().unwrap_or_default(),
@@ -225,8 +229,12 @@ fn listener_event(event: ListenerEvent) -> wire::StreamingQueryListenerEvent {
 /// `StreamCallback`: a script answers its query's last request, and waits for the next.
 pub async fn next_callback(sessions: &Sessions, asked: &str) -> Result<String, Condition> {
     let asked: serde_json::Value = serde_json::from_str(asked).map_err(|error| invalid(error.to_string()))?;
-    let streams = Streams::of(&sessions.find(asked["session"].as_str().unwrap_or_default())?.session);
-    let query = streams.run(asked["runId"].as_str().unwrap_or_default())?;
+    let session = sessions.find(asked["session"].as_str().unwrap_or_default())?;
+    let query = Streams::of(&session).run(asked["runId"].as_str().unwrap_or_default())?;
 
-    next_request(&query, asked["error"].as_str()).await
+    let request = next_request(&query, asked["error"].as_str()).await?;
+    if request == "null" {
+        session.end_callbacks(&query.run_id);
+    }
+    Ok(request)
 }

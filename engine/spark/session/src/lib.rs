@@ -30,6 +30,7 @@ pub mod settings;
 mod statements;
 mod stream_status;
 pub mod tables;
+mod temporary_views;
 pub mod transaction;
 pub mod work;
 pub mod write_target;

@@ -4,9 +4,10 @@ use crate::analysis::Outlines;
 use crate::artifacts::Artifacts;
 use crate::catalog::{ApplicationCatalog, BoundQuery, CachedRelation, Table, VariableScope};
 use crate::engine::{Engine, EngineSession};
-use crate::extensions::Extensions;
+use crate::extensions::{Extensions, lock};
 use crate::session_cache::SessionCache;
 use crate::settings::Settings;
+use crate::temporary_views::TemporaryViews;
 use crate::transaction::OpenTransaction;
 use datafusion::error::DataFusionError;
 use firesteel_sources::catalog::{Catalogs, DEFAULT_DATABASE, FunctionMetadata};
@@ -22,19 +23,21 @@ pub const CURRENT_CATALOG: &str = "spark.sql.defaultCatalog";
 pub struct Session {
     pub user: String,
     pub shared: Arc<ApplicationCatalog>,
-    pub artifacts: Artifacts,
-    pub variables: VariableScope,
-    pub extensions: Extensions,
-    pub ml_objects: crate::ml::MlObjects,
-    pub graph_results: crate::graph::GraphResults,
+    pub artifacts: Arc<Artifacts>,
+    pub variables: Arc<VariableScope>,
+    pub extensions: Arc<Extensions>,
+    pub ml_objects: Arc<crate::ml::MlObjects>,
+    pub graph_results: Arc<crate::graph::GraphResults>,
     engine: OnceCell<Arc<dyn EngineSession>>,
     /// Stands in for `engine` until that is needed.
     in_driver: OnceLock<Option<Arc<dyn EngineSession>>>,
-    catalogs: OnceLock<Catalogs>,
-    state: Mutex<State>,
-    cache: Mutex<SessionCache>,
-    outlines: Mutex<Outlines>,
-    transaction: Mutex<Option<OpenTransaction>>,
+    catalogs: Arc<OnceLock<Catalogs>>,
+    state: Arc<Mutex<State>>,
+    views: TemporaryViews,
+    objects: Arc<Mutex<Objects>>,
+    cache: Arc<Mutex<SessionCache>>,
+    outlines: Arc<Mutex<Outlines>>,
+    transaction: Arc<Mutex<Option<OpenTransaction>>>,
 }
 
 /// What a session has in Python. Each kind has names of its own.
@@ -45,13 +48,16 @@ pub enum Registered {
     Source,
 }
 
-#[derive(Default)]
+#[derive(Clone)]
 struct State {
     settings: Settings,
-    /// Temporary views, by their names in lower case.
-    views: BTreeMap<String, Arc<Table>>,
     /// The one that `USE` chose. Its catalog is in the settings.
     database: Option<String>,
+}
+
+/// What the client has sent or registered.
+#[derive(Default, Clone)]
+struct Objects {
     /// Checkpoints and bound DataFrames, by their ids.
     kept: BTreeMap<String, CachedRelation>,
     /// By their names in lower case.
@@ -64,43 +70,85 @@ impl Session {
         Self {
             user: user.to_owned(),
             shared,
-            artifacts: Artifacts::default(),
-            variables: VariableScope::default(),
-            extensions: Extensions::default(),
+            artifacts: Arc::default(),
+            variables: Arc::default(),
+            extensions: Arc::default(),
             ml_objects: Default::default(),
             graph_results: Default::default(),
             engine: OnceCell::new(),
             in_driver: OnceLock::new(),
-            catalogs: OnceLock::new(),
-            cache: Mutex::default(),
-            outlines: Mutex::default(),
-            transaction: Mutex::default(),
-            state: Mutex::new(State { settings: Settings::new(initial), ..State::default() }),
+            catalogs: Arc::default(),
+            cache: Arc::default(),
+            outlines: Arc::default(),
+            transaction: Arc::default(),
+            views: TemporaryViews::default(),
+            objects: Arc::default(),
+            state: Arc::new(Mutex::new(State { settings: Settings::new(initial), database: None })),
         }
     }
 
     /// With these, whatever its settings would choose.
     pub fn with_catalogs(self, catalogs: Catalogs) -> Self {
-        Self { catalogs: catalogs.into(), ..self }
+        Self { catalogs: Arc::new(catalogs.into()), ..self }
     }
 
     /// Another session that begins with this one's settings, views and files.
     pub fn fork(&self) -> Self {
-        let mut copy = Self::new(&self.user, Arc::clone(&self.shared), &BTreeMap::new());
-        copy.catalogs = self.catalogs.clone();
-        copy.variables = self.variables.clone();
-        {
-            let (from, mut to) = (self.state(), copy.state());
-            to.settings = Settings::new(from.settings.all());
-            to.views = from.views.clone();
-            to.database = from.database.clone();
-            to.kept = from.kept.clone();
-            to.kept.retain(|_, relation| !matches!(relation, CachedRelation::DataFrame(_)));
-            to.python = from.python.clone();
-            to.sql_functions = from.sql_functions.clone();
-        }
+        let state = self.state().clone();
+        let mut objects = self.objects().clone();
+        objects.kept.retain(|_, relation| !matches!(relation, CachedRelation::DataFrame(_)));
+
+        let copy = Self {
+            catalogs: Arc::new(OnceLock::clone(&self.catalogs)),
+            variables: Arc::new(VariableScope::clone(&self.variables)),
+            views: self.views.fork(),
+            objects: Arc::new(Mutex::new(objects)),
+            ..Self::new(&self.user, Arc::clone(&self.shared), state.settings.all())
+        };
+        copy.state().database = state.database;
         copy.artifacts.copy(&self.artifacts);
         copy
+    }
+
+    /// A streaming query's session. Its settings, database, views and transaction are its own.
+    /// The rest is shared, so that a batch can be joined with the script's DataFrames and caches.
+    pub fn for_query(&self) -> Self {
+        Self {
+            state: Arc::new(Mutex::new(self.state().clone())),
+            transaction: Arc::default(),
+            ..self.with_views(self.views.for_query())
+        }
+    }
+
+    /// The script's `spark` inside a function of `foreachBatch`. Its settings and transaction are those
+    /// of `query`, so that they hold for the batch's writes and for no other query's.
+    pub fn inside(&self, query: &Self) -> Self {
+        query.with_views(self.views.inside(&query.views))
+    }
+
+    fn with_views(&self, views: TemporaryViews) -> Self {
+        Self {
+            user: self.user.clone(),
+            shared: Arc::clone(&self.shared),
+            artifacts: Arc::clone(&self.artifacts),
+            variables: Arc::clone(&self.variables),
+            extensions: Arc::clone(&self.extensions),
+            ml_objects: Arc::clone(&self.ml_objects),
+            graph_results: Arc::clone(&self.graph_results),
+            engine: self.engine.clone(),
+            in_driver: OnceLock::new(),
+            catalogs: Arc::clone(&self.catalogs),
+            state: Arc::clone(&self.state),
+            views,
+            objects: Arc::clone(&self.objects),
+            cache: Arc::clone(&self.cache),
+            outlines: Arc::clone(&self.outlines),
+            transaction: Arc::clone(&self.transaction),
+        }
+    }
+
+    fn objects(&self) -> MutexGuard<'_, Objects> {
+        lock(&self.objects)
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -146,28 +194,28 @@ impl Session {
     }
 
     pub fn view(&self, name: &str) -> Option<Arc<Table>> {
-        self.state().views.get(&name.to_lowercase()).cloned()
+        self.views.get(name)
     }
 
     pub fn views(&self) -> Vec<Arc<Table>> {
-        self.state().views.values().cloned().collect()
+        self.views.all()
     }
 
     /// False if there is one, and it is not to be replaced.
     pub fn add_view(&self, view: Table, replace: bool) -> bool {
-        let mut state = self.state();
+        let mut views = self.views.own();
         let key = view.name.to_lowercase();
-        if !replace && state.views.contains_key(&key) {
+        if !replace && views.contains_key(&key) {
             return false;
         }
-        let replaced = state.views.insert(key, Arc::new(view));
-        drop(state);
+        let replaced = views.insert(key, Arc::new(view));
+        drop(views);
         replaced.into_iter().for_each(|view| self.uncache(view));
         true
     }
 
     pub fn drop_view(&self, name: &str) -> bool {
-        let dropped = self.state().views.remove(&name.to_lowercase());
+        let dropped = self.views.remove(name);
         dropped.map(|view| self.uncache(view)).is_some()
     }
 
@@ -181,11 +229,11 @@ impl Session {
     }
 
     pub fn register(&self, kind: Registered, function: Arc<PythonFunction>) {
-        self.state().python.insert((kind, function.name.to_lowercase()), function);
+        self.objects().python.insert((kind, function.name.to_lowercase()), function);
     }
 
     pub fn drop_function(&self, name: &str) -> bool {
-        let (mut state, name) = (self.state(), name.to_lowercase());
+        let (mut state, name) = (self.objects(), name.to_lowercase());
         let before = state.python.len();
         state.python.retain(|(kind, known), _| *kind == Registered::Source || *known != name);
         state.sql_functions.remove(&name).is_some() || state.python.len() < before
@@ -197,22 +245,22 @@ impl Session {
         let is_free = replace || !self.functions().contains(&name);
         if is_free {
             self.drop_function(&name);
-            self.state().sql_functions.insert(name, Arc::new(function));
+            self.objects().sql_functions.insert(name, Arc::new(function));
         }
         is_free
     }
 
     pub fn sql_function(&self, name: &str) -> Option<Arc<FunctionMetadata>> {
-        self.state().sql_functions.get(&name.to_lowercase()).cloned()
+        self.objects().sql_functions.get(&name.to_lowercase()).cloned()
     }
 
     pub fn registered(&self, kind: Registered, name: &str) -> Option<Arc<PythonFunction>> {
-        self.state().python.get(&(kind, name.to_lowercase())).cloned()
+        self.objects().python.get(&(kind, name.to_lowercase())).cloned()
     }
 
     /// The names of the functions that it has registered.
     pub fn functions(&self) -> Vec<String> {
-        let state = self.state();
+        let state = self.objects();
         state
             .python
             .keys()
@@ -240,16 +288,16 @@ impl Session {
     }
 
     pub fn keep(&self, id: &str, relation: CachedRelation) {
-        self.state().kept.insert(id.to_owned(), relation);
+        self.objects().kept.insert(id.to_owned(), relation);
     }
 
     pub fn kept(&self, id: &str) -> Option<CachedRelation> {
-        self.state().kept.get(id).cloned()
+        self.objects().kept.get(id).cloned()
     }
 
     /// The bound DataFrame that the client knows by this number.
     pub fn bound(&self, plan_id: i64) -> Option<BoundQuery> {
-        self.state().kept.values().find_map(|kept| match kept {
+        self.objects().kept.values().find_map(|kept| match kept {
             CachedRelation::DataFrame(query) if query.relation.plan_id == Some(plan_id) => {
                 Some(query.clone())
             }
@@ -260,7 +308,7 @@ impl Session {
     /// The client has dropped these. They last as long as a view or another DataFrame reads them.
     pub fn forget<'i>(&self, ids: impl IntoIterator<Item = &'i str>) {
         for id in ids {
-            let forgotten = self.state().kept.remove(id);
+            let forgotten = self.objects().kept.remove(id);
             drop(forgotten);
         }
         self.cache().drop_unreachable();

@@ -41,6 +41,11 @@ pub enum Subject {
     DataFrame(i64),
     /// By [`crate::catalog::Table::subject`].
     Table(String),
+    /// Streaming queries share the cache, and each may have its own view of one name.
+    View {
+        name: String,
+        binding: u64,
+    },
     Checkpoint(String),
 }
 
@@ -98,7 +103,7 @@ impl SessionCache {
             }
             cached.rows.take_if(|(_, files)| match subject {
                 Subject::DataFrame(_) => files.iter().any(is_below),
-                Subject::Table(_) => is_touched(files),
+                Subject::Table(_) | Subject::View { .. } => is_touched(files),
                 Subject::Checkpoint(_) => false,
             });
         }
@@ -196,7 +201,7 @@ impl Subject {
     fn name(&self) -> String {
         match self {
             Self::DataFrame(number) => format!("DataFrame {number}"),
-            Self::Table(name) => format!("table {name}"),
+            Self::Table(name) | Self::View { name, .. } => format!("table {name}"),
             Self::Checkpoint(id) => format!("checkpoint {id}"),
         }
     }

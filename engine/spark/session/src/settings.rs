@@ -1,10 +1,12 @@
 //! A session's settings: what clients ask for, set and read.
 
+use crate::extensions::Extensions;
 use firesteel_common::settings::{CONNECTION, WRITE_ID};
 use firesteel_sources::warehouse::{WAREHOUSE_DIR, WarehouseSettings};
 use firesteel_spark_settings::{Setting, warning};
 use firesteel_spark_tree::Condition;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 pub const WORKING_DIRECTORY: &str = "firesteel.submit.workingDirectory";
 
@@ -31,8 +33,8 @@ pub struct Settings {
     /// Keys whose values have not been looked at for warnings yet.
     unchecked: BTreeSet<String>,
     warned: BTreeSet<String>,
-    /// How often `firesteel.write.id` has been set. Each time, its writes are numbered anew.
-    pub write_id_generation: u64,
+    /// Counts the writes since `firesteel.write.id` was set. A streaming query counts on with its script.
+    pub write_ids: Arc<Extensions>,
 }
 
 impl Settings {
@@ -83,7 +85,7 @@ impl Settings {
         }
         check(key, value)?;
         if key == WRITE_ID.about.name {
-            self.write_id_generation += 1;
+            self.write_ids = Arc::default();
         }
         self.set.insert(key.to_owned(), value.to_owned());
         self.unchecked.insert(key.to_owned());

@@ -15,7 +15,7 @@ use firesteel_spark_plans::Resolved;
 use firesteel_spark_session::connector::{Sink, Source, SourceDefinition, stream_options};
 use firesteel_spark_session::errors::internal;
 use firesteel_spark_session::work::{Work, spawn};
-use firesteel_spark_session::{Session, StatementContext, now_ms};
+use firesteel_spark_session::{StatementContext, now_ms};
 use firesteel_spark_tree::{Condition, SqlConf};
 use firesteel_state::OutputMode;
 use firesteel_stream::{Batch, Outcome, Timeline, Trigger, WatermarkPolicy};
@@ -88,7 +88,8 @@ pub struct Run {
 
 impl Run {
     /// Its batches have the settings that `starter` has.
-    pub fn spawn(mut self, starter: &StatementContext<'_>, session: Arc<Session>) -> Result<(), Condition> {
+    pub fn spawn(mut self, starter: &StatementContext<'_>) -> Result<(), Condition> {
+        let session = starter.session.for_query();
         let (engine, conf) = (Arc::clone(&starter.engine), starter.functions.conf.clone());
         let (source_line, properties) = (starter.source_line.clone(), starter.properties.clone());
         let cancelled = self.query.cancelled.subscribe();

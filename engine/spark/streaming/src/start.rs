@@ -162,8 +162,7 @@ impl Launch {
             monitor,
         };
         Streams::of(session).add(Arc::clone(&query));
-        run.spawn(cx, Arc::clone(session))
-            .inspect_err(|error| Streams::of(session).end(&query, Err(error.clone())))?;
+        run.spawn(cx).inspect_err(|error| Streams::of(session).end(&query, Err(error.clone())))?;
         Ok(query)
     }
 }

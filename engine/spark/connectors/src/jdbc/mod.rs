@@ -15,7 +15,6 @@ use datafusion::logical_expr::{Expr, LogicalPlanBuilder, lit};
 use firesteel_jdbc::catalog::{JdbcCatalog, SchemaChange};
 use firesteel_jdbc::error::condition;
 use firesteel_jdbc::read::JdbcTable;
-use firesteel_jdbc::write::WriteIds;
 use firesteel_jdbc::{FORMAT, JdbcOptions, is_jdbc};
 use firesteel_spark_files::Scan;
 use firesteel_spark_plans::Rows;
@@ -36,21 +35,11 @@ use transactions::check_not_staged;
 struct JdbcState {
     /// The options with which tables `USING jdbc` were declared, by the stored ones, which lack the password.
     declared_logins: Mutex<BTreeMap<Options, Options>>,
-    /// The ids that `firesteel.write.id` has given, and the generation of that setting.
-    write_ids: Mutex<(WriteIds, u64)>,
 }
 
 impl JdbcState {
     fn of(cx: &StatementContext<'_>) -> Arc<Self> {
         cx.session.extensions.get()
-    }
-
-    fn write_ids(&self, generation: u64) -> WriteIds {
-        let mut ids = lock(&self.write_ids);
-        if ids.1 != generation {
-            *ids = (WriteIds::default(), generation);
-        }
-        ids.0.clone()
     }
 }
 

@@ -2,9 +2,10 @@
 
 use super::jdbc_catalog;
 use super::transactions::{joins_transaction, keep_staged};
-use super::{JdbcState, jdbc_options_of, parse_jdbc};
+use super::{jdbc_options_of, parse_jdbc};
 use crate::row_level::trees::without_rows;
 use firesteel_jdbc::error::condition;
+use firesteel_jdbc::write::WriteIds;
 use firesteel_jdbc::write::{JdbcCommitter, JdbcWrite, Mode, Planned, Published, Spool, Staged};
 use firesteel_sources::write::WritePlan;
 use firesteel_spark_plans::Resolved;
@@ -99,7 +100,7 @@ pub fn write_jdbc(
 ) -> Result<Published, Condition> {
     firesteel_spark_files::check_names(&fields, cx.functions.case_sensitive)?;
     let options = parse_jdbc(cx, Direction::Write, options)?;
-    let ids = JdbcState::of(cx).write_ids(cx.session.settings(|settings| settings.write_id_generation));
+    let ids = cx.session.settings(|settings| settings.write_ids.get::<WriteIds>());
     let planned = JdbcWrite::plan(&options, fields, mode, partition_by, (cx.functions.conf.all(), &ids));
     let Planned { write, notices } = cx.wait(planned)?.map_err(condition)?;
     notices.into_iter().for_each(|notice| cx.engine.notify(notice));

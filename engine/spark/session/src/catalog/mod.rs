@@ -77,6 +77,10 @@ impl Table {
 
     /// What its cached rows are known by.
     pub fn subject(&self) -> Subject {
+        if let (None, Definition::Temporary(view)) = (&self.database, &self.definition) {
+            return Subject::View { name: self.name.to_lowercase(), binding: view.query.binding.id };
+        }
+
         let catalog = self.catalog_name().filter(|name| *name != firesteel_sources::catalog::DEFAULT_CATALOG);
         let name = catalog
             .into_iter()
