@@ -1,7 +1,7 @@
 //! Encodes this crate's operators for executors. Their writers and readers are decoded by their formats.
 
 use crate::registry::Registry;
-use crate::scan::{Split, SplitScanExec};
+use crate::scan::{NumberedSplit, SplitScanExec};
 use crate::write::{WriteExec, WriteRun};
 use arrow::datatypes::SchemaRef;
 use arrow::ipc::reader::StreamReader;
@@ -22,7 +22,7 @@ pub struct SourcesCodec;
 #[derive(Serialize, Deserialize)]
 enum Node {
     Write { format: String, writer: Vec<u8>, schema: Vec<u8>, is_sorted: bool, run: Option<Box<WriteRun>> },
-    Scan { format: String, reader: Vec<u8>, schema: Vec<u8>, partitions: Vec<Vec<Split>> },
+    Scan { format: String, reader: Vec<u8>, schema: Vec<u8>, partitions: Vec<Vec<NumberedSplit>> },
 }
 
 impl PhysicalExtensionCodec for SourcesCodec {

@@ -11,6 +11,7 @@ pub mod format;
 pub mod registry;
 pub mod replacement;
 pub mod scan;
+pub mod split_table;
 pub mod table;
 pub mod warehouse;
 pub mod write;

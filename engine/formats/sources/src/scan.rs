@@ -1,6 +1,7 @@
 //! Scans that say what they read, and the scan for formats that bring their own reader.
 
-use arrow::datatypes::SchemaRef;
+use arrow::array::{Int64Array, RecordBatch};
+use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use async_trait::async_trait;
 use datafusion::common::internal_err;
 use datafusion::common::stats::Precision;
@@ -14,7 +15,7 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties, Statistics, StatisticsArgs,
 };
-use firesteel_operators::no_input;
+use firesteel_operators::{ROW_BITS, SPLIT_COLUMN, no_input};
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -106,11 +107,14 @@ pub struct Split {
     pub address: String,
 }
 
+/// A split with its index among those of the whole scan.
+pub(crate) type NumberedSplit = (u32, Split);
+
 /// Scans splits with a format's reader.
 #[derive(Debug)]
 pub struct SplitScanExec {
     pub(crate) reader: Arc<dyn SplitReader>,
-    pub(crate) partitions: Vec<Vec<Split>>,
+    pub(crate) partitions: Vec<Vec<NumberedSplit>>,
     properties: Arc<PlanProperties>,
     metrics: ExecutionPlanMetricsSet,
 }
@@ -124,13 +128,20 @@ impl SplitScanExec {
         partitions: usize,
     ) -> Self {
         let partitions = partitions.min(splits.len());
-        Self::with_partitions(reader, schema, balanced(splits, partitions))
+        Self::with_partitions(reader, schema, balanced((0..).zip(splits).collect(), partitions))
+    }
+
+    /// The same scan with [`SPLIT_COLUMN`] behind its columns. It has all `partitions`, also empty ones:
+    /// with fewer, the planner would deal its batches round-robin.
+    pub(crate) fn with_split_column(&self, partitions: usize) -> Self {
+        let partitions = balanced(self.splits().cloned().collect(), partitions);
+        Self::with_partitions(Arc::clone(&self.reader), with_split_column(&self.schema()), partitions)
     }
 
     pub(crate) fn with_partitions(
         reader: Arc<dyn SplitReader>,
         schema: SchemaRef,
-        partitions: Vec<Vec<Split>>,
+        partitions: Vec<Vec<NumberedSplit>>,
     ) -> Self {
         let properties = PlanProperties::new(
             EquivalenceProperties::new(schema),
@@ -141,21 +152,23 @@ impl SplitScanExec {
         Self { reader, partitions, properties: Arc::new(properties), metrics: ExecutionPlanMetricsSet::new() }
     }
 
-    fn splits(&self) -> impl Iterator<Item = &Split> {
+    fn splits(&self) -> impl Iterator<Item = &NumberedSplit> {
         self.partitions.iter().flatten()
     }
 }
 
 /// Puts each split, the largest first, into the group that has the fewest bytes so far. There is at least one group.
-fn balanced(mut splits: Vec<Split>, groups: usize) -> Vec<Vec<Split>> {
+/// Each has its splits in their order.
+fn balanced(mut splits: Vec<NumberedSplit>, groups: usize) -> Vec<Vec<NumberedSplit>> {
     let mut groups = vec![(0u64, Vec::new()); groups.max(1)];
-    splits.sort_by_key(|split| std::cmp::Reverse(split.bytes));
+    splits.sort_by_key(|(_, split)| std::cmp::Reverse(split.bytes));
     for split in splits {
         if let Some((bytes, group)) = groups.iter_mut().min_by_key(|(bytes, _)| *bytes) {
-            *bytes = bytes.saturating_add(split.bytes.max(1));
+            *bytes = bytes.saturating_add(split.1.bytes.max(1));
             group.push(split);
         }
     }
+    groups.iter_mut().for_each(|(_, group)| group.sort_by_key(|(number, _)| *number));
     groups.into_iter().map(|(_, group)| group).collect()
 }
 
@@ -165,7 +178,7 @@ impl SplitScan for SplitScanExec {
     }
 
     fn bytes(&self) -> u64 {
-        self.splits().fold(0, |sum, split| sum.saturating_add(split.bytes))
+        self.splits().fold(0, |sum, (_, split)| sum.saturating_add(split.bytes))
     }
 
     fn tasks_max(&self) -> usize {
@@ -206,9 +219,9 @@ impl ExecutionPlan for SplitScanExec {
         };
         let (reader, schema) = (Arc::clone(&self.reader), self.schema());
         let metrics = BaselineMetrics::new(&self.metrics, partition);
-        let open = move |split: Split| {
+        let open = move |split: NumberedSplit| {
             let (reader, schema, context) = (Arc::clone(&reader), Arc::clone(&schema), Arc::clone(&context));
-            async move { reader.read(&split, &schema, &context).await }
+            async move { read_split(reader.as_ref(), split, schema, &context).await }
         };
         let batches = stream::iter(splits).then(open).try_flatten();
         let batches = batches.inspect_ok(move |batch| metrics.record_output(batch.num_rows())).boxed();
@@ -223,4 +236,30 @@ impl ExecutionPlan for SplitScanExec {
         let bytes = Precision::Inexact(usize::try_from(self.bytes()).unwrap_or(usize::MAX));
         Ok(Arc::new(Statistics::new_unknown(&self.schema()).with_total_byte_size(bytes)))
     }
+}
+
+pub(crate) fn with_split_column(schema: &Schema) -> SchemaRef {
+    let mut fields = schema.fields().to_vec();
+    fields.push(Arc::new(Field::new(SPLIT_COLUMN, DataType::Int64, false)));
+    Arc::new(Schema::new(fields))
+}
+
+async fn read_split(
+    reader: &dyn SplitReader,
+    (number, split): NumberedSplit,
+    schema: SchemaRef,
+    context: &Arc<TaskContext>,
+) -> Result<SendableRecordBatchStream> {
+    let stored = match schema.fields().split_last() {
+        Some((last, stored)) if last.name() == SPLIT_COLUMN => Arc::new(Schema::new(stored.to_vec())),
+        _ => return reader.read(&split, &schema, context).await,
+    };
+
+    let output = Arc::clone(&schema);
+    let batches = reader.read(&split, &stored, context).await?.map(move |batch| {
+        let (_, mut columns, rows) = batch?.into_parts();
+        columns.push(Arc::new(Int64Array::from_value(i64::from(number) << ROW_BITS, rows)));
+        Ok(RecordBatch::try_new(Arc::clone(&output), columns)?)
+    });
+    Ok(Box::pin(RecordBatchStreamAdapter::new(schema, batches)))
 }

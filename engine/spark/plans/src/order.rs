@@ -100,8 +100,13 @@ impl Rows {
             self.fix_order(conf)?;
             return self.limit_as_they_come(skip, fetch);
         }
-        let is_any_order = only_reads(&self.plan) || only_filters_a_database(&self.plan);
-        if is_any_order && tracer.trace(&self.plan, &[])?.partitions.is_none() {
+        let is_any_order = if only_filters_a_database(&self.plan) {
+            // The database gets the limit, unless a filter here could mix up the rows of its one sorted query.
+            only_reads(&self.plan) || tracer.trace(&self.plan, &[])?.partitions != Some(1)
+        } else {
+            only_reads(&self.plan) && tracer.trace(&self.plan, &[])?.partitions.is_none()
+        };
+        if is_any_order {
             return self.limit_as_they_come(skip, fetch);
         }
         let rows = tracer.limit(&self.plan, &seen, (skip, fetch))?;

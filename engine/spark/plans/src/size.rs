@@ -71,7 +71,7 @@ fn bytes(scan: &TableScan) -> Option<usize> {
 /// What a scan of a database's table is called in a plan.
 pub const DATABASE_SCAN: &str = "database";
 
-/// Whether the rows are some of a database's. They have no order, so any of them are the first.
+/// Whether the rows are some of a database's.
 pub(crate) fn only_filters_a_database(plan: &LogicalPlan) -> bool {
     match plan {
         LogicalPlan::TableScan(scan) => scan.table_name.table() == DATABASE_SCAN,

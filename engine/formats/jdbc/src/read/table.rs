@@ -23,6 +23,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use firesteel_macros::outline_futures;
 use firesteel_sources::SourceError;
 use firesteel_sources::scan::{Split, SplitScanExec};
+use firesteel_sources::split_table::SplitTable;
 use firesteel_types::Field;
 use std::any::Any;
 use std::sync::Arc;
@@ -181,7 +182,18 @@ impl JdbcTable {
     }
 
     pub(super) fn of(scan: &TableScan) -> Option<Self> {
-        (source_as_provider(&scan.source).ok()?.as_ref() as &dyn Any).downcast_ref().cloned()
+        let provider = source_as_provider(&scan.source).ok()?;
+        let wrapper = (provider.as_ref() as &dyn Any).downcast_ref::<SplitTable>();
+        let table = wrapper.map_or(&provider, |wrapper| &wrapper.table);
+        (table.as_ref() as &dyn Any).downcast_ref().cloned()
+    }
+
+    /// `None` for a table that each scan splits by its size.
+    pub fn split_count(&self) -> Option<usize> {
+        match self.requested_splits().ok()? {
+            Some(conditions) => Some(conditions.len()),
+            None => self.bytes.is_none().then_some(1),
+        }
     }
 
     pub(super) fn translator(&self) -> Translator<'_> {

@@ -16,6 +16,7 @@ use firesteel_jdbc::catalog::{JdbcCatalog, SchemaChange};
 use firesteel_jdbc::error::condition;
 use firesteel_jdbc::read::JdbcTable;
 use firesteel_jdbc::{FORMAT, JdbcOptions, is_jdbc};
+use firesteel_sources::split_table::SplitTable;
 use firesteel_spark_files::Scan;
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::StatementContext;
@@ -90,6 +91,8 @@ pub fn open_jdbc(
 
 pub fn scan(table: Arc<JdbcTable>) -> Result<Scan, Condition> {
     let schema = table.fields().into_iter().map(Field::with_lengths_in_metadata).collect();
+    let split_count = table.split_count();
+    let table = Arc::new(SplitTable::new(table, split_count));
     let plans = || {
         let rows =
             LogicalPlanBuilder::scan(firesteel_spark_plans::DATABASE_SCAN, provider_as_source(table), None)?;

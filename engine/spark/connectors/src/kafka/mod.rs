@@ -10,6 +10,7 @@ use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::LogicalPlanBuilder;
 use firesteel_kafka::offsets::OffsetRange;
 use firesteel_kafka::{FORMAT, KafkaReadOptions, KafkaTable, KafkaWriter};
+use firesteel_sources::split_table::SplitTable;
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::catalog::Names;
 use firesteel_spark_session::connector::{
@@ -128,11 +129,13 @@ impl Topics {
         ranges: Option<Vec<OffsetRange>>,
     ) -> Result<Rows, Condition> {
         let engine = Arc::clone(&cx.engine);
+        let split_count = ranges.as_ref().map(Vec::len);
         let table = KafkaTable {
             options: Arc::clone(&self.options),
             ranges,
             notify: Box::new(move |notice| engine.notify(notice)),
         };
+        let table = SplitTable::new(Arc::new(table), split_count);
         let plan = LogicalPlanBuilder::scan(FORMAT, provider_as_source(Arc::new(table)), None)
             .and_then(LogicalPlanBuilder::build);
         let rows = Rows::of(

@@ -4,7 +4,7 @@
 //!
 //! | below | the order is that of |
 //! |---|---|
-//! | steps without an exchange, over files or a range | the scan's fixed splits. Rows are counted as they stream by |
+//! | steps without an exchange, over files, splits or a range | the scan's fixed splits. Rows are counted as they stream by |
 //! | a join with a small side, a subquery, a window | the same, counted below that step |
 //! | an aggregate | its keys; for small inputs the first row of each group, as one task gives them |
 //! | anything else | the values that can be seen of a row: rows that tie cannot be told apart |
@@ -20,7 +20,7 @@ use crate::faults::Result;
 use crate::lower::has_subquery;
 use crate::rows::{Key, Rows, project};
 use crate::scope::{by_id, new_id};
-use crate::size::{FEW_BYTES, input_bytes, is_small};
+use crate::size::{FEW_BYTES, input_bytes, is_small, only_filters_a_database};
 use columns::{among, carried, seen_below, with_column, with_inputs};
 use datafusion::common::NullEquality;
 use datafusion::functions_aggregate::expr_fn::min;
@@ -236,7 +236,12 @@ impl Tracer<'_> {
         let keys: Vec<String> =
             fields[..fields.len() - node.aggr_expr.len()].iter().map(|field| field.name().clone()).collect();
         let has_sets = matches!(node.group_expr[..], [Expr::GroupingSet(_)]);
-        if !keys.is_empty() && !has_sets && is_small(&node.input, self.conf) {
+        // Positions would keep a database from grouping its rows itself.
+        if !keys.is_empty()
+            && !has_sets
+            && !only_filters_a_database(&node.input)
+            && is_small(&node.input, self.conf)
+        {
             let rows = self.counted(&node.input, &[])?;
             if let (Some(_), [position]) = (rows.partitions, &rows.keys[..]) {
                 let id = new_id("first");

@@ -11,11 +11,15 @@ use datafusion::common::tree_node::TreeNode;
 use datafusion::datasource::{MemTable, TableProvider, provider_as_source, source_as_provider};
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, TableScan};
 use firesteel_operators::{PARTITION_COLUMN, ROW_BITS, Range, SPLIT_COLUMN};
+use firesteel_sources::split_table::SplitTable;
 use std::any::Any;
 use std::sync::Arc;
 
 /// How the name of a cache's last column begins if that has positions. Whether they are dense, and the number of partitions, follow.
 const STORED: &str = "stored_position_";
+
+/// Where only the order counts, an upper bound does for the number of splits.
+const SPLITS_MAX: u64 = 1 << 20;
 
 impl Tracer<'_> {
     /// `None` for a table whose rows have none. The projection above the scan gives the key a name of its own.
@@ -33,6 +37,13 @@ impl Tracer<'_> {
             let slices = leaf_parallelism(self.conf).unwrap_or(1).into();
             let Some((table, partitions)) = with_positions(memory, slices)? else { return Ok(None) };
             (other(Arc::new(table))?, PARTITION_COLUMN, partitions, State::Dense)
+        } else if let Some(splits) = any.downcast_ref::<SplitTable>() {
+            let partitions = match splits.split_count {
+                Some(count) => count.max(1) as u64,
+                None if self.is_exact => return Ok(None),
+                None => SPLITS_MAX,
+            };
+            (other(Arc::new(splits.with_split_column()))?, SPLIT_COLUMN, partitions, State::Uncounted)
         } else if let Some(partitions) = partitions_of(table.as_ref(), hidden) {
             (LogicalPlan::TableScan(scan.clone()), hidden, partitions, State::Uncounted)
         } else if let Some((column, partitions, state)) = stored(scan) {
