@@ -32,4 +32,4 @@ pub use resolve::{Observed, Resolved, resolve};
 pub use rows::Rows;
 pub use size::{DATABASE_SCAN, is_small, runs_in_order};
 pub use sql_objects::{Evaluation, ResolveBody, SqlFunction, SqlObjects, Variable, evaluation};
-pub use stream::{BatchTimes, Clock, StateNotes, Stream, StreamContext};
+pub use stream::{BatchTimes, Clock, StateNotes, Stream, StreamContext, filtered_event_times};

@@ -7,8 +7,10 @@ use arrow::array::{AsArray, RecordBatch, RecordBatchOptions};
 use arrow::datatypes::{DataType, Field, Float64Type, Int64Type, Schema, SchemaRef};
 use datafusion::error::DataFusionError;
 use datafusion::functions_aggregate::expr_fn::{avg, max, min};
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, col};
-use firesteel_spark_plans::{BatchTimes, Clock, Resolved, Rows, StreamContext, is_small};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, col, union};
+use firesteel_spark_plans::{
+    BatchTimes, Clock, Resolved, Rows, StreamContext, filtered_event_times, is_small,
+};
 use firesteel_spark_session::batches::fit;
 use firesteel_spark_session::connector::{MicroBatch, SourceDefinition};
 use firesteel_spark_session::errors::{internal, invalid_stream, of_engine};
@@ -58,10 +60,23 @@ impl BatchContext {
 
     /// Resolves the query, which runs its stateful operators.
     pub fn resolve(&self, cx: &StatementContext<'_>, relation_id: &str) -> Result<Resolved, Condition> {
-        let batch = ResolvingBatch { cx, context: self };
-        let mut cx = cx.clone();
-        cx.batch = Some(&batch);
-        cx.resolve(&Node::CachedRelation(relation_id.to_owned()).into())
+        let batch = ResolvingBatch { cx, context: self, watermarks: RefCell::default() };
+        let mut resolving = cx.clone();
+        resolving.batch = Some(&batch);
+        let output = resolving.resolve(&Node::CachedRelation(relation_id.to_owned()).into())?;
+        if batch.watermarks.borrow().is_empty() {
+            return Ok(output);
+        }
+
+        batch.follow_filters(&output.plan()?)?;
+        for Watermark { all, filtered, delay_ms } in batch.watermarks.take() {
+            let times = match self.batch {
+                Some(_) => event_times(cx, filtered.unwrap_or(all), delay_ms)?,
+                None => None,
+            };
+            self.parts.borrow_mut().event_times.push(times);
+        }
+        Ok(output)
     }
 }
 
@@ -133,6 +148,30 @@ fn event_times(
 struct ResolvingBatch<'a> {
     cx: &'a StatementContext<'a>,
     context: &'a BatchContext,
+    watermarks: RefCell<Vec<Watermark>>,
+}
+
+/// The plans of one `withWatermark`'s event times.
+struct Watermark {
+    all: LogicalPlan,
+    /// After the filters above it.
+    filtered: Option<LogicalPlan>,
+    delay_ms: i64,
+}
+
+impl ResolvingBatch<'_> {
+    /// For each plan that is complete.
+    fn follow_filters(&self, plan: &LogicalPlan) -> Result<(), Condition> {
+        let mut watermarks = self.watermarks.borrow_mut();
+        for (number, times) in filtered_event_times(plan).map_err(failed)? {
+            let Some(watermark) = watermarks.get_mut(number) else { continue };
+            watermark.filtered = Some(match watermark.filtered.take() {
+                Some(earlier) => union(earlier, times).map_err(failed)?,
+                None => times,
+            });
+        }
+        Ok(())
+    }
 }
 
 impl MicroBatch for ResolvingBatch<'_> {
@@ -155,11 +194,10 @@ impl StreamContext for ResolvingBatch<'_> {
         self.context.mode
     }
 
-    fn watermark(&self, times: LogicalPlan, delay_ms: i64) -> Result<(), Condition> {
-        let context = self.context;
-        let times = if context.batch.is_some() { event_times(self.cx, times, delay_ms)? } else { None };
-        context.parts.borrow_mut().event_times.push(times);
-        Ok(())
+    fn watermark(&self, times: LogicalPlan, delay_ms: i64) -> usize {
+        let mut watermarks = self.watermarks.borrow_mut();
+        watermarks.push(Watermark { all: times, filtered: None, delay_ms });
+        watermarks.len() - 1
     }
 
     fn stateful(
@@ -188,6 +226,7 @@ impl StreamContext for ResolvingBatch<'_> {
             .begin(&mut state.stores, Epoch { batch: batch.id, late, evict, ..epoch })
             .map_err(failed)?;
         for (input, plan) in inputs.into_iter().enumerate() {
+            self.follow_filters(&plan)?;
             for rows in typed_rows(self.cx, self.cx.query(plan))?.1 {
                 run.update(input, &rows?).map_err(failed)?;
             }
@@ -207,6 +246,7 @@ impl StreamContext for ResolvingBatch<'_> {
     }
 
     fn all_rows_of(&self, plan: LogicalPlan) -> Result<RecordBatch, Condition> {
+        self.follow_filters(&plan)?;
         all_rows(self.cx, self.cx.query(plan))
     }
 }

@@ -7,8 +7,10 @@ mod join;
 mod operators;
 mod python;
 mod time_range;
+mod watermark;
 
 pub use python::StateNotes;
+pub use watermark::filtered_event_times;
 
 use crate::faults::{Fault, Result};
 use crate::resolve::Resolver;
@@ -16,11 +18,13 @@ use crate::rows::{Rows, project};
 use crate::scope::by_id;
 use arrow::array::RecordBatch;
 use datafusion::logical_expr::LogicalPlan;
+use firesteel_operators::PlansItself;
 use firesteel_spark_functions::time::interval;
 use firesteel_spark_tree::{Condition, DataType, Expression};
 use firesteel_state::{OutputMode, StatefulOperator};
 use serde_json::{Map, Value};
 use std::sync::Arc;
+use watermark::EventTimeWatermark;
 
 /// As in Spark, a column is the event time by this entry of its metadata, so that it stays one under another name.
 const DELAY: &str = "spark.watermarkDelayMs";
@@ -29,8 +33,8 @@ const DELAY: &str = "spark.watermarkDelayMs";
 pub trait StreamContext {
     fn output_mode(&self) -> OutputMode;
 
-    /// Notes the event times of this batch, which are the plan's one column.
-    fn watermark(&self, times: LogicalPlan, delay_ms: i64) -> std::result::Result<(), Condition>;
+    /// Notes the event times of this batch, which are the plan's one column. Returns the watermark's number.
+    fn watermark(&self, times: LogicalPlan, delay_ms: i64) -> usize;
 
     /// Gives the rows of `inputs` to an operator, and returns its output.
     fn stateful(
@@ -154,7 +158,10 @@ impl<'a> Resolver<'a> {
                 DataType::Timestamp => by_id(&time.id),
                 _ => firesteel_spark_functions::field(time.typed(), 1, self.session)?.expr,
             };
-            query.watermark(project(rows.plan.clone(), vec![times.alias("time")])?, delay_ms)?;
+            let times = times.alias("time");
+            let number = query.watermark(project(rows.plan.clone(), vec![times.clone()])?, delay_ms);
+            let marker = EventTimeWatermark { number, column: time.id.clone(), time: times };
+            rows.step(|plan| marker.above(plan))?;
         }
         for column in &mut rows.scope.columns {
             let delay = (column.id == time.id).then_some(delay_ms);
