@@ -10,6 +10,7 @@ use arrow::array::{Array, ArrayRef, AsArray, BinaryArray, RecordBatch};
 use arrow::datatypes::{DataType as Arrow, Field as ArrowField, Int32Type, Schema};
 use async_trait::async_trait;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use firesteel_sources::invalid_utf8;
 use firesteel_sources::write::{Attempt, CommitMessage, CommitProtocol, DataWriter, WritePlan};
 use firesteel_types::{Condition, DataType, Field, Options};
 use futures::StreamExt;
@@ -61,6 +62,8 @@ impl KafkaWriter {
             let wrong = |message: String| Err(Condition::new("KAFKA_WRITE_SCHEMA", "42K09", message));
             match (fields.iter().position(|field| field.name == name), name) {
                 (Some(at), _) if fits(name, &fields[at].data_type) => {
+                    // Arrow's cast would not restore a string's invalid bytes.
+                    let arrow = if fields[at].data_type == DataType::String { Arrow::Utf8 } else { arrow };
                     columns.push(ArrowField::new(name, arrow, true))
                 }
                 (Some(at), _) => {
@@ -86,8 +89,9 @@ impl KafkaWriter {
     }
 
     async fn send(&self, producer: &Producer, rows: &RecordBatch) -> Result<()> {
-        let bytes = |name| rows.column_by_name(name).map(AsArray::as_binary::<i32>);
-        let (keys, values) = (bytes("key"), bytes("value"));
+        let bytes = |name| rows.column_by_name(name).map(invalid_utf8::to_bytes).transpose().map_err(other);
+        let columns = [bytes("key")?, bytes("value")?];
+        let [keys, values] = columns.each_ref().map(|column| column.as_ref().map(AsArray::as_binary::<i32>));
         let partitions = rows.column_by_name("partition").map(AsArray::as_primitive::<Int32Type>);
         let topics = rows.column_by_name("topic").map(AsArray::as_string::<i32>);
         let headers = rows.column_by_name("headers").map(AsArray::as_list::<i32>);

@@ -8,6 +8,7 @@ pub mod error;
 pub mod file_counts;
 pub mod files;
 pub mod format;
+pub mod invalid_utf8;
 pub mod registry;
 pub mod replacement;
 pub mod scan;

@@ -16,6 +16,7 @@ use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{
     ColumnarValue, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
+use firesteel_sources::invalid_utf8;
 use firesteel_spark_tree::{Condition, DataType};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -91,8 +92,19 @@ impl ScalarUDFImpl for Udf {
             _ => return Err(missing(&self.name)),
         };
         let (mode, time_zone) = settings.split_once(' ').unwrap_or(("ansi", "UTC"));
+        let mut columns = values.map(column).collect::<Result<Vec<_>>>()?;
+        if DECODING.iter().any(|part| self.name.contains(part)) {
+            for column in &mut columns {
+                column.array = invalid_utf8::replaced(column.array.clone())?;
+            }
+        }
+        if self.name.ends_with("_utf8") {
+            for column in &mut columns {
+                column.array = invalid_utf8::to_bytes(&column.array)?;
+            }
+        }
         let call = Call {
-            columns: values.map(column).collect::<Result<_>>()?,
+            columns,
             rows: if constant { 1 } else { args.number_rows },
             result,
             ansi: mode.starts_with("ansi"),
@@ -115,6 +127,9 @@ impl ScalarUDFImpl for Udf {
         }
     }
 }
+
+/// Parts of the names of functions that decode their strings in Spark, which replaces invalid bytes.
+const DECODING: [&str; 5] = ["json", "csv", "xml", "regexp", "rlike"];
 
 fn missing(name: &str) -> DataFusionError {
     DataFusionError::Plan(format!("{name} is for plans made of Spark's functions; it takes their type first"))

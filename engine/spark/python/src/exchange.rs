@@ -13,6 +13,7 @@ use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_plan::metrics::BaselineMetrics;
 use datafusion::physical_plan::stream::{RecordBatchReceiverStreamBuilder, RecordBatchStreamAdapter};
 use firesteel_operators::AccumulatorUpdates;
+use firesteel_sources::invalid_utf8;
 use firesteel_spark_functions::{conform, wire_type};
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use serde_json::json;
@@ -240,7 +241,9 @@ impl Exchange {
 
     fn arguments(&self, batch: &RecordBatch) -> Result<RecordBatch> {
         let sent = self.sends.iter().zip(self.sent.fields());
-        let sent = sent.map(|(at, field)| Ok(conform(Arc::clone(batch.column(*at)), field.data_type())?));
+        let sent = sent.map(|(at, field)| {
+            Ok(invalid_utf8::replaced(conform(Arc::clone(batch.column(*at)), field.data_type())?)?)
+        });
         with_rows(&self.sent, sent.collect::<Result<_>>()?, batch.num_rows())
     }
 

@@ -5,6 +5,7 @@ use arrow::array::{ArrayRef, RecordBatch, RecordBatchOptions};
 use arrow::datatypes::{DataType as ArrowType, Field as ArrowField, Schema, SchemaRef};
 use arrow::ipc::reader::StreamReader;
 use arrow::ipc::writer::StreamWriter;
+use firesteel_sources::invalid_utf8;
 use firesteel_spark_functions::wire_type;
 use firesteel_spark_tree::{Condition, Field};
 use std::sync::Arc;
@@ -60,8 +61,8 @@ impl Encoder {
         }
         let columns = batch.columns().iter().zip(self.schema.fields());
         let columns = columns
-            .map(|(column, field)| fit(column, field.data_type()))
-            .collect::<Result<Vec<_>, _>>()
+            .map(|(column, field)| Ok(invalid_utf8::replaced(fit(column, field.data_type())?)?))
+            .collect::<datafusion::error::Result<Vec<_>>>()
             .map_err(|error| internal(error.to_string()))?;
         // Without columns a batch still has rows.
         let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));

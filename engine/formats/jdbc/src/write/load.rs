@@ -54,6 +54,10 @@ pub struct Direct {
 
 #[async_trait]
 impl DataWriter for Loader {
+    fn decodes_strings(&self) -> bool {
+        true
+    }
+
     fn format(&self) -> &str {
         FORMAT
     }

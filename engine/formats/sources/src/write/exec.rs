@@ -2,6 +2,7 @@
 
 use super::{Attempt, CommitMessage, DataWriter, WriteRun};
 use crate::directory;
+use crate::invalid_utf8;
 use arrow::datatypes::SchemaRef;
 use datafusion::common::internal_err;
 use datafusion::common::tree_node::{Transformed, TreeNode};
@@ -81,7 +82,11 @@ impl WriteExec {
         let is_checked = |at: &usize| !schema.field(*at).is_nullable() && given.field(*at).is_nullable();
         let not_null: Vec<usize> = columns.iter().copied().filter(is_checked).collect();
         let rows = self.input.execute(partition, Arc::clone(context))?;
-        let rows = rows.map(move |batch| check_not_null_constraints(batch?.project(&columns)?, &not_null));
+        let decodes = self.writer.decodes_strings();
+        let rows = rows.map(move |batch| {
+            let batch = check_not_null_constraints(batch?.project(&columns)?, &not_null)?;
+            Ok(if decodes { invalid_utf8::replaced_in_batch(batch)? } else { batch })
+        });
         Ok(Box::pin(RecordBatchStreamAdapter::new(schema, rows)))
     }
 }

@@ -30,6 +30,11 @@ pub trait DataWriter: fmt::Debug + Send + Sync {
 
     fn encode(&self) -> Result<Vec<u8>>;
 
+    /// Whether it stores U+FFFD for [invalid bytes](crate::invalid_utf8).
+    fn decodes_strings(&self) -> bool {
+        false
+    }
+
     /// A partition may be written by several attempts, also at once; the message of one of them is committed.
     async fn write(
         &self,

@@ -84,6 +84,10 @@ impl DataWriter for FileWriter {
         &self.format
     }
 
+    fn decodes_strings(&self) -> bool {
+        matches!(self.format.as_str(), "csv" | "json" | "text")
+    }
+
     fn encode(&self) -> Result<Vec<u8>> {
         to_json(self)
     }

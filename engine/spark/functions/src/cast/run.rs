@@ -14,6 +14,7 @@ use crate::variant;
 use arrow::array::*;
 use arrow::compute::cast as plain;
 use arrow::datatypes::*;
+use firesteel_sources::invalid_utf8;
 use firesteel_spark_tree::DataType as Spark;
 use std::sync::Arc;
 
@@ -109,6 +110,7 @@ fn cast(array: &ArrayRef, to: &DataType, context: &Context) -> Result<ArrayRef> 
             let values = cast(&values, entries.data_type(), context)?.as_struct().clone();
             Arc::new(MapArray::try_new(Arc::clone(entries), offsets, values, nulls, *sorted)?)
         }
+        (Binary, Utf8) => invalid_utf8::to_strings(array.as_binary()),
         (_, Utf8) => to_text(array, context)?,
         (_, Int8 | Int16 | Int32 | Int64) => to_whole(array, to, context)?,
         (_, Float32 | Float64) => to_floating(array, to, context)?,
@@ -398,7 +400,7 @@ fn to_boolean(array: &ArrayRef, context: &Context) -> Result<ArrayRef> {
 /// Text as UTF-8, whole numbers as their bytes, the largest first.
 fn to_binary(array: &ArrayRef) -> Result<ArrayRef> {
     let width = match array.data_type() {
-        DataType::Utf8 => return Ok(plain(array, &DataType::Binary)?),
+        DataType::Utf8 => return Ok(invalid_utf8::to_bytes(array)?),
         DataType::Int8 => 1,
         DataType::Int16 => 2,
         DataType::Int32 => 4,

@@ -4,6 +4,7 @@ use crate::call::Call;
 use crate::error::{Result, engine};
 use arrow::array::*;
 use arrow::datatypes::*;
+use firesteel_sources::invalid_utf8;
 
 const SEED: i64 = 42;
 
@@ -182,7 +183,7 @@ fn hasher<'a, H: Hasher + 'static>(array: &'a dyn Array) -> Result<RowHasher<'a>
         Decimal128(..) => of_values::<Decimal128Type>(array, |value, seed| H::bytes(&shortest(value), seed)),
         Utf8 => {
             let texts = array.as_string::<i32>();
-            unless_null(array, |row, seed| H::bytes(texts.value(row).as_bytes(), seed))
+            unless_null(array, |row, seed| H::bytes(&invalid_utf8::unescape(texts.value(row)), seed))
         }
         Binary => unless_null(array, move |row, seed| H::bytes(array.as_binary::<i32>().value(row), seed)),
         List(_) => {
