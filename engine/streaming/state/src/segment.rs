@@ -1,6 +1,7 @@
 //! A store in a checkpoint: an Arrow IPC stream for each batch, with all entries (a snapshot) or with those that have changed.
 //!
 //! The columns are the key's, the value's, the expiry (NULL for a removed key) and whether a join's row has been matched.
+//! Behind the stream stands its CRC-32. Release 0.3 writes none and passes over it, so the version is the same.
 
 use crate::codec::{Bytes, schema_of};
 use crate::store::{Entry, Store};
@@ -34,16 +35,26 @@ impl Segment {
             rest = skip_message(rest).ok_or_else(|| exec_datafusion_err!("it is damaged or cut short"))?;
         }
 
+        let checksum = rest.get(END_OF_STREAM.len()..).unwrap_or_default();
+        let stream = &bytes[..bytes.len() - checksum.len()];
+        if !checksum.is_empty() && checksum != crc32fast::hash(stream).to_le_bytes() {
+            return exec_err!("it is damaged: its checksum does not match");
+        }
+
         // Arrow's reader panics at an unknown type, and at a buffer that lies outside its message.
-        std::panic::catch_unwind(|| Self::read(bytes)).unwrap_or_else(|_| exec_err!("it is damaged"))
+        std::panic::catch_unwind(|| Self::read(stream, !checksum.is_empty()))
+            .unwrap_or_else(|_| exec_err!("it is damaged"))
     }
 
-    fn read(bytes: &[u8]) -> Result<Self> {
+    fn read(bytes: &[u8], has_checksum: bool) -> Result<Self> {
         let reader = StreamReader::try_new(bytes, None)?;
         let schema = reader.schema();
         let entry = |key: &str| schema.metadata().get(key).map_or("", String::as_str);
         if entry("version") != VERSION {
             return exec_err!("its version {:?} is not supported", entry("version"));
+        }
+        if !has_checksum && !entry("checksum").is_empty() {
+            return exec_err!("it has been cut short");
         }
         let number =
             |key: &str| entry(key).parse::<u64>().map_err(|_| exec_datafusion_err!("it has no {key}"));
@@ -93,6 +104,7 @@ impl Store {
         };
         let metadata = [
             ("version", VERSION.to_owned()),
+            ("checksum", "crc32".to_owned()),
             ("signature", self.signature.clone()),
             ("snapshot", snapshot.to_string()),
             ("rows", rows.len().to_string()),
@@ -113,7 +125,10 @@ impl Store {
             columns.push(Arc::new(BooleanArray::from_iter(entries().map(|entry| Some(entry?.is_matched)))));
             writer.write(&RecordBatch::try_new(Arc::clone(&schema), columns)?)?;
         }
-        Ok(writer.into_inner()?)
+
+        let mut bytes = writer.into_inner()?;
+        bytes.extend(crc32fast::hash(&bytes).to_le_bytes());
+        Ok(bytes)
     }
 
     /// Whether the same operator with the same types has written it.

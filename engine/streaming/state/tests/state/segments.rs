@@ -146,7 +146,23 @@ fn a_large_segment_is_read_whole_and_refused_without_its_last_chunk() {
     assert!(error.to_string().contains("cut short"), "{error}");
 }
 
-/// Format 1 has no checksum, so this says nothing about the values of a segment that still opens.
+#[test]
+fn each_flipped_bit_and_each_cut_is_found() {
+    let operator = deduplicate::operator(1, Retention::Forever);
+    let mut query = Query::new(&operator, OutputMode::Append);
+    query.run(&operator, &batch_of([[1, 23, 6], [2, 23, 7]]), deduplicate::input(1));
+    let whole = &query.checkpoint[0][0];
+    assert_eq!(Segment::decode(whole).unwrap().rows(), 2);
+
+    for bit in 0..whole.len() * 8 {
+        let mut bytes = whole.clone();
+        bytes[bit / 8] ^= 1 << (bit % 8);
+        assert!(Segment::decode(&bytes).is_err(), "bit {bit}");
+        assert!(Segment::decode(&whole[..bit / 8]).is_err(), "{} bytes", bit / 8);
+    }
+}
+
+/// Release 0.3 wrote no checksum, so this says nothing about the values of a segment that still opens.
 #[test]
 fn no_damaged_byte_ends_the_process() {
     let whole = format_1("function", 0, 0);
