@@ -1,7 +1,7 @@
 //! Applications in Spark's languages: what a PySpark script brings along, and which of Spark's settings mean something here.
 
 use crate::settings::{self, InvalidSetting, Property, STORE};
-use crate::{ApplicationSpec, ExecutorCount};
+use crate::{ApplicationSpec, ExecutorCount, hadoop};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -34,6 +34,13 @@ impl WorkerPython {
 
 /// Our name for a setting of Spark's or Hadoop's that has another one here.
 pub fn our_name(key: &str) -> Option<String> {
+    renamed(key).or_else(|| {
+        let name = hadoop::bare_name(key);
+        hadoop::is_for_stores(name).then(|| format!("{STORE}{}{name}", hadoop::STORE_OPTION))
+    })
+}
+
+fn renamed(key: &str) -> Option<String> {
     let store = |option: &str| Some(format!("{STORE}{option}"));
     match key.strip_prefix("spark.")? {
         "pyspark.python" | "pyspark.driver.python" => Some(settings::PYTHON.about.name.to_owned()),
@@ -58,7 +65,7 @@ pub fn our_name(key: &str) -> Option<String> {
 /// The settings of ours that one of Spark's stands for. Hadoop takes an endpoint without a scheme, and plain HTTP without being told.
 pub fn translated(key: &str, value: &str) -> Vec<(String, String)> {
     let Some(name) = our_name(key) else { return Vec::new() };
-    match name.ends_with("endpoint") {
+    match name.ends_with("aws_endpoint") {
         true if value.starts_with("http://") => {
             vec![(name, value.to_owned()), (format!("{STORE}allow_http"), "true".to_owned())]
         }

@@ -69,6 +69,19 @@ const HARMLESS: [&str; 33] = [
     "user_agent",
     "virtual_hosted_style_request",
 ];
+/// The last parts of such settings of Hadoop's file systems.
+const HARMLESS_IN_HADOOP: [&str; 10] = [
+    "access",
+    "algorithm",
+    "defaultfs",
+    "enabled",
+    "endpoint",
+    "impl",
+    "maximum",
+    "region",
+    "size",
+    "timeout",
+];
 const PROVIDERS: [&str; 4] = ["aws_", "azure_storage_", "azure_", "google_"];
 
 /// Whether a setting of this name may hold a key or a password, which is not to be shown. As Spark's `spark.redaction.regex`, and
@@ -78,6 +91,9 @@ pub fn names_a_secret(setting: &str) -> bool {
     if let Some(option) = name.strip_prefix(STORE) {
         let rest = PROVIDERS.iter().find_map(|provider| option.strip_prefix(provider)).unwrap_or(option);
         return !HARMLESS.contains(&rest);
+    }
+    if crate::hadoop::bare_name(&name).starts_with("fs.") {
+        return !HARMLESS_IN_HADOOP.contains(&name.rsplit('.').next().unwrap_or_default());
     }
     let name = name.replace(['.', '_', '-'], "");
     [

@@ -220,13 +220,28 @@ fn read_properties(path: &Path) -> Result<Vec<Property>, Failure> {
     settings::parse_properties(&name, &text)
 }
 
+fn read_site(path: &Path) -> Result<Vec<Property>, Failure> {
+    let name = path.to_string_lossy();
+    let unreadable =
+        |error: String| Failure::usage(format!("cannot read Hadoop's settings in {name}: {error}"));
+    let xml = firesteel_common::text::decode_read(std::fs::read(path))
+        .map_err(|error| unreadable(error.to_string()))?;
+    settings::hadoop_site::parse_site(&name, &xml).map_err(|error| unreadable(error.to_string()))
+}
+
 /// Reads what is not on the command line. Spark's commands also read what they read in Spark, as the weakest of its kind.
 fn sources(common: &Common, submission: &Submission) -> Result<Sources, Failure> {
     let variable = |name: &str| std::env::var(name).ok();
     let of_spark =
         |name: &str| variable(name).filter(|value| !value.is_empty() && submission.spark_command.is_some());
-    let spark_defaults = of_spark("SPARK_CONF_DIR")
-        .or_else(|| Some(of_spark("SPARK_HOME")? + "/conf"))
+    let spark_directory = of_spark("SPARK_CONF_DIR").or_else(|| Some(of_spark("SPARK_HOME")? + "/conf"));
+    let sites = [of_spark("HADOOP_CONF_DIR"), spark_directory.clone()]
+        .into_iter()
+        .flatten()
+        .flat_map(|directory| ["core-site.xml", "hive-site.xml"].map(|name| Path::new(&directory).join(name)))
+        .filter(|path| path.exists())
+        .map(|path| read_site(&path));
+    let spark_defaults = spark_directory
         .map(|directory| Path::new(&directory).join("spark-defaults.conf"))
         .filter(|_| common.properties_file.is_none() || submission.load_spark_defaults);
     let defaults =
@@ -238,7 +253,7 @@ fn sources(common: &Common, submission: &Submission) -> Result<Sources, Failure>
         script: Vec::new(),
         file: common.properties_file.as_deref().map(read_properties).transpose()?.unwrap_or_default(),
         environment: master.into_iter().chain(settings::environment(variable)).collect(),
-        defaults: defaults.collect::<Result<Vec<_>, _>>()?.concat(),
+        defaults: sites.chain(defaults).collect::<Result<Vec<_>, _>>()?.concat(),
         aws: settings::aws_environment(variable),
     })
 }

@@ -76,5 +76,6 @@ pub fn store_options() -> impl Iterator<Item = &'static str> {
 }
 
 pub fn is_store_option(name: &str) -> bool {
-    store_options().any(|option| option.eq_ignore_ascii_case(name))
+    name.starts_with(crate::hadoop::STORE_OPTION)
+        || store_options().any(|option| option.eq_ignore_ascii_case(name))
 }

@@ -122,6 +122,21 @@ impl Executors {
     }
 }
 
+/// All sessions reach stores as the first one does.
+fn check_same_stores(first: &client::Session, said: &Settings) -> Result<()> {
+    let known = crate::session::settings_of(&first.context().state());
+    for (key, value) in said {
+        if let Some(option) = key.strip_prefix(settings::STORE)
+            && !known.store_options.contains(&(option.to_ascii_lowercase(), value.clone()))
+        {
+            return Err(configuration(format!(
+                "the store option {option} differs from that of the application's first session; set it there, or when submitting"
+            )));
+        }
+    }
+    Ok(())
+}
+
 /// Also what is misspelt, for the engine to refuse.
 fn is_of_engine(key: &str) -> bool {
     let is_ours = key.starts_with("firesteel.") || key.starts_with(settings::DATAFUSION);
@@ -133,6 +148,7 @@ impl Engine for Executors {
         Box::pin(async move {
             let mut said = self.said(settings);
             let first = self.first.get_or_try_init(|| self.begin(&said)).await?;
+            check_same_stores(first, &said)?;
             said.retain(|key, _| is_of_engine(key) && !settings::is_of_application(key));
             let spread = first.new_session(&said).map_err(configuration)?;
             Ok(Arc::new(OnExecutors {

@@ -4,6 +4,7 @@
 //! Pure: files and variables have been read before, so that every rule can be tested.
 
 mod aws;
+pub mod hadoop_site;
 mod local;
 mod sources;
 #[cfg(test)]

@@ -274,6 +274,7 @@ fn is_store_option(name: &str) -> bool {
         || name.parse::<AzureConfigKey>().is_ok()
         || name.parse::<ClientConfigKey>().is_ok()
         || crate::store::options::is_own(name)
+        || name.starts_with(firesteel_common::hadoop::STORE_OPTION)
 }
 
 pub const EXCLUDED_RULES: &str = table::EXCLUDED_RULES.about.name;

@@ -14,6 +14,7 @@ use crate::work::Work;
 use arrow::array::RecordBatch;
 use datafusion::error::DataFusionError;
 use datafusion::logical_expr::LogicalPlan;
+use firesteel_common::hadoop;
 use firesteel_spark_files::{Files, Scan};
 use firesteel_spark_functions as functions;
 use firesteel_spark_plans::Resolved;
@@ -254,14 +255,34 @@ impl<'a> StatementContext<'a> {
             );
             std::path::Path::new(&path).exists().then_some(path)
         };
-        let paths: Vec<String> =
-            paths.iter().map(|path| sent(path).unwrap_or_else(|| self.absolute(path))).collect();
+        let paths: Vec<String> = paths
+            .iter()
+            .map(|path| sent(path).map_or_else(|| self.data_path(path), Ok))
+            .collect::<Result<_, _>>()?;
         let mut options = options.clone();
         for key in ["path", "basepath"] {
-            options.entry(key.to_owned()).and_modify(|path| *path = self.absolute(path));
+            if let Some(path) = options.get_mut(key) {
+                *path = self.data_path(path)?;
+            }
         }
         paths.iter().chain(options.get("path")).try_for_each(|path| self.check_store(path))?;
         self.with_files(async |files| files.read(format, schema, &options, &paths).await)
+    }
+
+    /// The [absolute](Self::absolute) path of data. It fails where Hadoop would take it for another file system's.
+    pub fn data_path(&self, path: &str) -> Result<String, Condition> {
+        if !path.contains("://") && !path.starts_with("file:") {
+            self.check_hadoop("paths")?;
+        }
+        Ok(self.absolute(path))
+    }
+
+    /// Fails if one of Hadoop's or Hive's settings of this scope is unsupported.
+    pub(crate) fn check_hadoop(&self, scope: &str) -> Result<(), Condition> {
+        match hadoop::refusal(scope, self.functions.conf.all()) {
+            Some(message) => Err(Condition { message, ..Condition::unsupported("a setting of Hadoop") }),
+            None => Ok(()),
+        }
     }
 
     /// The keys of stores are settings of the application, so it has to have begun.

@@ -24,7 +24,7 @@ pub struct Directory {
 
 impl Directory {
     pub fn open(cx: &StatementContext<'_>, path: &str) -> Result<Self, Condition> {
-        let path = cx.absolute(path);
+        let path = cx.data_path(path)?;
         cx.with_files(async |files| Ok(Self { location: files.location(&path)?, runtime: Handle::current() }))
     }
 

@@ -1,6 +1,7 @@
 //! A session's settings: what clients ask for, set and read.
 
 use crate::extensions::Extensions;
+use firesteel_common::hadoop;
 use firesteel_common::settings::{CONNECTION, WRITE_ID};
 use firesteel_sources::warehouse::{WAREHOUSE_DIR, WarehouseSettings};
 use firesteel_spark_settings::{Setting, warning};
@@ -114,7 +115,9 @@ impl Settings {
                 .with("key", format!("\"{key}\"")));
         }
         let is_of_session = key == WRITE_ID.about.name || key.starts_with(CONNECTION);
-        if self.begun && !is_of_session && OF_APPLICATION.iter().any(|prefix| key.starts_with(prefix)) {
+        let is_of_application = OF_APPLICATION.iter().any(|prefix| key.starts_with(prefix))
+            || hadoop::is_for_stores(hadoop::bare_name(key));
+        if self.begun && !is_of_session && is_of_application {
             let message = format!(
                 "{key} belongs to the application, which runs already: set it in the builder, or when submitting"
             );

@@ -164,7 +164,7 @@ impl StatementContext<'_> {
 
     /// A path that means the same to every application.
     pub fn location(&self, path: &str) -> Result<String, Condition> {
-        let path = self.absolute(path);
+        let path = self.data_path(path)?;
         let local = path.strip_prefix("file:").unwrap_or(&path);
         if local.starts_with('/') || path.contains("://") {
             return Ok(path);

@@ -87,6 +87,13 @@ pub fn check_options(
     let rows = || rows_of(format);
     let mut warnings = Vec::new();
     for (name, value) in options.iter().filter(|_| FORMATS.contains(&format)) {
+        if firesteel_common::hadoop::has_effect(name) {
+            let message = format!(
+                "{name} is not supported as an option of one read or write; set spark.hadoop.{name} in the session's builder"
+            );
+            return Err(Condition { message, ..Condition::unsupported(name) });
+        }
+
         let mut alike = rows().filter(|row| row.is_called(name)).peekable();
         if alike.peek().is_none() {
             let near = suggestion("", name, rows().map(|row| row.name));

@@ -15,6 +15,7 @@ mod whole;
 use address::Kind;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::object_store::ObjectStoreRegistry;
+use firesteel_common::hadoop::StoreAddress;
 use firesteel_sources::files::disk::LocalDisk;
 use object_store::ObjectStore;
 use options::Patience;
@@ -41,7 +42,6 @@ impl Stores {
     }
 
     fn make(&self, root: &Url) -> Result<Arc<dyn ObjectStore>> {
-        options::check_endpoints(&self.options)?;
         let patience = Patience::parse(&self.options)?;
         let shown = || address::shown(root, "");
         let kind = Kind::of(root).ok_or_else(|| {
@@ -50,7 +50,17 @@ impl Stores {
                 shown()
             ))
         })?;
-        let opened = open::open(kind, root, &self.options, &patience).map_err(|error| {
+        let scope = match kind {
+            Kind::S3 => "s3",
+            Kind::Azure => "azure",
+            Kind::Google => "gcs",
+            Kind::Http => "other",
+        };
+        let store = StoreAddress { scope, user: root.username(), host: root.host_str().unwrap_or_default() };
+        let options = store.options(&self.options).map_err(DataFusionError::Configuration)?;
+        options::check_endpoints(&options)?;
+
+        let opened = open::open(kind, root, &options, &patience).map_err(|error| {
             DataFusionError::Configuration(format!(
                 "cannot reach {}: {error}\nhint: give the store's options as --conf firesteel.store.NAME=VALUE, such as aws_region, \
                  aws_endpoint, google_service_account, azure_storage_account_name",

@@ -133,7 +133,7 @@ impl Connector for DeltaConnector {
         request: SourceRequest<'_>,
     ) -> Result<SourceDefinition, Condition> {
         request.check_no_schema()?;
-        stream_source::define(cx, cx.absolute(request.required_path()?), request.options)
+        stream_source::define(cx, cx.data_path(request.required_path()?)?, request.options)
     }
 
     fn sink_support(&self, _: &str) -> Option<SinkSupport> {
@@ -151,7 +151,7 @@ impl Connector for DeltaConnector {
             let path = request.path.as_deref();
             let path = match &request.table {
                 Some(name) => request.open_table(cx, name, path, Options::new())?.location().to_owned(),
-                None => cx.absolute(path.unwrap_or_default()),
+                None => cx.data_path(path.unwrap_or_default())?,
             };
             Ok(SinkTarget::Directory { connector: &Self, description: format!("DeltaSink[{path}]"), path })
         })

@@ -44,7 +44,7 @@ impl Connector for FileConnector {
         request: WriteRequest,
     ) -> Result<(), Condition> {
         cx.check_format(format)?;
-        let path = cx.absolute(required_path(path)?);
+        let path = cx.data_path(required_path(path)?)?;
         write::write_files(cx, &cx.resolve(&request.input)?, format, &path, &request, Vec::new())
     }
 
@@ -79,7 +79,7 @@ impl Connector for FileConnector {
         if !is_built_in(&request.format) {
             return Err(request.unsupported());
         }
-        let path = cx.absolute(request.required_path()?);
+        let path = cx.data_path(request.required_path()?)?;
         stream_source::define(
             cx,
             request.format,

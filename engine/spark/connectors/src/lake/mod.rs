@@ -117,7 +117,7 @@ pub fn lake_location(
     cx: &StatementContext<'_>,
     path: &str,
 ) -> Result<(String, firesteel_lake::FileIO), Condition> {
-    let path = cx.absolute(path);
+    let path = cx.data_path(path)?;
     cx.check_store(&path)?;
     cx.with_files(async |files| Ok((lake::location(&path)?, lake_io(&files))))
 }

@@ -33,7 +33,26 @@ impl StatementContext<'_> {
     /// The catalog of this name, or that of names without one.
     pub fn catalog(&self, name: Option<&str>) -> Result<Arc<dyn Catalog>, Condition> {
         let name = name.or(self.setting(CURRENT_CATALOG)).unwrap_or(DEFAULT_CATALOG);
+        self.check_catalog_settings(name)?;
         self.catalogs().get(name).cloned().map_err(of_catalog)
+    }
+
+    /// Fails if Spark would have this catalog's tables elsewhere.
+    fn check_catalog_settings(&self, name: &str) -> Result<(), Condition> {
+        if !name.eq_ignore_ascii_case(DEFAULT_CATALOG) {
+            let setting = |option| self.setting(&format!("spark.sql.catalog.{name}.{option}"));
+            let directory = setting("warehouse").filter(|_| setting("uri").is_none());
+            return directory.map_or(Ok(()), |directory| self.data_path(directory).map(drop));
+        }
+
+        let given = self.functions.conf.all();
+        if given.get("spark.sql.catalogImplementation").is_none_or(|kind| kind == "hive") {
+            self.check_hadoop("metastore")?;
+        }
+        match given.get(firesteel_sources::warehouse::WAREHOUSE_DIR) {
+            Some(directory) => self.data_path(directory).map(drop),
+            None => self.check_hadoop("warehouse"),
+        }
     }
 
     /// Waits for a call of a catalog.
