@@ -3,6 +3,7 @@
 //! They are translated by a list, because librdkafka has properties that load libraries and run commands.
 
 use crate::error::{Result, invalid};
+use firesteel_common::key_table::KeyTable;
 use firesteel_types::{Condition, Options};
 use regex::{Captures, Regex};
 use serde::{Deserialize, Serialize};
@@ -59,18 +60,7 @@ const RENAMED: [(&str, &str, Option<Role>); 6] = [
     ("max.request.size", "message.max.bytes", Some(Role::Producer)),
 ];
 
-/// Ignoring one of these would give other messages than its user expects.
-const REFUSED: [(&str, &str); 9] = [
-    ("auto.offset.reset", "the option startingOffsets"),
-    ("enable.auto.commit", "checkpointLocation, which keeps the offsets"),
-    ("interceptor.classes", "a StreamingQueryListener"),
-    ("key.deserializer", "a cast of the column key"),
-    ("key.serializer", "a column key of text or bytes"),
-    ("partitioner.class", "a column partition"),
-    ("transactional.id", "a key by which readers drop duplicates"),
-    ("value.deserializer", "a cast of the column value, or from_json"),
-    ("value.serializer", "a column value of text or bytes"),
-];
+pub static KEYS: LazyLock<KeyTable> = LazyLock::new(|| KeyTable::parse(include_str!("keys.txt")));
 
 const CONSUMER_DEFAULTS: [(&str, &str); 11] = [
     ("auto.offset.reset", "error"),
@@ -126,8 +116,11 @@ impl ClientConfig {
         if given.get("bootstrap.servers").is_none_or(|servers| servers.trim().is_empty()) {
             return Err(invalid("Kafka needs the option kafka.bootstrap.servers, such as broker:9092"));
         }
-        if let Some((name, instead)) = REFUSED.iter().find(|(name, _)| given.contains_key(*name)) {
-            return Err(invalid(format!("the option kafka.{name} is not supported; use {instead}")));
+        let refusal = given.iter().find_map(|(name, value)| {
+            KEYS.find("kafka", name)?.refusal(&format!("the option kafka.{name}"), value)
+        });
+        if let Some(refusal) = refusal {
+            return Err(invalid(refusal));
         }
         let defaults: &[_] = if role == Role::Consumer { &CONSUMER_DEFAULTS } else { &PRODUCER_DEFAULTS };
         let mut properties: BTreeMap<_, _> =

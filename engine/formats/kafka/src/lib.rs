@@ -10,7 +10,7 @@ mod read;
 mod topics;
 mod write;
 
-pub use config::{ClientConfig, Role};
+pub use config::{ClientConfig, KEYS, Role};
 pub use error::is_retryable;
 pub use format::KafkaFormat;
 pub use options::{KafkaReadOptions, Position, Subscription};

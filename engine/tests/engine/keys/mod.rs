@@ -24,3 +24,8 @@ fn settings_and_properties_of_the_lake_connectors() {
 fn properties_of_the_jdbc_drivers() {
     assert_classed(&firesteel_jdbc::KEYS, include_str!("jdbc.txt"), &["PostgreSQL", "MySQL", "SQLite"]);
 }
+
+#[test]
+fn settings_of_kafkas_client() {
+    assert_classed(&firesteel_kafka::KEYS, include_str!("kafka.txt"), &["kafka"]);
+}
