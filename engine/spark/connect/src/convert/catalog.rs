@@ -100,9 +100,10 @@ pub(super) fn question(catalog: wire::Catalog) -> Result<Node, Condition> {
         CatType::DropGlobalTempView(view) => {
             (CatalogCommand::DropGlobalTempView, none().with("view", view.view_name))
         }
-        CatType::DropTable(old) => {
-            (CatalogCommand::DropTable, table(old.table_name).flag("if_exists", old.if_exists))
-        }
+        CatType::DropTable(old) => (
+            CatalogCommand::DropTable,
+            table(old.table_name).flag("if_exists", old.if_exists).flag("purge", old.purge),
+        ),
         CatType::DropView(old) => {
             (CatalogCommand::DropView, none().with("view", old.view_name).flag("if_exists", old.if_exists))
         }

@@ -45,6 +45,11 @@ impl Reader<'_> {
                 condition: self.expression(&filter.condition)?,
             },
             RelType::Zip(zip) => self.zip(&zip)?,
+            RelType::Join(join) if join.join_data_type.is_some() => {
+                return Err(
+                    Condition::unsupported("joinWith").instead("join, with struct(\"*\") of each side")
+                );
+            }
             RelType::Join(join) => self.join(&join)?,
             RelType::LateralJoin(join) => Node::Join {
                 left: self.input(&join.left)?,

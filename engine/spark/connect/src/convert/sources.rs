@@ -176,6 +176,10 @@ fn source(read: wire::Read, conf: &SqlConf) -> Result<Node, Condition> {
         ReadType::NamedTable(table) => {
             Node::Table { name: parse_name(&table.unparsed_identifier)?, options: options(&table.options) }
         }
+        ReadType::DataSource(source) if source.source_name.is_some() => {
+            return Err(Condition::unsupported("a name for a streaming source")
+                .instead("sources without names, which a checkpoint knows by their order"));
+        }
         ReadType::DataSource(mut source) if !source.predicates.is_empty() => {
             let predicates = serde_json::json!(std::mem::take(&mut source.predicates)).to_string();
             source.options.insert(PREDICATES.to_owned(), predicates);

@@ -160,7 +160,7 @@ pub fn run_command(
             yes_or_no(cx.drop_temporary(&[GLOBAL.to_owned(), last(wanted("view")?)]))
         }
         CatalogCommand::DropTable => {
-            cx.drop_table(&name(arguments)?, flag("if_exists"), false, false).map(|()| one())?
+            cx.drop_table(&name(arguments)?, flag("if_exists"), false, flag("purge")).map(|()| one())?
         }
         CatalogCommand::DropView => {
             cx.drop_table(&parse_name(wanted("view")?)?, flag("if_exists"), true, false).map(|()| one())?
