@@ -9,6 +9,8 @@ from pathlib import Path
 
 import pyspark
 from cases import FORMATS, cases_of
+from programs import Program
+from pyspark.sql import SparkSession
 from runner import answers_file, read_answers, run_case, start_session
 
 # These only save time.
@@ -17,6 +19,7 @@ SMALL = {
     "spark.ui.showConsoleProgress": "false",
     "spark.driver.extraJavaOptions": "-XX:TieredStopAtLevel=1 -XX:ReservedCodeCacheSize=256m -XX:+UseSerialGC",
     "spark.sql.shuffle.partitions": "1",
+    "spark.sql.sources.parallelPartitionDiscovery.parallelism": "1",
     "spark.sql.codegen.wholeStage": "false",
     "spark.sql.codegen.factoryMode": "NO_CODEGEN",
     "spark.databricks.delta.snapshotPartitions": "1",
@@ -59,7 +62,7 @@ def compile_dialect(root: Path) -> Path:
     return classes
 
 
-def record(format_name: str, jars: list[Path], only: list[str] | None, root: Path) -> None:
+def start_spark(format_name: str, jars: list[Path], root: Path) -> SparkSession:
     class_path = [str(jar.resolve()) for jar in jars]
     if format_name == "jdbc":
         class_path.append(str(compile_dialect(root)))
@@ -70,8 +73,21 @@ def record(format_name: str, jars: list[Path], only: list[str] | None, root: Pat
     for key, value in (SMALL | connector_settings(format_name)).items():
         arguments += ["--conf", f"{key}={value}"]
     os.environ["PYSPARK_SUBMIT_ARGS"] = shlex.join([*arguments, "pyspark-shell"])
-    spark = start_session(root)
+    return start_session(root)
 
+
+def record_programs(format_name: str, jars: list[Path], seeds: list[int], root: Path) -> None:
+    spark = start_spark(format_name, jars, root)
+    with answers_file(f"programs.{format_name}").open("w", buffering=1) as file:
+        print(f"# Spark {spark.version}", *(jar.stem for jar in jars), file=file)
+        for seed in seeds:
+            for number, (_, answer) in enumerate(Program(spark, root, format_name, seed).run()):
+                print(f"{seed}.{number} {answer}", file=file)
+    spark.stop()
+
+
+def record(format_name: str, jars: list[Path], only: list[str] | None, root: Path) -> None:
+    spark = start_spark(format_name, jars, root)
     answers = read_answers(format_name) if only else {}
     lines = [" ".join([f"# Spark {spark.version}", *(jar.stem for jar in jars)])]
     for case in cases_of(format_name):
@@ -86,13 +102,17 @@ def record(format_name: str, jars: list[Path], only: list[str] | None, root: Pat
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("format", choices=FORMATS)
+    parser.add_argument("format", choices=[*FORMATS, "postgresql"])
     parser.add_argument("jars", nargs="*", type=Path, metavar="JAR")
     parser.add_argument("--only", nargs="+", metavar="CASE", help="keep the recorded answers of the other cases")
+    parser.add_argument("--seeds", nargs="+", type=int, help="record these write programs in programs.FORMAT.txt")
     arguments = parser.parse_args()
 
     with tempfile.TemporaryDirectory() as root:
-        record(arguments.format, arguments.jars, arguments.only, Path(root))
+        if arguments.seeds:
+            record_programs(arguments.format, arguments.jars, arguments.seeds, Path(root))
+        else:
+            record(arguments.format, arguments.jars, arguments.only, Path(root))
 
 
 if __name__ == "__main__":

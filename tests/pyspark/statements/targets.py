@@ -1,5 +1,6 @@
 """How each format names, creates and reads the table or the path that a case works on."""
 
+import os
 import sqlite3
 from contextlib import closing
 from pathlib import Path
@@ -153,6 +154,25 @@ class JdbcTarget(Target):
         return show(self.spark.read.jdbc(self.url, self.name)) if self.exists() else NO_TABLE
 
 
+class PostgresTarget(JdbcTarget):
+    """A table in the server that DATABASE_URL, DATABASE_USER and DATABASE_PASSWORD_FILE describe."""
+
+    def __init__(self, spark: SparkSession, root: Path, format_name: str, case_name: str) -> None:
+        super().__init__(spark, root, format_name, case_name)
+        password = Path(os.environ["DATABASE_PASSWORD_FILE"]).read_text()
+        self.login = {"url": os.environ["DATABASE_URL"], "user": os.environ["DATABASE_USER"], "password": password}
+        for key, value in self.login.items():
+            spark.conf.set(f"spark.sql.catalog.jdbc_tables.{key}", value)
+
+    def save(self, writer: DataFrameWriter) -> None:
+        writer.options(**self.login).save(dbtable=self.name)
+
+
 def target_of(spark: SparkSession, root: Path, format_name: str, case_name: str) -> Target:
-    kinds: dict[str, type[Target]] = {"iceberg": LakeTarget, "paimon": LakeTarget, "jdbc": JdbcTarget}
+    kinds: dict[str, type[Target]] = {
+        "iceberg": LakeTarget,
+        "paimon": LakeTarget,
+        "jdbc": JdbcTarget,
+        "postgresql": PostgresTarget,
+    }
     return kinds.get(format_name, Target)(spark, root, format_name, case_name)

@@ -1,8 +1,10 @@
 //! Every statement and save mode gives Spark's recorded answer on every format: `tests/pyspark/statements`.
 
 use firesteel_tests::cluster::Cluster;
-use firesteel_tests::pyspark::{submit, with_workers};
+use firesteel_tests::databases::{Database, Kind};
+use firesteel_tests::pyspark::{environment, file, installed, printed, submit, with_workers};
 use firesteel_tests::{Share, pytest};
+use std::process::Command;
 
 fn assert_sparks_answers(format: &str) {
     let Some(cluster) = with_workers(Cluster::start(0, 1), 0) else { return };
@@ -50,4 +52,23 @@ fn json_gives_sparks_answers() {
 #[test]
 fn orc_gives_sparks_answers() {
     assert_sparks_answers("orc");
+}
+
+#[test]
+fn write_programs_leave_sparks_rows() {
+    let Some(cluster) = with_workers(Cluster::start(0, 1), 0) else { return };
+    let Some(server) = Database::start(Kind::Postgres) else { return };
+    for format in ["parquet", "delta", "iceberg", "paimon", "postgresql"] {
+        let mut command = submit(&cluster, &["--master", "local"], &pytest::runner());
+        command.env("STATEMENT_FORMAT", format).envs(server.variables());
+        command.envs(firesteel_tests::is_long().then_some(("FIRESTEEL_TEST_LONG", "1")));
+        pytest::assert_passes(&mut command, "statements/test_programs.py", Share::ALL);
+    }
+}
+
+#[test]
+fn each_field_of_spark_connect_has_a_class() {
+    let Some(_) = installed("versions") else { return };
+    let mut python = Command::new(environment().join("bin/python"));
+    assert_eq!(printed(python.arg(file("checks/protocol_fields.py"))), "");
 }
