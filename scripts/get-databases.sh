@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Finds PostgreSQL and MariaDB for the tests, or unpacks Debian's packages of them. It installs no package and starts no service.
-# MariaDB is under the GPL and no part of Firesteel. Without the servers their tests say that they have not looked.
+# Finds PostgreSQL, PgBouncer and MariaDB for the tests, or unpacks Debian's packages; MySQL is conda-forge's. It starts no service.
+# MariaDB and MySQL are under the GPL and no part of Firesteel. Without the servers their tests say that they have not looked.
 #
 # usage: scripts/get-databases.sh     on Debian or Ubuntu, as any user; quiet when they are there already
 set -eu
@@ -65,3 +65,5 @@ provide() {
 umask 022
 provide postgresql "postgresql postgresql-client" 'usr/lib/postgresql/*/bin/postgres' 'usr/lib/postgresql/*/bin/psql'
 provide mariadb "mariadb-server-core mariadb-client-core" usr/sbin/mariadbd usr/bin/mariadb-install-db usr/bin/mariadb
+provide pgbouncer pgbouncer usr/sbin/pgbouncer
+scripts/get-conda.sh mysql-server 9.6.0

@@ -26,6 +26,7 @@ pub mod programs;
 pub mod pyspark;
 pub mod pytest;
 pub mod s3;
+pub mod side_servers;
 pub mod stand_in;
 pub mod statements;
 pub mod status;

@@ -24,7 +24,9 @@ class Properties(dict[str, str]):
 
 
 class Connection:
-    def __init__(self, session: Any, url: str, user: str | dict[str, str] | None = None, password: str | None = None) -> None:
+    def __init__(
+        self, session: Any, url: str, user: str | dict[str, str] | None = None, password: str | None = None
+    ) -> None:
         self._client = session.client
         self._id = str(uuid.uuid4())
         self._is_postgres = url.lower().startswith("jdbc:postgres")
@@ -40,7 +42,9 @@ class Connection:
         import pyarrow as pa
         from pyspark.sql.connect import proto
 
-        external = proto.ExecuteExternalCommand(runner="jdbc", command=name, options={**options, "connection id": self._id})
+        external = proto.ExecuteExternalCommand(
+            runner="jdbc", command=name, options={**options, "connection id": self._id}
+        )
         _, properties, _ = self._client.execute_command(proto.Command(execute_external_command=external))
         rows = pa.ipc.open_stream(properties["sql_command_result"].local_relation.data).read_all()
         return json.loads(rows[0][0].as_py())

@@ -23,13 +23,13 @@ def options(table=None, **more):
     return {"url": URL, **credentials(), **({"dbtable": table} if table else {}), **more}
 
 
-def connect():
+def connect(url=URL):
     """A connection past Spark and Firesteel, which commits each statement."""
     if KIND == "sqlite":
         import sqlite3
 
         return sqlite3.connect(URL.removeprefix("jdbc:sqlite:"), isolation_level=None)
-    address = urlsplit(URL.removeprefix("jdbc:"))
+    address = urlsplit(url.removeprefix("jdbc:"))
     common = {"host": address.hostname, "port": address.port, "autocommit": True, **credentials()}
     if KIND == "postgresql":
         import psycopg

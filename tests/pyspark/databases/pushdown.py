@@ -1,6 +1,6 @@
 """Random filters and aggregates over awkward values give the same rows with and without pushdown.
 
-Filters on strings follow the collation, as in Spark, so only those on a binary one are compared. guest.py has the others.
+Filters on strings follow the collation, as in Spark, so only those on a binary one are compared. test_mysql.py has the others.
 
 usage: pushdown.py SEED ROUNDS
 """

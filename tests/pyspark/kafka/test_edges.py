@@ -164,3 +164,15 @@ def test_mistakes(topic, tmp_path):
     ]:
         with refused(words):
             frame.write.save(format="kafka", topic=topic, **{"kafka.bootstrap.servers": SERVERS})
+
+
+def test_a_copy_keeps_order_and_bytes(topic, tmp_path):
+    send(topic, *map(str, range(30000)), key=b"\0\xc8")
+    create("copy")
+    frame = read(topic, spark.readStream).where("value IS NOT NULL").selectExpr("string(key)", "string(value)")
+    writer = frame.writeStream.format("kafka").option("kafka.bootstrap.servers", SERVERS).trigger(availableNow=True)
+    writer.start(topic="copy", checkpointLocation=str(tmp_path / "copy")).awaitTermination()
+
+    copy = read("copy", minPartitions=3).selectExpr("hex(key) AS key", "offset", "string(value) AS value")
+    same(rows(copy.selectExpr("max(key)", "count_if(offset = value)", "last(value)")), [("00C8", 30000, "29999")])
+    same(batches(frame.selectExpr("first(value)", "last(value)"), tmp_path / "ends", "update"), [(0, [("0", "29999")])])

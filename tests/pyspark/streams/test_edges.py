@@ -12,6 +12,7 @@ import shutil
 import socket
 import tarfile
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pandas as pd
@@ -392,3 +393,58 @@ def test_what_is_missing_is_named(home):
     ]:
         with refused(words):
             attempt()
+
+
+def test_each_query_has_its_own_views_and_settings(home):
+    both = threading.Barrier(2, timeout=100)
+    names = spark.range(1).selectExpr("id AS value", "'zero' AS name").cache()
+    found = {}
+
+    def start(owner):
+        def upsert(batch, _):
+            session = batch.sparkSession
+            batch.join(names, "value").withColumn("owner", F.lit(owner)).createOrReplaceTempView("updates")
+            session.catalog.cacheTable("updates")
+            session.conf.set("job.owner", owner)
+            both.wait()
+
+            def owner_in(session):
+                return session.sql("SELECT owner FROM updates").first().owner
+
+            with ThreadPoolExecutor() as pool:
+                in_thread = pool.submit(owner_in, session).result()
+            found[owner] = {
+                in_thread,
+                owner_in(spark),
+                owner_in(batch._jdf.sparkSession()),
+                session.conf.get("job.owner"),
+            }
+
+        return ticks().writeStream.foreachBatch(upsert).trigger(once=True).start()
+
+    for query in [start("orders"), start("refunds")]:
+        query.awaitTermination()
+    assert found == {"orders": {"orders"}, "refunds": {"refunds"}}
+    assert not spark.catalog.tableExists("updates") and spark.conf.get("job.owner", None) is None
+
+
+@pytest.mark.parametrize(("condition", "newest"), [("value < 2", 1), ("value < 3 AND at < timestamp_seconds(1)", 2)])
+@pytest.mark.parametrize("is_grouped", [False, True])
+def test_a_later_filter_counts_for_the_watermark_unless_it_reads_the_time(home, condition, newest, is_grouped):
+    frame = ticks().withColumn("at", F.timestamp_seconds("value")).withWatermark("at", "1 second")
+    frame = frame.select("at", "value").where(condition)
+    if is_grouped:
+        frame = frame.groupBy(F.window("at", "1 hour")).count()
+
+    query = finish(frame.writeStream.format("noop"), home, outputMode="update")
+    assert query.recentProgress[0].eventTime["max"] == f"1970-01-01T00:00:0{newest}.000Z"
+
+
+def test_bytes_that_are_not_utf8(home):
+    given = ["00C8", "00C9", "E282", "F48FBA80"]
+    frame = spark.createDataFrame([(digits,) for digits in given], "h string").selectExpr("string(unhex(h)) AS s")
+    frame.distinct().write.parquet(f"{home}/keys")
+    assert rows(spark.read.parquet(f"{home}/keys").selectExpr("hex(s)")) == [(digits,) for digits in given]
+
+    decoded = frame.select("s", F.array("s"), F.udf(ascii)("s"), F.is_valid_utf8("s")).first()
+    assert tuple(decoded) == ("\0\ufffd", ["\0\ufffd"], ascii("\0\ufffd"), False)

@@ -49,6 +49,7 @@ mod rdd;
 mod reference;
 mod replication;
 mod rows;
+mod safe_writes;
 mod said;
 mod security;
 mod spark_commands;

@@ -12,6 +12,13 @@ fn sources_sinks_and_checkpoints() {
 }
 
 #[test]
+fn sources_sinks_and_checkpoints_in_several_tasks() {
+    let Some(cluster) = with_workers(Cluster::start(0, 1), 1) else { return };
+    let mut command = submit(&cluster, &["--conf", "spark.sql.files.openCostInBytes=0"], &pytest::runner());
+    pytest::assert_passes(&mut command, "streams/test_edges.py", Share::ALL);
+}
+
+#[test]
 fn random_batches_end_as_one_query_over_all_rows() {
     let Some(cluster) = with_workers(Cluster::start(0, 1), 1) else { return };
     let mut script = submit(&cluster, &["--deploy-mode", "cluster"], &file("streams/random_batches.py"));

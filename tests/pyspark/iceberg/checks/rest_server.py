@@ -28,6 +28,9 @@ class Catalog:
         # The status with which the next commit is answered, after it has been applied.
         self.next_answer = None
         self.has_transactions = True
+        self.overrides = {"prefix": "main"}
+        # The statuses with which the next requests for a table are refused.
+        self.refusals = []
         server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         server.catalog = self
         self.uri = f"http://127.0.0.1:{server.server_port}"
@@ -76,7 +79,7 @@ class Catalog:
     def route(self, method, path, query, body):
         match method, path:
             case "GET", ["config"]:
-                return {"defaults": {}, "overrides": {"prefix": "main"}}
+                return {"defaults": {}, "overrides": self.overrides}
             case "POST", ["main", "transactions", "commit"] if self.has_transactions:
                 return self.commit(body["table-changes"])
             case "POST", ["main", "tables", "rename"]:
@@ -95,6 +98,8 @@ class Catalog:
         raise Refusal(404, "there is no such thing")
 
     def route_in(self, namespace, method, path, query, body):
+        if self.refusals:
+            raise Refusal(self.refusals.pop(), "it is busy")
         match method, path:
             case "GET", []:
                 return {"namespace": namespace.split("."), "properties": self.namespaces[namespace]}

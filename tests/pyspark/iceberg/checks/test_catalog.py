@@ -2,12 +2,16 @@
 
 import contextlib
 import datetime
+import os
 import uuid
 from types import SimpleNamespace
 
 import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
+import rest_server
+from pyiceberg.manifest import DataFile, DataFileContent, FileFormat
+from pyiceberg.typedef import Record
 from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
 from session import connect
@@ -177,3 +181,73 @@ def test_only_a_purge_deletes_files(lake, tmp_path):
     rows("DROP TABLE lake.db.b")
     rows("DROP TABLE lake.db.a PURGE")
     assert {file.parts[-3] for file in files(tmp_path) if "data" in file.parts} == {"first"}, files(tmp_path)
+
+
+@only_rest
+def test_a_busy_catalog_at_another_address(lake, tmp_path):
+    entrance = rest_server.Catalog(tmp_path)
+    entrance.overrides["uri"] = lake.server.uri
+    spark.conf.set("spark.sql.catalog.lake.uri", entrance.uri)
+    lake.server.refusals = [503, 429]
+    assert both() == [(1, None)]
+
+
+def import_file(table, file, partition, authority=""):
+    pq.write_table(pa.table({"n": [2]}, table.schema().select("n").as_arrow()), file)
+    entry = DataFile.from_args(
+        content=DataFileContent.DATA,
+        file_path=f"file://{authority}{file}",
+        file_format=FileFormat.PARQUET,
+        partition=Record(*partition),
+        record_count=1,
+        file_size_in_bytes=file.stat().st_size,
+    )
+    entry.spec_id = table.spec().spec_id
+    with table.transaction() as change, change.update_snapshot().fast_append() as append:
+        append.append_data_file(entry)
+
+
+@only_sql
+def test_an_imported_file_has_its_partition_value_from_the_manifest(lake, tmp_path):
+    rows("INSERT INTO lake.db.b VALUES (1)")
+    rows("ALTER TABLE lake.db.b ADD COLUMN shop STRING")
+    rows("ALTER TABLE lake.db.b ADD PARTITION FIELD shop")
+    import_file(lake.catalog.load_table("db.b"), tmp_path / "imported.parquet", ["north"])
+
+    rows("UPDATE lake.db.b SET n = n + 10")
+    assert rows("SELECT * FROM lake.db.b") == [(11, None), (12, "north")]
+
+
+@only_sql
+def test_a_file_under_another_authority_is_no_orphan(lake, tmp_path):
+    file = files(tmp_path).pop().with_name("imported.parquet")
+    import_file(lake.catalog.load_table("db.a"), file, [0], "localhost")
+    os.utime(file, (1e9, 1e9))
+
+    with contextlib.suppress(PySparkException):
+        rows("CALL lake.system.remove_orphan_files('db.a')")
+    assert file.exists()
+
+
+@only_sql
+def test_the_name_mapping_follows_new_columns(lake, tmp_path):
+    def add_file(name, **columns):
+        pq.write_table(pa.table(columns), tmp_path / name)
+        lake.catalog.load_table("db.b").add_files([str(tmp_path / name)])
+
+    add_file("before.parquet", n=pa.array([1], pa.int32()))
+    rows("ALTER TABLE lake.db.b ADD COLUMN note STRING")
+    add_file("after.parquet", note=["x"])
+    assert rows("SELECT * FROM lake.db.b") == [(1, None), (None, "x")]
+
+
+@only_sql
+def test_a_merge_beside_a_compaction_of_another_partition(other):
+    rows("INSERT INTO lake.db.a VALUES (2), (50)")
+    rows("START TRANSACTION")
+    rows("MERGE INTO lake.db.a t USING (SELECT 50 AS n) s ON t.n = s.n WHEN MATCHED THEN UPDATE SET n = 51")
+    [(rewritten, *_)] = rows(
+        "CALL lake.system.rewrite_data_files('db.a', options => map('min-input-files', '2'))", other
+    )
+    rows("COMMIT")
+    assert (rewritten, both()) == (2, [(54, None)])

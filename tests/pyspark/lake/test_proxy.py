@@ -1,0 +1,36 @@
+"""A commit to S3 is whole or absent, whichever request fails. Hadoop's settings of the bucket lead to the proxy."""
+
+import os
+
+import pytest
+from faulty_proxy import HTTP_FAULTS, HttpHandler, Proxy
+from pyspark.errors import PySparkException
+from pyspark.sql import SparkSession
+
+MINIO = f"http://127.0.0.1:{os.environ['MINIO_PORT']}"
+proxy = Proxy(HttpHandler, int(os.environ["MINIO_PORT"]))
+SETTINGS = {
+    "spark.hadoop.fs.s3a.endpoint": MINIO,
+    "spark.hadoop.fs.s3a.access.key": "wrong",
+    "spark.hadoop.fs.s3a.secret.key": "wrong",
+    "spark.hadoop.fs.s3a.bucket.tables.endpoint": f"http://{proxy.address}",
+    "spark.hadoop.fs.s3a.bucket.tables.access.key": "minio-test-key",
+    "fs.s3a.bucket.tables.secret.key": "minio-test-key",
+    "fs.s3a.bucket.vault.encryption.algorithm": "SSE-KMS",
+}
+spark = SparkSession.builder.config(map=SETTINGS).getOrCreate()
+
+
+@pytest.mark.parametrize("kind", ["delta", "iceberg", "paimon"])
+@pytest.mark.parametrize("fault", HTTP_FAULTS)
+def test_append(fault, kind):
+    path = f"s3a://tables/{kind}/{fault.replace(' ', '_')}"
+    writer = spark.range(2).write.format(kind).mode("append")
+    writer.save(path)
+
+    proxy.sweep(fault, lambda: writer.save(path), lambda: len(spark.read.load(path, kind).collect()))
+
+
+def test_nothing_is_written_without_its_encryption():
+    with pytest.raises(PySparkException, match=r"fs\.s3a\.encryption\.algorithm is not supported"):
+        spark.range(2).write.parquet("s3a://vault/t")

@@ -1,0 +1,208 @@
+"""Writes and maintenance keep what Spark keeps. Each case has a new session, and a table `$t`."""
+
+import json
+import os
+
+import pyarrow as pa
+import pyarrow.parquet as pq
+import pytest
+from pyspark.errors import PySparkException
+from pyspark.sql import SparkSession
+
+first_session = SparkSession.builder.getOrCreate()
+
+
+class Table:
+    def __init__(self, kind, root):
+        self.kind = kind
+        self.spark = first_session.newSession()
+        self.path = root / ("default.db" if kind == "paimon" else "default") / "t"
+        self.name = f"delta.`{self.path}`" if kind == "delta" else "lake.default.t"
+        if kind != "delta":
+            self.spark.conf.set("spark.sql.catalog.lake", f"org.apache.{kind}.spark.SparkCatalog")
+            self.spark.conf.set("spark.sql.catalog.lake.warehouse", str(root))
+        if kind == "iceberg":
+            self.spark.conf.set("spark.sql.catalog.lake.type", "hadoop")
+
+    def sql(self, statement="SELECT * FROM $t"):
+        return sorted(map(tuple, self.spark.sql(statement.replace("$t", self.name)).collect()))
+
+    def create(self, rest="PARTITIONED BY (p) AS SELECT 1 AS id, 7 AS p"):
+        self.sql(f"CREATE TABLE $t USING {self.kind} {rest}")
+
+    def actions(self, name):
+        lines = [line for file in sorted(self.path.glob("_delta_log/*.json")) for line in file.read_text().splitlines()]
+        return [action[name] for action in map(json.loads, lines) if name in action]
+
+    def commit_as_another_engine(self, **actions):
+        version = len(list(self.path.glob("_delta_log/*.json")))
+        lines = [json.dumps({name: action}) for name, action in actions.items()]
+        (self.path / f"_delta_log/{version:020}.json").write_text("\n".join(lines))
+
+    def age(self):
+        for file in self.path.rglob("*"):
+            os.utime(file, (1e9, 1e9))
+
+
+@pytest.fixture
+def t(request, tmp_path):
+    return Table(request.param, tmp_path)
+
+
+def formats(*kinds):
+    return pytest.mark.parametrize("t", kinds, indirect=True)
+
+
+def refused(words):
+    return pytest.raises(PySparkException, match=f"(?i){words}")
+
+
+@formats("delta", "iceberg", "paimon")
+def test_a_day_without_input_keeps_its_partition(t):
+    t.create()
+    t.sql("SET spark.sql.sources.partitionOverwriteMode = dynamic")
+    t.sql("INSERT OVERWRITE $t PARTITION (p = 7) SELECT 2 WHERE false")
+    assert t.sql() == [(1, 7)]
+
+
+@formats("delta")
+@pytest.mark.parametrize("option", ["replaceUsing", "replaceOn", "replace_where"])
+def test_what_narrows_an_overwrite_is_not_dropped(t, option):
+    t.create()
+    with refused(option):
+        t.spark.sql("SELECT 2 AS id, 8 AS p").write.option(option, "p").save(str(t.path), "delta", "overwrite")
+    assert t.sql() == [(1, 7)]
+
+
+@formats("paimon")
+def test_a_branch_is_not_main(t):
+    t.create()
+    t.sql("SET spark.paimon.branch = trial")
+    with refused("branch"):
+        t.sql("INSERT OVERWRITE $t VALUES (2, 7)")
+
+
+@formats("iceberg", "paimon")
+def test_the_calendar_of_plain_files_does_not_count(t):
+    t.create("AS SELECT id, DATE '0001-01-01' AS day FROM range(2)")
+    t.sql("SET spark.sql.parquet.datetimeRebaseModeInRead = LEGACY")
+    t.sql("DELETE FROM $t WHERE id = 1")
+    assert t.sql("SELECT string(day) FROM $t") == [("0001-01-01",)]
+
+
+@formats("iceberg")
+def test_a_rollback_after_a_replace(t):
+    t.sql("CREATE TABLE $t (id INT NOT NULL, amount INT COMMENT 'cents')")
+    t.sql("INSERT INTO $t VALUES (1, 100)")
+    [(good,)] = t.sql("SELECT snapshot_id FROM $t.snapshots")
+    t.sql("REPLACE TABLE $t AS SELECT 2 AS id, 0 AS amount")
+    t.sql(f"CALL lake.system.set_current_snapshot('default.t', {good})")
+    assert t.sql() == [(1, 100)]
+
+
+@formats("delta", "iceberg")
+def test_a_clean_up_keeps_hidden_directories_and_follows_no_link(t):
+    t.create()
+    partition = next(t.path.rglob("*.parquet")).parent
+    hidden = partition.parent / "_checkpoint_job=a/offsets"
+    orphan = partition / "orphan.parquet"
+    hidden.parent.mkdir()
+    hidden.touch()
+    orphan.touch()
+    t.age()
+    (partition.parent / "latest").symlink_to(partition)
+
+    t.sql("VACUUM $t" if t.kind == "delta" else "CALL lake.system.remove_orphan_files('default.t')")
+    assert (t.sql(), hidden.exists(), orphan.exists()) == ([(1, 7)], True, False)
+
+
+@formats("delta", "iceberg", "paimon")
+def test_a_short_file_is_named(t):
+    t.create()
+    file = next(t.path.rglob("*.parquet"))
+    file.write_bytes(file.read_bytes()[:50])
+    with refused(file.name):
+        t.sql()
+
+
+@formats("delta")
+def test_a_checkpoint_keeps_struct_statistics(t):
+    t.create("TBLPROPERTIES (delta.checkpointInterval = 1) AS SELECT 1 AS id")
+    t.sql("INSERT INTO $t VALUES (2)")
+    checkpoint = max(t.path.glob("_delta_log/*.parquet"))
+    actions = pq.read_table(checkpoint)
+    add = actions["add"].combine_chunks()
+    fields = {field.name: add.field(field.name) for field in add.type}
+    fields["stats_parsed"] = pa.array(json.loads(text or "null") for text in fields.pop("stats").to_pylist())
+    add = pa.StructArray.from_arrays(fields.values(), list(fields), mask=add.is_null())
+    pq.write_table(actions.drop_columns("add").append_column("add", add), checkpoint)
+    t.age()
+
+    t.sql("INSERT INTO $t VALUES (3)")
+    added = pq.read_table(max(t.path.glob("_delta_log/*.parquet")))["add"].drop_null().to_pylist()
+    assert sorted(json.loads(add["stats"])["maxValues"]["id"] for add in added) == [1, 2, 3]
+
+
+@formats("delta")
+def test_clustering_columns(t):
+    t.create("CLUSTER BY (k) TBLPROPERTIES (delta.columnMapping.mode = 'name') AS SELECT 1 AS id, 2 AS k")
+    assert [action["domain"] for action in t.actions("domainMetadata")] == ["delta.clustering"]
+    with refused("cluster"):
+        t.sql("ALTER TABLE $t DROP COLUMN k")
+
+    t.sql("ALTER TABLE $t CLUSTER BY (id)")
+    t.sql("ALTER TABLE $t DROP COLUMN k")
+    t.sql("OPTIMIZE $t")
+    assert t.sql() == [(1,)]
+
+
+@formats("delta")
+def test_a_symlink_manifest_does_not_go_stale(t):
+    t.create()
+    properties = {"delta.compatibility.symlinkFormatManifest.enabled": "true"}
+    t.commit_as_another_engine(metaData=t.actions("metaData")[0] | {"configuration": properties})
+    with refused("symlinkFormatManifest"):
+        t.sql("UPDATE $t SET id = 2")
+    assert t.sql() == [(1, 7)]
+
+
+@formats("delta")
+def test_a_column_widened_to_decimal(t):
+    t.create("AS SELECT 5 AS n")
+    [metadata] = t.actions("metaData")
+    metadata["schemaString"] = metadata["schemaString"].replace("integer", "decimal(14,2)")
+    features = {"readerFeatures": ["typeWidening"], "writerFeatures": ["typeWidening"]}
+    t.commit_as_another_engine(metaData=metadata, protocol={"minReaderVersion": 3, "minWriterVersion": 7} | features)
+    assert t.sql("SELECT string(n) FROM $t WHERE n > 4.5") == [("5.00",)]
+
+
+@formats("paimon")
+def test_snapshots_expire(t):
+    t.create("TBLPROPERTIES ('snapshot.num-retained.min' = 1, 'snapshot.num-retained.max' = 2) AS SELECT 0 AS id")
+    for statement in ["OVERWRITE $t VALUES (1)", "INTO $t VALUES (2)", "INTO $t VALUES (3)"]:
+        t.sql(f"INSERT {statement}")
+
+    assert t.sql() == [(1,), (2,), (3,)]
+    assert [len(list(t.path.rglob(name))) for name in ("*.parquet", "snapshot-*")] == [3, 2]
+
+
+@pytest.mark.parametrize("kind", ["parquet", "delta"])
+def test_another_default_file_system(kind, tmp_path):
+    spark = first_session.newSession()
+    spark.conf.set("spark.hadoop.fs.defaultFS", "s3a://bucket")
+    with refused("defaultFS"):
+        spark.range(1).write.save(f"{tmp_path}/t", kind)
+    assert list(tmp_path.iterdir()) == []
+
+    spark.range(1).write.save(f"file://{tmp_path}/t", kind)
+    assert spark.read.load(f"file://{tmp_path}/t", kind).count() == 1
+
+
+def test_a_metastore():
+    spark = first_session.newSession()
+    spark.conf.set("hive.metastore.uris", "thrift://metastore.invalid")
+    with refused("hive.metastore.uris"):
+        spark.sql("CREATE TABLE t AS SELECT 1 AS n")
+
+    spark.range(1).createTempView("v")
+    assert spark.sql("SELECT abs(id) FROM v").count() == 1

@@ -1,0 +1,66 @@
+//! No write destroys what Spark would keep: in administered databases, beside other engines, and behind a proxy.
+
+use firesteel_tests::cluster::Cluster;
+use firesteel_tests::databases::{Database, Kind};
+use firesteel_tests::minio::Minio;
+use firesteel_tests::pyspark::{installed, submit, with_workers};
+use firesteel_tests::side_servers::SideServer;
+use firesteel_tests::{Share, is_long, pytest};
+use std::process::Command;
+
+fn assert_passes(test_file: &str, prepare: impl FnOnce(&mut Command)) {
+    let Some(cluster) = with_workers(Cluster::start(0, 1), 0) else { return };
+    let mut command = submit(&cluster, &["--master", "local[2]"], &pytest::runner());
+    command.env("TZ", "UTC").envs(is_long().then_some(("FIRESTEEL_TEST_LONG", "1")));
+    prepare(&mut command);
+    pytest::assert_passes(&mut command, test_file, Share::ALL);
+}
+
+#[test]
+fn postgres_with_rights_triggers_a_subscriber_and_a_pooler() {
+    let Some(mut server) = Database::start(Kind::Postgres) else { return };
+    server.sql("ALTER SYSTEM SET wal_level = logical").unwrap();
+    server.restart();
+    let Some(pooler) = SideServer::pgbouncer(&server) else { return };
+
+    assert_passes("databases/test_postgres.py", |command| {
+        command.envs(server.variables()).env("PGBOUNCER_PORT", pooler.port().to_string());
+    });
+}
+
+#[test]
+fn mysql_with_rights_and_a_binary_log() {
+    let Some(server) = SideServer::mysql() else { return };
+    assert_passes("databases/test_mysql.py", |command| {
+        command.envs(server.mysql_variables());
+    });
+}
+
+#[test]
+fn lake_tables_keep_their_rows_and_metadata() {
+    assert_passes("lake/test_safety.py", |_| {});
+}
+
+#[test]
+fn postgres_behind_a_faulty_proxy() {
+    let Some(server) = Database::start(Kind::Postgres) else { return };
+    assert_passes("databases/test_proxy.py", |command| {
+        command.envs(server.variables());
+    });
+}
+
+#[test]
+fn a_rest_catalog_behind_a_faulty_proxy() {
+    let Some(pyiceberg) = installed("iceberg") else { return };
+    assert_passes("iceberg/checks/test_proxy.py", |command| {
+        command.env("PYTHONPATH", pyiceberg);
+    });
+}
+
+#[test]
+fn s3_behind_a_faulty_proxy() {
+    let Some(minio) = Minio::start() else { return };
+    assert_passes("lake/test_proxy.py", |command| {
+        command.env("MINIO_PORT", minio.port().to_string());
+    });
+}
