@@ -138,7 +138,8 @@ impl FileIO {
             Ok(Created::Unsupported) => {
                 Err(storage(format!("the store of {address} has no conditional put, which a commit needs")))
             }
-            Err(error) if error.is_denied() => Err(storage(format!("{address}: {error}"))),
+            // The store's client repeats requests, and an earlier one may have been carried out.
+            Err(error) if error.is_denied() => Ok(Attempt::Refused(storage(format!("{address}: {error}")))),
             Err(error) => Ok(Attempt::Unclear(storage(error).message)),
         }
     }
@@ -146,10 +147,11 @@ impl FileIO {
     /// Writes a file whose name nobody else has, durably.
     pub async fn create(&self, address: &str, content: Vec<u8>) -> Result<()> {
         match Location::parse(address)?.is_local() {
-            true if let Attempt::Unclear(cause) = self.try_create(address, content.clone()).await? => {
-                Err(storage(cause))
-            }
-            true => Ok(()),
+            true => match self.try_create(address, content).await? {
+                Attempt::Unclear(cause) => Err(storage(cause)),
+                Attempt::Refused(error) => Err(error),
+                Attempt::Committed | Attempt::Lost => Ok(()),
+            },
             false => self.replace(address, content).await,
         }
     }
