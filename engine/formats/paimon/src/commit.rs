@@ -15,7 +15,7 @@ use std::sync::Arc;
 const MERGE_FROM: usize = 30;
 const MERGED_BYTES_MAX: u64 = 8 << 20;
 /// The `commitIdentifier` of a batch job.
-const BATCH: i64 = i64::MAX;
+pub(crate) const BATCH: i64 = i64::MAX;
 
 pub async fn commit(
     table: &PaimonTable,

@@ -1,5 +1,6 @@
 //! Snapshot expiry after a commit. Only a table that sets a retention itself loses old versions.
 
+use crate::commit::BATCH;
 use crate::snapshot::Snapshot;
 use crate::table::PaimonTable;
 use firesteel_lake::error::{damaged, invalid};
@@ -20,7 +21,11 @@ pub struct Retention {
 
 impl Retention {
     pub fn of(definition: &Definition) -> Result<Option<Self>> {
-        if definition.is_on("write-only")
+        // A changelog with a retention of its own still needs the files.
+        let keeps_changelog =
+            definition.properties.keys().any(|key| key.starts_with("changelog.") && key.contains("retained"));
+        if keeps_changelog
+            || definition.is_on("write-only")
             || [MIN, MAX, TIME].iter().all(|key| definition.property(key).is_none())
         {
             return Ok(None);
@@ -82,6 +87,7 @@ pub async fn expire(table: &PaimonTable, retention: &Retention) -> Result<()> {
             break;
         }
         files.extend(files_of(table, &earliest).await?);
+        keep_write_id(table, &earliest).await?;
         earliest = next;
     }
     if files.is_empty() {
@@ -100,6 +106,25 @@ pub async fn expire(table: &PaimonTable, retention: &Retention) -> Result<()> {
     }
     table.io().replace(&directory.hint("EARLIEST"), earliest.id.to_string().into_bytes()).await?;
     table.io().delete(files.into_iter().collect()).await
+}
+
+fn write_id_file(table: &PaimonTable, app_id: &str) -> String {
+    // A file's name has at most 255 bytes.
+    let names = Vec::from_iter(app_id.as_bytes().chunks(100).map(firesteel_common::hex));
+    format!("{}/_firesteel/writes/{}.json", table.location(), names.join("/"))
+}
+
+/// The last version of a write id among the snapshots that have expired.
+pub async fn expired_write_version(table: &PaimonTable, app_id: &str) -> Result<Option<i64>> {
+    table.directory.find(&write_id_file(table, app_id)).await
+}
+
+async fn keep_write_id(table: &PaimonTable, snapshot: &Snapshot) -> Result<()> {
+    let version = snapshot.commit_identifier;
+    if version == BATCH || expired_write_version(table, &snapshot.commit_user).await? >= Some(version) {
+        return Ok(());
+    }
+    table.io().replace(&write_id_file(table, &snapshot.commit_user), version.to_string().into_bytes()).await
 }
 
 /// The files `tag/tag-NAME` or `consumer/consumer-NAME`.

@@ -1,6 +1,6 @@
 //! One version of a Paimon table.
 
-use crate::expiry::{Retention, expire};
+use crate::expiry::{Retention, expire, expired_write_version};
 use crate::schema::{self, Schema, SchemaFile};
 use crate::snapshot::{Directory, Snapshot};
 use crate::{Paimon, manifest};
@@ -556,10 +556,10 @@ impl LakeTable for PaimonTable {
     }
 
     async fn write_version(&self, app_id: &str) -> Result<Option<i64>> {
-        Ok(self
-            .newest_with(0, |snapshot| snapshot.commit_user == app_id)
-            .await?
-            .map(|snapshot| snapshot.commit_identifier))
+        match self.newest_with(0, |snapshot| snapshot.commit_user == app_id).await? {
+            Some(snapshot) => Ok(Some(snapshot.commit_identifier)),
+            None => expired_write_version(self, app_id).await,
+        }
     }
 
     fn next_snapshot_id(&self, _: uuid::Uuid) -> i64 {

@@ -15,7 +15,7 @@ const SCHEMA: &str = "schema/schema-0";
 
 async fn with_type(data_type: impl Into<Json>) -> Arc<dyn LakeTable> {
     let table = TestTable::absent(PAIMON);
-    let schema = json!({ "fields": [{ "id": 0, "name": "c", "type": data_type.into() }] });
+    let schema = json!({ "version": 3, "fields": [{ "id": 0, "name": "c", "type": data_type.into() }] });
     table.put(SCHEMA, schema.to_string()).await;
     table.open(&Paimon).await.unwrap().unwrap()
 }
