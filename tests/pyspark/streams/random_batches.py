@@ -41,7 +41,8 @@ QUERIES = [
 
 def prepared(rows):
     timed = rows.withColumn("t", F.timestamp_seconds("s")).withWatermark("t", "21 seconds")
-    return timed.where("id >= 0")
+    # It reads the event time, so the row that it drops still moves the watermark.
+    return timed.where("id >= 0 OR t IS NULL")
 
 
 def texts(frame):

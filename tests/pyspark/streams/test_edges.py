@@ -448,3 +448,17 @@ def test_bytes_that_are_not_utf8(home):
 
     decoded = frame.select("s", F.array("s"), F.udf(ascii)("s"), F.is_valid_utf8("s")).first()
     assert tuple(decoded) == ("\0\ufffd", ["\0\ufffd"], ascii("\0\ufffd"), False)
+
+
+def test_the_scripts_session_inside_a_batch(home):
+    found = []
+
+    def upsert(batch, _):
+        spark.conf.set("job.step", "upsert")
+        batch.createOrReplaceTempView("changes")
+        spark.sql("SELECT min(value) FROM changes").createOrReplaceTempView("changes")
+        found.append((*spark.table("changes").first(), batch.sparkSession.conf.get("job.step")))
+
+    for _ in range(2):
+        finish(ticks().writeStream.foreachBatch(upsert), home)
+    assert (found, spark.conf.get("job.step")) == ([(0, "upsert"), (4, "upsert")], "upsert")

@@ -33,6 +33,8 @@ pub struct Session {
     in_driver: OnceLock<Option<Arc<dyn EngineSession>>>,
     catalogs: Arc<OnceLock<Catalogs>>,
     state: Arc<Mutex<State>>,
+    /// Inside `foreachBatch`: the query's, which gets each change too. It is locked second.
+    query_state: Option<Arc<Mutex<State>>>,
     views: TemporaryViews,
     objects: Arc<Mutex<Objects>>,
     cache: Arc<Mutex<SessionCache>>,
@@ -82,6 +84,7 @@ impl Session {
             outlines: Arc::default(),
             transaction: Arc::default(),
             views: TemporaryViews::default(),
+            query_state: None,
             objects: Arc::default(),
             state: Arc::new(Mutex::new(State { settings: Settings::new(initial), database: None })),
         }
@@ -120,10 +123,14 @@ impl Session {
         }
     }
 
-    /// The script's `spark` inside a function of `foreachBatch`. Its settings and transaction are those
-    /// of `query`, so that they hold for the batch's writes and for no other query's.
+    /// The script's `spark` inside a function of `foreachBatch`. The settings that it changes and the
+    /// transaction that it starts hold for the batch's writes, as in release 0.3.
     pub fn inside(&self, query: &Self) -> Self {
-        query.with_views(self.views.inside(&query.views))
+        Self {
+            query_state: Some(Arc::clone(&query.state)),
+            transaction: Arc::clone(&query.transaction),
+            ..self.with_views(self.views.inside(&query.views))
+        }
     }
 
     fn with_views(&self, views: TemporaryViews) -> Self {
@@ -139,6 +146,7 @@ impl Session {
             in_driver: OnceLock::new(),
             catalogs: Arc::clone(&self.catalogs),
             state: Arc::clone(&self.state),
+            query_state: None,
             views,
             objects: Arc::clone(&self.objects),
             cache: Arc::clone(&self.cache),
@@ -190,7 +198,11 @@ impl Session {
 
     /// `with` must not ask the session for anything else: it is locked.
     pub fn settings<T>(&self, with: impl FnOnce(&mut Settings) -> T) -> T {
-        with(&mut self.state().settings)
+        let settings = &mut self.state().settings;
+        match &self.query_state {
+            Some(query) => settings.mirrored(&mut lock(query).settings, with),
+            None => with(settings),
+        }
     }
 
     pub fn view(&self, name: &str) -> Option<Arc<Table>> {
@@ -203,8 +215,8 @@ impl Session {
 
     /// False if there is one, and it is not to be replaced.
     pub fn add_view(&self, view: Table, replace: bool) -> bool {
-        let mut views = self.views.own();
         let key = view.name.to_lowercase();
+        let mut views = self.views.holder(&key);
         if !replace && views.contains_key(&key) {
             return false;
         }
@@ -284,7 +296,9 @@ impl Session {
     }
 
     pub fn use_database(&self, name: &str) {
-        self.state().database = Some(name.to_owned());
+        for state in self.query_state.iter().chain([&self.state]) {
+            lock(state).database = Some(name.to_owned());
+        }
     }
 
     pub fn keep(&self, id: &str, relation: CachedRelation) {

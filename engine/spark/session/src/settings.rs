@@ -34,6 +34,8 @@ pub struct Settings {
     /// Keys whose values have not been looked at for warnings yet.
     unchecked: BTreeSet<String>,
     warned: BTreeSet<String>,
+    /// Keys that were set or unset.
+    changed: BTreeSet<String>,
     /// Counts the writes since `firesteel.write.id` was set. A streaming query counts on with its script.
     pub write_ids: Arc<Extensions>,
 }
@@ -90,13 +92,29 @@ impl Settings {
         }
         self.set.insert(key.to_owned(), value.to_owned());
         self.unchecked.insert(key.to_owned());
+        self.changed.insert(key.to_owned());
         Ok(())
     }
 
     pub fn unset(&mut self, key: &str) -> Result<(), Condition> {
         self.check_modifiable(key)?;
         self.set.remove(key);
+        self.changed.insert(key.to_owned());
         Ok(())
+    }
+
+    /// What `with` sets or unsets here also changes in `other`.
+    pub(crate) fn mirrored<T>(&mut self, other: &mut Self, with: impl FnOnce(&mut Self) -> T) -> T {
+        self.changed.clear();
+        let result = with(self);
+        for key in &self.changed {
+            other.set.remove(key);
+            other.set.extend(self.set.get(key).map(|value| (key.clone(), value.clone())));
+            if key == WRITE_ID.about.name {
+                other.write_ids = Arc::clone(&self.write_ids);
+            }
+        }
+        result
     }
 
     /// Back to what the application was submitted with.

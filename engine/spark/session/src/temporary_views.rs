@@ -14,8 +14,8 @@ pub struct TemporaryViews {
     /// In `foreachBatch`, the script's session and the query's find each other's views where Spark would
     /// find none. Scripts for release 0.3, where the two were one session, rely on it.
     fallback: Arc<Mutex<Views>>,
-    /// A query never drops a view of the script.
-    drops_in_fallback: bool,
+    /// A query never drops or replaces a view of the script.
+    changes_fallback: bool,
 }
 
 impl TemporaryViews {
@@ -28,10 +28,10 @@ impl TemporaryViews {
     }
 
     pub fn inside(&self, query: &Self) -> Self {
-        Self { own: Arc::clone(&self.own), fallback: Arc::clone(&query.own), drops_in_fallback: true }
+        Self { own: Arc::clone(&self.own), fallback: Arc::clone(&query.own), changes_fallback: true }
     }
 
-    pub fn own(&self) -> MutexGuard<'_, Views> {
+    fn own(&self) -> MutexGuard<'_, Views> {
         lock(&self.own)
     }
 
@@ -45,8 +45,15 @@ impl TemporaryViews {
         self.own().values().cloned().collect()
     }
 
+    /// Where the view of this name, in lower case, is replaced or dropped.
+    pub fn holder(&self, key: &str) -> MutexGuard<'_, Views> {
+        let has = |views: &Mutex<Views>| lock(views).contains_key(key);
+        let is_the_querys = self.changes_fallback && !has(&self.own) && has(&self.fallback);
+        lock(if is_the_querys { &self.fallback } else { &self.own })
+    }
+
     pub fn remove(&self, name: &str) -> Option<Arc<Table>> {
-        let mut places = std::iter::once(&self.own).chain(self.drops_in_fallback.then_some(&self.fallback));
-        places.find_map(|views| lock(views).remove(&name.to_lowercase()))
+        let key = name.to_lowercase();
+        self.holder(&key).remove(&key)
     }
 }
