@@ -59,6 +59,20 @@ class Connection:
         self._has_failed = False
         return result
 
+    def _run_batch(self, batch: list[list[str]]) -> list[int]:
+        if not (self._is_postgres and self._commits_each):
+            return [self._run(parts)["count"] for parts in batch]
+
+        # pgJDBC sends a batch as one transaction.
+        self._commits_each = False
+        try:
+            counts = self._run_batch(batch)
+            self.commit()
+            return counts
+        finally:
+            self._commits_each = True
+            self.rollback()
+
     def _end(self, statement: str) -> None:
         if self._is_in_transaction:
             self._is_in_transaction = False
@@ -166,7 +180,7 @@ class Statement:
     def executeBatch(self) -> list[int]:
         batch = self._batch
         self._batch = []
-        return [self._connection._run(parts)["count"] for parts in batch]
+        return self._connection._run_batch(batch)
 
     def getUpdateCount(self) -> int:
         return -1 if self._result["columns"] else int(self._result["count"])

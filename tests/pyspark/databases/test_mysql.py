@@ -60,3 +60,13 @@ def test_floats_arrive_by_their_shortest_digits():
     server("CREATE TABLE t (a decimal(12, 2), b double, c int)")
     write(spark.sql("SELECT 1234567.9F AS a, 0.1F AS b, 2.5D AS c"), "t")
     assert stored("t", "concat(a), b, c") == [("1234567.90", 0.1, 3)]
+
+
+def test_a_trigger_that_the_user_cannot_see():
+    server("CREATE TABLE t AS SELECT 7 AS id", "CREATE TABLE notes AS SELECT 7 AS id")
+    server("CREATE TRIGGER tidy AFTER DELETE ON t FOR EACH ROW DELETE FROM notes")
+    server("CREATE USER IF NOT EXISTS etl IDENTIFIED BY 'test'", "GRANT SELECT, INSERT, DELETE, DROP ON test.t TO etl")
+
+    write(spark.range(1), "t", "overwrite", truncate=True, user="etl", password="test")
+    assert (stored("t"), stored("notes")) == ([(0,)], [(7,)])
+    server("DROP TABLE notes")

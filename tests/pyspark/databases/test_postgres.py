@@ -50,6 +50,7 @@ def test_several_hosts():
 
 def test_truncate_spares_an_inheriting_table():
     server("CREATE TABLE archive () INHERITS (t); INSERT INTO archive TABLE t")
+    fails(lambda: write(new, "t", "overwrite"), "inherit")
     write(new, "t", "overwrite", truncate=True)
     assert (stored("archive"), stored("ONLY t")) == ([OLD], [NEW])
 
@@ -147,6 +148,10 @@ def test_a_poolers_connections_stay_as_they_were():
         write(new, "t", **pooled)
         write(new, "t", **pooled)
         assert rows(read("t", **pooled)) == [(*NEW, None)] * 2
+
+        own = spark._jvm.java.sql.DriverManager.getConnection(f"{POOLED}?currentSchema=sandbox", database.credentials())
+        assert own.createStatement().executeUpdate("DELETE FROM t") == 2
+        own.close()
         assert [database.execute(one, state) for _ in range(8)] == [before] * 8
 
 
@@ -184,3 +189,9 @@ def test_a_transaction_writes_the_tables_that_it_has_joined():
     write(joined.select("id", "n"), "u")
     spark.sql("COMMIT")
     assert (stored("t"), stored("u")) == ([OLD] * 2, [(1, 5)] * 2)
+
+
+def test_an_overwrite_keeps_fractions_of_seconds():
+    server("CREATE TABLE u (at timestamptz(0))")
+    write(spark.sql("SELECT TIMESTAMP '2020-01-01 23:59:59.7' AS at"), "u", "overwrite")
+    assert stored("u", "extract(day FROM at)") == [(1,)]

@@ -207,6 +207,14 @@ fn tls_mode(dialect: Dialect, properties: &mut Properties) -> Result<TlsMode> {
     let trusts_all = match properties.take("sslfactory").as_deref() {
         Some("org.postgresql.ssl.NonValidatingFactory") => true,
         None | Some("org.postgresql.ssl.LibPQFactory") => false,
+        // It verifies the certificate in every mode.
+        Some("org.postgresql.ssl.DefaultJavaSSLFactory") => {
+            return Ok(match properties.take("sslmode").as_deref() {
+                Some("disable") => TlsMode::Disable,
+                Some("verify-full") | None => TlsMode::VerifyFull,
+                Some(_) => TlsMode::VerifyCa,
+            });
+        }
         Some(_) => return Err(unsupported("this sslfactory", "use sslmode and sslrootcert")),
     };
 

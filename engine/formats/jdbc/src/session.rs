@@ -16,6 +16,8 @@ pub struct SessionOptions {
     pub requires_channel_binding: bool,
     /// What a connection to MySQL runs first.
     pub statements: Vec<String>,
+    /// The machine's zone. MySQL's `TIME` is meant in it, whatever the connection's is.
+    pub machine_zone: String,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,6 +47,7 @@ impl SessionOptions {
                     .is_some_and(|mode| mode.eq_ignore_ascii_case("require"));
             }
             Dialect::MySql => {
+                session.machine_zone.clone_from(time_zone);
                 let is_mariadb = url.trim().to_lowercase().starts_with("jdbc:mariadb:");
                 let zone = mysql_zone(is_mariadb, time_zone, properties)?
                     .map(|zone| format!("SET time_zone = {}", dialect.text(&zone)));

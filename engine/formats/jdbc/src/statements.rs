@@ -24,9 +24,7 @@ impl ScriptConnection {
         options.insert("query".to_owned(), String::new());
         let endpoint = JdbcOptions::parse(&options, settings)?.endpoint;
 
-        let mut client = endpoint.connect().await?;
-        client.use_session().await?;
-        Ok(Self(client))
+        endpoint.connect().await.map(Self)
     }
 
     /// SQL and the values of its text parameters take turns in `parts`.

@@ -21,6 +21,9 @@ pub struct TableInfo {
     pub bytes: u64,
     /// By PostgreSQL's declarative partitioning.
     pub is_partitioned: bool,
+    pub is_inherited_from: bool,
+    /// Whether a timestamp of PostgreSQL has fewer digits than in a table of Spark's.
+    pub rounds_times: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -34,7 +37,7 @@ pub struct StoredColumn {
     pub collation: String,
     /// `NOT NULL`
     pub is_required: bool,
-    /// MySQL's `FLOAT` or `DOUBLE`.
+    /// MySQL's `FLOAT` or `DOUBLE`, or `BIT`, which takes no digits either.
     pub is_float: bool,
 }
 
@@ -95,7 +98,9 @@ fn queries(dialect: Dialect, table: &TableName) -> [String; 3] {
                        AND confdeltype IN ('c', 'n', 'd'))::int, \
                      (relkind IN ('r', 'p'))::int, \
                      coalesce((SELECT sum(pg_relation_size(relid)) FROM pg_partition_tree(c.oid)), pg_relation_size(c.oid)), \
-                     (relkind = 'p')::int \
+                     (relkind = 'p')::int, (relkind = 'r' AND EXISTS (SELECT FROM pg_inherits WHERE inhparent = c.oid))::int, \
+                     EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND atttypmod BETWEEN 0 AND 5 \
+                     AND atttypid IN ('timestamp'::regtype, 'timestamptz'::regtype))::int \
                      FROM pg_class c WHERE c.oid = {oid}"
                 ),
                 format!(
@@ -132,7 +137,7 @@ fn queries(dialect: Dialect, table: &TableName) -> [String; 3] {
                 ),
                 format!(
                     "SELECT column_name, CASE WHEN extra NOT LIKE '%auto_increment%' AND extra NOT LIKE '% GENERATED%' THEN 'DEFAULT' END, \
-                     '', collation_name, is_nullable = 'NO', data_type IN ('float', 'double') \
+                     '', collation_name, is_nullable = 'NO', data_type IN ('float', 'double', 'bit') \
                      FROM information_schema.columns WHERE {own} ORDER BY ordinal_position"
                 ),
                 format!(
@@ -197,6 +202,8 @@ impl TableInfo {
             cascades: flag(&about, 1),
             is_transactional: flag(&about, 2),
             is_partitioned: flag(&about, 4),
+            is_inherited_from: flag(&about, 5),
+            rounds_times: flag(&about, 6),
             bytes: text(&about, 3).parse().unwrap_or(0),
         }))
     }

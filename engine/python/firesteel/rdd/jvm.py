@@ -49,6 +49,12 @@ def logger(name: str = "") -> Logger:
     return _logger(name)
 
 
+def _driver_class(name: str) -> Names:
+    if not name.startswith(("org.postgresql.", "com.mysql.", "org.mariadb.")):
+        raise AttributeError(f"there is no JVM here, and so no class {name}")
+    return Names(name)
+
+
 def packages(session: Any) -> Names:
     """`sc._jvm`"""
     path, loggers = "org.apache.log4j", {"getLogger": logger, "getRootLogger": logger}
@@ -56,7 +62,10 @@ def packages(session: Any) -> Names:
     log4j = Names(path, **classes, Level=Names(f"{path}.Level", **{level: level for level in LEVELS}))
 
     manager = Names("java.sql.DriverManager", getConnection=partial(Connection, session))
-    java = Names("java", sql=Names("java.sql", DriverManager=manager), util=Names("java.util", Properties=Properties))
+    lang = Names("java.lang", Class=Names("java.lang.Class", forName=_driver_class))
+    java = Names(
+        "java", lang=lang, sql=Names("java.sql", DriverManager=manager), util=Names("java.util", Properties=Properties)
+    )
     return Names("_jvm", java=java, org=Names("org", apache=Names("org.apache", log4j=log4j)))
 
 

@@ -32,6 +32,7 @@ struct MySql {
     connection: Conn,
     server: String,
     zone: Zone,
+    machine_zone: Zone,
 }
 
 pub async fn connect(endpoint: &Endpoint) -> Result<Connection> {
@@ -67,7 +68,12 @@ pub async fn connect(endpoint: &Endpoint) -> Result<Connection> {
             connection => connection,
         };
     let connection = connection.map_err(|error| failed(&server, &error, error::UNREACHABLE))?;
-    let mut client = MySql { connection, server, zone: time::zone(&endpoint.time_zone) };
+    let mut client = MySql {
+        connection,
+        server,
+        zone: time::zone(&endpoint.time_zone),
+        machine_zone: time::zone(&endpoint.session.machine_zone),
+    };
     client.execute("SET NAMES utf8mb4").await?;
     for statement in &endpoint.session.statements {
         client.execute(statement).await?;
@@ -218,7 +224,11 @@ impl Client for MySql {
                     V::Double(number) => Value::Float(*number),
                     V::Time(is_negative, days, hours, minutes, seconds, micros) => {
                         let time = i64::from(*days) * DAY + of_day(*hours, *minutes, *seconds, *micros);
-                        Value::Local(if *is_negative { -time } else { time })
+                        let time = if *is_negative { -time } else { time };
+                        match column.data_type {
+                            DataType::Timestamp => Value::Instant(time::to_instant(time, &self.machine_zone)),
+                            _ => Value::Local(time),
+                        }
                     }
                     V::Date(year, month, day, hours, minutes, seconds, micros) => {
                         match time::of_parts((*year).into(), (*month).into(), (*day).into()) {

@@ -71,11 +71,13 @@ pub async fn delete_differs(client: &mut Connection, table: &TableName) -> Resul
              AND (relkind = 'v' OR row_security_active(c.oid) OR NOT has_table_privilege(target, 'DELETE') \
                OR EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND NOT tgisinternal AND tgtype & 40 <> 0) \
                OR EXISTS (SELECT FROM pg_rewrite WHERE ev_class = c.oid AND ev_type = '4') \
-               OR (nspname, relname) IN (SELECT schemaname, tablename FROM pg_publication_tables))",
+               OR (nspname, relname) IN (SELECT schemaname, tablename FROM pg_publication_tables) \
+             OR EXISTS (SELECT FROM pg_partition_ancestors(c.oid) a JOIN pg_publication_rel ON prrelid = a.relid))",
             dialect.text(&table.sql(dialect))
         ),
         Dialect::MySql => {
-            if is_denied(client, &format!("EXPLAIN DELETE FROM {}", table.sql(dialect))).await? {
+            let explain = format!("EXPLAIN DELETE FROM {}", table.sql(dialect));
+            if is_denied(client, &explain).await? || has_hidden_trigger(client, table, &explain).await? {
                 return Ok(true);
             }
             format!(
@@ -90,4 +92,26 @@ pub async fn delete_differs(client: &mut Connection, table: &TableName) -> Resul
         ),
     };
     Ok(client.number(&query).await? > 0)
+}
+
+/// MySQL's catalog hides triggers from a user without the right `TRIGGER`. But planning a `DELETE` locks and
+/// unlocks the tables that they use, beside the target and those that refer to it.
+/// `explain` has run before, so that the data dictionary is cached.
+async fn has_hidden_trigger(client: &mut Connection, table: &TableName, explain: &str) -> Result<bool> {
+    let before = table_locks(client).await?;
+    client.execute(explain).await?;
+    let others = (table_locks(client).await? - before) / 2 - 1;
+
+    let references = format!(
+        "SELECT count(*) FROM information_schema.referential_constraints \
+         WHERE unique_constraint_schema = {} AND referenced_table_name = {}",
+        Dialect::MySql.text(table.schema.as_deref().unwrap_or_default()),
+        Dialect::MySql.text(&table.name)
+    );
+    Ok(others > 0 && others > client.number(&references).await?)
+}
+
+async fn table_locks(client: &mut Connection) -> Result<i64> {
+    let row = client.query("SHOW SESSION STATUS LIKE 'Handler_external_lock'").await?.concat();
+    Ok(row.last().and_then(|count| count.parse().ok()).unwrap_or(0))
 }

@@ -60,6 +60,14 @@ impl JdbcWrite {
             {
                 return Ok(Method::Create);
             }
+            Mode::Overwrite
+                if info.is_inherited_from && !self.options.truncate && !self.options.is_delete =>
+            {
+                return Err(unsupported(
+                    format!("replacing {table}, from which other tables inherit,"),
+                    "replace only its own rows with truncate=true",
+                ));
+            }
             Mode::Overwrite if info.cascades && !self.options.cascade_truncate => {
                 let what = format!(
                     "overwriting {table}, which would delete or change rows of other tables by their foreign keys,"
@@ -163,6 +171,7 @@ impl JdbcWrite {
         };
         self.fields.len() != columns.len()
             || !self.fields.iter().zip(columns).all(is_same)
+            || info.rounds_times
             || !self.has_key(info)
             || !self.options.create_options.is_empty()
             || self.options.comment.is_some()

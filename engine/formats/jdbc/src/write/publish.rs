@@ -111,6 +111,9 @@ async fn explained(mut error: SourceError, publication: &Publication<'_>) -> Sou
             {
                 error.message += "; the option onConflict can ignore, replace or update such rows";
             }
+            error::UNSUPPORTED if error.message.contains("truncate") => {
+                error.message += "; use DELETE and an append in one transaction";
+            }
             error::CONSTRAINT => error.message = error.message.replace(stage, &write.table.name),
             _ => {}
         }
@@ -140,6 +143,9 @@ pub(super) async fn lock_tables(client: &mut Connection, all: &[Staged]) -> Resu
         Dialect::Sqlite => "BEGIN IMMEDIATE",
     };
     client.execute(begin).await?;
+    if dialect == Dialect::MySql {
+        client.execute("SET SESSION sql_safe_updates = 0").await?;
+    }
     for table in tables {
         client.query(&lock(dialect, &table.to_string(), true)).await?;
     }

@@ -48,7 +48,11 @@ impl Spool {
             if values.logical_null_count() > 0 {
                 self.columns_with_nulls.insert(field.name().clone());
             }
-            columns.push(cast_with_options(values, field.data_type(), &strict).map_err(other)?);
+            columns.push(
+                cast_with_options(values, field.data_type(), &strict)
+                    .and_then(firesteel_sources::invalid_utf8::replaced)
+                    .map_err(other)?,
+            );
         }
 
         self.rows += batch.num_rows() as u64;

@@ -404,7 +404,12 @@ impl JdbcWrite {
                     let stored =
                         self.target.as_ref().and_then(|info| info.column(&field.name, &self.table).ok());
                     let is_compared = self.options.keys.contains(&field.name)
-                        || self.options.sequence_by.contains(&field.name);
+                        || self.options.sequence_by.contains(&field.name)
+                        || self
+                            .options
+                            .update_where
+                            .as_ref()
+                            .is_some_and(|text| text.to_lowercase().contains(&field.name.to_lowercase()));
                     match stored.filter(|_| !is_compared) {
                         Some(column) if column.is_float => "DOUBLE PRECISION".to_owned(),
                         Some(_) => "VARCHAR(40)".to_owned(),
