@@ -50,8 +50,10 @@ class Program:
         rows = [
             [key if name == "id" else self.random.choice(VALUES[self.columns[name]]) for name in names] for key in ids
         ]
+        # `if` makes all columns nullable. Spark's write to a database would fail halfway at a NOT NULL.
         cells = [
-            ", ".join(f"{self.columns[name]}({value})" for name, value in zip(names, row, strict=True)) for row in rows
+            ", ".join(f"if(true, {self.columns[name]}({value}), NULL)" for name, value in zip(names, row, strict=True))
+            for row in rows
         ]
         condition = self.random.choice([condition] * 6 + ["false", "id > 100"])
         return f"SELECT * FROM VALUES ({'), ('.join(cells)}) given({', '.join(names)}) WHERE {condition}"
@@ -160,8 +162,10 @@ class Program:
 
     def maintain(self) -> Step:
         name = f"table => 'default.{self.target.name}'"
+        # Only with Hive's metastore does Spark drop partitions by a part of their columns.
+        spec = "q = 1, p = 'x'" if "q" in self.partitions else "p = 'x'"
         statements = {
-            "parquet": ["TRUNCATE TABLE {t}", "ALTER TABLE {t} DROP IF EXISTS PARTITION (p = 'x')"],
+            "parquet": ["TRUNCATE TABLE {t}", f"ALTER TABLE {{t}} DROP IF EXISTS PARTITION ({spec})"],
             "delta": ["OPTIMIZE {t}", "OPTIMIZE {t} ZORDER BY (id)", "VACUUM {t}"],
             "iceberg": [
                 "TRUNCATE TABLE {t}",
@@ -194,7 +198,9 @@ class Program:
             words, PLAIN, action if isinstance(action, str) else lambda _: action(), settings={OVERWRITE_MODE: mode}
         )
 
-        outcome = OK if act(self.target, case) == OK else REFUSED
+        outcome = act(self.target, case)
+        if outcome not in (OK, "INTERNAL_ERROR"):
+            outcome = REFUSED
         return f"{mode}: {words}", f"{outcome} | {observe(self.target, case)}"
 
     def run(self) -> Iterator[tuple[str, str]]:

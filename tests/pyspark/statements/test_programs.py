@@ -21,5 +21,7 @@ def session(tmp_path_factory):
 def test_program(session, seed):
     for number, (step, found) in enumerate(Program(*session, FORMAT, seed).run()):
         print(number, step, "\n  ", found)
-        if found != (expected := RECORDED[f"{seed}.{number}"]):
+        # Delta on Spark fails so after it has committed some replacements. Its rows count all the same.
+        expected = RECORDED[f"{seed}.{number}"].replace("INTERNAL_ERROR", "ok")
+        if found != expected:
             pytest.fail(f"{step}\nSpark: {expected}\nhere:  {found}", pytrace=False)
