@@ -98,7 +98,7 @@ impl ScalarUDFImpl for Udf {
                 column.array = invalid_utf8::replaced(column.array.clone())?;
             }
         }
-        if self.name.ends_with("_utf8") {
+        if OF_BYTES.iter().any(|ending| self.name.ends_with(ending)) {
             for column in &mut columns {
                 column.array = invalid_utf8::to_bytes(&column.array)?;
             }
@@ -129,7 +129,22 @@ impl ScalarUDFImpl for Udf {
 }
 
 /// Parts of the names of functions that decode their strings in Spark, which replaces invalid bytes.
-const DECODING: [&str; 5] = ["json", "csv", "xml", "regexp", "rlike"];
+const DECODING: [&str; 11] = [
+    "ascii",
+    "csv",
+    "encode",
+    "format_string",
+    "json",
+    "regexp",
+    "rlike",
+    "split",
+    "to_binary",
+    "translate",
+    "xml",
+];
+
+/// The endings of those that read the bytes.
+const OF_BYTES: [&str; 3] = ["_utf8", "bit_length", "octet_length"];
 
 fn missing(name: &str) -> DataFusionError {
     DataFusionError::Plan(format!("{name} is for plans made of Spark's functions; it takes their type first"))

@@ -70,7 +70,7 @@ pub(crate) fn hex(arguments: Vec<Typed>, session: &Session) -> Built {
     let value = crate::operators::one("hex", arguments)?;
     let value = match &value.data_type {
         t if is_integral(t) || is_number(t) => to(value, &DataType::Long, session)?,
-        DataType::Binary | DataType::String => value,
+        DataType::Binary | DataType::String => to(value, &DataType::Binary, session)?,
         _ => to(value, &DataType::String, session)?,
     };
     own("hex_of", vec![value], DataType::String, session)
