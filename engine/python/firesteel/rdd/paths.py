@@ -9,6 +9,8 @@ import re
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from pyspark.errors import AnalysisException
+
 if TYPE_CHECKING:
     from firesteel.context import SparkContext
 
@@ -31,6 +33,11 @@ def is_in_store(path: str) -> bool:
 
 def absolute(ctx: SparkContext, path: str) -> str:
     """Relative paths start where those of DataFrames do."""
+    if not os.fspath(path).startswith("file:"):
+        for key, value in ctx._session.conf.getAll.items():
+            if key.endswith(("fs.defaultFS", "fs.default.name")) and value and not value.startswith("file:"):
+                raise AnalysisException(f"{key} is not supported; begin the path with s3a:// or file://")
+
     start = ctx._session.conf.get("firesteel.submit.workingDirectory", None) or os.getcwd()
     return os.path.abspath(os.path.join(start, re.sub(r"^file:/*(?=/)|^file:", "", os.fspath(path))))
 
