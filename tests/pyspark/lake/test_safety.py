@@ -186,12 +186,32 @@ def test_snapshots_expire(t):
     assert [len(list(t.path.rglob(name))) for name in ("*.parquet", "snapshot-*")] == [3, 2]
 
 
+@formats("paimon")
+def test_a_write_id_outlives_its_snapshot(t):
+    t.create("TBLPROPERTIES ('snapshot.num-retained.min' = 1, 'snapshot.num-retained.max' = 1) AS SELECT 0 AS id")
+    for _ in range(2):
+        t.spark.sql("SELECT 5 AS id").writeTo(t.name).options(txnAppId="nightly", txnVersion=1).append()
+        t.sql("INSERT INTO $t VALUES (0)")
+    assert t.sql("SELECT sum(id) FROM $t") == [(5,)]
+
+
+@formats("iceberg")
+def test_no_rollback_to_a_field_of_another_type(t):
+    t.create("AS SELECT array(named_struct('x', 1)) AS s")
+    [(good,)] = t.sql("SELECT snapshot_id FROM $t.snapshots")
+    t.sql("REPLACE TABLE $t AS SELECT array(named_struct('x', 'text')) AS s")
+    with refused("another type"):
+        t.sql(f"CALL lake.system.set_current_snapshot('default.t', {good})")
+
+
 @pytest.mark.parametrize("kind", ["parquet", "delta"])
 def test_another_default_file_system(kind, tmp_path):
     spark = first_session.newSession()
     spark.conf.set("spark.hadoop.fs.defaultFS", "s3a://bucket")
     with refused("defaultFS"):
         spark.range(1).write.save(f"{tmp_path}/t", kind)
+    with refused("defaultFS"):
+        spark.sparkContext.range(1).saveAsTextFile(f"{tmp_path}/t")
     assert list(tmp_path.iterdir()) == []
 
     spark.range(1).write.save(f"file://{tmp_path}/t", kind)

@@ -68,6 +68,19 @@ pub(crate) fn domain(
         let message = "a clustering column cannot be dropped; use ALTER TABLE … CLUSTER BY first";
         return Err(Condition::new("DELTA_UNSUPPORTED_DROP_CLUSTERING_COLUMN", "0AKDC", message));
     }
+    let has_no_bounds = |path: &ColumnPath| match &path[..] {
+        [name] => index_of(&physical, name).is_some_and(|index| {
+            matches!(
+                physical[index].data_type,
+                DataType::Array { .. } | DataType::Map { .. } | DataType::Struct(_) | DataType::Binary
+            )
+        }),
+        _ => false,
+    };
+    if new != old && new.iter().any(has_no_bounds) {
+        let message = "a clustering column cannot be nested or binary; choose a number, a string or a time";
+        return Err(Condition::new("DELTA_CLUSTERING_COLUMNS_DATATYPE_NOT_SUPPORTED", "0AKDC", message));
+    }
     if !new.is_empty() && !metadata.partition_columns.is_empty() {
         let message = "a table has either CLUSTER BY or PARTITIONED BY; leave one out";
         return Err(Condition::new("DELTA_CLUSTER_BY_WITH_PARTITIONED_BY", "42613", message));

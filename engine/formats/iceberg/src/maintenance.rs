@@ -9,7 +9,7 @@ use firesteel_lake::orphans::TableDirectory;
 use firesteel_lake::{
     Attempt, DeleteKind, LakeTable, Location, Maintenance, MetadataRows, Result, Version, now_ms,
 };
-use firesteel_types::Field;
+use firesteel_types::{DataType, Field};
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -111,17 +111,35 @@ async fn set_snapshot(table: &IcebergTable, version: &Version, is_rollback: bool
 /// A rollback keeps the present columns. One that was replaced by another type would read as NULL.
 fn check_same_types(table: &IcebergTable, snapshot: &Snapshot) -> Result<()> {
     let (then, _) = table.metadata.definition(snapshot.schema_id.unwrap_or(table.metadata.current_schema_id));
-    let is_replaced = |now: &&Field| {
-        then.columns
-            .iter()
-            .any(|old| old.name == now.name && id_of(old) != id_of(now) && old.data_type != now.data_type)
-    };
 
-    let Some(column) = table.definition().columns.iter().find(is_replaced) else { return Ok(()) };
+    let Some(column) = replaced_field(&then.columns, &table.definition().columns) else { return Ok(()) };
     Err(invalid(format!(
         "`{}` had another type then; use REPLACE TABLE … AS SELECT * FROM … VERSION AS OF {}",
         column.name, snapshot.snapshot_id
     )))
+}
+
+fn replaced_field<'a>(then: &[Field], now: &'a [Field]) -> Option<&'a Field> {
+    now.iter().find(|now| {
+        then.iter().filter(|old| old.name == now.name).any(|old| {
+            if id_of(old) == id_of(now) {
+                has_replaced_field(&old.data_type, &now.data_type)
+            } else {
+                old.data_type != now.data_type
+            }
+        })
+    })
+}
+
+fn has_replaced_field(then: &DataType, now: &DataType) -> bool {
+    match (then, now) {
+        (DataType::Struct(then), DataType::Struct(now)) => replaced_field(then, now).is_some(),
+        (DataType::Array { element: then, .. }, DataType::Array { element: now, .. })
+        | (DataType::Map { value: then, .. }, DataType::Map { value: now, .. }) => {
+            has_replaced_field(then, now)
+        }
+        _ => false,
+    }
 }
 
 /// The snapshots that no tag has, and no branch keeps.

@@ -191,7 +191,13 @@ fn fit_metadata(
 
     if overwrites_schema {
         // The columns may have new physical names.
-        let kept = DeltaTable::of(transaction.base())?.snapshot.clustering_columns()?;
+        let mut kept = DeltaTable::of(transaction.base())?.snapshot.clustering_columns()?;
+        let is_there = |name: &String| columns.iter().any(|column| column.name.eq_ignore_ascii_case(name));
+        if !metadata.partition_columns.is_empty()
+            || !kept.iter().all(|path| path.first().is_some_and(is_there))
+        {
+            kept.clear();
+        }
         clustering::cluster_by(
             transaction,
             if write.cluster_by.is_empty() { kept } else { write.cluster_by.clone() },
