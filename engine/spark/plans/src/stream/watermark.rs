@@ -6,6 +6,8 @@
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
+use datafusion::optimizer::extract_equijoin_predicate::ExtractEquijoinPredicate;
+use datafusion::optimizer::filter_null_join_keys::FilterNullJoinKeys;
 use datafusion::optimizer::push_down_filter::PushDownFilter;
 use datafusion::optimizer::{Optimizer, OptimizerContext};
 use datafusion::physical_plan::ExecutionPlan;
@@ -52,7 +54,11 @@ pub fn filtered_event_times(plan: &LogicalPlan) -> Result<Vec<(usize, LogicalPla
         return Ok(found);
     }
 
-    let optimizer = Optimizer::with_rules(vec![Arc::new(PushDownFilter::new())]);
+    let optimizer = Optimizer::with_rules(vec![
+        Arc::new(ExtractEquijoinPredicate::new()),
+        Arc::new(FilterNullJoinKeys::default()),
+        Arc::new(PushDownFilter::new()),
+    ]);
     optimizer.optimize(plan.clone(), &OptimizerContext::new(), |_, _| {})?.apply(|node| {
         if let (Some(watermark), &[input]) = (EventTimeWatermark::of(node), &node.inputs()[..]) {
             let times = LogicalPlanBuilder::from(input.clone()).project([watermark.time.clone()])?;
