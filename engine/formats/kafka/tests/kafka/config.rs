@@ -93,7 +93,7 @@ fn options_that_would_change_the_messages_are_refused() {
     ] {
         for role in ROLES {
             let error = translate(role, &[(name, "x")]).unwrap_err();
-            assert!(error.message.contains(&format!("kafka.{name} is not supported; use")), "{error}");
+            assert!(error.message.contains(&format!("kafka.{name} is not supported (")), "{error}");
         }
     }
 }
