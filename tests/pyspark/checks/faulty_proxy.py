@@ -37,8 +37,14 @@ class Proxy(socketserver.ThreadingTCPServer):
 
     def sweep(self, fault: str, add_rows: Callable[[], object], count_rows: Callable[[], int]) -> None:
         """`add_rows` adds two. Afterwards both are there or, only if it has failed, none."""
+        self.numbers = itertools.count()
+        add_rows()
+        requests = next(self.numbers)
+        assert requests > 0, "no request has passed the proxy"
+
         count = count_rows()
-        for step in itertools.count():
+        # A fault may leave work that moves the next write's last requests.
+        for step in range(requests + 3 * IS_LONG):
             self.numbers = itertools.count()
             self.faults = {step: fault}
             try:
@@ -49,12 +55,9 @@ class Proxy(socketserver.ThreadingTCPServer):
                 allowed = [count, count + 2]
                 assert not self.faults, "it has failed without a fault"
 
-            is_past_the_end = self.faults.pop(step, None)
+            self.faults = {}
             count = count_rows()
             assert count in allowed, f"{count} rows after step {step}, and not {allowed}"
-            if is_past_the_end:
-                assert step > 0, "no request has passed the proxy"
-                return
 
 
 class HttpHandler(BaseHTTPRequestHandler):
