@@ -218,7 +218,7 @@ def test_another_default_file_system(kind, tmp_path):
     assert spark.read.load(f"file://{tmp_path}/t", kind).count() == 1
 
 
-def test_a_metastore():
+def test_a_metastore(tmp_path):
     spark = first_session.newSession()
     spark.conf.set("hive.metastore.uris", "thrift://metastore.invalid")
     with refused("hive.metastore.uris"):
@@ -226,3 +226,8 @@ def test_a_metastore():
 
     spark.range(1).createTempView("v")
     assert spark.sql("SELECT abs(id) FROM v").count() == 1
+
+    for kind in ["parquet", "delta"]:
+        spark.range(2).write.save(f"{tmp_path}/{kind}", kind)
+        assert spark.sql(f"SELECT * FROM {kind}.`{tmp_path}/{kind}`").count() == 2
+    assert spark.sql(f"DELETE FROM delta.`{tmp_path}/delta` WHERE id = 0").first()[0] == 1

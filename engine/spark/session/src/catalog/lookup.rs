@@ -62,6 +62,15 @@ impl StatementContext<'_> {
 
     pub fn qualify(&self, name: &[String]) -> Result<TableName, Condition> {
         let (last, namespace) = name.split_last().ok_or_else(|| invalid_plan("a table needs a name"))?;
+        if let Some(format) = namespace.last()
+            && last.contains('/')
+            && self.check_catalog_settings(DEFAULT_CATALOG).is_err()
+        {
+            // A path needs no metastore.
+            let catalog = self.catalogs().get(DEFAULT_CATALOG).cloned().map_err(of_catalog)?;
+            return Ok(TableName { catalog, database: format.to_lowercase(), name: last.clone() });
+        }
+
         let (catalog, database) = self.qualify_database(namespace).map_err(|error| {
             if namespace.len() > 1 { too_many_parts(name, &error.message) } else { error }
         })?;
