@@ -116,8 +116,9 @@ impl Session {
     /// A streaming query's session. Its settings, database, views and transaction are its own.
     /// The rest is shared, so that a batch can be joined with the script's DataFrames and caches.
     pub fn for_query(&self) -> Self {
+        let State { settings, database } = self.state().clone();
         Self {
-            state: Arc::new(Mutex::new(self.state().clone())),
+            state: Arc::new(Mutex::new(State { settings: settings.for_query(), database })),
             transaction: Arc::default(),
             ..self.with_views(self.views.for_query())
         }
@@ -200,7 +201,7 @@ impl Session {
     pub fn settings<T>(&self, with: impl FnOnce(&mut Settings) -> T) -> T {
         let settings = &mut self.state().settings;
         match &self.query_state {
-            Some(query) => settings.mirrored(&mut lock(query).settings, with),
+            Some(query) => settings.inside(&mut lock(query).settings, with),
             None => with(settings),
         }
     }

@@ -103,22 +103,42 @@ impl Settings {
         Ok(())
     }
 
-    /// What `with` sets or unsets here also changes in `other`.
-    pub(crate) fn mirrored<T>(&mut self, other: &mut Self, with: impl FnOnce(&mut Self) -> T) -> T {
-        self.changed.clear();
-        let result = with(self);
-        for key in &self.changed {
-            other.set.remove(key);
-            other.set.extend(self.set.get(key).map(|value| (key.clone(), value.clone())));
-            if key == WRITE_ID.about.name {
-                other.write_ids = Arc::clone(&self.write_ids);
+    pub(crate) fn for_query(&self) -> Self {
+        Self { changed: BTreeSet::new(), ..self.clone() }
+    }
+
+    /// The script's settings inside a query's `foreachBatch`. What `with` sets or unsets changes in both.
+    /// The query's own write id and overwrite mode count, whatever another query has set meanwhile.
+    pub(crate) fn inside<T>(&mut self, query: &mut Self, with: impl FnOnce(&mut Self) -> T) -> T {
+        let mut seen = self.for_query();
+        for key in [WRITE_ID.about.name, "spark.sql.sources.partitionOverwriteMode"] {
+            if query.changed.contains(key) {
+                seen.copy_from(query, key);
             }
         }
+
+        let result = with(&mut seen);
+        for key in seen.changed.clone() {
+            self.copy_from(&seen, &key);
+            query.copy_from(&seen, &key);
+            query.changed.insert(key);
+        }
+        self.unchecked = seen.unchecked;
+        self.warned = seen.warned;
         result
+    }
+
+    fn copy_from(&mut self, other: &Self, key: &str) {
+        self.set.remove(key);
+        self.set.extend(other.set.get(key).map(|value| (key.to_owned(), value.clone())));
+        if key == WRITE_ID.about.name {
+            self.write_ids = Arc::clone(&other.write_ids);
+        }
     }
 
     /// Back to what the application was submitted with.
     pub fn reset(&mut self) {
+        self.changed.extend(self.set.keys().chain(self.initial.keys()).cloned());
         self.set.clone_from(&self.initial);
     }
 

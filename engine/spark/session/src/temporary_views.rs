@@ -16,6 +16,8 @@ pub struct TemporaryViews {
     fallback: Arc<Mutex<Views>>,
     /// A query never drops or replaces a view of the script.
     changes_fallback: bool,
+    /// The query's copies of the script's views, which the script must not find again once it has dropped them.
+    inherited: Views,
 }
 
 impl TemporaryViews {
@@ -28,7 +30,12 @@ impl TemporaryViews {
     }
 
     pub fn inside(&self, query: &Self) -> Self {
-        Self { own: Arc::clone(&self.own), fallback: Arc::clone(&query.own), changes_fallback: true }
+        Self {
+            own: Arc::clone(&self.own),
+            fallback: Arc::clone(&query.own),
+            changes_fallback: true,
+            inherited: query.own().clone(),
+        }
     }
 
     fn own(&self) -> MutexGuard<'_, Views> {
@@ -36,9 +43,14 @@ impl TemporaryViews {
     }
 
     pub fn get(&self, name: &str) -> Option<Arc<Table>> {
-        [&self.own, &self.fallback]
-            .into_iter()
-            .find_map(|views| lock(views).get(&name.to_lowercase()).cloned())
+        let key = name.to_lowercase();
+        let own = self.own().get(&key).cloned();
+        own.or_else(|| self.in_fallback(&key))
+    }
+
+    fn in_fallback(&self, key: &str) -> Option<Arc<Table>> {
+        let view = lock(&self.fallback).get(key).cloned();
+        view.filter(|view| self.inherited.get(key).is_none_or(|copy| !Arc::ptr_eq(copy, view)))
     }
 
     pub fn all(&self) -> Vec<Arc<Table>> {
@@ -47,8 +59,8 @@ impl TemporaryViews {
 
     /// Where the view of this name, in lower case, is replaced or dropped.
     pub fn holder(&self, key: &str) -> MutexGuard<'_, Views> {
-        let has = |views: &Mutex<Views>| lock(views).contains_key(key);
-        let is_the_querys = self.changes_fallback && !has(&self.own) && has(&self.fallback);
+        let is_own = self.own().contains_key(key);
+        let is_the_querys = self.changes_fallback && !is_own && self.in_fallback(key).is_some();
         lock(if is_the_querys { &self.fallback } else { &self.own })
     }
 
