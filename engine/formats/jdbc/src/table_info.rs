@@ -22,8 +22,6 @@ pub struct TableInfo {
     /// By PostgreSQL's declarative partitioning.
     pub is_partitioned: bool,
     pub is_inherited_from: bool,
-    /// Whether a timestamp of PostgreSQL has fewer digits than in a table of Spark's.
-    pub rounds_times: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -39,6 +37,8 @@ pub struct StoredColumn {
     pub is_required: bool,
     /// MySQL's `FLOAT` or `DOUBLE`, or `BIT`, which takes no digits either.
     pub is_float: bool,
+    /// The microseconds to which a timestamp of PostgreSQL is rounded.
+    pub time_step: Option<i64>,
 }
 
 impl StoredColumn {
@@ -98,16 +98,15 @@ fn queries(dialect: Dialect, table: &TableName) -> [String; 3] {
                        AND confdeltype IN ('c', 'n', 'd'))::int, \
                      (relkind IN ('r', 'p'))::int, \
                      coalesce((SELECT sum(pg_relation_size(relid)) FROM pg_partition_tree(c.oid)), pg_relation_size(c.oid)), \
-                     (relkind = 'p')::int, (relkind = 'r' AND EXISTS (SELECT FROM pg_inherits WHERE inhparent = c.oid))::int, \
-                     EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND atttypmod BETWEEN 0 AND 5 \
-                     AND atttypid IN ('timestamp'::regtype, 'timestamptz'::regtype))::int \
+                     (relkind = 'p')::int, (relkind = 'r' AND EXISTS (SELECT FROM pg_inherits WHERE inhparent = c.oid))::int \
                      FROM pg_class c WHERE c.oid = {oid}"
                 ),
                 format!(
                     "SELECT attname, \
                      CASE WHEN attidentity = '' AND attgenerated = '' AND coalesce(pg_get_expr(adbin, adrelid), '') NOT LIKE 'nextval(%' \
                        THEN 'DEFAULT' END, \
-                     CASE WHEN typcategory <> 'S' THEN format_type(atttypid, -1) END, '', attnotnull::int \
+                     CASE WHEN typcategory <> 'S' THEN format_type(atttypid, -1) END, '', attnotnull::int, 0, \
+                     CASE WHEN typname IN ('timestamp', 'timestamptz') AND atttypmod BETWEEN 0 AND 5 THEN (10 ^ (6 - atttypmod))::int END \
                      FROM pg_attribute JOIN pg_type t ON t.oid = atttypid LEFT JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum) \
                      WHERE attrelid = {oid} AND attnum > 0 AND NOT attisdropped ORDER BY attnum"
                 ),
@@ -183,6 +182,7 @@ impl TableInfo {
             collation: text(row, 3),
             is_required: flag(row, 4),
             is_float: flag(row, 5),
+            time_step: text(row, 6).parse().ok(),
         };
         let index = |rows: &[Row]| Index {
             name: text(&rows[0], 0),
@@ -203,7 +203,7 @@ impl TableInfo {
             is_transactional: flag(&about, 2),
             is_partitioned: flag(&about, 4),
             is_inherited_from: flag(&about, 5),
-            rounds_times: flag(&about, 6),
+
             bytes: text(&about, 3).parse().unwrap_or(0),
         }))
     }

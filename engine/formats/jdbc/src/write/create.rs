@@ -34,6 +34,7 @@ impl JdbcWrite {
                 cast,
                 collation: String::new(),
                 is_required: !field.nullable,
+                time_step: None,
                 is_float: matches!(data_type, DataType::Float | DataType::Double),
             }
         };

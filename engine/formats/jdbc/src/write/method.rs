@@ -15,7 +15,7 @@ pub struct Existing {
     pub info: TableInfo,
     /// Only for an overwrite.
     pub columns: Vec<Column>,
-    /// Whether the new rows have a NULL where the table takes none. Known once they are staged.
+    /// Whether the new rows have a NULL where the table takes none, or a time that it would round. Known once they are staged.
     pub refuses_rows: bool,
     /// Whether an overwrite must not use `DELETE`.
     pub needs_truncate: bool,
@@ -171,7 +171,6 @@ impl JdbcWrite {
         };
         self.fields.len() != columns.len()
             || !self.fields.iter().zip(columns).all(is_same)
-            || info.rounds_times
             || !self.has_key(info)
             || !self.options.create_options.is_empty()
             || self.options.comment.is_some()

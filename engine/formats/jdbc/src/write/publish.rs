@@ -12,6 +12,7 @@ use crate::error::{self, Result};
 use crate::{Dialect, TableName};
 use firesteel_sources::SourceError;
 use firesteel_sources::write::CommitProgress;
+use firesteel_types::DataType;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Of a transaction that the database has ended to break a deadlock.
@@ -239,18 +240,29 @@ impl Staged {
         let Some(mut existing) = write.existing(client).await? else { return Ok(None) };
         let is_required =
             |name: &str| existing.info.column(name, &write.table).is_ok_and(|column| column.is_required);
+        let time_step = |name: &str| existing.info.column(name, &write.table).ok()?.time_step;
         if let Some(spool) = &self.spool {
-            existing.refuses_rows = spool.columns_with_nulls.iter().any(|name| is_required(name));
+            existing.refuses_rows = spool.columns_with_nulls.iter().any(|name| is_required(name))
+                || spool.time_steps.iter().any(|(name, step)| time_step(name) > Some(*step));
             return Ok(Some(existing));
         }
 
         let doubtful = write.fields.iter().filter(|field| field.nullable && is_required(&field.name));
-        let any_null =
-            Vec::from_iter(doubtful.map(|field| format!("{} IS NULL", dialect.quote(&field.name))))
-                .join(" OR ");
-        if matches!(write.mode, Mode::Overwrite) && !any_null.is_empty() {
-            let query =
-                format!("SELECT 1 FROM (SELECT * FROM {}) s WHERE {any_null} LIMIT 1", self.counted());
+        let nulls = doubtful.map(|field| format!("{} IS NULL", dialect.quote(&field.name)));
+        let times = write
+            .fields
+            .iter()
+            .filter(|field| matches!(field.data_type, DataType::Timestamp | DataType::TimestampNtz));
+        let rounded = times.filter_map(|field| {
+            Some(format!(
+                "extract(microseconds FROM {})::int % {} <> 0",
+                dialect.quote(&field.name),
+                time_step(&field.name)?
+            ))
+        });
+        let misfit = Vec::from_iter(nulls.chain(rounded)).join(" OR ");
+        if matches!(write.mode, Mode::Overwrite) && !misfit.is_empty() {
+            let query = format!("SELECT 1 FROM (SELECT * FROM {}) s WHERE {misfit} LIMIT 1", self.counted());
             existing.refuses_rows = client.number(&query).await? == 1;
         }
         Ok(Some(existing))

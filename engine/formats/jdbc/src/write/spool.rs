@@ -7,14 +7,14 @@ use crate::client::{Connection, InsertTemplate};
 use crate::error::{Result, other};
 use crate::table_info::TableInfo;
 use crate::{TableName, column};
-use arrow::array::RecordBatch;
+use arrow::array::{AsArray, RecordBatch};
 use arrow::compute::{CastOptions, cast_with_options};
-use arrow::datatypes::SchemaRef;
+use arrow::datatypes::{SchemaRef, TimestampMicrosecondType};
 use arrow::ipc::reader::StreamReader;
 use arrow::ipc::writer::StreamWriter;
 use firesteel_sources::SourceError;
 use firesteel_sources::write::CommitProgress;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::Seek;
 
@@ -24,6 +24,8 @@ pub struct Spool {
     schema: SchemaRef,
     pub(super) rows: u64,
     pub(super) columns_with_nulls: BTreeSet<String>,
+    /// For each timestamp column, the largest power of ten that divides all its microseconds.
+    pub(super) time_steps: BTreeMap<String, i64>,
 }
 
 fn failed(error: impl std::fmt::Display) -> SourceError {
@@ -38,7 +40,7 @@ impl Spool {
     pub fn new(write: &JdbcWrite) -> Result<Self> {
         let schema = column::schema(write.fields.iter().map(|field| (field.name.as_str(), &field.data_type)));
         let writer = StreamWriter::try_new(tempfile::tempfile().map_err(failed)?, &schema).map_err(failed)?;
-        Ok(Self { writer, schema, rows: 0, columns_with_nulls: BTreeSet::new() })
+        Ok(Self { writer, schema, rows: 0, columns_with_nulls: BTreeSet::new(), time_steps: BTreeMap::new() })
     }
 
     pub fn push(&mut self, batch: &RecordBatch) -> Result<()> {
@@ -47,6 +49,14 @@ impl Spool {
         for (values, field) in batch.columns().iter().zip(self.schema.fields()) {
             if values.logical_null_count() > 0 {
                 self.columns_with_nulls.insert(field.name().clone());
+            }
+            if let Some(times) = values.as_primitive_opt::<TimestampMicrosecondType>() {
+                let step = self.time_steps.entry(field.name().clone()).or_insert(1_000_000);
+                for time in times.iter().flatten() {
+                    while time % *step != 0 {
+                        *step /= 10;
+                    }
+                }
             }
             columns.push(
                 cast_with_options(values, field.data_type(), &strict)
