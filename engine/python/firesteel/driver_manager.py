@@ -50,8 +50,9 @@ class Connection:
         return json.loads(rows[0][0].as_py())
 
     def _run(self, parts: list[str]) -> Any:
-        if not self._commits_each and not self._is_in_transaction:
-            self._send("run", {"parts": json.dumps(["BEGIN"])})
+        # Before each statement, because the last one may have committed. A failed transaction takes no BEGIN.
+        if not self._commits_each and not (self._is_in_transaction and self._has_failed):
+            self._send("run", {"parts": json.dumps(["BEGIN" if self._is_postgres else "SET autocommit = 0"])})
             self._is_in_transaction = True
 
         self._has_failed = True
@@ -77,6 +78,8 @@ class Connection:
         if self._is_in_transaction:
             self._is_in_transaction = False
             self._send("run", {"parts": json.dumps([statement])})
+            if not self._is_postgres:
+                self._send("run", {"parts": json.dumps(["SET autocommit = 1"])})
 
     def createStatement(self) -> Statement:
         return Statement(self, "")

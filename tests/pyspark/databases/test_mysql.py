@@ -70,3 +70,13 @@ def test_a_trigger_that_the_user_cannot_see():
     write(spark.range(1), "t", "overwrite", truncate=True, user="etl", password="test")
     assert (stored("t"), stored("notes")) == ([(0,)], [(7,)])
     server("DROP TABLE notes")
+
+
+def test_a_rollback_after_ddl():
+    connection = spark._jvm.java.sql.DriverManager.getConnection(database.URL, database.credentials())
+    connection.setAutoCommit(False)
+    connection.createStatement().execute("CREATE TABLE t AS SELECT 1 AS id")
+    connection.createStatement().execute("DELETE FROM t")
+    connection.rollback()
+    connection.close()
+    assert stored("t") == [(1,)]

@@ -2,6 +2,7 @@
 
 import os
 import re
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -26,6 +27,10 @@ def table(request):
     server("CREATE TABLE t (id int, name text); INSERT INTO t VALUES (1, 'old')")
     yield
     assert stages() == []
+
+
+def own_connection(url):
+    return spark._jvm.java.sql.DriverManager.getConnection(url, database.credentials())
 
 
 def wait_for(condition):
@@ -149,9 +154,7 @@ def test_a_poolers_connections_stay_as_they_were():
         write(new, "t", **pooled)
         assert rows(read("t", **pooled)) == [(*NEW, None)] * 2
 
-        own = spark._jvm.java.sql.DriverManager.getConnection(f"{POOLED}?currentSchema=sandbox", database.credentials())
-        assert own.createStatement().executeUpdate("DELETE FROM t") == 2
-        own.close()
+        fails(lambda: own_connection(f"{POOLED}?currentSchema=sandbox"))
         assert [database.execute(one, state) for _ in range(8)] == [before] * 8
 
 
@@ -191,7 +194,43 @@ def test_a_transaction_writes_the_tables_that_it_has_joined():
     assert (stored("t"), stored("u")) == ([OLD] * 2, [(1, 5)] * 2)
 
 
-def test_an_overwrite_keeps_fractions_of_seconds():
-    server("CREATE TABLE u (at timestamptz(0))")
-    write(spark.sql("SELECT TIMESTAMP '2020-01-01 23:59:59.7' AS at"), "u", "overwrite")
+@pytest.mark.parametrize(("fraction", "digits"), [("7", 1), ("97", 6)])
+def test_an_overwrite_replaces_a_table_only_if_it_would_round_a_time(fraction, digits):
+    server("CREATE TABLE u (at timestamptz(1))")
+    write(spark.sql(f"SELECT TIMESTAMP '2020-01-01 23:59:59.{fraction}' AS at"), "u", "overwrite")
     assert stored("u", "extract(day FROM at)") == [(1,)]
+    assert stored("information_schema.columns WHERE table_name = 'u'", "datetime_precision") == [(digits,)]
+
+
+def test_driver_manager_keeps_its_schema_and_its_transaction_mode():
+    server("CREATE SCHEMA sandbox; CREATE TABLE sandbox.t AS TABLE t")
+    connection = own_connection(f"{database.URL}?currentSchema=sandbox")
+    connection.setAutoCommit(False)
+    connection.createStatement().execute("RESET search_path; INSERT INTO t VALUES (2, 'new'); COMMIT")
+    connection.createStatement().execute("DELETE FROM t")
+    connection.rollback()
+    connection.close()
+    assert (stored("public.t"), stored("sandbox.t")) == ([OLD], [OLD, NEW])
+
+
+def test_each_stream_has_its_own_write_id():
+    both = threading.Barrier(2, timeout=100)
+
+    def start(name):
+        def append(*_):
+            spark.conf.set("firesteel.write.id", name)
+            both.wait()
+            write(new, "t")
+
+        return (
+            spark.readStream.load(format="rate-micro-batch", rowsPerBatch=1)
+            .writeStream.foreachBatch(append)
+            .trigger(once=True)
+            .start()
+        )
+
+    for names in (["a", "b"], ["a", "c"]):
+        for query in [start(name) for name in names]:
+            query.awaitTermination()
+    spark.conf.unset("firesteel.write.id")
+    assert stored("t") == [OLD, NEW, NEW, NEW]

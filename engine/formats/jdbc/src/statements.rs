@@ -1,8 +1,8 @@
 //! A script's own connection and statements, for the stand-in of `java.sql.DriverManager`.
 
-use crate::JdbcOptions;
 use crate::client::Connection;
-use crate::error::Result;
+use crate::error::{Result, unsupported};
+use crate::{Dialect, JdbcOptions};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -22,9 +22,25 @@ impl ScriptConnection {
         settings: &BTreeMap<String, String>,
     ) -> Result<Self> {
         options.insert("query".to_owned(), String::new());
-        let endpoint = JdbcOptions::parse(&options, settings)?.endpoint;
+        let mut endpoint = JdbcOptions::parse(&options, settings)?.endpoint;
 
-        endpoint.connect().await.map(Self)
+        // As pgJDBC does. After a SET, a pooler would hand the path to other clients, and not keep it for this one.
+        let search_path = endpoint.search_path.take().filter(|_| endpoint.dialect == Dialect::Postgres);
+        if let Some(path) = &search_path {
+            let path = path.replace('\\', "\\\\").replace(char::is_whitespace, "\\ ");
+            *endpoint.session.startup_options.get_or_insert_default() += &format!(" -c search_path={path}");
+        }
+
+        let mut client = endpoint.connect().await?;
+        let is_set = "SELECT count(*) FROM pg_settings WHERE name = 'search_path' AND source = 'client'";
+        if search_path.is_some() && client.number(is_set).await? == 0 {
+            return Err(unsupported(
+                "currentSchema for DriverManager behind a pooler",
+                "name each table's schema",
+            ));
+        }
+        client.use_session().await?;
+        Ok(Self(client))
     }
 
     /// SQL and the values of its text parameters take turns in `parts`.

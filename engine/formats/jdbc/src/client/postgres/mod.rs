@@ -40,8 +40,6 @@ pub struct Postgres {
     settings: Vec<String>,
     /// The same for timeouts, which never go to the session.
     timeouts: Vec<String>,
-    /// The settings that a script's transaction has given to the session, and its rollback takes back.
-    uncommitted: Vec<String>,
     is_in_transaction: bool,
     /// The library keeps prepared statements for them, whose names would clash with the next client's.
     has_type_lookups: bool,
@@ -103,7 +101,7 @@ pub async fn open(endpoint: &Endpoint) -> Result<Postgres> {
         server,
         settings: settings(endpoint),
         timeouts: Vec::new(),
-        uncommitted: Vec::new(),
+
         is_in_transaction: false,
         has_type_lookups: false,
     };
@@ -232,49 +230,6 @@ impl Postgres {
         self.client.simple_query(&(text + sql)).await.map_err(self.lost())
     }
 
-    /// The `SET LOCAL`s for a script's own statement. The session gets the settings only if that would change
-    /// them, or may have to run outside a transaction.
-    async fn settings_before(&mut self, sql: &str) -> Result<Vec<String>> {
-        const SETTINGS: [&str; 5] =
-            [" SEARCH_PATH ", " SET_CONFIG ", " SET SCHEMA ", " SET TIME ZONE ", " SET TIMEZONE "];
-        const ALONE: [&str; 8] = [
-            " VACUUM ",
-            " CONCURRENTLY ",
-            " DATABASE ",
-            " TABLESPACE ",
-            " REINDEX ",
-            " CALL ",
-            " COMMIT ",
-            " SUBSCRIPTION ",
-        ];
-
-        let outside_strings = sql.split('\'').step_by(2);
-        let words = outside_strings
-            .flat_map(|part| part.split(|letter: char| !letter.is_alphanumeric() && letter != '_'))
-            .filter(|word| !word.is_empty());
-        let words = format!(" {} ", Vec::from_iter(words).join(" ").to_uppercase());
-        let has = |keywords: &[&str]| keywords.iter().any(|keyword| words.contains(keyword));
-
-        match words.trim() {
-            "BEGIN" => self.is_in_transaction = true,
-            "COMMIT" | "ROLLBACK" => {
-                self.is_in_transaction = false;
-                let uncommitted = std::mem::take(&mut self.uncommitted);
-                if has(&[" ROLLBACK "]) {
-                    self.settings.extend(uncommitted);
-                }
-            }
-            _ if words.starts_with(" ROLLBACK TO ") => {}
-            _ if has(&SETTINGS) && self.is_in_transaction => {
-                self.uncommitted.extend(self.settings.clone());
-                self.use_session().await?;
-            }
-            _ if has(&SETTINGS) || has(&ALONE) && !self.is_in_transaction => self.use_session().await?,
-            _ => return Ok(self.settings.iter().map(|setting| format!("SET LOCAL {setting}; ")).collect()),
-        }
-        Ok(Vec::new())
-    }
-
     async fn close_prepared(&self) -> Result<()> {
         let own =
             "SELECT name FROM pg_prepared_statements WHERE prepare_time >= now() AND name ~ '^s[0-9]+$'";
@@ -318,9 +273,8 @@ impl Client for Postgres {
 
     async fn run_verbatim(&mut self, sql: &str) -> Result<StatementResult> {
         let mut current = StatementResult::default();
-        let prefix = self.settings_before(sql).await?;
         let mut results = Vec::new();
-        for message in self.client.simple_query(&(prefix.concat() + sql)).await.map_err(self.lost())? {
+        for message in self.client.simple_query(sql).await.map_err(self.lost())? {
             match message {
                 SimpleQueryMessage::RowDescription(columns) => {
                     current.columns = columns.iter().map(|column| column.name().to_owned()).collect()
@@ -334,7 +288,7 @@ impl Client for Postgres {
                 _ => {}
             }
         }
-        Ok(results.into_iter().nth(prefix.len()).unwrap_or_default())
+        Ok(results.into_iter().next().unwrap_or_default())
     }
 
     async fn use_session(&mut self) -> Result<()> {
