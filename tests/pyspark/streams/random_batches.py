@@ -61,8 +61,8 @@ def check(home, chance, mode, query):
                 key, value = chance.choice(["a", "b", "c", ""]), chance.choice(["0.0", "-0.0", "NaN", "1.5", ""])
                 print(count, key, 100 + number * 10 + chance.randrange(20), value, sep=",", file=file)
             if number == BATCHES - 1:
-                # Moves the watermark past all rows.
-                print("-1,,1000,", file=file)
+                # Moves the watermark past all rows. Its even id passes the joins' filter.
+                print("-2,,1000,", file=file)
         os.rename(file.name, f"{home}/in/{number}.csv")
         running.processAllAvailable()
         if chance.random() < 0.4:
