@@ -115,7 +115,11 @@ pub fn check_overwrite_options(format: &str, options: &Options) -> Result<(), Co
     const NARROWING: [&str; 6] =
         ["replaceWhere", "replaceOn", "replaceUsing", "partitionOverwriteMode", "overwrite-mode", "branch"];
 
-    for name in options.keys().filter(|name| !FormatOption::is_listed(format, name)) {
+    for (name, value) in options {
+        if FormatOption::is_listed(format, name) || value.eq_ignore_ascii_case("static") {
+            continue;
+        }
+
         let last_part = name.rsplit('.').next().unwrap_or(name);
         if firesteel_common::nearest(last_part, NARROWING.iter()).is_some() {
             let near = suggestion("", last_part, rows_of(format).map(|row| row.name));
