@@ -54,16 +54,38 @@ fn orc_gives_sparks_answers() {
     assert_sparks_answers("orc");
 }
 
-#[test]
-fn write_programs_leave_sparks_rows() {
+fn assert_programs_leave_sparks_rows(format: &str, server: Option<&Database>) {
     let Some(cluster) = with_workers(Cluster::start(0, 1), 0) else { return };
+    let mut command = submit(&cluster, &["--master", "local"], &pytest::runner());
+    command.env("STATEMENT_FORMAT", format).envs(server.into_iter().flat_map(Database::variables));
+    command.envs(firesteel_tests::is_long().then_some(("FIRESTEEL_TEST_LONG", "1")));
+    pytest::assert_passes(&mut command, "statements/test_programs.py", Share::ALL);
+}
+
+#[test]
+fn write_programs_on_parquet() {
+    assert_programs_leave_sparks_rows("parquet", None);
+}
+
+#[test]
+fn write_programs_on_delta() {
+    assert_programs_leave_sparks_rows("delta", None);
+}
+
+#[test]
+fn write_programs_on_iceberg() {
+    assert_programs_leave_sparks_rows("iceberg", None);
+}
+
+#[test]
+fn write_programs_on_paimon() {
+    assert_programs_leave_sparks_rows("paimon", None);
+}
+
+#[test]
+fn write_programs_on_postgres() {
     let Some(server) = Database::start(Kind::Postgres) else { return };
-    for format in ["parquet", "delta", "iceberg", "paimon", "postgresql"] {
-        let mut command = submit(&cluster, &["--master", "local"], &pytest::runner());
-        command.env("STATEMENT_FORMAT", format).envs(server.variables());
-        command.envs(firesteel_tests::is_long().then_some(("FIRESTEEL_TEST_LONG", "1")));
-        pytest::assert_passes(&mut command, "statements/test_programs.py", Share::ALL);
-    }
+    assert_programs_leave_sparks_rows("postgresql", Some(&server));
 }
 
 #[test]
