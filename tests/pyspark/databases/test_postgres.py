@@ -232,5 +232,5 @@ def test_each_stream_has_its_own_write_id():
     for names in (["a", "b"], ["a", "c"]):
         for query in [start(name) for name in names]:
             query.awaitTermination()
-    spark.conf.unset("firesteel.write.id")
+    assert spark.conf.get("firesteel.write.id", None) is None
     assert stored("t") == [OLD, NEW, NEW, NEW]

@@ -108,10 +108,12 @@ impl Settings {
     }
 
     /// The script's settings inside a query's `foreachBatch`. What `with` sets or unsets changes in both.
-    /// The query's own write id and overwrite mode count, whatever another query has set meanwhile.
+    /// The query's own write id and dynamic overwrite mode count, whatever another query has set meanwhile.
     pub(crate) fn inside<T>(&mut self, query: &mut Self, with: impl FnOnce(&mut Self) -> T) -> T {
         let mut seen = self.for_query();
-        for key in [WRITE_ID.about.name, "spark.sql.sources.partitionOverwriteMode"] {
+        let mode = "spark.sql.sources.partitionOverwriteMode";
+        let is_dynamic = query.find(mode).is_some_and(|value| value.eq_ignore_ascii_case("dynamic"));
+        for key in [WRITE_ID.about.name].into_iter().chain(is_dynamic.then_some(mode)) {
             if query.changed.contains(key) {
                 seen.copy_from(query, key);
             }
@@ -119,7 +121,10 @@ impl Settings {
 
         let result = with(&mut seen);
         for key in seen.changed.clone() {
-            self.copy_from(&seen, &key);
+            // Under this query's id, the writes of a later one would be skipped.
+            if key != WRITE_ID.about.name {
+                self.copy_from(&seen, &key);
+            }
             query.copy_from(&seen, &key);
             query.changed.insert(key);
         }
