@@ -9,6 +9,8 @@ import uuid
 from decimal import Decimal
 from typing import Any
 
+from pyspark.errors import PySparkException
+
 # A question mark in a string, a quoted name or a comment is no parameter.
 QUOTED = r"""|"[^"]*"|`[^`]*`|--[^\n]*|/\*.*?\*/|\?\??"""
 ESCAPED_STRING = r"'(?:[^'\\]|\\.)*'"
@@ -50,9 +52,14 @@ class Connection:
         return json.loads(rows[0][0].as_py())
 
     def _run(self, parts: list[str]) -> Any:
-        # Before each statement, because the last one may have committed. A failed transaction takes no BEGIN.
-        if not self._commits_each and not (self._is_in_transaction and self._has_failed):
-            self._send("run", {"parts": json.dumps(["BEGIN" if self._is_postgres else "SET autocommit = 0"])})
+        # Before each statement, because the last one may have committed.
+        if not self._commits_each:
+            try:
+                self._send("run", {"parts": json.dumps(["BEGIN" if self._is_postgres else "SET autocommit = 0"])})
+            except PySparkException:
+                # A failed transaction takes no BEGIN, but may go back to a savepoint.
+                if not (self._is_in_transaction and self._has_failed):
+                    raise
             self._is_in_transaction = True
 
         self._has_failed = True

@@ -207,7 +207,11 @@ def test_driver_manager_keeps_its_schema_and_its_transaction_mode():
     connection = own_connection(f"{database.URL}?currentSchema=sandbox")
     connection.setAutoCommit(False)
     connection.createStatement().execute("RESET search_path; INSERT INTO t VALUES (2, 'new'); COMMIT")
-    connection.createStatement().execute("DELETE FROM t")
+    run = connection.createStatement().execute
+    fails(lambda: run("SAVEPOINT s; SELECT 1 / 0"))
+    run("ROLLBACK TO s")
+    fails(lambda: run("CREATE TABLE d (n int UNIQUE INITIALLY DEFERRED); INSERT INTO d VALUES (1), (1); COMMIT"))
+    run("DELETE FROM t")
     connection.rollback()
     connection.close()
     assert (stored("public.t"), stored("sandbox.t")) == ([OLD], [OLD, NEW])
