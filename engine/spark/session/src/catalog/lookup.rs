@@ -64,6 +64,7 @@ impl StatementContext<'_> {
         let (last, namespace) = name.split_last().ok_or_else(|| invalid_plan("a table needs a name"))?;
         if let Some(format) = namespace.last()
             && last.contains('/')
+            && (namespace[0] == DEFAULT_CATALOG || self.catalogs().get(&namespace[0]).is_err())
             && self.check_catalog_settings(DEFAULT_CATALOG).is_err()
         {
             // A path needs no metastore.
