@@ -65,6 +65,7 @@ impl StatementContext<'_> {
         if let Some(format) = namespace.last()
             && last.contains('/')
             && (namespace[0] == DEFAULT_CATALOG || self.catalogs().get(&namespace[0]).is_err())
+            && self.qualify_database(namespace).is_err()
             && self.check_catalog_settings(DEFAULT_CATALOG).is_err()
         {
             // A path needs no metastore.
