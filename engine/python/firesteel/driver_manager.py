@@ -108,9 +108,13 @@ class Connection:
         return self._commits_each
 
     def commit(self) -> None:
-        if self._is_postgres and self._is_in_transaction and self._has_failed:
-            self.rollback()
-            raise RuntimeError("a statement of the transaction has failed, so PostgreSQL has rolled it back")
+        if self._is_postgres and self._is_in_transaction:
+            # PostgreSQL answers the COMMIT of a failed transaction without an error.
+            try:
+                self._send("run", {"parts": json.dumps(["SELECT 1"])})
+            except PySparkException:
+                self.rollback()
+                raise
         self._end("COMMIT")
 
     def rollback(self) -> None:

@@ -210,6 +210,9 @@ def test_driver_manager_keeps_its_schema_and_its_transaction_mode():
     run = connection.createStatement().execute
     fails(lambda: run("SAVEPOINT s; SELECT 1 / 0"))
     run("ROLLBACK TO s")
+    fails(lambda: run("SELECT 1 / 0"))
+    run("-- nothing")
+    fails(connection.commit, "aborted")
     fails(lambda: run("CREATE TABLE d (n int UNIQUE INITIALLY DEFERRED); INSERT INTO d VALUES (1), (1); COMMIT"))
     run("DELETE FROM t")
     connection.rollback()
