@@ -38,7 +38,7 @@ impl StatementContext<'_> {
     }
 
     /// Of a configured catalog. For a database's it is empty, which means the connection's schema.
-    fn default_namespace(&self, catalog: &str) -> Option<String> {
+    pub(super) fn default_namespace(&self, catalog: &str) -> Option<String> {
         self.connectors().default_namespace(self.functions.conf.all(), catalog)
     }
 

@@ -60,14 +60,20 @@ impl StatementContext<'_> {
         self.wait(call)?.map_err(of_catalog)
     }
 
+    /// For a name such as ``parquet.`/data` ``. In other catalogs a table's own name may have a slash.
+    fn format_of_path<'a>(&self, name: &'a [String]) -> Option<&'a str> {
+        let current = self.setting(CURRENT_CATALOG).unwrap_or(DEFAULT_CATALOG);
+        let (catalog, format, path) = match name {
+            [format, path] if self.default_namespace(format).is_none() => (current, format, path),
+            [catalog, format, path] => (catalog.as_str(), format, path),
+            _ => return None,
+        };
+        (catalog.eq_ignore_ascii_case(DEFAULT_CATALOG) && path.contains('/')).then_some(format)
+    }
+
     pub fn qualify(&self, name: &[String]) -> Result<TableName, Condition> {
         let (last, namespace) = name.split_last().ok_or_else(|| invalid_plan("a table needs a name"))?;
-        if let Some(format) = namespace.last()
-            && last.contains('/')
-            && (namespace[0] == DEFAULT_CATALOG || self.catalogs().get(&namespace[0]).is_err())
-            && self.qualify_database(namespace).is_err()
-            && self.check_catalog_settings(DEFAULT_CATALOG).is_err()
-        {
+        if let Some(format) = self.format_of_path(name) {
             // A path needs no metastore.
             let catalog = self.catalogs().get(DEFAULT_CATALOG).cloned().map_err(of_catalog)?;
             return Ok(TableName { catalog, database: format.to_lowercase(), name: last.clone() });
