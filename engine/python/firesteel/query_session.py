@@ -4,18 +4,17 @@ from __future__ import annotations
 
 import copy
 import functools
-import threading
 from typing import Any
 
 from pyspark.sql.connect.client.core import ChannelBuilder, SparkConnectClient
 from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.connect.session import SparkSession
 
+from firesteel import query_threads
 from firesteel.rdd.jvm import Names
 
 QUERY_HEADER = "firesteel-query"
 
-_thread = threading.local()
 
 
 class QueryClient(SparkConnectClient):  # type: ignore[misc]
@@ -51,7 +50,7 @@ class QuerySession(SparkSession):  # type: ignore[misc]
 
 def enter(script: Any, run_id: str) -> QuerySession:
     """Makes this thread a query's, also for calls through the script's session."""
-    _thread.query_session = f"{run_id}/script"
+    query_threads.enter(f"{run_id}/script")
     session = QuerySession(script, run_id)
     SparkSession._active_session.session = session
     return session
@@ -62,7 +61,7 @@ def install() -> None:
 
     @functools.wraps(plain)
     def metadata(self: Any) -> Any:
-        name = getattr(self, "query_session", None) or getattr(_thread, "query_session", None)
+        name = getattr(self, "query_session", None) or query_threads.current()
         return [*plain(self), (QUERY_HEADER, name)] if name else plain(self)
 
     ChannelBuilder.metadata = metadata

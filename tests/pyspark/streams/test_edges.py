@@ -13,6 +13,7 @@ import socket
 import tarfile
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from multiprocessing.pool import ThreadPool
 from pathlib import Path
 
 import pandas as pd
@@ -399,6 +400,8 @@ def test_each_query_has_its_own_views_and_settings(home):
     both = threading.Barrier(2, timeout=100)
     names = spark.range(1).selectExpr("id AS value", "'zero' AS name").cache()
     found = {}
+    executor = ThreadPoolExecutor(1)
+    pool = ThreadPool(1)
 
     def start(owner):
         def upsert(batch, _):
@@ -411,10 +414,12 @@ def test_each_query_has_its_own_views_and_settings(home):
             def owner_in(session):
                 return session.sql("SELECT owner FROM updates").first().owner
 
-            with ThreadPoolExecutor() as pool:
-                in_thread = pool.submit(owner_in, session).result()
+            in_thread = queue.Queue()
+            threading.Thread(target=lambda: in_thread.put(owner_in(spark))).start()
             found[owner] = {
-                in_thread,
+                in_thread.get(timeout=100),
+                executor.submit(owner_in, spark).result(),
+                *pool.map(owner_in, [spark, session]),
                 owner_in(spark),
                 owner_in(batch._jdf.sparkSession()),
                 session.conf.get("job.owner"),
@@ -424,6 +429,7 @@ def test_each_query_has_its_own_views_and_settings(home):
 
     for query in [start("orders"), start("refunds")]:
         query.awaitTermination()
+    pool.close()
     assert found == {"orders": {"orders"}, "refunds": {"refunds"}}
     assert not spark.catalog.tableExists("updates") and spark.conf.get("job.owner", None) is None
 
