@@ -33,8 +33,7 @@ class Connection:
         self._id = str(uuid.uuid4())
         self._is_postgres = url.lower().startswith("jdbc:postgres")
         self._commits_each = True
-        self._is_in_transaction = False
-        self._has_failed = False
+        self._has_sent_begin = False
         self._is_closed = False
 
         login = user if isinstance(user, dict) else {"user": user, "password": password}
@@ -51,24 +50,38 @@ class Connection:
         rows = pa.ipc.open_stream(properties["sql_command_result"].local_relation.data).read_all()
         return json.loads(rows[0][0].as_py())
 
+    def _execute(self, statement: str) -> None:
+        self._send("run", {"parts": json.dumps([statement])})
+
     def _run(self, parts: list[str]) -> Any:
+        self._has_sent_begin |= any(re.search(r"(?i)\b(begin|start)\b", part) for part in parts)
+
         # Before each statement, because the last one may have committed.
         if not self._commits_each:
             try:
-                self._send("run", {"parts": json.dumps(["BEGIN" if self._is_postgres else "SET autocommit = 0"])})
-            except PySparkException:
-                # A failed transaction takes no BEGIN, but may go back to a savepoint.
-                if not (self._is_in_transaction and self._has_failed):
+                self._execute("BEGIN" if self._is_postgres else "SET autocommit = 0")
+            except PySparkException as error:
+                # A failed transaction takes no BEGIN, but may be rolled back, also to a savepoint.
+                if "transaction is aborted" not in str(error) and not re.match(r"(?i)\s*(rollback|abort)\b", parts[0]):
                     raise
-            self._is_in_transaction = True
 
-        self._has_failed = True
-        result = self._send("run", {"parts": json.dumps(parts)})
-        self._has_failed = False
-        return result
+        return self._send("run", {"parts": json.dumps(parts)})
+
+    def _is_in_own_transaction(self) -> bool:
+        """Whether the script has begun one by SQL. Outside of one, PostgreSQL refuses a savepoint."""
+        if not self._has_sent_begin:
+            return False
+        try:
+            self._execute("SAVEPOINT firesteel_probe")
+        except PySparkException:
+            # This raises if the cause was a failed transaction.
+            self._execute("SELECT 1")
+            return False
+        self._execute("RELEASE firesteel_probe")
+        return True
 
     def _run_batch(self, batch: list[list[str]]) -> list[int]:
-        if not (self._is_postgres and self._commits_each):
+        if not (self._is_postgres and self._commits_each) or self._is_in_own_transaction():
             return [self._run(parts)["count"] for parts in batch]
 
         # pgJDBC sends a batch as one transaction.
@@ -77,16 +90,17 @@ class Connection:
             counts = self._run_batch(batch)
             self.commit()
             return counts
+        except BaseException:
+            self.rollback()
+            raise
         finally:
             self._commits_each = True
-            self.rollback()
 
     def _end(self, statement: str) -> None:
-        if self._is_in_transaction:
-            self._is_in_transaction = False
-            self._send("run", {"parts": json.dumps([statement])})
-            if not self._is_postgres:
-                self._send("run", {"parts": json.dumps(["SET autocommit = 1"])})
+        """Always asks the server: the script may have sent its own BEGIN, or lost the connection."""
+        self._execute(statement)
+        if not (self._is_postgres or self._commits_each):
+            self._execute("SET autocommit = 1")
 
     def createStatement(self) -> Statement:
         return Statement(self, "")
@@ -100,18 +114,20 @@ class Connection:
         return Statement(self, re.sub(r"(?is)^\s*\{\s*call\s(.*)\}\s*$", rf"{verb} \1", sql))
 
     def setAutoCommit(self, commits_each: bool) -> None:
-        if commits_each:
-            self.commit()
-        self._commits_each = commits_each
+        try:
+            if commits_each and not self._commits_each:
+                self.commit()
+        finally:
+            self._commits_each = commits_each
 
     def getAutoCommit(self) -> bool:
         return self._commits_each
 
     def commit(self) -> None:
-        if self._is_postgres and self._is_in_transaction:
+        if self._is_postgres:
             # PostgreSQL answers the COMMIT of a failed transaction without an error.
             try:
-                self._send("run", {"parts": json.dumps(["SELECT 1"])})
+                self._execute("SELECT 1")
             except PySparkException:
                 self.rollback()
                 raise

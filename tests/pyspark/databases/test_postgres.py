@@ -220,6 +220,21 @@ def test_driver_manager_keeps_its_schema_and_its_transaction_mode():
     assert (stored("public.t"), stored("sandbox.t")) == ([OLD], [OLD, NEW])
 
 
+def test_driver_manager_follows_a_transaction_that_sql_has_begun():
+    connection = own_connection(database.URL)
+    statement = connection.createStatement()
+    statement.execute("BEGIN")
+    statement.addBatch("DELETE FROM t")
+    statement.executeBatch()
+    statement.execute("ROLLBACK")
+
+    statement.execute("BEGIN; INSERT INTO t VALUES (2, 'new')")
+    connection.setAutoCommit(False)
+    connection.commit()
+    connection.close()
+    assert stored("t") == [OLD, NEW]
+
+
 def test_each_stream_has_its_own_write_id():
     both = threading.Barrier(2, timeout=100)
 
