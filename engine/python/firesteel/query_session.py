@@ -16,7 +16,6 @@ from firesteel.rdd.jvm import Names
 QUERY_HEADER = "firesteel-query"
 
 
-
 class QueryClient(SparkConnectClient):  # type: ignore[misc]
     # All other attributes are shared with the script's client.
     __slots__ = ("_builder",)

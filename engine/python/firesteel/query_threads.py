@@ -2,12 +2,13 @@
 
 A function of `foreachBatch` may hand its writes to other threads. They must see its views, and share its transaction
 and its write id. So a thread inherits the query of its starter, and a pool's task that of its submitter: one pool may
-serve several queries and the script.
+serve several queries and the script. A thread that others feed through a queue serves no single query, and leaves it.
 """
 
 from __future__ import annotations
 
 import functools
+import queue
 import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -15,6 +16,8 @@ from multiprocessing.pool import ThreadPool
 from typing import Any
 
 ATTRIBUTE = "_firesteel_query"
+INHERITED = "_firesteel_inherited"
+FEEDERS = "_firesteel_feeders"
 POOL_METHODS = ("apply_async", "map", "map_async", "starmap", "starmap_async", "imap", "imap_unordered")
 
 
@@ -24,18 +27,22 @@ def current() -> str | None:
 
 def enter(query: str) -> None:
     _install()
-    setattr(threading.current_thread(), ATTRIBUTE, query)
+    _work_for(query)
+
+
+def _work_for(query: str | None) -> None:
+    vars(threading.current_thread()).update({ATTRIBUTE: query, INHERITED: False})
 
 
 @functools.cache
 def _install() -> None:
     """Not before a script needs it, because it changes the standard library's classes."""
     plain_start = threading.Thread.start
-    plain_submit = ThreadPoolExecutor.submit
+    plain_submit: Any = ThreadPoolExecutor.submit
 
     @functools.wraps(plain_start)
     def start(self: threading.Thread) -> None:
-        setattr(self, ATTRIBUTE, current())
+        vars(self).update({ATTRIBUTE: current(), INHERITED: True})
         plain_start(self)
 
     @functools.wraps(plain_submit)
@@ -46,11 +53,35 @@ def _install() -> None:
     ThreadPoolExecutor.submit = submit  # type: ignore[method-assign]
     for name in POOL_METHODS:
         setattr(ThreadPool, name, _pool_method(getattr(ThreadPool, name)))
+    _watch_queues()
+
+
+def _watch_queues() -> None:
+    plain_put = queue.Queue.put
+    plain_get = queue.Queue.get
+
+    @functools.wraps(plain_put)
+    def put(self: Any, *args: Any, **kwargs: Any) -> None:
+        vars(self).setdefault(FEEDERS, set()).add(current())
+        plain_put(self, *args, **kwargs)
+
+    @functools.wraps(plain_get)
+    def get(self: Any, *args: Any, **kwargs: Any) -> Any:
+        item: Any = plain_get(self, *args, **kwargs)
+        if getattr(threading.current_thread(), INHERITED, False) and vars(self).get(FEEDERS, set()) - {current()}:
+            _work_for(None)
+        return item
+
+    queue.Queue.put = put  # type: ignore[method-assign]
+    queue.Queue.get = get  # type: ignore[method-assign]
 
 
 def _pool_method(plain: Any) -> Any:
     @functools.wraps(plain)
     def method(self: Any, func: Any, *args: Any, **kwargs: Any) -> Any:
+        for name in ("callback", "error_callback"):
+            if kwargs.get(name) is not None:
+                kwargs[name] = _in_current_query(kwargs[name])
         return plain(self, _in_current_query(func), *args, **kwargs)
 
     return method
@@ -61,7 +92,7 @@ def _in_current_query(task: Callable[..., Any]) -> Callable[..., Any]:
 
     def run(*args: Any, **kwargs: Any) -> Any:
         # It stays set for the future's callbacks, until the thread's next task.
-        setattr(threading.current_thread(), ATTRIBUTE, query)
+        _work_for(query)
         return task(*args, **kwargs)
 
     return run

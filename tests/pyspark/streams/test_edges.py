@@ -468,3 +468,26 @@ def test_the_scripts_session_inside_a_batch(home):
     for _ in range(2):
         finish(ticks().writeStream.foreachBatch(upsert), home)
     assert (found, spark.conf.get("job.step")) == ([(0, "upsert"), (4, "upsert")], "upsert")
+
+
+def test_a_thread_works_for_its_query_after_its_end_until_another_feeds_it(home):
+    has_ended = threading.Event()
+    orders = queue.Queue()
+    found = queue.Queue()
+
+    def work():
+        has_ended.wait(100)
+        found.put(spark.catalog.tableExists("late"))
+        found.put(spark.catalog.tableExists(orders.get(timeout=100)))
+
+    def start_worker(batch, _):
+        batch.createOrReplaceTempView("late")
+        threading.Thread(target=work).start()
+
+    ticks().writeStream.foreachBatch(start_worker).trigger(once=True).start().awaitTermination()
+    for thread in threading.enumerate():
+        if thread.name.startswith("stream "):
+            thread.join(100)
+    has_ended.set()
+    orders.put("late")
+    assert [found.get(timeout=100), found.get(timeout=100)] == [True, False]
