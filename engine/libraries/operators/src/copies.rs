@@ -33,12 +33,23 @@ fn with_own_text(array: &ArrayRef) -> Result<ArrayRef> {
     match array.data_type() {
         DataType::Utf8View => Ok(Arc::new(array.as_string_view().gc())),
         DataType::BinaryView => Ok(Arc::new(array.as_binary_view().gc())),
-        kind if kind.is_nested() => {
+        kind if has_views(kind) => {
             let data = array.to_data();
             let children = data.child_data().iter().map(|child| with_own_text(&make_array(child.clone())));
             let children = children.map(|child| Ok(child?.to_data())).collect::<Result<_>>()?;
             Ok(make_array(data.into_builder().child_data(children).build()?))
         }
         _ => Ok(Arc::clone(array)),
+    }
+}
+
+fn has_views(data_type: &DataType) -> bool {
+    match data_type {
+        DataType::List(part)
+        | DataType::LargeList(part)
+        | DataType::FixedSizeList(part, _)
+        | DataType::Map(part, _) => has_views(part.data_type()),
+        DataType::Struct(parts) => parts.iter().any(|part| has_views(part.data_type())),
+        other => other.is_nested() || matches!(other, DataType::Utf8View | DataType::BinaryView),
     }
 }

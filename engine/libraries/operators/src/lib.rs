@@ -1,6 +1,7 @@
 //! Operators that DataFusion lacks. Front ends put them into plans, and executors run them; neither needs the other for that.
 
 mod arrangement;
+pub mod batches;
 mod codec;
 pub mod copies;
 mod fence;

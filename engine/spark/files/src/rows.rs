@@ -7,6 +7,7 @@ use arrow::compute::filter_record_batch;
 use arrow::datatypes::SchemaRef;
 use arrow::record_batch::{RecordBatch, RecordBatchOptions};
 use datafusion::error::{DataFusionError, Result};
+use firesteel_operators::batches::BATCH_BYTES;
 use firesteel_spark_tree::{Condition, DataType};
 use std::collections::VecDeque;
 
@@ -28,6 +29,8 @@ pub struct Rows {
     mode: Mode,
     batch_size: usize,
     count: usize,
+    /// Of the records of these rows.
+    bytes: usize,
     /// In the mode that leaves rows out: which stay.
     kept: Vec<bool>,
     full: VecDeque<RecordBatch>,
@@ -42,6 +45,7 @@ impl Rows {
             mode,
             batch_size: batch_size.max(1),
             count: 0,
+            bytes: 0,
             kept: Vec::new(),
             full: VecDeque::new(),
         })
@@ -69,13 +73,15 @@ impl Rows {
             }
         }
         self.count += 1;
-        if self.count >= self.batch_size {
+        self.bytes += record.len();
+        if self.count >= self.batch_size || self.bytes >= BATCH_BYTES {
             self.finish()?;
         }
         Ok(())
     }
 
     fn finish(&mut self) -> Result<()> {
+        self.bytes = 0;
         let columns = self.fields.columns.iter_mut().map(Column::finish).collect();
         let options = RecordBatchOptions::new().with_row_count(Some(std::mem::take(&mut self.count)));
         let batch = RecordBatch::try_new_with_options(self.schema.clone(), columns, &options)?;

@@ -4,9 +4,7 @@
 //! go into the partitions of a map output, and a broadcast is stored once, whatever the number of its readers.
 
 use crate::shuffle::OutputWriter;
-use arrow::array::{Array, AsArray, RecordBatch};
-use arrow::compute::BatchCoalescer;
-use arrow::datatypes::DataType;
+use arrow::array::RecordBatch;
 use datafusion::error::Result;
 use datafusion::execution::TaskContext;
 use datafusion::physical_expr::{Partitioning, PhysicalExpr};
@@ -14,6 +12,8 @@ use datafusion::physical_plan::metrics::Time;
 use datafusion::physical_plan::repartition::{BatchPartitioner, RepartitionExec};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use datafusion_distributed::BroadcastExec;
+use firesteel_operators::batches::{Coalescer, used_bytes};
+use firesteel_operators::copies::compact;
 use futures::StreamExt;
 use std::sync::Arc;
 
@@ -21,6 +21,8 @@ use std::sync::Arc;
 /// thousand times a batch of memory.
 const WAITING_ROWS_MAX: usize = 512 << 10;
 const WAITING_BYTES_MAX: usize = 32 << 20;
+/// A reader holds a batch of each of its inputs.
+const FRAME_BYTES: usize = 2 << 20;
 
 /// A fragment without its head, and what the head was.
 pub struct Head {
@@ -71,7 +73,7 @@ impl Head {
                 Some(sorter) => sorter.partition_iter(batch.clone())?.collect::<Result<Vec<_>>>()?,
                 None => vec![(input, batch.clone())],
             };
-            waiting.bytes += parts.first().map_or(0, |(_, part)| sorted_bytes(&batch, part));
+            waiting.bytes += used_bytes(&batch);
             for (partition, part) in parts {
                 waiting.add(partition, part, writer).await?;
             }
@@ -83,26 +85,9 @@ impl Head {
     }
 }
 
-/// What the rows of `batch` take now that they are sorted into partitions. Each part is a slice of one batch with all of them, and is
-/// charged with all of it: so any `part` will do.
-fn sorted_bytes(batch: &RecordBatch, part: &RecordBatch) -> usize {
-    let columns = batch.columns().iter().zip(part.columns());
-    let bytes = columns.map(|(column, sorted)| match column.data_type() {
-        // Views are also charged with all the text that others look at.
-        DataType::Utf8View => view_bytes(column.len(), column.as_string_view().total_buffer_bytes_used()),
-        DataType::BinaryView => view_bytes(column.len(), column.as_binary_view().total_buffer_bytes_used()),
-        _ => sorted.get_array_memory_size(),
-    });
-    bytes.sum()
-}
-
-fn view_bytes(views: usize, text: usize) -> usize {
-    views * size_of::<u128>() + text
-}
-
 /// Small batches become full ones before they are encoded.
 struct Waiting {
-    partitions: Vec<Option<BatchCoalescer>>,
+    partitions: Vec<Option<Coalescer>>,
     batch_rows: usize,
     /// Taken in since everything was encoded.
     bytes: usize,
@@ -121,10 +106,11 @@ impl Waiting {
         let Some(slot) = self.partitions.get_mut(partition) else {
             return datafusion::common::internal_err!("partition {partition} of {}", self.partitions.len());
         };
-        let coalescer = slot.get_or_insert_with(|| BatchCoalescer::new(batch.schema(), self.batch_rows));
-        coalescer.push_batch(batch)?;
-        while let Some(full) = coalescer.next_completed_batch() {
-            writer.write(partition, &full).await?;
+        let coalescer =
+            slot.get_or_insert_with(|| Coalescer::new(batch.schema(), self.batch_rows, FRAME_BYTES));
+        coalescer.push(batch)?;
+        while let Some(full) = coalescer.next_completed() {
+            writer.write(partition, &compact(&full)?).await?;
         }
         Ok(())
     }
@@ -132,9 +118,9 @@ impl Waiting {
     async fn flush(&mut self, writer: &mut OutputWriter) -> Result<()> {
         for (partition, slot) in self.partitions.iter_mut().enumerate() {
             let Some(coalescer) = slot else { continue };
-            coalescer.finish_buffered_batch()?;
-            while let Some(batch) = coalescer.next_completed_batch() {
-                writer.write(partition, &batch).await?;
+            coalescer.finish()?;
+            while let Some(batch) = coalescer.next_completed() {
+                writer.write(partition, &compact(&batch)?).await?;
             }
             *slot = None;
         }

@@ -17,9 +17,11 @@ use datafusion::physical_plan::{ExecutionPlan, Partitioning};
 use datafusion_distributed::{
     CompressionType, DesiredTaskCountEvent, DesiredTaskCountEventResponse, DistributedExt,
 };
+use firesteel_operators::batches::{BATCH_BYTES, fixed_row_bytes, rows_per_batch};
 use firesteel_runtime::filters::{self, CollectKeysExec, Run, SelectiveScanExec};
 use firesteel_runtime::plans::group_limits::with_group_limits;
 use firesteel_runtime::plans::optimized::with_rule_names;
+use firesteel_runtime::plans::scan;
 use firesteel_runtime::plans::tuned::{TunedExec, tuned};
 use firesteel_runtime::serde::{folded, with_knowledge};
 use firesteel_runtime::settings::{Compression, MIN_TARGET_PARTITIONS, Mode, Rule, Settings, is_on};
@@ -129,6 +131,7 @@ pub async fn prepare(
     purpose: Purpose,
 ) -> Result<Prepared> {
     let settings = settings_of(&state);
+    fit_batch_size(&mut state, &planned.plan)?;
     let by_stage = choice.mode == Mode::Staged;
     let tasks = match by_stage {
         true => stage_tasks(&settings, &mut state, &planned.plan, &choice, room.slots)?,
@@ -187,6 +190,35 @@ pub async fn prepare(
         write,
         rules,
     })
+}
+
+/// Gives a query smaller batches if its schemas or its files' footers show large rows. Operators find the other cases themselves.
+fn fit_batch_size(state: &mut SessionState, plan: &Arc<dyn ExecutionPlan>) -> Result<()> {
+    let mut row_bytes = 0;
+    plan.apply(|node| {
+        row_bytes = row_bytes.max(fixed_row_bytes(&node.schema())).max(scanned_row_bytes(node).unwrap_or(0));
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+
+    let config = state.config_mut();
+    let batch_size = rows_per_batch(row_bytes, config.batch_size());
+    if batch_size < config.batch_size() / 2 {
+        config.options_mut().set("datafusion.execution.batch_size", &batch_size.to_string())?;
+        let headers = option_header::encode(config.options())?;
+        config.set_distributed_passthrough_headers(headers)?;
+    }
+    Ok(())
+}
+
+fn scanned_row_bytes(node: &Arc<dyn ExecutionPlan>) -> Option<usize> {
+    let files = scan::files(node)?;
+    let statistics = files.statistics();
+    let read = files.file_source().projection()?.column_indices();
+    let bytes: usize =
+        read.iter().filter_map(|at| statistics.column_statistics.get(*at)?.byte_size.get_value()).sum();
+
+    // A few large rows, such as a model's, make no large batch.
+    bytes.checked_div(*statistics.num_rows.get_value()?).filter(|_| bytes > 4 * BATCH_BYTES)
 }
 
 fn with_physical_rules(logical: &[Rule], plan: &Arc<dyn ExecutionPlan>) -> Result<Vec<Rule>> {

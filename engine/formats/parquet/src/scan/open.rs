@@ -26,6 +26,7 @@ use datafusion::physical_expr::expressions::{Column as ColumnExpr, lit};
 use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_optimizer::pruning::FilePruner;
 use datafusion::physical_plan::metrics::{Count, ExecutionPlanMetricsSet};
+use firesteel_operators::batches::rows_per_batch;
 use firesteel_sources::files::error::{address, mark_permanent};
 use firesteel_sources::files::pinned::PinnedStore;
 use futures::future::{BoxFuture, ready};
@@ -35,7 +36,7 @@ use object_store::ObjectStore;
 use parquet::arrow::arrow_reader::{ArrowReaderMetadata, ArrowReaderOptions};
 use parquet::arrow::async_reader::AsyncFileReader;
 use parquet::arrow::parquet_column;
-use parquet::file::metadata::ParquetMetaData;
+use parquet::file::metadata::{ColumnChunkMetaData, ParquetMetaData};
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
@@ -174,6 +175,23 @@ impl Scan {
         self.by_library(file, &loaded, conversions, readers).await
     }
 
+    /// Fewer than the session says where the columns that are read have large values.
+    fn batch_rows_of(&self, footer: &ParquetMetaData) -> usize {
+        let table = self.source.table_schema().file_schema().fields();
+        let read = self.source.projection().into_iter().flat_map(|projection| projection.column_indices());
+        let read: BTreeSet<_> = read.filter_map(|at| Some(table.get(at)?.name().to_lowercase())).collect();
+
+        let schema = footer.file_metadata().schema_descr();
+        let is_read = |leaf: &usize| read.contains(&schema.get_column_root(*leaf).name().to_lowercase());
+        let leaves: Vec<_> = (0..schema.num_columns()).filter(is_read).collect();
+
+        let row_bytes = footer.row_groups().iter().map(|group| {
+            let chunks = leaves.iter().filter_map(|leaf| group.columns().get(*leaf));
+            chunks.map(decoded_bytes).fold(0, i64::saturating_add) / group.num_rows().max(1)
+        });
+        rows_per_batch(usize::try_from(row_bytes.max().unwrap_or(0)).unwrap_or(0), self.batch_rows)
+    }
+
     fn metrics(&self, file: &PartitionedFile) -> ParquetFileMetrics {
         ParquetFileMetrics::new(self.partition, file.object_meta.location.as_ref(), self.source.metrics())
     }
@@ -219,7 +237,7 @@ impl Scan {
         let mut filters = Filter::of_predicate(predicate.as_ref(), table)?;
         filters.extend(tests.iter().filter(known).map(|test| Filter::of_test(Arc::clone(test), table)));
         let metadata = Arc::clone(footer.metadata());
-        let rows = (projection, output, self.batch_rows);
+        let rows = (projection, output, self.batch_rows_of(&loaded.footer));
         Reader::new((bytes, metadata, groups), columns, filters, pruner, rows, metrics).map(Some)
     }
 
@@ -244,7 +262,7 @@ impl Scan {
             file.arrow_schema = Some(Arc::clone(&loaded.schema));
         }
         let source = self.source.clone().with_parquet_file_reader_factory(Arc::new(readers));
-        let source = source.with_batch_size(self.batch_rows);
+        let source = source.with_batch_size(self.batch_rows_of(&loaded.footer));
         let first =
             source.create_morselizer(Arc::clone(&self.store), &config, self.partition)?.plan_file(file)?;
         let (mut planners, mut morsels) = (VecDeque::from([first]), Vec::new());
@@ -258,6 +276,12 @@ impl Scan {
         }
         Ok(stream::iter(morsels).flatten().boxed())
     }
+}
+
+/// An estimate. A dictionary hides the size of texts unless the writer has noted it.
+fn decoded_bytes(chunk: &ColumnChunkMetaData) -> i64 {
+    let least = chunk.num_values().saturating_mul(size_of::<i32>() as i64);
+    chunk.uncompressed_size().max(chunk.unencoded_byte_array_data_bytes().unwrap_or(least))
 }
 
 fn without_first(mut rows: usize, batches: Batches) -> Batches {

@@ -10,7 +10,9 @@ use datafusion::common::internal_datafusion_err;
 use datafusion::datasource::physical_plan::ParquetFileMetrics;
 use datafusion::error::Result;
 use datafusion::physical_expr::PhysicalExprRef;
+use datafusion::physical_expr::expressions::Column as ColumnExpr;
 use datafusion::physical_expr::projection::ProjectionExprs;
+use firesteel_operators::batches::{SlicedProjection, has_variable_width};
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use parquet::file::metadata::ParquetMetaData;
@@ -51,6 +53,8 @@ pub struct Reader {
     output: SchemaRef,
     batch_rows: usize,
     batches: BatchCoalescer,
+    /// Where the projection computes values that may be large.
+    slices: Option<SlicedProjection>,
     has_found_rows: bool,
     metrics: ParquetFileMetrics,
 }
@@ -68,7 +72,12 @@ impl Reader {
         let projected = projection.column_indices();
         let fields: Vec<_> = projected.iter().map(|column| Arc::clone(&columns[column].field)).collect();
         let narrow = Arc::new(Schema::new(fields));
+        let mut results = projection.expr_iter().zip(output.fields());
+        let computes_large =
+            results.any(|(expr, field)| !expr.is::<ColumnExpr>() && has_variable_width(field.data_type()));
+
         Ok(Self {
+            slices: computes_large.then(SlicedProjection::default),
             projection: projection.expr_iter().map(|expr| over(expr, &projected)).collect::<Result<_>>()?,
             batches: BatchCoalescer::new(Arc::clone(&narrow), batch_rows)
                 .with_biggest_coalesce_batch_size(Some(batch_rows / 8)),
@@ -96,8 +105,16 @@ impl Reader {
 
     async fn next(&mut self) -> Result<Option<RecordBatch>> {
         loop {
+            let project = |batch: &RecordBatch| project(&self.projection, &self.output, batch);
+            if let Some(slices) = &mut self.slices
+                && let Some(batch) = slices.next(project)?
+            {
+                return Ok(Some(batch));
+            }
             if let Some(batch) = self.batches.next_completed_batch() {
-                return self.project(&batch).map(Some);
+                let Some(slices) = &mut self.slices else { return project(&batch).map(Some) };
+                slices.push(batch);
+                continue;
             }
             if self.group.position < self.group.rows {
                 self.read_window().await?;
@@ -187,14 +204,10 @@ impl Reader {
         }
         Ok(())
     }
+}
 
-    fn project(&self, batch: &RecordBatch) -> Result<RecordBatch> {
-        let columns = self.projection.iter().map(|expr| expr.evaluate(batch)?.into_array(batch.num_rows()));
-        let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
-        Ok(RecordBatch::try_new_with_options(
-            Arc::clone(&self.output),
-            columns.collect::<Result<_>>()?,
-            &options,
-        )?)
-    }
+fn project(projection: &[PhysicalExprRef], output: &SchemaRef, batch: &RecordBatch) -> Result<RecordBatch> {
+    let columns = projection.iter().map(|expr| expr.evaluate(batch)?.into_array(batch.num_rows()));
+    let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
+    Ok(RecordBatch::try_new_with_options(Arc::clone(output), columns.collect::<Result<_>>()?, &options)?)
 }

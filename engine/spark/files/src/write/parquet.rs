@@ -19,7 +19,8 @@ use firesteel_spark_tree::{Condition, DataType, Field, Options};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-const GROUP_BYTES: usize = 128 << 20;
+/// A quarter of Spark's. Each open writer holds its row group outside of the pool, twice while it flushes, and so does each reader.
+const GROUP_BYTES: usize = 32 << 20;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Layout {
