@@ -5,6 +5,10 @@ use rustix::time::{ClockId, clock_gettime};
 use std::time::Duration;
 
 const LOOK: Duration = Duration::from_secs(1);
+/// Between two looks, the size of a working executor is checked so often.
+const CHECKS: u32 = 25;
+/// Percent of its memory beyond which it gives back at once.
+const GIVE_BACK_PERCENT: u64 = 70;
 /// An executor keeps what it has freed while it holds no more than one part in so many of its memory,
 const KEPT_DIVISOR: u64 = 3;
 /// and has worked within so many looks.
@@ -20,6 +24,16 @@ pub struct FreedMemory {
 }
 
 impl FreedMemory {
+    fn check_headroom(self, memory_mib: u64) {
+        let mut resident = resident_mib().unwrap_or(0);
+        if resident > memory_mib * GIVE_BACK_PERCENT / 100 {
+            (self.give_back)();
+            resident = resident_mib().unwrap_or(0);
+        }
+        let headroom = memory_mib.saturating_sub(resident) << 20;
+        crate::memory::set_headroom(headroom as usize);
+    }
+
     /// For as long as the process lives. Where its size cannot be seen, the allocator decides.
     pub fn manage(self, memory_mib: u64) {
         if resident_mib().is_none() {
@@ -29,7 +43,12 @@ impl FreedMemory {
             (self.keep)();
             let (mut worked, mut idle) = (Duration::ZERO, 0u32);
             loop {
-                std::thread::sleep(LOOK);
+                let checks = if idle < IDLE_LOOKS { CHECKS } else { 1 };
+                for _ in 0..checks {
+                    std::thread::sleep(LOOK / checks);
+                    self.check_headroom(memory_mib);
+                }
+
                 let now = clock_gettime(ClockId::ProcessCPUTime).try_into().unwrap_or(worked);
                 idle = if now.saturating_sub(worked) < WORK_MIN { idle.saturating_add(1) } else { 0 };
                 worked = now;
@@ -44,8 +63,9 @@ impl FreedMemory {
     }
 }
 
+/// Without the pages of the program, which the kernel can take back.
 fn resident_mib() -> Option<u64> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let kib: u64 = status.split_once("VmRSS:")?.1.split_whitespace().next()?.parse().ok()?;
+    let kib: u64 = status.split_once("RssAnon:")?.1.split_whitespace().next()?.parse().ok()?;
     Some(kib >> 10)
 }

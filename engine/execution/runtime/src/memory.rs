@@ -29,6 +29,14 @@ const SHARE: usize = 2;
 /// What an operator that can spill gets as long as there is any: a sort must hold a batch before it can spill one.
 const FLOOR_DIVISOR: usize = 16;
 
+/// How much more the process may take before it nears its limit.
+static HEADROOM: AtomicUsize = AtomicUsize::new(usize::MAX);
+
+/// Scans, writers and the allocator hold memory that the pool does not count. Where that is much, operators spill earlier.
+pub fn set_headroom(bytes: usize) {
+    HEADROOM.store(bytes, Ordering::Relaxed);
+}
+
 /// A pool without fixed shares. An operator that can spill may hold twice what is left free then, so that one alone gets two
 /// thirds, two get two fifths each, and there is always something left for the next. DataFusion's own fair pool divides by all
 /// operators that have registered, most of which hold nothing: in a plan of thirty joins each got a thirtieth.
@@ -51,7 +59,7 @@ impl ThresholdPool {
             // Who holds nothing has nothing to spill: to refuse it is to fail it.
             return true;
         }
-        let left = free.saturating_sub(additional);
+        let left = free.min(HEADROOM.load(Ordering::Relaxed)).saturating_sub(additional);
         let size = size.saturating_add(additional);
         size <= left.saturating_mul(SHARE) || size <= self.limit / FLOOR_DIVISOR
     }
