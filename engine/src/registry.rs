@@ -4,7 +4,7 @@
 use crate::spark;
 use datafusion::execution::SessionStateBuilder;
 use datafusion_distributed::DistributedExt;
-use firesteel_common::settings::TEST_FUNCTIONS;
+use firesteel_common::settings::{TEST_FUNCTIONS, TEST_SPILL_ALWAYS};
 use firesteel_jdbc::JdbcFormat;
 use firesteel_jdbc::read::PushDownAggregates;
 use firesteel_operators::{OperatorCodec, UnreadSteps};
@@ -65,6 +65,9 @@ pub fn registry(conf: &BTreeMap<String, String>) -> Arc<Registry> {
     if TEST_FUNCTIONS.read(conf) == Ok(true) {
         registry.add_functions(test_functions::with_all);
         registry.add_format(crate::test_format::TestLog);
+    }
+    if TEST_SPILL_ALWAYS.read(conf) == Ok(true) {
+        registry.add_task_functions(test_functions::spill_always);
     }
     Arc::new(registry)
 }

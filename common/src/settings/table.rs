@@ -236,5 +236,6 @@ table! {
         APPLICATION_FILE: String = Type { words: "a file's name", example: "job", ..TEXT }, SubmissionApi, "firesteel.application.file", "",
             "the name of what has been uploaded";
         TEST_FUNCTIONS: bool = FLAG, Engine, "firesteel.test.functions", "false", "";
+        TEST_SPILL_ALWAYS: bool = FLAG, Engine, "firesteel.test.spillAlways", "false", "";
     }
 }

@@ -21,6 +21,7 @@ MODES = {
     "small": [],
     "pipelined": [*SPREAD, "firesteel.execution.mode=pipelined"],
     "staged": [*SPREAD, "firesteel.execution.mode=staged"],
+    "spilling": [*SPREAD, "firesteel.test.spillAlways=true", "datafusion.execution.batch_size=4"],
 }
 
 

@@ -50,6 +50,15 @@ fn staged_queries_have_the_rows_of_one_process() {
     agree(tested(Distributed::new(&cluster, "staged", &[])), Tables::Small, 1, 40);
 }
 
+/// Batches of a few rows make window partitions large, too.
+#[test]
+fn queries_that_spill_have_the_rows_of_one_process() {
+    let cluster = RefCell::new(Cluster::start(2, 1));
+    let settings =
+        ["firesteel.test.spillAlways=true", "datafusion.execution.batch_size=4"].map(str::to_owned);
+    agree(tested(Distributed::new(&cluster, "auto", &settings)), Tables::Small, 5, 50);
+}
+
 /// Among 44 statements, every one of eleven rules is the only one that is off.
 #[test]
 fn rules_change_no_row() {

@@ -26,21 +26,26 @@ fn assert_sparks_answers(mode: &str, share: Share) {
 
 #[test]
 fn small_programs_have_sparks_answers() {
-    assert_sparks_answers("small", Share::of(0, 3));
+    assert_sparks_answers("small", Share::of(0, 4));
 }
 
 #[test]
 fn pipelined_programs_have_sparks_answers() {
-    assert_sparks_answers("pipelined", Share::of(1, 3));
+    assert_sparks_answers("pipelined", Share::of(1, 4));
 }
 
 #[test]
 fn staged_programs_have_sparks_answers() {
-    assert_sparks_answers("staged", Share::of(2, 3));
+    assert_sparks_answers("staged", Share::of(2, 4));
 }
 
 #[test]
 fn known_differences_excuse_nothing_else() {
     let Some(python) = installed("bin/python") else { return };
     pytest::assert_passes(Command::new(python).arg(pytest::runner()), "programs/test_known.py", Share::ALL);
+}
+
+#[test]
+fn programs_that_spill_have_sparks_answers() {
+    assert_sparks_answers("spilling", Share::of(3, 4));
 }

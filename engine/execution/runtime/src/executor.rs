@@ -7,6 +7,7 @@ use crate::metering::{Meters, TASK_HEADER};
 use crate::network::{AnswerHere, Network};
 use crate::parcels::Shelf;
 use crate::plans::last_rows::with_yields_after_shuffles;
+use crate::plans::tuned::with_bounded_memory;
 use crate::session::{self, TaskSetup, option_header};
 use crate::settings::{InvalidSetting, Settings};
 use crate::shuffle::{LocalOutputs, OutputReader};
@@ -29,6 +30,7 @@ use firesteel_proto::v1::parcels_server::ParcelsServer;
 use firesteel_proto::v1::shuffle_server::ShuffleServer;
 use firesteel_proto::v1::tasks_server::TasksServer;
 use firesteel_security::{ApplicationSecurity, TlsError};
+use firesteel_tuned::bounded::with_counted_repartitioning;
 use std::convert::Infallible;
 use std::fs::File;
 use std::io::{self, Write};
@@ -99,8 +101,9 @@ impl WorkerSessionBuilder for TaskSessions {
             if let Some(task) = headers.get(TASK_HEADER).and_then(|task| task.to_str().ok()?.parse().ok()) {
                 let meters = self.meters.clone();
                 config.set_distributed_worker_plan_rewrite_handler(move |event: WorkerPlanRewriteEvent| {
+                    let plan = with_counted_repartitioning(with_bounded_memory(event.plan)?)?;
                     meters
-                        .metered_below_head(&task, with_yields_after_shuffles(event.plan)?)
+                        .metered_below_head(&task, with_yields_after_shuffles(plan)?)
                         .map(WorkerPlanRewriteEventResponse::new)
                 });
             }

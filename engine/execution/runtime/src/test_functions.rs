@@ -221,3 +221,9 @@ fn hold(value: &ColumnarValue, key: &ColumnarValue, directory: &Path, kind: Kind
     }
     Ok(())
 }
+
+/// So that tables of a few rows take every spilling path.
+pub fn spill_always(mut builder: SessionStateBuilder) -> SessionStateBuilder {
+    builder.config().get_or_insert_default().set_extension(Arc::new(firesteel_tuned::SpillAlways));
+    builder
+}

@@ -1,5 +1,5 @@
 //! The operators of a stage that mean something to people. Driver and executors find the same keys for them, although a task's plan
-//! lacks the branches of other tasks, and joins by sorting when memory is short.
+//! lacks the branches of other tasks.
 
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion_distributed::{DistributedLeafExec, NetworkBoundaryExt};

@@ -2,14 +2,17 @@
 
 use crate::codec::{Converter, DecodeContext, ProtoCodec};
 use crate::plans::rules::sum::too_large;
+use crate::serde::CarrierExec;
 use crate::serde::windows::readings;
 use crate::settings::{Rule, is_on};
 use arrow::datatypes::DataType;
+use arrow::error::ArrowError;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::config::ConfigOptions;
 use datafusion::error::Result;
 use datafusion::physical_expr::PhysicalExprRef;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
+use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
@@ -18,7 +21,7 @@ use firesteel_operators::{one_input, same_rows};
 use firesteel_proto::v1;
 use firesteel_tuned::aggregate::WordAggregateExec;
 use firesteel_tuned::decimals::narrow;
-use firesteel_tuned::join::WordJoinExec;
+use firesteel_tuned::join::SpillingJoinExec;
 use firesteel_tuned::sort::WordSortExec;
 use firesteel_tuned::window::SortedWindowExec;
 use std::fmt;
@@ -71,7 +74,7 @@ pub fn tuned(plan: Arc<dyn ExecutionPlan>, options: &ConfigOptions) -> Result<Ar
             how.sort = is_on(Rule::FastSort, options) && WordSortExec::replacing(sort).is_some();
         } else if let Some(join) = node.downcast_ref() {
             how.join = is_on(Rule::FastJoins, options)
-                && WordJoinExec::can_replace(join)
+                && SpillingJoinExec::suits_words(join)
                 && !filters_by_partition(join);
         } else {
             how.windows = is_on(Rule::FastWindows, options) && sorted_window(&node).is_some();
@@ -99,21 +102,37 @@ fn filters_by_partition(join: &HashJoinExec) -> bool {
         && has_scan(join.right())
 }
 
-/// `FilterOfWindows` has moved each `FILTER` into its function's argument.
-fn sorted_window(node: &Arc<dyn ExecutionPlan>) -> Option<SortedWindowExec> {
-    let planned = Some(node).filter(|_| matches!(readings(node), Ok(None)))?;
-    SortedWindowExec::replacing(planned, |sum| too_large(Some(sum), &DataType::Int64))
+/// `FilterOfWindows` has moved each `FILTER` into its function's argument. A window that ignores NULLs is replaced with its carrier.
+fn sorted_window(node: &Arc<dyn ExecutionPlan>) -> Option<Arc<dyn ExecutionPlan>> {
+    let planned = if node.is::<CarrierExec>() { node.children()[0] } else { node };
+    let stand_in = || Some(Arc::new(SortedWindowExec::replacing(planned, overflow)?) as _);
+    match readings(planned).ok()? {
+        None => stand_in(),
+        Some(all) if node.is::<CarrierExec>() && all.iter().all(|reading| !reading.backwards) => {
+            replace_children_if_necessary(Arc::clone(node), vec![stand_in()?]).ok()
+        }
+        Some(_) => None,
+    }
+}
+
+fn overflow(sum: i128) -> ArrowError {
+    too_large(Some(sum), &DataType::Int64)
+}
+
+/// For a task's plan on its executor.
+pub fn with_bounded_memory(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+    firesteel_tuned::bounded::with_bounded_memory(plan, overflow)
 }
 
 fn stand_in(node: Arc<dyn ExecutionPlan>, how: v1::Tuned) -> Result<Arc<dyn ExecutionPlan>> {
     if let Some(sort) = node.downcast_ref().and_then(WordSortExec::replacing) {
         return Ok(Arc::new(sort));
     }
-    if let Some(join) = node.downcast_ref().filter(|join| WordJoinExec::can_replace(join)) {
-        return Ok(Arc::new(WordJoinExec::new(join)?));
+    if let Some(join) = node.downcast_ref().filter(|join| SpillingJoinExec::suits_words(join)) {
+        return Ok(Arc::new(SpillingJoinExec::new(join, true)?));
     }
     if let Some(window) = sorted_window(&node) {
-        return Ok(Arc::new(window));
+        return Ok(window);
     }
     if let Some(aggregate) = node.downcast_ref().filter(|aggregate| WordAggregateExec::can_replace(aggregate))
     {

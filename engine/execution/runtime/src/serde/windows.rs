@@ -18,22 +18,9 @@ use datafusion::physical_plan::windows::{
     BoundedWindowAggExec, WindowAggExec, WindowUDFExpr, create_udwf_window_expr,
 };
 use datafusion::physical_plan::{ExecutionPlan, WindowExpr};
-use std::fmt;
+pub use firesteel_tuned::window::Reading;
+use firesteel_tuned::window::window_function;
 use std::sync::Arc;
-
-/// How one function reads its rows.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Reading {
-    pub ignores_nulls: bool,
-    pub backwards: bool,
-}
-
-impl fmt::Display for Reading {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let order = if self.backwards { "backwards" } else { "forwards" };
-        write!(f, "{order}{}", if self.ignores_nulls { " without NULLs" } else { "" })
-    }
-}
 
 /// Of each function of a window operator; `None` where the encoding loses nothing.
 pub(crate) fn readings(plan: &Arc<dyn ExecutionPlan>) -> Result<Option<Vec<Reading>>> {
@@ -52,28 +39,17 @@ fn reading(function: &Arc<dyn WindowExpr>) -> Result<Reading> {
         // Whether it ignores NULLs arrives.
         return Ok(Reading { ignores_nulls: false, backwards: aggregate.is_reversed() });
     }
-    let Some(function) = window_function(function) else {
+    let Some(function) = window_function(function.as_ref()) else {
         return not_impl_err!("{} cannot run on executors", function.name());
     };
-    // Nothing else tells, and these are the last of its fields.
-    let told = format!("{function:?}");
-    for (ignores_nulls, backwards) in [(false, false), (true, false), (false, true), (true, true)] {
-        if told.ends_with(&format!("is_reversed: {backwards}, ignore_nulls: {ignores_nulls} }}")) {
-            return Ok(Reading { ignores_nulls, backwards });
-        }
-    }
-    internal_err!("{} does not say how it reads its rows", function.fun().name())
+    Reading::of(function)
+        .map_or_else(|| internal_err!("{} does not say how it reads its rows", function.fun().name()), Ok)
 }
 
 fn aggregate(function: &Arc<dyn WindowExpr>) -> Option<&AggregateFunctionExpr> {
     let function = function.as_any();
     let plain = function.downcast_ref::<PlainAggregateWindowExpr>().map(|f| f.get_aggregate_expr());
     plain.or_else(|| function.downcast_ref::<SlidingAggregateWindowExpr>().map(|f| f.get_aggregate_expr()))
-}
-
-fn window_function(function: &Arc<dyn WindowExpr>) -> Option<&WindowUDFExpr> {
-    let function = function.as_any().downcast_ref::<StandardWindowExpr>()?;
-    function.get_standard_func_expr().as_any().downcast_ref::<WindowUDFExpr>()
 }
 
 /// The same window operator, whose functions read their rows like this.
@@ -129,7 +105,7 @@ fn with_reading(
             false => Arc::new(SlidingAggregateWindowExpr::new(backwards, partitions, order, frame, None)),
         });
     }
-    let Some(known) = window_function(function) else {
+    let Some(known) = window_function(function.as_ref()) else {
         return internal_err!("{} is no window function", function.name());
     };
     let schema = input.schema();

@@ -4,6 +4,7 @@ use crate::cached::CachedReader;
 use crate::filters::{FilterHub, TaskKeys};
 use crate::memory::free_ended;
 use crate::metering::Meters;
+use crate::plans::tuned::with_bounded_memory;
 use crate::session::{self, option_header};
 use crate::settings::Settings;
 use crate::shuffle::{OutputDirectory, OutputReader, OutputWriter};
@@ -11,7 +12,6 @@ use crate::tasks::compact::compact_scans;
 use crate::tasks::failure::classify;
 use crate::tasks::head::Head;
 use crate::tasks::inputs::TaskInputs;
-use crate::tasks::joins::joins_by_sorting;
 use crate::tasks::metrics;
 use crate::transport::ApplicationChannels;
 use arrow::ipc::CompressionType;
@@ -31,6 +31,7 @@ use firesteel_common::shuffle::OutputId;
 use firesteel_operators::AccumulatorUpdates;
 use firesteel_proto::v1;
 use firesteel_sources::write::into_attempt;
+use firesteel_tuned::bounded::with_counted_repartitioning;
 use http::{HeaderMap, HeaderName, HeaderValue};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -146,12 +147,15 @@ impl TaskRunner {
         let found = (Arc::clone(&keys), Arc::clone(&updates));
         let context = Arc::new(task_context(&session, &output, position, inputs, found, request.frugal));
         let attempt = format!("attempt-{}-{}-{}", output.stage, output.task, output.attempt);
-        let planned = into_attempt(decode(&request.plan, &context)?, &attempt)?;
+        let planned = with_bounded_memory(into_attempt(decode(&request.plan, &context)?, &attempt)?)?;
         let plan = match request.frugal {
-            true => compact_scans(joins_by_sorting(Arc::clone(&planned))?)?,
+            true => compact_scans(Arc::clone(&planned))?,
             false => Arc::clone(&planned),
         };
         let mut head = Head::take(plan);
+        if !request.collect_metrics {
+            head.plan = with_counted_repartitioning(head.plan)?;
+        }
         head.plan = self.meters.metered(&output, head.plan);
         let mut writer = OutputWriter::new(
             output,

@@ -6,6 +6,8 @@ use arrow::array::{ArrayRef, RecordBatch};
 use arrow::datatypes::SchemaRef;
 use datafusion::error::Result;
 use datafusion::logical_expr::{EmitTo, GroupsAccumulator};
+use datafusion::physical_expr::GroupsAccumulatorAdapter;
+use firesteel_operators::batches::{BATCH_BYTES, split};
 use std::sync::Arc;
 
 pub struct Groups {
@@ -27,6 +29,12 @@ impl Groups {
 
     pub fn size(&self) -> usize {
         self.keys.size() + self.accumulators.iter().map(|accumulator| accumulator.size()).sum::<usize>()
+    }
+
+    /// Keys are copied when they are taken, and so are lists, with an index for each element.
+    pub fn size_when_taken(&self) -> usize {
+        let has_lists = self.work.schema.fields().iter().any(|field| field.data_type().is_nested());
+        self.size() / 2 * if has_lists { 5 } else { 3 }
     }
 
     /// Of all groups, which are then forgotten.
@@ -55,10 +63,18 @@ impl Groups {
             columns.extend(values.iter().map(|all| all.slice(number * self.batch_rows, rows)));
             Ok(RecordBatch::try_new(Arc::clone(schema), columns)?)
         };
-        keys.into_iter().enumerate().map(batch).collect()
+        let batches: Vec<_> = keys.into_iter().enumerate().map(batch).collect::<Result<_>>()?;
+        Ok(batches.into_iter().flat_map(|batch| split(batch, BATCH_BYTES)).collect())
     }
 }
 
 fn accumulators(work: &Work) -> Result<Vec<Box<dyn GroupsAccumulator>>> {
-    work.functions.iter().map(|function| function.call.create_groups_accumulator()).collect()
+    let accumulator = |function: &super::Function| {
+        let call = Arc::clone(&function.call);
+        match call.groups_accumulator_supported() {
+            true => call.create_groups_accumulator(),
+            false => Ok(Box::new(GroupsAccumulatorAdapter::new(move || call.create_accumulator())) as _),
+        }
+    };
+    work.functions.iter().map(accumulator).collect()
 }

@@ -4,103 +4,111 @@
 use super::WordAggregateExec;
 use super::groups::Groups;
 use crate::fallback::{self, Batches};
-use arrow::array::{RecordBatch, UInt32Array};
-use arrow::compute::take_record_batch;
-use datafusion::common::hash_utils::{QualityRandomState, create_hashes};
-use datafusion::common::tree_node::{Transformed, TreeNode};
+use crate::spill::{Budget, SpillWriter, Spills, buckets_of, into_buckets};
+use arrow::array::RecordBatch;
 use datafusion::error::Result;
 use datafusion::execution::TaskContext;
 use datafusion::execution::memory_pool::MemoryConsumer;
-use datafusion::physical_plan::SpillManager;
-use datafusion::physical_plan::metrics::{BaselineMetrics, RecordOutput, SpillMetrics};
+use datafusion::physical_plan::metrics::{BaselineMetrics, RecordOutput};
 use firesteel_operators::TimeSlices;
+use firesteel_operators::batches::{BATCH_BYTES, used_bytes};
 use futures::{StreamExt, TryStreamExt, stream};
 use std::sync::Arc;
 
 const BUCKETS: usize = 8;
-/// What does not fit after so many divisions may be a few large groups. It is left to DataFusion.
-const LEVELS: u64 = 2;
+/// What does not fit after so many divisions is a few large groups.
+const LEVELS_MAX: u64 = 6;
 
 #[derive(Clone)]
 pub struct Merge {
     plan: WordAggregateExec,
-    partition: usize,
-    context: Arc<TaskContext>,
-    spills: SpillManager,
+    spills: Spills,
     metrics: Arc<BaselineMetrics>,
     /// How often its rows have been divided into buckets.
     level: u64,
+    /// Whether dividing them again may help.
+    may_spill: bool,
 }
 
 impl Merge {
     pub fn new(plan: &WordAggregateExec, partition: usize, context: Arc<TaskContext>) -> Self {
-        let spills = SpillManager::new(
-            context.runtime_env(),
-            SpillMetrics::new(&plan.metrics, partition),
-            plan.input.schema(),
-        )
-        .with_compression_type(context.session_config().spill_compression());
+        let spills = Spills::new("FinalAggregate", partition, &context, &plan.metrics);
         let metrics = Arc::new(BaselineMetrics::new(&plan.metrics, partition));
-        Self { plan: plan.clone(), partition, context, spills, metrics, level: 0 }
+        Self { plan: plan.clone(), spills, metrics, level: 0, may_spill: true }
     }
 
     pub fn results(self, states: Batches) -> Batches {
-        stream::once(self.merged(states)).try_flatten().boxed()
+        fallback::deferred(self.merged(states))
     }
 
     async fn merged(self, mut states: Batches) -> Result<Batches> {
-        let schema = self.spills.schema();
-        if self.level == LEVELS {
-            let input = fallback::as_input(Arc::clone(schema), states)?;
-            let planned = self.plan.planned.map_children(|_| Ok(Transformed::yes(Arc::clone(&input))))?.data;
-            return fallback::execute(planned.as_ref(), 0, self.context, &self.plan.metrics);
+        let budget = self.spills.budget();
+        let unspillable = MemoryConsumer::new(self.large_group()).register(self.spills.context.memory_pool());
+        let mut groups = Groups::new(&self.plan.work, self.spills.batch_size())?;
+        let mut buckets = Vec::new();
+
+        while let Some(batch) = states.try_next().await? {
+            let timer = self.metrics.elapsed_compute().timer();
+            self.add(&mut groups, &batch)?;
+            timer.done();
+
+            let bytes = groups.size_when_taken();
+            if !self.may_spill {
+                unspillable.try_resize(bytes.saturating_sub(BATCH_BYTES))?;
+            } else if !budget.try_resize(bytes) {
+                self.spill(&mut groups, &mut buckets).await?;
+                budget.reservation.free();
+            }
         }
-        let memory = MemoryConsumer::new(format!("FinalAggregate[{}]", self.partition))
-            .with_can_spill(true)
-            .register(self.context.memory_pool());
-        let mut groups = Groups::new(&self.plan.work, self.context.session_config().batch_size())?;
-        let (mut buckets, mut slices, mut has_ended) = (Vec::new(), TimeSlices::default(), false);
-        while !has_ended {
-            if let Some(batch) = states.try_next().await? {
-                let _timer = self.metrics.elapsed_compute().timer();
-                self.add(&mut groups, &batch)?;
-                // Groups are copied when they are taken.
-                if memory.try_resize(groups.size() + groups.size() / 2).is_ok() {
-                    continue;
-                }
-            } else if buckets.is_empty() {
-                drop(states);
-                return self.in_memory(groups);
-            } else {
-                has_ended = true;
-            }
-            while buckets.len() < BUCKETS {
-                buckets.push(self.spills.create_in_progress_file("Aggregate")?);
-            }
-            for batch in groups.take_states(schema)? {
-                slices.yield_if_due().await;
-                let _timer = self.metrics.elapsed_compute().timer();
-                for (file, rows) in
-                    buckets.iter_mut().zip(self.rows_by_bucket(&batch)?).filter(|(_, rows)| !rows.is_empty())
-                {
-                    file.append_batch(&take_record_batch(&batch, &UInt32Array::from(rows))?)?;
-                }
-            }
-            memory.free();
+        drop(states);
+
+        if buckets.is_empty() {
+            return self.in_memory(groups, budget);
         }
-        let files = buckets.iter_mut().map(|file| file.finish()).collect::<Result<Vec<_>>>()?;
-        let (next, mut results) = (Self { level: self.level + 1, ..self.clone() }, Vec::new());
-        for file in files.into_iter().flatten() {
-            results
-                .push(next.clone().results(self.spills.read_spill_as_stream_unbuffered(file, None)?.boxed()));
+        self.spill(&mut groups, &mut buckets).await?;
+
+        let mut results = Vec::new();
+        for bucket in buckets {
+            let bucket = bucket.finish()?;
+            let level = self.level + 1;
+            let may_spill = level < LEVELS_MAX && bucket.bytes > bucket.batch_bytes_max;
+            results.push(Self { level, may_spill, ..self.clone() }.results(bucket.read()));
         }
         Ok(stream::iter(results).flatten().boxed())
     }
 
-    fn in_memory(&self, groups: Groups) -> Result<Batches> {
-        let (_timer, metrics) = (self.metrics.elapsed_compute().timer(), Arc::clone(&self.metrics));
+    fn large_group(&self) -> String {
+        let mut functions: Vec<_> =
+            self.plan.work.functions.iter().map(|function| function.call.fun().name()).collect();
+        functions.sort_unstable();
+        functions.dedup();
+        format!("one group of an aggregate ({})", functions.join(", "))
+    }
+
+    async fn spill(&self, groups: &mut Groups, buckets: &mut Vec<SpillWriter>) -> Result<()> {
+        let schema = self.plan.input.schema();
+        buckets.resize_with(BUCKETS, || self.spills.writer(Arc::clone(&schema)));
+
+        let mut slices = TimeSlices::default();
+        for batch in groups.take_states(&schema)? {
+            slices.yield_if_due().await;
+            let _timer = self.metrics.elapsed_compute().timer();
+            let keys = &batch.columns()[..self.plan.work.keys.len()];
+            into_buckets(&batch, &buckets_of(keys, self.level, BUCKETS)?, buckets)?;
+        }
+        Ok(())
+    }
+
+    fn in_memory(&self, groups: Groups, budget: Budget) -> Result<Batches> {
+        let _timer = self.metrics.elapsed_compute().timer();
         let results = groups.into_results(&self.plan.work.schema)?;
-        Ok(stream::iter(results).map(move |batch| Ok(batch.record_output(&metrics))).boxed())
+        budget.reservation.resize(results.iter().map(used_bytes).sum());
+
+        let metrics = Arc::clone(&self.metrics);
+        Ok(fallback::holding(
+            stream::iter(results).map(move |batch| Ok(batch.record_output(&metrics))).boxed(),
+            budget,
+        ))
     }
 
     /// A batch has the keys, then each function's state.
@@ -110,7 +118,7 @@ impl Merge {
         }
         let (keys, mut states) = batch.columns().split_at(self.plan.work.keys.len());
         if let Some(successor) = groups.keys.successor_for(keys)? {
-            let earlier = groups.take_states(self.spills.schema())?;
+            let earlier = groups.take_states(&self.plan.input.schema())?;
             groups.keys = successor;
             earlier.into_iter().try_for_each(|batch| self.add(groups, &batch))?;
         }
@@ -122,17 +130,5 @@ impl Merge {
             states = rest;
         }
         Ok(())
-    }
-
-    fn rows_by_bucket(&self, batch: &RecordBatch) -> Result<[Vec<u32>; BUCKETS]> {
-        let (mut hashes, mut buckets) = (vec![0; batch.num_rows()], <[Vec<u32>; BUCKETS]>::default());
-        // The seed differs from that of the shuffle, which has divided these keys before.
-        create_hashes(
-            &batch.columns()[..self.plan.work.keys.len()],
-            &QualityRandomState::with_seed(self.level + 1),
-            &mut hashes,
-        )?;
-        (0..).zip(hashes).for_each(|(row, hash)| buckets[(hash >> 32) as usize % BUCKETS].push(row));
-        Ok(buckets)
     }
 }

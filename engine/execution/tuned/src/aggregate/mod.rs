@@ -5,7 +5,6 @@ mod merge;
 mod partial;
 
 use crate::decimals::narrow;
-use crate::keys::layout_of;
 use arrow::datatypes::SchemaRef;
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
@@ -55,12 +54,9 @@ impl WordAggregateExec {
             key.downcast_ref::<Column>().is_some_and(|key| key.index() == at)
         };
         let suits_mode = match aggregate.mode() {
-            AggregateMode::Partial => true,
+            AggregateMode::Partial => aggregate.aggr_expr().iter().all(is_plain),
             AggregateMode::Final | AggregateMode::FinalPartitioned => {
                 keys.input_exprs().iter().enumerate().all(is_column)
-                    && keys
-                        .group_schema(&aggregate.input().schema())
-                        .is_ok_and(|keys| layout_of(&keys).is_some())
             }
             _ => false,
         };
@@ -70,7 +66,6 @@ impl WordAggregateExec {
             && aggregate.limit_options().is_none()
             && *aggregate.input_order_mode() == InputOrderMode::Linear
             && aggregate.properties().output_ordering().is_none()
-            && aggregate.aggr_expr().iter().all(is_plain)
     }
 
     /// For one that it [can replace](Self::can_replace).

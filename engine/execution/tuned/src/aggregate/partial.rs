@@ -151,7 +151,7 @@ impl Grouping {
         };
         if std::mem::replace(&mut self.effort, effort) != effort
             || is_full
-            || self.memory.try_resize(self.groups.size()).is_err()
+            || self.memory.try_resize(self.groups.size_when_taken()).is_err()
         {
             self.hand_on()?;
         }

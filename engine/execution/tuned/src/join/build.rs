@@ -5,12 +5,14 @@ use arrow::array::{ArrayRef, BooleanArray, RecordBatch};
 use arrow::buffer::{BooleanBuffer, NullBuffer};
 use arrow::compute::filter_record_batch;
 use arrow::datatypes::{DataType, Field};
+use datafusion::common::utils::memory::get_record_batch_memory_size;
 use datafusion::error::Result;
 use datafusion::execution::memory_pool::MemoryReservation;
 use datafusion::functions_aggregate::min_max::{MaxAccumulator, MinAccumulator};
 use datafusion::logical_expr::{Accumulator, ColumnarValue, Operator, Volatility, create_udf};
 use datafusion::physical_expr::expressions::{BinaryExpr, lit};
 use datafusion::physical_expr::{PhysicalExprRef, ScalarFunctionExpr, conjunction};
+use firesteel_operators::batches::row_bytes;
 use std::sync::Arc;
 
 /// Keys are packed in parts, so that only the table has all of them.
@@ -20,7 +22,7 @@ pub fn evaluate(keys: &[PhysicalExprRef], batch: &RecordBatch) -> Result<Vec<Arr
     keys.iter().map(|key| key.evaluate(batch)?.into_array(batch.num_rows())).collect()
 }
 
-fn null_keys(keys: &[ArrayRef]) -> Option<NullBuffer> {
+pub fn null_keys(keys: &[ArrayRef]) -> Option<NullBuffer> {
     keys.iter()
         .fold(None, |all, key| NullBuffer::union(all.as_ref(), key.nulls()))
         .filter(|nulls| nulls.null_count() > 0)
@@ -28,12 +30,12 @@ fn null_keys(keys: &[ArrayRef]) -> Option<NullBuffer> {
 
 pub struct BuildSide {
     pub rows: RecordBatch,
+    pub row_bytes: usize,
     keys: Vec<ArrayRef>,
     layout: Layout,
     table: WordTable,
     /// Without them a key's group is its row.
     pub duplicates: Option<Duplicates>,
-    _memory: MemoryReservation,
 }
 
 pub struct Duplicates {
@@ -57,11 +59,11 @@ impl Duplicates {
 }
 
 impl BuildSide {
-    /// `None` if no row can match, or the keys are no few words.
+    /// `None` if no row can match, or the keys are no few words. `memory` has had room for the table, and gets its size.
     pub fn new(
         mut rows: RecordBatch,
         keys: &[PhysicalExprRef],
-        memory: MemoryReservation,
+        memory: &MemoryReservation,
     ) -> Result<Option<Self>> {
         let mut keys = evaluate(keys, &rows)?;
         if let Some(nulls) = null_keys(&keys) {
@@ -85,11 +87,7 @@ impl BuildSide {
         if layout.width == 1 {
             packed.clone().try_for_each(|words| words.map(|words| table.see(&words)))?;
         }
-        match memory.try_grow(table.size_for(count)) {
-            // DataFusion's table holds hashes instead of keys, and may fit.
-            Err(_) if layout.width > 1 => return Ok(None),
-            reserved => reserved?,
-        }
+        memory.resize(get_record_batch_memory_size(&rows) + table.size_for(count));
         table.reserve(count);
         let mut of_rows = Vec::with_capacity(count);
         for words in packed {
@@ -97,9 +95,9 @@ impl BuildSide {
             of_rows.extend(groups.iter().map(|group| *group as u32));
         }
         let has_duplicates = table.len() < count;
-        memory.try_grow(if has_duplicates { (count + table.len()) * size_of::<u32>() } else { 0 })?;
+        memory.grow(if has_duplicates { (count + table.len()) * size_of::<u32>() } else { 0 });
         let duplicates = has_duplicates.then(|| Duplicates::new(&of_rows, table.len()));
-        Ok(Some(Self { rows, keys, layout, table, duplicates, _memory: memory }))
+        Ok(Some(Self { row_bytes: row_bytes(&rows), rows, keys, layout, table, duplicates }))
     }
 
     /// Each key's group, or [`MISSING`].

@@ -1,19 +1,22 @@
-//! A hash join on [keys of a few words](crate::keys), for joins whose result follows from each probe row alone. A build side that turns
-//! out not to suit it is left to DataFusion.
+//! A hash join that spills. A build side that fits goes into a table of [keys of a few words](crate::keys), or else to
+//! DataFusion's join. One that does not is [partitioned on disk](grace).
 
 mod build;
+mod grace;
+mod library;
 mod probe;
-mod started;
+mod range;
 
-use crate::fallback;
+pub(crate) use range::RangeJoin;
+
+use crate::fallback::{self, Batches};
 use crate::keys::Layout;
+use crate::spill::{Budget, Gathered, Spills};
 use arrow::compute::concat_batches;
 use arrow::datatypes::DataType;
 use build::BuildSide;
 use datafusion::common::NullEquality;
-use datafusion::common::utils::memory::RecordBatchMemoryCounter;
 use datafusion::error::{DataFusionError, Result};
-use datafusion::execution::memory_pool::MemoryConsumer;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::logical_expr::JoinType;
 use datafusion::physical_expr::expressions::DynamicFilterPhysicalExpr;
@@ -21,35 +24,56 @@ use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::metrics::{
     BaselineMetrics, ExecutionPlanMetricsSet, MetricBuilder, MetricsSet,
 };
-use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use firesteel_operators::{in_time_slices, no_expressions};
 use futures::future::{BoxFuture, Shared};
-use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt, stream};
+use futures::{FutureExt, StreamExt, TryFutureExt};
+use grace::{GraceJoin, SpilledBuild};
+use library::LibraryJoin;
 use probe::Probe;
-use started::StartedExec;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
-#[derive(Clone)]
+/// About what either hash table takes for a row.
+const TABLE_ROW_BYTES: usize = 32;
+
 enum Built {
-    Words(Arc<BuildSide>),
-    /// The planned join over the rows that have been read, and its probe side.
-    Library(Arc<dyn ExecutionPlan>, Arc<StartedExec>),
+    Words {
+        side: Arc<BuildSide>,
+        _memory: Budget,
+    },
+    /// DataFusion's join has the rows. `None` if there are none.
+    Library {
+        row_bytes: Option<usize>,
+        _memory: Budget,
+    },
+    Spilled(SpilledBuild),
 }
 
-type Building = Shared<BoxFuture<'static, Result<Built, Arc<DataFusionError>>>>;
+/// A build side that several partitions wait for.
+type Building<T> = Shared<BoxFuture<'static, Result<Arc<T>, Arc<DataFusionError>>>>;
 
-pub struct WordJoinExec {
+fn shared<T: Send + Sync + 'static>(build: impl Future<Output = Result<T>> + Send + 'static) -> Building<T> {
+    build.map_ok(Arc::new).map_err(Arc::new).boxed().shared()
+}
+
+/// Whether the result is rows that follow from each probe row alone.
+fn is_by_probe_row(join_type: JoinType) -> bool {
+    matches!(join_type, JoinType::Inner | JoinType::Right | JoinType::RightSemi | JoinType::RightAnti)
+}
+
+pub struct SpillingJoinExec {
     planned: Arc<HashJoinExec>,
+    uses_words: bool,
+    library: Arc<LibraryJoin>,
     /// Of a broadcast join, for all partitions.
-    collected: OnceLock<Building>,
+    collected: OnceLock<Building<Built>>,
     metrics: ExecutionPlanMetricsSet,
 }
 
-impl WordJoinExec {
-    /// A partitioned join leaves its dynamic filter open.
-    pub fn can_replace(join: &HashJoinExec) -> bool {
+impl SpillingJoinExec {
+    /// Whether our table is faster. With it, a partitioned join leaves its dynamic filter open.
+    pub fn suits_words(join: &HashJoinExec) -> bool {
         let types = join.on().iter().map(|(built, probed)| {
             let own = built.data_type(&join.left().schema()).ok()?;
             (probed.data_type(&join.right().schema()).ok()? == own).then_some(own)
@@ -61,96 +85,100 @@ impl WordJoinExec {
             PartitionMode::CollectLeft => types.iter().any(DataType::is_string),
             PartitionMode::Auto => false,
         };
-        pays && matches!(
-            join.join_type(),
-            JoinType::Inner | JoinType::Right | JoinType::RightSemi | JoinType::RightAnti
-        ) && join.filter().is_none()
+        pays && is_by_probe_row(*join.join_type())
+            && join.filter().is_none()
             && join.fetch().is_none()
             && !join.null_aware
             && join.null_equality() == NullEquality::NullEqualsNothing
             && Layout::new(types).is_some()
     }
 
-    /// For one that it [can replace](Self::can_replace).
-    pub fn new(planned: &HashJoinExec) -> Result<Self> {
+    /// `uses_words` is for one that [suits](Self::suits_words) them.
+    pub fn new(planned: &HashJoinExec, uses_words: bool) -> Result<Self> {
         Ok(Self {
             planned: Arc::new(planned.builder().build()?),
+            uses_words,
+            library: Arc::new(LibraryJoin::new(planned)?),
             collected: OnceLock::new(),
             metrics: ExecutionPlanMetricsSet::new(),
         })
     }
 
-    pub fn planned(&self) -> &HashJoinExec {
-        &self.planned
-    }
+    fn building(&self, partition: usize, grace: GraceJoin) -> Building<Built> {
+        let input = self.planned.left().execute(partition, Arc::clone(&grace.spills.context));
+        let library = Arc::clone(&self.library);
+        let compute = MetricBuilder::new(&self.metrics).elapsed_compute(partition);
 
-    fn building(&self, partition: usize, context: &Arc<TaskContext>) -> Building {
-        let input = self.planned.left().execute(partition, Arc::clone(context));
-        let (join, context, metrics) = (Arc::clone(&self.planned), Arc::clone(context), self.metrics.clone());
-        async move { build(&join, input?, partition, &context, &metrics).await }
-            .map_err(Arc::new)
-            .boxed()
-            .shared()
+        shared(async move {
+            let mut input = input?.boxed();
+            let mut rows = Gathered::new(&grace.spills, TABLE_ROW_BYTES);
+            if !rows.fill(&mut input).await? {
+                return grace.spill_build(rows.into_stream().chain(input).boxed()).await.map(Built::Spilled);
+            }
+            drop(input);
+
+            let _timer = compute.timer();
+            if grace.uses_words
+                && let Some(side) = words_with_filter(&grace.join, &mut rows, &grace.spills.context)?
+            {
+                return Ok(Built::Words { side, _memory: rows.budget });
+            }
+            rows.budget.reservation.resize(rows.held_bytes());
+            let row_bytes = (rows.rows > 0).then(|| rows.row_bytes());
+            library.build_from(partition, rows.batches);
+            Ok(Built::Library { row_bytes, _memory: rows.budget })
+        })
     }
 }
 
-async fn build(
-    join: &HashJoinExec,
-    mut input: SendableRecordBatchStream,
-    partition: usize,
-    context: &TaskContext,
-    metrics: &ExecutionPlanMetricsSet,
-) -> Result<Built> {
-    let memory = MemoryConsumer::new(format!("HashJoinInput[{partition}]")).register(context.memory_pool());
-    let (schema, mut batches, mut counter) =
-        (join.left().schema(), Vec::new(), RecordBatchMemoryCounter::new());
-    while let Some(batch) = input.try_next().await? {
-        memory.try_grow(counter.count_batch(&batch))?;
-        batches.push(batch);
-    }
-    let compute = MetricBuilder::new(metrics).elapsed_compute(partition);
-    let (_timer, rows) = (compute.timer(), concat_batches(&schema, &batches)?);
-    drop((input, batches));
-    // Batches from a shuffle are slices of larger ones.
-    memory.resize(memory.size().min(RecordBatchMemoryCounter::new().count_batch(&rows)));
+/// `None` if the keys turn out not to suit our table.
+fn words(join: &HashJoinExec, rows: &mut Gathered) -> Result<Option<Arc<BuildSide>>> {
+    let all = concat_batches(&join.left().schema(), &rows.batches)?;
+    rows.batches = vec![all.clone()];
 
-    let (build_keys, probe_keys): (Vec<_>, Vec<_>) = join.on().iter().cloned().unzip();
+    let keys: Vec<_> = join.on().iter().map(|(key, _)| Arc::clone(key)).collect();
+    Ok(BuildSide::new(all, &keys, &rows.budget.reservation)?.map(Arc::new))
+}
+
+/// For a whole build side, which fills in the dynamic filter of a broadcast join.
+fn words_with_filter(
+    join: &HashJoinExec,
+    rows: &mut Gathered,
+    context: &TaskContext,
+) -> Result<Option<Arc<BuildSide>>> {
     let is_broadcast = *join.partition_mode() == PartitionMode::CollectLeft;
     let needs_match = matches!(join.join_type(), JoinType::Inner | JoinType::RightSemi);
     let filter = join.dynamic_expressions_produced().pop().filter(|_| is_broadcast && needs_match);
     let filter = filter.as_ref().and_then(|filter| filter.downcast_ref::<DynamicFilterPhysicalExpr>());
+
     // DataFusion gives a scan few keys as a list, which prunes more than bounds.
     let list_max = context.session_config().options().optimizer.hash_join_inlist_pushdown_max_distinct_values;
-    let is_list = filter.is_some() && rows.num_rows() <= list_max;
-    if !is_list && let Some(side) = BuildSide::new(rows.clone(), &build_keys, memory)?.map(Arc::new) {
-        if let Some(filter) = filter {
-            filter.update(side.dynamic_filter(&probe_keys)?)?;
-            filter.mark_complete();
-        }
-        return Ok(Built::Words(side));
+    if filter.is_some() && rows.rows <= list_max {
+        return Ok(None);
     }
-    let probed = Arc::new(StartedExec::new(Arc::clone(join.right())));
-    let inputs =
-        vec![fallback::as_input(schema, stream::iter([Ok(rows)]).boxed())?, Arc::clone(&probed) as _];
-    let library = join.builder().with_new_children(inputs)?.with_partition_mode(PartitionMode::CollectLeft);
-    // One partition's keys must not filter the rows of all.
-    let library = if is_broadcast { library } else { library.reset_state() };
-    Ok(Built::Library(library.build_exec()?, probed))
+
+    let side = words(join, rows)?;
+    if let Some((side, filter)) = side.as_ref().zip(filter) {
+        let probe_keys: Vec<_> = join.on().iter().map(|(_, key)| Arc::clone(key)).collect();
+        filter.update(side.dynamic_filter(&probe_keys)?)?;
+        filter.mark_complete();
+    }
+    Ok(side)
 }
 
-impl fmt::Debug for WordJoinExec {
+impl fmt::Debug for SpillingJoinExec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
     }
 }
 
-impl DisplayAs for WordJoinExec {
+impl DisplayAs for SpillingJoinExec {
     fn fmt_as(&self, format: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.planned.fmt_as(format, f)
     }
 }
 
-impl ExecutionPlan for WordJoinExec {
+impl ExecutionPlan for SpillingJoinExec {
     no_expressions!();
 
     // The driver knows it by the name of the operator that it has planned.
@@ -170,34 +198,58 @@ impl ExecutionPlan for WordJoinExec {
         self: Arc<Self>,
         children: Vec<Arc<dyn ExecutionPlan>>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
-        Ok(Arc::new(Self::new(&self.planned.builder().with_new_children(children)?.build()?)?))
+        Ok(Arc::new(Self::new(
+            &self.planned.builder().with_new_children(children)?.build()?,
+            self.uses_words,
+        )?))
     }
 
     /// For the next step of a recursive query, which has other keys.
     fn reset_state(self: Arc<Self>) -> Result<Arc<dyn ExecutionPlan>> {
-        Ok(Arc::new(Self::new(&self.planned.builder().reset_state().build()?)?))
+        Ok(Arc::new(Self::new(&self.planned.builder().reset_state().build()?, self.uses_words)?))
     }
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
-        let building = match self.planned.partition_mode() {
-            PartitionMode::CollectLeft => self.collected.get_or_init(|| self.building(0, &context)).clone(),
-            _ => self.building(partition, &context),
+        let grace = GraceJoin {
+            join: Arc::clone(&self.planned),
+            uses_words: self.uses_words,
+            spills: Spills::new("HashJoin", partition, &context, &self.metrics),
         };
-        let (join, metrics) = (Arc::clone(&self.planned), self.metrics.clone());
-        let input = join.right().execute(partition, Arc::clone(&context))?;
-        let rows = stream::once(async move {
-            match building.await.map_err(DataFusionError::Shared)? {
-                Built::Library(planned, probed) => {
-                    probed.hand_over(partition, input);
-                    fallback::execute(planned.as_ref(), partition, context, &metrics)
-                }
-                Built::Words(side) => {
-                    let batch_rows = context.session_config().batch_size();
-                    Ok(Probe::start(join, side, input, batch_rows, BaselineMetrics::new(&metrics, partition)))
-                }
+        let building = match self.planned.partition_mode() {
+            PartitionMode::CollectLeft => {
+                self.collected.get_or_init(|| self.building(0, grace.clone())).clone()
             }
+            _ => self.building(partition, grace.clone()),
+        };
+        let input = self.planned.right().execute(partition, Arc::clone(&context))?.boxed();
+        let library = self.library.partition(partition, context);
+        let metrics = self.metrics.clone();
+
+        let rows = fallback::deferred(async move {
+            let built = building.await.map_err(DataFusionError::Shared)?;
+            let rows: Batches = match built.as_ref() {
+                Built::Library { row_bytes, .. } => library.probe(input, *row_bytes, &metrics).await?,
+                Built::Words { side, .. } => {
+                    let batch_size = grace.spills.batch_size();
+                    Probe::start(
+                        grace.join,
+                        Arc::clone(side),
+                        input,
+                        batch_size,
+                        BaselineMetrics::new(&metrics, partition),
+                    )
+                }
+                Built::Spilled(build) => {
+                    drop(library);
+                    fallback::measured(
+                        grace.probe(build, input).await?,
+                        BaselineMetrics::new(&metrics, partition),
+                    )
+                }
+            };
+            Ok(fallback::holding(rows, built))
         });
-        Ok(in_time_slices(Box::pin(RecordBatchStreamAdapter::new(self.schema(), rows.try_flatten()))))
+        Ok(in_time_slices(fallback::with_schema(self.schema(), rows)))
     }
 
     fn metrics(&self) -> Option<MetricsSet> {

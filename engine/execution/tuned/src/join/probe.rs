@@ -6,14 +6,14 @@ use crate::gather::gather;
 use crate::keys::MISSING;
 use arrow::array::{RecordBatch, RecordBatchOptions, UInt32Array};
 use arrow::buffer::BooleanBuffer;
-use arrow::compute::{BatchCoalescer, take};
+use arrow::compute::take;
 use datafusion::error::Result;
-use datafusion::execution::SendableRecordBatchStream;
 use datafusion::logical_expr::JoinType;
 use datafusion::physical_expr::PhysicalExprRef;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::HashJoinExec;
 use datafusion::physical_plan::metrics::{BaselineMetrics, RecordOutput};
+use firesteel_operators::batches::{BATCH_BYTES, Coalescer, row_bytes, rows_per_batch};
 use futures::{StreamExt, TryStreamExt, stream};
 use std::ops::Range;
 use std::sync::Arc;
@@ -29,11 +29,13 @@ pub struct Probe {
     keys: Vec<PhysicalExprRef>,
     side: Arc<BuildSide>,
     /// `None` once it has ended.
-    input: Option<SendableRecordBatchStream>,
+    input: Option<Batches>,
     batch: RecordBatch,
     /// The batch's rows that are left, the next one last, with what is left of their duplicates.
     pending: Vec<(u32, Range<u32>)>,
-    output: BatchCoalescer,
+    output: Coalescer,
+    batch_size: usize,
+    /// How many joined rows of the current batch are made at a time.
     batch_rows: usize,
     metrics: BaselineMetrics,
 }
@@ -42,18 +44,18 @@ impl Probe {
     pub fn start(
         join: Arc<HashJoinExec>,
         side: Arc<BuildSide>,
-        input: SendableRecordBatchStream,
+        input: Batches,
         batch_rows: usize,
         metrics: BaselineMetrics,
     ) -> Batches {
         let probe = Self {
             keys: join.on().iter().map(|(_, key)| Arc::clone(key)).collect(),
             side,
-            batch: RecordBatch::new_empty(input.schema()),
+            batch: RecordBatch::new_empty(join.right().schema()),
             input: Some(input),
             pending: Vec::new(),
-            output: BatchCoalescer::new(join.schema(), batch_rows)
-                .with_biggest_coalesce_batch_size(Some(batch_rows / 2)),
+            output: Coalescer::new(join.schema(), batch_rows, BATCH_BYTES),
+            batch_size: batch_rows,
             batch_rows,
             metrics,
             join,
@@ -65,7 +67,7 @@ impl Probe {
     async fn next(&mut self) -> Result<Option<RecordBatch>> {
         let compute = self.metrics.elapsed_compute().clone();
         loop {
-            if let Some(batch) = self.output.next_completed_batch() {
+            if let Some(batch) = self.output.next_completed() {
                 return Ok(Some(batch.record_output(&self.metrics)));
             }
             let Some(input) = &mut self.input else { return Ok(None) };
@@ -78,7 +80,7 @@ impl Probe {
                 self.probe(batch)?;
             } else {
                 self.input = None;
-                self.output.finish_buffered_batch()?;
+                self.output.finish()?;
             }
         }
     }
@@ -89,7 +91,10 @@ impl Probe {
 
     fn probe(&mut self, batch: RecordBatch) -> Result<()> {
         let groups = self.side.find(&evaluate(&self.keys, &batch)?)?;
+        let repeated_bytes = if self.side.duplicates.is_some() { row_bytes(&batch) } else { 0 };
+        self.batch_rows = rows_per_batch(self.side.row_bytes + repeated_bytes, self.batch_size);
         self.batch = batch;
+
         let matched = BooleanBuffer::collect_bool(groups.len(), |row| groups[row] != MISSING);
         let mut rows = Vec::with_capacity(groups.len());
         match self.join.join_type() {
@@ -97,12 +102,14 @@ impl Probe {
             JoinType::RightAnti => rows.extend((!&matched).set_indices_u32()),
             _ => rows.extend(matched.set_indices_u32()),
         }
-        let Some(duplicates) = self.side.duplicates.as_ref().filter(|_| self.has_build_columns()) else {
+        let duplicates = self.side.duplicates.as_ref();
+        if !self.has_build_columns() || duplicates.is_none() && rows.len() <= self.batch_rows {
             return self.push((rows.iter().map(|row| groups[*row as usize] as u32).collect(), rows));
-        };
+        }
         self.pending.extend(rows.into_iter().rev().map(|row| match groups[row as usize] {
             MISSING => (row, 0..0),
-            group => (row, duplicates.starts[group]..duplicates.starts[group + 1]),
+            group if let Some(all) = duplicates => (row, all.starts[group]..all.starts[group + 1]),
+            group => (row, group as u32..group as u32 + 1),
         }));
         Ok(())
     }
@@ -119,8 +126,9 @@ impl Probe {
                 self.pending.pop();
             }
         }
-        let rows = self.side.duplicates.as_ref().map_or(&[][..], |all| &all.rows);
-        built.iter_mut().for_each(|at| *at = *rows.get(*at as usize).unwrap_or(&NO_ROW));
+        if let Some(duplicates) = &self.side.duplicates {
+            built.iter_mut().for_each(|at| *at = *duplicates.rows.get(*at as usize).unwrap_or(&NO_ROW));
+        }
         (built, probed)
     }
 
@@ -147,6 +155,6 @@ impl Probe {
         };
         let columns = (0..schema.fields().len()).map(column).collect::<Result<_>>()?;
         let options = RecordBatchOptions::new().with_row_count(Some(count));
-        Ok(self.output.push_batch(RecordBatch::try_new_with_options(schema, columns, &options)?)?)
+        self.output.push(RecordBatch::try_new_with_options(schema, columns, &options)?)
     }
 }

@@ -1,6 +1,7 @@
 //! Window functions over many partitions at once. Each carries its state from one chunk of rows to the next.
 
 use super::frames::FrameAggregate;
+use super::pick::Pick;
 use arrow::array::{Array, ArrayRef, AsArray, Int64Array, PrimitiveArray, RecordBatch, UInt64Array};
 use arrow::buffer::BooleanBuffer;
 use arrow::compute::interleave;
@@ -18,6 +19,7 @@ use datafusion::physical_expr::window::{
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 use datafusion::physical_plan::WindowExpr;
 use datafusion::physical_plan::windows::WindowUDFExpr;
+use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -26,6 +28,37 @@ const OFFSET_MAX: i64 = 1024;
 
 /// The error for a sum of integers that does not fit.
 pub type Overflow = fn(i128) -> ArrowError;
+
+/// How one function reads its rows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Reading {
+    pub ignores_nulls: bool,
+    pub backwards: bool,
+}
+
+impl Reading {
+    pub fn of(function: &WindowUDFExpr) -> Option<Self> {
+        // Nothing else tells, and these are the last of its fields.
+        let told = format!("{function:?}");
+        let all = [(false, false), (true, false), (false, true), (true, true)];
+        let (ignores_nulls, backwards) = all.into_iter().find(|(ignores_nulls, backwards)| {
+            told.ends_with(&format!("is_reversed: {backwards}, ignore_nulls: {ignores_nulls} }}"))
+        })?;
+        Some(Self { ignores_nulls, backwards })
+    }
+}
+
+impl fmt::Display for Reading {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let order = if self.backwards { "backwards" } else { "forwards" };
+        write!(f, "{order}{}", if self.ignores_nulls { " without NULLs" } else { "" })
+    }
+}
+
+/// `None` for an aggregate.
+pub fn window_function(call: &dyn WindowExpr) -> Option<&WindowUDFExpr> {
+    call.as_any().downcast_ref::<StandardWindowExpr>()?.get_standard_func_expr().as_any().downcast_ref()
+}
 
 /// Rows with the earlier and later ones that their values depend on.
 pub struct Chunk<'a> {
@@ -80,21 +113,26 @@ pub enum Total {
     Doubles(Option<f64>),
     /// A sum and a count.
     Mean((f64, f64)),
+    Pick(Pick),
 }
 
 impl Function {
-    /// For one that reads forwards, and does not ignore NULLs.
     pub fn of(call: &dyn WindowExpr, input: &Schema, overflow: Overflow) -> Option<Self> {
         let result = call.field().ok()?.data_type().clone();
         // Rows at the edge of a chunk are evaluated twice.
         let value = call.expressions().into_iter().next().filter(|value| !is_volatile(value));
         let value_type = value.as_ref().and_then(|value| value.data_type(input).ok());
+        let frame = call.get_window_frame();
+        let is_running = frame.start_bound.is_unbounded() && frame.end_bound == WindowFrameBound::CurrentRow;
+        let includes_peers = frame.units != WindowFrameUnits::Rows;
+        let gives_flat_value = is_flat(&result) && value_type.as_ref() == Some(&result);
+
         if let Some(sliding) = call.as_any().downcast_ref::<SlidingAggregateWindowExpr>() {
             return FrameAggregate::of(sliding.get_aggregate_expr(), call.get_window_frame())
                 .map(Self::Frame);
         }
         if let Some(aggregate) = call.as_any().downcast_ref::<PlainAggregateWindowExpr>() {
-            let (aggregate, frame) = (aggregate.get_aggregate_expr(), call.get_window_frame());
+            let aggregate = aggregate.get_aggregate_expr();
             if frame.end_bound.is_unbounded() {
                 return FrameAggregate::of(aggregate, frame).map(Self::Frame);
             }
@@ -103,20 +141,21 @@ impl Function {
                 ("sum", DataType::Int64, DataType::Int64) => Total::Integers(None, overflow),
                 ("sum" | "spark_frame_sum", DataType::Float64, DataType::Float64) => Total::Doubles(None),
                 ("avg" | "spark_frame_avg", DataType::Float64, DataType::Float64) => Total::Mean((0.0, 0.0)),
+                (name @ ("min" | "max"), ..) if gives_flat_value && !result.is_floating() => {
+                    Total::Pick(Pick::of(name, true)?)
+                }
                 // Ten digits more than its values have.
                 ("sum", DataType::Decimal128(..), DataType::Decimal128(..38, _)) => {
                     Total::Decimals(None, result)
                 }
                 _ => return None,
             };
-            let is_running =
-                frame.start_bound.is_unbounded() && frame.end_bound == WindowFrameBound::CurrentRow;
-            let includes_peers = frame.units != WindowFrameUnits::Rows;
+
             return (is_running && !aggregate.is_distinct() && call.expressions().len() == 1)
                 .then_some(Self::Running { value: value?, total, includes_peers });
         }
-        let call = call.as_any().downcast_ref::<StandardWindowExpr>()?.get_standard_func_expr();
-        let call = call.as_any().downcast_ref::<WindowUDFExpr>()?;
+        let call = window_function(call)?;
+        let reading = Reading::of(call)?;
         let constant = |at: usize, missing: ScalarValue| match call.args().get(at) {
             Some(given) => given.downcast_ref::<Literal>().map(|given| given.value().clone()),
             None => Some(missing),
@@ -126,7 +165,11 @@ impl Function {
             name @ ("rank" | "dense_rank") => {
                 Some(Self::Rank { rows: 0, rank: 0, is_dense: name == "dense_rank" })
             }
-            name @ ("lag" | "lead") if is_flat(&result) && value_type.as_ref() == Some(&result) => {
+            name @ ("first_value" | "last_value") if gives_flat_value && is_running => {
+                let total = Total::Pick(Pick::of(name, reading.ignores_nulls)?);
+                Some(Self::Running { value: value?, total, includes_peers })
+            }
+            name @ ("lag" | "lead") if gives_flat_value && reading == Reading::default() => {
                 let ScalarValue::Int64(Some(offset @ 0..=OFFSET_MAX)) = constant(1, 1i64.into())? else {
                     return None;
                 };
@@ -196,6 +239,7 @@ pub fn is_flat(data_type: &DataType) -> bool {
 impl Total {
     fn evaluate(&mut self, chunk: &Chunk<'_>, values: &ArrayRef, includes_peers: bool) -> Result<ArrayRef> {
         Ok(match self {
+            Self::Pick(pick) => pick.evaluate(chunk, values, includes_peers)?,
             Self::Count(count) => {
                 let nulls = values.logical_nulls();
                 let next =
@@ -252,7 +296,7 @@ where
 
 impl Chunk<'_> {
     /// The state after each row that is due, or after its last peer. Each partition begins with the default.
-    fn running<S: Copy + Default>(
+    pub fn running<S: Copy + Default>(
         &self,
         state: &mut S,
         includes_peers: bool,

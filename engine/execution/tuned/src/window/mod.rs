@@ -4,9 +4,13 @@
 mod frames;
 mod functions;
 mod group_limit;
+mod large_partition;
+mod pick;
+mod spilling;
 
-pub use functions::Overflow;
+pub use functions::{Overflow, Reading, window_function};
 pub use group_limit::WindowGroupLimitExec;
+pub(crate) use spilling::SpillingWindow;
 
 use arrow::array::RecordBatch;
 use arrow::compute::concat_batches;
@@ -91,23 +95,30 @@ impl Window {
     }
 }
 
+/// The functions of a window operator whose input is sorted by its partitions.
+fn sorted_calls(planned: &Arc<dyn ExecutionPlan>) -> Option<&[Arc<dyn WindowExpr>]> {
+    if let Some(bounded) = planned.downcast_ref::<BoundedWindowAggExec>() {
+        return (bounded.input_order_mode == InputOrderMode::Sorted).then(|| bounded.window_expr());
+    }
+    match planned.downcast_ref::<SortedWindowExec>() {
+        Some(own) => Some(&own.calls),
+        None => planned.downcast_ref().map(WindowAggExec::window_expr),
+    }
+}
+
 #[derive(Clone)]
 pub struct SortedWindowExec {
     input: Arc<dyn ExecutionPlan>,
     window: Window,
+    calls: Vec<Arc<dyn WindowExpr>>,
     properties: Arc<PlanProperties>,
     metrics: ExecutionPlanMetricsSet,
 }
 
 impl SortedWindowExec {
-    /// `None` unless it has all of the functions. The caller knows that they have no `FILTER`, read forwards, and do not ignore NULLs.
+    /// `None` unless it has all of the functions. The caller knows that they have no `FILTER`.
     pub fn replacing(planned: &Arc<dyn ExecutionPlan>, overflow: Overflow) -> Option<Self> {
-        let calls = match planned.downcast_ref::<BoundedWindowAggExec>() {
-            Some(bounded) => {
-                (bounded.input_order_mode == InputOrderMode::Sorted).then(|| bounded.window_expr())?
-            }
-            None => planned.downcast_ref::<WindowAggExec>()?.window_expr(),
-        };
+        let calls = sorted_calls(planned)?;
         let input = planned.children()[0].schema();
         let functions: Vec<_> =
             calls.iter().map(|call| Function::of(call.as_ref(), &input, overflow)).collect::<Option<_>>()?;
@@ -130,6 +141,7 @@ impl SortedWindowExec {
                 held: Vec::new(),
                 done: 0,
             },
+            calls: calls.to_vec(),
             properties: Arc::clone(planned.properties()),
             metrics: ExecutionPlanMetricsSet::new(),
         })

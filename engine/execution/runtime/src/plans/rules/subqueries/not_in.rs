@@ -85,6 +85,7 @@ pub fn is_the_same_each_time(plan: &LogicalPlan) -> Result<bool> {
             LogicalPlan::Window(window) => window.window_expr.iter().all(is_rank),
             LogicalPlan::Sort(sort) => sort.fetch.is_none(),
             LogicalPlan::Aggregate(aggregate) => has_one_result(aggregate),
+            _ if firesteel_operators::step_of(node).is_some_and(|step| step.name() == "Expand") => true,
             // The numbers of rows may differ, which matters only if something above computes with them.
             LogicalPlan::Extension(_) => firesteel_operators::added_columns(node)
                 .is_some_and(|added| added.iter().all(|field| !computed_from.contains(field.name()))),

@@ -1,4 +1,4 @@
-//! A join starts its probe side before it knows who will read it. The partitions of a shuffle share a buffer, which one that is neither
+//! A stand-in starts its inputs before it knows who will read it. The partitions of a shuffle share a buffer, which one that is neither
 //! read nor dropped would fill.
 
 use datafusion::common::internal_datafusion_err;
@@ -10,7 +10,7 @@ use std::collections::HashMap;
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Gives DataFusion's join those streams. That looks for the consumer of its dynamic filter in the input.
+/// Gives DataFusion's operator those streams, with the properties of the planned input. A join looks for the consumer of its dynamic filter in the input.
 pub struct StartedExec {
     input: Arc<dyn ExecutionPlan>,
     streams: Mutex<HashMap<usize, SendableRecordBatchStream>>,
@@ -21,7 +21,8 @@ impl StartedExec {
         Self { input, streams: Mutex::default() }
     }
 
-    pub fn hand_over(&self, partition: usize, stream: SendableRecordBatchStream) {
+    pub fn hand_over(&self, partition: usize, batches: super::Batches) {
+        let stream = super::with_schema(self.schema(), batches);
         self.streams.lock().unwrap_or_else(PoisonError::into_inner).insert(partition, stream);
     }
 
@@ -51,8 +52,7 @@ impl ExecutionPlan for StartedExec {
 
     fn execute(&self, partition: usize, _: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
         let stream = self.streams.lock().unwrap_or_else(PoisonError::into_inner).remove(&partition);
-        stream.ok_or_else(|| {
-            internal_datafusion_err!("partition {partition} of a probe side has not been started")
-        })
+        stream
+            .ok_or_else(|| internal_datafusion_err!("partition {partition} of an input has not been started"))
     }
 }

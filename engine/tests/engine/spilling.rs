@@ -1,0 +1,253 @@
+//! Operators with little memory give the rows that DataFusion's give with plenty.
+
+use crate::tuned::{context, sorted_rows};
+use arrow::array::RecordBatch;
+use arrow::compute::concat_batches;
+use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::error::Result;
+use datafusion::execution::memory_pool::{MemoryPool, MemoryReservation};
+use datafusion::execution::runtime_env::RuntimeEnvBuilder;
+use datafusion::physical_plan::{ExecutionPlan, collect};
+use datafusion::prelude::SessionContext;
+use firesteel_engine::tasks::classify;
+use firesteel_operators::batches::{BATCH_BYTES, used_bytes};
+use firesteel_proto::v1::task_failure::Kind;
+use firesteel_runtime::plans::tuned::with_bounded_memory;
+use firesteel_tuned::join::SpillingJoinExec;
+use std::sync::Arc;
+
+/// Gives each of our joins and windows so many bytes, and other operators any.
+#[derive(Debug)]
+struct Limit(usize);
+
+impl std::fmt::Display for Limit {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+impl MemoryPool for Limit {
+    fn name(&self) -> &str {
+        "limit"
+    }
+
+    fn grow(&self, _: &MemoryReservation, _: usize) {}
+
+    fn shrink(&self, _: &MemoryReservation, _: usize) {}
+
+    fn try_grow(&self, held: &MemoryReservation, more: usize) -> Result<()> {
+        let is_ours = ["HashJoin[", "RangeJoin[", "Window["]
+            .iter()
+            .any(|name| held.consumer().name().starts_with(name));
+        if is_ours && held.size() + more > self.0 {
+            datafusion::common::resources_err!("{self}")
+        } else {
+            Ok(())
+        }
+    }
+
+    fn reserved(&self) -> usize {
+        0
+    }
+}
+
+struct Outcome {
+    rows: Vec<RecordBatch>,
+    has_spilled: bool,
+}
+
+async fn bounded(context: &SessionContext, query: &str, memory: usize, disk: u64) -> Result<Outcome> {
+    let plan = context.sql(query).await?.create_physical_plan().await?.transform_up(|node| {
+        Ok(match node.downcast_ref().filter(|join| SpillingJoinExec::suits_words(join)) {
+            Some(join) => {
+                Transformed::yes(Arc::new(SpillingJoinExec::new(join, true)?) as Arc<dyn ExecutionPlan>)
+            }
+            None => Transformed::no(node),
+        })
+    })?;
+    let plan = with_bounded_memory(plan.data)?;
+
+    let runtime =
+        RuntimeEnvBuilder::new().with_memory_pool(Arc::new(Limit(memory))).with_max_temp_directory_size(disk);
+    let limited = SessionContext::new_with_config_rt(context.copied_config(), runtime.build_arc()?);
+    let rows = collect(Arc::clone(&plan), limited.task_ctx()).await?;
+    Ok(Outcome {
+        rows,
+        has_spilled: plan.exists(|node| Ok(node.metrics().and_then(|all| all.spill_count()) > Some(0)))?,
+    })
+}
+
+async fn plain(context: &SessionContext, query: &str) -> Vec<RecordBatch> {
+    context.sql(query).await.unwrap().collect().await.unwrap()
+}
+
+async fn assert_same_rows(context: &SessionContext, query: &str) {
+    let expected = sorted_rows(&plain(context, query).await);
+    for memory in [usize::MAX, 4000] {
+        let found = bounded(context, query, memory, u64::MAX).await.expect(query);
+        assert!(sorted_rows(&found.rows) == expected, "{memory} bytes: {query}");
+        assert_eq!(found.has_spilled, memory < usize::MAX, "{memory} bytes: {query}");
+    }
+}
+
+async fn as_written(is_broadcast: bool) -> SessionContext {
+    let context = context();
+    plain(&context, "SET datafusion.optimizer.join_reordering = false").await;
+    for unit in ["", "_rows"] {
+        let most = usize::from(is_broadcast) << 30;
+        plain(
+            &context,
+            &format!("SET datafusion.optimizer.hash_join_single_partition_threshold{unit} = {most}"),
+        )
+        .await;
+    }
+    context
+}
+
+/// A hot key, NULLs, and keys that only one side has.
+const SIDES: &str = "WITH
+    b AS (SELECT CASE WHEN many < 150 THEN 7 WHEN many < 350 THEN sorted END AS k, many, text FROM t WHERE sorted < 900),
+    p AS (SELECT nullif(sorted * few, 3) AS k, many, scattered FROM t WHERE sorted % 3 = 1)";
+
+#[tokio::test]
+async fn hash_joins_of_every_type_spill() {
+    for is_broadcast in [false, true] {
+        let context = as_written(is_broadcast).await;
+        for kind in ["", "LEFT", "RIGHT", "FULL", "LEFT SEMI", "LEFT ANTI", "RIGHT SEMI", "RIGHT ANTI"] {
+            for on in [
+                "b.k = p.k",
+                "b.k = p.k AND b.many < p.many",
+                "(b.k IS NOT DISTINCT FROM p.k) AND b.many / 50 = p.many",
+            ] {
+                assert_same_rows(&context, &format!("{SIDES} SELECT * FROM b {kind} JOIN p ON {on}")).await;
+            }
+        }
+        for rest in [
+            "count(*) FROM b FULL JOIN p USING (k)",
+            "p.many, text FROM b FULL JOIN (SELECT * FROM p WHERE scattered % 2 = 2) p USING (k)",
+            "* FROM b WHERE many = 1 OR EXISTS (SELECT 1 FROM p WHERE p.k = b.k)",
+            "* FROM b WHERE k NOT IN (SELECT k FROM p)",
+            "* FROM b WHERE k NOT IN (SELECT k FROM p WHERE k > 100)",
+            "count(*) FROM (SELECT text FROM b JOIN p USING (k) LIMIT 70)",
+        ] {
+            assert_same_rows(&context, &format!("{SIDES} SELECT {rest}")).await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_spilled_join_keeps_the_order_of_its_probe_side() {
+    let context = as_written(true).await;
+    for kind in ["", "RIGHT", "RIGHT SEMI"] {
+        let sorted = "(SELECT * FROM p ORDER BY scattered LIMIT 1500) p";
+        let query =
+            format!("{SIDES} SELECT p.many FROM b {kind} JOIN {sorted} ON b.k = p.k ORDER BY scattered");
+        let found = bounded(&context, &query, 4000, u64::MAX).await.unwrap();
+
+        let [rows, expected] = [found.rows, plain(&context, &query).await]
+            .map(|all| concat_batches(all[0].schema_ref(), &all).unwrap());
+        assert!(found.has_spilled && rows == expected, "{query}");
+    }
+}
+
+/// The other partition waits for its part of the dynamic filter.
+#[tokio::test]
+async fn one_partition_spills_beside_one_that_filters_the_scan() {
+    let context = as_written(false).await;
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("t.parquet").display().to_string();
+    plain(&context, &format!("COPY t TO '{file}'")).await;
+    plain(&context, &format!("CREATE EXTERNAL TABLE f STORED AS PARQUET LOCATION '{file}'")).await;
+    plain(&context, "SET datafusion.execution.parquet.pushdown_filters = true").await;
+
+    let built = "(SELECT least(sorted, 9) AS k, many FROM t) b";
+    let query = format!("SELECT k, f.many FROM {built} JOIN f ON k = f.sorted AND b.many < f.many");
+    let found = bounded(&context, &query, 40_000, u64::MAX).await.unwrap();
+    assert!(found.has_spilled && sorted_rows(&found.rows) == sorted_rows(&plain(&context, &query).await));
+}
+
+#[tokio::test]
+async fn range_joins_have_the_rows_of_a_nested_loop() {
+    let context = as_written(true).await;
+    for kind in ["", "RIGHT", "RIGHT SEMI", "RIGHT ANTI"] {
+        for on in [
+            "p.k BETWEEN b.k AND b.k + b.many % 5",
+            "b.k < p.k + 3 AND p.k < b.k + 2 AND b.many <> p.many",
+            "CAST(b.k - 7 AS DOUBLE) BETWEEN p.k * -1e0 AND p.k * -1e0",
+            "'abcde' || p.many >= 'abcde' || b.many AND 'abcde' || p.many < 'abcde' || b.many || '1'",
+        ] {
+            let sides = format!(
+                "(SELECT * FROM b WHERE many % 6 = 0) b {kind} JOIN (SELECT * FROM p WHERE many % 5 = 0) p"
+            );
+            assert_same_rows(&context, &format!("{SIDES} SELECT * FROM {sides} ON {on}")).await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn windows_spill_large_partitions() {
+    let context = context();
+    let totals = ["count(text)", "sum(few)", "max(text)", "avg(many)"];
+    let values = ["first_value(few)", "last_value(nullif(few, 1)) IGNORE NULLS", "nth_value(text, 300)"];
+    let ranks = ["percent_rank()", "cume_dist()", "rank()", "bit_xor(many)"];
+    let unique = "ORDER BY scattered, sorted";
+
+    for partitions in ["", "PARTITION BY CASE WHEN many < 300 THEN few / 2 * 350 ELSE many END"] {
+        for (order, others) in [
+            (String::new(), &["median(many)"][..]),
+            ("ORDER BY few".to_owned(), &ranks),
+            ("ORDER BY sorted / 125 DESC".to_owned(), &ranks),
+            ("ORDER BY many RANGE BETWEEN 2 PRECEDING AND UNBOUNDED FOLLOWING".to_owned(), &[]),
+            (unique.to_owned(), &["ntile(7)", "ntile(7000)", "lead(text, 2)", "lag(few) IGNORE NULLS"]),
+            (format!("{unique} ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING"), &values),
+            (format!("{unique} ROWS BETWEEN CURRENT ROW AND UNBOUNDED FOLLOWING"), &values),
+            (format!("{unique} ROWS BETWEEN 2 FOLLOWING AND UNBOUNDED FOLLOWING"), &["bit_xor(many)"]),
+        ] {
+            let calls: String = totals
+                .iter()
+                .chain(others)
+                .enumerate()
+                .map(|(at, call)| format!(", {call} OVER w AS c{at}"))
+                .collect();
+            let rows = "(SELECT * FROM t WHERE sorted % 2 = 0)";
+            assert_same_rows(
+                &context,
+                &format!("SELECT scattered{calls} FROM {rows} WINDOW w AS ({partitions} {order})"),
+            )
+            .await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn batches_of_large_rows_are_bounded_by_bytes() {
+    let context = SessionContext::new_with_config(
+        context().copied_config().with_batch_size(8192).with_target_partitions(1),
+    );
+    let documents = "WITH d AS (SELECT value AS k, repeat('x', 10000 + value % 2) AS body FROM range(2000))";
+    for (rest, count) in [
+        ("* FROM d", 2000),
+        ("* FROM (SELECT * FROM d LIMIT 1999) WHERE k % 9 > 0", 1776),
+        ("body, unnest(range(20)) FROM d WHERE k < 100", 2000),
+        ("body FROM (SELECT * FROM d LIMIT 2) JOIN range(2000) ON k = value % 2", 2000),
+    ] {
+        let found = bounded(&context, &format!("{documents} SELECT {rest}"), usize::MAX, u64::MAX)
+            .await
+            .unwrap()
+            .rows;
+        assert_eq!(found.iter().map(RecordBatch::num_rows).sum::<usize>(), count, "{rest}");
+        assert!(found.iter().all(|batch| used_bytes(batch) <= 2 * BATCH_BYTES), "{rest}");
+    }
+}
+
+#[tokio::test]
+async fn the_limit_of_the_spill_disk_fails_once_and_names_its_setting() {
+    let error = bounded(&context(), "SELECT *, sum(many) OVER () FROM t", 0, 20_000).await.err().unwrap();
+    let failure = classify(&error);
+    assert_eq!(failure.kind(), Kind::Fatal);
+    assert!(
+        failure.message.contains("Window") && failure.message.contains("firesteel.executor.spillSize"),
+        "{}",
+        failure.message
+    );
+}
