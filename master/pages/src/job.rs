@@ -83,6 +83,7 @@ pub async fn page(view: View, Path((id, job)): Path<(String, u64)>) -> Answer {
         .part("files", &files(job))
         .part("graph", &stage_graph::section(&found, job))
         .part("stages", &stages(&found, job))
+        .part("memory", &super::memory::findings(&found, job))
         .part("operators", &work::operators(&found, job, &job.stages))
         .part("times", &times(&found, job));
     Ok(view.page(page))

@@ -23,6 +23,7 @@ mod live;
 pub mod login;
 pub mod logs;
 mod masters;
+mod memory;
 mod metrics;
 mod overview;
 pub mod panics;

@@ -59,12 +59,14 @@ fn extreme(n: u64, early: bool, on: bool) -> Progress {
         work: Some(v1::StageWork {
             scanned: Some(v1::Scanned { rows: n, total_rows: n, bytes: n, total_bytes: n }),
             received_rows: n,
+            max_task_received_rows: n,
             compute_ms: n,
             waited_ms: n,
             permille: small,
             operators: vec![
                 v1::OperatorWork {
                     depth: small,
+                    peak_memory_bytes: n,
                     rows: n,
                     compute_ms: n,
                     spilled_bytes: n,

@@ -103,6 +103,14 @@ fn stages_and_operators_tell_what_they_have_done_in_either_mode() {
         assert!(scanned["total_rows"] == 60_178 && scanned["bytes"] == scanned["total_bytes"], "{scanned}");
         assert!(stages(&status).all(|stage| number(&stage["output_rows"]) > 0), "{status:#}");
         assert!(stages(&status).any(|stage| number(&stage["work"]["received_rows"]) > 0), "{status:#}");
+        assert!(
+            stages(&status).any(|stage| number(&stage["work"]["max_task_received_rows"]) > 0),
+            "{status:#}"
+        );
+        assert!(
+            operators().any(|one| one["name"] == "join" && number(&one["peak_memory_bytes"]) > 0),
+            "{status:#}"
+        );
         let log = cluster.run(["logs", &only_application(&cluster), "--stderr"]);
         assert!((log.stdout + &log.stderr).contains("60,178 rows; gave 3 rows"), "{}", log.stderr);
     }

@@ -121,14 +121,32 @@ fn bound_stage(stage: &mut StageProgress, latest_ms: u64) {
     } = stage;
     cut(latest_ms, [started_ms, ended_ms]);
     cut(COUNT_MAX, [output_rows, output_bytes, spilled_bytes]);
-    if let Some(StageWork { scanned, received_rows, compute_ms, waited_ms, permille, operators }) = work {
+    if let Some(StageWork {
+        scanned,
+        received_rows,
+        max_task_received_rows,
+        compute_ms,
+        waited_ms,
+        permille,
+        operators,
+    }) = work
+    {
         *permille = 1000.min(*permille);
-        cut(COUNT_MAX, [received_rows, compute_ms, waited_ms]);
+        cut(COUNT_MAX, [received_rows, max_task_received_rows, compute_ms, waited_ms]);
         if let Some(Scanned { rows, total_rows, bytes, total_bytes }) = scanned {
             cut(COUNT_MAX, [rows, total_rows, bytes, total_bytes]);
         }
-        for OperatorWork { name: _, details: _, depth: _, rows, compute_ms, spilled_bytes } in operators {
-            cut(COUNT_MAX, [rows, compute_ms, spilled_bytes]);
+        for OperatorWork {
+            name: _,
+            details: _,
+            depth: _,
+            rows,
+            compute_ms,
+            spilled_bytes,
+            peak_memory_bytes,
+        } in operators
+        {
+            cut(COUNT_MAX, [rows, compute_ms, spilled_bytes, peak_memory_bytes]);
         }
     }
     for task in tasks {

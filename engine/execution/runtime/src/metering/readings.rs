@@ -7,6 +7,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::metrics::{MetricValue, MetricsSet};
 use firesteel_operators::BYTES_READ;
 use firesteel_proto::v1::OperatorMeasurement;
+use firesteel_tuned::PEAK_MEMORY;
 use std::sync::Arc;
 
 pub fn readings(plan: &Arc<dyn ExecutionPlan>) -> Vec<OperatorMeasurement> {
@@ -24,6 +25,12 @@ pub fn readings(plan: &Arc<dyn ExecutionPlan>) -> Vec<OperatorMeasurement> {
                 as u64
                 / 1000,
             spilled_bytes: metrics.spilled_bytes().unwrap_or(0) as u64,
+            peak_memory_bytes: metrics
+                .iter()
+                .map(|metric| metric.value())
+                .filter(|value| value.name() == PEAK_MEMORY)
+                .map(|peak| peak.as_usize() as u64)
+                .sum(),
             ..Default::default()
         };
         let files = node.downcast_ref::<DataSourceExec>().and_then(|scan| scan.data_source().downcast_ref());

@@ -122,9 +122,11 @@ impl Work {
             rows: numbers.rows,
             compute_ms: numbers.compute_us / 1000,
             spilled_bytes: numbers.spilled_bytes,
+            peak_memory_bytes: numbers.peak_memory_bytes,
         });
         let work = StageWork {
             scanned: Some(scanned(&scans)),
+            max_task_received_rows: tasks.iter().map(|task| received_by(task, shape)).max().unwrap_or(0),
             received_rows,
             compute_ms: estimate.compute_us as u64 / 1000,
             waited_ms: tasks.iter().map(|task| task.elapsed_us.saturating_sub(compute_us(task))).sum::<u64>()
@@ -136,6 +138,14 @@ impl Work {
     }
 }
 
+fn received_by(task: &TaskMeasurement, stage: &StageShape) -> u64 {
+    let exchanges = stage.steps.iter().filter(|step| matches!(step.load, Load::Stage { .. }));
+    exchanges
+        .filter_map(|step| task.operators.iter().find(|one| one.key == step.key))
+        .map(|one| one.rows)
+        .sum()
+}
+
 fn by_operator(tasks: &[&TaskMeasurement]) -> HashMap<u64, OperatorMeasurement> {
     let mut sums: HashMap<u64, OperatorMeasurement> = HashMap::new();
     for one in tasks.iter().flat_map(|task| &task.operators) {
@@ -143,6 +153,7 @@ fn by_operator(tasks: &[&TaskMeasurement]) -> HashMap<u64, OperatorMeasurement> 
         sum.rows += one.rows;
         sum.compute_us += one.compute_us;
         sum.spilled_bytes += one.spilled_bytes;
+        sum.peak_memory_bytes = sum.peak_memory_bytes.max(one.peak_memory_bytes);
         sum.dropped_rows += one.dropped_rows;
         sum.read_bytes += one.read_bytes;
         sum.skipped_bytes += one.skipped_bytes;
