@@ -17,6 +17,9 @@ use std::sync::Arc;
 /// An alias that marks an `array_agg` whose order users see. Whoever plans it gives it the order of the rows.
 const IN_ROW_ORDER: &str = "collect_list";
 
+/// Spark's default. Less would save little.
+const ACCURACY_MIN: i64 = 10_000;
+
 /// Whether an aggregate's value depends on the order of its rows.
 pub fn observes_order(function: &AggregateUDF) -> bool {
     matches!(function.name(), "first_value" | "last_value")
@@ -216,7 +219,7 @@ fn shares(call: &Aggregation<'_>, one: DataType) -> Result<(Typed, DataType), Co
     }
 }
 
-/// `percentile_approx(x, p, accuracy)`: a value that is there. It is exact here, whatever accuracy is asked for.
+/// `percentile_approx(x, p, accuracy)`: a value that is there. The accuracy is for [a sketch](super::large_groups).
 pub(super) fn quantile(mut call: Aggregation<'_>) -> Built {
     let session = call.session;
     call.count(2, 3)?;
@@ -227,7 +230,15 @@ pub(super) fn quantile(mut call: Aggregation<'_>) -> Built {
         value => value,
     };
     let (shares, data_type) = shares(&call, value.data_type.clone())?;
-    table::call("quantile_of", vec![gather(&mut call, value)?, shares], (data_type, true), session)
+    let accuracy = match call.arguments.get(1) {
+        Some(given) => cast(given.clone(), &DataType::Long, CastMode::Try, session)
+            .ok()
+            .and_then(|given| known_value(&given)),
+        None => None,
+    };
+    let accuracy =
+        constant(accuracy.and_then(|given| i64::try_from(given).ok()).unwrap_or(0).max(ACCURACY_MIN))?;
+    table::call("quantile_of", vec![gather(&mut call, value)?, shares, accuracy], (data_type, true), session)
 }
 
 /// Texts of a group with something between them.

@@ -1,15 +1,17 @@
 //! Aggregates, of groups and of windows.
 //!
 //! Most are DataFusion's, with functions of ours over them where Spark gives something else.
-//! What needs all values of a group gathers them first (`array_agg`).
+//! What needs all values of a group gathers them first (`array_agg`), unless the input is [large](large_groups).
 
 mod accumulators;
 mod basic;
 mod cardinality;
 mod folds;
 pub(crate) mod gathered;
+pub(crate) mod large_groups;
 mod moments;
 mod pandas;
+mod quantiles;
 mod sets;
 mod sketched;
 mod windows;
@@ -225,7 +227,9 @@ pub(crate) fn names() -> impl Iterator<Item = &'static str> {
 /// Those that executors have to know by name.
 pub(crate) fn functions() -> Vec<Arc<AggregateUDF>> {
     let own = sketched::FUNCTIONS.iter().chain(accumulators::FUNCTIONS.iter());
-    own.chain([&*pandas::WHOLE_PRODUCT, &*cardinality::FUNCTION, &*sets::FUNCTION]).cloned().collect()
+    own.chain([&*pandas::WHOLE_PRODUCT, &*cardinality::FUNCTION, &*quantiles::FUNCTION, &*sets::FUNCTION])
+        .cloned()
+        .collect()
 }
 
 pub(crate) fn has(name: &str) -> bool {

@@ -10,6 +10,7 @@ use arrow::compute::{SortOptions, take};
 use arrow::datatypes::*;
 use arrow::row::{RowConverter, Rows, SortField};
 use firesteel_spark_tree::Condition;
+use std::collections::HashMap;
 use std::sync::Arc;
 
 fn scale_of(data_type: &DataType) -> i8 {
@@ -328,4 +329,70 @@ pub(crate) fn histogram_of(call: &Call<'_>) -> Result<ArrayRef> {
         picks.end(!bins.is_empty());
     }
     picks.finish()
+}
+
+/// `percentile_frequency(index, shares, count)`: NULL unless a percentile may need the value at this index of its sorted group.
+/// A value that is kept also stands for the dropped ones before it, so all keep their indexes, from either end.
+pub(crate) fn percentile_frequency(call: &Call<'_>) -> Result<ArrayRef> {
+    let indexes = call.long(0)?;
+    let counts = call.long(2)?;
+    let shares = if call.rows == 0 { Vec::new() } else { shares(call, 0)? };
+    let mut kept: Vec<i64> = Vec::new();
+
+    call.longs(|row| {
+        let Some((index, last)) = indexes.get(row).zip(counts.get(row).map(|count| count - 1)) else {
+            return Ok(None);
+        };
+        if kept.last() != Some(&last) {
+            let places = shares
+                .iter()
+                .map(|share| (last as f64 * share) as i64)
+                .flat_map(|place| place - 1..=place + 1);
+            kept.clear();
+            kept.extend(
+                places.flat_map(|place| [place, last - place]).filter(|place| (0..last).contains(place)),
+            );
+            kept.extend([-1, last]);
+            kept.sort_unstable();
+            kept.dedup();
+        }
+        Ok(kept.binary_search(&index).ok().filter(|at| *at > 0).map(|at| index - kept[at - 1]))
+    })
+}
+
+/// `pivot_cells(entries, keys)`: for each of the constant keys, the value of the entry that has it.
+pub(crate) fn pivot_cells(call: &Call<'_>) -> Result<ArrayRef> {
+    let lists = call.list(0)?;
+    let entries = lists.values().as_struct();
+    let wanted = call.list(1)?;
+    let keys = comparable(&[entries.column(0), wanted.values()])?;
+
+    let wanted = (0..call.rows).find_map(|row| wanted.get(row)).unwrap_or_default();
+    let mut columns: HashMap<_, Vec<usize>> = HashMap::new();
+    wanted
+        .clone()
+        .enumerate()
+        .for_each(|(column, at)| columns.entry(keys[1].row(at)).or_default().push(column));
+
+    let mut picks = vec![0u32; call.rows * wanted.len()];
+    let mut is_filled = BooleanBufferBuilder::new(picks.len());
+    is_filled.append_n(picks.len(), false);
+    for row in 0..call.rows {
+        for entry in lists.get(row).into_iter().flatten() {
+            for column in columns.get(&keys[0].row(entry)).into_iter().flatten() {
+                picks[row * wanted.len() + column] = entry as u32;
+                is_filled.set_bit(row * wanted.len() + column, true);
+            }
+        }
+    }
+
+    let cells =
+        take(entries.column(1), &UInt32Array::new(picks.into(), Some(is_filled.finish().into())), None)?;
+    let item = Arc::new(Field::new_list_field(cells.data_type().clone(), true));
+    Ok(Arc::new(ListArray::try_new(
+        item,
+        OffsetBuffer::from_lengths(std::iter::repeat_n(wanted.len(), call.rows)),
+        cells,
+        None,
+    )?))
 }

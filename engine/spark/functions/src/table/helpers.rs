@@ -104,6 +104,8 @@ pub(crate) const OWN: &[(&str, Kernel)] = &[
     ("double_of_place", statistics::double_of_place),
     ("list_or_empty", statistics::list_or_empty),
     ("percentile_of", statistics::percentile_of),
+    ("percentile_frequency", statistics::percentile_frequency),
+    ("pivot_cells", statistics::pivot_cells),
     ("quantile_of", statistics::quantile_of),
     ("mode_of", statistics::mode_of),
     ("modes_of", statistics::modes_of),
