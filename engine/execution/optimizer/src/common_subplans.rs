@@ -52,8 +52,10 @@ pub fn extract(mut plan: LogicalPlan, costs: Costs) -> Result<(LogicalPlan, Vec<
 fn share(found: &Found, name: String) -> Result<(Shared, LogicalPlan)> {
     let part = Shared::new(found.plan.clone(), name.clone())?;
     let Estimate { size, columns, .. } = found.estimate.clone();
-    let table =
-        with_rows(Arc::clone(&part.rows) as _, Rows { read: size.unfiltered_rows, kept: size.rows, columns });
+    let table = with_rows(
+        Arc::clone(&part.rows) as _,
+        Rows { read: size.unfiltered_rows, kept: size.rows, columns, is_guess: false },
+    );
     Ok((part, LogicalPlanBuilder::scan(name, provider_as_source(table), None)?.build()?))
 }
 

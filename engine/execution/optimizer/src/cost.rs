@@ -5,7 +5,7 @@ use datafusion::logical_expr::JoinType;
 
 /// Times the threshold for broadcasts that a build side may have, if that spares a much larger one the shuffle.
 const BROADCAST_FACTOR_MAX: f64 = 8.0;
-/// And that it may have if its conditions drop far less than is estimated: a broadcast join cannot spill.
+/// And that it may have if its conditions drop far less than is estimated: each task would spill it.
 const BROADCAST_FACTOR_AT_WORST: f64 = 32.0;
 /// For each byte of the smallest file that is worth several partitions: that option says what counts as little work.
 const RUN_COST_PER_BYTE: f64 = 20.0;
@@ -79,6 +79,8 @@ pub struct Costs {
     broadcast_bytes: f64,
     /// Of a run of stages, beside what they compute.
     run: f64,
+    /// Whether tables count whose rows are guessed from their bytes. That is good enough to choose a side, but not an order.
+    pub takes_guesses: bool,
 }
 
 impl Costs {
@@ -86,6 +88,7 @@ impl Costs {
         Self {
             broadcast_bytes: options.optimizer.hash_join_single_partition_threshold as f64,
             run: options.optimizer.repartition_file_min_size as f64 * RUN_COST_PER_BYTE,
+            takes_guesses: false,
         }
     }
 

@@ -8,10 +8,12 @@ mod expressions;
 mod group_keys;
 mod grouping;
 mod join_order;
+mod sampled;
 mod shared;
 mod sides;
 mod statistics;
 
+pub use sampled::with_sampled_inputs_shared;
 pub use shared::{Shared, SharedRows, materialized, materialized_parts};
 pub use sides::with_settled_sides;
 

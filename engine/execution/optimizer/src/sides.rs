@@ -7,7 +7,7 @@ use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, SessionStateBuilder, TaskContext};
-use datafusion::logical_expr::LogicalPlan;
+use datafusion::logical_expr::{JoinType, LogicalPlan};
 use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::joins::{CrossJoinExec, HashJoinExec, NestedLoopJoinExec, PartitionMode};
@@ -16,14 +16,15 @@ use datafusion::physical_plan::{
     ChildStats, ChildrenPropertiesMode, DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties,
     ReplaceChildrenOptions, Statistics, StatisticsArgs,
 };
-use firesteel_operators::{PlansItself, no_expressions};
+use firesteel_operators::{JoinHint, PlansItself, no_expressions};
 use std::fmt;
 use std::sync::Arc;
 
 type Plan = Arc<dyn ExecutionPlan>;
 
-/// Puts a step above each join that has an estimate.
-pub fn settle(plan: LogicalPlan, costs: Costs) -> Result<Transformed<LogicalPlan>> {
+/// Puts a step above each join that has a hint or an estimate.
+pub fn settle(plan: LogicalPlan, mut costs: Costs) -> Result<Transformed<LogicalPlan>> {
+    costs.takes_guesses = true;
     let mut estimates = Estimates::new(costs);
     plan.transform_up(|node| {
         let settled =
@@ -31,14 +32,35 @@ pub fn settle(plan: LogicalPlan, costs: Costs) -> Result<Transformed<LogicalPlan
         let node = node.map_subqueries(|subquery| settle(subquery, costs))?;
         // `NOT IN` runs in one way only.
         let is_fixed = matches!(&node.data, LogicalPlan::Join(join) if join.null_aware);
-        let Some((sides, rows)) = settled.filter(|_| !is_fixed) else { return Ok(node) };
+        let estimated = settled.map(|(sides, rows)| (sides, format!("Estimate: rows={rows:.0},")));
+        let hinted = hinted_sides(&node.data).map(|sides| (sides, "Hint:".to_owned()));
+        let Some((sides, reason)) = hinted.or(estimated).filter(|_| !is_fixed) else { return Ok(node) };
         let name = format!(
-            "Estimate: rows={rows:.0}, build={}, {}",
+            "{reason} build={}, {}",
             if sides.builds_left { "left" } else { "right" },
             if sides.is_broadcast { "broadcast" } else { "shuffled" }
         );
         let columns = node.data.schema().fields().iter().map(|field| field.name().clone()).collect();
         Settled { name, sides, columns }.above(node.data).map(Transformed::yes)
+    })
+}
+
+/// As in Spark, a side whose rows have to be kept without a match cannot be broadcast. Two equal hints leave it to the estimates.
+fn hinted_sides(node: &LogicalPlan) -> Option<Sides> {
+    use JoinType::{Inner, Right, RightAnti, RightMark, RightSemi};
+    let LogicalPlan::Join(join) = node else { return None };
+    let usable = |side: &LogicalPlan, as_built: JoinType| {
+        JoinHint::of(side).filter(|hint| match hint {
+            JoinHint::Broadcast => matches!(as_built, Inner | Right | RightSemi | RightAnti | RightMark),
+            JoinHint::Shuffle => !join.on.is_empty(),
+        })
+    };
+
+    let left = usable(&join.left, join.join_type);
+    let right = usable(&join.right, join.join_type.swap());
+    (left != right).then(|| Sides {
+        builds_left: left > right,
+        is_broadcast: left.max(right) == Some(JoinHint::Broadcast),
     })
 }
 

@@ -6,6 +6,8 @@ use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::catalog::{ScanArgs, ScanResult, Session, TableProvider};
 use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::common::{Constraints, DFSchema};
+use datafusion::datasource::physical_plan::FileScanConfig;
+use datafusion::datasource::source::DataSourceExec;
 use datafusion::datasource::{provider_as_source, source_as_provider};
 use datafusion::error::Result;
 use datafusion::logical_expr::expr_rewriter::unnormalize_cols;
@@ -50,6 +52,8 @@ pub struct Rows {
     pub read: f64,
     pub kept: f64,
     pub columns: Vec<Values>,
+    /// Whether only the size of its files is known.
+    pub is_guess: bool,
 }
 
 pub fn rows_of(scan: &TableScan) -> Option<Rows> {
@@ -107,6 +111,16 @@ impl Measured {
     }
 }
 
+/// Of CSV, JSON and other files without a count.
+fn guessed_rows(scan: &Arc<dyn ExecutionPlan>) -> Option<f64> {
+    const BYTES_PER_VALUE: f64 = 8.0;
+
+    let files = scan.downcast_ref::<DataSourceExec>()?.data_source().downcast_ref::<FileScanConfig>()?;
+    let bytes: u64 =
+        files.file_groups.iter().flat_map(|group| group.iter()).map(|file| file.effective_size()).sum();
+    Some(bytes as f64 / BYTES_PER_VALUE / files.file_schema().fields().len().max(1) as f64)
+}
+
 fn rows(
     table: &dyn TableProvider,
     request: &Request,
@@ -120,7 +134,8 @@ fn rows(
         source = source.children().into_iter().next()?;
     }
     let statistics = StatisticsContext::new().compute(source.as_ref(), &StatisticsArgs::new()).ok()?;
-    let read = (*statistics.num_rows.get_value()? as f64).max(1.0);
+    let counted = statistics.num_rows.get_value().map(|rows| *rows as f64);
+    let read = counted.or_else(|| guessed_rows(source))?.max(1.0);
     let schema = DFSchema::try_from(source.schema()).ok()?;
     let columns = statistics.column_statistics.iter().zip(schema.fields());
     let mut columns: Vec<_> =
@@ -136,7 +151,7 @@ fn rows(
     }
     let column = |name: &str| columns.get(schema.index_of_column_by_name(None, name)?).copied();
     let columns = wanted.fields().iter().map(|field| column(field.name()).unwrap_or(Values::unknown(read)));
-    Some(Rows { read, kept, columns: columns.collect() })
+    Some(Rows { read, kept, columns: columns.collect(), is_guess: counted.is_none() })
 }
 
 #[async_trait]

@@ -1,9 +1,11 @@
 //! These operators on their way to executors.
 
+use crate::expand::{Expand, ExpandExec};
 use crate::fence::FenceExec;
 use crate::in_turn::InTurnExec;
 use crate::numbers::{NumberRowsExec, Numbering};
 use crate::range::{RangeExec, RangeScan};
+use crate::range_partitioning::{RangeNumberExec, RangeNumbers};
 use crate::recursion::{RecursionExec, RecursionStep};
 use datafusion::common::{internal_err, not_impl_err};
 use datafusion::error::{DataFusionError, Result};
@@ -19,10 +21,12 @@ pub struct OperatorCodec;
 /// Both ends are of one build, so that JSON of our own types will do.
 #[derive(Serialize, Deserialize)]
 enum Node {
+    Expand(Expand),
     Fence,
     InTurn,
     NumberRows(Numbering),
     Range(RangeScan),
+    RangeNumber(RangeNumbers),
     Recursion(RecursionStep),
 }
 
@@ -36,6 +40,8 @@ impl PhysicalExtensionCodec for OperatorCodec {
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let node = serde_json::from_slice(buf).map_err(|error| DataFusionError::External(Box::new(error)))?;
         Ok(match (node, inputs) {
+            (Node::Expand(how), [input]) => Arc::new(ExpandExec::new(Arc::clone(input), how)?),
+            (Node::RangeNumber(how), [input]) => Arc::new(RangeNumberExec::new(Arc::clone(input), how)),
             (Node::Fence, [input]) => Arc::new(FenceExec { input: Arc::clone(input) }),
             (Node::InTurn, [input]) => Arc::new(InTurnExec::new(Arc::clone(input))),
             (Node::NumberRows(how), [input]) => Arc::new(NumberRowsExec::new(Arc::clone(input), how)),
@@ -57,6 +63,10 @@ impl PhysicalExtensionCodec for OperatorCodec {
             Node::InTurn
         } else if let Some(numbers) = node.downcast_ref::<NumberRowsExec>() {
             Node::NumberRows(numbers.numbering.clone())
+        } else if let Some(expand) = node.downcast_ref::<ExpandExec>() {
+            Node::Expand(expand.how.clone())
+        } else if let Some(ranges) = node.downcast_ref::<RangeNumberExec>() {
+            Node::RangeNumber(ranges.how.clone())
         } else if let Some(range) = node.downcast_ref::<RangeExec>() {
             Node::Range(range.scan.clone())
         } else if let Some(recursion) = node.downcast_ref::<RecursionExec>() {

@@ -1,7 +1,7 @@
 //! Logical nodes with one input that know their own operator, so that the planner needs no list of them.
 
 use async_trait::async_trait;
-use datafusion::arrow::datatypes::FieldRef;
+use datafusion::arrow::datatypes::{FieldRef, Schema};
 use datafusion::catalog::Session;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Column, DFSchema, DFSchemaRef, internal_err};
@@ -10,7 +10,8 @@ use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext
 use datafusion::logical_expr::{
     Expr, Extension, LogicalPlan, UserDefinedLogicalNode, UserDefinedLogicalNodeCore,
 };
-use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_expr::EquivalenceProperties;
+use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, PlanProperties};
 use datafusion::physical_planner::{DefaultPhysicalPlanner, ExtensionPlanner, PhysicalPlanner};
 use firesteel_macros::outline_futures;
 use std::cmp::Ordering;
@@ -86,6 +87,20 @@ pub fn physical_planner() -> DefaultPhysicalPlanner {
 /// The columns that a step adds to the rows of its input; `None` for any other node.
 pub fn added_columns(plan: &LogicalPlan) -> Option<Vec<FieldRef>> {
     step_of(plan).filter(|step| step.keeps_rows()).map(PlansItself::makes)
+}
+
+/// Of an operator that adds columns, and promises no order.
+pub(crate) fn properties_with(input: &Arc<dyn ExecutionPlan>, added: Vec<FieldRef>) -> Arc<PlanProperties> {
+    let below = input.schema();
+    let fields: Vec<_> = below.fields().iter().cloned().chain(added).collect();
+    let known =
+        EquivalenceProperties::new(Arc::new(Schema::new_with_metadata(fields, below.metadata().clone())));
+    Arc::new(PlanProperties::new(
+        known,
+        input.output_partitioning().clone(),
+        input.pipeline_behavior(),
+        input.boundedness(),
+    ))
 }
 
 pub fn is_worth_tasks(node: &LogicalPlan) -> bool {

@@ -176,6 +176,7 @@ impl Resolver<'_> {
         }
         for ((partition_by, order_by), functions) in operators {
             rows.step(|plan| Window::try_new(functions, Arc::new(plan)).map(LogicalPlan::Window))?;
+            let is_one_partition = partition_by.is_empty() || rows.has_one_partition();
             // A window leaves its rows sorted. Scripts rely on that where all are in one partition.
             if partition_by.is_empty() || self.is_small(rows) {
                 let sorts = partition_by.into_iter().map(|key| key.sort(true, true)).chain(order_by);
@@ -186,6 +187,7 @@ impl Resolver<'_> {
             } else {
                 rows.shuffled();
             }
+            rows.is_one_partition = is_one_partition;
         }
         Ok(pairs)
     }

@@ -31,6 +31,10 @@ impl Rows {
         Ok(!is_recursive && self.plan.all_out_ref_exprs().is_empty())
     }
 
+    pub(crate) fn takes_any_step(&self) -> bool {
+        self.stream.is_none() && self.can_be_traced().unwrap_or(false)
+    }
+
     /// Takes over the plan; returns the keys.
     fn adopt(&mut self, rows: Positioned) -> Vec<Key> {
         self.plan = rows.plan;
@@ -240,7 +244,7 @@ impl Rows {
     }
 
     /// Leaves out floating-point columns: the last digits of a sum differ from run to run.
-    fn stable_hash(&self, mut columns: Vec<String>) -> Result<Expr> {
+    pub(crate) fn stable_hash(&self, mut columns: Vec<String>) -> Result<Expr> {
         columns.retain(|id| by_id(id).get_type(self.plan.schema()).is_ok_and(|own| !own.is_floating()));
         hash_of(&self.plan, &columns)
     }

@@ -77,6 +77,16 @@ impl Resolved {
     ) -> std::result::Result<(LogicalPlan, Arrangement), Condition> {
         Ok(Resolver::new(catalog, session).arranged(self.rows.clone())?)
     }
+
+    /// The same for a writer that numbers its files, among which sorted rows may be divided.
+    pub fn arranged_in_files(
+        &self,
+        catalog: &dyn ResolverContext,
+        session: &Session,
+    ) -> std::result::Result<(LogicalPlan, Arrangement), Condition> {
+        let resolver = Resolver::new(catalog, session);
+        Ok(resolver.arranged(resolver.in_sorted_files(self.rows.clone())?)?)
+    }
 }
 
 /// Looks up every name in a query. Needs stack in proportion to the query's depth.

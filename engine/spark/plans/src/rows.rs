@@ -24,6 +24,8 @@ pub struct Rows {
     /// Whether the order holds within partitions only.
     pub(crate) is_sorted_within: bool,
     pub(crate) layout: Option<Layout>,
+    /// Whether Spark has all rows in one partition, although no layout says so any more.
+    pub(crate) is_one_partition: bool,
     /// How deep the expression of a computed column is once the optimizer has merged projections.
     pub(crate) depths: HashMap<String, usize>,
     pub(crate) stream: Option<crate::Stream>,
@@ -77,6 +79,7 @@ impl Rows {
             scope,
             order: Vec::new(),
             is_sorted_within: false,
+            is_one_partition: false,
             layout: None,
             depths: HashMap::new(),
             stream: None,
@@ -235,14 +238,22 @@ impl Rows {
         let mut known = HashSet::new();
         keys.retain(|key| known.insert(key.id.clone()));
         if !keys.is_empty() {
+            let is_one_partition = self.has_one_partition();
             self.shuffled();
             self.order = keys;
+            self.is_one_partition = is_one_partition;
         }
+    }
+
+    /// Spark sorts and groups a single partition without a shuffle.
+    pub(crate) fn has_one_partition(&self) -> bool {
+        self.is_one_partition || self.layout.as_ref().is_some_and(|layout| layout.count == Some(1))
     }
 
     /// After a step that has moved rows between partitions.
     pub(crate) fn shuffled(&mut self) {
         (self.order, self.is_sorted_within, self.layout) = (Vec::new(), false, None);
+        self.is_one_partition = false;
     }
 
     /// The output and then `more`, in any order of rows.

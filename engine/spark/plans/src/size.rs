@@ -11,8 +11,11 @@ use std::any::Any;
 /// The default of `spark.sql.files.openCostInBytes`.
 pub(crate) const FEW_BYTES: usize = 4 << 20;
 
+/// From so many times a small input, a group or a sort may not fit into one task.
+const LARGE_FACTOR: usize = 8;
+
 /// Spark reads so much in one partition, however many cores it has.
-fn small_bytes(conf: &SqlConf) -> usize {
+pub(crate) fn small_bytes(conf: &SqlConf) -> usize {
     let open_cost = conf.bytes("spark.sql.files.openCostInBytes", FEW_BYTES as u64);
     let bytes = open_cost.min(conf.bytes("spark.sql.files.maxPartitionBytes", 128 << 20));
     usize::try_from(bytes).unwrap_or(usize::MAX - 1)
@@ -51,6 +54,12 @@ pub(crate) fn input_bytes(plan: &LogicalPlan) -> Option<usize> {
 impl Resolver<'_> {
     pub fn is_small(&self, rows: &Rows) -> bool {
         is_small(&rows.plan, &self.session.conf)
+    }
+
+    /// Whether the rows are worth a plan of more steps that needs less memory. Those of an unknown size are.
+    pub(crate) fn is_large(&self, rows: &Rows) -> bool {
+        let least = small_bytes(&self.session.conf).saturating_mul(LARGE_FACTOR);
+        rows.takes_any_step() && input_bytes(&rows.plan).is_none_or(|bytes| bytes > least)
     }
 }
 

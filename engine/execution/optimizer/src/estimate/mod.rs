@@ -82,7 +82,7 @@ impl Estimate {
         let leaf = |rows: f64, columns| Self { size: Size::of_scan(rows, row_bytes), columns, join: None };
         let mut estimate = match node {
             LogicalPlan::TableScan(scan) => {
-                let rows = rows_of(scan)?;
+                let rows = rows_of(scan).filter(|rows| costs.takes_guesses || !rows.is_guess)?;
                 leaf(rows.read, rows.columns)
                     .with_rows(rows.kept.min(scan.fetch.unwrap_or(usize::MAX) as f64))
             }
@@ -121,7 +121,8 @@ impl Estimate {
         let size = &mut estimate.size;
         size.rows = size.rows.max(1.0);
         size.unfiltered_rows = size.unfiltered_rows.max(size.rows);
-        size.row_bytes = f64::max(row_bytes, 1.0);
+        size.row_bytes =
+            f64::max(row_bytes, 1.0) + estimate.columns.iter().map(|values| values.large_bytes).sum::<f64>();
         if let Some(most) = rows_at_most(node) {
             size.rows = size.rows.min(most);
             size.unfiltered_rows = size.unfiltered_rows.min(most);

@@ -6,6 +6,7 @@ use datafusion::logical_expr::{Cast, Expr, ExprSchemable, TryCast};
 
 /// Text of one character is a flag, of which there are few.
 const FLAGS: f64 = 3.0;
+const LARGE_BYTES_MIN: f64 = 256.0;
 
 #[derive(Debug, Clone, Copy)]
 pub struct Values {
@@ -26,6 +27,8 @@ pub struct Values {
     pub table_rows: f64,
     /// Those of them that are left.
     pub kept_rows: f64,
+    /// The average size of values such as documents, of which the type says nothing. Otherwise 0.
+    pub large_bytes: f64,
 }
 
 impl Values {
@@ -38,6 +41,7 @@ impl Values {
             is_whole: false,
             is_unique: false,
             nulls: 0.05,
+            large_bytes: 0.0,
             table_rows: rows,
             kept_rows: rows,
         }
@@ -50,6 +54,8 @@ impl Values {
             bounds.and_then(|(min, max)| number(min).zip(number(max))).filter(|(min, max)| min <= max);
         values.is_whole = data_type.is_integer() || *data_type == DataType::Date32;
         values.is_unique = values.span() == Some(rows);
+        let bytes = known.byte_size.get_value().map(|bytes| *bytes as f64 / rows);
+        values.large_bytes = bytes.filter(|bytes| *bytes >= LARGE_BYTES_MIN).unwrap_or(0.0);
         if let Some(nulls) = known.null_count.get_value() {
             values.nulls = (*nulls as f64 / rows).min(1.0);
         }
@@ -120,6 +126,7 @@ impl Values {
     /// In a union with the other.
     pub fn beside(self, other: Self) -> Self {
         let both = Self {
+            large_bytes: self.large_bytes.max(other.large_bytes),
             domain: self.domain + other.domain,
             distinct: self.distinct + other.distinct,
             is_counted: self.is_counted && other.is_counted,

@@ -8,7 +8,7 @@ use datafusion::common::not_impl_err;
 use datafusion::error::Result;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::LogicalPlan;
-use firesteel_optimizer::materialized_parts;
+use firesteel_optimizer::{materialized_parts, with_sampled_inputs_shared};
 use std::sync::Arc;
 
 /// Which [shared](Shared) parts of a query its runner computes first.
@@ -27,14 +27,15 @@ pub async fn optimized(state: &SessionState, query: &LogicalPlan, sharing: Shari
     };
     let (plan, mut shared) = (state.optimize(query)?, Vec::new());
     add_materialized(state, &plan, &mut shared)?;
-    match sharing {
+    let improved = match sharing {
         _ if shared.is_empty() => firesteel_optimizer::improve(plan, state, applies).await,
         Sharing::Off => not_impl_err!(
             "EXPLAIN ANALYZE of a correlated subquery on non-deterministic values\nhint: keep them first: CACHE TABLE name AS SELECT …"
         ),
         // Our rules need the statistics of each table, and these have no rows yet.
         Sharing::On | Sharing::Required => Ok(Improved { plan, shared, rules: Vec::new() }),
-    }
+    }?;
+    if sharing == Sharing::Off { Ok(improved) } else { with_sampled_inputs_shared(improved) }
 }
 
 /// Adds the materialized parts of `plan`, optimized, each after those that it reads.

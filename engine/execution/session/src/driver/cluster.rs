@@ -207,7 +207,12 @@ impl ClusterBackend {
 
 impl ClusterBackend {
     /// In the mode that suits it.
-    async fn deliver(&self, query: Query<'_>, state: SessionState, planned: Planned) -> Result<(), RunError> {
+    pub(super) async fn deliver(
+        &self,
+        query: Query<'_>,
+        state: SessionState,
+        planned: Planned,
+    ) -> Result<(), RunError> {
         let Query { settings, job, outputs, .. } = query;
         if planned.is_local()? {
             return query.run_here(state, planned).await;
@@ -258,6 +263,7 @@ impl ClusterBackend {
     ) -> Result<Query<'a>, RunError> {
         let query = Query { optimized_by: Some(&improved.rules), ..query };
         for part in &improved.shared {
+            self.sample_ranges(query, state, &part.plan).await?;
             let making = Query { query: &part.plan, outputs: &Outputs::nowhere(), ..query };
             let planned = making.planned(None, state).await?;
             let (schema, choice) = (planned.plan.schema(), Choice::for_shared_rows());
@@ -267,6 +273,7 @@ impl ClusterBackend {
             part.rows.are(Arc::clone(&rows) as _);
             kept.push(rows);
         }
+        self.sample_ranges(query, state, &improved.plan).await?;
         Ok(Query { query: &improved.plan, ..query })
     }
 
@@ -342,6 +349,7 @@ impl Backend for ClusterBackend {
                 outcome => return self.with_killings(&killed, outcome).await,
             }
         }
+        self.sample_ranges(query, &state, &improved.plan).await?;
         let planned = Planned::of_optimized(&state, improved.plan, improved.rules).await?;
         let outcome = self.deliver(query, state, planned).await;
         self.with_killings(&killed, outcome).await
@@ -399,6 +407,7 @@ impl Backend for ClusterBackend {
             let rest = Box::pin(self.compute_shared(query, &state, &improved, &mut shared)).await;
             query = self.with_killings(&killed, rest).await?;
         }
+        self.sample_ranges(query, &state, &improved.plan).await?;
         let planned = Planned::of_optimized(&state, improved.plan.clone(), improved.rules.clone()).await?;
         if planned.is_local()? {
             return Err(CacheError::Catalog(table.to_owned()).into());

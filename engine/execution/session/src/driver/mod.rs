@@ -20,6 +20,7 @@ pub mod prepare;
 pub mod progress;
 pub mod reach;
 mod runs;
+mod sampling;
 pub mod shell;
 pub mod stages;
 pub mod writes;

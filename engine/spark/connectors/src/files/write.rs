@@ -41,7 +41,10 @@ pub fn write_files(
 
     // The write may replace the files that the metrics are of.
     cx.report(&input.observed)?;
-    let (plan, arrangement) = input.arranged(&Names::of(cx), &cx.functions)?;
+    let (plan, arrangement) = match firesteel_spark_files::write::numbers_files(format) {
+        true => input.arranged_in_files(&Names::of(cx), &cx.functions)?,
+        false => input.arranged(&Names::of(cx), &cx.functions)?,
+    };
     let in_order = firesteel_spark_plans::is_small(&plan, &cx.functions.conf);
     let write = FileWrite { path, mode: &mode, partition_by, options, columns: &input.fields(), arrangement };
 

@@ -188,7 +188,7 @@ impl LakeWrite {
                 error.parameters.get("errorMessage")?.strip_prefix(FAILED_CHECK)?.split_once(':')?;
             Some(checks.get(index.parse::<usize>().ok()?)?.error.clone())
         };
-        let (plan, arrangement) = rows.arranged(&Names::of(cx), &cx.functions)?;
+        let (plan, arrangement) = rows.arranged_in_files(&Names::of(cx), &cx.functions)?;
         self.write_plan(cx, plan, arrangement, kind, options)
             .map_err(|error| failed_check(&error).unwrap_or_else(|| format.write_error(error)))
     }

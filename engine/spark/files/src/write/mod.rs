@@ -188,3 +188,8 @@ pub fn partition_indexes(
         None => Ok(places),
     }
 }
+
+/// Whether the format writes a file for each partition of a DataFrame, with its number in the name.
+pub fn numbers_files(format: &str) -> bool {
+    Kind::named(format).is_some_and(|kind| kind != Kind::Excel)
+}

@@ -8,6 +8,8 @@ use crate::lower::place_among;
 use crate::rows::Key;
 use crate::scope::{by_id, new_id};
 use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::functions_aggregate::count::count_udaf;
+use datafusion::logical_expr::expr::WindowFunction;
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, Window, lit};
 use firesteel_operators::{Numbering, PlansItself, ROW_BITS};
 use firesteel_spark_functions::{self as functions, Session, spark_type};
@@ -102,4 +104,14 @@ pub(crate) fn hash_of(plan: &LogicalPlan, columns: &[String]) -> Result<Expr> {
         values.extend([value, int(at)]);
     }
     Ok(functions::scalar("xxhash64", values, &session)?.expr)
+}
+
+/// The number of a column's values among the rows with equal `groups`. It leaves the rows' order alone.
+pub(crate) fn count_among(plan: LogicalPlan, groups: Vec<Expr>, column: Expr) -> Result<(LogicalPlan, Expr)> {
+    let name = format!("{COUNTING}{}", new_id(""));
+    let mut count = WindowFunction::new(count_udaf(), vec![column]);
+    count.params.partition_by = groups;
+
+    let window = Window::try_new(vec![Expr::from(count).alias(&name)], Arc::new(plan))?;
+    Ok((LogicalPlan::Window(window), by_id(&name)))
 }

@@ -13,7 +13,7 @@ mod columns;
 mod keys;
 mod scans;
 
-pub(crate) use keys::{densified, hash_of, index_among, single_key};
+pub(crate) use keys::{count_among, densified, hash_of, index_among, single_key};
 pub(crate) use scans::{reads_stored_positions, stored_name};
 
 use crate::faults::Result;

@@ -1,6 +1,7 @@
 //! Groups and their aggregates.
 
 use super::grouping_sets::{self, canonical};
+use super::large_groups::needs_expand;
 use super::select::at_place;
 use crate::expression::{Names, Value};
 use crate::faults::{Fault, Result};
@@ -171,6 +172,9 @@ impl Resolver<'_> {
                 None => **expr = grouping_sets::with_bits(std::mem::take(*expr), &keys, &set_id, sets)?,
             }
         }
+        let is_large = sets.is_none() && self.is_large(&rows);
+        self.bound_states(&mut rows, &mut exprs, is_large.then_some(&key_columns))?;
+
         // Without input Spark has no row for the empty set, unless that is all that is asked for.
         let drops_empty =
             sets.is_some_and(|sets| sets.iter().any(Vec::is_empty) && (sets.len() > 1 || !keys.is_empty()));
@@ -180,9 +184,12 @@ impl Resolver<'_> {
             .map(|count| count.expr);
         let written = parts(exprs.iter().map(|expr| &**expr).chain(&count), is_aggregate);
         let calls = self.aggregate_calls(&mut rows, &written, &pairs)?;
-        let functions = calls.iter().flat_map(|call| parts([call], is_aggregate)).collect();
+        let functions: Vec<Expr> = calls.iter().flat_map(|call| parts([call], is_aggregate)).collect();
         let (plan, columns) = match query {
             Some(query) => self.stream_aggregate(query, &mut rows, (&groups.keys, &ids), functions)?,
+            None if is_large && needs_expand(&functions, &key_columns, &rows) => {
+                self.expanded(&mut rows, &key_columns, functions)?
+            }
             None => {
                 let sets = sets.map(|sets| (sets, set_id.as_str()));
                 aggregated(std::mem::take(&mut rows.plan), &key_columns, sets, functions)?
@@ -196,6 +203,7 @@ impl Resolver<'_> {
             pairs.push((written, value.data));
         }
         let mut grouped = Rows::new(plan, groups.keys.iter().filter_map(|key| key.column.clone()).collect());
+        grouped.is_one_partition = rows.has_one_partition();
         grouped.stream = rows.stream.map(|stream| crate::Stream { is_aggregated: true, ..stream });
         for count in replaced(Vec::from_iter(count), &pairs)? {
             grouped.keep_where(count.gt(lit(0_i64)))?;
@@ -281,7 +289,7 @@ fn observes_order(call: &Expr) -> bool {
 }
 
 /// The operator, and the column of each call. `sets` come with an id for the number of a row's set.
-fn aggregated(
+pub(super) fn aggregated(
     input: LogicalPlan,
     keys: &[Expr],
     sets: Option<(&[Vec<usize>], &str)>,

@@ -7,17 +7,17 @@ use crate::rows::{Dealing, Key, Layout, Rows};
 use crate::scope::by_id;
 use arrow::compute::SortOptions;
 use arrow::datatypes::DataType as Arrow;
-use datafusion::logical_expr::{Expr, LogicalPlan, WindowFrame, cast, lit};
-use firesteel_operators::{Arrangement, ROW_BITS, Spread};
-use firesteel_spark_functions::{self as functions, Order, Over};
+use datafusion::logical_expr::{Expr, LogicalPlan, cast, lit};
+use firesteel_operators::{Arrangement, JoinHint, PlansItself, ROW_BITS, Spread};
+use firesteel_spark_functions::Order;
 use firesteel_spark_tree::{DataType, Expression, Literal, SortOrder};
 
 /// The default of `spark.sql.shuffle.partitions`.
-const PARTITIONS: u32 = 200;
+pub(super) const PARTITIONS: u32 = 200;
 
 impl Resolver<'_> {
-    /// Hints about joins are advice that the planner does not need.
-    pub(super) fn hint(&mut self, rows: Rows, name: &str, parameters: &[Expression]) -> Result<Rows> {
+    /// An unknown hint is ignored, as in Spark.
+    pub(super) fn hint(&mut self, mut rows: Rows, name: &str, parameters: &[Expression]) -> Result<Rows> {
         let (count, keys) = match parameters {
             [Expression::Literal(Literal::Integer(count)), keys @ ..] => (Some(*count), keys),
             keys => (None, keys),
@@ -50,7 +50,17 @@ impl Resolver<'_> {
                     &keys.iter().map(key).collect::<Vec<_>>(),
                     count.map(positive).transpose()?,
                 ),
-            _ => Ok(rows),
+            (name, _) => {
+                let hint = match name {
+                    "broadcast" | "broadcastjoin" | "mapjoin" => JoinHint::Broadcast,
+                    "shuffle_hash" | "merge" | "shuffle_merge" | "mergejoin" => JoinHint::Shuffle,
+                    _ => return Ok(rows),
+                };
+                if parameters.is_empty() && rows.takes_any_step() {
+                    rows.step(|plan| hint.above(plan))?;
+                }
+                Ok(rows)
+            }
         }
     }
 
@@ -80,7 +90,7 @@ impl Resolver<'_> {
                     .iter()
                     .map(|key| Ok(self.order(&sort(key), names)?.0.sort()))
                     .collect::<Result<_>>()?;
-                Some(self.range_number(order_by, count.unwrap_or(PARTITIONS))?)
+                Some(self.range_number(&mut rows, order_by, count.unwrap_or(PARTITIONS))?)
             }
             [Expression::Function { name, arguments, .. }]
                 if name == "direct_shuffle_partition_id" && arguments.len() == 1 =>
@@ -108,25 +118,6 @@ impl Resolver<'_> {
         }
         rows.layout = Some(Layout { count, by });
         Ok(rows)
-    }
-
-    /// Which of `count` equal ranges a row is in. Equal keys share a rank, and so a range.
-    fn range_number(
-        &self,
-        order_by: Vec<datafusion::logical_expr::SortExpr>,
-        count: u32,
-    ) -> Result<functions::Typed> {
-        let share = functions::window(
-            "percent_rank",
-            Vec::new(),
-            false,
-            None,
-            None,
-            Over { order_by, frame: Some(WindowFrame::new(Some(true))), ..Over::default() },
-            self.session,
-        )?;
-        let range = self.call("ceil", [self.call("*", [share, int(count as i32)])?])?;
-        self.call("greatest", [self.call("-", [self.cast(range, &DataType::Integer)?, int(1)])?, int(0)])
     }
 
     pub(super) fn sort_within(&self, mut rows: Rows, order: Vec<Order>) -> Result<Rows> {
@@ -161,7 +152,7 @@ impl Resolver<'_> {
     }
 
     /// All rows of a sort are one partition.
-    fn is_sorted(rows: &Rows) -> bool {
+    pub(super) fn is_sorted(rows: &Rows) -> bool {
         !rows.order.is_empty() && !rows.is_sorted_within
     }
 

@@ -5,10 +5,12 @@ mod columns;
 mod group;
 mod grouping_sets;
 mod join;
+mod large_groups;
 mod layout;
 mod missing;
 mod python;
 mod python_tables;
+mod ranges;
 mod recursive;
 mod reshape;
 mod sample;
@@ -123,8 +125,8 @@ impl Resolver<'_> {
             Node::Correlation { left, right, .. } => {
                 self.of_pairs(rows, ("corr", "corr", f64::NAN), [left, right])
             }
-            Node::ApproxQuantile { columns, probabilities, .. } => {
-                self.quantiles(rows, columns, probabilities)
+            Node::ApproxQuantile { columns, probabilities, error, .. } => {
+                self.quantiles(rows, columns, probabilities, *error)
             }
             Node::FrequentItems { columns, support, .. } => self.frequent(rows, columns, *support),
             Node::Observe { name, metrics, .. } => {

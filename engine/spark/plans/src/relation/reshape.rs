@@ -1,6 +1,7 @@
 //! Rows that become columns, and columns that become rows.
 
 use super::columns::all_of;
+use super::large_groups;
 use crate::expression::{Names, Value, int, long, sure, text};
 use crate::faults::{Fault, Result, illegal};
 use crate::lower::{has, is_aggregate};
@@ -9,10 +10,13 @@ use crate::rows::{Key, Rows};
 use crate::scope::Scope;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::logical_expr::expr::NullTreatment;
-use datafusion::logical_expr::utils::{conjunction, disjunction};
+use datafusion::logical_expr::utils::disjunction;
 use datafusion::logical_expr::{Expr, lit};
-use firesteel_spark_functions::{Typed, common_type, is_number};
+use firesteel_spark_functions::{self as functions, Typed, common_type, is_number};
 use firesteel_spark_tree::{DataType, Expression, Pivot, Unpivot};
+
+/// With more values, a filtered aggregate for each cell costs more than a second grouping.
+const FILTERED_VALUES_MAX: usize = 16;
 
 /// The columns that none of `values` reads.
 fn others<'v>(rows: &Rows, values: impl Iterator<Item = &'v Value> + Clone) -> Vec<Value> {
@@ -22,15 +26,16 @@ fn others<'v>(rows: &Rows, values: impl Iterator<Item = &'v Value> + Clone) -> V
     all_of(rows).into_iter().filter(|column| !is_read(column)).collect()
 }
 
+fn cell_name(heading: &str, aggregate: &Value, all: &[Value]) -> String {
+    if all.len() == 1 { heading.to_owned() } else { format!("{heading}_{}", aggregate.name()) }
+}
+
 /// The same aggregates of fewer rows.
 fn only_where(aggregate: &Typed, condition: &Expr) -> Result<Typed> {
-    let expr = aggregate.expr.clone().transform_up(|mut part| {
-        if let Expr::AggregateFunction(call) = &mut part {
-            let own = call.params.filter.take().map(|filter| *filter);
-            call.params.filter = conjunction([condition.clone()].into_iter().chain(own)).map(Box::new);
-        }
-        Ok(Transformed::yes(part))
-    })?;
+    let expr = aggregate
+        .expr
+        .clone()
+        .transform_up(|part| Ok(Transformed::yes(large_groups::only_where(part, condition))))?;
     Ok(Typed { expr: expr.data, ..aggregate.clone() })
 }
 
@@ -87,6 +92,16 @@ impl Resolver<'_> {
         let leaves_null = aggregates
             .iter()
             .all(|value| is_number(&value.typed.data_type) || value.typed.data_type == DataType::Boolean);
+        let is_null_if_empty = |value: &Value| matches!(&value.typed.expr, Expr::AggregateFunction(call) if matches!(call.func.name(), "first_value" | "last_value" | "min" | "max"));
+        if self.groups_twice(&rows, &by, &values) && (leaves_null || aggregates.iter().all(is_null_if_empty))
+        {
+            let mut aggregates = aggregates;
+            for aggregate in aggregates.iter_mut().filter(|_| !leaves_null) {
+                aggregate.typed.expr = ignoring_nulls(std::mem::take(&mut aggregate.typed.expr))?;
+            }
+            return self.pivot_in_two_steps(rows, keys, by, &values, &aggregates);
+        }
+
         let mut cells = Vec::new();
         for value in values {
             let heading = self.heading(&value)?;
@@ -99,15 +114,68 @@ impl Resolver<'_> {
                     let count = only_where(&self.total("count", [int(1)])?, &is_it)?;
                     cell = self.call("when", [self.call(">", [count, long(0)])?, cell])?;
                 }
-                let name = if aggregates.len() == 1 {
-                    heading.clone()
-                } else {
-                    format!("{heading}_{}", aggregate.name())
-                };
-                cells.push(Value::named(cell, &name));
+                cells.push(Value::named(cell, &cell_name(&heading, aggregate, &aggregates)));
             }
         }
         self.aggregate(rows, keys, cells)
+    }
+
+    fn groups_twice(&self, rows: &Rows, by: &Typed, values: &[Value]) -> bool {
+        let stored = functions::arrow_type(&by.data_type);
+        values.len() > FILTERED_VALUES_MAX
+            && !stored.is_nested()
+            && !stored.is_floating()
+            && rows.stream.is_none()
+            && !self.is_small(rows)
+    }
+
+    /// As Spark does: groups by the keys and the pivot column, and then puts the results of each key side by side.
+    fn pivot_in_two_steps(
+        &self,
+        rows: Rows,
+        mut keys: Vec<Value>,
+        by: Typed,
+        values: &[Value],
+        aggregates: &[Value],
+    ) -> Result<Rows> {
+        let width = keys.len();
+        let wanted = values.iter().map(|value| self.cast(value.typed.clone(), &by.data_type));
+        let wanted = wanted.collect::<Result<Vec<_>>>()?;
+
+        // An aggregate's argument may fail on the rows of other values.
+        let is_listed =
+            by.expr.clone().in_list(wanted.iter().map(|value| value.expr.clone()).collect(), false);
+        let is_wanted = is_listed.or(by.expr.clone().is_null());
+        let guarded = |value: &Value| Ok(Value::named(only_where(&value.typed, &is_wanted)?, value.name()));
+
+        let wanted = self.call("array", wanted)?;
+        keys.push(Value::named(by, "pivot"));
+        let grouped = self.aggregate(rows, keys, aggregates.iter().map(guarded).collect::<Result<_>>()?)?;
+
+        let mut keys = all_of(&grouped);
+        let results = keys.split_off(width);
+        let array = |result: &Value| {
+            let cells = functions::pivot_cells(
+                results[0].typed.clone(),
+                result.typed.clone(),
+                wanted.clone(),
+                self.session,
+            )?;
+            Ok(Value::named(cells, "cells"))
+        };
+        let pivoted =
+            self.aggregate(grouped, keys, results[1..].iter().map(array).collect::<Result<_>>()?)?;
+
+        let mut items = all_of(&pivoted);
+        let arrays = items.split_off(width);
+        for (value, index) in values.iter().zip(0..) {
+            let heading = self.heading(value)?;
+            for (aggregate, cells) in aggregates.iter().zip(&arrays) {
+                let cell = self.call("get", [cells.typed.clone(), int(index)])?;
+                items.push(Value::named(cell, &cell_name(&heading, aggregate, aggregates)));
+            }
+        }
+        self.project(pivoted, items)
     }
 
     fn heading(&self, value: &Value) -> Result<String> {
@@ -145,8 +213,22 @@ impl Resolver<'_> {
             )?;
             Ok(Value::named(count, &self.heading(&value)?.replace('`', "")))
         };
-        let cells = self.occurring(&rows, &across)?.into_iter().map(cell).collect::<Result<_>>()?;
-        self.aggregate(rows, vec![Value::named(down, &format!("{left}_{right}"))], cells)
+        let values = self.occurring(&rows, &across)?;
+        let keys = vec![Value::named(down, &format!("{left}_{right}"))];
+        if !self.groups_twice(&rows, &across, &values) {
+            return self.aggregate(rows, keys, values.into_iter().map(cell).collect::<Result<_>>()?);
+        }
+
+        let count = Value::named(self.total("count", [int(1)])?, "count");
+        let pivoted = self.pivot_in_two_steps(rows, keys, across, &values, &[count])?;
+        let mut items = all_of(&pivoted);
+        for cell in &mut items[1..] {
+            *cell = Value::named(
+                self.call("coalesce", [cell.typed.clone(), long(0)])?,
+                &cell.name().replace('`', ""),
+            );
+        }
+        self.project(pivoted, items)
     }
 
     pub(super) fn unpivot(&mut self, rows: Rows, unpivot: &Unpivot) -> Result<Rows> {

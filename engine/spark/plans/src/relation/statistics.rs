@@ -10,6 +10,9 @@ use firesteel_spark_tree::{CastMode, DataType, JoinCondition, JoinKind};
 pub const DESCRIBED: [&str; 5] = ["count", "mean", "stddev", "min", "max"];
 pub const SUMMARY: [&str; 8] = ["count", "mean", "stddev", "min", "25%", "50%", "75%", "max"];
 
+/// A sketch with a smaller relative error would be too large, so the quantiles are exact.
+const ERROR_MIN: f64 = 1e-5;
+
 impl Resolver<'_> {
     pub(super) fn summary(
         &mut self,
@@ -90,12 +93,23 @@ impl Resolver<'_> {
         self.aggregate(rows, Vec::new(), vec![Value::named(value, name)])
     }
 
-    pub(super) fn quantiles(&mut self, rows: Rows, names: &[String], probabilities: &[f64]) -> Result<Rows> {
+    pub(super) fn quantiles(
+        &mut self,
+        rows: Rows,
+        names: &[String],
+        probabilities: &[f64],
+        error: f64,
+    ) -> Result<Rows> {
         let wanted = self.call("array", probabilities.iter().copied().map(double))?;
         let mut lists = Vec::new();
         for name in names {
             let value = self.number(name, &rows)?;
-            let found = self.total("percentile_approx", [self.nan_as_null(value)?, wanted.clone()])?;
+            let value = self.nan_as_null(value)?;
+            let found = match error < ERROR_MIN && self.is_large(&rows) && !probabilities.is_empty() {
+                true => self.total("percentile_disc", [value, wanted.clone()])?,
+                false => self
+                    .total("percentile_approx", [value, wanted.clone(), int(error.recip().ceil() as i32)])?,
+            };
             lists.push(self.call("coalesce", [found, self.call("array", [])?])?);
         }
         self.aggregate(rows, Vec::new(), vec![Value::named(self.call("array", lists)?, "approx_quantile")])

@@ -1,0 +1,57 @@
+//! A range partitioning reads its input twice, first for a sample. Unless that is a plain scan, it is computed once and kept.
+
+use crate::Improved;
+use crate::shared::{Shared, named};
+use datafusion::common::tree_node::TreeNodeRecursion::{Continue, Stop};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::datasource::{provider_as_source, source_as_provider};
+use datafusion::error::Result;
+use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
+use firesteel_operators::{Numbering, RangePartitioning};
+use std::sync::Arc;
+
+pub fn with_sampled_inputs_shared(query: Improved) -> Result<Improved> {
+    let mut shared = Vec::new();
+    for Shared { plan, rows } in query.shared {
+        let plan = share_inputs(plan, &mut shared)?;
+        shared.push(Shared { plan, rows });
+    }
+    Ok(Improved { plan: share_inputs(query.plan, &mut shared)?, shared, rules: query.rules })
+}
+
+fn share_inputs(plan: LogicalPlan, shared: &mut Vec<Shared>) -> Result<LogicalPlan> {
+    let is_costly =
+        |node: &LogicalPlan| RangePartitioning::unsampled(node).is_some_and(|(_, input)| !is_cheap(input));
+    let search = plan.apply_with_subqueries(|node| Ok(if is_costly(node) { Stop } else { Continue }))?;
+    if search != Stop {
+        return Ok(plan);
+    }
+
+    plan.transform_up_with_subqueries(|node| {
+        if !is_costly(&node) {
+            return Ok(Transformed::no(node));
+        }
+        node.map_children(|input| {
+            let columns = input.schema().columns();
+            let name = format!("sampled_{}", shared.len() + 1);
+            let part = Shared::new(input, name.clone())?;
+            let scan = LogicalPlanBuilder::scan(name, provider_as_source(Arc::clone(&part.rows) as _), None)?
+                .build()?;
+            shared.push(part);
+            named(scan, columns).map(Transformed::yes)
+        })
+    })
+    .data()
+}
+
+fn is_cheap(plan: &LogicalPlan) -> bool {
+    match plan {
+        // A database does not tell its size.
+        LogicalPlan::TableScan(scan) => {
+            source_as_provider(&scan.source).is_ok_and(|table| table.statistics().is_some())
+        }
+        LogicalPlan::Projection(step) => is_cheap(&step.input),
+        LogicalPlan::Filter(step) => is_cheap(&step.input),
+        _ => Numbering::of(plan).is_some() && plan.inputs().into_iter().all(is_cheap),
+    }
+}
