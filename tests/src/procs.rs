@@ -53,6 +53,17 @@ pub fn children(parent: i32) -> Vec<i32> {
     all().into_iter().map(|process| process.pid).filter(|pid| parent_of(*pid) == Some(parent)).collect()
 }
 
+/// What its own threads have used, in whole ticks of 10 ms.
+pub fn cpu_seconds(pid: i32) -> Option<f64> {
+    const UTIME_AFTER_NAME: usize = 11;
+    stat(pid)?
+        .split(' ')
+        .skip(UTIME_AFTER_NAME)
+        .take(2)
+        .map(|ticks| Some(ticks.parse::<f64>().ok()? / 100.0))
+        .sum()
+}
+
 /// Resident memory in KiB.
 pub fn resident_kib(pid: i32) -> Option<u64> {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;

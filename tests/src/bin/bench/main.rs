@@ -10,6 +10,7 @@ mod frames;
 mod functions;
 mod graphs;
 mod growth;
+mod heavy;
 mod lake;
 mod latency;
 mod launches;
@@ -98,13 +99,13 @@ struct Args {
     /// Only these queries, such as 1,6,11.
     #[arg(long, value_delimiter = ',')]
     queries: Vec<u32>,
-    /// Only the jobs of `etl` and `etl-growth`, and the functions of `kernels` whose names match this.
+    /// Only the jobs of `etl`, `etl-growth` and `heavy`, and the functions of `kernels` whose names match this.
     #[arg(long, value_name = "REGEX")]
     jobs: Option<String>,
     /// Data to use instead of made data (DIR/TABLE/*.parquet).
     #[arg(long)]
     data: Option<PathBuf>,
-    /// A Python that has the full PySpark and finds Java, for `etl`, `functions`, `databases`, `streams`, `ml` and `graphs`.
+    /// A Python that has the full PySpark and finds Java, for `etl`, `heavy`, `functions`, `databases`, `streams`, `ml` and `graphs`.
     #[arg(long)]
     spark: Option<PathBuf>,
     /// A Python that has `pysail` and a PySpark that it supports, for `etl`.
@@ -160,6 +161,8 @@ enum Part {
     Etl,
     /// How many times as long those jobs take with ten times the rows, beside the same for DuckDB.
     EtlGrowth,
+    /// Jobs larger than --executor-memory, each a whole command, beside those that --spark and --duckdb ask for. With --workers 0, in local mode.
+    Heavy,
     /// Each function and aggregate in nanoseconds per row, beside DuckDB's of the same name.
     Kernels,
     /// Python functions of three kinds and a word count through RDDs, beside Spark in local mode.
@@ -202,6 +205,7 @@ impl std::fmt::Display for Part {
             Self::Tpch => "tpch",
             Self::Etl => "etl",
             Self::EtlGrowth => "etl-growth",
+            Self::Heavy => "heavy",
             Self::Kernels => "kernels",
             Self::Frames => "frames",
             Self::Functions => "functions",
@@ -231,7 +235,10 @@ fn main() {
         programs::take_from(dir);
     }
     if (args.duckdb
-        || args.parts.iter().any(|part| matches!(part, Part::Etl | Part::EtlGrowth | Part::Kernels)))
+        || args
+            .parts
+            .iter()
+            .any(|part| matches!(part, Part::Etl | Part::EtlGrowth | Part::Heavy | Part::Kernels)))
         && let Err(missing) = firesteel_tests::duckdb::installed()
     {
         eprintln!("error: {missing}");
@@ -244,6 +251,7 @@ fn main() {
             Part::Tpch => queries::run(TPCH, &args),
             Part::Etl => etl::run(&args),
             Part::EtlGrowth => etl::growth(&args),
+            Part::Heavy => heavy::run(&args),
             Part::Kernels => etl::kernels(&args),
             Part::Frames => frames::run(&args),
             Part::Functions => functions::run(&args),
