@@ -21,7 +21,7 @@ pub fn create_delta_table(
 ) -> Result<(), Condition> {
     let path = new.options.remove("path");
     new.location = new.location.or(path);
-    let by_path = cx.connector_of_path(&new.name).map(|(_, path)| path.to_owned());
+    let by_path = cx.connectors().of_path(&new.name).map(|(_, path)| path.to_owned());
     let name = cx.qualify(&new.name)?;
     let old = cx.find_stored(&new.name)?;
     match (&old, saved) {

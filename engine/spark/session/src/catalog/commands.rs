@@ -99,7 +99,8 @@ pub fn run_command(
         }
         CatalogCommand::IsDeltaTable => {
             let name = name(arguments)?;
-            let found = cx.connector_of_path(&name).map(|(connector, path)| connector.has_table_at(cx, path));
+            let found =
+                cx.connectors().of_path(&name).map(|(connector, path)| connector.has_table_at(cx, path));
             one().flags("isDeltaTable", [found.transpose()?.unwrap_or(false)])
         }
         CatalogCommand::GetTable => listed(&[table()?]),

@@ -61,7 +61,7 @@ impl StatementContext<'_> {
     }
 
     /// For a name such as ``parquet.`/data` ``. In other catalogs a table's own name may have a slash.
-    pub(crate) fn format_of_path<'a>(&self, name: &'a [String]) -> Option<&'a str> {
+    fn format_of_path<'a>(&self, name: &'a [String]) -> Option<&'a str> {
         let current = self.setting(CURRENT_CATALOG).unwrap_or(DEFAULT_CATALOG);
         let (catalog, format, path) = match name {
             [format, path] if self.default_namespace(format).is_none() => (current, format, path),
@@ -136,7 +136,7 @@ impl StatementContext<'_> {
 
     /// By its path, or in a catalog.
     pub fn find_stored(&self, name: &[String]) -> Result<Option<Table>, Condition> {
-        match self.connector_of_path(name) {
+        match self.connectors().of_path(name) {
             Some((connector, path)) => connector.table_at(self, path),
             None => self.load(&self.qualify(name)?),
         }

@@ -35,7 +35,7 @@ impl Connectors {
     }
 
     /// The connector and the directory in `` delta.`/data/t` ``.
-    fn of_path(self, name: &[String]) -> Option<(&'static dyn Connector, &str)> {
+    pub fn of_path(self, name: &[String]) -> Option<(&'static dyn Connector, &str)> {
         let [format, path] = name else { return None };
         let connector = self.of_format(format);
         (path.contains('/') && connector.capabilities().is_versioned).then_some((connector, path))
@@ -72,16 +72,9 @@ impl StatementContext<'_> {
         self.connectors().all().find(|connector| connector.default_namespace(settings, catalog).is_some())
     }
 
-    /// For ``delta.`path` `` and the like. In another catalog, a relative path is taken for a table's name.
-    pub fn connector_of_path<'a>(&self, name: &'a [String]) -> Option<(&'static dyn Connector, &'a str)> {
-        let (connector, path) = self.connectors().of_path(name)?;
-        let is_absolute = path.starts_with(['/', '.']) || path.contains(":/");
-        (is_absolute || self.format_of_path(name).is_some()).then_some((connector, path))
-    }
-
     /// The connector that a table of this name must have, by its catalog or its path.
     pub fn connector_of_name(&self, name: &[String]) -> Result<Option<&'static dyn Connector>, Condition> {
-        if let Some((connector, _)) = self.connector_of_path(name) {
+        if let Some((connector, _)) = self.connectors().of_path(name) {
             return Ok(Some(connector));
         }
         Ok(self.connector_of_catalog(self.qualify(name)?.catalog.name()))
@@ -110,7 +103,7 @@ impl StatementContext<'_> {
     }
 
     pub fn table_by_path(&self, name: &[String]) -> Result<Option<Table>, Condition> {
-        self.connector_of_path(name).map_or(Ok(None), |(connector, path)| connector.table_at(self, path))
+        self.connectors().of_path(name).map_or(Ok(None), |(connector, path)| connector.table_at(self, path))
     }
 
     pub fn open(&self, table: &Table) -> Box<dyn SparkTable> {
@@ -121,7 +114,7 @@ impl StatementContext<'_> {
     }
 
     pub fn open_named(&self, name: &[String]) -> Result<Box<dyn SparkTable>, Condition> {
-        match (self.find(name)?, self.connector_of_path(name)) {
+        match (self.find(name)?, self.connectors().of_path(name)) {
             (Some(table), _) => Ok(self.open(&table)),
             (None, Some((connector, path))) => Err(connector.no_table_at(self, path)),
             (None, None) => Err(no_table(name)),
