@@ -114,11 +114,9 @@ class Connection:
         return Statement(self, re.sub(r"(?is)^\s*\{\s*call\s(.*)\}\s*$", rf"{verb} \1", sql))
 
     def setAutoCommit(self, commits_each: bool) -> None:
-        try:
-            if commits_each and not self._commits_each:
-                self.commit()
-        finally:
-            self._commits_each = commits_each
+        if commits_each and not self._commits_each:
+            self.commit()
+        self._commits_each = commits_each
 
     def getAutoCommit(self) -> bool:
         return self._commits_each
