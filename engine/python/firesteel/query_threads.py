@@ -61,14 +61,17 @@ def _watch_queues() -> None:
     plain_get = queue.Queue.get
 
     @functools.wraps(plain_put)
-    def put(self: Any, *args: Any, **kwargs: Any) -> None:
-        vars(self).setdefault(FEEDERS, set()).add(current())
-        plain_put(self, *args, **kwargs)
+    def put(self: Any, item: Any, *args: Any, **kwargs: Any) -> None:
+        # A stack is a pool of connections, such as urllib3's, and hands over no work.
+        if not isinstance(self, queue.LifoQueue):
+            vars(self).setdefault(FEEDERS, {})[id(item)] = current()
+        plain_put(self, item, *args, **kwargs)
 
     @functools.wraps(plain_get)
     def get(self: Any, *args: Any, **kwargs: Any) -> Any:
         item: Any = plain_get(self, *args, **kwargs)
-        if getattr(threading.current_thread(), INHERITED, False) and vars(self).get(FEEDERS, set()) - {current()}:
+        feeder = vars(self).get(FEEDERS, {}).pop(id(item), current())
+        if getattr(threading.current_thread(), INHERITED, False) and feeder != current():
             _work_for(None)
         return item
 
@@ -79,6 +82,8 @@ def _watch_queues() -> None:
 def _pool_method(plain: Any) -> Any:
     @functools.wraps(plain)
     def method(self: Any, func: Any, *args: Any, **kwargs: Any) -> Any:
+        # Callbacks are the only other arguments that can be called.
+        args = tuple(_in_current_query(given) if callable(given) else given for given in args)
         for name in ("callback", "error_callback"):
             if kwargs.get(name) is not None:
                 kwargs[name] = _in_current_query(kwargs[name])

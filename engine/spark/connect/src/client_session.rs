@@ -69,7 +69,7 @@ impl ClientSession {
         lock(&self.state)
     }
 
-    /// The session that a call is for. A DataFrame that outlives its query's session is the script's.
+    /// The session that a call is for. A DataFrame that outlives its query is the script's.
     pub fn addressed(&self, headers: &MetadataMap) -> Arc<Session> {
         let name = headers.get(QUERY_HEADER).and_then(|value| value.to_str().ok());
         let of_query = name.and_then(|name| self.state().of_queries.get(name).cloned());
@@ -90,6 +90,9 @@ impl ClientSession {
         if has_failed {
             return self.forget_query(run_id);
         }
+
+        let batch = self.state().of_queries.remove(&format!("{run_id}/batch"));
+        drop(batch);
 
         let mut state = self.state();
         state.ended_queries.push_back(run_id.to_owned());
