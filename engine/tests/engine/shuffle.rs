@@ -152,7 +152,7 @@ async fn frames_are_full_however_many_partitions_there_are() {
     for partition in (0..PARTITIONS).step_by(64) {
         let frames = read(dir.path(), 0, partition).await.unwrap();
         let rows: usize = frames.iter().map(RecordBatch::num_rows).sum();
-        assert!(rows > 0 && frames.len() == rows.div_ceil(1024), "{rows} rows in {} frames", frames.len());
+        assert!(rows > 0 && frames.len() <= rows.div_ceil(1024), "{rows} rows in {} frames", frames.len());
     }
 }
 

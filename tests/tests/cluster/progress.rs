@@ -108,7 +108,7 @@ fn stages_and_operators_tell_what_they_have_done_in_either_mode() {
             "{status:#}"
         );
         assert!(
-            operators().any(|one| one["name"] == "join" && number(&one["peak_memory_bytes"]) > 0),
+            operators().any(|one| one["name"] == "join flags" && number(&one["peak_memory_bytes"]) > 0),
             "{status:#}"
         );
         let log = cluster.run(["logs", &only_application(&cluster), "--stderr"]);

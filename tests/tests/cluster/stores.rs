@@ -156,9 +156,10 @@ fn a_write_that_fails_or_is_cancelled_leaves_no_open_upload() {
         Answer::new(request, "403 Forbidden", "", b"")
     });
     let cluster = Cluster::start(1, 1);
+    // So few rows stay one batch, and so one file that is large enough for parts.
     let copy = |target| {
         format!(
-            "COPY (SELECT repeat('x', 1500) AS t FROM range(8000)) TO 's3://uploads/{target}' STORED AS CSV"
+            "COPY (SELECT repeat('x', 60000) AS t FROM range(200)) TO 's3://uploads/{target}' STORED AS CSV"
         )
     };
     let spark = "CREATE TABLE t USING text LOCATION 's3://uploads/t' AS SELECT repeat('x', 1000) AS t FROM range(0, 12000, 1, 1)";
