@@ -41,6 +41,7 @@ impl Resolver<'_> {
             keys,
             columns: HashMap::new(),
             ranks: HashMap::new(),
+            frequencies: HashMap::new(),
         });
 
         let mut failure = None;
@@ -168,6 +169,8 @@ struct Windows<'a, 'r> {
     keys: &'a [Expr],
     columns: HashMap<Expr, Expr>,
     ranks: HashMap<Expr, [Expr; 2]>,
+    /// DataFusion cannot plan the same window twice in a row.
+    frequencies: HashMap<Expr, Expr>,
 }
 
 impl Windows<'_, '_> {
@@ -202,6 +205,11 @@ impl GroupWindows for Windows<'_, '_> {
     }
 
     fn frequency(&mut self, column: &Expr) -> std::result::Result<Expr, Condition> {
-        Ok(self.add(|plan, keys| count_among(plan, [keys, vec![column.clone()]].concat(), column.clone()))?)
+        if !self.frequencies.contains_key(column) {
+            let count = self
+                .add(|plan, keys| count_among(plan, [keys, vec![column.clone()]].concat(), column.clone()))?;
+            self.frequencies.insert(column.clone(), count);
+        }
+        Ok(self.frequencies[column].clone())
     }
 }
