@@ -29,9 +29,6 @@ impl Parser<'_> {
             None if self.sees("FROM") && !self.ends_at(1) => self.sources()?,
             None => Node::OneRow.into(),
         };
-        for (name, parameters) in &hints {
-            hint_sides(&mut read, name, parameters);
-        }
         read = self.lateral_views(read)?;
         if self.sees("WHERE") && !self.ends_at(1) {
             self.advance();
@@ -153,27 +150,5 @@ impl Parser<'_> {
         let view = self.sees_all(&["LATERAL", "VIEW"]);
         let insert = self.sees("INSERT") && self.sees_any_at(1, &["INTO", "OVERWRITE"]);
         first || by || window || view || insert || self.set_operator().is_some()
-    }
-}
-
-/// `BROADCAST(t)` becomes `t.hint("BROADCAST")` on the sides of joins. Other hints mean nothing without their parameters.
-fn hint_sides(from: &mut Relation, hint: &str, tables: &[Expression]) {
-    let Node::Join { left, right, lateral: false, .. } = &mut from.node else { return };
-    for side in [left, right] {
-        let (Node::Table { name, .. } | Node::Alias { name, .. }) = &side.node else {
-            hint_sides(side, hint, tables);
-            continue;
-        };
-
-        let is_named = |table: &Expression| match table {
-            Expression::Column { parts, .. } => {
-                parts.iter().rev().zip(name.iter().rev()).all(|(given, own)| given.eq_ignore_ascii_case(own))
-            }
-            _ => false,
-        };
-        if tables.iter().any(is_named) {
-            let input = std::mem::replace(side, Box::new(Node::OneRow.into()));
-            **side = Node::Hint { input, name: hint.to_owned(), parameters: Vec::new() }.into();
-        }
     }
 }
