@@ -251,3 +251,12 @@ async fn the_limit_of_the_spill_disk_fails_once_and_names_its_setting() {
         failure.message
     );
 }
+
+#[tokio::test]
+async fn a_batch_of_small_computed_rows_stays_whole() {
+    let context = SessionContext::new();
+    let query = "SELECT 'a' || value FROM range(2000)";
+    let found = bounded(&context, query, usize::MAX, u64::MAX).await.unwrap().rows;
+    assert_eq!(found.len(), 1);
+    assert_eq!(found, plain(&context, query).await);
+}

@@ -1,7 +1,7 @@
 //! Batches that are bounded by bytes. `batch_size` counts rows, and 8192 documents may be a gigabyte.
 
 use datafusion::arrow::array::{Array, AsArray, OffsetSizeTrait, RecordBatch};
-use datafusion::arrow::compute::BatchCoalescer;
+use datafusion::arrow::compute::{BatchCoalescer, concat_batches};
 use datafusion::arrow::datatypes::{DataType, Schema, SchemaRef};
 use datafusion::error::Result;
 use std::ops::Range;
@@ -154,7 +154,7 @@ impl SlicedProjection {
 
     pub fn next(
         &mut self,
-        project: impl FnOnce(&RecordBatch) -> Result<RecordBatch>,
+        project: impl Fn(&RecordBatch) -> Result<RecordBatch>,
     ) -> Result<Option<RecordBatch>> {
         let Some(mut batch) = self.pending.take() else { return Ok(None) };
         if batch.num_rows() > 2 * self.rows {
@@ -166,6 +166,12 @@ impl SlicedProjection {
         if projected.num_rows() > 0 {
             self.rows = rows_per_batch(row_bytes(&projected), usize::MAX);
         }
-        Ok(Some(projected))
+
+        // A batch that turns out to fit stays one: a pandas UDF sees where batches end, and so do the files of a `COPY`.
+        let Some(rest) = self.pending.take_if(|rest| batch.num_rows() + rest.num_rows() <= 2 * self.rows)
+        else {
+            return Ok(Some(projected));
+        };
+        Ok(Some(concat_batches(projected.schema_ref(), [&projected, &project(&rest)?])?))
     }
 }
