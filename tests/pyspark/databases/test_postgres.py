@@ -256,3 +256,9 @@ def test_each_stream_has_its_own_write_id():
             query.awaitTermination()
     assert spark.conf.get("firesteel.write.id", None) is None
     assert stored("t") == [OLD, NEW, NEW, NEW]
+
+
+def test_an_overwrite_keeps_the_date_where_the_table_had_a_time_of_day():
+    server("CREATE TABLE times (at time)")
+    write(spark.sql("SELECT TIMESTAMP '2020-01-02 12:04:05' AS at"), "times", "overwrite")
+    assert server("SELECT at::date::text FROM times") == [("2020-01-02",)]

@@ -163,7 +163,7 @@ def test_num_partitions_and_a_cached_read():
     cached = read("cached").cache()
     same(cached.count(), 1000)
     write(spark.range(5), "cached")
-    same(cached.count(), 1005)
+    same((cached.count(), read("cached").count()), (1000, 1005))
 
 
 run(globals())

@@ -166,7 +166,12 @@ impl JdbcWrite {
         let is_same = |(field, column): (&Field, &Column)| {
             let is_ntz =
                 field.data_type == DataType::TimestampNtz && column.comparison == Comparison::LocalTime;
+            // It is read as a timestamp, and would drop the date.
+            let is_time_of_day = matches!(column.data_type, DataType::Timestamp | DataType::TimestampNtz)
+                && column.comparison == Comparison::NullsOnly
+                && self.endpoint.dialect != Dialect::Sqlite;
             field.name == column.name
+                && !is_time_of_day
                 && (is_ntz || definition(self.created_type(field)) == definition(&column.data_type))
         };
         self.fields.len() != columns.len()

@@ -8,24 +8,30 @@ use firesteel_spark_session::transaction::{OpenTransaction, PendingWrites, not_i
 use firesteel_spark_tree::Condition;
 
 #[derive(Default)]
-struct StagedWrites(Vec<Staged>);
+struct StagedWrites {
+    writes: Vec<Staged>,
+    /// The tables whose cached rows go with the commit.
+    invalidated: Vec<String>,
+}
 
 impl PendingWrites for StagedWrites {
     fn target(&self) -> String {
-        self.0.first().map(|staged| staged.write.endpoint.to_string()).unwrap_or_default()
+        self.writes.first().map(|staged| staged.write.endpoint.to_string()).unwrap_or_default()
     }
 
     fn commit(self: Box<Self>, cx: &StatementContext<'_>) -> Result<(), Condition> {
-        publish_jdbc(cx, self.0)
+        publish_jdbc(cx, self.writes)?;
+        self.invalidated.iter().for_each(|address| cx.session.cache().changed(address));
+        Ok(())
     }
 
     fn roll_back(self: Box<Self>, cx: &StatementContext<'_>) -> Result<(), Condition> {
-        self.0.into_iter().try_for_each(|staged| cx.wait(staged.remove()))
+        self.writes.into_iter().try_for_each(|staged| cx.wait(staged.remove()))
     }
 }
 
 fn staged_in(open: &OpenTransaction) -> &[Staged] {
-    open.pending::<StagedWrites>().map_or(&[], |pending| &pending.0)
+    open.pending::<StagedWrites>().map_or(&[], |pending| &pending.writes)
 }
 
 fn table_of(write: &JdbcWrite) -> String {
@@ -48,8 +54,17 @@ pub fn joins_transaction(cx: &StatementContext<'_>, write: &JdbcWrite) -> Result
 pub fn keep_staged(cx: &StatementContext<'_>, writes: Vec<Staged>) -> Result<(), Condition> {
     if let Some(open) = cx.session.transaction().as_mut() {
         for staged in writes {
-            open.join::<StagedWrites>(&table_of(&staged.write))?.0.push(staged);
+            open.join::<StagedWrites>(&table_of(&staged.write))?.writes.push(staged);
         }
+    }
+    Ok(())
+}
+
+/// Now, and again when the session's transaction is committed.
+pub fn invalidate_caches(cx: &StatementContext<'_>, address: String) -> Result<(), Condition> {
+    cx.session.cache().changed(&address);
+    if let Some(open) = cx.session.transaction().as_mut().filter(|open| !staged_in(open).is_empty()) {
+        open.join::<StagedWrites>(&address)?.invalidated.push(address);
     }
     Ok(())
 }

@@ -1,9 +1,10 @@
 //! Writes to a database, and the commit of a transaction's.
 
 use super::jdbc_catalog;
-use super::transactions::{joins_transaction, keep_staged};
+use super::transactions::{invalidate_caches, joins_transaction, keep_staged};
 use super::{jdbc_options_of, parse_jdbc};
 use crate::row_level::trees::without_rows;
+use firesteel_jdbc::JdbcOptions;
 use firesteel_jdbc::error::condition;
 use firesteel_jdbc::write::WriteIds;
 use firesteel_jdbc::write::{JdbcCommitter, JdbcWrite, Mode, Planned, Published, Spool, Staged};
@@ -26,12 +27,12 @@ pub fn mode(mode: SaveMode) -> Mode {
     }
 }
 
-/// `df.write.format("jdbc").save()`
+/// `df.write.format("jdbc").save()`. As in Spark, DataFrames that are cached from the table keep their rows.
 pub fn save_jdbc(cx: &StatementContext<'_>, write: &WriteRequest) -> Result<(), Condition> {
     let input = cx.resolve(&write.input)?;
     let fields = input.fields().into_iter().map(Field::with_lengths_in_type).collect();
-    write_jdbc(cx, &input, fields, &write.options, mode(write.mode.save_mode()), &write.partition_by)
-        .map(drop)
+    let options = parse_jdbc(cx, Direction::Write, &write.options)?;
+    write_rows(cx, &input, fields, &options, mode(write.mode.save_mode()), &write.partition_by).map(drop)
 }
 
 /// `INSERT` and its relatives. Columns that it leaves out get the database's defaults.
@@ -98,10 +99,23 @@ pub fn write_jdbc(
     mode: Mode,
     partition_by: &[String],
 ) -> Result<Published, Condition> {
-    firesteel_spark_files::check_names(&fields, cx.functions.case_sensitive)?;
     let options = parse_jdbc(cx, Direction::Write, options)?;
+    let published = write_rows(cx, input, fields, &options, mode, partition_by)?;
+    invalidate_caches(cx, options.address())?;
+    Ok(published)
+}
+
+fn write_rows(
+    cx: &StatementContext<'_>,
+    input: &Resolved,
+    fields: Vec<Field>,
+    options: &JdbcOptions,
+    mode: Mode,
+    partition_by: &[String],
+) -> Result<Published, Condition> {
+    firesteel_spark_files::check_names(&fields, cx.functions.case_sensitive)?;
     let ids = cx.session.settings(|settings| settings.write_ids.get::<WriteIds>());
-    let planned = JdbcWrite::plan(&options, fields, mode, partition_by, (cx.functions.conf.all(), &ids));
+    let planned = JdbcWrite::plan(options, fields, mode, partition_by, (cx.functions.conf.all(), &ids));
     let Planned { write, notices } = cx.wait(planned)?.map_err(condition)?;
     notices.into_iter().for_each(|notice| cx.engine.notify(notice));
     let Some(write) = write else { return Ok(Published::default()) };
@@ -120,7 +134,6 @@ pub fn write_jdbc(
     let (plan, committer) = JdbcCommitter::of_write(write, defers).map_err(condition)?;
     let published = run_jdbc(cx, input, plan, &committer)?;
     keep_staged(cx, committer.take_staged())?;
-    cx.session.cache().changed(&options.address());
     Ok(published)
 }
 
@@ -134,13 +147,10 @@ fn spool_rows(cx: &StatementContext<'_>, input: &Resolved, write: JdbcWrite) -> 
 
 /// `COMMIT`. It is a job, so that its progress is shown and it can be cancelled.
 pub fn publish_jdbc(cx: &StatementContext<'_>, staged: Vec<Staged>) -> Result<(), Condition> {
-    let addresses: Vec<String> = staged.iter().map(|staged| staged.write.address()).collect();
     let nothing = cx.resolve(&without_rows(vec![Field::new("nothing", DataType::Integer, true)]))?;
     let (plan, committer) =
         JdbcCommitter::of_transaction(staged, Arc::clone(nothing.plan()?.schema().inner()));
-    run_jdbc(cx, &nothing, plan, &committer)?;
-    addresses.iter().for_each(|address| cx.session.cache().changed(address));
-    Ok(())
+    run_jdbc(cx, &nothing, plan, &committer).map(drop)
 }
 
 fn run_jdbc(
