@@ -231,3 +231,43 @@ def test_a_metastore(tmp_path):
         spark.range(2).write.save(f"{tmp_path}/{kind}", kind)
         assert spark.sql(f"SELECT * FROM {kind}.`{tmp_path}/{kind}`").count() == 2
     assert spark.sql(f"DELETE FROM delta.`{tmp_path}/delta` WHERE id = 0").first()[0] == 1
+
+
+@formats("delta")
+def test_a_replacement_that_would_delete_the_log(t):
+    t.name = "replaced"
+    t.create()
+    with refused("say USING delta"):
+        t.sql("CREATE OR REPLACE TABLE $t AS SELECT 2 AS id")
+    with refused("DELTA_TABLE_LOCATION_MISMATCH"):
+        t.spark.range(1).write.saveAsTable(t.name, "delta", "overwrite", path=str(t.path))
+    assert t.sql() == [(1, 7)]
+    t.sql("DROP TABLE $t")
+
+
+@formats("delta")
+def test_a_new_table_among_other_files(t):
+    t.spark.range(1).write.parquet(str(t.path))
+    with refused("NON_EMPTY_LOCATION"):
+        t.sql(f"CREATE TABLE among USING delta LOCATION '{t.path}' AS SELECT 1 AS id")
+
+
+@formats("delta")
+def test_replace_where_beside_an_unchanged_schema(t):
+    t.create()
+    rows = t.spark.sql("SELECT 2 AS id, 8 AS p")
+    rows.write.save(str(t.path), "delta", "overwrite", "p", replaceWhere="p = 8", overwriteSchema=True)
+    assert t.sql() == [(1, 7), (2, 8)]
+
+
+@formats("iceberg")
+def test_a_table_that_accepts_any_schema(t):
+    def merge(values):
+        t.spark.sql(f"SELECT * FROM VALUES ({values}) v(n, x)").writeTo(t.name).option("mergeSchema", True).append()
+
+    t.sql("CREATE TABLE $t (n INT, x FLOAT) TBLPROPERTIES ('write.spark.accept-any-schema' = true)")
+    t.sql("INSERT INTO $t SELECT 2F AS x, 1 AS n")
+    merge("5000000000, 1.23456789012D")
+    with refused("cannot change"):
+        merge("3.7D, 0D")
+    assert t.sql() == [(1, 2.0), (5000000000, 1.23456789012)]

@@ -1,7 +1,7 @@
 //! Schema evolution: the columns that a table gets from the rows that are written to it. Pure.
 
 use crate::Properties;
-use crate::definition::{entries, index_of, map_fields, with_entries};
+use crate::definition::{entries, index_of, is_widened, map_fields, with_entries};
 use firesteel_types::{DataType, Field};
 
 /// Without the physical names, invariants and the like that belong to one table.
@@ -36,6 +36,8 @@ pub enum OtherTypes {
     Refused,
     /// The table's type stays.
     Cast,
+    /// The table takes a wider type. Fractions are never rounded; other values are cast.
+    Widened,
 }
 
 /// The table's columns, with the columns and fields that only the rows have behind them. The error is
@@ -70,6 +72,17 @@ fn merge_types(
         }
         (table @ T::Null, rows) => *table = rows,
         (table, rows) if *table == rows || rows == T::Null || other_types == OtherTypes::Cast => {}
+        (table, rows) if other_types == OtherTypes::Widened => {
+            if is_widened(table, &rows) {
+                *table = rows;
+            } else if matches!(rows, T::Float | T::Double | T::Decimal { .. }) && !is_widened(&rows, table) {
+                return Err(format!(
+                    "`{name}` cannot change from {} to {}; cast it",
+                    table.sql(),
+                    rows.sql()
+                ));
+            }
+        }
         (table, rows) if width(table).zip(width(&rows)).is_some_and(|(table, rows)| rows < table) => {}
         // Parquet stores all three alike.
         (table @ (T::Byte | T::Short), rows @ (T::Short | T::Integer)) => *table = rows,

@@ -4,6 +4,7 @@ use crate::catalog::{
     Definition, HIVE_SERDE, Table, TableName, exists, no_table, not_a_view, of_catalog, record_clustering,
     reserved, same_kind,
 };
+use crate::connector::{Connector, unsupported_operation};
 use crate::context::StatementContext;
 use firesteel_sources::catalog::{TableFiles, TableKind, TableMetadata};
 use firesteel_sources::warehouse::normalized;
@@ -20,7 +21,38 @@ impl StatementContext<'_> {
             let message = format!("{}. CREATE OR REPLACE also creates a table", missing.message);
             return Err(Condition { message, ..missing });
         }
-        self.connector_of_new(&new)?.create(self, new, None)
+        let connector = self.connector_of_new(&new)?;
+        if new.replace
+            && let Some(old) = self.find_stored(&new.name)?
+        {
+            self.check_keeps_history(&old, &new, connector)?;
+        }
+        connector.create(self, new, None)
+    }
+
+    /// Replacing a lake table by one of another format would delete its old versions.
+    fn check_keeps_history(
+        &self,
+        old: &Table,
+        new: &TableDefinition,
+        connector: &dyn Connector,
+    ) -> Result<(), Condition> {
+        let Some(files) = old.files() else { return Ok(()) };
+        let own = self.connectors().of_format(&files.format).name();
+        if own == connector.name() || own == self.connectors().of_format("parquet").name() {
+            return Ok(());
+        }
+
+        let path =
+            new.location.as_ref().or(new.options.get("path")).map(|path| self.location(path)).transpose()?;
+        if files.is_managed || path.is_some_and(|path| normalized(&path) == normalized(&files.location)) {
+            let message = format!(
+                "`{}` is a {own} table, and would lose its history; say USING {own}, or drop it first",
+                old.name
+            );
+            return Err(Condition { message, ..unsupported_operation(old, "REPLACE TABLE") });
+        }
+        Ok(())
     }
 
     /// `CREATE TEMPORARY VIEW … USING`.

@@ -42,6 +42,14 @@ pub fn create_delta_table(
         let shown = |path: &str| delta_log(cx, path).map(|log| log.shown()).ok();
         new.location.as_ref().is_none_or(|location| shown(location) == shown(own))
     };
+    if let Some(own) = own.as_ref().filter(|own| new.replace && !is_in_place(own))
+        && old.as_ref().and_then(Table::files).is_some_and(|files| files.is_managed)
+    {
+        let message =
+            format!("`{}` lies in {own}; leave the other location out, or drop the table first", name.name);
+        return Err(Condition::new("DELTA_TABLE_LOCATION_MISMATCH", "42613", message));
+    }
+
     // A table that stays where it is keeps its entry: all else is in its log.
     let (location, entry) = match own.filter(is_in_place) {
         Some(location) => (location, None),
@@ -75,6 +83,10 @@ pub fn create_delta_table(
             (entry.files().map(|files| files.location.clone()).unwrap_or_default(), Some(entry))
         }
     };
+    if input.is_some() && old.is_none() && !new.replace && find_by_path(cx, &Delta, &location)?.is_none() {
+        check_is_empty(cx, &location)?;
+    }
+
     let replaces_table = new.replace && saved.is_none();
     let mode = match saved {
         _ if new.replace => SaveMode::Overwrite,
@@ -105,6 +117,18 @@ pub fn create_delta_table(
     entry.map_or(Ok(()), |entry| cx.store(&name, &entry, old.is_some()))
 }
 
+fn check_is_empty(cx: &StatementContext<'_>, location: &str) -> Result<(), Condition> {
+    let log = delta_log(cx, location)?;
+    if cx.wait(log.has_data_files())?? {
+        let message = format!(
+            "{} has files and no Delta log; VACUUM would delete them, so choose an empty directory",
+            log.shown()
+        );
+        return Err(Condition::new("DELTA_CREATE_TABLE_WITH_NON_EMPTY_LOCATION", "42601", message));
+    }
+    Ok(())
+}
+
 /// Without a query. A table that lies there already is taken as it is.
 fn create_empty(
     cx: &StatementContext<'_>,
@@ -112,21 +136,14 @@ fn create_empty(
     new: &TableDefinition,
     write: &DeltaWrite<'_>,
 ) -> Result<(), Condition> {
-    let log = delta_log(cx, location)?;
     let columns = match &new.schema {
         Some(DataType::Struct(columns)) => columns.as_slice(),
         _ => &[],
     };
     match find_by_path(cx, &Delta, location)? {
         Some(open) if !new.replace => return check_declaration(&*DeltaTable::of(&open.table)?, columns, new),
-        None if cx.wait(log.has_data_files())?? => {
-            let message = format!(
-                "{} has files and no Delta log; VACUUM would delete them, so choose an empty directory",
-                log.shown()
-            );
-            return Err(Condition::new("DELTA_CREATE_TABLE_WITH_NON_EMPTY_LOCATION", "42601", message));
-        }
-        _ => {}
+        None => check_is_empty(cx, location)?,
+        Some(_) => {}
     }
     if let Some(option) = write.options.keys().find(|key| !key.starts_with("delta.")) {
         return Err(Condition::unsupported(format!("keeping the option {option} with a Delta table"))

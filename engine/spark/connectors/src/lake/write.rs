@@ -21,7 +21,7 @@ use firesteel_spark_lakes::lake::{
 };
 use firesteel_spark_plans::Resolved;
 use firesteel_spark_session::catalog::{Names, Table};
-use firesteel_spark_session::connector::{WriteMode, WriteRequest};
+use firesteel_spark_session::connector::{ColumnMatch, WriteMode, WriteRequest};
 use firesteel_spark_session::{Output, Query, StatementContext};
 use firesteel_spark_settings::{Direction, check_overwrite_options};
 use firesteel_spark_tree::{Condition, Expression, Field, Options};
@@ -133,6 +133,18 @@ impl LakeWrite {
         })
     }
 
+    fn merge_schema(&mut self, columns: &[Field], other_types: OtherTypes) -> Result<(), Condition> {
+        let format = self.open.format;
+        let old = self.transaction.definition();
+        let all = merged(&old.columns, &format.new_columns(columns), other_types)
+            .map_err(|message| format.condition(LakeError::IncompatibleTypes, message))?;
+
+        if all == old.columns {
+            return Ok(());
+        }
+        self.transaction.set_definition(format.with_columns(old, all, &[])?)
+    }
+
     /// Once the rows that take their place are written.
     fn delete_replaced(&mut self, cx: &StatementContext<'_>, filter: Expression) -> Result<(), Condition> {
         let new = Vec::from_iter(self.transaction.added.iter().cloned().map(FileScanTask::new));
@@ -241,15 +253,7 @@ impl RowLevelWrite for LakeWrite {
     }
 
     fn evolve(&mut self, columns: &[Field]) -> Result<(), Condition> {
-        let format = self.open.format;
-        let old = self.transaction.definition();
-        let all = merged(&old.columns, &format.new_columns(columns), OtherTypes::Cast)
-            .map_err(|message| format.condition(LakeError::IncompatibleTypes, message))?;
-
-        if all == old.columns {
-            return Ok(());
-        }
-        self.transaction.set_definition(format.with_columns(old, all, &[])?)
+        self.merge_schema(columns, OtherTypes::Cast)
     }
 
     fn evolves_by_default(&self, cx: &StatementContext<'_>) -> bool {
@@ -377,7 +381,17 @@ pub fn insert_into_lake(
 ) -> Result<(), Condition> {
     let evolves =
         merges_schema(&request.options)?.or(merges_schema(&session_options(cx, &open))?) == Some(true);
-    let input = inserted_rows(cx, table, request, evolves)?;
+    let property = open.table.definition().property("write.spark.accept-any-schema");
+    let accepts_any = property.is_some_and(|value| value.eq_ignore_ascii_case("true"));
+    let input = match accepts_any && names_other_positions(cx, table, request)? {
+        true => inserted_rows(
+            cx,
+            table,
+            &WriteRequest { columns: ColumnMatch::ByName, ..request.clone() },
+            evolves,
+        )?,
+        false => inserted_rows(cx, table, request, evolves)?,
+    };
     // Without rows, a dynamic overwrite empties a table without partitions. Only Iceberg's does not.
     let is_one_partition =
         open.table.definition().partitioning.is_empty() && !open.format.rules().ignores_empty_overwrite;
@@ -398,9 +412,25 @@ pub fn insert_into_lake(
 
     if evolves {
         firesteel_spark_files::check_names(&input.fields(), false)?;
-        lake.evolve(&input.fields())?;
+        lake.merge_schema(&input.fields(), if accepts_any { OtherTypes::Widened } else { OtherTypes::Cast })?;
     }
     write_lake(cx, lake, &input, &request.options, replaced)
+}
+
+/// Spark leaves the columns of a table that accepts any schema to Iceberg, which finds them by name.
+fn names_other_positions(
+    cx: &StatementContext<'_>,
+    table: &Table,
+    request: &WriteRequest,
+) -> Result<bool, Condition> {
+    if !matches!(&request.columns, ColumnMatch::ByPosition(listed) if listed.is_empty()) {
+        return Ok(false);
+    }
+
+    let position =
+        |field: &Field| table.schema.iter().position(|own| cx.is_same_name(&own.name, &field.name));
+    let given: Option<Vec<_>> = cx.resolve(&request.input)?.fields().iter().map(position).collect();
+    Ok(given.is_some_and(|positions| !positions.is_sorted()))
 }
 
 /// [`LakeWrite::insert`] with the options of Iceberg's and Paimon's connectors.
