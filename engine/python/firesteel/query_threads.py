@@ -8,6 +8,7 @@ serve several queries and the script. A thread that others feed through a queue 
 from __future__ import annotations
 
 import functools
+import itertools
 import queue
 import threading
 from collections.abc import Callable
@@ -16,9 +17,12 @@ from multiprocessing.pool import ThreadPool
 from typing import Any
 
 ATTRIBUTE = "_firesteel_query"
-INHERITED = "_firesteel_inherited"
+INHERITED_AT = "_firesteel_inherited_at"
 FEEDERS = "_firesteel_feeders"
 POOL_METHODS = ("apply_async", "map", "map_async", "starmap", "starmap_async", "imap", "imap_unordered")
+
+#: Orders the starts of threads and the items of queues.
+_clock = itertools.count(1)
 
 
 def current() -> str | None:
@@ -31,7 +35,7 @@ def enter(query: str) -> None:
 
 
 def _work_for(query: str | None) -> None:
-    vars(threading.current_thread()).update({ATTRIBUTE: query, INHERITED: False})
+    vars(threading.current_thread()).update({ATTRIBUTE: query, INHERITED_AT: None})
 
 
 @functools.cache
@@ -42,7 +46,7 @@ def _install() -> None:
 
     @functools.wraps(plain_start)
     def start(self: threading.Thread) -> None:
-        vars(self).update({ATTRIBUTE: current(), INHERITED: True})
+        vars(self).update({ATTRIBUTE: current(), INHERITED_AT: next(_clock)})
         plain_start(self)
 
     @functools.wraps(plain_submit)
@@ -64,14 +68,16 @@ def _watch_queues() -> None:
     def put(self: Any, item: Any, *args: Any, **kwargs: Any) -> None:
         # A stack is a pool of connections, such as urllib3's, and hands over no work.
         if not isinstance(self, queue.LifoQueue):
-            vars(self).setdefault(FEEDERS, {})[id(item)] = current()
+            vars(self).setdefault(FEEDERS, {})[id(item)] = (current(), next(_clock))
         plain_put(self, item, *args, **kwargs)
 
     @functools.wraps(plain_get)
     def get(self: Any, *args: Any, **kwargs: Any) -> Any:
         item: Any = plain_get(self, *args, **kwargs)
-        feeder = vars(self).get(FEEDERS, {}).pop(id(item), current())
-        if getattr(threading.current_thread(), INHERITED, False) and feeder != current():
+        feeder, put_at = vars(self).get(FEEDERS, {}).pop(id(item), (current(), 0))
+        inherited_at = getattr(threading.current_thread(), INHERITED_AT, None)
+        # What was there before the thread is its starter's to hand out.
+        if inherited_at is not None and inherited_at < put_at and feeder != current():
             _work_for(None)
         return item
 

@@ -434,6 +434,27 @@ def test_each_query_has_its_own_views_and_settings(home):
     assert not spark.catalog.tableExists("updates") and spark.conf.get("job.owner", None) is None
 
 
+def test_a_thread_leaves_its_query_only_for_later_work_of_others(home):
+    work = queue.Queue()
+    answers = queue.Queue()
+    work.put("before the thread")
+    found = []
+
+    def serve():
+        for _ in range(2):
+            work.get()
+            answers.put(spark.catalog.tableExists("of_query"))
+
+    def start_server(batch, _):
+        batch.createOrReplaceTempView("of_query")
+        threading.Thread(target=serve).start()
+        found.append(answers.get(timeout=100))
+
+    finish(ticks().writeStream.foreachBatch(start_server), home)
+    work.put("of the script")
+    assert [*found, answers.get(timeout=100)] == [True, False]
+
+
 @pytest.mark.parametrize(("condition", "newest"), [("value < 2", 1), ("value < 3 AND at < timestamp_seconds(1)", 2)])
 @pytest.mark.parametrize("is_grouped", [False, True])
 def test_a_later_filter_counts_for_the_watermark_unless_it_reads_the_time(home, condition, newest, is_grouped):
