@@ -103,6 +103,8 @@ def test_hints_and_the_sizes_of_text_files_choose_the_build_side(tmp_path):
         (F.broadcast(many).where("k > 9").join(few, "k"), "Hint: build=left, broadcast", 20),
         (F.broadcast(many).join(few, "k", "left"), "build=right, broadcast", 9000),
         (many.join(few.hint("shuffle_hash"), "k"), "Hint: build=right, shuffled", 30),
+        (spark.sql("SELECT /*+ BROADCAST(M) */ m.k FROM many m JOIN few USING (k)"), "Hint: build=left", 30),
+        (spark.sql("SELECT /*+ MERGE(few) */ k FROM many JOIN few USING (k) ORDER BY k"), "right, shuffled", 30),
     ]:
         assert plan in joined._explain_string(extended=True)
         assert len(joined.collect()) == count

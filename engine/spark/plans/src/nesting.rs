@@ -1,12 +1,14 @@
 //! What the resolver keeps of the queries that it is inside of.
 
 use crate::expression::Value;
+use crate::relation::join_hints::NamedHints;
 use datafusion::logical_expr::Expr;
 use firesteel_spark_tree::Expression;
 
 #[derive(Default)]
 pub struct Nesting {
     pub select: SelectState,
+    pub join_hints: NamedHints,
     /// How many names of `WITH` were defined before the innermost definition or subquery expression began.
     pub enclosing_tables: usize,
     /// Whether the query runs once for each level of a recursion.

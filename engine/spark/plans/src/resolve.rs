@@ -2,6 +2,7 @@
 
 use crate::faults::{Fault, Result};
 use crate::lower::has;
+use crate::relation::join_hints::named_hints;
 use crate::scope::{Frame, Scope};
 use crate::show::Drawing;
 use crate::{Finish, Part, ResolverContext, Rows, Stream};
@@ -142,7 +143,11 @@ impl<'a> Resolver<'a> {
             return Ok(rows);
         }
         let first_child = self.streams.len();
+        let outer_hints = self.nesting.join_hints.len();
+        self.nesting.join_hints.extend(named_hints(relation));
         let mut rows = self.node(relation)?;
+        self.nesting.join_hints.truncate(outer_hints);
+
         self.follow_streams(&relation.node, first_child, &mut rows)?;
         self.catalog.check_settings(Part::Relation(&relation.node, &rows))?;
         rows.scope.frames.iter_mut().for_each(|frame| frame.is_input = false);

@@ -1,5 +1,6 @@
 //! Joins.
 
+use super::join_hints::with_hint;
 use crate::expression::{Names, Value};
 use crate::faults::{Fault, Result, quoted};
 use crate::resolve::Resolver;
@@ -22,6 +23,7 @@ impl Resolver<'_> {
         lateral: bool,
     ) -> Result<Rows> {
         let is_data_frame = left.plan_id.is_some();
+        let [left_hint, right_hint] = [left, right].map(|side| self.hint_for(side).filter(|_| !lateral));
         let mut left = self.relation(left)?;
         if let Some(generator) = as_generator(self, right, kind, condition).filter(|_| lateral) {
             let mut rows = self.lateral_view(left, &generator)?;
@@ -56,7 +58,8 @@ impl Resolver<'_> {
         let streamed = keeps_order && self.is_small(&left) && self.is_small(&right);
         let side = if kind == JoinKind::Right { &mut right } else { &mut left };
         let order = if streamed { std::mem::take(&mut side.order) } else { Vec::new() };
-        let mut rows = self.joined(left, right, kind, condition)?;
+        let mut rows =
+            self.joined(with_hint(left, left_hint)?, with_hint(right, right_hint)?, kind, condition)?;
         rows.order_by(order);
         Ok(rows)
     }

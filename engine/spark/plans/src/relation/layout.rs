@@ -1,5 +1,6 @@
 //! Partitions as a script asks for them. They decide files and `spark_partition_id()`; how many tasks run is the engine's choice.
 
+use super::join_hints::{join_hint, with_hint};
 use crate::expression::{Names, int, sure};
 use crate::faults::{Result, illegal};
 use crate::resolve::Resolver;
@@ -8,7 +9,7 @@ use crate::scope::by_id;
 use arrow::compute::SortOptions;
 use arrow::datatypes::DataType as Arrow;
 use datafusion::logical_expr::{Expr, LogicalPlan, cast, lit};
-use firesteel_operators::{Arrangement, JoinHint, PlansItself, ROW_BITS, Spread};
+use firesteel_operators::{Arrangement, ROW_BITS, Spread};
 use firesteel_spark_functions::Order;
 use firesteel_spark_tree::{DataType, Expression, Literal, SortOrder};
 
@@ -17,7 +18,7 @@ pub(super) const PARTITIONS: u32 = 200;
 
 impl Resolver<'_> {
     /// An unknown hint is ignored, as in Spark.
-    pub(super) fn hint(&mut self, mut rows: Rows, name: &str, parameters: &[Expression]) -> Result<Rows> {
+    pub(super) fn hint(&mut self, rows: Rows, name: &str, parameters: &[Expression]) -> Result<Rows> {
         let (count, keys) = match parameters {
             [Expression::Literal(Literal::Integer(count)), keys @ ..] => (Some(*count), keys),
             keys => (None, keys),
@@ -50,17 +51,7 @@ impl Resolver<'_> {
                     &keys.iter().map(key).collect::<Vec<_>>(),
                     count.map(positive).transpose()?,
                 ),
-            (name, _) => {
-                let hint = match name {
-                    "broadcast" | "broadcastjoin" | "mapjoin" => JoinHint::Broadcast,
-                    "shuffle_hash" | "merge" | "shuffle_merge" | "mergejoin" => JoinHint::Shuffle,
-                    _ => return Ok(rows),
-                };
-                if parameters.is_empty() && rows.takes_any_step() {
-                    rows.step(|plan| hint.above(plan))?;
-                }
-                Ok(rows)
-            }
+            (name, _) => with_hint(rows, join_hint(name).filter(|_| parameters.is_empty())),
         }
     }
 

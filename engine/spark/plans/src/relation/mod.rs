@@ -5,6 +5,7 @@ mod columns;
 mod group;
 mod grouping_sets;
 mod join;
+pub(crate) mod join_hints;
 mod large_groups;
 mod layout;
 mod missing;
