@@ -33,8 +33,10 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tonic::Code;
 
-/// Reads under way at once in a process, whatever the number of inputs.
+/// Calls under way at once in a process, whatever the number of inputs.
 const READS_MAX: usize = 64;
+/// Each read of a file takes a thread, for which the allocator keeps memory. With 64, an executor of 512 MiB runs out of it.
+const FILE_READS_PER_CORE: usize = 3;
 /// Decoded indexes kept in a process.
 const INDEX_BYTES_MAX: usize = 16 << 20;
 /// What all inputs of one task may have in memory, undecoded.
@@ -66,6 +68,7 @@ pub struct OutputReader {
     /// The worker of this machine and the application's directory there.
     local: Option<(String, PathBuf)>,
     gate: Arc<Semaphore>,
+    file_gate: Arc<Semaphore>,
     indexes: Arc<Indexes>,
 }
 
@@ -107,7 +110,10 @@ impl OutputReader {
         local: Option<(String, PathBuf)>,
     ) -> Self {
         let gate = Arc::new(Semaphore::new(READS_MAX));
-        Self { application, channels, local, gate, indexes: Arc::default() }
+        let cores =
+            tokio::runtime::Handle::try_current().map_or(1, |runtime| runtime.metrics().num_workers());
+        let file_gate = Arc::new(Semaphore::new(READS_MAX.min(FILE_READS_PER_CORE * cores)));
+        Self { application, channels, local, gate, file_gate, indexes: Arc::default() }
     }
 
     /// The batches of one partition. Nothing is read before the stream is polled. `inputs` is how many such streams share
@@ -211,7 +217,7 @@ impl Reading {
         }
         let (path, ranges_now) = (path.clone(), ranges.take());
         let (partition, chunk) = (self.partition, self.chunk);
-        let (gate, indexes) = (Arc::clone(&self.reader.gate), Arc::clone(&self.reader.indexes));
+        let (gate, indexes) = (Arc::clone(&self.reader.file_gate), Arc::clone(&self.reader.indexes));
         let read = SpawnedTask::spawn(async move {
             let _permit = gate.acquire_owned().await;
             tokio::task::spawn_blocking(move || read_file(&indexes, &path, ranges_now, partition, chunk))
