@@ -161,6 +161,13 @@ impl GraceJoin {
         if let Some(rows) = self.load(&left).await? {
             return self.join_block(JoinSide::Left, rows, &right);
         }
+        // The planner has chosen by estimates, and now the sizes are known.
+        if right.bytes < left.bytes / 2
+            && matches!(self.join.join_type(), Inner | Left | Right | Full)
+            && let Some(rows) = self.load(&right).await?
+        {
+            return self.join_block(JoinSide::Right, rows, &left);
+        }
         if let Some(level) = next_level {
             let left = self.partition(JoinSide::Left, left.read(), level).await?;
             let right = self.partition(JoinSide::Right, right.read(), level).await?;
