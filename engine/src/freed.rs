@@ -9,6 +9,9 @@ const LOOK: Duration = Duration::from_secs(1);
 const CHECKS: u32 = 25;
 /// Percent of its memory beyond which it gives back at once.
 const GIVE_BACK_PERCENT: u64 = 70;
+/// A task fails so far beyond that memory. The worker's overhead ends at a tenth, and at least 384 MiB.
+const OVERDRAFT_MIB: u64 = 300;
+const OVERDRAFT_DIVISOR: u64 = 12;
 /// An executor keeps what it has freed while it holds no more than one part in so many of its memory,
 const KEPT_DIVISOR: u64 = 3;
 /// and has worked within so many looks.
@@ -32,6 +35,9 @@ impl FreedMemory {
         }
         let headroom = memory_mib.saturating_sub(resident) << 20;
         crate::memory::set_headroom(headroom as usize);
+
+        let is_overdrawn = resident > memory_mib + OVERDRAFT_MIB.max(memory_mib / OVERDRAFT_DIVISOR);
+        crate::memory::set_overdrawn(is_overdrawn.then_some((resident << 20) as usize));
     }
 
     /// For as long as the process lives. Where its size cannot be seen, the allocator decides.

@@ -9,6 +9,7 @@ use datafusion::execution::memory_pool::{MemoryPool, MemoryReservation};
 use datafusion::execution::runtime_env::RuntimeEnvBuilder;
 use datafusion::physical_plan::{ExecutionPlan, collect};
 use datafusion::prelude::SessionContext;
+use firesteel_engine::memory::ThresholdPool;
 use firesteel_engine::tasks::classify;
 use firesteel_operators::batches::{BATCH_BYTES, used_bytes};
 use firesteel_proto::v1::task_failure::Kind;
@@ -16,9 +17,9 @@ use firesteel_runtime::plans::tuned::with_bounded_memory;
 use firesteel_tuned::join::SpillingJoinExec;
 use std::sync::Arc;
 
-/// Gives each of our joins and windows so many bytes, and other operators any.
+/// Gives each of our joins, windows and final aggregates so many bytes, and other operators any.
 #[derive(Debug)]
-struct Limit(usize);
+pub struct Limit(pub usize);
 
 impl std::fmt::Display for Limit {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -36,7 +37,7 @@ impl MemoryPool for Limit {
     fn shrink(&self, _: &MemoryReservation, _: usize) {}
 
     fn try_grow(&self, held: &MemoryReservation, more: usize) -> Result<()> {
-        let is_ours = ["HashJoin[", "RangeJoin[", "Window["]
+        let is_ours = ["HashJoin[", "RangeJoin[", "Window[", "FinalAggregate["]
             .iter()
             .any(|name| held.consumer().name().starts_with(name));
         if is_ours && held.size() + more > self.0 {
@@ -259,4 +260,25 @@ async fn a_batch_of_small_computed_rows_stays_whole() {
     let found = bounded(&context, query, usize::MAX, u64::MAX).await.unwrap().rows;
     assert_eq!(found.len(), 1);
     assert_eq!(found, plain(&context, query).await);
+}
+
+#[tokio::test]
+async fn what_has_to_fit_fails_once_with_its_size() {
+    let context = context();
+    let runtime = RuntimeEnvBuilder::new().with_memory_pool(Arc::new(ThresholdPool::new(1 << 20)));
+    let config = context.copied_config().with_target_partitions(1);
+    let context = SessionContext::new_with_config_rt(config, runtime.build_arc().unwrap());
+
+    for (call, what) in [("array_agg(value)", "one group"), ("median(value) OVER ()", "a window partition")] {
+        let query = context.sql(&format!("SELECT {call} FROM range(600000)")).await.unwrap();
+        let plan = with_bounded_memory(query.create_physical_plan().await.unwrap()).unwrap();
+        let failure = classify(&collect(plan, context.task_ctx()).await.unwrap_err());
+
+        assert_eq!(failure.kind(), Kind::Fatal, "{}", failure.message);
+        assert!(
+            [what, "it needs", "--executor-memory"].iter().all(|words| failure.message.contains(words)),
+            "{}",
+            failure.message
+        );
+    }
 }

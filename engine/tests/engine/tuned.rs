@@ -1,11 +1,11 @@
 //! Stand-ins, with the operators and expressions that they stand in for as judges.
 
 use crate::parquet::chance;
+use crate::spilling::Limit;
 use arrow::array::{ArrayRef, Decimal128Array, Int64Array, RecordBatch, StringViewArray};
 use arrow::compute::concat_batches;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::datasource::MemTable;
-use datafusion::execution::memory_pool::{MemoryPool, MemoryReservation};
 use datafusion::execution::runtime_env::RuntimeEnvBuilder;
 use datafusion::logical_expr::Operator;
 use datafusion::physical_expr::PhysicalExprRef;
@@ -153,10 +153,8 @@ async fn final_groups_are_the_same_in_memory_and_in_buckets() {
             while !plan.is::<WordAggregateExec>() {
                 plan = Arc::clone(plan.children()[0]);
             }
-            let runtime = RuntimeEnvBuilder::new()
-                .with_memory_pool(Arc::new(FinalGroupsLimit(memory)))
-                .build_arc()
-                .unwrap();
+            let runtime =
+                RuntimeEnvBuilder::new().with_memory_pool(Arc::new(Limit(memory))).build_arc().unwrap();
             let limited = SessionContext::new_with_config_rt(context.copied_config(), runtime);
             let found = collect(Arc::clone(&plan), limited.task_ctx()).await.unwrap();
             assert!(sorted_rows(&found) == expected, "{memory} bytes: {query}");
@@ -177,37 +175,6 @@ async fn a_million_sparse_keys_stay_apart() {
     let [plan, _] = replaced(&context, &format!("SELECT count(*), min(n), max(n) FROM ({groups})")).await;
     let expected = context.sql("SELECT 1000000, 2 AS least, 2").await.unwrap().collect().await.unwrap();
     assert_eq!(collect(plan, context.task_ctx()).await.unwrap()[0].columns(), expected[0].columns());
-}
-
-/// Limits our final aggregates alone.
-#[derive(Debug)]
-struct FinalGroupsLimit(usize);
-
-impl std::fmt::Display for FinalGroupsLimit {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(self.name())
-    }
-}
-
-impl MemoryPool for FinalGroupsLimit {
-    fn name(&self) -> &str {
-        "limit of final groups"
-    }
-
-    fn grow(&self, _: &MemoryReservation, _: usize) {}
-
-    fn shrink(&self, _: &MemoryReservation, _: usize) {}
-
-    fn try_grow(&self, held: &MemoryReservation, more: usize) -> datafusion::error::Result<()> {
-        match held.consumer().name().starts_with("FinalAggregate[") && held.size() + more > self.0 {
-            true => datafusion::common::resources_err!("{self}"),
-            false => Ok(()),
-        }
-    }
-
-    fn reserved(&self) -> usize {
-        0
-    }
 }
 
 #[tokio::test]

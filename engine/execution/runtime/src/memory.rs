@@ -37,6 +37,24 @@ pub fn set_headroom(bytes: usize) {
     HEADROOM.store(bytes, Ordering::Relaxed);
 }
 
+/// The size of a process that is about to be killed for it, or 0.
+static OVERDRAWN: AtomicUsize = AtomicUsize::new(0);
+
+pub fn set_overdrawn(resident_bytes: Option<usize>) {
+    OVERDRAWN.store(resident_bytes.unwrap_or(0), Ordering::Relaxed);
+}
+
+/// Fails one working task, before the kernel takes all of the executor's.
+pub fn check_not_overdrawn() -> Result<()> {
+    if OVERDRAWN.load(Ordering::Relaxed) == 0 {
+        return Ok(());
+    }
+    Err(resources_datafusion_err!(
+        "the executor has grown to {} by what cannot spill, such as a sliding window frame, large rows or large row groups: raise --executor-memory",
+        human_readable_size(OVERDRAWN.swap(0, Ordering::Relaxed))
+    ))
+}
+
 /// A pool without fixed shares. An operator that can spill may hold twice what is left free then, so that one alone gets two
 /// thirds, two get two fifths each, and there is always something left for the next. DataFusion's own fair pool divides by all
 /// operators that have registered, most of which hold nothing: in a plan of thirty joins each got a thirtieth.

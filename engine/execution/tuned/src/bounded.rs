@@ -6,7 +6,7 @@ pub use crate::batch_sizes::with_counted_repartitioning;
 use crate::batch_sizes;
 use crate::fallback::{self, Batches};
 use crate::join::{RangeJoin, SpillingJoinExec};
-use crate::spill::Spills;
+use crate::spill::{SingleGroup, Spills};
 use crate::window::{Overflow, SpillingWindow};
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
@@ -40,6 +40,8 @@ fn bounded(planned: Plan, overflow: Overflow) -> Result<Plan> {
         Box::new(join)
     } else if let Some(window) = SpillingWindow::of(&planned, overflow) {
         Box::new(window)
+    } else if let Some(aggregate) = SingleGroup::of(&planned) {
+        Box::new(aggregate)
     } else if let Some(runner) = batch_sizes::runner(&planned)? {
         runner
     } else {

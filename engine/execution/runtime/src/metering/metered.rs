@@ -1,6 +1,7 @@
 //! The operator at a task's top that counts what leaves it, and keeps the task's numbers when its plan is dropped.
 
 use super::readings::readings;
+use crate::memory::check_not_overdrawn;
 use crate::panics::lock;
 use arrow::array::RecordBatch;
 use datafusion::error::Result;
@@ -121,7 +122,10 @@ impl ExecutionPlan for MeteredExec {
         let (mut batches, meter) = (self.input.execute(partition, context)?, Arc::clone(&self.meter));
         let (schema, mut has_failed) = (batches.schema(), false);
         let counted = futures::stream::poll_fn(move |context| {
-            let next = ready!(batches.poll_next_unpin(context));
+            let next = match check_not_overdrawn() {
+                Ok(()) => ready!(batches.poll_next_unpin(context)),
+                Err(error) => Some(Err(error)),
+            };
             match &next {
                 Some(Ok(batch)) => meter.count(batch),
                 Some(Err(_)) => has_failed = true,

@@ -4,11 +4,10 @@
 use super::WordAggregateExec;
 use super::groups::Groups;
 use crate::fallback::{self, Batches};
-use crate::spill::{Budget, SpillWriter, Spills, buckets_of, into_buckets};
+use crate::spill::{Budget, SpillWriter, Spills, buckets_of, into_buckets, must_fit, one_group_of};
 use arrow::array::RecordBatch;
 use datafusion::error::Result;
 use datafusion::execution::TaskContext;
-use datafusion::execution::memory_pool::MemoryConsumer;
 use datafusion::physical_plan::metrics::{BaselineMetrics, RecordOutput};
 use firesteel_operators::TimeSlices;
 use firesteel_operators::batches::{BATCH_BYTES, used_bytes};
@@ -43,7 +42,8 @@ impl Merge {
 
     async fn merged(self, mut states: Batches) -> Result<Batches> {
         let budget = self.spills.budget();
-        let unspillable = MemoryConsumer::new(self.large_group()).register(self.spills.context.memory_pool());
+        let calls = self.plan.work.functions.iter().map(|function| &function.call);
+        let unspillable = must_fit(one_group_of(calls), &self.spills.context);
         let mut groups = Groups::new(&self.plan.work, self.spills.batch_size())?;
         let mut buckets = Vec::new();
 
@@ -75,14 +75,6 @@ impl Merge {
             results.push(Self { level, may_spill, ..self.clone() }.results(bucket.read()));
         }
         Ok(stream::iter(results).flatten().boxed())
-    }
-
-    fn large_group(&self) -> String {
-        let mut functions: Vec<_> =
-            self.plan.work.functions.iter().map(|function| function.call.fun().name()).collect();
-        functions.sort_unstable();
-        functions.dedup();
-        format!("one group of an aggregate ({})", functions.join(", "))
     }
 
     async fn spill(&self, groups: &mut Groups, buckets: &mut Vec<SpillWriter>) -> Result<()> {

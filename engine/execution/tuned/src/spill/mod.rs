@@ -3,10 +3,12 @@
 mod buckets;
 mod file;
 mod memory;
+mod must_fit;
 
 pub use buckets::{buckets_of, into_buckets};
 pub use file::{SpillWriter, Spilled};
 pub use memory::{Budget, Gathered};
+pub use must_fit::{SingleGroup, must_fit, one_group_of};
 
 use crate::fallback::Batches;
 use arrow::array::RecordBatch;

@@ -7,13 +7,13 @@ use super::{Overflow, Window, window_function};
 use crate::bounded::Plan;
 use crate::fallback::{self, Batches, StartedExec};
 use crate::sort::{by_row_number, numbered};
-use crate::spill::{Buffered, SpillBuffer, Spills};
+use crate::spill::{Buffered, SpillBuffer, Spills, must_fit};
 use arrow::array::{ArrayRef, Float64Array, RecordBatch, UInt32Array, UInt64Array};
 use arrow::compute::{concat, concat_batches, take, take_record_batch};
 use arrow::datatypes::{Schema, SchemaRef};
 use datafusion::common::{ScalarValue, internal_datafusion_err};
 use datafusion::error::Result;
-use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
+use datafusion::execution::memory_pool::MemoryReservation;
 use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
 use datafusion::physical_expr::expressions::Literal;
 use datafusion::physical_expr::window::{PlainAggregateWindowExpr, SlidingAggregateWindowExpr};
@@ -284,7 +284,7 @@ impl LargePartition {
 
     fn must_fit(&self, function: &str) -> MemoryReservation {
         let name = format!("{function} over a window partition of {} rows", self.rows.rows);
-        MemoryConsumer::new(name).register(self.spills.context.memory_pool())
+        must_fit(name, &self.spills.context)
     }
 }
 
