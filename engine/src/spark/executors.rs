@@ -15,6 +15,7 @@ use firesteel_common::settings::{self, Property, Reader};
 use firesteel_common::{Program, ProgramLaunch, local, pyspark};
 use firesteel_runtime::notices::{self, Notices};
 use firesteel_runtime::panics::lock;
+use firesteel_runtime::plans::optimized::SplitsHotKeys;
 use firesteel_sources::file_counts::CommittedFiles;
 use firesteel_spark_python::Environment;
 use firesteel_spark_session::client::JobProgress;
@@ -151,6 +152,7 @@ impl Engine for Executors {
             check_same_stores(first, &said)?;
             said.retain(|key, _| is_of_engine(key) && !settings::is_of_application(key));
             let spread = first.new_session(&said).map_err(configuration)?;
+            spread.context().state_ref().write().config_mut().set_extension(Arc::new(SplitsHotKeys));
             Ok(Arc::new(OnExecutors {
                 in_order: Arc::new(spread.in_order()),
                 spread: Arc::new(spread),

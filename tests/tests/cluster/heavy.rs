@@ -2,28 +2,43 @@
 
 use firesteel_tests::cluster::Cluster;
 use firesteel_tests::programs::target_dir;
+use firesteel_tests::status::{items, only_application, status};
 use firesteel_tests::{Share, duckdb, missing_tool, pyspark, pytest};
 
-fn assert_passes(file: &str, settings: &[&str]) {
+fn assert_passes(file: &str, cores: u32, settings: &[&str]) -> Option<Cluster> {
     if let Err(missing) = duckdb::installed() {
-        return missing_tool(&missing.to_string());
+        missing_tool(&missing.to_string());
+        return None;
     }
-    let Some(cluster) = pyspark::with_workers(Cluster::start(0, 1), 2) else { return };
-    let mut flags = vec!["--executor-memory", "256m"];
+    let cluster = pyspark::with_workers(Cluster::start(0, cores), 2)?;
+    let cores = cores.to_string();
+    let mut flags = vec!["--executor-cores", &cores, "--executor-memory", "256m"];
     let spread = ["firesteel.scan.bytesPerPartition=32k", "firesteel.staged.maxTasks=2"];
     flags.extend(spread.iter().chain(settings).flat_map(|setting| ["--conf", setting]));
 
     let mut command = pyspark::submit(&cluster, &flags, &pytest::runner());
     pytest::assert_passes(command.env("PYTHONPATH", target_dir().join("duckdb")), file, Share::ALL);
+    Some(cluster)
 }
 
 #[test]
 fn heavy_jobs_give_duckdbs_answers_with_a_tiny_pool() {
     let settings = ["firesteel.executor.memoryFraction=0.01", "datafusion.execution.batch_size=1024"];
-    assert_passes("heavy/test_jobs.py", &settings);
+    assert_passes("heavy/test_jobs.py", 1, &settings);
 }
 
 #[test]
 fn plans_for_large_inputs_give_the_rows_of_those_for_small_ones() {
-    assert_passes("heavy/test_large_plans.py", &[]);
+    assert_passes("heavy/test_large_plans.py", 1, &[]);
+}
+
+#[test]
+fn hot_keys_are_split_among_executors() {
+    let settings =
+        ["firesteel.skew.minSize=1k", "datafusion.optimizer.hash_join_single_partition_threshold=0"];
+    let Some(cluster) = assert_passes("heavy/test_hot_keys.py", 3, &settings) else { return };
+
+    let status = status(&cluster, &only_application(&cluster));
+    let split = items(&status, "jobs").filter(|job| job["stages"].to_string().contains("split hot keys"));
+    assert_eq!(split.count(), 8, "one for each query");
 }

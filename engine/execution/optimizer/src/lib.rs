@@ -11,11 +11,13 @@ mod join_order;
 mod sampled;
 mod shared;
 mod sides;
+mod skew;
 mod statistics;
 
 pub use sampled::with_sampled_inputs_shared;
 pub use shared::{Shared, SharedRows, materialized, materialized_parts};
 pub use sides::with_settled_sides;
+pub use skew::{Prelude, SkewPlanner, SplitsHotKeys};
 
 use datafusion::catalog::Session;
 use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
@@ -119,17 +121,19 @@ pub async fn improve(
     Ok(improved)
 }
 
-/// Whether there is a join or a union, and nothing whose planner looks for the plan's own scans.
 fn suits(plan: &LogicalPlan) -> Result<bool> {
-    let (mut joins, mut is_special) = (false, false);
-    plan.apply_with_subqueries(|node| {
-        match node {
-            LogicalPlan::Join(_) | LogicalPlan::Union(_) => joins = true,
-            LogicalPlan::RecursiveQuery(_) => is_special = true,
-            LogicalPlan::Dml(statement) => is_special |= !matches!(statement.op, WriteOp::Insert(_)),
-            _ => {}
-        }
-        Ok(TreeNodeRecursion::Continue)
-    })?;
-    Ok(joins && !is_special)
+    Ok(has(plan, |node| matches!(node, LogicalPlan::Join(_) | LogicalPlan::Union(_)))? && !is_special(plan)?)
+}
+
+/// Whether there is something whose planner looks for the plan's own scans.
+fn is_special(plan: &LogicalPlan) -> Result<bool> {
+    has(plan, |node| match node {
+        LogicalPlan::Dml(statement) => !matches!(statement.op, WriteOp::Insert(_)),
+        _ => matches!(node, LogicalPlan::RecursiveQuery(_)),
+    })
+}
+
+fn has(plan: &LogicalPlan, is_it: fn(&LogicalPlan) -> bool) -> Result<bool> {
+    use TreeNodeRecursion::{Continue, Stop};
+    Ok(plan.apply_with_subqueries(|node| Ok(if is_it(node) { Stop } else { Continue }))? == Stop)
 }

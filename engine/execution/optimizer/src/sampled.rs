@@ -1,14 +1,13 @@
 //! A range partitioning reads its input twice, first for a sample. Unless that is a plain scan, it is computed once and kept.
 
 use crate::Improved;
-use crate::shared::{Shared, named};
+use crate::shared::Shared;
 use datafusion::common::tree_node::TreeNodeRecursion::{Continue, Stop};
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
-use datafusion::datasource::{provider_as_source, source_as_provider};
+use datafusion::datasource::source_as_provider;
 use datafusion::error::Result;
-use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
+use datafusion::logical_expr::LogicalPlan;
 use firesteel_operators::{Numbering, RangePartitioning};
-use std::sync::Arc;
 
 pub fn with_sampled_inputs_shared(query: Improved) -> Result<Improved> {
     let mut shared = Vec::new();
@@ -32,13 +31,9 @@ fn share_inputs(plan: LogicalPlan, shared: &mut Vec<Shared>) -> Result<LogicalPl
             return Ok(Transformed::no(node));
         }
         node.map_children(|input| {
-            let columns = input.schema().columns();
-            let name = format!("sampled_{}", shared.len() + 1);
-            let part = Shared::new(input, name.clone())?;
-            let scan = LogicalPlanBuilder::scan(name, provider_as_source(Arc::clone(&part.rows) as _), None)?
-                .build()?;
+            let (part, scan) = Shared::with_scan(input, format!("sampled_{}", shared.len() + 1))?;
             shared.push(part);
-            named(scan, columns).map(Transformed::yes)
+            Ok(Transformed::yes(scan))
         })
     })
     .data()

@@ -21,6 +21,15 @@ pub struct Shared {
 }
 
 impl Shared {
+    /// The part, and a plan that reads its rows under their own names.
+    pub(crate) fn with_scan(plan: LogicalPlan, name: String) -> Result<(Self, LogicalPlan)> {
+        let columns = plan.schema().columns();
+        let part = Self::new(plan, name.clone())?;
+        let scan =
+            LogicalPlanBuilder::scan(name, provider_as_source(Arc::clone(&part.rows) as _), None)?.build()?;
+        Ok((part, named(scan, columns)?))
+    }
+
     pub(crate) fn new(plan: LogicalPlan, name: String) -> Result<Self> {
         let fields = plan.schema().fields().iter().enumerate();
         let fields = fields.map(|(at, field)| {

@@ -7,7 +7,7 @@ use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, SessionStateBuilder, TaskContext};
-use datafusion::logical_expr::{JoinType, LogicalPlan};
+use datafusion::logical_expr::{Join, JoinType, LogicalPlan};
 use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::joins::{CrossJoinExec, HashJoinExec, NestedLoopJoinExec, PartitionMode};
@@ -16,7 +16,7 @@ use datafusion::physical_plan::{
     ChildStats, ChildrenPropertiesMode, DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties,
     ReplaceChildrenOptions, Statistics, StatisticsArgs,
 };
-use firesteel_operators::{JoinHint, PlansItself, no_expressions};
+use firesteel_operators::{JoinHint, PlansItself, no_expressions, step_as};
 use std::fmt;
 use std::sync::Arc;
 
@@ -27,22 +27,33 @@ pub fn settle(plan: LogicalPlan, mut costs: Costs) -> Result<Transformed<Logical
     costs.takes_guesses = true;
     let mut estimates = Estimates::new(costs);
     plan.transform_up(|node| {
-        let settled =
+        let chosen =
             estimates.leave(&node).and_then(|estimate| Some((estimate.join?.sides, estimate.size.rows)));
         let node = node.map_subqueries(|subquery| settle(subquery, costs))?;
         // `NOT IN` runs in one way only.
         let is_fixed = matches!(&node.data, LogicalPlan::Join(join) if join.null_aware);
-        let estimated = settled.map(|(sides, rows)| (sides, format!("Estimate: rows={rows:.0},")));
+        let estimated = chosen.map(|(sides, rows)| (sides, format!("Estimate: rows={rows:.0},")));
         let hinted = hinted_sides(&node.data).map(|sides| (sides, "Hint:".to_owned()));
         let Some((sides, reason)) = hinted.or(estimated).filter(|_| !is_fixed) else { return Ok(node) };
-        let name = format!(
-            "{reason} build={}, {}",
-            if sides.builds_left { "left" } else { "right" },
-            if sides.is_broadcast { "broadcast" } else { "shuffled" }
-        );
-        let columns = node.data.schema().fields().iter().map(|field| field.name().clone()).collect();
-        Settled { name, sides, columns }.above(node.data).map(Transformed::yes)
+        settled(node.data, sides, &reason).map(Transformed::yes)
     })
+}
+
+pub fn settled(join: LogicalPlan, sides: Sides, reason: &str) -> Result<LogicalPlan> {
+    let name = format!(
+        "{reason} build={}, {}",
+        if sides.builds_left { "left" } else { "right" },
+        if sides.is_broadcast { "broadcast" } else { "shuffled" }
+    );
+    let columns = join.schema().fields().iter().map(|field| field.name().clone()).collect();
+    Settled { name, sides, columns }.above(join)
+}
+
+/// For the step above a join that shuffles both sides.
+pub fn shuffled_join(node: &LogicalPlan) -> Option<(&Join, Sides)> {
+    let sides = step_as::<Settled>(node)?.sides;
+    let LogicalPlan::Join(join) = node.inputs().pop()? else { return None };
+    (!sides.is_broadcast && !join.on.is_empty()).then_some((join, sides))
 }
 
 /// As in Spark, a side whose rows have to be kept without a match cannot be broadcast. Two equal hints leave it to the estimates.

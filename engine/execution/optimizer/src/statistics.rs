@@ -103,6 +103,10 @@ impl Request {
 impl Measured {
     async fn of(scan: &TableScan, session: &dyn Session) -> Result<Option<Self>> {
         let Ok(table) = source_as_provider(&scan.source) else { return Ok(None) };
+        if (table.as_ref() as &dyn Any).is::<Self>() {
+            return Ok(None);
+        }
+
         let filters = unnormalize_cols(scan.filters.iter().cloned());
         let request = Request { projection: scan.projection.clone(), filters, limit: scan.fetch };
         let planned = request.plan(table.as_ref(), session).await?;

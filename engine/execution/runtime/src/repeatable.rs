@@ -52,6 +52,9 @@ fn has_the_same_rows(plan: &Arc<dyn ExecutionPlan>, beyond: TreeNodeRecursion) -
             || node
                 .downcast_ref::<firesteel_operators::NumberRowsExec>()
                 .is_some_and(|numbers| !numbers.is_deterministic())
+            || node
+                .downcast_ref::<firesteel_operators::SplitHotKeysExec>()
+                .is_some_and(|split| !split.is_deterministic())
             || node.name() == firesteel_operators::USER_CODE
             || node.is::<WindowAggExec>()
             || node.is::<BoundedWindowAggExec>()

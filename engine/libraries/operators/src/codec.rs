@@ -2,11 +2,13 @@
 
 use crate::expand::{Expand, ExpandExec};
 use crate::fence::FenceExec;
+use crate::hot_keys::{SplitHotKeys, SplitHotKeysExec};
 use crate::in_turn::InTurnExec;
 use crate::numbers::{NumberRowsExec, Numbering};
 use crate::range::{RangeExec, RangeScan};
 use crate::range_partitioning::{RangeNumberExec, RangeNumbers};
 use crate::recursion::{RecursionExec, RecursionStep};
+use crate::sample::{Sample, SampleExec};
 use datafusion::common::{internal_err, not_impl_err};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::TaskContext;
@@ -28,6 +30,8 @@ enum Node {
     Range(RangeScan),
     RangeNumber(RangeNumbers),
     Recursion(RecursionStep),
+    Sample(Sample),
+    SplitHotKeys(SplitHotKeys),
 }
 
 impl PhysicalExtensionCodec for OperatorCodec {
@@ -46,6 +50,8 @@ impl PhysicalExtensionCodec for OperatorCodec {
             (Node::InTurn, [input]) => Arc::new(InTurnExec::new(Arc::clone(input))),
             (Node::NumberRows(how), [input]) => Arc::new(NumberRowsExec::new(Arc::clone(input), how)),
             (Node::Recursion(step), [input]) => Arc::new(RecursionExec { input: Arc::clone(input), step }),
+            (Node::Sample(how), [input]) => Arc::new(SampleExec { input: Arc::clone(input), how }),
+            (Node::SplitHotKeys(how), [input]) => Arc::new(SplitHotKeysExec::new(Arc::clone(input), how)),
             (Node::Range(scan), []) => Arc::new(RangeExec::new(scan)),
             _ => return internal_err!("{} inputs of one operator", inputs.len()),
         })
@@ -71,6 +77,10 @@ impl PhysicalExtensionCodec for OperatorCodec {
             Node::Range(range.scan.clone())
         } else if let Some(recursion) = node.downcast_ref::<RecursionExec>() {
             Node::Recursion(recursion.step.clone())
+        } else if let Some(sample) = node.downcast_ref::<SampleExec>() {
+            Node::Sample(sample.how)
+        } else if let Some(split) = node.downcast_ref::<SplitHotKeysExec>() {
+            Node::SplitHotKeys(split.how.clone())
         } else {
             return not_impl_err!("{} is not an operator of ours", node.name());
         };

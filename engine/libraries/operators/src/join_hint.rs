@@ -1,10 +1,9 @@
 //! A step that does nothing but tell the next join above it to build its table from this side.
 
-use crate::{PlansItself, step_of};
+use crate::{PlansItself, step_as};
 use datafusion::error::Result;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::ExecutionPlan;
-use std::any::Any;
 use std::sync::Arc;
 
 /// The greater one wins.
@@ -17,7 +16,7 @@ pub enum JoinHint {
 impl JoinHint {
     /// Of a join's input.
     pub fn of(side: &LogicalPlan) -> Option<Self> {
-        match step_of(side).and_then(|step| (step as &dyn Any).downcast_ref()) {
+        match step_as(side) {
             Some(hint) => Some(*hint),
             None if let [input] = side.inputs()[..] => Self::of(input),
             None => None,

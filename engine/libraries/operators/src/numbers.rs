@@ -1,6 +1,6 @@
 //! Numbers for rows, without an exchange: the partition in the upper bits, the index in it in the lower ones.
 
-use crate::planner::step_of;
+use crate::planner::step_as;
 use crate::{PlansItself, among_tasks, one_input};
 use datafusion::arrow::array::{AsArray, Int64Array, RecordBatch};
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Int64Type, Schema};
@@ -16,7 +16,6 @@ use datafusion::physical_plan::{
 };
 use futures::StreamExt;
 use serde::{Deserialize, Serialize};
-use std::any::Any;
 use std::fmt;
 use std::sync::Arc;
 
@@ -38,7 +37,7 @@ pub struct Numbering {
 
 impl Numbering {
     pub fn of(plan: &LogicalPlan) -> Option<&Self> {
-        (step_of(plan)? as &dyn Any).downcast_ref()
+        step_as(plan)
     }
 
     fn field(&self) -> FieldRef {

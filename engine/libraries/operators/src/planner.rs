@@ -117,6 +117,11 @@ pub fn has_accumulators(query: &LogicalPlan) -> Result<bool> {
     Ok(search? == TreeNodeRecursion::Stop)
 }
 
+/// The node's step, if that is of this type.
+pub fn step_as<T: PlansItself>(plan: &LogicalPlan) -> Option<&T> {
+    (step_of(plan)? as &dyn std::any::Any).downcast_ref()
+}
+
 pub fn step_of(plan: &LogicalPlan) -> Option<&dyn PlansItself> {
     let LogicalPlan::Extension(Extension { node }) = plan else { return None };
     Some(node.as_any().downcast_ref::<Step>()?.step.as_ref())

@@ -4,7 +4,7 @@
 //! The driver samples the input before the query runs, and sets the bounds once, for all tasks and retries. Any bounds give the
 //! right order; the sample only makes the ranges even.
 
-use crate::planner::{properties_with, step_of};
+use crate::planner::{properties_with, step_as};
 use crate::{PlansItself, one_input};
 use datafusion::arrow::array::{AsArray, Int32Array, RecordBatch};
 use datafusion::arrow::compute::SortOptions;
@@ -17,7 +17,6 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use futures::StreamExt;
 use serde::{Deserialize, Serialize};
-use std::any::Any;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
@@ -67,7 +66,7 @@ impl RangePartitioning {
 
     /// The step, and its input, if it has no bounds yet.
     pub fn unsampled(plan: &LogicalPlan) -> Option<(&Self, &LogicalPlan)> {
-        let step: &Self = (step_of(plan)? as &dyn Any).downcast_ref()?;
+        let step: &Self = step_as(plan)?;
         step.bounds.get().is_none().then_some((step, plan.inputs().pop()?))
     }
 
@@ -88,7 +87,7 @@ impl RangePartitioning {
         let mut keys = Vec::new();
         let mut greatest_hash = i64::MIN;
         for batch in sample {
-            keys.extend(encoded(&self.keys, batch)?.iter().map(|key| key.data().to_vec()));
+            keys.extend(encoded_keys(&self.keys, batch)?.iter().map(|key| key.data().to_vec()));
             let hashes = batch.column(batch.schema_ref().index_of(&self.hash)?).as_primitive::<Int64Type>();
             greatest_hash = hashes.values().iter().copied().fold(greatest_hash, i64::max);
         }
@@ -107,7 +106,8 @@ impl RangePartitioning {
     }
 }
 
-fn encoded(keys: &[RangeKey], batch: &RecordBatch) -> Result<Rows> {
+/// In Arrow's row format, whose bytes have the order of the keys.
+pub fn encoded_keys(keys: &[RangeKey], batch: &RecordBatch) -> Result<Rows> {
     let mut fields = Vec::new();
     let mut columns = Vec::new();
     for key in keys {
@@ -198,7 +198,7 @@ impl ExecutionPlan for RangeNumberExec {
         let schema = self.schema();
         let rows = self.input.execute(partition, context)?.map(move |batch| {
             let batch = batch?;
-            let keys = encoded(&keys, &batch)?;
+            let keys = encoded_keys(&keys, &batch)?;
             let numbers =
                 keys.iter().map(|key| bounds.partition_point(|bound| bound.as_slice() < key.data()) as i32);
 

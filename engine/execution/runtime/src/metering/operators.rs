@@ -21,6 +21,7 @@ pub enum Kind {
     Limit,
     Union,
     Unnest,
+    HotKeys,
     Python,
     Write,
 }
@@ -38,6 +39,7 @@ impl Kind {
             "SortPreservingMergeExec" => Self::Merge,
             "GlobalLimitExec" | "LocalLimitExec" => Self::Limit,
             "UnnestExec" => Self::Unnest,
+            "SplitHotKeysExec" => Self::HotKeys,
             firesteel_operators::USER_CODE => Self::Python,
             "WriteExec" => Self::Write,
             name if name.contains("Join") => Self::Join,

@@ -6,6 +6,7 @@ use crate::driver::kept::KeptOutputs;
 use crate::driver::link::MasterView;
 use crate::driver::mode::{self, Choice};
 use crate::driver::planning::{Planned, planning_session};
+use crate::driver::prelude::PreludeRuns;
 use crate::driver::prepare::{Room, choose, prepare, state_on};
 use crate::driver::progress::ProgressBoard;
 use crate::driver::reach::{ANSWER_TIMEOUT, Reach, UnderWay, news};
@@ -241,43 +242,19 @@ impl ClusterBackend {
         }
     }
 
-    /// The shared parts first, whose rows are added to `kept`, and then the rest.
-    async fn deliver_shared(
+    async fn deliver_after(
         &self,
+        prelude: &mut PreludeRuns<'_>,
         query: Query<'_>,
         state: &SessionState,
         improved: &Improved,
-        kept: &mut Vec<Arc<KeptOutputs>>,
     ) -> Result<(), RunError> {
-        let rest = self.compute_shared(query, state, improved, kept).await?;
+        let plan = Box::pin(prelude.run(improved)).await?;
+        let rest = Query { query: &plan, optimized_by: Some(&improved.rules), ..query };
         self.deliver(rest, state.clone(), rest.planned(None, state).await?).await
     }
 
-    /// Returns the rest of the query, which reads `kept`.
-    async fn compute_shared<'a>(
-        &self,
-        query: Query<'a>,
-        state: &SessionState,
-        improved: &'a Improved,
-        kept: &mut Vec<Arc<KeptOutputs>>,
-    ) -> Result<Query<'a>, RunError> {
-        let query = Query { optimized_by: Some(&improved.rules), ..query };
-        for part in &improved.shared {
-            self.sample_ranges(query, state, &part.plan).await?;
-            let making = Query { query: &part.plan, outputs: &Outputs::nowhere(), ..query };
-            let planned = making.planned(None, state).await?;
-            let (schema, choice) = (planned.plan.schema(), Choice::for_shared_rows());
-            self.board.mode_chosen(query.job, choice.to_string());
-            let outputs = making.run_staged(&choice, Some(planned), Purpose::Keep).await?;
-            let rows = Arc::new(self.kept(&part.rows.name, schema, outputs));
-            part.rows.are(Arc::clone(&rows) as _);
-            kept.push(rows);
-        }
-        self.sample_ranges(query, state, &improved.plan).await?;
-        Ok(Query { query: &improved.plan, ..query })
-    }
-
-    fn kept(&self, table: &str, schema: SchemaRef, outputs: Vec<KeptOutput>) -> KeptOutputs {
+    pub(super) fn kept(&self, table: &str, schema: SchemaRef, outputs: Vec<KeptOutput>) -> KeptOutputs {
         let (application, channels) = (self.application.clone(), self.channels.clone());
         KeptOutputs::new(table, schema, outputs, application, channels, self.view.clone(), self.jobs.clone())
     }
@@ -335,12 +312,12 @@ impl Backend for ClusterBackend {
         let settings = &settings_of(session);
         let query = Query { cluster: self, session, settings, query, optimized_by: None, job, outputs };
         let mut restarts = 0;
-        while !improved.shared.is_empty() {
-            let mut kept = Vec::new();
-            let outcome = Box::pin(self.deliver_shared(query, &state, &improved, &mut kept)).await;
+        loop {
+            let mut prelude = PreludeRuns::new(query, &state);
+            let outcome = Box::pin(self.deliver_after(&mut prelude, query, &state, &improved)).await;
             let may_restart = !outputs.have_begun() && restarts <= settings.max_restarts;
             match outcome {
-                Err(error) if may_restart && has_lost_rows(&kept, &error).await => {
+                Err(error) if may_restart && has_lost_rows(&prelude.kept, &error).await => {
                     tracing::warn!("shared rows were lost, so the query runs again: {error}");
                     (improved, restarts) =
                         (optimized(&state, query.query, Sharing::Required).await?, restarts + 1);
@@ -349,10 +326,6 @@ impl Backend for ClusterBackend {
                 outcome => return self.with_killings(&killed, outcome).await,
             }
         }
-        self.sample_ranges(query, &state, &improved.plan).await?;
-        let planned = Planned::of_optimized(&state, improved.plan, improved.rules).await?;
-        let outcome = self.deliver(query, state, planned).await;
-        self.with_killings(&killed, outcome).await
     }
 
     async fn explain(&self, ctx: &SessionContext, query: &LogicalPlan) -> Result<Plans, RunError> {
@@ -401,14 +374,13 @@ impl Backend for ClusterBackend {
         let improved = optimized(&state, query, Sharing::Required).await?;
         self.count_files(&mut state, job);
         let (_under_way, killed) = (self.begin_query(), self.fleet().killed_so_far());
-        let (settings, outputs, mut shared) = (&settings_of(session), &Outputs::nowhere(), Vec::new());
-        let mut query = Query { cluster: self, session, settings, query, optimized_by: None, job, outputs };
-        if !improved.shared.is_empty() {
-            let rest = Box::pin(self.compute_shared(query, &state, &improved, &mut shared)).await;
-            query = self.with_killings(&killed, rest).await?;
-        }
-        self.sample_ranges(query, &state, &improved.plan).await?;
-        let planned = Planned::of_optimized(&state, improved.plan.clone(), improved.rules.clone()).await?;
+        let (settings, outputs) = (&settings_of(session), &Outputs::nowhere());
+        let query = Query { cluster: self, session, settings, query, optimized_by: None, job, outputs };
+        let mut prelude = PreludeRuns::new(query, &state);
+        let plan = self.with_killings(&killed, Box::pin(prelude.run(&improved)).await).await?;
+
+        let query = Query { query: &plan, optimized_by: Some(&improved.rules), ..query };
+        let planned = query.planned(None, &state).await?;
         if planned.is_local()? {
             return Err(CacheError::Catalog(table.to_owned()).into());
         }

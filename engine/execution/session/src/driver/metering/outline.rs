@@ -82,6 +82,7 @@ fn step(&Operator { key, kind, depth, node }: &Operator<'_>) -> Step {
             let joined = node.children().into_iter().find_map(only_table);
             (joined.map_or(verb, |table| format!("join {table}")), Load::Passing)
         }
+        (Kind::HotKeys, _) => ("split hot keys".to_owned(), Load::Passing),
         (Kind::Python, _) => (format!("python {}", udf_name(node)), Load::Passing),
         (Kind::Sort, _) if node.fetch().is_none() => (verb, Load::Held),
         (Kind::Sort | Kind::Aggregate | Kind::Limit, _) => (verb, Load::Reducing),

@@ -1,0 +1,152 @@
+//! Spreads the hot keys of joins and windows over all tasks. A window without `PARTITION BY` has one such key.
+//!
+//! This runs in the driver just before a query, because it asks small queries of its own. The first reads a batch of each stream of
+//! a scan, so even keys cost little. What it misses stays in one task, or is shared out by the scheduler.
+
+mod calls;
+mod join;
+mod keys;
+mod pieces;
+mod totals;
+mod window;
+
+use crate::cost::Costs;
+use crate::shared::Shared;
+use crate::sides::shuffled_join;
+use crate::statistics::measured;
+use async_trait::async_trait;
+use datafusion::arrow::array::RecordBatch;
+use datafusion::catalog::Session;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::error::Result;
+use datafusion::logical_expr::LogicalPlan;
+use keys::{HotKey, Origin};
+
+/// A key is hot with so many times the rows that a core would have otherwise.
+const HOT_FACTOR: f64 = 1.5;
+/// Two cores gain less than the samples cost.
+const SLOTS_MIN: usize = 3;
+/// A shuffle deals pieces by their hash, which is even only for many.
+const PIECES_PER_SLOT: usize = 16;
+const PIECES_MAX: usize = 1024;
+/// Of one query. Each may cost runs of its own.
+const OPERATORS_MAX: usize = 32;
+
+/// An extension of sessions whose scans of one table give the same rows, and whose windows break their ties: Spark's dialect.
+pub struct SplitsHotKeys;
+
+/// Runs the queries that are needed before the user's.
+#[async_trait]
+pub trait Prelude: Send {
+    /// The plan is not optimized yet. `None` without rows, and if it fails: it may compute what the user's query would not.
+    async fn collect(&mut self, plan: LogicalPlan) -> Option<RecordBatch>;
+
+    /// Computes a part of the user's query, and gives its number of rows.
+    async fn keep(&mut self, part: &Shared) -> Result<u64>;
+}
+
+#[derive(Clone, Copy)]
+pub struct SkewPlanner<'a> {
+    pub session: &'a dyn Session,
+    /// Tasks that run at once.
+    pub slots: usize,
+    /// A key with less is left alone.
+    pub bytes_min: f64,
+}
+
+/// Where an operator's keys can be looked at. `None` for a side that is small, or too dear to sample.
+enum Suspect {
+    Join([Option<Origin>; 2]),
+    Window(Option<Origin>),
+}
+
+fn is_candidate(node: &LogicalPlan) -> bool {
+    matches!(node, LogicalPlan::Window(_)) || shuffled_join(node).is_some()
+}
+
+/// Inputs come first.
+fn candidates(plan: &LogicalPlan) -> Result<Vec<LogicalPlan>> {
+    let mut found = Vec::new();
+    plan.clone().transform_up(|node| {
+        found.extend(is_candidate(&node).then(|| node.clone()));
+        Ok(Transformed::no(node))
+    })?;
+    Ok(found)
+}
+
+fn with_candidate(plan: LogicalPlan, place: usize, replacement: &LogicalPlan) -> Result<LogicalPlan> {
+    let mut places = 0..;
+    plan.transform_up(|node| match is_candidate(&node) && places.next() == Some(place) {
+        true => Ok(Transformed::yes(replacement.clone())),
+        false => Ok(Transformed::no(node)),
+    })
+    .data()
+}
+
+impl SkewPlanner<'_> {
+    pub fn may_split(self, plan: &LogicalPlan) -> Result<bool> {
+        let config = self.session.config();
+        Ok(self.slots >= SLOTS_MIN
+            && config.target_partitions() > 1
+            && config.get_extension::<SplitsHotKeys>().is_some()
+            && plan.exists(|node| Ok(is_candidate(node)))?
+            && !crate::is_special(plan)?)
+    }
+
+    /// `plan` is optimized, and the shared parts that it reads have been computed.
+    pub async fn split(self, mut plan: LogicalPlan, prelude: &mut dyn Prelude) -> Result<LogicalPlan> {
+        if !self.may_split(&plan)? {
+            return Ok(plan);
+        }
+
+        plan = measured(plan, self.session).await?;
+        let limited = window::limited_columns(&plan)?;
+        let all = candidates(&plan)?;
+
+        for (number, original) in all.iter().enumerate().take(OPERATORS_MAX) {
+            let suspect = match (original, shuffled_join(original)) {
+                (LogicalPlan::Window(window), _) => Suspect::Window(self.window_origin(window, &limited)),
+                (_, Some((join, _))) => Suspect::Join(self.join_origins(join)),
+                _ => continue,
+            };
+            if matches!(suspect, Suspect::Window(None) | Suspect::Join([None, None])) {
+                continue;
+            }
+
+            // Earlier candidates may have left the plan, so places count from the end.
+            let current = candidates(&plan)?;
+            let place = current.len() - (all.len() - number);
+            let name = format!("skew_{}", number + 1);
+            let split = match (suspect, &current[place]) {
+                (Suspect::Window(Some(origin)), LogicalPlan::Window(window)) => {
+                    self.split_window(window, &origin, &name, prelude).await?
+                }
+                (Suspect::Join(origins), node) => self.split_join(node, &origins, &name, prelude).await?,
+                _ => None,
+            };
+            if let Some(split) = split {
+                plan = with_candidate(plan, place, &split)?;
+            }
+        }
+        Ok(plan)
+    }
+
+    fn costs(self) -> Costs {
+        let mut costs = Costs::of(self.session.config_options());
+        costs.takes_guesses = true;
+        costs
+    }
+
+    /// From which share a key is hot among rows of so many bytes.
+    fn hot_share(self, bytes: f64) -> f64 {
+        (HOT_FACTOR / self.slots as f64).max(self.bytes_min / bytes)
+    }
+
+    fn pieces_of_all(self) -> usize {
+        (self.slots * PIECES_PER_SLOT).min(PIECES_MAX)
+    }
+
+    fn pieces_of(self, key: &HotKey) -> usize {
+        (key.share * self.pieces_of_all() as f64).ceil() as usize
+    }
+}

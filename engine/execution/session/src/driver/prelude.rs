@@ -1,0 +1,130 @@
+//! The runs before a query: its shared parts, and the samples for its range partitionings and hot keys.
+
+use crate::driver::jobs::Purpose;
+use crate::driver::kept::KeptOutputs;
+use crate::driver::mode::Choice;
+use crate::driver::prepare::Room;
+use crate::driver::runs::Query;
+use crate::error::RunError;
+use crate::session::rows::{Output, Outputs, outputs};
+use arrow::array::RecordBatch;
+use arrow::compute::concat_batches;
+use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::error::{DataFusionError, Result};
+use datafusion::execution::SessionState;
+use datafusion::logical_expr::LogicalPlan;
+use firesteel_operators::RangePartitioning;
+use firesteel_operators::batches::used_bytes;
+use firesteel_runtime::plans::optimized::{Improved, Prelude, Shared, SkewPlanner};
+use futures::TryStreamExt;
+use std::sync::Arc;
+
+/// A sample ends here, however wrong the estimate of its rows was.
+const SAMPLE_BYTES_MAX: usize = 128 << 20;
+
+pub(super) struct PreludeRuns<'a> {
+    query: Query<'a>,
+    state: &'a SessionState,
+    /// What the rest of the query reads.
+    pub kept: Vec<Arc<KeptOutputs>>,
+    /// Why the planner has been stopped.
+    failure: Option<RunError>,
+}
+
+impl<'a> PreludeRuns<'a> {
+    pub fn new(query: Query<'a>, state: &'a SessionState) -> Self {
+        Self { query: Query { optimized_by: Some(&[]), ..query }, state, kept: Vec::new(), failure: None }
+    }
+
+    /// Returns the rest of the query.
+    pub async fn run(&mut self, improved: &Improved) -> Result<LogicalPlan, RunError> {
+        for Shared { plan, rows } in &improved.shared {
+            let plan = self.sampled(plan).await?;
+            self.compute(&Shared { plan, rows: Arc::clone(rows) }).await?;
+        }
+        self.sampled(&improved.plan).await
+    }
+
+    async fn sampled(&mut self, plan: &LogicalPlan) -> Result<LogicalPlan, RunError> {
+        self.sample_ranges(plan).await?;
+
+        let Query { cluster, settings, .. } = self.query;
+        let mut planner =
+            SkewPlanner { session: self.state, slots: usize::MAX, bytes_min: settings.skew_bytes_min as f64 };
+        if settings.skew_factor == 0.0 || !planner.may_split(plan)? {
+            return Ok(plan.clone());
+        }
+
+        planner.slots = Room::on(&cluster.reach.ready().await?).slots;
+        let split = planner.split(plan.clone(), self).await;
+        self.failure.take().map_or_else(|| Ok(split?), Err)
+    }
+
+    async fn sample_ranges(&self, plan: &LogicalPlan) -> Result<(), RunError> {
+        let mut nodes = Vec::new();
+        plan.apply_with_subqueries(|node| {
+            nodes.extend(RangePartitioning::unsampled(node).map(|_| node.clone()));
+            Ok(TreeNodeRecursion::Continue)
+        })?;
+
+        // From below, because an input may have ranges of its own.
+        while let Some(node) = nodes.pop() {
+            let Some((ranges, input)) = RangePartitioning::unsampled(&node) else { continue };
+            ranges.set_bounds(&self.first_rows(ranges.sample_of(input)?).await?)?;
+        }
+        Ok(())
+    }
+
+    async fn first_rows(&self, plan: LogicalPlan) -> Result<Vec<RecordBatch>, RunError> {
+        let Self { query, state, .. } = *self;
+        let plan = state.optimizer().optimize(plan, state, |_, _| {})?;
+        let mut rows = outputs(|outputs| async move {
+            let query = Query { query: &plan, outputs: &outputs, ..query };
+            query.cluster.deliver(query, state.clone(), query.planned(None, state).await?).await
+        });
+
+        let mut batches = Vec::new();
+        let mut bytes = 0;
+        while bytes < SAMPLE_BYTES_MAX
+            && let Some(output) = rows.try_next().await?
+        {
+            if let Output::Batch(batch) = output {
+                bytes += used_bytes(&batch);
+                batches.push(batch);
+            }
+        }
+        Ok(batches)
+    }
+
+    async fn compute(&mut self, part: &Shared) -> Result<u64, RunError> {
+        let query = Query { query: &part.plan, outputs: &Outputs::nowhere(), ..self.query };
+        let planned = query.planned(None, self.state).await?;
+        let schema = planned.plan.schema();
+
+        let choice = Choice::for_shared_rows();
+        query.cluster.board.mode_chosen(query.job, choice.to_string());
+        let outputs = query.run_staged(&choice, Some(planned), Purpose::Keep).await?;
+
+        let rows = Arc::new(query.cluster.kept(&part.rows.name, schema, outputs));
+        part.rows.are(Arc::clone(&rows) as _);
+        self.kept.push(Arc::clone(&rows));
+        Ok(rows.rows())
+    }
+}
+
+#[async_trait::async_trait]
+impl Prelude for PreludeRuns<'_> {
+    async fn collect(&mut self, plan: LogicalPlan) -> Option<RecordBatch> {
+        let batches = self.first_rows(plan).await;
+        let batches = batches.inspect_err(|error| tracing::warn!("hot keys are not split: {error}")).ok()?;
+        if batches.iter().map(used_bytes).sum::<usize>() >= SAMPLE_BYTES_MAX {
+            return None;
+        }
+        concat_batches(batches.first()?.schema_ref(), &batches).ok().filter(|all| all.num_rows() > 0)
+    }
+
+    async fn keep(&mut self, part: &Shared) -> Result<u64> {
+        let outcome = self.compute(part).await;
+        outcome.map_err(|error| DataFusionError::Execution(self.failure.insert(error).to_string()))
+    }
+}

@@ -1,0 +1,47 @@
+"""On six cores, hot keys are split. The judge is the plan for small inputs, which runs in one task."""
+
+import pytest
+from pyspark.sql import SparkSession
+
+spark = SparkSession.builder.getOrCreate()
+BY_TIME = "PARTITION BY k ORDER BY at"
+
+
+@pytest.fixture(scope="module", autouse=True)
+def events(tmp_path_factory):
+    path = str(tmp_path_factory.mktemp("hot") / "events")
+    spark.range(4000).selectExpr(
+        "id",
+        "CASE WHEN id % 10 < 5 THEN '7' WHEN id % 10 = 9 THEN string(id % 300) END AS k",
+        "timestamp_seconds(nullif(id * 7919 % 1500, 3) * 3600) AS at",
+        "nullif(id * 37 % 101, 9) / 4 AS x",
+        "CAST(id % 47 AS DECIMAL(9, 2)) AS d",
+        "if(id % 400 = 0, md5(string(id)), NULL) AS rare",
+        "md5(string(id)) AS token",
+    ).write.option("maxRecordsPerFile", 1000).parquet(path)
+    spark.read.parquet(path).createOrReplaceTempView("events")
+
+
+def over(window, calls, rows="events"):
+    return f"SELECT id, {', '.join(f'{call} OVER ({window})' for call in calls.split('; '))} FROM {rows}"
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        over("", "avg(d); count(*)"),
+        over("PARTITION BY k", "sum(x); max(x); approx_count_distinct(id); first(token)"),
+        over(BY_TIME, "sum(id); avg(x); sum(d); min(x); dense_rank(); cume_dist(); lag(token); ntile(3)"),
+        over(f"{BY_TIME} RANGE INTERVAL 1 DAY PRECEDING", "sum(x); count(rare)"),
+        over(f"{BY_TIME} ROWS UNBOUNDED PRECEDING", "last(rare, true)"),
+        over("ORDER BY x DESC", "row_number()", "events JOIN range(3000) USING (id)"),
+        "SELECT k, median(x) FROM events GROUP BY k",
+        "SELECT a.id, b.token FROM events a FULL JOIN events b ON a.k = string(b.id)",
+    ],
+)
+def test_rows_stay_the_same(query):
+    def rows(small_bytes):
+        spark.conf.set("spark.sql.files.openCostInBytes", small_bytes)
+        return sorted(map(str, spark.sql(query).collect()))
+
+    assert rows(1) == rows(1 << 22)
