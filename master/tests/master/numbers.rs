@@ -288,3 +288,27 @@ async fn what_a_driver_tells_is_cut_to_what_can_be() {
     }
     master.stop().await;
 }
+
+#[tokio::test]
+async fn a_jobs_page_names_memory_spills_and_skew_only_where_there_are_any() {
+    let mut cluster = Cluster::new();
+    cluster.worker("0001", 4, 8192);
+    let id = cluster.submit("report", 1);
+    cluster.grant();
+    let router = router(cluster.context(watch::channel(cluster.published()).1));
+
+    for number in [0, 5 << 20] {
+        let mut picture = extreme(number, false, false);
+        let stages = picture.jobs.iter_mut().flat_map(|job| &mut job.stages);
+        stages.flat_map(|stage| &mut stage.work).for_each(|work| work.permille = 1000);
+        cluster.soft.set_progress(&id, picture);
+
+        let request =
+            Request::get(format!("/app/{id}/statement/4294967296")).header(header::HOST, "127.0.0.1:8080");
+        let response = router.clone().oneshot(request.body(Body::empty()).unwrap()).await.unwrap();
+        let page = axum::body::to_bytes(response.into_body(), usize::MAX).await.unwrap();
+        for words in ["held most: 5", "to disk, most of it by", "one task received"] {
+            assert_eq!(String::from_utf8_lossy(&page).contains(words), number > 0, "{words}");
+        }
+    }
+}
