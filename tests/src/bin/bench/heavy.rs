@@ -14,6 +14,11 @@ use std::time::{Duration, Instant};
 const EVENTS: f64 = 16e6;
 const LOOK: Duration = Duration::from_millis(50);
 
+/// A peer is stopped at so many times our CPU time, because Spark needs days for some frames. The ratio is then an upper bound.
+const PEER_FACTOR_MAX: f64 = 8.0;
+const DELTA_FLAGS: &str = "--conf spark.sql.extensions=io.delta.sql.DeltaSparkSessionExtension \
+    --conf spark.sql.catalog.spark_catalog=org.apache.spark.sql.delta.catalog.DeltaCatalog";
+
 struct Figures {
     cpu: f64,
     wall: f64,
@@ -22,10 +27,11 @@ struct Figures {
     /// Of the largest process.
     peak_mib: u64,
     failure: Option<String>,
+    was_stopped: bool,
 }
 
 /// Runs a command, and watches all processes under `dir`.
-fn measure(command: &mut Command, dir: &Path) -> Figures {
+fn measure(command: &mut Command, dir: &Path, cpu_max: f64) -> Figures {
     let clocks = || {
         procs::under(dir)
             .into_iter()
@@ -39,11 +45,22 @@ fn measure(command: &mut Command, dir: &Path) -> Figures {
 
     let mut used = BTreeMap::new();
     let mut peak_kib = 0;
+    let mut was_stopped = false;
     while child.try_wait().expect("a child").is_none() {
         for (pid, seconds) in clocks() {
             used.insert(pid, seconds - before.get(&pid).unwrap_or(&0.0));
             peak_kib = peak_kib.max(procs::resident_kib(pid).unwrap_or(0));
         }
+        if !was_stopped && used.values().sum::<f64>() > cpu_max {
+            was_stopped = true;
+            // Spark's JVM ends with its script.
+            child.kill().expect("a child");
+        }
+        std::thread::sleep(LOOK);
+    }
+
+    // What a peer leaves running would count for the next job.
+    while cpu_max.is_finite() && clocks().any(|(pid, _)| !before.contains_key(&pid)) {
         std::thread::sleep(LOOK);
     }
 
@@ -58,7 +75,8 @@ fn measure(command: &mut Command, dir: &Path) -> Figures {
         wall: start.elapsed().as_secs_f64(),
         spread: cpu / used.into_values().fold(f64::MIN_POSITIVE, f64::max),
         peak_mib: peak_kib >> 10,
-        failure: (!child.wait().expect("a child").success()).then_some(cause),
+        failure: (!child.wait().expect("a child").success() && !was_stopped).then_some(cause),
+        was_stopped,
     }
 }
 
@@ -99,7 +117,8 @@ impl Bench<'_> {
             .args(conf.iter().flat_map(|setting| ["--conf", setting]))
             .env("PYSPARK_DRIVER_PYTHON", python().get_program());
 
-        let mut figures = measure(&mut self.script(submit, &["spark", job]), self.cluster.dir());
+        let mut figures =
+            measure(&mut self.script(submit, &["spark", job]), self.cluster.dir(), f64::INFINITY);
         if *workers > 0 && status::newest(&self.cluster.url).executors.len() > *workers {
             figures.failure =
                 Some(format!("an executor was killed. {}", figures.failure.unwrap_or_default()));
@@ -107,12 +126,16 @@ impl Bench<'_> {
         figures
     }
 
-    fn peers(&self, job: &str) -> Vec<(&'static str, Figures)> {
+    fn peers(&self, job: &str, cpu_max: f64) -> Vec<(&'static str, Figures)> {
         let mut commands = Vec::new();
         if let Some(python) = &self.args.spark {
             let mut spark = self.script(Command::new(python), &["spark", job]);
-            let flags =
-                format!("--master local[{}] --driver-memory {}m pyspark-shell", self.cores, self.memory_mib);
+            // Delta's jars have to be on the SPARK_DIST_CLASSPATH.
+            let delta = if job == "merge" { DELTA_FLAGS } else { "" };
+            let flags = format!(
+                "--master local[{}] --driver-memory {}m {delta} pyspark-shell",
+                self.cores, self.memory_mib
+            );
             spark.env("PYSPARK_SUBMIT_ARGS", flags).env("PYSPARK_PYTHON", python);
             commands.push(("Spark", spark));
         }
@@ -128,7 +151,7 @@ impl Bench<'_> {
         }
         commands
             .into_iter()
-            .map(|(name, mut command)| (name, measure(&mut command, self.cluster.dir())))
+            .map(|(name, mut command)| (name, measure(&mut command, self.cluster.dir(), cpu_max)))
             .collect()
     }
 }
@@ -161,7 +184,7 @@ pub fn run(args: &Args) {
     let mut spreads = Vec::new();
     let mut sums: BTreeMap<&str, (f64, f64)> = BTreeMap::new();
     for job in jobs.lines() {
-        let Figures { cpu, wall, spread, peak_mib, failure } = bench.here(job);
+        let Figures { cpu, wall, spread, peak_mib, failure, .. } = bench.here(job);
         print!("  {job:<20}{cpu:8.1}{wall:8.1}{spread:8.1}{peak_mib:8}");
         if let Some(failure) = failure {
             println!("  FAILED: {failure}");
@@ -169,12 +192,12 @@ pub fn run(args: &Args) {
         }
 
         spreads.push(spread);
-        for (name, peer) in bench.peers(job) {
+        for (name, peer) in bench.peers(job, PEER_FACTOR_MAX * cpu) {
             if let Some(failure) = peer.failure {
                 print!("  {name} fails ({failure:.80})");
                 continue;
             }
-            print!("  {name} {:.2}", cpu / peer.cpu);
+            print!("  {name} {}{:.2}", if peer.was_stopped { "<" } else { "" }, cpu / peer.cpu);
             let (ours, theirs) = sums.entry(name).or_default();
             *ours += cpu;
             *theirs += peer.cpu;
@@ -187,6 +210,6 @@ pub fn run(args: &Args) {
         println!("  median spread: {:.1}", median(&mut spreads));
     }
     for (name, (ours, theirs)) in sums {
-        println!("  of {name}'s CPU time, where both end: {:.2}", ours / theirs);
+        println!("  of {name}'s CPU time, where neither fails: {:.2}", ours / theirs);
     }
 }
