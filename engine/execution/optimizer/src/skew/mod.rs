@@ -20,7 +20,7 @@ use datafusion::catalog::Session;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::error::Result;
 use datafusion::logical_expr::LogicalPlan;
-use keys::{HotKey, Origin};
+use keys::HotKey;
 
 /// A key is hot with so many times the rows that a core would have otherwise.
 const HOT_FACTOR: f64 = 1.5;
@@ -52,12 +52,6 @@ pub struct SkewPlanner<'a> {
     pub slots: usize,
     /// A key with less is left alone.
     pub bytes_min: f64,
-}
-
-/// Where an operator's keys can be looked at. `None` for a side that is small, or too dear to sample.
-enum Suspect {
-    Join([Option<Origin>; 2]),
-    Window(Option<Origin>),
 }
 
 fn is_candidate(node: &LogicalPlan) -> bool {
@@ -104,12 +98,13 @@ impl SkewPlanner<'_> {
         let all = candidates(&plan)?;
 
         for (number, original) in all.iter().enumerate().take(OPERATORS_MAX) {
-            let suspect = match (original, shuffled_join(original)) {
-                (LogicalPlan::Window(window), _) => Suspect::Window(self.window_origin(window, &limited)),
-                (_, Some((join, _))) => Suspect::Join(self.join_origins(join)),
+            // Of each input. `None` for one that is small, or too dear to sample.
+            let origins = match (original, shuffled_join(original)) {
+                (LogicalPlan::Window(window), _) => [self.window_origin(window, &limited), None],
+                (_, Some((join, _))) => self.join_origins(join),
                 _ => continue,
             };
-            if matches!(suspect, Suspect::Window(None) | Suspect::Join([None, None])) {
+            if origins.iter().all(Option::is_none) {
                 continue;
             }
 
@@ -117,12 +112,11 @@ impl SkewPlanner<'_> {
             let current = candidates(&plan)?;
             let place = current.len() - (all.len() - number);
             let name = format!("skew_{}", number + 1);
-            let split = match (suspect, &current[place]) {
-                (Suspect::Window(Some(origin)), LogicalPlan::Window(window)) => {
-                    self.split_window(window, &origin, &name, prelude).await?
+            let split = match (&origins, &current[place]) {
+                ([Some(origin), _], LogicalPlan::Window(window)) => {
+                    self.split_window(window, origin, &name, prelude).await?
                 }
-                (Suspect::Join(origins), node) => self.split_join(node, &origins, &name, prelude).await?,
-                _ => None,
+                (_, node) => self.split_join(node, &origins, &name, prelude).await?,
             };
             if let Some(split) = split {
                 plan = with_candidate(plan, place, &split)?;
