@@ -1,5 +1,6 @@
 """On six cores, hot keys are split. The judge is the plan for small inputs, which runs in one task."""
 
+import pyarrow as pa
 import pytest
 from pyspark.sql import SparkSession
 
@@ -31,7 +32,7 @@ def over(window, calls, rows="events"):
     [
         over("", "avg(d); count(*)"),
         over("PARTITION BY k", "sum(x); max(x); approx_count_distinct(id); first(token)"),
-        over(BY_TIME, "sum(id); avg(x); sum(d); min(x); dense_rank(); cume_dist(); lag(token); ntile(3)"),
+        over(BY_TIME, "sum(id); sum(d); min(x); dense_rank(); cume_dist(); lag(token); ntile(3)"),
         over(f"{BY_TIME} RANGE INTERVAL 1 DAY PRECEDING", "sum(x); count(rare)"),
         over(f"{BY_TIME} ROWS UNBOUNDED PRECEDING", "last(rare, true)"),
         over("ORDER BY x DESC", "row_number()", "events JOIN range(3000) USING (id)"),
@@ -45,3 +46,22 @@ def test_rows_stay_the_same(query):
         return sorted(map(str, spark.sql(query).collect()))
 
     assert rows(1) == rows(1 << 22)
+
+
+def test_a_key_stays_whole_where_that_shows(tmp_path):
+    def count(batches):
+        yield pa.record_batch({"n": [sum(batch["k"].to_pylist().count("7") for batch in batches)]})
+
+    spark.conf.set("spark.sql.files.openCostInBytes", 1)
+    ranked = spark.sql(f"SELECT k, rank() OVER ({BY_TIME}) AS r FROM events")
+    assert [row.n for row in ranked.mapInArrow(count, "n long").where("n > 0").collect()] == [2000]
+
+    ranked.write.partitionBy("k").parquet(f"{tmp_path}/t")
+    assert len(list(tmp_path.glob("t/k=7/*.parquet"))) == 1
+
+
+def test_a_running_sum_of_doubles_ends_at_its_total():
+    spark.conf.set("spark.sql.files.openCostInBytes", 1)
+    until = "sum(sqrt(id)) OVER (ORDER BY id ROWS BETWEEN UNBOUNDED PRECEDING AND {})".format
+    ends = spark.sql(f"SELECT {until('CURRENT ROW')} = {until('UNBOUNDED FOLLOWING')} AS is_end FROM events")
+    assert ends.where("is_end").count() == 1

@@ -4,10 +4,9 @@ use super::keys::is_flat;
 use super::pieces::Reach;
 use super::totals::{Merge, Scope, Total, Totals, Value};
 use datafusion::arrow::datatypes::DataType;
-use datafusion::catalog::Session;
 use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::error::Result;
-use datafusion::functions_aggregate::count::{count, count_udaf};
+use datafusion::functions_aggregate::count::count;
 use datafusion::functions_aggregate::first_last::{first_value_udaf, last_value_udaf};
 use datafusion::functions_window::row_number::row_number_udwf;
 use datafusion::logical_expr::expr::{AggregateFunction, NullTreatment, WindowFunction};
@@ -42,8 +41,7 @@ enum Kind {
         merge: Merge,
         check: Option<Box<Total>>,
     },
-    /// A running sum and count.
-    Mean(Box<[Call; 2]>),
+
     /// Counts rows, or groups of peers.
     Rank(Scope),
     PercentRank,
@@ -100,12 +98,7 @@ fn add_frame(function: &WindowFunction, [behind, ahead]: &mut [Reach; 2]) -> Opt
 
 impl Call {
     /// `None` for a function that has to see its whole partition. Widens `reach` by the rows around a piece that it reads.
-    pub fn of(
-        function: WindowFunction,
-        input: &DFSchema,
-        session: &dyn Session,
-        reach: &mut [Reach; 2],
-    ) -> Option<Self> {
+    pub fn of(function: WindowFunction, input: &DFSchema, reach: &mut [Reach; 2]) -> Option<Self> {
         let params = &function.params;
         let data_type = Expr::from(function.clone()).get_type(input).ok()?;
         let is_open = [&params.window_frame.start_bound, &params.window_frame.end_bound]
@@ -136,21 +129,17 @@ impl Call {
             (WindowFunctionDefinition::WindowUDF(_), _) => return None,
             (_, name) if ORDERED_AGGREGATES.contains(&name) => return None,
             _ if is_open == [false; 2] => Kind::Local,
+            // Added in another order, a running sum would not end at its total.
+            _ if data_type.is_floating() && !params.order_by.is_empty() => return None,
             (WindowFunctionDefinition::AggregateUDF(of), _) if is_open == [true; 2] => {
                 Kind::Whole(aggregate_of(&function, of, Vec::new(), Scope::Partition))
             }
-            (_, "spark_frame_avg") => {
-                let sum = Arc::clone(session.aggregate_functions().get("spark_frame_sum")?);
-                let [sum, count] = [sum, count_udaf()].map(|part| {
-                    Self::of(WindowFunction { fun: part.into(), ..function.clone() }, input, session, reach)
-                });
-                Kind::Mean(Box::new([sum?, count?]))
-            }
+
             (WindowFunctionDefinition::AggregateUDF(of), name) => {
                 let merge = match name {
-                    "count" | "sum" | "spark_frame_sum" => Merge::Add,
-                    "min" | "bool_and" if !data_type.is_floating() => Merge::Least,
-                    "max" | "bool_or" if !data_type.is_floating() => Merge::Greatest,
+                    "count" | "sum" => Merge::Add,
+                    "min" | "bool_and" => Merge::Least,
+                    "max" | "bool_or" => Merge::Greatest,
                     _ => return None,
                 };
                 Kind::Running {
@@ -200,7 +189,7 @@ impl Call {
             Kind::Running { total, check, .. } => {
                 [total].into_iter().chain(check.as_deref()).cloned().collect()
             }
-            Kind::Mean(parts) => parts.iter().flat_map(Self::totals).collect(),
+
             Kind::Rank(scope) => vec![row_count(*scope)],
             Kind::PercentRank | Kind::CumeDist | Kind::Ntile(_) => vec![row_count(Scope::Segment)],
         }
@@ -225,9 +214,6 @@ impl Call {
             Kind::Local => return Ok(local(&self.function)),
             Kind::Running { total, merge, .. } => {
                 return self.running(total, *merge, totals, local(&self.function));
-            }
-            Kind::Mean(parts) => {
-                return Ok(parts[0].value(totals, local)? / double(parts[1].value(totals, local)?));
             }
             Kind::Rank(scope) => {
                 let [before, ..] = counted(*scope)?;

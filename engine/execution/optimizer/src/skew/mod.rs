@@ -20,6 +20,7 @@ use datafusion::catalog::Session;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::error::Result;
 use datafusion::logical_expr::LogicalPlan;
+use firesteel_operators::added_columns;
 use keys::HotKey;
 
 /// A key is hot with so many times the rows that a core would have otherwise.
@@ -58,6 +59,12 @@ fn is_candidate(node: &LogicalPlan) -> bool {
     matches!(node, LogicalPlan::Window(_)) || shuffled_join(node).is_some()
 }
 
+/// A write's files and a function of partitions show which rows are together, and scripts rely on a key's being so.
+fn may_observe_partitions(node: &LogicalPlan) -> bool {
+    matches!(node, LogicalPlan::Dml(_) | LogicalPlan::Copy(_) | LogicalPlan::Extension(_))
+        && added_columns(node).is_none()
+}
+
 /// Inputs come first.
 fn candidates(plan: &LogicalPlan) -> Result<Vec<LogicalPlan>> {
     let mut found = Vec::new();
@@ -84,6 +91,7 @@ impl SkewPlanner<'_> {
             && config.target_partitions() > 1
             && config.get_extension::<SplitsHotKeys>().is_some()
             && plan.exists(|node| Ok(is_candidate(node)))?
+            && !crate::has(plan, may_observe_partitions)?
             && !crate::is_special(plan)?)
     }
 

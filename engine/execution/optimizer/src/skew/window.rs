@@ -55,9 +55,7 @@ impl SkewPlanner<'_> {
         let input = window.input.schema();
         let mut reach = Default::default();
         let call = |call: &Expr| match call.clone().unalias_nested().data {
-            Expr::WindowFunction(function) if is_movable(call) => {
-                Call::of(*function, input, self.session, &mut reach)
-            }
+            Expr::WindowFunction(function) if is_movable(call) => Call::of(*function, input, &mut reach),
             _ => None,
         };
         let calls: Vec<_> = window.window_expr.iter().map(call).collect::<Option<_>>()?;

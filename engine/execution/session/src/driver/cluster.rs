@@ -377,6 +377,8 @@ impl Backend for ClusterBackend {
         let (settings, outputs) = (&settings_of(session), &Outputs::nowhere());
         let query = Query { cluster: self, session, settings, query, optimized_by: None, job, outputs };
         let mut prelude = PreludeRuns::new(query, &state);
+        // Who reads the cache may observe its partitions.
+        prelude.splits_hot_keys = false;
         let plan = self.with_killings(&killed, Box::pin(prelude.run(&improved)).await).await?;
 
         let query = Query { query: &plan, optimized_by: Some(&improved.rules), ..query };

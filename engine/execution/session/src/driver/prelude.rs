@@ -27,13 +27,20 @@ pub(super) struct PreludeRuns<'a> {
     state: &'a SessionState,
     /// What the rest of the query reads.
     pub kept: Vec<Arc<KeptOutputs>>,
+    pub splits_hot_keys: bool,
     /// Why the planner has been stopped.
     failure: Option<RunError>,
 }
 
 impl<'a> PreludeRuns<'a> {
     pub fn new(query: Query<'a>, state: &'a SessionState) -> Self {
-        Self { query: Query { optimized_by: Some(&[]), ..query }, state, kept: Vec::new(), failure: None }
+        Self {
+            query: Query { optimized_by: Some(&[]), ..query },
+            state,
+            kept: Vec::new(),
+            splits_hot_keys: query.settings.skew_factor > 0.0,
+            failure: None,
+        }
     }
 
     /// Returns the rest of the query.
@@ -51,7 +58,7 @@ impl<'a> PreludeRuns<'a> {
         let Query { cluster, settings, .. } = self.query;
         let mut planner =
             SkewPlanner { session: self.state, slots: usize::MAX, bytes_min: settings.skew_bytes_min as f64 };
-        if settings.skew_factor == 0.0 || !planner.may_split(plan)? {
+        if !self.splits_hot_keys || !planner.may_split(plan)? {
             return Ok(plan.clone());
         }
 
