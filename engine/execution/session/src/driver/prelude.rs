@@ -45,9 +45,10 @@ impl<'a> PreludeRuns<'a> {
 
     /// Returns the rest of the query.
     pub async fn run(&mut self, improved: &Improved) -> Result<LogicalPlan, RunError> {
-        for Shared { plan, rows } in &improved.shared {
-            let plan = self.sampled(plan).await?;
-            self.compute(&Shared { plan, rows: Arc::clone(rows) }).await?;
+        // Their hot keys stay whole: the rest of the query may observe their partitions.
+        for part in &improved.shared {
+            self.sample_ranges(&part.plan).await?;
+            self.compute(part).await?;
         }
         self.sampled(&improved.plan).await
     }
