@@ -262,3 +262,31 @@ def test_an_overwrite_keeps_the_date_where_the_table_had_a_time_of_day():
     server("CREATE TABLE times (at time)")
     write(spark.sql("SELECT TIMESTAMP '2020-01-02 12:04:05' AS at"), "times", "overwrite")
     assert server("SELECT at::date::text FROM times") == [("2020-01-02",)]
+
+
+@pytest.mark.parametrize(
+    "kind, value",
+    [
+        ("name", "repeat('x', 70)"),
+        ("numeric(5, -2)", "1234567BD"),
+        ('"char"', "'yes'"),
+        ("time[]", "array(TIMESTAMP '2020-01-02 03:04')"),
+    ],
+)
+def test_an_overwrite_keeps_no_type_that_cuts_values(kind, value):
+    server(f"CREATE TABLE cut (v {kind}); CREATE VIEW of_cut AS TABLE cut")
+    new = spark.sql(f"SELECT {value} AS v")
+    fails(lambda: write(new, "cut", "overwrite"), "cuts values")
+
+    server("DROP VIEW of_cut")
+    write(new, "cut", "overwrite")
+    assert read("cut").collect() == new.collect()
+    server("DROP TABLE cut")
+
+
+def test_a_time_of_day_that_others_depend_on_takes_no_date():
+    server("CREATE TABLE hours AS SELECT time '12:04' AS at; CREATE VIEW of_hours AS TABLE hours")
+    write(read("hours"), "hours", "overwrite")
+    dated = spark.sql("SELECT TIMESTAMP '2020-01-02 03:04' AS at")
+    fails(lambda: write(dated, "hours", "overwrite"), "TIME to TIMESTAMP")
+    assert server("SELECT at::text FROM hours") == [("12:04:00",)]

@@ -39,6 +39,8 @@ pub struct StoredColumn {
     pub is_float: bool,
     /// The microseconds to which a timestamp of PostgreSQL is rounded.
     pub time_step: Option<i64>,
+    /// Whether its type cuts values of the type that it is read as: `name`, `"char"`, a negative scale, or an array of these or of `time`.
+    pub cuts_values: bool,
 }
 
 impl StoredColumn {
@@ -106,7 +108,10 @@ fn queries(dialect: Dialect, table: &TableName) -> [String; 3] {
                      CASE WHEN attidentity = '' AND attgenerated = '' AND coalesce(pg_get_expr(adbin, adrelid), '') NOT LIKE 'nextval(%' \
                        THEN 'DEFAULT' END, \
                      CASE WHEN typcategory <> 'S' THEN format_type(atttypid, -1) END, '', attnotnull::int, 0, \
-                     CASE WHEN typname IN ('timestamp', 'timestamptz') AND atttypmod BETWEEN 0 AND 5 THEN (10 ^ (6 - atttypmod))::int END \
+                     CASE WHEN typname IN ('timestamp', 'timestamptz') AND atttypmod BETWEEN 0 AND 5 THEN (10 ^ (6 - atttypmod))::int END, \
+                     (SELECT 1 FROM pg_type b WHERE b.oid IN (t.oid, t.typbasetype) \
+                     AND (b.typname IN ('name', 'char', '_name', '_char', '_time', '_timetz') \
+                     OR b.typname IN ('numeric', '_numeric') AND (greatest(atttypmod, t.typtypmod, 4) - 4) & 1024 > 0) LIMIT 1) \
                      FROM pg_attribute JOIN pg_type t ON t.oid = atttypid LEFT JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum) \
                      WHERE attrelid = {oid} AND attnum > 0 AND NOT attisdropped ORDER BY attnum"
                 ),
@@ -183,6 +188,7 @@ impl TableInfo {
             is_required: flag(row, 4),
             is_float: flag(row, 5),
             time_step: text(row, 6).parse().ok(),
+            cuts_values: flag(row, 7),
         };
         let index = |rows: &[Row]| Index {
             name: text(&rows[0], 0),

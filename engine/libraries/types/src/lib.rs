@@ -10,6 +10,7 @@ mod data_type;
 mod ddl;
 mod json;
 mod partition_transform;
+mod rounding;
 mod spelling;
 pub mod syntax;
 pub mod tokens;

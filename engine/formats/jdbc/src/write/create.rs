@@ -35,6 +35,7 @@ impl JdbcWrite {
                 collation: String::new(),
                 is_required: !field.nullable,
                 time_step: None,
+                cuts_values: false,
                 is_float: matches!(data_type, DataType::Float | DataType::Double),
             }
         };

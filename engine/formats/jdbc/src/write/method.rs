@@ -112,26 +112,40 @@ impl JdbcWrite {
     }
 
     /// The rows' columns, each with the table's of its name.
-    fn pairs<'a>(&'a self, columns: &'a [Column]) -> impl Iterator<Item = (&'a Field, &'a Column)> {
+    pub(super) fn pairs<'a>(
+        &'a self,
+        columns: &'a [Column],
+    ) -> impl Iterator<Item = (&'a Field, &'a Column)> {
         let names = || columns.iter().map(|column| column.name.as_str());
         self.fields.iter().filter_map(move |field| Some((field, &columns[position(names(), &field.name)?])))
     }
 
     /// For a table that keeps its types where Spark would give it those of the rows.
-    pub(super) fn check_rounds_nothing(&self, columns: &[Column]) -> Result<()> {
-        let rounded = self
-            .pairs(columns)
-            .find(|(field, column)| may_round(self.created_type(field), &column.data_type));
+    pub(super) fn check_rounds_nothing(&self, info: &TableInfo, columns: &[Column]) -> Result<()> {
+        let rounded = self.pairs(columns).find(|(field, column)| {
+            cuts_values(info, column) || self.created_type(field).may_round_to(&column.data_type)
+        });
         let Some((field, column)) = rounded else { return Ok(()) };
 
         let what = format!(
             "changing {} from {} to {} while other objects depend on {}",
             column.name,
-            column.data_type.sql(),
+            if cuts_values(info, column) {
+                "a type that cuts values".to_owned()
+            } else {
+                column.data_type.sql()
+            },
             field.data_type.sql(),
             self.table
         );
         Err(unsupported(what, "cast the column, or let the database round it with truncate=true"))
+    }
+
+    /// It is read as a timestamp on 1970-01-01, and would drop another date.
+    pub(super) fn is_time_of_day(&self, column: &Column) -> bool {
+        matches!(column.data_type, DataType::Timestamp | DataType::TimestampNtz)
+            && column.comparison == Comparison::NullsOnly
+            && self.endpoint.dialect != Dialect::Sqlite
     }
 
     /// Notices. A job that writes back what it has computed widens a decimal with each run, in Spark too.
@@ -166,12 +180,10 @@ impl JdbcWrite {
         let is_same = |(field, column): (&Field, &Column)| {
             let is_ntz =
                 field.data_type == DataType::TimestampNtz && column.comparison == Comparison::LocalTime;
-            // It is read as a timestamp, and would drop the date.
-            let is_time_of_day = matches!(column.data_type, DataType::Timestamp | DataType::TimestampNtz)
-                && column.comparison == Comparison::NullsOnly
-                && self.endpoint.dialect != Dialect::Sqlite;
+
             field.name == column.name
-                && !is_time_of_day
+                && !self.is_time_of_day(column)
+                && !cuts_values(info, column)
                 && (is_ntz || definition(self.created_type(field)) == definition(&column.data_type))
         };
         self.fields.len() != columns.len()
@@ -192,20 +204,6 @@ impl JdbcWrite {
     }
 }
 
-/// Whether a database may store another value without an error.
-fn may_round(from: &DataType, to: &DataType) -> bool {
-    use DataType as T;
-    let scale = |data_type: &T| match data_type {
-        T::Boolean | T::Byte | T::Short | T::Integer | T::Long => Some(0),
-        T::Decimal { scale, .. } => Some(*scale),
-        _ => None,
-    };
-
-    match (from, to) {
-        (T::Array { element: from, .. }, T::Array { element: to, .. }) => may_round(from, to),
-        (_, T::Float) => !matches!(from, T::Byte | T::Short | T::Float),
-        (_, T::Double) => !matches!(from, T::Byte | T::Short | T::Integer | T::Float | T::Double),
-        (_, T::Date) => *from != T::Date,
-        _ => scale(to).is_some_and(|kept| scale(from).is_none_or(|given| given > kept)),
-    }
+fn cuts_values(info: &TableInfo, column: &Column) -> bool {
+    info.columns.iter().any(|stored| stored.cuts_values && stored.name == column.name)
 }

@@ -118,7 +118,7 @@ impl JdbcWrite {
             (Method::Insert { empties }, Some(Existing { info, columns, .. })) => {
                 write.check_target(&info, empties)?;
                 if empties && !write.options.truncate && write.redefines(&info, &columns) {
-                    write.check_rounds_nothing(&columns)?;
+                    write.check_rounds_nothing(&info, &columns)?;
                     notices.push(format!(
                         "other objects depend on {}, so it keeps its columns and their types",
                         write.table

@@ -235,9 +235,48 @@ impl<'a> Publication<'a> {
 }
 
 impl Staged {
+    /// Times that were read from the table may go back into it.
+    async fn check_drops_no_date(&self, client: &mut Connection, existing: &Existing) -> Result<()> {
+        let write = &self.write;
+        for (field, column) in Vec::from_iter(write.pairs(&existing.columns)) {
+            if !write.is_time_of_day(column)
+                || !matches!(field.data_type, DataType::Timestamp | DataType::TimestampNtz)
+            {
+                continue;
+            }
+
+            let has_date = match &self.spool {
+                Some(spool) => spool.columns_with_dates.contains(&field.name),
+                None => {
+                    let query = format!(
+                        "SELECT 1 FROM (SELECT * FROM {}) s WHERE {} NOT BETWEEN '1969-12-31' AND '1970-01-03' LIMIT 1",
+                        self.counted(),
+                        client.dialect().quote(&field.name)
+                    );
+                    client.number(&query).await? == 1
+                }
+            };
+            if has_date {
+                let what = format!(
+                    "changing {} from TIME to TIMESTAMP while other objects depend on {}",
+                    column.name, write.table
+                );
+                return Err(crate::error::unsupported(
+                    what,
+                    "alter the column, or let the database drop the dates with truncate=true",
+                ));
+            }
+        }
+        Ok(())
+    }
+
     pub(super) async fn existing(&self, client: &mut Connection) -> Result<Option<Existing>> {
         let (write, dialect) = (&self.write, client.dialect());
         let Some(mut existing) = write.existing(client).await? else { return Ok(None) };
+        if existing.info.has_dependents && !write.options.truncate {
+            self.check_drops_no_date(client, &existing).await?;
+        }
+
         let is_required =
             |name: &str| existing.info.column(name, &write.table).is_ok_and(|column| column.is_required);
         let time_step = |name: &str| existing.info.column(name, &write.table).ok()?.time_step;

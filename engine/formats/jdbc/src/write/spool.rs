@@ -12,6 +12,7 @@ use arrow::compute::{CastOptions, cast_with_options};
 use arrow::datatypes::{SchemaRef, TimestampMicrosecondType};
 use arrow::ipc::reader::StreamReader;
 use arrow::ipc::writer::StreamWriter;
+use arrow::temporal_conversions::MICROSECONDS_IN_DAY;
 use firesteel_sources::SourceError;
 use firesteel_sources::write::CommitProgress;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,6 +25,8 @@ pub struct Spool {
     schema: SchemaRef,
     pub(super) rows: u64,
     pub(super) columns_with_nulls: BTreeSet<String>,
+    /// Those with a timestamp that is on 1970-01-01 in no time zone.
+    pub(super) columns_with_dates: BTreeSet<String>,
     /// For each timestamp column, the largest power of ten that divides all its microseconds.
     pub(super) time_steps: BTreeMap<String, i64>,
 }
@@ -40,7 +43,14 @@ impl Spool {
     pub fn new(write: &JdbcWrite) -> Result<Self> {
         let schema = column::schema(write.fields.iter().map(|field| (field.name.as_str(), &field.data_type)));
         let writer = StreamWriter::try_new(tempfile::tempfile().map_err(failed)?, &schema).map_err(failed)?;
-        Ok(Self { writer, schema, rows: 0, columns_with_nulls: BTreeSet::new(), time_steps: BTreeMap::new() })
+        Ok(Self {
+            writer,
+            schema,
+            rows: 0,
+            columns_with_nulls: BTreeSet::new(),
+            columns_with_dates: BTreeSet::new(),
+            time_steps: BTreeMap::new(),
+        })
     }
 
     pub fn push(&mut self, batch: &RecordBatch) -> Result<()> {
@@ -51,6 +61,14 @@ impl Spool {
                 self.columns_with_nulls.insert(field.name().clone());
             }
             if let Some(times) = values.as_primitive_opt::<TimestampMicrosecondType>() {
+                if times
+                    .iter()
+                    .flatten()
+                    .any(|time| !(-MICROSECONDS_IN_DAY..2 * MICROSECONDS_IN_DAY).contains(&time))
+                {
+                    self.columns_with_dates.insert(field.name().clone());
+                }
+
                 let step = self.time_steps.entry(field.name().clone()).or_insert(1_000_000);
                 for time in times.iter().flatten() {
                     while time % *step != 0 {
