@@ -36,7 +36,9 @@ pub enum OtherTypes {
     Refused,
     /// The table's type stays.
     Cast,
-    /// The table takes a wider type. Fractions are never rounded; other values are cast.
+    /// The table's type stays, and is refused if it may round a value.
+    Unrounded,
+    /// The same, but the table takes a wider type.
     Widened,
 }
 
@@ -72,10 +74,10 @@ fn merge_types(
         }
         (table @ T::Null, rows) => *table = rows,
         (table, rows) if *table == rows || rows == T::Null || other_types == OtherTypes::Cast => {}
-        (table, rows) if other_types == OtherTypes::Widened => {
-            if is_widened(table, &rows) {
+        (table, rows) if other_types != OtherTypes::Refused => {
+            if other_types == OtherTypes::Widened && is_widened(table, &rows) {
                 *table = rows;
-            } else if matches!(rows, T::Float | T::Double | T::Decimal { .. }) && !is_widened(&rows, table) {
+            } else if rows.may_round_to(table) {
                 return Err(format!(
                     "`{name}` cannot change from {} to {}; cast it",
                     table.sql(),

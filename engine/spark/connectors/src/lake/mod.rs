@@ -4,6 +4,7 @@
 //! field ids. The other modules serve every format.
 
 mod alter;
+mod any_schema;
 mod connector;
 mod create;
 pub mod describe;

@@ -1,6 +1,7 @@
 //! New rows for a lake table, and its transaction as the target of row-level statements.
 
 use super::OpenTables;
+use super::any_schema::rows_of_any_schema;
 use super::transactions::{check_joinable, check_not_written, commit_or_keep};
 use crate::output::counts_output;
 use crate::row_level::new_rows::{
@@ -21,7 +22,7 @@ use firesteel_spark_lakes::lake::{
 };
 use firesteel_spark_plans::Resolved;
 use firesteel_spark_session::catalog::{Names, Table};
-use firesteel_spark_session::connector::{ColumnMatch, WriteMode, WriteRequest};
+use firesteel_spark_session::connector::{WriteMode, WriteRequest};
 use firesteel_spark_session::{Output, Query, StatementContext};
 use firesteel_spark_settings::{Direction, check_overwrite_options};
 use firesteel_spark_tree::{Condition, Expression, Field, Options};
@@ -383,15 +384,11 @@ pub fn insert_into_lake(
         merges_schema(&request.options)?.or(merges_schema(&session_options(cx, &open))?) == Some(true);
     let property = open.table.definition().property("write.spark.accept-any-schema");
     let accepts_any = property.is_some_and(|value| value.eq_ignore_ascii_case("true"));
-    let input = match accepts_any && names_other_positions(cx, table, request)? {
-        true => inserted_rows(
-            cx,
-            table,
-            &WriteRequest { columns: ColumnMatch::ByName, ..request.clone() },
-            evolves,
-        )?,
+    let input = match accepts_any {
+        true => rows_of_any_schema(cx, table, &open, request, evolves)?,
         false => inserted_rows(cx, table, request, evolves)?,
     };
+
     // Without rows, a dynamic overwrite empties a table without partitions. Only Iceberg's does not.
     let is_one_partition =
         open.table.definition().partitioning.is_empty() && !open.format.rules().ignores_empty_overwrite;
@@ -415,22 +412,6 @@ pub fn insert_into_lake(
         lake.merge_schema(&input.fields(), if accepts_any { OtherTypes::Widened } else { OtherTypes::Cast })?;
     }
     write_lake(cx, lake, &input, &request.options, replaced)
-}
-
-/// Spark leaves the columns of a table that accepts any schema to Iceberg, which finds them by name.
-fn names_other_positions(
-    cx: &StatementContext<'_>,
-    table: &Table,
-    request: &WriteRequest,
-) -> Result<bool, Condition> {
-    if !matches!(&request.columns, ColumnMatch::ByPosition(listed) if listed.is_empty()) {
-        return Ok(false);
-    }
-
-    let position =
-        |field: &Field| table.schema.iter().position(|own| cx.is_same_name(&own.name, &field.name));
-    let given: Option<Vec<_>> = cx.resolve(&request.input)?.fields().iter().map(position).collect();
-    Ok(given.is_some_and(|positions| !positions.is_sorted()))
 }
 
 /// [`LakeWrite::insert`] with the options of Iceberg's and Paimon's connectors.
