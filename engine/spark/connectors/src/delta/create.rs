@@ -11,6 +11,7 @@ use firesteel_lake::{Overwrite, Transaction};
 use firesteel_spark_lakes::delta::schema::{self, PhysicalNames};
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::{Table, exists, of_catalog};
+use firesteel_spark_session::errors::ANALYSIS;
 use firesteel_spark_tree::{Condition, DataType, Field, Options, SaveMode, TableDefinition};
 
 /// `saved` is the mode of `saveAsTable`, which keeps the definition of a table that exists.
@@ -38,6 +39,14 @@ pub fn create_delta_table(
         .filter(|files| files.format.eq_ignore_ascii_case(FORMAT))
         .map(|files| files.location.clone())
         .or(by_path.clone());
+    if own.is_none()
+        && saved.is_none()
+        && old.as_ref().and_then(Table::files).is_some_and(|files| files.is_managed)
+    {
+        let message = format!("`{}` is no Delta table, and would lose its files; drop it first", name.name);
+        return Err(Condition::new("DELTA_NOT_A_DELTA_TABLE", "0AKDD", message).raised_as(ANALYSIS));
+    }
+
     let is_in_place = |own: &String| {
         let shown = |path: &str| delta_log(cx, path).map(|log| log.shown()).ok();
         new.location.as_ref().is_none_or(|location| shown(location) == shown(own))
@@ -180,6 +189,13 @@ pub(super) fn define(
         ..Metadata::clone(old)
     };
     properties::keep_lasting(old, &mut metadata);
+    // The files that stay have the old physical names.
+    let has_mapping = properties::column_mapping(old).or(properties::column_mapping(&metadata)).is_some();
+    if has_mapping && write.replace_where.is_some() && table.snapshot.files().len() > 0 {
+        return Err(Condition::unsupported("REPLACE TABLE with replaceWhere under column mapping")
+            .instead("mode(\"overwrite\") with replaceWhere, or writeTo(…).overwrite(condition)"));
+    }
+
     check_no_secrets(&metadata)?;
     schema::set_columns(&mut metadata, columns, PhysicalNames::Random)?;
     transaction.set_definition(metadata.definition()?)?;

@@ -16,7 +16,8 @@ use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::connector::WriteMode;
 use firesteel_spark_session::errors::ANALYSIS;
 use firesteel_spark_settings::Direction;
-use firesteel_spark_tree::{CLUSTER_BY, Condition, DataType, Expression, Field, Options, SaveMode};
+use firesteel_spark_tree::{CLUSTER_BY, Condition, Expression, Field, Options, SaveMode};
+use std::collections::BTreeSet;
 
 /// What a statement says of its write.
 pub struct DeltaWrite<'a> {
@@ -151,7 +152,9 @@ fn fit_metadata(
 
     let mut metadata = Metadata::clone(&DeltaTable::of(transaction.base())?.snapshot.metadata);
     let old = DeltaSchema::of(&metadata)?;
-    let spelt = |fields: &[Field]| DataType::Struct(fields.to_vec()).simple_string();
+    let spelt = |fields: &[Field]| {
+        BTreeSet::from_iter(fields.iter().map(|field| (field.name.clone(), field.data_type.simple_string())))
+    };
     let overwrites_schema =
         overwrites_schema && (write.replace_where.is_none() || spelt(given) != spelt(&old.stored));
     let columns = if overwrites_schema {
