@@ -255,7 +255,7 @@ def test_a_new_table_among_other_files(t):
 @formats("delta")
 def test_replace_where_beside_an_unchanged_schema(t):
     t.create()
-    rows = t.spark.sql("SELECT 2 AS id, 8 AS p")
+    rows = t.spark.sql("SELECT 8 AS p, 2 AS id")
     rows.write.save(str(t.path), "delta", "overwrite", "p", replaceWhere="p = 8", overwriteSchema=True)
     assert t.sql() == [(1, 7), (2, 8)]
 
@@ -271,3 +271,61 @@ def test_a_table_that_accepts_any_schema(t):
     with refused("cannot change"):
         merge("3.7D, 0D")
     assert t.sql() == [(1, 2.0), (5000000000, 1.23456789012)]
+
+
+@formats("iceberg")
+def test_an_insert_of_any_schema_goes_by_name_and_rounds_nothing(t):
+    t.sql("CREATE TABLE $t (x FLOAT, s STRUCT<a: INT, b: INT>) TBLPROPERTIES ('write.spark.accept-any-schema' = true)")
+    t.sql("INSERT INTO $t SELECT 1F AS x, named_struct('b', 2, 'a', 1) AS s")
+    t.sql("INSERT INTO $t VALUES (2, NULL)")
+    with refused("cannot change"):
+        t.sql("INSERT INTO $t SELECT 3.123456789D AS x")
+
+    t.spark.conf.set("spark.sql.iceberg.merge-schema", True)
+    t.sql("INSERT INTO $t (x) VALUES (3.123456789D)")
+    t.sql("INSERT INTO $t SELECT 9 AS n, 4D AS x")
+    with refused("cannot change"):
+        t.sql("INSERT INTO $t SELECT 9007199254740993 AS x")
+    assert t.sql() == [(1, (1, 2), None), (2, None, None), (3.123456789, None, None), (4, None, 9)]
+
+
+@formats("delta")
+def test_delta_does_not_replace_a_table_of_plain_files(t):
+    t.name = "plain"
+    t.sql("CREATE TABLE $t USING parquet AS SELECT 1 AS id")
+    with refused("DELTA_NOT_A_DELTA_TABLE"):
+        t.sql("CREATE OR REPLACE TABLE $t USING delta AS SELECT 2 AS id")
+    assert t.sql() == [(1,)]
+    t.sql("DROP TABLE $t")
+
+
+@formats("delta", "iceberg")
+def test_an_update_keeps_the_fields_that_its_source_lacks(t):
+    t.create("AS SELECT id, if(id < 2, struct(1 AS a, 2 AS b, struct(3 AS x, 4 AS y) AS n), NULL) AS s FROM range(4)")
+    with refused("lacks the field `b`"):
+        t.sql("UPDATE $t SET s = struct(5 AS a)")
+
+    source = "SELECT id, if(id % 2 = 0, struct(5 AS a, struct(7 AS x) AS n), NULL) AS s FROM range(4)"
+    t.sql(f"MERGE WITH SCHEMA EVOLUTION INTO $t t USING ({source}) u ON t.id = u.id WHEN MATCHED THEN UPDATE SET *")
+    assert t.sql() == [(0, (5, 2, (7, 4))), (1, (None, 2, (None, 4))), (2, (5, None, (7, None))), (3, None)]
+
+
+@formats("delta")
+def test_a_partial_replacement_keeps_the_physical_names(t):
+    t.create("TBLPROPERTIES ('delta.columnMapping.mode' = 'name') AS SELECT 1 AS id, 7 AS p")
+    with refused("under column mapping"):
+        t.sql("REPLACE TABLE $t USING delta OPTIONS (replaceWhere 'p = 8') AS SELECT 2 AS id, 8 AS p")
+    assert t.sql() == [(1, 7)]
+
+
+@formats("iceberg")
+def test_an_insert_of_any_schema_shifts_no_time(t):
+    t.sql("CREATE TABLE $t (at TIMESTAMP) TBLPROPERTIES ('write.spark.accept-any-schema' = true)")
+    insert = "INSERT INTO $t SELECT TIMESTAMP_NTZ '1970-01-01' AS at"
+    t.spark.conf.set("spark.sql.session.timeZone", "UTC")
+    t.sql(insert)
+
+    t.spark.conf.set("spark.sql.session.timeZone", "Asia/Tokyo")
+    with refused("TIMESTAMP_NTZ"):
+        t.sql(insert)
+    assert t.sql("SELECT unix_micros(at) FROM $t") == [(0,)]

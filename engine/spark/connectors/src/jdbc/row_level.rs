@@ -5,7 +5,7 @@ use super::write::{truncate_jdbc, write_jdbc};
 use super::{jdbc_options_of, open_jdbc};
 use crate::output::counts_output;
 use crate::row_level::merge::merge_branches;
-use crate::row_level::rewrite::{Branch, CLAUSE, Effect, NO_CLAUSE};
+use crate::row_level::rewrite::{Branch, CLAUSE, Effect, MissingFields, NO_CLAUSE};
 use crate::row_level::trees::{self, TRUE, call, case, filter, named, number, project};
 use crate::row_level::{FileStats, Rewrite, TargetFiles, qualifier};
 use datafusion::common::ScalarValue;
@@ -92,9 +92,10 @@ fn try_change(
         Ok::<_, Condition>(vec![Branch { input, clauses: vec![(None, effect)], has_target: true }])
     };
     let branches = match statement {
-        RowChange::Update { condition, assignments, .. } => {
-            only(condition, Effect::Update(rewrite.values(assignments, &rewrite.all()?)?))?
-        }
+        RowChange::Update { condition, assignments, .. } => only(
+            condition,
+            Effect::Update(rewrite.values(assignments, &rewrite.all()?, MissingFields::Refused)?),
+        )?,
         RowChange::Merge(merge) => merge_branches(cx, &rewrite, merge.as_ref().clone())?,
         RowChange::Delete { condition, .. } => only(condition, Effect::Delete)?,
     };

@@ -1,7 +1,7 @@
 //! `MERGE`. The new rows come from three joins: matched rows, target rows without a match, and source rows without one. So each kind of
 //! clause sees only the tables that it may name, and no join has to hold the target.
 
-use super::rewrite::{Branch, CLAUSE, Effect, NO_CLAUSE, Rewrite, check_written, locate};
+use super::rewrite::{Branch, CLAUSE, Effect, MissingFields, NO_CLAUSE, Rewrite, check_written, locate};
 use super::trees::{self, TRUE, call, count, grouped, join, named};
 use super::{RowLevelError, RowLevelWrite, Target, commit_after};
 use firesteel_lake::definition::index_of;
@@ -93,10 +93,17 @@ fn merging<'r>(
 ) -> Result<Merging<'r>, Condition> {
     // Several queries read the source, which may give other rows each time.
     let (source, no_rows) = (rewrite.computed_once(merge.source), rewrite.only(&[])?);
-    let star = |column: &Field| match index_of(source_columns, &column.name) {
+    let star = |column: &Field, inserts: bool| match index_of(source_columns, &column.name) {
         Some(at) => {
             let value =
                 Expression::Column { parts: vec![source_columns[at].name.clone()], plan_id: source.plan_id };
+            let completed = trees::with_old_fields(
+                &value,
+                &source_columns[at].data_type,
+                &rewrite.old(&column.name),
+                &column.data_type,
+            );
+            let value = completed.filter(|_| !inserts).unwrap_or(value);
             Some(Ok(ColumnAssignment { column: vec![column.name.clone()], value }))
         }
         None => (!evolves).then(|| Err(not_in_source(&column.name))),
@@ -107,11 +114,14 @@ fn merging<'r>(
             let assignments = match action {
                 MergeAction::Delete => return Ok((condition, Effect::Delete)),
                 MergeAction::Assign(assignments) => assignments,
-                MergeAction::AssignAll => {
-                    rewrite.columns.iter().filter_map(star).collect::<Result<_, _>>()?
-                }
+                MergeAction::AssignAll => rewrite
+                    .columns
+                    .iter()
+                    .filter_map(|column| star(column, inserts))
+                    .collect::<Result<_, _>>()?,
             };
-            let values = rewrite.values(&assignments, input)?;
+            let missing = if evolves || inserts { MissingFields::Null } else { MissingFields::Refused };
+            let values = rewrite.values(&assignments, input, missing)?;
             Ok((
                 condition,
                 if inserts {

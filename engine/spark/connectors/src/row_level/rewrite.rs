@@ -253,6 +253,7 @@ impl<'p> Rewrite<'p> {
         &self,
         assignments: &[ColumnAssignment],
         input: &Relation,
+        missing: MissingFields,
     ) -> Result<Vec<Option<Expression>>, Condition> {
         let all = (0..)
             .zip(assignments)
@@ -267,6 +268,16 @@ impl<'p> Rewrite<'p> {
                 return Err(RowLevelError::AssignedTwice.condition(message));
             }
             let value = conformed(assignment.value.clone(), &given.data_type, to, &path.join("."))?;
+            if missing == MissingFields::Refused
+                && let Some(field) = trees::missing_field(&given.data_type, to)
+            {
+                let message = format!(
+                    "the value for `{}` lacks the field `{field}`; give all fields, or assign them one by one",
+                    path.join(".")
+                );
+                return Err(RowLevelError::MissingField.condition(message));
+            }
+
             let column = &self.columns[at];
             let old = values[at].take().unwrap_or_else(|| self.old(&column.name));
             values[at] = Some(with_field(old, &column.data_type, &path[1..], value));
@@ -310,6 +321,13 @@ impl<'p> Rewrite<'p> {
         }
         transaction.write(cx, cx.resolve(&rows)?, FileKind::Data)
     }
+}
+
+/// What becomes of the fields that an assigned struct lacks.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum MissingFields {
+    Null,
+    Refused,
 }
 
 /// The column that an assignment names, the names down to its field, and that one's type. A table's name may stand in front.

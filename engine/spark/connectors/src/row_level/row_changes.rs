@@ -1,6 +1,6 @@
 //! `DELETE` and `UPDATE`.
 
-use super::rewrite::{Branch, Effect, Rewrite, check_written};
+use super::rewrite::{Branch, Effect, MissingFields, Rewrite, check_written};
 use super::trees::{self, TRUE, filter, is_not_true};
 use super::{RowLevelWrite, Target, commit_after};
 use firesteel_spark_files::FILE_NUMBER;
@@ -48,7 +48,7 @@ fn update_rows(
     transaction.check_removal()?;
     let (rewrite, holds) =
         (Rewrite::new(cx, target.clone(), name, transaction.as_mut())?, holds.unwrap_or(TRUE));
-    let effect = Effect::Update(rewrite.values(assignments, &rewrite.only(&[])?)?);
+    let effect = Effect::Update(rewrite.values(assignments, &rewrite.only(&[])?, MissingFields::Refused)?);
     let updated = commit_after(cx, transaction.as_mut(), |transaction| {
         let matches = matches(&rewrite, &holds)?;
         let (touched, updated): (Vec<_>, u64) =

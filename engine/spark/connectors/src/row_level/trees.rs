@@ -149,6 +149,47 @@ pub fn conformed(
     Ok(cast(rebuilt, &loosened(to)))
 }
 
+/// For `UPDATE SET *`: the source's struct, with the target's `old` values for the fields that it lacks. `None` if it lacks none.
+pub fn with_old_fields(
+    value: &Expression,
+    from: &DataType,
+    old: &Expression,
+    to: &DataType,
+) -> Option<Expression> {
+    let (DataType::Struct(given), DataType::Struct(fields)) = (from, to) else { return None };
+    let missing = fields.iter().filter(|field| index_of(given, &field.name).is_none());
+    let mut arguments: Vec<_> =
+        missing.flat_map(|field| [text(&field.name), field_of(old, &field.name)]).collect();
+    let mut keeps_any = !arguments.is_empty();
+
+    for own in given {
+        let part = field_of(value, &own.name);
+        let completed = index_of(fields, &own.name).and_then(|at| {
+            with_old_fields(&part, &own.data_type, &field_of(old, &fields[at].name), &fields[at].data_type)
+        });
+        keeps_any |= completed.is_some();
+        arguments.extend([text(&own.name), completed.unwrap_or(part)]);
+    }
+
+    let is_there = call("or", [value, old].map(|side| call("isnotnull", [side.clone()])));
+    keeps_any.then(|| call("when", [is_there, Expression::call("named_struct", arguments)]))
+}
+
+/// A field that [`conformed`] would make NULL.
+pub fn missing_field<'a>(from: &DataType, to: &'a DataType) -> Option<&'a str> {
+    match (from, to) {
+        (DataType::Struct(given), DataType::Struct(fields)) => {
+            fields.iter().find_map(|field| match index_of(given, &field.name) {
+                Some(at) => missing_field(&given[at].data_type, &field.data_type),
+                None => Some(&field.name),
+            })
+        }
+        (DataType::Array { element: from, .. }, DataType::Array { element: to, .. })
+        | (DataType::Map { value: from, .. }, DataType::Map { value: to, .. }) => missing_field(from, to),
+        _ => None,
+    }
+}
+
 /// Whether a cast, which goes by positions, puts each field of a struct where its name says.
 fn has_same_fields(from: &DataType, to: &DataType) -> bool {
     match (from, to) {
