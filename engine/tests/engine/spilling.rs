@@ -199,6 +199,13 @@ async fn windows_spill_large_partitions() {
             ("ORDER BY few".to_owned(), &ranks),
             ("ORDER BY sorted / 125 DESC".to_owned(), &ranks),
             ("ORDER BY many RANGE BETWEEN 2 PRECEDING AND UNBOUNDED FOLLOWING".to_owned(), &[]),
+            (
+                "ORDER BY nullif(many, 5) DESC NULLS LAST RANGE BETWEEN 90 PRECEDING AND 2 FOLLOWING"
+                    .to_owned(),
+                &[],
+            ),
+            ("ORDER BY few NULLS FIRST RANGE BETWEEN UNBOUNDED PRECEDING AND 1 FOLLOWING".to_owned(), &[]),
+            (format!("{unique} ROWS BETWEEN 300 FOLLOWING AND 900 FOLLOWING"), &["bit_xor(many)"]),
             (unique.to_owned(), &["ntile(7)", "ntile(7000)", "lead(text, 2)", "lag(few) IGNORE NULLS"]),
             (format!("{unique} ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING"), &values),
             (format!("{unique} ROWS BETWEEN CURRENT ROW AND UNBOUNDED FOLLOWING"), &values),
@@ -217,6 +224,27 @@ async fn windows_spill_large_partitions() {
             )
             .await;
         }
+    }
+}
+
+#[tokio::test]
+async fn the_frame_of_a_null_key_has_all_of_its_peers() {
+    let context = context();
+    for (key_type, nulls) in [("BIGINT", 600), ("BIGINT", 3000), ("DOUBLE", 600), ("DOUBLE", 3000)] {
+        let keys = format!(
+            "SELECT CAST(CASE WHEN value < 9 THEN value END AS {key_type}) AS k FROM range(9 + {nulls})"
+        );
+        let counts = format!(
+            "SELECT k, count(*) OVER (ORDER BY k RANGE BETWEEN 9 PRECEDING AND 2 PRECEDING) AS n FROM ({keys})"
+        );
+        let query = format!("SELECT DISTINCT n FROM ({counts}) WHERE k IS NULL");
+
+        let found = bounded(&context, &query, usize::MAX, u64::MAX).await.unwrap().rows;
+        assert_eq!(
+            sorted_rows(&found),
+            sorted_rows(&plain(&context, &format!("SELECT {nulls}")).await),
+            "{query}"
+        );
     }
 }
 
@@ -266,11 +294,14 @@ async fn a_batch_of_small_computed_rows_stays_whole() {
 async fn what_has_to_fit_fails_once_with_its_size() {
     let context = context();
     let runtime = RuntimeEnvBuilder::new().with_memory_pool(Arc::new(ThresholdPool::new(1 << 20)));
-    let config = context.copied_config().with_target_partitions(1);
-    let context = SessionContext::new_with_config_rt(config, runtime.build_arc().unwrap());
+    let context = SessionContext::new_with_config_rt(context.copied_config(), runtime.build_arc().unwrap());
 
-    for (call, what) in [("array_agg(value)", "one group"), ("median(value) OVER ()", "a window partition")] {
-        let query = context.sql(&format!("SELECT {call} FROM range(600000)")).await.unwrap();
+    for (call, what) in [
+        ("array_agg(value)", "one group"),
+        ("median(value) OVER ()", "a window partition"),
+        ("median(value) OVER (ROWS BETWEEN 1 PRECEDING AND 2000000 FOLLOWING)", "a window partition"),
+    ] {
+        let query = context.sql(&format!("SELECT {call} FROM range(1200000)")).await.unwrap();
         let plan = with_bounded_memory(query.create_physical_plan().await.unwrap()).unwrap();
         let failure = classify(&collect(plan, context.task_ctx()).await.unwrap_err());
 

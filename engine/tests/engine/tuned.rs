@@ -308,6 +308,11 @@ async fn windows_are_the_same_wherever_batches_end() {
             ("scattered, sorted ROWS 3 PRECEDING", &["max(text)", "lead(few, 5)"]),
             ("scattered, sorted ROWS BETWEEN 32 PRECEDING AND 30 PRECEDING", &[]),
             ("scattered, sorted ROWS BETWEEN 2 FOLLOWING AND 9 FOLLOWING", &[]),
+            ("scattered, sorted ROWS BETWEEN 300 PRECEDING AND 40 FOLLOWING", &["lead(few, 5)"]),
+            ("scattered, sorted ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING", &[]),
+            ("nullif(many, 5) DESC RANGE BETWEEN 3 PRECEDING AND 1 FOLLOWING", &["rank()"]),
+            ("CAST(nullif(many, 5) AS DATE) RANGE INTERVAL '7 days' PRECEDING", &[]),
+            ("to_timestamp_micros(many * 3600000000) RANGE INTERVAL '1 day 2 hours' PRECEDING", &[]),
             ("sorted DESC", &["rank()", "dense_rank()"]),
             ("sorted / 400, few", &["rank()", "dense_rank()"]),
         ] {

@@ -12,7 +12,7 @@ use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 use std::sync::Arc;
 
-/// Each row of a frame is a pass over the chunk. Beyond so many on one side, DataFusion's sliding accumulators are faster.
+/// Each row of a frame is a pass over the chunk. Beyond so many on one side, a [sweep](super::sliding) is faster.
 const REACH_MAX: u64 = 32;
 
 #[derive(Clone)]

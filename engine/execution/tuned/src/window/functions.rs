@@ -2,6 +2,7 @@
 
 use super::frames::FrameAggregate;
 use super::pick::Pick;
+use super::sliding::SlidingAggregate;
 use arrow::array::{Array, ArrayRef, AsArray, Int64Array, PrimitiveArray, RecordBatch, UInt64Array};
 use arrow::buffer::BooleanBuffer;
 use arrow::compute::interleave;
@@ -103,6 +104,7 @@ pub enum Function {
         includes_peers: bool,
     },
     Frame(FrameAggregate),
+    Sliding(SlidingAggregate),
 }
 
 #[derive(Clone)]
@@ -128,14 +130,20 @@ impl Function {
         let gives_flat_value = is_flat(&result) && value_type.as_ref() == Some(&result);
 
         if let Some(sliding) = call.as_any().downcast_ref::<SlidingAggregateWindowExpr>() {
-            return FrameAggregate::of(sliding.get_aggregate_expr(), call.get_window_frame())
-                .map(Self::Frame);
+            let aggregate = sliding.get_aggregate_expr();
+            let narrow = FrameAggregate::of(aggregate, frame).map(Self::Frame);
+            return narrow
+                .or_else(|| SlidingAggregate::of(call, aggregate, input, overflow).map(Self::Sliding));
         }
         if let Some(aggregate) = call.as_any().downcast_ref::<PlainAggregateWindowExpr>() {
             let aggregate = aggregate.get_aggregate_expr();
             if frame.end_bound.is_unbounded() {
                 return FrameAggregate::of(aggregate, frame).map(Self::Frame);
             }
+            if !is_running {
+                return SlidingAggregate::of(call, aggregate, input, overflow).map(Self::Sliding);
+            }
+
             let total = match (aggregate.fun().name(), value_type?, &result) {
                 ("count", _, DataType::Int64) => Total::Count(0),
                 ("sum", DataType::Int64, DataType::Int64) => Total::Integers(None, overflow),
@@ -151,8 +159,11 @@ impl Function {
                 _ => return None,
             };
 
-            return (is_running && !aggregate.is_distinct() && call.expressions().len() == 1)
-                .then_some(Self::Running { value: value?, total, includes_peers });
+            return (!aggregate.is_distinct() && call.expressions().len() == 1).then_some(Self::Running {
+                value: value?,
+                total,
+                includes_peers,
+            });
         }
         let call = window_function(call)?;
         let reading = Reading::of(call)?;
@@ -194,7 +205,7 @@ impl Function {
     }
 
     pub fn includes_partition(&self) -> bool {
-        matches!(self, Self::Frame(frame) if frame.offsets.is_none())
+        matches!(self, Self::Frame(FrameAggregate { offsets: None, .. }) | Self::Sliding(_))
     }
 
     pub fn includes_peers(&self) -> bool {
@@ -224,6 +235,7 @@ impl Function {
                 interleave(&[&column(value)?, default], &chunk.shifted(*offset))?
             }
             Self::Frame(frame) => frame.evaluate(chunk)?,
+            Self::Sliding(frame) => frame.evaluate(chunk)?,
             Self::Running { value, total, includes_peers } => {
                 total.evaluate(chunk, &column(value)?, *includes_peers)?
             }

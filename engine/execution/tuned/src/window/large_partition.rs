@@ -3,7 +3,7 @@
 
 use super::functions::{Function, is_flat};
 use super::spilling::{Boundaries, runs_to_last_peer};
-use super::{Overflow, Window, window_function};
+use super::{Overflow, Window, null_peers, window_function};
 use crate::bounded::Plan;
 use crate::fallback::{self, Batches, StartedExec};
 use crate::sort::{by_row_number, numbered};
@@ -71,11 +71,15 @@ impl LargePartition {
         let schema = self.input.schema();
 
         let has_flat_order = order.iter().all(|key| key.data_type(&schema).is_ok_and(|own| is_flat(&own)));
-        if let Some(function) = Function::of(call.as_ref(), &schema, self.overflow)
-            && has_flat_order
-            && !function.includes_partition()
-        {
-            return self.by_chunks(call, function, order);
+        match Function::of(call.as_ref(), &schema, self.overflow) {
+            Some(Function::Sliding(function)) if function.is_exact() || !frame.end_bound.is_unbounded() => {
+                let memory = self.must_fit(function.name());
+                return function.over_buffer(&self.rows, memory);
+            }
+            Some(function) if has_flat_order && !function.includes_partition() => {
+                return self.by_chunks(call, function, order);
+            }
+            _ => {}
         }
         if let Some(plain) = call.as_any().downcast_ref::<PlainAggregateWindowExpr>()
             && (is_whole || runs_to_last_peer(plain))
@@ -247,7 +251,7 @@ impl LargePartition {
     /// DataFusion holds the rows of one frame.
     fn by_library(&self, call: &Call) -> Result<Values> {
         let input = StartedExec::new(Arc::clone(&self.input));
-        input.hand_over(0, self.rows.read());
+        input.hand_over(0, null_peers::in_one_batch(self.rows.read(), call.as_ref()));
         let window = BoundedWindowAggExec::try_new(
             vec![Arc::clone(call)],
             Arc::new(input),
@@ -283,6 +287,7 @@ impl LargePartition {
     }
 
     fn must_fit(&self, function: &str) -> MemoryReservation {
+        let function = function.trim_start_matches("spark_").trim_start_matches("frame_");
         let name = format!("{function} over a window partition of {} rows", self.rows.rows);
         must_fit(name, &self.spills.context)
     }

@@ -5,7 +5,9 @@ mod frames;
 mod functions;
 mod group_limit;
 mod large_partition;
+mod null_peers;
 mod pick;
+mod sliding;
 mod spilling;
 
 pub use functions::{Overflow, Reading, window_function};

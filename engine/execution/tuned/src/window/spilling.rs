@@ -1,8 +1,9 @@
 //! Windows that wait for the end of a partition, or of a group of peers. The planned operator gets small partitions, a few at a
 //! time. A [large one](super::large_partition) goes into a buffer that spills.
 
+use super::functions::Function;
 use super::large_partition::LargePartition;
-use super::{Overflow, sorted_calls, window_function};
+use super::{Overflow, null_peers, sorted_calls, window_function};
 use crate::bounded::{Execution, Plan, Runner};
 use crate::fallback::{self, Batches};
 use crate::spill::{SpillBuffer, Spills};
@@ -29,10 +30,15 @@ pub struct SpillingWindow {
 impl SpillingWindow {
     pub fn of(planned: &Plan, overflow: Overflow) -> Option<Self> {
         let calls = sorted_calls(planned)?;
+        let input = planned.children()[0].schema();
         let waits = |call: &Arc<dyn WindowExpr>| {
             let reads_frame = window_function(call.as_ref())
                 .is_none_or(|function| function.fun().name().ends_with("_value"));
-            !call.uses_bounded_memory() || reads_frame && runs_to_last_peer(call.as_ref())
+            let slides = matches!(Function::of(call.as_ref(), &input, overflow), Some(Function::Sliding(_)));
+            slides
+                || null_peers::affected_key(call.as_ref()).is_some()
+                || !call.uses_bounded_memory()
+                || reads_frame && runs_to_last_peer(call.as_ref())
         };
         let keys = calls.first()?.partition_by();
         let has_same_keys =
@@ -122,6 +128,8 @@ impl Partitions {
     }
 
     fn as_planned(&self, rows: Batches) -> Result<Batches> {
+        let rows =
+            self.window.calls.iter().fold(rows, |rows, call| null_peers::in_one_batch(rows, call.as_ref()));
         Ok(fallback::over(&self.run.planned, 0, rows)?.execute(0, Arc::clone(&self.run.context))?.boxed())
     }
 }

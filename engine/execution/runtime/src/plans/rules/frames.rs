@@ -18,6 +18,7 @@ use datafusion::logical_expr::{
     ReversedUDAF, SetMonotonicity, Signature, StatisticsArgs,
 };
 use datafusion::physical_expr::{PhysicalExpr, PhysicalSortExpr};
+use firesteel_operators::batches::array_bytes;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -256,7 +257,7 @@ impl Accumulator for Frame {
     }
 
     fn size(&self) -> usize {
-        let values = self.rows.iter().flatten().map(|values| values.get_array_memory_size());
+        let values = self.rows.iter().flatten().map(|values| array_bytes(values));
         size_of_val(self) + values.sum::<usize>()
     }
 }
