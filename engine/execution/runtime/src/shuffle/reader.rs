@@ -24,7 +24,7 @@ use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use std::collections::{HashMap, VecDeque};
 use std::fs::File;
-use std::io;
+use std::io::{self, Read, Seek, SeekFrom};
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
@@ -346,19 +346,25 @@ pub(super) fn read_file(
         Some(ranges) => ranges,
         None => indexes.of(path, &file)?.pieces(partition).collect(),
     };
-    let mut bytes = Vec::new();
+    let left: u64 = ranges.iter().map(|range| range.end - range.start).sum();
+    let mut bytes = Vec::with_capacity(left.min(chunk as u64) as usize);
     while bytes.len() < chunk
         && let Some(range) = ranges.pop_front()
     {
         let take = (range.end - range.start).min((chunk - bytes.len()) as u64);
-        let begin = bytes.len();
-        bytes.resize(begin + take as usize, 0);
-        file.read_exact_at(&mut bytes[begin..], range.start).map_err(in_file)?;
+        append_from(&file, range.start, take, &mut bytes).map_err(in_file)?;
         if range.start + take < range.end {
             ranges.push_front(range.start + take..range.end);
         }
     }
     Ok((bytes, ranges))
+}
+
+/// Unlike `read_exact_at`, this needs no buffer that has been zeroed.
+fn append_from(mut file: &File, start: u64, length: u64, bytes: &mut Vec<u8>) -> io::Result<()> {
+    file.seek(SeekFrom::Start(start))?;
+    let read = file.take(length).read_to_end(bytes)?;
+    if read as u64 == length { Ok(()) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
 }
 
 fn read_index(file: &File) -> Result<OutputIndex, Box<dyn std::error::Error>> {

@@ -121,19 +121,25 @@ struct Partition {
 /// Frames that have not been written yet.
 struct Encoder {
     stream: StreamWriter<Vec<u8>>,
+    /// Of the last group. The next is likely as large, and a buffer that grows is copied.
+    taken_bytes: usize,
 }
 
 impl Encoder {
     /// The first frame.
     fn begin(schema: &SchemaRef, options: IpcWriteOptions, batch: &RecordBatch) -> Result<Self> {
         let header = vec![0; HEADER_BYTES];
-        let mut encoder = Self { stream: StreamWriter::try_new_with_options(header, schema, options)? };
+        let mut encoder =
+            Self { stream: StreamWriter::try_new_with_options(header, schema, options)?, taken_bytes: 0 };
         encoder.stream.write(batch)?;
         encoder.seal(0);
         Ok(encoder)
     }
 
     fn write(&mut self, batch: &RecordBatch) -> Result<()> {
+        let expected = std::mem::take(&mut self.taken_bytes);
+        self.stream.get_mut().reserve_exact(expected + expected / 4);
+
         let start = self.open();
         self.stream.write(batch)?;
         self.seal(start);
@@ -163,6 +169,7 @@ impl Encoder {
     }
 
     fn take(&mut self) -> Vec<u8> {
+        self.taken_bytes = self.bytes();
         std::mem::take(self.stream.get_mut())
     }
 }
