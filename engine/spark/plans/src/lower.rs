@@ -170,7 +170,16 @@ impl Resolver<'_> {
             let way = (function.params.partition_by.clone(), function.params.order_by.clone());
             match operators.iter_mut().find(|(known, _)| *known == way) {
                 Some((_, functions)) => functions.push(over_columns.data.alias(&id)),
-                None => operators.push((way, vec![over_columns.data.alias(&id)])),
+                None => {
+                    // Rows that are sorted by more keys need no second sort by fewer.
+                    let coarser = operators.iter().position(|((keys, order), _)| {
+                        *keys == way.0 && !order.is_empty() && way.1.starts_with(order)
+                    });
+                    operators.insert(
+                        coarser.unwrap_or(operators.len()),
+                        (way, vec![over_columns.data.alias(&id)]),
+                    );
+                }
             }
             pairs.push((window, by_id(&id)));
         }
