@@ -118,6 +118,7 @@ JOBS = {
         in_sql("SELECT uid, array_join(sort_array(collect_list(token)), '') FROM events GROUP BY uid"),
     ),
     "cube": Job("SELECT coalesce(uid, 0), dom, count(*) FROM events GROUP BY CUBE (uid, dom)"),
+    "rollup_distinct": Job("SELECT coalesce(dom, 30), count(DISTINCT token) FROM events GROUP BY ROLLUP (dom)"),
     "pivot": Job(
         f"PIVOT events ON kind IN {tuple(range(300))} USING sum(dom) GROUP BY uid",
         lambda spark, _: spark.table("events").groupBy("uid").pivot("kind", list(range(300))).sum("dom"),

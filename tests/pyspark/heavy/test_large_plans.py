@@ -53,6 +53,16 @@ def test_pivots(keys, calls):
     )
 
 
+@pytest.mark.parametrize(
+    "calls", ["count(DISTINCT k)", "count(DISTINCT x); sum(k); first(s); grouping_id()", "median(x); mode(n)"]
+)
+def test_grouping_sets(calls):
+    totals = [F.grouping("s"), *map(F.expr, calls.split("; "))]
+    sets = [["s"], ["k", "s"], ["s"], []]
+    assert_same_as_small(lambda rows: rows.groupingSets(sets, "k", "s").agg(*totals), "Expand")
+    assert_same_as_small(lambda rows: rows.cube("s", F.col("n") % 2).agg(*totals).where("s IS NULL"), "Expand")
+
+
 def test_a_pivot_finds_null_among_its_values():
     assert_same_as_small(lambda _: spark.range(99).selectExpr(*COLUMNS).groupBy("k").pivot("s").count(), "pivot_cells")
     assert_same_as_small(lambda _: spark.range(99).selectExpr(*COLUMNS).crosstab("k", "s"), "pivot_cells")

@@ -1,7 +1,7 @@
 //! Groups and their aggregates.
 
-use super::grouping_sets::{self, canonical};
-use super::large_groups::needs_expand;
+use super::grouping_sets::{self, ExpandedSets, canonical};
+use super::large_groups::{keeps_values, needs_expand};
 use super::select::at_place;
 use crate::expression::{Names, Value};
 use crate::faults::{Fault, Result};
@@ -172,8 +172,18 @@ impl Resolver<'_> {
                 None => **expr = grouping_sets::with_bits(std::mem::take(*expr), &keys, &set_id, sets)?,
             }
         }
-        let is_large = sets.is_none() && self.is_large(&rows);
-        self.bound_states(&mut rows, &mut exprs, is_large.then_some(&key_columns))?;
+        let is_large = self.is_large(&rows);
+        let expanded = match sets {
+            Some(sets) if is_large && keeps_values(&exprs, &rows) => {
+                ExpandedSets::of(&mut rows, &ids, sets, &set_id)?
+            }
+            _ => None,
+        };
+        let sets = sets.filter(|_| expanded.is_none());
+        let group_by = expanded.as_ref().map_or(&key_columns, |expanded| &expanded.keys);
+
+        let is_large = is_large && sets.is_none();
+        self.bound_states(&mut rows, &mut exprs, is_large.then_some(group_by))?;
 
         // Without input Spark has no row for the empty set, unless that is all that is asked for.
         let drops_empty =
@@ -187,12 +197,12 @@ impl Resolver<'_> {
         let functions: Vec<Expr> = calls.iter().flat_map(|call| parts([call], is_aggregate)).collect();
         let (plan, columns) = match query {
             Some(query) => self.stream_aggregate(query, &mut rows, (&groups.keys, &ids), functions)?,
-            None if is_large && needs_expand(&functions, &key_columns, &rows) => {
-                self.expanded(&mut rows, &key_columns, functions)?
+            None if is_large && needs_expand(&functions, group_by, &rows) => {
+                self.expanded(&mut rows, group_by, functions)?
             }
             None => {
                 let sets = sets.map(|sets| (sets, set_id.as_str()));
-                aggregated(std::mem::take(&mut rows.plan), &key_columns, sets, functions)?
+                aggregated(std::mem::take(&mut rows.plan), group_by, sets, functions)?
             }
         };
         for ((written, call), column) in written.into_iter().zip(calls).zip(columns) {
@@ -203,6 +213,9 @@ impl Resolver<'_> {
             pairs.push((written, value.data));
         }
         let mut grouped = Rows::new(plan, groups.keys.iter().filter_map(|key| key.column.clone()).collect());
+        if let Some(expanded) = expanded {
+            grouped.extend(expanded.outputs)?;
+        }
         grouped.is_one_partition = rows.has_one_partition();
         grouped.stream = rows.stream.map(|stream| crate::Stream { is_aggregated: true, ..stream });
         for count in replaced(Vec::from_iter(count), &pairs)? {

@@ -1,11 +1,13 @@
-//! `grouping()` and `grouping_id()`, and when two keys are the same.
+//! `grouping()` and `grouping_id()`, grouping sets as plain keys, and when two keys are the same.
 
 use crate::faults::{Fault, Result};
 use crate::lower::{parts, replaced};
-use crate::scope::by_id;
+use crate::rows::Rows;
+use crate::scope::{by_id, new_id};
 use arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TreeNode};
-use datafusion::logical_expr::{BinaryExpr, Expr, Operator, cast, lit};
+use datafusion::logical_expr::{BinaryExpr, Expr, Operator, case, cast, lit};
+use firesteel_operators::{Expand, Slot};
 use std::collections::HashSet;
 
 /// The bits of a BIGINT.
@@ -62,6 +64,56 @@ fn operands(mut expr: Expr, kind: &str) -> Vec<Expr> {
     }
 }
 
+/// The key that the sets name first has the highest bit in DataFusion's number of a set.
+fn keys_by_bit(sets: &[Vec<usize>]) -> Vec<usize> {
+    let mut seen = HashSet::new();
+    sets.iter().flatten().copied().filter(|at| seen.insert(*at)).collect()
+}
+
+/// Grouping sets as Spark plans them: rows are copied for each set, and an ordinary aggregate follows.
+pub struct ExpandedSets {
+    pub keys: Vec<Expr>,
+    /// To add above the aggregate: the keys under their own ids, and the number of the set.
+    pub outputs: Vec<(Expr, String)>,
+}
+
+impl ExpandedSets {
+    /// `None` unless there are keys, which all differ and are in a set.
+    pub fn of(rows: &mut Rows, ids: &[String], sets: &[Vec<usize>], set_id: &str) -> Result<Option<Self>> {
+        let named = keys_by_bit(sets);
+        let used: HashSet<_> = named.iter().map(|at| &ids[*at]).collect();
+        if used.len() < ids.len() || !(1..=KEYS_MAX).contains(&ids.len()) {
+            return Ok(None);
+        }
+
+        let slot = |(at, id): (usize, &String)| {
+            let with_key = (0..).zip(sets).filter(|(_, set)| set.contains(&at));
+            Slot { name: new_id("key"), sources: with_key.map(|(index, _)| (index, id.clone())).collect() }
+        };
+        let expand = Expand {
+            sets: sets.len() as i32,
+            set_column: new_id("set"),
+            slots: ids.iter().enumerate().map(slot).collect(),
+        };
+
+        let mut number = case(by_id(&expand.set_column));
+        for (index, set) in (0_i32..).zip(sets) {
+            number.when(
+                lit(index),
+                lit(named.iter().fold(0_u64, |bits, at| bits << 1 | u64::from(!set.contains(at)))),
+            );
+        }
+
+        let mut keys: Vec<_> = expand.slots.iter().map(|slot| by_id(&slot.name)).collect();
+        let mut outputs: Vec<_> = keys.iter().cloned().zip(ids.iter().cloned()).collect();
+        keys.push(by_id(&expand.set_column));
+        outputs.push((number.otherwise(lit(0_u64))?, set_id.to_owned()));
+
+        rows.step(|plan| expand.above(plan))?;
+        Ok(Some(Self { keys, outputs }))
+    }
+}
+
 /// Rewrites each call of `grouping` into bits of `set_id`, which is DataFusion's number of a row's set.
 pub fn with_bits(expr: Expr, keys: &[Expr], set_id: &str, sets: Option<&[Vec<usize>]>) -> Result<Expr> {
     let calls = parts(
@@ -79,9 +131,8 @@ pub fn with_bits(expr: Expr, keys: &[Expr], set_id: &str, sets: Option<&[Vec<usi
             let message = format!("grouping_id() has bits for {KEYS_MAX} keys, not for {}", asked.len());
             return Err(Fault::new("GROUPING_SIZE_LIMIT_EXCEEDED", "54000", message));
         }
-        // The key that the sets name first has the highest bit there. One that no set has is always left out.
-        let mut seen = HashSet::new();
-        let named: Vec<usize> = sets.iter().flatten().copied().filter(|at| seen.insert(*at)).collect();
+        // A key that no set has is always left out.
+        let named = keys_by_bit(sets);
         let mut bits = lit(0_i64);
         for (shift, key) in asked.iter().rev().enumerate() {
             let Some(at) = keys.iter().position(|known| canonical(known) == canonical(key)) else {

@@ -2,6 +2,7 @@
 
 use super::group::aggregated;
 use crate::faults::{Fault, Result};
+use crate::lower::{has, is_aggregate, is_window, parts};
 use crate::position::{count_among, index_among};
 use crate::resolve::Resolver;
 use crate::rows::{Key, Rows};
@@ -129,6 +130,17 @@ impl Resolver<'_> {
         }
         Ok((plan, columns))
     }
+}
+
+/// Whether an aggregate in it keeps the values of its group. Rows are then copied for grouping sets, so its arguments have to be the
+/// same for each copy.
+pub(super) fn keeps_values(exprs: &[&mut Expr], rows: &Rows) -> bool {
+    let calls = parts(exprs.iter().map(|expr| &**expr), is_aggregate);
+    let is_list = |call: &Expr| call.get_type(rows.plan.schema()).is_ok_and(|own| own.is_nested());
+    let differs = |call: &Expr| {
+        call.is_volatile() || has(call, |part| is_window(part) || functions::Position::of(part).is_some())
+    };
+    calls.iter().any(|call| distinct_call(call).is_some() || is_list(call)) && !calls.iter().any(differs)
 }
 
 /// One whose result is small, and which skips NULLs.
