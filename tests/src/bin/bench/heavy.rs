@@ -16,6 +16,7 @@ const LOOK: Duration = Duration::from_millis(50);
 
 /// A peer is stopped at so many times our CPU time, because Spark needs days for some frames. The ratio is then an upper bound.
 const PEER_FACTOR_MAX: f64 = 8.0;
+const PEER_EXIT_TIMEOUT: Duration = Duration::from_secs(30);
 const DELTA_FLAGS: &str = "--conf spark.sql.extensions=io.delta.sql.DeltaSparkSessionExtension \
     --conf spark.sql.catalog.spark_catalog=org.apache.spark.sql.delta.catalog.DeltaCatalog";
 
@@ -60,7 +61,11 @@ fn measure(command: &mut Command, dir: &Path, cpu_max: f64) -> Figures {
     }
 
     // What a peer leaves running would count for the next job.
-    while cpu_max.is_finite() && clocks().any(|(pid, _)| !before.contains_key(&pid)) {
+    let deadline = Instant::now() + PEER_EXIT_TIMEOUT;
+    while cpu_max.is_finite()
+        && Instant::now() < deadline
+        && clocks().any(|(pid, _)| !before.contains_key(&pid))
+    {
         std::thread::sleep(LOOK);
     }
 
