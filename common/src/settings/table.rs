@@ -104,9 +104,9 @@ table! {
                 read: |text| within(text, 0.0..=1e6).filter(|factor| *factor == 0.0 || *factor >= 1.0),
             },
             Engine, "firesteel.skew.factor", "4",
-            "a task of a staged query's join with so many times more to read than the median is shared out; 0: none";
+            "a task of a staged query's join with so many times more to read than the median is shared out; 0: none, and no hot key is split";
         SKEW_BYTES: usize = BYTES, Engine, "firesteel.skew.minSize", "64m",
-            "but not if it has less than that to read";
+            "a task or a hot key with less than that stays whole";
         SHUFFLE_COMPRESSION: Compression = COMPRESSIONS, Engine, "firesteel.shuffle.compression", "auto",
             "how rows are compressed between executors";
         SHUFFLE_INLINE: usize = Type {

@@ -10,7 +10,9 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::collect;
 use datafusion::physical_planner::PhysicalPlanner;
 use firesteel_operators::physical_planner;
-use firesteel_runtime::plans::optimized::{Prelude, Shared, Sharing, SkewPlanner, SplitsHotKeys, optimized};
+use firesteel_runtime::plans::optimized::{
+    Prelude, Shared, Sharing, SkewPlanner, SplitsHotKeys, Splittable, optimized,
+};
 use firesteel_runtime::plans::rules::{with_functions, with_rules};
 use std::sync::Arc;
 
@@ -42,8 +44,15 @@ impl InProcess {
         let plan = optimized(&state, &plan, Sharing::Required).await.unwrap().plan;
         let expected = sorted_rows(&self.rows(&plan).await);
 
-        let split =
-            SkewPlanner { session: &state, slots: 8, bytes_min: 1.0 }.split(plan, self).await.unwrap();
+        let split = SkewPlanner {
+            session: &state,
+            slots: 8,
+            bytes_min: 1.0,
+            splittable: Splittable::JoinsAndWindows,
+        }
+        .split(plan, self)
+        .await
+        .unwrap();
         assert!(sorted_rows(&self.rows(&split).await) == expected, "{query}");
         split.to_string().contains("SplitHotKeys")
     }

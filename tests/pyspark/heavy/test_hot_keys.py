@@ -60,6 +60,16 @@ def test_a_key_stays_whole_where_that_shows(tmp_path):
     assert len(list(tmp_path.glob("t/k=7/*.parquet"))) == 1
 
 
+@pytest.mark.parametrize("kind, order", [("parquet", None), ("parquet", "id"), ("delta", None)])
+def test_a_write_of_a_table_splits_keys(tmp_path, kind, order):
+    spark.conf.set("spark.sql.files.openCostInBytes", 1)
+    ranked = spark.sql(f"SELECT id, rank() OVER ({BY_TIME}) AS r FROM events")
+    (ranked.orderBy(order) if order else ranked).write.save(f"{tmp_path}/t", kind)
+
+    spark.conf.set("spark.sql.files.openCostInBytes", 1 << 22)
+    assert sorted(spark.read.load(f"{tmp_path}/t", kind).collect()) == sorted(ranked.collect())
+
+
 def test_a_running_sum_of_doubles_ends_at_its_total():
     spark.conf.set("spark.sql.files.openCostInBytes", 1)
     until = "sum(sqrt(id)) OVER (ORDER BY id ROWS BETWEEN UNBOUNDED PRECEDING AND {})".format

@@ -40,5 +40,6 @@ fn hot_keys_are_split_among_executors() {
 
     let status = status(&cluster, &only_application(&cluster));
     let split = items(&status, "jobs").filter(|job| job["stages"].to_string().contains("split hot keys"));
-    assert_eq!(split.count(), 8, "one for each query");
+    // A job shows the stages of its last run, and the window below a sorted write is an earlier one.
+    assert_eq!(split.count(), 10, "one for each query, and for each unsorted write of a table");
 }

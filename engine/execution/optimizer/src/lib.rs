@@ -17,7 +17,7 @@ mod statistics;
 pub use sampled::with_sampled_inputs_shared;
 pub use shared::{Shared, SharedRows, materialized, materialized_parts};
 pub use sides::with_settled_sides;
-pub use skew::{Prelude, SkewPlanner, SplitsHotKeys};
+pub use skew::{Prelude, SkewPlanner, SplitsHotKeys, Splittable};
 
 use datafusion::catalog::Session;
 use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};

@@ -46,6 +46,36 @@ pub trait Prelude: Send {
     async fn keep(&mut self, part: &Shared) -> Result<u64>;
 }
 
+/// Which operators may split a key. Scripts rely on its rows' being together where they can see that.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Splittable {
+    Nothing,
+    /// As Spark's adaptive execution does. A window leaves the rows of a key in one partition, in their order.
+    Joins,
+    JoinsAndWindows,
+}
+
+impl Splittable {
+    /// For a shared part that any node of the plan may read.
+    pub fn anywhere_in(self, plan: &LogicalPlan) -> Result<Self> {
+        Ok(if crate::has(plan, may_observe_partitions)? { Self::Nothing } else { self })
+    }
+
+    /// For each of the [`candidates`], in their order.
+    fn of_candidates(self, node: &LogicalPlan, are_allowed: &mut Vec<bool>) {
+        let below = match node {
+            _ if may_observe_partitions(node) => Self::Nothing,
+            // It brings its groups together itself.
+            LogicalPlan::Aggregate(_) => Self::JoinsAndWindows,
+            _ => self,
+        };
+        node.inputs().into_iter().for_each(|input| below.of_candidates(input, are_allowed));
+
+        let needed = if matches!(node, LogicalPlan::Window(_)) { Self::JoinsAndWindows } else { Self::Joins };
+        are_allowed.extend(is_candidate(node).then_some(self >= needed));
+    }
+}
+
 #[derive(Clone, Copy)]
 pub struct SkewPlanner<'a> {
     pub session: &'a dyn Session,
@@ -53,16 +83,17 @@ pub struct SkewPlanner<'a> {
     pub slots: usize,
     /// A key with less is left alone.
     pub bytes_min: f64,
+    /// What the reader or the writer of the result allows.
+    pub splittable: Splittable,
 }
 
 fn is_candidate(node: &LogicalPlan) -> bool {
     matches!(node, LogicalPlan::Window(_)) || shuffled_join(node).is_some()
 }
 
-/// A write's files and a function of partitions show which rows are together, and scripts rely on a key's being so.
+/// Such as `mapPartitions`.
 fn may_observe_partitions(node: &LogicalPlan) -> bool {
-    matches!(node, LogicalPlan::Dml(_) | LogicalPlan::Copy(_) | LogicalPlan::Extension(_))
-        && added_columns(node).is_none()
+    matches!(node, LogicalPlan::Extension(_)) && added_columns(node).is_none()
 }
 
 /// Inputs come first.
@@ -91,7 +122,6 @@ impl SkewPlanner<'_> {
             && config.target_partitions() > 1
             && config.get_extension::<SplitsHotKeys>().is_some()
             && plan.exists(|node| Ok(is_candidate(node)))?
-            && !crate::has(plan, may_observe_partitions)?
             && !crate::is_special(plan)?)
     }
 
@@ -104,8 +134,12 @@ impl SkewPlanner<'_> {
         plan = measured(plan, self.session).await?;
         let limited = window::limited_columns(&plan)?;
         let all = candidates(&plan)?;
+        let mut are_allowed = Vec::new();
+        self.splittable.of_candidates(&plan, &mut are_allowed);
 
-        for (number, original) in all.iter().enumerate().take(OPERATORS_MAX) {
+        for (number, original) in
+            all.iter().enumerate().filter(|(at, _)| are_allowed[*at]).take(OPERATORS_MAX)
+        {
             // Of each input. `None` for one that is small, or too dear to sample.
             let origins = match (original, shuffled_join(original)) {
                 (LogicalPlan::Window(window), _) => [self.window_origin(window, &limited), None],

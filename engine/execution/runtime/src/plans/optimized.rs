@@ -1,6 +1,6 @@
 //! From a query to the plans that one process would run.
 
-pub use firesteel_optimizer::{Improved, Prelude, Shared, SkewPlanner, SplitsHotKeys};
+pub use firesteel_optimizer::{Improved, Prelude, Shared, SkewPlanner, SplitsHotKeys, Splittable};
 
 use super::rules::rules_after_materializing;
 use crate::settings::{Rule, is_on};

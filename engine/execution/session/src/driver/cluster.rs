@@ -32,7 +32,9 @@ use firesteel_engine_core::{Policy, Speculation};
 use firesteel_runtime::error_text::friendly;
 use firesteel_runtime::notices::Notices;
 use firesteel_runtime::parcels::{Outbox, Parcel};
-use firesteel_runtime::plans::optimized::{Improved, Sharing, after_shared, logical_text, optimized};
+use firesteel_runtime::plans::optimized::{
+    Improved, Sharing, Splittable, after_shared, logical_text, optimized,
+};
 use firesteel_runtime::settings::{Mode, Settings};
 use firesteel_runtime::shuffle::OutputReader;
 use firesteel_runtime::transport::ApplicationChannels;
@@ -378,7 +380,7 @@ impl Backend for ClusterBackend {
         let query = Query { cluster: self, session, settings, query, optimized_by: None, job, outputs };
         let mut prelude = PreludeRuns::new(query, &state);
         // Who reads the cache may observe its partitions.
-        prelude.splits_hot_keys = false;
+        prelude.splittable = Splittable::Nothing;
         let plan = self.with_killings(&killed, Box::pin(prelude.run(&improved)).await).await?;
 
         let query = Query { query: &plan, optimized_by: Some(&improved.rules), ..query };

@@ -15,7 +15,8 @@ use datafusion::execution::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use firesteel_operators::RangePartitioning;
 use firesteel_operators::batches::used_bytes;
-use firesteel_runtime::plans::optimized::{Improved, Prelude, Shared, SkewPlanner};
+use firesteel_runtime::plans::optimized::{Improved, Prelude, Shared, SkewPlanner, Splittable};
+use firesteel_sources::write::shows_partitions;
 use futures::TryStreamExt;
 use std::sync::Arc;
 
@@ -27,7 +28,7 @@ pub(super) struct PreludeRuns<'a> {
     state: &'a SessionState,
     /// What the rest of the query reads.
     pub kept: Vec<Arc<KeptOutputs>>,
-    pub splits_hot_keys: bool,
+    pub splittable: Splittable,
     /// Why the planner has been stopped.
     failure: Option<RunError>,
 }
@@ -38,28 +39,40 @@ impl<'a> PreludeRuns<'a> {
             query: Query { optimized_by: Some(&[]), ..query },
             state,
             kept: Vec::new(),
-            splits_hot_keys: query.settings.skew_factor > 0.0,
+            splittable: if shows_partitions(query.query) {
+                Splittable::Joins
+            } else {
+                Splittable::JoinsAndWindows
+            },
             failure: None,
         }
     }
 
     /// Returns the rest of the query.
     pub async fn run(&mut self, improved: &Improved) -> Result<LogicalPlan, RunError> {
-        // Their hot keys stay whole: the rest of the query may observe their partitions.
+        let mut in_parts = self.splittable.anywhere_in(&improved.plan)?;
         for part in &improved.shared {
-            self.sample_ranges(&part.plan).await?;
-            self.compute(part).await?;
+            in_parts = in_parts.anywhere_in(&part.plan)?;
         }
-        self.sampled(&improved.plan).await
+
+        for Shared { plan, rows } in &improved.shared {
+            let plan = self.sampled(plan, in_parts).await?;
+            self.compute(&Shared { plan, rows: Arc::clone(rows) }).await?;
+        }
+        self.sampled(&improved.plan, self.splittable).await
     }
 
-    async fn sampled(&mut self, plan: &LogicalPlan) -> Result<LogicalPlan, RunError> {
+    async fn sampled(&mut self, plan: &LogicalPlan, splittable: Splittable) -> Result<LogicalPlan, RunError> {
         self.sample_ranges(plan).await?;
 
         let Query { cluster, settings, .. } = self.query;
-        let mut planner =
-            SkewPlanner { session: self.state, slots: usize::MAX, bytes_min: settings.skew_bytes_min as f64 };
-        if !self.splits_hot_keys || !planner.may_split(plan)? {
+        let mut planner = SkewPlanner {
+            session: self.state,
+            slots: usize::MAX,
+            bytes_min: settings.skew_bytes_min as f64,
+            splittable,
+        };
+        if settings.skew_factor == 0.0 || !planner.may_split(plan)? {
             return Ok(plan.clone());
         }
 

@@ -8,7 +8,7 @@ mod progress;
 
 pub use commit::{Cleanup, CommitExec, CommitMessage, CommitProtocol, Committer, WriteRun};
 pub use exec::{WriteExec, into_attempt, with_run};
-pub use plan::{WritePlan, directory_write};
+pub use plan::{WritePlan, directory_write, shows_partitions};
 pub use progress::{CommitPhase, CommitProgress};
 
 use crate::directory::Directory;
@@ -33,6 +33,11 @@ pub trait DataWriter: fmt::Debug + Send + Sync {
     /// Whether it stores U+FFFD for [invalid bytes](crate::invalid_utf8).
     fn decodes_strings(&self) -> bool {
         false
+    }
+
+    /// Whether readers may depend on which rows share a partition, and on their order: those of a topic or of a CSV file do.
+    fn shows_partitions(&self) -> bool {
+        true
     }
 
     /// A partition may be written by several attempts, also at once; the message of one of them is committed.

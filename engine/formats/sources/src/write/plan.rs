@@ -9,7 +9,7 @@ use arrow::datatypes::SchemaRef;
 use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::{TableReference, internal_err};
-use datafusion::datasource::provider_as_source;
+use datafusion::datasource::{provider_as_source, source_as_provider};
 use datafusion::error::Result;
 use datafusion::logical_expr::dml::InsertOp;
 use datafusion::logical_expr::{DmlStatement, Expr, LogicalPlan, TableType, WriteOp};
@@ -20,6 +20,7 @@ use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::{Distribution, ExecutionPlan, ExecutionPlanProperties};
 use firesteel_macros::outline_futures;
 use firesteel_operators::{Arrangement, Spread};
+use std::any::Any;
 use std::sync::Arc;
 
 /// A write that has not begun.
@@ -110,6 +111,15 @@ impl WritePlan {
         let columns = (0..given.fields().len()).map(fitted).collect::<Result<Vec<_>>>()?;
         Ok(Arc::new(ProjectionExec::try_new(columns, input)?))
     }
+}
+
+/// Whether a statement writes to where [partitions show](DataWriter::shows_partitions).
+pub fn shows_partitions(statement: &LogicalPlan) -> bool {
+    let LogicalPlan::Dml(insert) = statement else { return matches!(statement, LogicalPlan::Copy(_)) };
+    let Ok(table) = source_as_provider(&insert.target) else { return true };
+
+    let target = (table.as_ref() as &dyn Any).downcast_ref::<WriteTarget>();
+    target.is_none_or(|WriteTarget { write, .. }| write.writer.shows_partitions())
 }
 
 fn column(input: &Arc<dyn ExecutionPlan>, at: usize) -> Arc<dyn PhysicalExpr> {

@@ -88,6 +88,10 @@ impl DataWriter for FileWriter {
         matches!(self.format.as_str(), "csv" | "json" | "text")
     }
 
+    fn shows_partitions(&self) -> bool {
+        !self.partition_by.is_empty() || !matches!(self.format.as_str(), "parquet" | "orc")
+    }
+
     fn encode(&self) -> Result<Vec<u8>> {
         to_json(self)
     }

@@ -95,6 +95,10 @@ impl DataWriter for LakeWriter {
         &self.format
     }
 
+    fn shows_partitions(&self) -> bool {
+        false
+    }
+
     fn encode(&self) -> Result<Vec<u8>> {
         to_json(self)
     }
