@@ -139,3 +139,15 @@ def test_what_large_plans_must_not_break():
 
     rows.join(spark.range(30), "id").repartitionByRange(3, "id").createOrReplaceTempView("ranged")
     assert spark.sql("SELECT (SELECT max(id) FROM ranged)").first()[0] == 29
+
+
+def test_the_last_window_orders_the_rows():
+    ranks = ", ".join(f"rank() OVER (ORDER BY {order})" for order in ["id", "o", "id, k"])
+    assert spark.sql(f"SELECT id, {ranks} FROM VALUES (1, 0, 2), (2, 0, 1) t(id, k, o)").first() == (1, 1, 2, 1)
+
+
+def test_a_window_keeps_a_single_partition(tmp_path):
+    spark.conf.set(SMALL_BYTES, 1)
+    rows = spark.range(600).selectExpr(*COLUMNS).coalesce(1)
+    rows.selectExpr("rank() OVER (PARTITION BY n ORDER BY id) AS r").write.parquet(f"{tmp_path}/t")
+    assert [pq.read_table(path).num_rows for path in tmp_path.glob("t/*.parquet")] == [600]

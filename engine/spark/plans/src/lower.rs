@@ -171,14 +171,12 @@ impl Resolver<'_> {
             match operators.iter_mut().find(|(known, _)| *known == way) {
                 Some((_, functions)) => functions.push(over_columns.data.alias(&id)),
                 None => {
-                    // Rows that are sorted by more keys need no second sort by fewer.
-                    let coarser = operators.iter().position(|((keys, order), _)| {
+                    // Rows that are sorted by more keys need no second sort by fewer. It passes no other window, whose order would then be the last.
+                    let coarser = operators.iter().rev().take_while(|((keys, order), _)| {
                         *keys == way.0 && !order.is_empty() && way.1.starts_with(order)
                     });
-                    operators.insert(
-                        coarser.unwrap_or(operators.len()),
-                        (way, vec![over_columns.data.alias(&id)]),
-                    );
+                    let place = operators.len() - coarser.count();
+                    operators.insert(place, (way, vec![over_columns.data.alias(&id)]));
                 }
             }
             pairs.push((window, by_id(&id)));
@@ -187,7 +185,7 @@ impl Resolver<'_> {
             rows.step(|plan| Window::try_new(functions, Arc::new(plan)).map(LogicalPlan::Window))?;
             let is_one_partition = partition_by.is_empty() || rows.has_one_partition();
             // A window leaves its rows sorted. Scripts rely on that where all are in one partition.
-            if partition_by.is_empty() || self.is_small(rows) {
+            if is_one_partition || self.is_small(rows) {
                 let sorts = partition_by.into_iter().map(|key| key.sort(true, true)).chain(order_by);
                 let keys: Vec<Key> = sorts.filter_map(|sort| Key::of(&sort)).collect();
                 // Spark's sort is stable.
