@@ -329,3 +329,27 @@ def test_an_insert_of_any_schema_shifts_no_time(t):
     with refused("TIMESTAMP_NTZ"):
         t.sql(insert)
     assert t.sql("SELECT unix_micros(at) FROM $t") == [(0,)]
+
+
+@formats("delta", "iceberg")
+def test_only_the_target_qualifies_an_assigned_column(t):
+    t.create("AS SELECT 'top' AS v, struct('inner' AS v) AS s")
+    for column in ["s.s", "typo.v"]:
+        with refused("no column"):
+            t.sql(f"UPDATE $t SET {column} = NULL")
+
+    t.sql("UPDATE $t AS s SET s.v = 'new'")
+    assert t.sql() == [("new", ("inner",))]
+
+
+@formats("iceberg")
+def test_a_merge_with_evolution_rounds_nothing(t):
+    def merge(assignments):
+        source = "(SELECT 2.75D AS n, 1.23456789012D AS x) u"
+        t.sql(f"MERGE WITH SCHEMA EVOLUTION INTO $t USING {source} ON true WHEN MATCHED THEN UPDATE SET {assignments}")
+
+    t.create("AS SELECT 1 AS n, 1F AS x")
+    with refused("cannot change"):
+        merge("*")
+    merge("n = int(u.n), x = u.x")
+    assert t.sql() == [(2, 1.23456789012)]

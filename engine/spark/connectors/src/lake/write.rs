@@ -253,8 +253,12 @@ impl RowLevelWrite for LakeWrite {
         Ok(Box::new(LakeFiles { open: self.open.clone(), scanner, files: Arc::clone(&self.files) }))
     }
 
-    fn evolve(&mut self, columns: &[Field]) -> Result<(), Condition> {
-        self.merge_schema(columns, OtherTypes::Cast)
+    fn evolve(&mut self, columns: &[Field], copied: &[Field]) -> Result<(), Condition> {
+        self.merge_schema(columns, OtherTypes::Cast)?;
+        if self.open.format.widens_in_merge() {
+            self.merge_schema(copied, OtherTypes::Widened)?;
+        }
+        Ok(())
     }
 
     fn evolves_by_default(&self, cx: &StatementContext<'_>) -> bool {

@@ -1,7 +1,9 @@
 //! `MERGE`. The new rows come from three joins: matched rows, target rows without a match, and source rows without one. So each kind of
 //! clause sees only the tables that it may name, and no join has to hold the target.
 
-use super::rewrite::{Branch, CLAUSE, Effect, MissingFields, NO_CLAUSE, Rewrite, check_written, locate};
+use super::rewrite::{
+    Branch, CLAUSE, Effect, MissingFields, NO_CLAUSE, Rewrite, check_written, locate, qualifier,
+};
 use super::trees::{self, TRUE, call, count, grouped, join, named};
 use super::{RowLevelError, RowLevelWrite, Target, commit_after};
 use firesteel_lake::definition::index_of;
@@ -49,7 +51,7 @@ pub fn merge(cx: &StatementContext<'_>, table: Target, merge: Merge) -> Result<O
     let (source_columns, evolves) =
         (cx.resolve(&merge.source)?.fields(), merge.evolves_schema || transaction.evolves_by_default(cx));
     if evolves {
-        evolve(transaction.as_mut(), &merge, &source_columns)?;
+        evolve(transaction.as_mut(), &merge, &qualifier(&merge.target, &name), &source_columns)?;
     }
     let rewrite = Rewrite::new(cx, merge.target.clone(), name, transaction.as_mut())?;
     let merging = merging(cx, &rewrite, merge, &source_columns, evolves)?;
@@ -124,11 +126,7 @@ fn merging<'r>(
             let values = rewrite.values(&assignments, input, missing)?;
             Ok((
                 condition,
-                if inserts {
-                    inserted(cx, &rewrite.columns, &assignments, values)?
-                } else {
-                    Effect::Update(values)
-                },
+                if inserts { inserted(cx, rewrite, &assignments, values)? } else { Effect::Update(values) },
             ))
         };
         clauses.into_iter().map(clause).collect::<Result<Clauses, Condition>>()
@@ -148,12 +146,12 @@ fn merging<'r>(
 /// A column that an `INSERT` leaves out gets its default.
 fn inserted(
     cx: &StatementContext<'_>,
-    columns: &[Field],
+    rewrite: &Rewrite<'_>,
     assignments: &[ColumnAssignment],
     values: Vec<Option<Expression>>,
 ) -> Result<Effect, Condition> {
     if let Some(nested) =
-        assignments.iter().find(|one| locate(columns, &one.column).is_some_and(|(_, path, _)| path.len() > 1))
+        assignments.iter().find(|one| rewrite.locate(one).is_some_and(|(_, path, _)| path.len() > 1))
     {
         let message = format!("INSERT takes whole columns, and `{}` is a field", nested.column.join("."));
         return Err(RowLevelError::NestedInsert.condition(message));
@@ -162,7 +160,7 @@ fn inserted(
         None if column.default_sql().is_some() => cx.column_default(column).map(Some),
         value => Ok(value),
     };
-    values.into_iter().zip(columns).map(value).collect::<Result<_, _>>().map(Effect::Insert)
+    values.into_iter().zip(&rewrite.columns).map(value).collect::<Result<_, _>>().map(Effect::Insert)
 }
 
 impl Merging<'_> {
@@ -299,18 +297,31 @@ fn check_clauses(merge: &Merge) -> Result<(), Condition> {
 }
 
 /// Schema evolution: the table gets the source's columns and fields that a clause assigns.
-fn evolve(transaction: &mut dyn RowLevelWrite, merge: &Merge, source: &[Field]) -> Result<(), Condition> {
-    let is_assigned = |column: &&Field| {
-        merge.matched.iter().chain(&merge.not_matched).any(|clause| match &clause.action {
-            MergeAction::Delete => false,
-            MergeAction::AssignAll => true,
-            MergeAction::Assign(all) => all.iter().any(|one| {
-                locate(std::slice::from_ref(*column), &one.column)
-                    .is_some_and(|(_, path, _)| one.column.len() - path.len() < 2)
-            }),
-        })
+fn evolve(
+    transaction: &mut dyn RowLevelWrite,
+    merge: &Merge,
+    qualifier: &str,
+    source: &[Field],
+) -> Result<(), Condition> {
+    let assigned_by = |counts: fn(&ColumnAssignment) -> bool| {
+        let is_assigned = |column: &&Field| {
+            merge.matched.iter().chain(&merge.not_matched).any(|clause| match &clause.action {
+                MergeAction::Delete => false,
+                MergeAction::AssignAll => true,
+                MergeAction::Assign(all) => all.iter().any(|one| {
+                    counts(one) && locate(std::slice::from_ref(*column), qualifier, &one.column).is_some()
+                }),
+            })
+        };
+        Vec::from_iter(source.iter().filter(is_assigned).cloned())
     };
-    transaction.evolve(&Vec::from_iter(source.iter().filter(is_assigned).cloned()))
+    transaction.evolve(&assigned_by(|_| true), &assigned_by(is_copy))
+}
+
+/// `SET t.price = s.price`
+fn is_copy(assignment: &ColumnAssignment) -> bool {
+    let last = |parts: &[String]| parts.last().map(|name| name.to_lowercase());
+    matches!(&assignment.value, Expression::Column { parts, .. } if last(parts) == last(&assignment.column))
 }
 
 fn not_in_source(column: &str) -> Condition {

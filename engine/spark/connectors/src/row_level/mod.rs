@@ -52,7 +52,8 @@ pub trait RowLevelWrite {
     fn target_files(&mut self, cx: &StatementContext<'_>) -> Result<Box<dyn TargetFiles>, Condition>;
 
     /// The table gets those of these columns and fields that it lacks.
-    fn evolve(&mut self, columns: &[Field]) -> Result<(), Condition> {
+    /// Those of them that are `copied` unchanged may also widen a column.
+    fn evolve(&mut self, columns: &[Field], copied: &[Field]) -> Result<(), Condition> {
         Err(Condition::unsupported("schema evolution of this table").instead("ALTER TABLE … ADD COLUMN"))
     }
 

@@ -261,8 +261,7 @@ impl<'p> Rewrite<'p> {
         let types = self.cx.resolve(&project(input.clone(), all.collect()))?.fields();
         let (mut values, mut assigned) = (vec![None; self.columns.len()], Vec::<Vec<String>>::new());
         for (assignment, given) in assignments.iter().zip(types) {
-            let (at, path, to) = locate(&self.columns, &assignment.column)
-                .ok_or_else(|| self.no_column(&assignment.column))?;
+            let (at, path, to) = self.locate(assignment).ok_or_else(|| self.no_column(&assignment.column))?;
             if assigned.iter().any(|other| other.starts_with(&path) || path.starts_with(other)) {
                 let message = format!("`{}` is assigned twice", path.join("."));
                 return Err(RowLevelError::AssignedTwice.condition(message));
@@ -284,6 +283,10 @@ impl<'p> Rewrite<'p> {
             assigned.push(path);
         }
         Ok(values)
+    }
+
+    pub fn locate(&self, assignment: &ColumnAssignment) -> Option<(usize, Vec<String>, &DataType)> {
+        locate(&self.columns, &qualifier(&self.target, &self.name), &assignment.column)
     }
 
     fn no_column(&self, column: &[String]) -> Condition {
@@ -330,8 +333,12 @@ pub enum MissingFields {
     Refused,
 }
 
-/// The column that an assignment names, the names down to its field, and that one's type. A table's name may stand in front.
-pub fn locate<'c>(columns: &'c [Field], parts: &[String]) -> Option<(usize, Vec<String>, &'c DataType)> {
+/// The column that an assignment names, the names down to its field, and that one's type. The [`qualifier`] may stand in front.
+pub fn locate<'c>(
+    columns: &'c [Field],
+    qualifier: &str,
+    parts: &[String],
+) -> Option<(usize, Vec<String>, &'c DataType)> {
     let from = |start: usize| {
         let at = index_of(columns, parts.get(start)?)?;
         let (mut field, mut path) = (&columns[at], vec![columns[at].name.clone()]);
@@ -342,7 +349,22 @@ pub fn locate<'c>(columns: &'c [Field], parts: &[String]) -> Option<(usize, Vec<
         }
         Some((at, path, &field.data_type))
     };
-    (0..parts.len()).find_map(from)
+
+    // A catalog and a database may come before it, and a column may not.
+    let place = parts
+        .iter()
+        .position(|part| part.to_lowercase() == qualifier)
+        .filter(|at| *at == 0 || index_of(columns, &parts[0]).is_none());
+    match place {
+        Some(at) if parts.get(at + 1).is_some_and(|name| index_of(columns, name).is_some()) => from(at + 1),
+        _ => from(0),
+    }
+}
+
+/// The target's alias, or else its own name.
+pub fn qualifier(target: &Relation, table: &[String]) -> String {
+    let name = if let Node::Alias { name, .. } = &target.node { name } else { table };
+    name.last().map(|name| name.to_lowercase()).unwrap_or_default()
 }
 
 /// The struct with another value at this path.

@@ -89,6 +89,11 @@ pub trait SparkFormat: LakeFormat {
         false
     }
 
+    /// Whether schema evolution in a `MERGE` widens a column, instead of casting the values.
+    fn widens_in_merge(&self) -> bool {
+        false
+    }
+
     /// The constraints of a table, beside `NOT NULL` and the lengths of strings.
     fn row_checks(&self, definition: &Definition) -> Result<Vec<RowCheck<String>>, Condition> {
         Ok(Vec::new())
@@ -108,7 +113,11 @@ pub trait SparkFormat: LakeFormat {
     }
 }
 
-impl SparkFormat for firesteel_iceberg::Iceberg {}
+impl SparkFormat for firesteel_iceberg::Iceberg {
+    fn widens_in_merge(&self) -> bool {
+        true
+    }
+}
 
 impl SparkFormat for firesteel_paimon::Paimon {
     fn takes_settings_as_options(&self) -> bool {
