@@ -332,7 +332,7 @@ def test_an_insert_of_any_schema_shifts_no_time(t):
 
 
 @formats("delta", "iceberg")
-def test_only_the_target_qualifies_an_assigned_column(t):
+def test_only_a_table_qualifies_an_assigned_column(t):
     t.create("AS SELECT 'top' AS v, struct('inner' AS v) AS s")
     for column in ["s.s", "typo.v"]:
         with refused("no column"):
@@ -340,6 +340,17 @@ def test_only_the_target_qualifies_an_assigned_column(t):
 
     t.sql("UPDATE $t AS s SET s.v = 'new'")
     assert t.sql() == [("new", ("inner",))]
+
+    t.sql("MERGE INTO $t USING (SELECT 'own' AS v) u ON true WHEN MATCHED THEN UPDATE SET u.v = u.v")
+    t.sql("MERGE INTO $t USING (SELECT 'field' AS w) s ON true WHEN MATCHED THEN UPDATE SET s.v = w")
+    assert t.sql() == [("own", ("field",))]
+
+
+@formats("iceberg")
+def test_a_qualifier_that_begins_like_a_column(t):
+    t.create("AS SELECT 1 AS lake")
+    t.sql("UPDATE $t SET $t.lake = 2")
+    assert t.sql() == [(2,)]
 
 
 @formats("iceberg")

@@ -10,7 +10,7 @@ use firesteel_lake::definition::index_of;
 use firesteel_spark_files::FILE_NUMBER;
 use firesteel_spark_session::{Output, StatementContext};
 use firesteel_spark_tree::{
-    ColumnAssignment, Condition, Expression, Field, JoinKind, Merge, MergeAction, MergeClause, Relation,
+    ColumnAssignment, Condition, Expression, Field, JoinKind, Merge, MergeAction, MergeClause, Node, Relation,
 };
 use std::collections::BTreeSet;
 
@@ -45,13 +45,15 @@ struct Merging<'a> {
     not_matched_by_source: Clauses,
 }
 
-pub fn merge(cx: &StatementContext<'_>, table: Target, merge: Merge) -> Result<Output, Condition> {
+pub fn merge(cx: &StatementContext<'_>, table: Target, mut merge: Merge) -> Result<Output, Condition> {
     check_clauses(&merge)?;
     let Target { name, mut transaction } = table;
+    drop_source_alias(&mut merge, || Ok(transaction.target_files(cx)?.columns()))?;
+
     let (source_columns, evolves) =
         (cx.resolve(&merge.source)?.fields(), merge.evolves_schema || transaction.evolves_by_default(cx));
     if evolves {
-        evolve(transaction.as_mut(), &merge, &qualifier(&merge.target, &name), &source_columns)?;
+        evolve(transaction.as_mut(), &merge, qualifier(&merge.target, &name), &source_columns)?;
     }
     let rewrite = Rewrite::new(cx, merge.target.clone(), name, transaction.as_mut())?;
     let merging = merging(cx, &rewrite, merge, &source_columns, evolves)?;
@@ -69,9 +71,10 @@ pub fn merge(cx: &StatementContext<'_>, table: Target, merge: Merge) -> Result<O
 pub fn merge_branches(
     cx: &StatementContext<'_>,
     rewrite: &Rewrite<'_>,
-    merge: Merge,
+    mut merge: Merge,
 ) -> Result<Vec<Branch>, Condition> {
     check_clauses(&merge)?;
+    drop_source_alias(&mut merge, || Ok(rewrite.columns.clone()))?;
     if merge.evolves_schema {
         return Err(
             Condition::unsupported("schema evolution in a database").instead("ALTER TABLE … ADD COLUMN")
@@ -141,6 +144,32 @@ fn merging<'r>(
         source,
         on: merge.condition,
     })
+}
+
+/// Delta takes `INSERT (s.id) VALUES (s.id)`, unless the target has a column `s`.
+fn drop_source_alias(
+    merge: &mut Merge,
+    target_columns: impl FnOnce() -> Result<Vec<Field>, Condition>,
+) -> Result<(), Condition> {
+    let (Node::Alias { name, .. } | Node::Table { name, .. }) = &merge.source.node else { return Ok(()) };
+    let Some(alias) = name.last() else { return Ok(()) };
+
+    let mut prefixed = Vec::new();
+    for clause in merge.matched.iter_mut().chain(&mut merge.not_matched) {
+        if let MergeAction::Assign(all) = &mut clause.action {
+            prefixed.extend(
+                all.iter_mut()
+                    .filter(|one| one.column.len() > 1 && one.column[0].eq_ignore_ascii_case(alias)),
+            );
+        }
+    }
+
+    if !prefixed.is_empty() && index_of(&target_columns()?, alias).is_none() {
+        for assignment in prefixed {
+            assignment.column.remove(0);
+        }
+    }
+    Ok(())
 }
 
 /// A column that an `INSERT` leaves out gets its default.
@@ -300,7 +329,7 @@ fn check_clauses(merge: &Merge) -> Result<(), Condition> {
 fn evolve(
     transaction: &mut dyn RowLevelWrite,
     merge: &Merge,
-    qualifier: &str,
+    qualifier: &[String],
     source: &[Field],
 ) -> Result<(), Condition> {
     let assigned_by = |counts: fn(&ColumnAssignment) -> bool| {

@@ -286,7 +286,7 @@ impl<'p> Rewrite<'p> {
     }
 
     pub fn locate(&self, assignment: &ColumnAssignment) -> Option<(usize, Vec<String>, &DataType)> {
-        locate(&self.columns, &qualifier(&self.target, &self.name), &assignment.column)
+        locate(&self.columns, qualifier(&self.target, &self.name), &assignment.column)
     }
 
     fn no_column(&self, column: &[String]) -> Condition {
@@ -336,7 +336,7 @@ pub enum MissingFields {
 /// The column that an assignment names, the names down to its field, and that one's type. The [`qualifier`] may stand in front.
 pub fn locate<'c>(
     columns: &'c [Field],
-    qualifier: &str,
+    qualifier: &[String],
     parts: &[String],
 ) -> Option<(usize, Vec<String>, &'c DataType)> {
     let from = |start: usize| {
@@ -350,21 +350,20 @@ pub fn locate<'c>(
         Some((at, path, &field.data_type))
     };
 
-    // A catalog and a database may come before it, and a column may not.
-    let place = parts
-        .iter()
-        .position(|part| part.to_lowercase() == qualifier)
-        .filter(|at| *at == 0 || index_of(columns, &parts[0]).is_none());
-    match place {
-        Some(at) if parts.get(at + 1).is_some_and(|name| index_of(columns, name).is_some()) => from(at + 1),
-        _ => from(0),
-    }
+    let is_column = |at: usize| index_of(columns, &parts[at]).is_some();
+    let follows_qualifier = |at: &usize| {
+        let mut pairs = parts[..*at].iter().rev().zip(qualifier.iter().rev());
+        // A catalog and a database may come before it, and a column may not.
+        pairs.all(|(part, own)| part.to_lowercase() == own.to_lowercase())
+            && is_column(*at)
+            && (*at <= qualifier.len() || !is_column(0))
+    };
+    from((1..parts.len()).rfind(follows_qualifier).unwrap_or(0))
 }
 
 /// The target's alias, or else its own name.
-pub fn qualifier(target: &Relation, table: &[String]) -> String {
-    let name = if let Node::Alias { name, .. } = &target.node { name } else { table };
-    name.last().map(|name| name.to_lowercase()).unwrap_or_default()
+pub fn qualifier<'a>(target: &'a Relation, table: &'a [String]) -> &'a [String] {
+    if let Node::Alias { name, .. } = &target.node { name } else { table }
 }
 
 /// The struct with another value at this path.
