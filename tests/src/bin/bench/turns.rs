@@ -103,21 +103,24 @@ struct Waiting<'a> {
     request: Option<Request>,
     clocks: Clocks,
     readings: Vec<f64>,
+    /// Round 0 is not, so a worker may be killed in it.
+    is_timed: bool,
 }
 
 impl<'a> Waiting<'a> {
-    fn start(gate: &'a Gate, mut command: Command) -> Self {
+    fn start(gate: &'a Gate, mut command: Command, is_timed: bool) -> Self {
         let sender = gate.sender.clone();
         std::thread::spawn(move || {
             let output = command.output().unwrap_or_else(|error| panic!("{command:?}: {error}"));
             sender.send(Event::Ended(Run::of(output))).ok()
         });
         let request = Some(gate.arrival(0));
-        Self { gate, request, clocks: Clocks::under(&gate.dir), readings: Vec::new() }
+        Self { gate, request, clocks: Clocks::under(&gate.dir), readings: Vec::new(), is_timed }
     }
 
     fn go_on(&mut self) {
-        self.readings.push(self.clocks.millis().expect("no process ends between two queries"));
+        let millis = self.clocks.millis().or((!self.is_timed).then_some(f64::NAN));
+        self.readings.push(millis.expect("no process ends between two queries"));
         self.request.take().expect("it waits").answer();
     }
 
@@ -132,7 +135,7 @@ impl<'a> Waiting<'a> {
 /// Runs scripts of so many queries each. Who goes first changes from query to query, and from round to round.
 pub fn take(scripts: Vec<(&Gate, Command)>, queries: usize, round: usize) -> Vec<Finished> {
     let mut all: Vec<Waiting> =
-        scripts.into_iter().map(|(gate, command)| Waiting::start(gate, command)).collect();
+        scripts.into_iter().map(|(gate, command)| Waiting::start(gate, command, round > 0)).collect();
     for turn in 0..queries {
         for at in order(all.len(), turn + round) {
             all[at].go_on();
