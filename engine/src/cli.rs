@@ -97,6 +97,7 @@ fn key_value(text: &str) -> Result<(String, String), String> {
 /// The whole program. It is in the library because futures are compiled where they are polled: a `main` of the binary's own
 /// that polls them would compile them all a second time.
 pub fn main(freed: FreedMemory) -> ExitCode {
+    freed.register();
     let cli = Cli::parse();
     // The first thread has the stack that the shell allows.
     let main = std::thread::Builder::new().name("main".to_owned()).stack_size(STACK_BYTES);

@@ -2,6 +2,7 @@
 //! queries' time on clearing the same pages again.
 
 use rustix::time::{ClockId, clock_gettime};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 const LOOK: Duration = Duration::from_secs(1);
@@ -26,8 +27,28 @@ pub struct FreedMemory {
     pub give_back: fn(),
 }
 
+static ALLOCATOR: OnceLock<FreedMemory> = OnceLock::new();
+
+/// In local mode operators spill earlier as the process nears its memory, too. No task fails beyond it: nothing kills the process,
+/// and it also holds what the driver collects.
+pub(crate) fn watch_local(memory_mib: u64) {
+    if let Some(allocator) = ALLOCATOR.get() {
+        allocator.watch(memory_mib, Process::Local);
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Process {
+    Executor,
+    Local,
+}
+
 impl FreedMemory {
-    fn check_headroom(self, memory_mib: u64) {
+    pub(crate) fn register(self) {
+        ALLOCATOR.get_or_init(|| self);
+    }
+
+    fn check_headroom(self, memory_mib: u64, process: Process) {
         let mut resident = resident_mib().unwrap_or(0);
         if resident > memory_mib * GIVE_BACK_PERCENT / 100 {
             (self.give_back)();
@@ -36,23 +57,30 @@ impl FreedMemory {
         let headroom = memory_mib.saturating_sub(resident) << 20;
         crate::memory::set_headroom(headroom as usize);
 
-        let is_overdrawn = resident > memory_mib + OVERDRAFT_MIB.max(memory_mib / OVERDRAFT_DIVISOR);
+        let is_overdrawn = process == Process::Executor
+            && resident > memory_mib + OVERDRAFT_MIB.max(memory_mib / OVERDRAFT_DIVISOR);
         crate::memory::set_overdrawn(is_overdrawn.then_some((resident << 20) as usize));
     }
 
     /// For as long as the process lives. Where its size cannot be seen, the allocator decides.
     pub fn manage(self, memory_mib: u64) {
+        self.watch(memory_mib, Process::Executor);
+    }
+
+    fn watch(self, memory_mib: u64, process: Process) {
         if resident_mib().is_none() {
             return;
         }
         let watch = move || {
-            (self.keep)();
+            if process == Process::Executor {
+                (self.keep)();
+            }
             let (mut worked, mut idle) = (Duration::ZERO, 0u32);
             loop {
                 let checks = if idle < IDLE_LOOKS { CHECKS } else { 1 };
                 for _ in 0..checks {
                     std::thread::sleep(LOOK / checks);
-                    self.check_headroom(memory_mib);
+                    self.check_headroom(memory_mib, process);
                 }
 
                 let now = clock_gettime(ClockId::ProcessCPUTime).try_into().unwrap_or(worked);

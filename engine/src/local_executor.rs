@@ -38,6 +38,7 @@ pub fn start(driver: &ProgramLaunch, attached: &Attached) -> Result<(), Executor
     let _entered = Box::leak(Box::new(runtime)).enter();
     let (setup, shelf) = crate::spark::for_local_executor(&launch);
     executor::run_in_process(&launch, &local.services, setup, shelf)?;
+    crate::freed::watch_local(launch.memory_mib);
     local.announce(&launch);
     Ok(())
 }
