@@ -84,6 +84,8 @@ fn innermost(error: &DataFusionError) -> String {
                 None => inner.to_string(),
             },
         },
+        // Such as a group that does not fit. "Invalid or Unsupported Configuration" would mislead.
+        DataFusionError::Configuration(text) if text.contains("\nhint: ") => text.clone(),
         other => other.strip_backtrace(),
     };
     plain(text.trim_end())

@@ -45,7 +45,12 @@ pub fn must_fit(what: String, context: &TaskContext) -> MemoryReservation {
 }
 
 pub fn one_group_of<'a>(calls: impl Iterator<Item = &'a Arc<AggregateFunctionExpr>>) -> String {
-    let names: BTreeSet<_> = calls.map(|call| call.fun().name().trim_start_matches("spark_")).collect();
+    let names: BTreeSet<_> = calls
+        .map(|call| match call.fun().name().trim_start_matches("spark_") {
+            "array_agg" => "collect_list, collect_set or array_agg",
+            name => name,
+        })
+        .collect();
     format!("one group of an aggregate ({})", Vec::from_iter(names).join(", "))
 }
 
