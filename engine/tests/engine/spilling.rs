@@ -1,8 +1,9 @@
 //! Operators with little memory give the rows that DataFusion's give with plenty.
 
 use crate::tuned::{context, sorted_rows};
-use arrow::array::RecordBatch;
+use arrow::array::{AsArray, RecordBatch};
 use arrow::compute::concat_batches;
+use arrow::datatypes::Int64Type;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
 use datafusion::execution::memory_pool::{MemoryPool, MemoryReservation};
@@ -206,7 +207,18 @@ async fn windows_spill_large_partitions() {
             ),
             ("ORDER BY few NULLS FIRST RANGE BETWEEN UNBOUNDED PRECEDING AND 1 FOLLOWING".to_owned(), &[]),
             (format!("{unique} ROWS BETWEEN 300 FOLLOWING AND 900 FOLLOWING"), &["bit_xor(many)"]),
-            (unique.to_owned(), &["ntile(7)", "ntile(7000)", "lead(text, 2)", "lag(few) IGNORE NULLS"]),
+            (
+                unique.to_owned(),
+                &[
+                    "ntile(7)",
+                    "ntile(7000)",
+                    "lead(text, 2)",
+                    "lag(few) IGNORE NULLS",
+                    "lead(few) IGNORE NULLS",
+                    "lead(few, 3) IGNORE NULLS",
+                    "nth_value(text, 300)",
+                ],
+            ),
             (format!("{unique} ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING"), &values),
             (format!("{unique} ROWS BETWEEN CURRENT ROW AND UNBOUNDED FOLLOWING"), &values),
             (format!("{unique} ROWS BETWEEN 2 FOLLOWING AND UNBOUNDED FOLLOWING"), &["bit_xor(many)"]),
@@ -312,4 +324,54 @@ async fn what_has_to_fit_fails_once_with_its_size() {
             failure.message
         );
     }
+}
+
+#[tokio::test]
+async fn a_semi_join_of_hot_keys_stops_at_the_first_match() {
+    // All pairs would be 10^10.
+    let hot = "(SELECT value / 100000 AS k, value * 7919 % 100000 AS x FROM range(100000))";
+    for is_broadcast in [false, true] {
+        let context = as_written(is_broadcast).await;
+        for (kind, count) in
+            [("LEFT SEMI", 99_999), ("RIGHT SEMI", 99_999), ("LEFT ANTI", 1), ("RIGHT ANTI", 1)]
+        {
+            let query = format!("SELECT * FROM {hot} b {kind} JOIN {hot} p ON b.k = p.k AND b.x < p.x");
+            let found = bounded(&context, &query, usize::MAX, u64::MAX).await.unwrap().rows;
+            assert_eq!(found.iter().map(RecordBatch::num_rows).sum::<usize>(), count, "{query}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn one_long_list_is_repeated_in_small_batches() {
+    let context = as_written(true).await;
+    plain(&context, "SET datafusion.execution.batch_size = 8192").await;
+    let lists = "WITH l AS (SELECT value AS k, array_repeat(value, CASE WHEN value = 700 THEN 3000 ELSE 0 END) AS list FROM range(900))";
+    for rest in [
+        "list, unnest(list) FROM l",
+        "list FROM l JOIN range(3000) ON k = 700 + value / 3000",
+        "list FROM range(3000) JOIN l ON k = 700 + value / 3000",
+        "list, value FROM l CROSS JOIN range(3000) WHERE k = 700",
+        "array_agg(value) OVER () FROM range(3000)",
+        "array_agg(value) OVER (ORDER BY value ROWS UNBOUNDED PRECEDING) FROM range(3000)",
+    ] {
+        let found =
+            bounded(&context, &format!("{lists} SELECT {rest}"), usize::MAX, u64::MAX).await.unwrap().rows;
+        assert_eq!(found.iter().map(RecordBatch::num_rows).sum::<usize>(), 3000, "{rest}");
+        assert!(found.iter().all(|batch| used_bytes(batch) < 33 << 20), "{rest}");
+    }
+}
+
+#[tokio::test]
+async fn a_top_k_of_large_rows_spills() {
+    let runtime = RuntimeEnvBuilder::new().with_memory_pool(Arc::new(ThresholdPool::new(16 << 20)));
+    let config = context().copied_config().with_target_partitions(1);
+    let context = SessionContext::new_with_config_rt(config, runtime.build_arc().unwrap());
+    let query =
+        "SELECT value * 7 % 4000 AS k, repeat('x', 10000 + value % 2) FROM range(4000) ORDER BY k LIMIT 2500";
+
+    let plan = context.sql(query).await.unwrap().create_physical_plan().await.unwrap();
+    let found = collect(with_bounded_memory(plan).unwrap(), context.task_ctx()).await.unwrap();
+    let keys = found.iter().flat_map(|batch| batch.column(0).as_primitive::<Int64Type>().values().to_vec());
+    assert!(keys.eq(0..2500));
 }

@@ -155,7 +155,7 @@ impl Runner for Merge {
     }
 }
 
-fn execute_sized(operator: &Plan, row_bytes: usize, run: &Execution) -> Result<Batches> {
+pub fn execute_sized(operator: &Plan, row_bytes: usize, run: &Execution) -> Result<Batches> {
     let batch_size = rows_per_batch(row_bytes, run.context.session_config().batch_size());
     let context = fallback::with_batch_size(&run.context, batch_size, run.context.runtime_env());
     fallback::execute(operator.as_ref(), run.partition, context, &run.metrics)

@@ -4,8 +4,10 @@
 pub use crate::batch_sizes::with_counted_repartitioning;
 
 use crate::batch_sizes;
+use crate::explode::Explode;
 use crate::fallback::{self, Batches};
 use crate::join::{RangeJoin, SpillingJoinExec};
+use crate::sort::TopK;
 use crate::spill::{SingleGroup, Spills};
 use crate::window::{Overflow, SpillingWindow};
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
@@ -36,10 +38,14 @@ fn bounded(planned: Plan, overflow: Overflow) -> Result<Plan> {
         return Ok(Arc::new(SpillingJoinExec::new(join, false)?));
     }
 
-    let runner: Box<dyn Runner> = if let Some(join) = planned.downcast_ref().and_then(RangeJoin::of) {
+    let runner: Box<dyn Runner> = if let Some(join) = RangeJoin::of(&planned) {
         Box::new(join)
     } else if let Some(window) = SpillingWindow::of(&planned, overflow) {
         Box::new(window)
+    } else if let Some(sort) = TopK::of(&planned) {
+        Box::new(sort)
+    } else if let Some(explode) = planned.downcast_ref().and_then(Explode::of) {
+        Box::new(explode)
     } else if let Some(aggregate) = SingleGroup::of(&planned) {
         Box::new(aggregate)
     } else if let Some(runner) = batch_sizes::runner(&planned)? {

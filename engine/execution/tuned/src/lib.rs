@@ -5,6 +5,7 @@ pub mod aggregate;
 mod batch_sizes;
 pub mod bounded;
 pub mod decimals;
+mod explode;
 mod fallback;
 mod gather;
 pub mod join;

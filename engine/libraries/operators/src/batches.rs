@@ -65,6 +65,44 @@ pub fn row_bytes(batch: &RecordBatch) -> usize {
     used_bytes(batch).div_ceil(batch.num_rows().max(1))
 }
 
+/// What to expect of a row where any of them may be repeated, as by a join. A batch of copies of the largest stays below
+/// eight times [`BATCH_BYTES`].
+pub fn repeated_row_bytes(batch: &RecordBatch) -> usize {
+    let largest: usize = batch.columns().iter().map(|column| longest_value_bytes(column)).sum();
+    row_bytes(batch).max(largest / 8)
+}
+
+fn longest_value_bytes(array: &dyn Array) -> usize {
+    fn longest(lengths: impl Iterator<Item = usize>) -> Option<usize> {
+        lengths.enumerate().max_by_key(|(_, length)| *length).map(|(row, _)| row)
+    }
+    fn longest_view(views: &[u128]) -> Option<usize> {
+        longest(views.iter().map(|view| *view as u32 as usize))
+    }
+
+    let row = match array.data_type() {
+        DataType::Utf8 => longest(array.as_string::<i32>().offsets().lengths()),
+        DataType::Binary => longest(array.as_binary::<i32>().offsets().lengths()),
+        DataType::Utf8View => longest_view(array.as_string_view().views()),
+        DataType::BinaryView => longest_view(array.as_binary_view().views()),
+        DataType::List(_) => longest(array.as_list::<i32>().offsets().lengths()),
+        DataType::Map(..) => longest(array.as_map().offsets().lengths()),
+        DataType::Struct(_) => {
+            return array.as_struct().columns().iter().map(|field| longest_value_bytes(field)).sum();
+        }
+        _ => None,
+    };
+    row.map_or(0, |row| array_bytes(&array.slice(row, 1)))
+}
+
+/// Whether a row may hold the values of a whole group.
+pub fn has_collections(schema: &Schema) -> bool {
+    schema
+        .flattened_fields()
+        .iter()
+        .any(|field| matches!(field.data_type(), DataType::List(_) | DataType::Map(..)))
+}
+
 pub fn rows_per_batch(row_bytes: usize, batch_size: usize) -> usize {
     (BATCH_BYTES / row_bytes.max(1)).min(batch_size).max(1)
 }

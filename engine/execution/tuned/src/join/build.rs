@@ -12,7 +12,7 @@ use datafusion::functions_aggregate::min_max::{MaxAccumulator, MinAccumulator};
 use datafusion::logical_expr::{Accumulator, ColumnarValue, Operator, Volatility, create_udf};
 use datafusion::physical_expr::expressions::{BinaryExpr, lit};
 use datafusion::physical_expr::{PhysicalExprRef, ScalarFunctionExpr, conjunction};
-use firesteel_operators::batches::row_bytes;
+use firesteel_operators::batches::repeated_row_bytes;
 use std::sync::Arc;
 
 /// Keys are packed in parts, so that only the table has all of them.
@@ -97,7 +97,7 @@ impl BuildSide {
         let has_duplicates = table.len() < count;
         memory.grow(if has_duplicates { (count + table.len()) * size_of::<u32>() } else { 0 });
         let duplicates = has_duplicates.then(|| Duplicates::new(&of_rows, table.len()));
-        Ok(Some(Self { row_bytes: row_bytes(&rows), rows, keys, layout, table, duplicates }))
+        Ok(Some(Self { row_bytes: repeated_row_bytes(&rows), rows, keys, layout, table, duplicates }))
     }
 
     /// Each key's group, or [`MISSING`].

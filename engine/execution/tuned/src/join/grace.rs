@@ -4,6 +4,7 @@
 //! No bucket stays in memory, as in a hybrid hash join. It would take the room that the operators below the probe side need.
 
 use super::build::{evaluate, null_keys};
+use super::existence::ExistenceJoin;
 use super::probe::Probe;
 use super::{TABLE_ROW_BYTES, is_by_probe_row, words};
 use crate::fallback::{self, Batches};
@@ -229,8 +230,12 @@ impl GraceJoin {
             && let Some(table) = words(&self.join, &mut rows)?
         {
             Probe::start(Arc::clone(&self.join), table, other.read(), self.spills.batch_size(), unmeasured())
+        } else if side == JoinSide::Left
+            && let Some(join) = ExistenceJoin::for_hot_keys(&self.join, &mut rows, 1)?
+        {
+            join.probe(other.read(), self.spills.batch_size())
         } else {
-            let row_bytes = rows.row_bytes() + other.row_bytes_max;
+            let row_bytes = rows.repeated_row_bytes() + other.row_bytes_max;
             self.by_library(side, stream::iter(rows.batches).map(Ok).boxed(), other.read(), row_bytes)?
         };
         Ok(fallback::holding(joined, rows.budget))

@@ -8,9 +8,12 @@ use datafusion::execution::TaskContext;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
-use firesteel_operators::batches::{may_have_large_rows, rows_per_batch};
+use firesteel_operators::batches::{has_collections, may_have_large_rows, rows_per_batch};
 use futures::{StreamExt, stream};
 use std::sync::Arc;
+
+/// The first rows say little about lists, of which that of a hot key is both the longest and the most repeated.
+const COLLECTION_BYTES: usize = 16 << 10;
 
 pub struct LibraryJoin {
     join: HashJoinExec,
@@ -75,6 +78,9 @@ impl LibraryPartition {
         let mut probe_row_bytes = 0;
         if build_row_bytes.is_some() && !filters_probe_side && may_have_large_rows(&probed.schema()) {
             (probe_row_bytes, input) = fallback::peek_row_bytes(input).await?;
+        }
+        if has_collections(&probed.schema()) {
+            probe_row_bytes = probe_row_bytes.max(COLLECTION_BYTES);
         }
         let batch_size = rows_per_batch(
             build_row_bytes.unwrap_or(0) + probe_row_bytes,

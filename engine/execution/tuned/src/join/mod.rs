@@ -2,6 +2,7 @@
 //! DataFusion's join. One that does not is [partitioned on disk](grace).
 
 mod build;
+mod existence;
 mod grace;
 mod library;
 mod probe;
@@ -20,11 +21,14 @@ use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::logical_expr::JoinType;
 use datafusion::physical_expr::expressions::DynamicFilterPhysicalExpr;
+use datafusion::physical_plan::ExecutionPlanProperties;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
+use datafusion::physical_plan::metrics::RecordOutput;
 use datafusion::physical_plan::metrics::{
     BaselineMetrics, ExecutionPlanMetricsSet, MetricBuilder, MetricsSet,
 };
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
+use existence::ExistenceJoin;
 use firesteel_operators::{in_time_slices, no_expressions};
 use futures::future::{BoxFuture, Shared};
 use futures::{FutureExt, StreamExt, TryFutureExt};
@@ -45,6 +49,10 @@ enum Built {
     /// DataFusion's join has the rows. `None` if there are none.
     Library {
         row_bytes: Option<usize>,
+        _memory: Budget,
+    },
+    Existence {
+        join: Arc<ExistenceJoin>,
         _memory: Budget,
     },
     Spilled(SpilledBuild),
@@ -124,7 +132,17 @@ impl SpillingJoinExec {
                 return Ok(Built::Words { side, _memory: rows.budget });
             }
             rows.budget.reservation.resize(rows.held_bytes());
-            let row_bytes = (rows.rows > 0).then(|| rows.row_bytes());
+            let probes = match grace.join.partition_mode() {
+                PartitionMode::CollectLeft => grace.join.right().output_partitioning().partition_count(),
+                _ => 1,
+            };
+            if grace.join.fetch().is_none()
+                && let Some(join) = ExistenceJoin::for_hot_keys(&grace.join, &mut rows, probes)?
+            {
+                return Ok(Built::Existence { join, _memory: rows.budget });
+            }
+
+            let row_bytes = (rows.rows > 0).then(|| rows.repeated_row_bytes());
             library.build_from(partition, rows.batches);
             Ok(Built::Library { row_bytes, _memory: rows.budget })
         })
@@ -238,6 +256,12 @@ impl ExecutionPlan for SpillingJoinExec {
                         batch_size,
                         BaselineMetrics::new(&metrics, partition),
                     )
+                }
+                Built::Existence { join, .. } => {
+                    drop(library);
+                    let metrics = BaselineMetrics::new(&metrics, partition);
+                    let rows = Arc::clone(join).probe(input, grace.spills.batch_size());
+                    rows.map(move |batch| batch.record_output(&metrics)).boxed()
                 }
                 Built::Spilled(build) => {
                     drop(library);

@@ -13,7 +13,7 @@ use datafusion::physical_expr::PhysicalExprRef;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::HashJoinExec;
 use datafusion::physical_plan::metrics::{BaselineMetrics, RecordOutput};
-use firesteel_operators::batches::{BATCH_BYTES, Coalescer, row_bytes, rows_per_batch};
+use firesteel_operators::batches::{BATCH_BYTES, Coalescer, repeated_row_bytes, rows_per_batch};
 use futures::{StreamExt, TryStreamExt, stream};
 use std::ops::Range;
 use std::sync::Arc;
@@ -91,7 +91,7 @@ impl Probe {
 
     fn probe(&mut self, batch: RecordBatch) -> Result<()> {
         let groups = self.side.find(&evaluate(&self.keys, &batch)?)?;
-        let repeated_bytes = if self.side.duplicates.is_some() { row_bytes(&batch) } else { 0 };
+        let repeated_bytes = if self.side.duplicates.is_some() { repeated_row_bytes(&batch) } else { 0 };
         self.batch_rows = rows_per_batch(self.side.row_bytes + repeated_bytes, self.batch_size);
         self.batch = batch;
 

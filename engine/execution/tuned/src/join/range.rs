@@ -2,6 +2,8 @@
 //!
 //! The build side is sorted by its lower bound and searched. Bounds are compared as [words](leading_words), which may tie where
 //! values do not. So the search finds candidates, and the join's whole condition decides.
+//!
+//! It also makes all pairs of rows with lists, for which DataFusion's batches are too large.
 
 use super::{Building, is_by_probe_row, shared};
 use crate::bounded::{Execution, Plan, Runner};
@@ -19,10 +21,9 @@ use datafusion::physical_expr::expressions::{BinaryExpr, Column, LambdaExpr};
 use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_expr::{PhysicalExprRef, split_conjunction};
 use datafusion::physical_expr_common::physical_expr::is_volatile;
-use datafusion::physical_plan::ExecutionPlan;
-use datafusion::physical_plan::joins::NestedLoopJoinExec;
 use datafusion::physical_plan::joins::utils::{ColumnIndex, JoinFilter, build_join_schema};
-use firesteel_operators::batches::{row_bytes, rows_per_batch};
+use datafusion::physical_plan::joins::{CrossJoinExec, NestedLoopJoinExec};
+use firesteel_operators::batches::{has_collections, repeated_row_bytes, rows_per_batch};
 use futures::{StreamExt, TryStreamExt, stream};
 use std::ops::Range;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -35,10 +36,10 @@ struct Bound {
 
 struct Spec {
     /// `built <= probed`
-    lower: Bound,
+    lower: Option<Bound>,
     /// `built >= probed`
-    upper: Bound,
-    filter: JoinFilter,
+    upper: Option<Bound>,
+    filter: Option<JoinFilter>,
     join_type: JoinType,
     columns: Vec<ColumnIndex>,
     build_schema: SchemaRef,
@@ -56,24 +57,36 @@ pub struct RangeJoin {
 }
 
 impl RangeJoin {
-    pub fn of(join: &NestedLoopJoinExec) -> Option<Self> {
-        let join_type = *join.join_type();
-        let filter = join.filter().filter(|filter| !is_volatile(filter.expression()))?;
-        if !is_by_probe_row(join_type) || join.properties().output_ordering().is_some() {
+    pub fn of(join: &Plan) -> Option<Self> {
+        let (join_type, filter, projection) = match join.downcast_ref::<NestedLoopJoinExec>() {
+            Some(join) => (*join.join_type(), join.filter(), join.projection().clone()),
+            None if join.is::<CrossJoinExec>() => (JoinType::Inner, None, None),
+            None => return None,
+        };
+        let varies = filter.is_some_and(|filter| is_volatile(filter.expression()));
+        if varies || !is_by_probe_row(join_type) || join.properties().output_ordering().is_some() {
             return None;
         }
 
-        let (_, mut columns) = build_join_schema(&join.left().schema(), &join.right().schema(), &join_type);
-        if let Some(projection) = join.projection() {
+        let [build_schema, probe_schema] = [0, 1].map(|side| join.children()[side].schema());
+        let lower = filter.and_then(|filter| Bound::find(filter, [Operator::Lt, Operator::LtEq]));
+        let upper = filter.and_then(|filter| Bound::find(filter, [Operator::Gt, Operator::GtEq]));
+        let is_range = lower.is_some() && upper.is_some();
+        if !is_range && !has_collections(&build_schema) {
+            return None;
+        }
+
+        let (_, mut columns) = build_join_schema(&build_schema, &probe_schema, &join_type);
+        if let Some(projection) = projection {
             columns = projection.iter().map(|at| columns[*at].clone()).collect();
         }
         let spec = Spec {
-            lower: Bound::find(filter, [Operator::Lt, Operator::LtEq])?,
-            upper: Bound::find(filter, [Operator::Gt, Operator::GtEq])?,
-            filter: filter.clone(),
+            lower,
+            upper,
+            filter: filter.cloned(),
             join_type,
             columns,
-            build_schema: join.left().schema(),
+            build_schema,
             schema: join.schema(),
         };
         Some(Self { spec: Arc::new(spec), built: OnceLock::new() })
@@ -165,11 +178,13 @@ fn join_block(spec: &Arc<Spec>, built: &Built, batches: Vec<RecordBatch>, spills
 type Pairs = [ArrayRef; 2];
 
 impl Spec {
-    fn matches(&self, built: &RecordBatch, probed: &Probed, pairs: Pairs) -> Result<RecordBatch> {
+    fn matches(&self, built: &RecordBatch, probed: &Probed, mut pairs: Pairs) -> Result<RecordBatch> {
         let sides = [built, &probed.rows];
-        let arguments = joined(self.filter.schema(), self.filter.column_indices(), sides, &pairs)?;
-        let holds = self.filter.expression().evaluate(&arguments)?.into_array(arguments.num_rows())?;
-        let pairs = [filter(&pairs[0], holds.as_boolean())?, filter(&pairs[1], holds.as_boolean())?];
+        if let Some(condition) = &self.filter {
+            let arguments = joined(condition.schema(), condition.column_indices(), sides, &pairs)?;
+            let holds = condition.expression().evaluate(&arguments)?.into_array(arguments.num_rows())?;
+            pairs = [filter(&pairs[0], holds.as_boolean())?, filter(&pairs[1], holds.as_boolean())?];
+        }
 
         let mut is_matched = probed.is_matched.lock().unwrap_or_else(PoisonError::into_inner);
         let matched: &UInt32Array = pairs[1].as_primitive();
@@ -199,7 +214,7 @@ impl Spec {
     }
 }
 
-fn joined(
+pub(super) fn joined(
     schema: &SchemaRef,
     columns: &[ColumnIndex],
     sides: [&RecordBatch; 2],
@@ -212,7 +227,7 @@ fn joined(
     batch_of(schema, columns.iter().map(column).collect::<Result<_, _>>()?, pairs[0].len())
 }
 
-fn batch_of(schema: &SchemaRef, columns: Vec<ArrayRef>, rows: usize) -> Result<RecordBatch> {
+pub(super) fn batch_of(schema: &SchemaRef, columns: Vec<ArrayRef>, rows: usize) -> Result<RecordBatch> {
     let options = RecordBatchOptions::new().with_row_count(Some(rows));
     Ok(RecordBatch::try_new_with_options(Arc::clone(schema), columns, &options)?)
 }
@@ -262,10 +277,12 @@ fn over_side(value: &PhysicalExprRef, filter: &JoinFilter, side: JoinSide) -> Op
     Some(moved.ok()?.data)
 }
 
-/// If the value fails, all rows get the word `open`: another part of the condition may guard it.
-fn words_of(value: &PhysicalExprRef, rows: &RecordBatch, open: u64) -> Vec<u64> {
-    let words = || leading_words(&value.evaluate(rows)?.into_array(rows.num_rows())?, SortOptions::default());
-    words().unwrap_or_else(|_| vec![open; rows.num_rows()])
+/// If there is no value or it fails, all rows get the word `open`: another part of the condition may guard it.
+fn words_of(value: Option<&PhysicalExprRef>, rows: &RecordBatch, open: u64) -> Vec<u64> {
+    let words = |value: &PhysicalExprRef| {
+        leading_words(&value.evaluate(rows)?.into_array(rows.num_rows())?, SortOptions::default())
+    };
+    value.and_then(|value| words(value).ok()).unwrap_or_else(|| vec![open; rows.num_rows()])
 }
 
 struct Interval {
@@ -289,11 +306,9 @@ impl Intervals {
         gathered.budget.reservation.resize(gathered.held_bytes());
 
         // One more on each side, because the words of 0.0 and -0.0 are neighbours.
-        let bounds = words_of(&spec.lower.built, &rows, 0).into_iter().zip(words_of(
-            &spec.upper.built,
-            &rows,
-            u64::MAX,
-        ));
+        let bounds = words_of(spec.lower.as_ref().map(|bound| &bound.built), &rows, 0)
+            .into_iter()
+            .zip(words_of(spec.upper.as_ref().map(|bound| &bound.built), &rows, u64::MAX));
         let interval = |((lower, upper), row): ((u64, u64), u32)| Interval {
             lower: lower.saturating_sub(1),
             upper: upper.saturating_add(1),
@@ -308,7 +323,12 @@ impl Intervals {
             reach = interval.upper.max(reach);
             interval.reach = reach;
         }
-        Ok(Arc::new(Self { rows, row_bytes: gathered.row_bytes(), sorted, _memory: gathered.budget }))
+        Ok(Arc::new(Self {
+            rows,
+            row_bytes: gathered.repeated_row_bytes(),
+            sorted,
+            _memory: gathered.budget,
+        }))
     }
 
     fn candidates(
@@ -317,15 +337,15 @@ impl Intervals {
         probed: &RecordBatch,
         batch_size: usize,
     ) -> impl Iterator<Item = Pairs> + use<> {
-        let least = words_of(&spec.upper.probed, probed, 0);
-        let greatest = words_of(&spec.lower.probed, probed, u64::MAX);
+        let least = words_of(spec.upper.as_ref().map(|bound| &bound.probed), probed, 0);
+        let greatest = words_of(spec.lower.as_ref().map(|bound| &bound.probed), probed, u64::MAX);
         let searched = |(least, greatest): (&u64, u64)| {
             self.sorted.partition_point(|own| own.reach < *least)
                 ..self.sorted.partition_point(|own| own.lower <= greatest)
         };
         let ranges: Vec<Range<usize>> = least.iter().zip(greatest).map(searched).collect();
 
-        let batch_size = rows_per_batch(self.row_bytes + row_bytes(probed), batch_size);
+        let batch_size = rows_per_batch(self.row_bytes + repeated_row_bytes(probed), batch_size);
         let this = Arc::clone(self);
         let places = ranges.into_iter().enumerate().flat_map(|(row, range)| range.map(move |at| (at, row)));
         let mut pairs = places.filter_map(move |(at, row)| {

@@ -32,6 +32,8 @@ const ROW_NUMBER: &str = "firesteel:row_number";
 pub struct ExternalSort {
     pub schema: SchemaRef,
     pub keys: LexOrdering,
+    /// No run needs more rows.
+    pub fetch: Option<usize>,
     pub spills: Spills,
     pub compute: Time,
 }
@@ -117,8 +119,9 @@ impl ExternalSort {
     }
 
     async fn in_memory(&self, rows: Gathered) -> Result<Batches> {
-        let order = self.order_of(&rows.batches).await?;
-        if order.is_sorted() {
+        let mut order = self.order_of(&rows.batches).await?;
+        order.truncate(self.fetch.unwrap_or(usize::MAX));
+        if order.len() == rows.rows && order.is_sorted() {
             return Ok(rows.into_stream());
         }
 
@@ -192,6 +195,7 @@ pub fn by_row_number(batches: Batches, schema: &Schema, descending: bool, spills
     let sort = ExternalSort {
         schema: with_row_number(schema),
         keys: [PhysicalSortExpr::new(number, SortOptions::new(descending, false))].into(),
+        fetch: None,
         spills: spills.clone(),
         compute: Time::new(),
     };

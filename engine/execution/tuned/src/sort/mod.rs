@@ -2,9 +2,11 @@
 
 mod external;
 mod order;
+mod top_k;
 
 pub(crate) use external::{by_row_number, numbered, with_row_number};
 pub(crate) use order::leading_words;
+pub(crate) use top_k::TopK;
 
 use crate::fallback;
 use crate::spill::Spills;
@@ -39,9 +41,12 @@ pub struct WordSortExec {
 impl WordSortExec {
     /// `None` for a small top-k, for rows that are sorted already, and for dictionaries, whose codes may overflow when they are joined.
     pub fn replacing(planned: &SortExec) -> Option<Self> {
+        Self::with_any_fetch(planned).filter(|sort| sort.fetch.is_none_or(|rows| rows > TOP_K_MAX))
+    }
+
+    fn with_any_fetch(planned: &SortExec) -> Option<Self> {
         let (input, keys) = (planned.input(), planned.expr().clone());
-        let fits = planned.fetch().is_none_or(|rows| rows > TOP_K_MAX)
-            && !input.equivalence_properties().ordering_satisfy(keys.clone()).ok()?
+        let fits = !input.equivalence_properties().ordering_satisfy(keys.clone()).ok()?
             && !input.schema().fields().is_empty()
             && !input
                 .schema()
@@ -88,6 +93,7 @@ impl ExecutionPlan for WordSortExec {
         let sort = ExternalSort {
             schema: self.schema(),
             keys: self.keys.clone(),
+            fetch: self.fetch,
             spills: Spills::new("Sort", partition, &context, &self.metrics),
             compute: metrics.elapsed_compute().clone(),
         };

@@ -8,7 +8,7 @@ use datafusion::error::Result;
 use datafusion::execution::TaskContext;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryLimit, MemoryReservation};
 use datafusion::physical_plan::metrics::Gauge;
-use firesteel_operators::batches::used_bytes;
+use firesteel_operators::batches::{repeated_row_bytes, used_bytes};
 use firesteel_operators::copies::copy;
 use futures::{StreamExt, TryStreamExt, stream};
 
@@ -116,6 +116,10 @@ impl Gathered {
 
     pub fn row_bytes(&self) -> usize {
         self.used_bytes.div_ceil(self.rows.max(1))
+    }
+
+    pub fn repeated_row_bytes(&self) -> usize {
+        self.batches.iter().map(repeated_row_bytes).max().unwrap_or(0)
     }
 
     /// The reservation ends with the last batch.

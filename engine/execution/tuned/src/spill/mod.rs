@@ -97,6 +97,10 @@ impl SpillBuffer {
         Ok(())
     }
 
+    pub fn bytes_in_memory(&self) -> usize {
+        self.first.used_bytes
+    }
+
     pub fn finish(self) -> Result<Buffered> {
         Ok(Buffered { first: Arc::new(self.first), rest: self.rest.finish()?, rows: self.rows })
     }

@@ -61,6 +61,15 @@ pub fn window_function(call: &dyn WindowExpr) -> Option<&WindowUDFExpr> {
     call.as_any().downcast_ref::<StandardWindowExpr>()?.get_standard_func_expr().as_any().downcast_ref()
 }
 
+/// For `lead … IGNORE NULLS`, DataFusion searches a run of NULLs again for each of its rows.
+pub fn skips_nulls_ahead(call: &dyn WindowExpr) -> bool {
+    window_function(call).is_some_and(|function| {
+        Reading::of(function).is_some_and(|reading| {
+            reading.ignores_nulls && function.fun().name() == if reading.backwards { "lag" } else { "lead" }
+        })
+    })
+}
+
 /// Rows with the earlier and later ones that their values depend on.
 pub struct Chunk<'a> {
     pub rows: &'a RecordBatch,
@@ -179,6 +188,15 @@ impl Function {
             name @ ("first_value" | "last_value") if gives_flat_value && is_running => {
                 let total = Total::Pick(Pick::of(name, reading.ignores_nulls)?);
                 Some(Self::Running { value: value?, total, includes_peers })
+            }
+            "nth_value" if gives_flat_value && is_running && !reading.backwards => {
+                let place =
+                    constant(1, ScalarValue::Null)?.cast_to(&DataType::UInt64).ok()?.try_into().ok()?;
+                Some(Self::Running {
+                    value: value?,
+                    total: Total::Pick(Pick::nth(place, reading.ignores_nulls)),
+                    includes_peers,
+                })
             }
             name @ ("lag" | "lead") if gives_flat_value && reading == Reading::default() => {
                 let ScalarValue::Int64(Some(offset @ 0..=OFFSET_MAX)) = constant(1, 1i64.into())? else {

@@ -1,7 +1,7 @@
 //! Window functions over one partition that may be on disk. Each reads it by itself and gives a stream of values, so it can read
 //! ahead as far as it likes without holding a row.
 
-use super::functions::{Function, is_flat};
+use super::functions::{Function, is_flat, skips_nulls_ahead};
 use super::spilling::{Boundaries, runs_to_last_peer};
 use super::{Overflow, Window, null_peers, window_function};
 use crate::bounded::Plan;
@@ -102,6 +102,11 @@ impl LargePartition {
             (Some("nth_value"), Some(place)) if is_whole => Ok(fallback::deferred(
                 self.clone().near_an_end(Arc::clone(call), place.unsigned_abs() as usize),
             )),
+            _ if skips_nulls_ahead(call.as_ref())
+                && let Some(lag) = call.get_reverse_expr() =>
+            {
+                Ok(fallback::deferred(self.clone().backwards(lag)))
+            }
             _ if call.uses_bounded_memory() => self.by_library(call),
             _ if !is_whole && let Some(reversed) = reversed(call, &schema, self.overflow) => {
                 Ok(fallback::deferred(self.clone().backwards(reversed)))

@@ -1,4 +1,4 @@
-//! Running functions whose value is that of one row so far: the first, the last, the least or the greatest.
+//! Running functions whose value is that of one row so far: the nth, the last, the least or the greatest.
 
 use super::functions::Chunk;
 use arrow::array::{ArrayRef, UInt32Array, make_comparator, new_null_array};
@@ -8,7 +8,8 @@ use datafusion::error::Result;
 
 #[derive(Clone, Copy)]
 enum Which {
-    First,
+    /// From 1.
+    Nth(u64),
     Last,
     Least,
     Greatest,
@@ -20,18 +21,24 @@ pub struct Pick {
     ignores_nulls: bool,
     /// The value of the row that earlier chunks have picked.
     earlier: Option<ScalarValue>,
+    /// How many values the partition has had.
+    count: u64,
 }
 
 impl Pick {
     pub fn of(function: &str, ignores_nulls: bool) -> Option<Self> {
         let which = match function {
-            "first_value" => Which::First,
+            "first_value" => Which::Nth(1),
             "last_value" => Which::Last,
             "min" => Which::Least,
             "max" => Which::Greatest,
             _ => return None,
         };
-        Some(Self { which, ignores_nulls, earlier: None })
+        Some(Self { which, ..Self::nth(1, ignores_nulls) })
+    }
+
+    pub fn nth(place: u64, ignores_nulls: bool) -> Self {
+        Self { which: Which::Nth(place), ignores_nulls, earlier: None, count: 0 }
     }
 
     pub fn evaluate(
@@ -44,22 +51,26 @@ impl Pick {
             .earlier
             .as_ref()
             .map_or_else(|| Ok(new_null_array(values.data_type(), 1)), ScalarValue::to_array)?;
-        let mut picked = self.earlier.as_ref().map(|_| values.len() as u32);
+        let mut state = (self.earlier.as_ref().map(|_| values.len() as u32), self.count);
         let values = concat(&[values, &earlier])?;
         let compare = make_comparator(&values, &values, SortOptions::default())?;
 
-        let rows = chunk.running(&mut picked, includes_peers, |picked, row| {
-            let is_better = |than: u32| match self.which {
-                Which::First => false,
+        let states = chunk.running(&mut state, includes_peers, |(picked, count), row| {
+            if self.ignores_nulls && values.is_null(row) {
+                return (picked, count);
+            }
+            let is_better = match self.which {
+                Which::Nth(place) => count + 1 == place,
                 Which::Last => true,
-                Which::Least => compare(row, than as usize).is_lt(),
-                Which::Greatest => compare(row, than as usize).is_gt(),
+                Which::Least => picked.is_none_or(|than| compare(row, than as usize).is_lt()),
+                Which::Greatest => picked.is_none_or(|than| compare(row, than as usize).is_gt()),
             };
-            let counts = !self.ignores_nulls || values.is_valid(row);
-            if counts && picked.is_none_or(is_better) { Some(row as u32) } else { picked }
+            (if is_better { Some(row as u32) } else { picked }, count + 1)
         });
 
+        let (picked, count) = state;
+        self.count = count;
         self.earlier = picked.map(|row| ScalarValue::try_from_array(&values, row as usize)).transpose()?;
-        Ok(take(&values, &UInt32Array::from(rows), None)?)
+        Ok(take(&values, &UInt32Array::from_iter(states.into_iter().map(|(row, _)| row)), None)?)
     }
 }

@@ -1,7 +1,7 @@
 //! Windows that wait for the end of a partition, or of a group of peers. The planned operator gets small partitions, a few at a
 //! time. A [large one](super::large_partition) goes into a buffer that spills.
 
-use super::functions::Function;
+use super::functions::{Function, skips_nulls_ahead};
 use super::large_partition::LargePartition;
 use super::{Overflow, null_peers, sorted_calls, window_function};
 use crate::bounded::{Execution, Plan, Runner};
@@ -15,6 +15,7 @@ use datafusion::logical_expr::{WindowFrameBound, WindowFrameUnits};
 use datafusion::physical_expr::PhysicalExprRef;
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 use datafusion::physical_plan::WindowExpr;
+use firesteel_operators::batches::{BATCH_BYTES, row_bytes};
 use futures::{StreamExt, TryStreamExt, stream};
 use std::sync::Arc;
 
@@ -36,6 +37,8 @@ impl SpillingWindow {
                 .is_none_or(|function| function.fun().name().ends_with("_value"));
             let slides = matches!(Function::of(call.as_ref(), &input, overflow), Some(Function::Sliding(_)));
             slides
+                || gives_lists(call)
+                || skips_nulls_ahead(call.as_ref())
                 || null_peers::affected_key(call.as_ref()).is_some()
                 || !call.uses_bounded_memory()
                 || reads_frame && runs_to_last_peer(call.as_ref())
@@ -45,6 +48,21 @@ impl SpillingWindow {
             calls.iter().all(|call| call.partition_by() == keys) && !keys.iter().any(is_volatile);
         (has_same_keys && calls.iter().any(waits)).then(|| Self { calls: calls.to_vec(), overflow })
     }
+}
+
+/// Such as `collect_list`: the result of a partition may be quadratic in its rows.
+fn gives_lists(call: &Arc<dyn WindowExpr>) -> bool {
+    window_function(call.as_ref()).is_none() && call.field().is_ok_and(|field| field.data_type().is_nested())
+}
+
+/// Slices so short that each row may hold the values of all.
+fn in_short_slices(batches: Batches) -> Batches {
+    let slices = |batch: RecordBatch| {
+        let rows = (BATCH_BYTES / row_bytes(&batch).max(1)).isqrt().max(1);
+        let firsts = (0..batch.num_rows()).step_by(rows);
+        stream::iter(firsts.map(move |first| Ok(batch.slice(first, rows.min(batch.num_rows() - first)))))
+    };
+    batches.map_ok(slices).try_flatten().boxed()
 }
 
 /// Whether it has the default frame of a window with an order.
@@ -60,12 +78,15 @@ impl Runner for SpillingWindow {
         let spills = run.spills("Window");
         let schema = run.planned.children()[0].schema();
         let metrics = run.baseline();
-        let batches = run.input()?.map_ok(Some).chain(stream::iter([Ok(None)]));
+        let has_lists = self.calls.iter().any(gives_lists);
+        let input = if has_lists { in_short_slices(run.input()?) } else { run.input()? };
+        let batches = input.map_ok(Some).chain(stream::iter([Ok(None)]));
 
         let mut partitions = Partitions {
             boundaries: Boundaries::new(self.calls[0].partition_by().to_vec()),
             open: SpillBuffer::new(&spills, Arc::clone(&schema)),
             window: self.clone(),
+            has_lists,
             schema,
             spills,
             run,
@@ -83,6 +104,7 @@ struct Partitions {
     /// The partition that has not ended.
     open: SpillBuffer,
     window: SpillingWindow,
+    has_lists: bool,
     schema: SchemaRef,
     spills: Spills,
     run: Execution,
@@ -108,7 +130,9 @@ impl Partitions {
     fn close(&mut self, whole: Option<RecordBatch>) -> Result<Batches> {
         let ended =
             std::mem::replace(&mut self.open, SpillBuffer::new(&self.spills, Arc::clone(&self.schema)));
-        let is_large = ended.is_spilling || ended.rows > SMALL_BATCHES_MAX * self.spills.batch_size();
+        let is_large = ended.is_spilling
+            || self.has_lists && ended.rows * ended.bytes_in_memory() > BATCH_BYTES
+            || ended.rows > SMALL_BATCHES_MAX * self.spills.batch_size();
         let rows = ended.finish()?;
         let whole = stream::iter(whole.map(Ok));
         if !is_large {
