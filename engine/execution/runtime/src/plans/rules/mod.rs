@@ -10,6 +10,7 @@ pub mod frames;
 pub mod guards;
 mod in_lists;
 mod join_lambdas;
+mod lambda_variables;
 pub mod null_safe;
 pub mod offsets;
 pub mod orders;
@@ -47,6 +48,7 @@ pub fn with_functions(mut builder: SessionStateBuilder) -> SessionStateBuilder {
 pub fn with_rules(mut builder: SessionStateBuilder) -> SessionStateBuilder {
     let physical = &mut builder.physical_optimizers().get_or_insert_default().rules;
     *physical = offsets::apart(join_lambdas::guarded(same_names::guarded(std::mem::take(physical))));
+    physical.insert(0, Arc::new(lambda_variables::RenumberLambdaVariables));
     let check = physical.iter().position(|rule| rule.name() == "SanityCheckPlan").unwrap_or(physical.len());
     physical.insert(check, Arc::new(orders::RestoreSorts));
     physical.insert(0, Arc::new(crate::files::limited::WholeBelowLimits));
