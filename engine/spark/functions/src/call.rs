@@ -112,14 +112,31 @@ readers! {
     Texts, StringArray, &'a str, |a, row| a.value(row);
     Binaries, BinaryArray, &'a [u8], |a, row| a.value(row);
     Booleans, BooleanArray, bool, |a, row| a.value(row);
-    /// Where the elements of a row lie among `Lists::values`.
-    Lists, ListArray, Range<usize>, |a, row| a.value_offsets()[row] as usize..a.value_offsets()[row + 1] as usize;
     Maps, MapArray, Range<usize>, |a, row| a.value_offsets()[row] as usize..a.value_offsets()[row + 1] as usize;
 }
 
+#[derive(Debug)]
+pub struct Lists<'a> {
+    offsets: &'a [i32],
+    /// Only a list view has them.
+    sizes: Option<&'a [i32]>,
+    nulls: Option<&'a NullBuffer>,
+    values: &'a ArrayRef,
+    constant: bool,
+}
+
 impl<'a> Lists<'a> {
+    /// Where the elements of a row lie among [`Self::values`].
+    #[inline(always)]
+    pub fn get(&self, row: usize) -> Option<Range<usize>> {
+        let row = if self.constant { 0 } else { row };
+        let start = self.offsets[row];
+        let end = self.sizes.map_or_else(|| self.offsets[row + 1], |sizes| start + sizes[row]);
+        (!is_null(self.nulls, row)).then_some(start as usize..end as usize)
+    }
+
     pub fn values(&self) -> &'a ArrayRef {
-        self.array.values()
+        self.values
     }
 }
 
@@ -244,8 +261,15 @@ impl<'a> Call<'a> {
     }
 
     pub fn list(&self, at: usize) -> Result<Lists<'_>> {
-        let (array, constant) = self.read(at)?;
-        Ok(Lists { array, constant })
+        let Column { array, constant } = self.column(at)?;
+        let (offsets, sizes, values) = match array.as_list_view_opt::<i32>() {
+            Some(views) => (views.value_offsets(), Some(views.value_sizes()), views.values()),
+            None => {
+                let (lists, _) = self.read::<ListArray>(at)?;
+                (lists.value_offsets(), None, lists.values())
+            }
+        };
+        Ok(Lists { offsets, sizes, nulls: array.nulls(), values, constant: *constant })
     }
 
     pub fn map(&self, at: usize) -> Result<Maps<'_>> {

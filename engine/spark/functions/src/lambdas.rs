@@ -3,6 +3,7 @@
 //! A lambda's body is an expression of the plan. It is evaluated once for all elements of all rows, side by side, with the columns that it
 //! mentions repeated for each element; only `aggregate` and `array_sort` go step by step.
 
+pub(crate) mod captures;
 mod run;
 
 use crate::coerce::{common_type_without_text, is_integral, is_number};
@@ -285,6 +286,7 @@ pub fn higher_order(name: &str, arguments: Vec<Argument>, session: &Session) -> 
     };
     let function =
         FUNCTIONS.iter().find(|(known, _)| *known == kind).ok_or_else(|| crate::unresolved(&name))?;
+
     let mut args = udf::header(&data_type, session)?.to_vec();
     for given in arguments {
         args.push(match given {
@@ -296,6 +298,7 @@ pub fn higher_order(name: &str, arguments: Vec<Argument>, session: &Session) -> 
             Argument::Lambda { parameters, body } => Expr::Lambda(Lambda::new(parameters, body.expr)),
         });
     }
+
     let expr = Expr::HigherOrderFunction(HigherOrderFunction::new(Arc::clone(&function.1), args));
     Ok(Typed { expr, data_type, nullable })
 }

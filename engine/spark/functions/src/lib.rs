@@ -30,6 +30,7 @@ mod udf;
 mod variant;
 mod wire;
 
+pub use aggregates::frame_summary::inside_window;
 pub use aggregates::gathered::{observes_order, with_row_order};
 pub use aggregates::large_groups::{GroupWindows, pivot_cells, with_ranked_values, with_sketches};
 pub use build::{
@@ -42,6 +43,7 @@ pub use conform::conform;
 pub use documents::infer::json_fields;
 pub use documents::messages::{MessageLayout, message_columns, message_fields};
 pub use keys::{equality_key, needs_equality_key, sort_key};
+pub use lambdas::captures::with_list_views;
 pub use lambdas::{higher_order, lambda_parameters, lambda_variable};
 pub use literal::literal;
 pub use lookup::{defaults, helper};

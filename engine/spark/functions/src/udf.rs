@@ -32,6 +32,13 @@ pub(crate) const KERNEL_SETTINGS: &[&str] = &[
     "spark.sql.variant.allowDuplicateKeys",
 ];
 
+/// The type of the result and the settings.
+pub(crate) const HEADER_ARGUMENTS: usize = 2;
+
+/// Functions that read little of their array. A lambda gives it to them as a list view.
+pub(crate) const TAKE_LIST_VIEWS: [&str; 6] =
+    ["spark_get_item", "spark_get", "spark_element_at", "spark_slice", "spark_size_of", "spark_array_size"];
+
 /// What a function does with a batch of rows.
 pub(crate) type Kernel = fn(&Call<'_>) -> Result<ArrayRef>;
 
@@ -92,7 +99,7 @@ impl ScalarUDFImpl for Udf {
             _ => return Err(missing(&self.name)),
         };
         let (mode, time_zone) = settings.split_once(' ').unwrap_or(("ansi", "UTC"));
-        let mut columns = values.map(column).collect::<Result<Vec<_>>>()?;
+        let mut columns = values.map(|value| column(value, &self.name)).collect::<Result<Vec<_>>>()?;
         if DECODING.iter().any(|part| self.name.contains(part)) {
             for column in &mut columns {
                 column.array = invalid_utf8::replaced(column.array.clone())?;
@@ -150,12 +157,13 @@ fn missing(name: &str) -> DataFusionError {
     DataFusionError::Plan(format!("{name} is for plans made of Spark's functions; it takes their type first"))
 }
 
-fn column(value: ColumnarValue) -> Result<Column> {
+fn column(value: ColumnarValue, function: &str) -> Result<Column> {
     let (array, constant) = match value {
         ColumnarValue::Array(array) => (array, false),
         ColumnarValue::Scalar(value) => (value.to_array()?, true),
     };
-    Ok(Column { array: plain(array)?, constant })
+    let stays = matches!(array.data_type(), Arrow::ListView(_)) && TAKE_LIST_VIEWS.contains(&function);
+    Ok(Column { array: if stays { array } else { plain(array)? }, constant })
 }
 
 /// The constants that stand before the arguments of each function of ours.

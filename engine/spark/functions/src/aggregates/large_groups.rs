@@ -12,7 +12,7 @@ use firesteel_spark_tree::{Condition, DataType};
 use std::sync::Arc;
 
 /// In a call of a kernel, the first argument behind the result's type and the settings.
-const FIRST: usize = 2;
+const FIRST: usize = crate::udf::HEADER_ARGUMENTS;
 
 /// Adds columns to the input of an aggregate. Windows are partitioned by its keys.
 pub trait GroupWindows {
@@ -23,6 +23,11 @@ pub trait GroupWindows {
 
     /// How many rows have this row's value.
     fn frequency(&mut self, column: &Expr) -> Result<Expr, Condition>;
+
+    /// The filter of an aggregate that reads these rows of the last column.
+    fn only_rows(&mut self, is_needed: Expr) -> Expr {
+        is_needed
+    }
 }
 
 /// For `kernel(list_or_empty(array_agg(…)), …)`: the aggregate, and the kernel's other arguments.
@@ -94,7 +99,7 @@ pub fn with_ranked_values(
     let frequency =
         table::call("percentile_frequency", vec![index, shares, count], (DataType::Long, true), session)?;
 
-    let is_needed = frequency.expr.clone().is_not_null();
+    let is_needed = windows.only_rows(frequency.expr.clone().is_not_null());
     let needed = list_of(table::scalar("struct", vec![value, frequency], session)?, Some(is_needed));
     if let Expr::ScalarFunction(kernel) = &mut call {
         kernel.args[FIRST] = needed.expr;

@@ -7,6 +7,8 @@ mod accumulators;
 mod basic;
 mod cardinality;
 mod folds;
+mod frame_list;
+pub(crate) mod frame_summary;
 pub(crate) mod gathered;
 pub(crate) mod large_groups;
 mod moments;
@@ -227,9 +229,15 @@ pub(crate) fn names() -> impl Iterator<Item = &'static str> {
 /// Those that executors have to know by name.
 pub(crate) fn functions() -> Vec<Arc<AggregateUDF>> {
     let own = sketched::FUNCTIONS.iter().chain(accumulators::FUNCTIONS.iter());
-    own.chain([&*pandas::WHOLE_PRODUCT, &*cardinality::FUNCTION, &*quantiles::FUNCTION, &*sets::FUNCTION])
-        .cloned()
-        .collect()
+    own.chain([
+        &*pandas::WHOLE_PRODUCT,
+        &*cardinality::FUNCTION,
+        &*quantiles::FUNCTION,
+        &*sets::FUNCTION,
+        &*frame_summary::FUNCTION,
+    ])
+    .cloned()
+    .collect()
 }
 
 pub(crate) fn has(name: &str) -> bool {

@@ -1,17 +1,20 @@
 //! Lambdas over the elements of whole columns.
 
-use super::Kind;
+use super::{Kind, captures};
 use crate::conform::plain;
 use crate::error::{Result, engine, runtime};
 use crate::kernels::lists::{Picks, comparable};
 use crate::kernels::maps;
 use arrow::array::*;
-use arrow::compute::{interleave, take};
+use arrow::compute::{concat, interleave, take};
 use arrow::datatypes::{DataType, Field, FieldRef, Int32Type};
-use datafusion::logical_expr::{ColumnarValue, HigherOrderFunctionArgs, ValueOrLambda};
+use datafusion::logical_expr::{ColumnarValue, HigherOrderFunctionArgs, LambdaArgument, ValueOrLambda};
 use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::Arc;
+
+/// A lambda takes some 50 bytes for each element at work.
+const ELEMENTS_MAX: usize = 1 << 18;
 
 /// What each lambda is given, of the types of the values before them.
 pub(super) fn parameters(kind: Kind, types: &[&DataType]) -> Result<Vec<Vec<FieldRef>>> {
@@ -30,7 +33,7 @@ pub(super) fn parameters(kind: Kind, types: &[&DataType]) -> Result<Vec<Vec<Fiel
         other => Err(engine(format!("{other:?} instead of a map"))),
     };
     let index = field(&DataType::Int32);
-    Ok(match kind {
+    let mut lambdas = match kind {
         Kind::Transform | Kind::Filter => vec![vec![element(0)?, index]],
         Kind::Exists | Kind::Forall => vec![vec![element(0)?]],
         Kind::ArraySort => vec![vec![element(0)?, element(0)?]],
@@ -47,7 +50,13 @@ pub(super) fn parameters(kind: Kind, types: &[&DataType]) -> Result<Vec<Vec<Fiel
             let ((key, left), (_, right)) = (entry(0)?, entry(1)?);
             vec![vec![key, left, right]]
         }
-    })
+    };
+
+    for at in kind.shape().0..types.len() {
+        let item = Field::new_list_field(element(at)?.data_type().clone(), true);
+        lambdas[0].push(field(&DataType::ListView(Arc::new(item))));
+    }
+    Ok(lambdas)
 }
 
 /// Values with all their rows, in order.
@@ -55,7 +64,7 @@ struct Values(Vec<ArrayRef>);
 
 impl Values {
     fn of(args: &HigherOrderFunctionArgs) -> Result<Self> {
-        let values = args.args.iter().filter_map(|argument| match argument {
+        let values = args.args.iter().map_while(|argument| match argument {
             ValueOrLambda::Value(value) => Some(value),
             ValueOrLambda::Lambda(_) => None,
         });
@@ -91,11 +100,46 @@ fn evaluate(
         ValueOrLambda::Value(_) => None,
     });
     let lambda = lambdas.nth(at).ok_or_else(|| engine("a function misses its lambda"))?;
+
+    let mut parameters = parameters.to_vec();
+    for argument in args.args.iter().skip_while(|argument| matches!(argument, ValueOrLambda::Value(_))) {
+        if let (0, ValueOrLambda::Value(arrays)) = (at, argument) {
+            parameters.push(captures::view_of(arrays, rows)?);
+        }
+    }
+
+    // DataFusion shows the captured columns only during an evaluation, so the first is given up if they are large.
+    let mut chunks = Vec::new();
+    let whole = evaluate_once(lambda, &parameters, rows, |columns| {
+        chunks = captures::chunks(columns, rows);
+        chunks.is_empty()
+    });
+    if chunks.is_empty() {
+        return whole;
+    }
+
+    let of_chunk = |chunk: Range<usize>| {
+        let parameters = Vec::from_iter(parameters.iter().map(|all| all.slice(chunk.start, chunk.len())));
+        evaluate_once(lambda, &parameters, &rows[chunk], |_| true)
+    };
+    let parts: Vec<_> = chunks.into_iter().map(of_chunk).collect::<Result<_>>()?;
+    Ok(concat(&Vec::from_iter(parts.iter().map(AsRef::as_ref)))?)
+}
+
+fn evaluate_once(
+    lambda: &LambdaArgument,
+    parameters: &[ArrayRef],
+    rows: &[u32],
+    captures_fit: impl FnOnce(&[ArrayRef]) -> bool,
+) -> Result<ArrayRef> {
     let given: Vec<_> = parameters.iter().map(|parameter| move || Ok(Arc::clone(parameter))).collect();
     let given: Vec<&dyn Fn() -> datafusion::error::Result<ArrayRef>> =
         given.iter().map(|given| given as &dyn Fn() -> _).collect();
     let places = UInt32Array::from(rows.to_vec());
     let found = lambda.evaluate(&given, |columns| {
+        if !captures_fit(columns) {
+            return Err(engine("the columns of a lambda are too large").into());
+        }
         columns.iter().map(|column| Ok(take(column, &places, None)?)).collect()
     })?;
     plain(found.into_array(rows.len())?)
@@ -108,9 +152,9 @@ struct Flat {
     positions: ArrayRef,
 }
 
-fn flat(ranges: &[Option<Range<usize>>]) -> Flat {
+fn flat(ranges: &[Option<Range<usize>>], first_row: usize) -> Flat {
     let (mut places, mut rows, mut positions) = (Vec::new(), Vec::new(), Vec::new());
-    for (row, range) in ranges.iter().enumerate() {
+    for (row, range) in (first_row..).zip(ranges) {
         for (position, at) in range.iter().cloned().flatten().enumerate() {
             places.push(at as u32);
             rows.push(row as u32);
@@ -133,8 +177,37 @@ pub(super) fn run(kind: Kind, args: &HigherOrderFunctionArgs) -> Result<ArrayRef
         Kind::ArraySort => return array_sort(args, first),
         _ => {}
     }
+
     let ranges = ranges(first);
-    let flat = flat(&ranges);
+    let mut parts = Vec::new();
+    let mut start = 0;
+    let mut elements = 0;
+    for end in 0..=ranges.len() {
+        if elements >= ELEMENTS_MAX || end == ranges.len() {
+            match by_element(kind, args, first, &ranges[start..end], start) {
+                // The element that fails may stand behind the one that decides.
+                Err(_) if matches!(kind, Kind::Exists | Kind::Forall) => {
+                    return until_decided(args, first, kind == Kind::Exists);
+                }
+                part => parts.push(crate::conform::conform(part?, args.return_type())?),
+            }
+            start = end;
+            elements = 0;
+        }
+        elements += ranges.get(end).and_then(Option::as_ref).map_or(0, Range::len);
+    }
+    Ok(concat(&Vec::from_iter(parts.iter().map(AsRef::as_ref)))?)
+}
+
+/// For the rows from `first_row` on, which have these `ranges`.
+fn by_element(
+    kind: Kind,
+    args: &HigherOrderFunctionArgs,
+    first: &ArrayRef,
+    ranges: &[Option<Range<usize>>],
+    first_row: usize,
+) -> Result<ArrayRef> {
+    let flat = flat(ranges, first_row);
     let elements = |column: &ArrayRef| take(column, &flat.places, None);
     let is_map = matches!(first.data_type(), DataType::Map(..));
     let parameters = match is_map {
@@ -144,13 +217,7 @@ pub(super) fn run(kind: Kind, args: &HigherOrderFunctionArgs) -> Result<ArrayRef
         }
         false => vec![elements(first.as_list::<i32>().values())?, Arc::clone(&flat.positions)],
     };
-    let found = match evaluate(args, 0, &parameters, &flat.rows) {
-        // The element that fails may stand behind the one that decides.
-        Err(_) if matches!(kind, Kind::Exists | Kind::Forall) => {
-            return until_decided(args, first, kind == Kind::Exists);
-        }
-        found => found?,
-    };
+    let found = evaluate(args, 0, &parameters, &flat.rows)?;
     let sizes: Vec<Option<usize>> = ranges.iter().map(|range| range.as_ref().map(Range::len)).collect();
     match kind {
         Kind::Transform => regrouped(found, &sizes),
