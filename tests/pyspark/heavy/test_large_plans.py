@@ -36,6 +36,7 @@ def assert_same_as_small(query, step):
         ("Expand", "count(DISTINCT n) FILTER (WHERE x > 0); count(*); last(s); collect_list(n); count(DISTINCT k)"),
         ("percentile_frequency", "median(x); percentile(x, array(0, 0.1, 0.33, 1)); first(s); median(d) + 1"),
         ("percentile_frequency", "percentile_disc(0.3) WITHIN GROUP (ORDER BY id DESC) FILTER (WHERE n > 9)"),
+        ("Expand", "count(*); avg(n); " + "; ".join(f"percentile({c}, 0.3); median({c} * id)" for c in "ndxk")),
         ("counting", "mode(s); mode(x); mode() WITHIN GROUP (ORDER BY n DESC)"),
         ("quantile_sample", "percentile_approx(x, array(0, 0.3, 1)); percentile_approx(d, 0.2, 9)"),
         ("quantile_sample", "percentile_approx(float(x), 0.1); percentile_approx(-n, 0.5)"),
@@ -151,3 +152,8 @@ def test_a_window_keeps_a_single_partition(tmp_path):
     rows = spark.range(600).selectExpr(*COLUMNS).coalesce(1)
     rows.selectExpr("rank() OVER (PARTITION BY n ORDER BY id) AS r").write.parquet(f"{tmp_path}/t")
     assert [pq.read_table(path).num_rows for path in tmp_path.glob("t/*.parquet")] == [600]
+
+
+def test_a_summary_of_many_columns():
+    columns = [f"{name} AS {name}{copy}" for name in "nxsd" for copy in range(9)]
+    assert_same_as_small(lambda rows: rows.selectExpr(*columns).summary("count", "min", "30%"), "Expand")

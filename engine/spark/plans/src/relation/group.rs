@@ -12,7 +12,7 @@ use crate::scope::{Scope, by_id, new_id, same_name};
 use arrow::datatypes::DataType;
 use datafusion::common::ScalarValue;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
-use datafusion::logical_expr::expr::AggregateFunction;
+use datafusion::logical_expr::expr::{AggregateFunction, Sort};
 use datafusion::logical_expr::{Aggregate, Expr, ExprSchemable, GroupingSet, LogicalPlan, cast, lit};
 use firesteel_spark_functions::{Order, Typed};
 use firesteel_spark_tree::{Expression, GroupKind};
@@ -243,20 +243,16 @@ impl Resolver<'_> {
         Ok(grouped)
     }
 
-    fn in_row_order(&self, call: AggregateFunction, order: &[Key], rows: &Rows) -> Result<Expr> {
+    fn in_order(&self, call: AggregateFunction, order: Vec<Sort>, rows: &Rows) -> Result<Expr> {
         let typed = |expr: Expr| -> Result<Typed> {
             let data_type = firesteel_spark_functions::spark_type(&expr.get_type(rows.plan.schema())?)?;
             Ok(Typed { expr, data_type, nullable: true })
         };
-        let key = |key: &Key| {
-            Ok(Order {
-                value: typed(by_id(&key.id))?,
-                descending: key.descending,
-                nulls_first: key.nulls_first,
-            })
+        let key = |key: Sort| {
+            Ok(Order { value: typed(key.expr)?, descending: !key.asc, nulls_first: key.nulls_first })
         };
         let value = typed(call.params.args.first().cloned().unwrap_or_default())?;
-        let order = order.iter().map(key).collect::<Result<_>>()?;
+        let order = order.into_iter().map(key).collect::<Result<_>>()?;
         Ok(firesteel_spark_functions::with_row_order(call, value, order, self.session)?)
     }
 
@@ -285,7 +281,19 @@ impl Resolver<'_> {
             let call =
                 call.clone().map_children(|old| Ok(Transformed::yes(arguments.next().unwrap_or(old))))?.data;
             match (observes_order(&call), call) {
-                (true, Expr::AggregateFunction(call)) => self.in_row_order(call, &order, rows),
+                (true, Expr::AggregateFunction(call)) => {
+                    self.in_order(call, order.iter().map(Key::sort).collect(), rows)
+                }
+                // Checkpoints have the state of DataFusion's ordered list, which is slow.
+                (_, Expr::AggregateFunction(mut call))
+                    if rows.stream.is_none()
+                        && call.func.name() == "array_agg"
+                        && !call.params.distinct
+                        && !call.params.order_by.is_empty() =>
+                {
+                    let order = std::mem::take(&mut call.params.order_by);
+                    self.in_order(call, order, rows)
+                }
                 (_, call) => Ok(call),
             }
         };

@@ -35,6 +35,10 @@ impl Resolver<'_> {
         if rows.stream.is_some() || self.is_small(rows) {
             return Ok(());
         }
+        if let Some(keys) = keys {
+            self.unpivot_percentiles(rows, exprs, keys)?;
+        }
+
         let input = Arc::clone(rows.plan.schema());
         let mut windows = keys.map(|keys| Windows {
             resolver: self,

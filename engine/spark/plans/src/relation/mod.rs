@@ -8,6 +8,7 @@ mod join;
 pub(crate) mod join_hints;
 mod large_groups;
 mod layout;
+mod many_percentiles;
 mod missing;
 mod python;
 mod python_tables;

@@ -4,8 +4,12 @@ use crate::expression::{Value, double, int, text};
 use crate::faults::{Result, illegal};
 use crate::resolve::Resolver;
 use crate::rows::{Key, Rows};
+use crate::scope::{by_id, new_id};
+use datafusion::logical_expr::ExprSchemable;
+use firesteel_operators::{Expand, Slot};
 use firesteel_spark_functions::{self as functions, Over, Typed, is_number};
-use firesteel_spark_tree::{CastMode, DataType, JoinCondition, JoinKind};
+use firesteel_spark_tree::{CastMode, DataType};
+use std::collections::BTreeMap;
 
 pub const DESCRIBED: [&str; 5] = ["count", "mean", "stddev", "min", "max"];
 pub const SUMMARY: [&str; 8] = ["count", "mean", "stddev", "min", "25%", "50%", "75%", "max"];
@@ -13,7 +17,85 @@ pub const SUMMARY: [&str; 8] = ["count", "mean", "stddev", "min", "25%", "50%", 
 /// A sketch with a smaller relative error would be too large, so the quantiles are exact.
 const ERROR_MIN: f64 = 1e-5;
 
+/// A quantile sketch takes a megabyte or two. More columns than this become groups, which spill.
+const SKETCHES_MAX: usize = 32;
+
+/// A copy of each row for each column.
+struct ByColumn {
+    rows: Rows,
+    /// Of the column.
+    number: Value,
+    /// One for each type. Only that of the column has a value.
+    slots: Vec<Value>,
+    slot_of_column: Vec<usize>,
+}
+
+fn typed_columns(rows: &Rows) -> Vec<Typed> {
+    rows.scope.columns.iter().map(|column| column.typed()).collect()
+}
+
 impl Resolver<'_> {
+    fn by_column(&self, mut rows: Rows, columns: &[Value]) -> Result<ByColumn> {
+        let ids = self.ids(&mut rows, columns.iter().map(|column| column.typed.expr.clone()).collect())?;
+        let mut expand = Expand { sets: 0, set_column: new_id("set"), slots: Vec::new() };
+        let mut types = Vec::new();
+        let mut slots = Vec::new();
+        let mut slot_of_column = Vec::new();
+
+        for (column, id) in columns.iter().zip(ids) {
+            let own = (&column.typed.data_type, by_id(&id).get_type(rows.plan.schema())?);
+            let slot = types.iter().position(|known| *known == own).unwrap_or(types.len());
+            if slot == types.len() {
+                let name = new_id("value");
+                slots.push(Value::named(
+                    Typed { expr: by_id(&name), data_type: own.0.clone(), nullable: true },
+                    "value",
+                ));
+                expand.slots.push(Slot { name, sources: BTreeMap::new() });
+                types.push(own);
+            }
+            expand.slots[slot].sources.insert(expand.sets, id);
+            expand.sets += 1;
+            slot_of_column.push(slot);
+        }
+
+        let number = Value::named(Typed { expr: by_id(&expand.set_column), ..int(0) }, "column");
+        rows.step(|plan| expand.above(plan))?;
+        Ok(ByColumn { rows, number, slots, slot_of_column })
+    }
+
+    /// An aggregate over the rows of one column.
+    fn of_column(&self, function: &str, value: Typed, number: &Typed, column: usize) -> Result<Typed> {
+        let only = self.call("=", [number.clone(), int(column as i32)])?;
+        Ok(functions::aggregate(function, vec![value], false, Some(only), Vec::new(), None, self.session)?)
+    }
+
+    /// One row, with an array of texts for each column. It may be NULL without rows.
+    fn statistics_of(&self, rows: Rows, columns: &[Value], statistics: &[&str]) -> Result<Rows> {
+        let all_of = |column: &Value| {
+            let as_text =
+                |name: &&str| self.cast(self.statistic(name, column.typed.clone())?, &DataType::String);
+            let texts: Vec<_> = statistics.iter().map(as_text).collect::<Result<_>>()?;
+            Ok(Value::named(self.call("array", texts)?, "statistics"))
+        };
+        let has_sketches = statistics.iter().any(|name| name.ends_with('%')) && !self.is_small(&rows);
+        if !has_sketches || columns.len() <= SKETCHES_MAX {
+            return self.aggregate(rows, Vec::new(), columns.iter().map(all_of).collect::<Result<_>>()?);
+        }
+
+        let ByColumn { rows, number, slots, slot_of_column } = self.by_column(rows, columns)?;
+        let rows = self.aggregate(rows, vec![number], slots.iter().map(all_of).collect::<Result<_>>()?)?;
+        let found = typed_columns(&rows);
+        let own = |(column, slot): (usize, usize)| {
+            Ok(Value::named(self.of_column("max", found[1 + slot].clone(), &found[0], column)?, "statistics"))
+        };
+        self.aggregate(
+            rows,
+            Vec::new(),
+            slot_of_column.into_iter().enumerate().map(own).collect::<Result<_>>()?,
+        )
+    }
+
     pub(super) fn summary(
         &mut self,
         rows: Rows,
@@ -24,21 +106,31 @@ impl Resolver<'_> {
         columns.retain(|column| {
             is_number(&column.typed.data_type) || column.typed.data_type == DataType::String
         });
+        let statistics = Vec::from_iter(statistics.iter().map(AsRef::as_ref));
+        let rows = self.statistics_of(rows, &columns, &statistics)?;
+
         let mut lines = Vec::new();
-        for (statistic, place) in statistics.iter().map(AsRef::as_ref).zip(0..) {
+        for (statistic, place) in statistics.into_iter().zip(0..) {
             let mut cells = vec![int(place), Typed { nullable: true, ..text(statistic) }];
-            for column in &columns {
-                cells.push(Typed {
-                    nullable: true,
-                    ..self.cast(self.statistic(statistic, column.typed.clone())?, &DataType::String)?
-                });
+            for texts in typed_columns(&rows) {
+                let mut cell = self.call("get", [texts, int(place)])?;
+                if statistic.to_lowercase().contains("count") {
+                    cell = self.call("coalesce", [cell, text("0")])?;
+                }
+                cells.push(Typed { nullable: true, ..cell });
             }
             lines.push(self.call("struct", cells)?);
         }
+
+        // As an expression, the table would be repeated for each of its columns.
+        let rows = self.project(rows, vec![Value::named(self.call("array", lines)?, "lines")])?;
         let headings = ["place", "summary"].into_iter().chain(columns.iter().map(Value::name));
-        let items =
-            self.one_row_each(lines)?.into_iter().zip(headings).map(|(item, name)| item.renamed(name));
-        let mut rows = self.aggregate(rows, Vec::new(), items.collect())?;
+        let items = self
+            .generator("inline", typed_columns(&rows), false)?
+            .into_iter()
+            .zip(headings)
+            .map(|(item, name)| item.renamed(name));
+        let mut rows = self.project(rows, items.collect())?;
         rows.order = vec![Key::ascending(rows.scope.columns.remove(0).id.clone())];
         Ok(rows)
     }
@@ -117,33 +209,29 @@ impl Resolver<'_> {
 
     /// The values that at least `support` of the rows have. Spark may name rarer ones, too.
     pub(super) fn frequent(&mut self, rows: Rows, names: &[String], support: f64) -> Result<Rows> {
-        let mut all = super::sources::one_row()?;
-        for name in names {
-            let rows = rows.clone().anew()?;
-            let key = self.named(name, &rows.scope)?;
-            let mut counts =
-                self.aggregate(rows, vec![key], vec![Value::named(self.total("count", [int(1)])?, "count")])?;
-            let (value, count) = (counts.scope.columns[0].typed(), counts.scope.columns[1].typed());
-            let total = functions::window(
-                "sum",
-                vec![count.clone()],
-                false,
-                None,
-                None,
-                Over::default(),
-                self.session,
-            )?;
-            self.filter(
-                &mut counts,
-                self.call(">=", [count, self.call("*", [total, double(support)])?])?.expr,
-            )?;
-            // Inside an array a NULL is collected, too.
-            let items =
-                self.call("flatten", [self.total("collect_list", [self.call("array", [value])?])?])?;
-            let items =
-                self.aggregate(counts, Vec::new(), vec![Value::named(items, &format!("{name}_freqItems"))])?;
-            all = self.joined(all, items, JoinKind::Cross, &JoinCondition::None)?;
+        let columns: Vec<_> =
+            names.iter().map(|name| self.named(name, &rows.scope)).collect::<Result<_>>()?;
+        if columns.is_empty() {
+            return super::sources::one_row();
         }
-        Ok(all)
+
+        let ByColumn { rows, number, slots, slot_of_column } = self.by_column(rows, &columns)?;
+        let count = Value::named(self.total("count", [int(1)])?, "count");
+        let mut counts = self.aggregate(rows, [vec![number], slots].concat(), vec![count])?;
+        let found = typed_columns(&counts);
+
+        let count = found[found.len() - 1].clone();
+        let over = Over { partition_by: vec![found[0].expr.clone()], ..Over::default() };
+        let total = functions::window("sum", vec![count.clone()], false, None, None, over, self.session)?;
+        self.filter(&mut counts, self.call(">=", [count, self.call("*", [total, double(support)])?])?.expr)?;
+
+        let mut lists = Vec::new();
+        for (column, slot) in slot_of_column.into_iter().enumerate() {
+            let value = Typed { nullable: columns[column].typed.nullable, ..found[1 + slot].clone() };
+            // Inside an array a NULL is collected, too.
+            let items = self.of_column("collect_list", self.call("array", [value])?, &found[0], column)?;
+            lists.push(Value::named(self.call("flatten", [items])?, &format!("{}_freqItems", names[column])));
+        }
+        self.aggregate(counts, Vec::new(), lists)
     }
 }
