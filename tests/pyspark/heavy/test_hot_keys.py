@@ -1,6 +1,7 @@
 """On six cores, hot keys are split. The judge is the plan for small inputs, which runs in one task."""
 
 import pyarrow as pa
+import pyarrow.parquet as pq
 import pytest
 from pyspark.sql import SparkSession
 
@@ -31,7 +32,7 @@ def over(window, calls, rows="events"):
     "query",
     [
         over("", "avg(d); count(*)"),
-        over("PARTITION BY k", "sum(x); max(x); approx_count_distinct(id); first(token)"),
+        over("PARTITION BY k", "sum(x); max(x); approx_count_distinct(id); median(x); mode(rare); first(token)"),
         over(BY_TIME, "sum(id); sum(d); min(x); dense_rank(); cume_dist(); lag(token); ntile(3)"),
         over(f"{BY_TIME} RANGE INTERVAL 1 DAY PRECEDING", "sum(x); count(rare)"),
         over(f"{BY_TIME} ROWS UNBOUNDED PRECEDING", "last(rare, true)"),
@@ -75,3 +76,14 @@ def test_a_running_sum_of_doubles_ends_at_its_total():
     until = "sum(sqrt(id)) OVER (ORDER BY id ROWS BETWEEN UNBOUNDED PRECEDING AND {})".format
     ends = spark.sql(f"SELECT {until('CURRENT ROW')} = {until('UNBOUNDED FOLLOWING')} AS is_end FROM events")
     assert ends.where("is_end").count() == 1
+
+
+@pytest.mark.parametrize("count", [[], [4]])
+def test_a_repartition_holds_through_a_split_window(tmp_path, count):
+    spark.conf.set("spark.sql.files.openCostInBytes", 1)
+    spark.table("events").repartition(*count, "k").createOrReplaceTempView("by_key")
+    spark.sql(f"SELECT k, row_number() OVER ({BY_TIME}) AS r FROM by_key").write.parquet(f"{tmp_path}/t")
+
+    files = [pq.read_table(path, filters=[("k", "=", "7")]) for path in tmp_path.glob("t/*.parquet")]
+    assert [rows["r"].to_pylist() for rows in files if len(rows)] == [list(range(1, 2001))]
+    assert count in ([], [len(files)])

@@ -13,7 +13,7 @@ use datafusion::logical_expr::{
     Expr, LogicalPlan, LogicalPlanBuilder, Window, WindowFrame, WindowFrameUnits, WindowFunctionDefinition,
     cast, lit,
 };
-use firesteel_spark_functions::{Position, observes_order};
+use firesteel_spark_functions::{Position, inside_window, observes_order, with_list_views};
 use std::collections::HashSet;
 use std::sync::Arc;
 
@@ -89,13 +89,20 @@ impl Resolver<'_> {
             };
             exprs = replaced(exprs, &[(part, value)])?;
         }
+        for expr in exprs.iter_mut().filter(|expr| has(expr, is_window)) {
+            let fused = |part| Ok(inside_window(&part).map_or(Transformed::no(part), Transformed::yes));
+            *expr = std::mem::take(expr).transform_up(fused)?.data;
+        }
         let windows = parts(&exprs, is_window);
         if !windows.is_empty() {
             self.check_not_streaming(rows, "a window function with OVER")?;
             let pairs = self.windows(rows, windows)?;
             exprs = replaced(exprs, &pairs)?;
         }
-        let exprs = self.lower_python(rows, exprs)?;
+        let mut exprs = self.lower_python(rows, exprs)?;
+        for expr in exprs.iter_mut().filter(|expr| has(expr, |part| matches!(part, Expr::Lambda(_)))) {
+            *expr = with_list_views(std::mem::take(expr))?;
+        }
         rows.shallow(exprs)
     }
 
@@ -183,18 +190,7 @@ impl Resolver<'_> {
         }
         for ((partition_by, order_by), functions) in operators {
             rows.step(|plan| Window::try_new(functions, Arc::new(plan)).map(LogicalPlan::Window))?;
-            let is_one_partition = partition_by.is_empty() || rows.has_one_partition();
-            // A window leaves its rows sorted. Scripts rely on that where all are in one partition.
-            if is_one_partition || self.is_small(rows) {
-                let sorts = partition_by.into_iter().map(|key| key.sort(true, true)).chain(order_by);
-                let keys: Vec<Key> = sorts.filter_map(|sort| Key::of(&sort)).collect();
-                // Spark's sort is stable.
-                let keys = if keys.is_empty() { keys } else { [keys, rows.order.clone()].concat() };
-                rows.order_by(keys);
-            } else {
-                rows.shuffled();
-            }
-            rows.is_one_partition = is_one_partition;
+            self.after_window(rows, partition_by, order_by)?;
         }
         Ok(pairs)
     }

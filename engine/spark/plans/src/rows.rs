@@ -60,6 +60,19 @@ pub(crate) struct Layout {
     /// Without one, the engine chooses.
     pub count: Option<u32>,
     pub by: Dealing,
+    /// The ids of the columns whose values alone decide a row's partition. Empty if unknown.
+    pub keys: Vec<String>,
+}
+
+impl Layout {
+    pub fn new(count: Option<u32>, by: Dealing) -> Self {
+        Self { count, by, keys: Vec::new() }
+    }
+
+    /// Whether rows that are equal in these columns share a partition, so that Spark needs no shuffle.
+    pub fn is_clustered_by(&self, columns: &[Expr]) -> bool {
+        !self.keys.is_empty() && self.keys.iter().all(|key| columns.contains(&by_id(key)))
+    }
 }
 
 #[derive(Debug, Clone)]
@@ -118,7 +131,13 @@ impl Rows {
             depths.extend(self.depths.get(id).map(|depth| (new.clone(), *depth)));
             *id = new;
         };
-        self.scope.change(|column| renew(&mut column.id));
+        self.scope.change(|column| {
+            let old = column.id.clone();
+            renew(&mut column.id);
+
+            let keys = self.layout.iter_mut().flat_map(|layout| &mut layout.keys);
+            keys.filter(|key| **key == old).for_each(|key| key.clone_from(&column.id));
+        });
         self.order.iter_mut().for_each(|key| renew(&mut key.id));
         if let Some(Layout { by: Dealing::Column(id), .. }) = &mut self.layout {
             renew(id);

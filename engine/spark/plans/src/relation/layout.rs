@@ -8,6 +8,7 @@ use crate::rows::{Dealing, Key, Layout, Rows};
 use crate::scope::by_id;
 use arrow::compute::SortOptions;
 use arrow::datatypes::DataType as Arrow;
+use datafusion::logical_expr::expr::Sort;
 use datafusion::logical_expr::{Expr, LogicalPlan, cast, lit};
 use firesteel_operators::{Arrangement, ROW_BITS, Spread};
 use firesteel_spark_functions::Order;
@@ -57,10 +58,10 @@ impl Resolver<'_> {
 
     pub(super) fn coalesce(mut rows: Rows, most: u32) -> Rows {
         rows.layout = Some(match rows.layout.take() {
-            Some(Layout { count, by }) => {
-                Layout { count: Some(count.map_or(most, |count| count.min(most))), by }
+            Some(Layout { count, by, .. }) => {
+                Layout::new(Some(count.map_or(most, |count| count.min(most))), by)
             }
-            None => Layout { count: Some(most), by: Dealing::Merged },
+            None => Layout::new(Some(most), Dealing::Merged),
         });
         rows
     }
@@ -72,6 +73,7 @@ impl Resolver<'_> {
         count: Option<u32>,
     ) -> Result<Rows> {
         let names = Names::with_dropped(&rows.scope);
+        let mut key_exprs = Vec::new();
         let number = match keys {
             [] => None,
             [Expression::Order(_), ..] => {
@@ -80,7 +82,8 @@ impl Resolver<'_> {
                 let order_by = keys
                     .iter()
                     .map(|key| Ok(self.order(&sort(key), names)?.0.sort()))
-                    .collect::<Result<_>>()?;
+                    .collect::<Result<Vec<_>>>()?;
+                key_exprs.extend(order_by.iter().map(|key| key.expr.clone()));
                 Some(self.range_number(&mut rows, order_by, count.unwrap_or(PARTITIONS))?)
             }
             [Expression::Function { name, arguments, .. }]
@@ -91,6 +94,7 @@ impl Resolver<'_> {
             }
             keys => {
                 let keys = self.values(keys, names)?;
+                key_exprs.extend(keys.iter().map(|key| key.typed.expr.clone()));
                 Some(self.call("hash", keys.into_iter().map(|key| key.typed))?)
             }
         };
@@ -107,7 +111,8 @@ impl Resolver<'_> {
         {
             (rows.order, rows.is_sorted_within) = (vec![Key::ascending(range.clone())], true);
         }
-        rows.layout = Some(Layout { count, by });
+        let keys: Option<_> = key_exprs.iter().map(|key| Some(key.try_as_col()?.name.clone())).collect();
+        rows.layout = Some(Layout { count, by, keys: keys.unwrap_or_default() });
         Ok(rows)
     }
 
@@ -132,13 +137,44 @@ impl Resolver<'_> {
                 && let Some((_, count, _)) = rows.source_partition(&self.session.conf)?
             {
                 let by = Dealing::Column(keys[0].id.clone());
-                rows.layout = Some(Layout { count: u32::try_from(count).ok(), by });
+                rows.layout = Some(Layout::new(u32::try_from(count).ok(), by));
             }
         }
         let layout = rows.layout.take();
         keys.append(&mut rows.order);
         rows.order_by(keys);
         (rows.is_sorted_within, rows.layout) = (true, layout);
+        Ok(())
+    }
+
+    /// A window leaves its rows sorted. Scripts rely on that where all are in one partition, or in those of a `repartition`.
+    pub(crate) fn after_window(
+        &self,
+        rows: &mut Rows,
+        partition_by: Vec<Expr>,
+        order_by: Vec<Sort>,
+    ) -> Result<()> {
+        let is_one_partition = partition_by.is_empty() || rows.has_one_partition();
+        let kept =
+            rows.layout.clone().filter(|layout| !is_one_partition && layout.is_clustered_by(&partition_by));
+        let sorts = partition_by.into_iter().map(|key| key.sort(true, true)).chain(order_by);
+        let mut keys: Vec<Key> = sorts.filter_map(|sort| Key::of(&sort)).collect();
+        if !keys.is_empty() {
+            // Spark's sort is stable.
+            keys.extend(rows.order.clone());
+        }
+
+        match kept {
+            Some(Layout { count: Some(_), .. }) => self.sort_partitions(rows, keys)?,
+            _ if is_one_partition || self.is_small(rows) => rows.order_by(keys),
+            Some(layout) => {
+                rows.order_by(keys);
+                rows.is_sorted_within = true;
+                rows.layout = Some(layout);
+            }
+            None => rows.shuffled(),
+        }
+        rows.is_one_partition = is_one_partition;
         Ok(())
     }
 
@@ -160,7 +196,7 @@ impl Resolver<'_> {
     /// `spark_partition_id()`
     pub(crate) fn partition_id(&self, rows: &mut Rows) -> Result<Expr> {
         let conf = &self.session.conf;
-        let Some(Layout { count, by }) = rows.layout.clone() else {
+        let Some(Layout { count, by, keys }) = rows.layout.clone() else {
             let position = match rows.source_partition(conf)? {
                 _ if Self::is_sorted(rows) => return Ok(lit(0i32)),
                 Some((column, ..)) => by_id(&column),
@@ -183,7 +219,7 @@ impl Resolver<'_> {
         let partition = self.cast(self.call("pmod", [number, int(count as i32)])?, &DataType::Integer)?;
         let id = self.id(rows, partition.expr)?;
         // Later steps find each row in the same partition.
-        rows.layout = Some(Layout { count: Some(count), by: Dealing::Column(id.clone()) });
+        rows.layout = Some(Layout { count: Some(count), by: Dealing::Column(id.clone()), keys });
         Ok(by_id(&id))
     }
 

@@ -107,7 +107,7 @@ impl Resolver<'_> {
             }
         } else {
             work.is_pure = function.is_deterministic && function.kind() != Some(PythonKind::Table);
-            let is_dealt = matches!(rows.layout, Some(Layout { count: Some(2..), ref by }) if !matches!(by, Dealing::Merged));
+            let is_dealt = matches!(rows.layout, Some(Layout { count: Some(2..), ref by, .. }) if !matches!(by, Dealing::Merged));
             // `repartition(8)` of few rows says that the function is slow.
             if is_dealt && self.is_small(rows) && self.outer.is_empty() {
                 let partition = self.partition_id(rows)?;
@@ -291,9 +291,9 @@ impl Resolver<'_> {
         }
         rows.layout = match layout {
             Some(Layout { count, .. }) if by_partition => {
-                Some(Layout { count, by: Dealing::Column(carried.concat()) })
+                Some(Layout::new(count, Dealing::Column(carried.concat())))
             }
-            layout => layout.map(|layout| Layout { by: Dealing::Merged, ..layout }),
+            layout => layout.map(|layout| Layout::new(layout.count, Dealing::Merged)),
         };
         Ok(rows)
     }

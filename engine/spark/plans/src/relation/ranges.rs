@@ -93,7 +93,7 @@ impl Resolver<'_> {
 
         let keys = rows.order.clone();
         let range = self.range_by_sample(&mut rows, keys, count)?;
-        rows.layout = Some(Layout { count: Some(most), by: Dealing::Column(range) });
+        rows.layout = Some(Layout::new(Some(most), Dealing::Column(range)));
         rows.is_sorted_within = true;
         Ok(rows)
     }

@@ -78,7 +78,7 @@ impl Resolver<'_> {
             let partition =
                 self.call("div", [scaled, long(range.rows().clamp(1, i64::MAX as u64) as i64)])?;
             let partition = self.id(&mut rows, self.cast(partition, &DataType::Integer)?.expr)?;
-            rows.layout = Some(Layout { count: Some(count), by: Dealing::Column(partition) });
+            rows.layout = Some(Layout::new(Some(count), Dealing::Column(partition)));
         }
         Ok(rows)
     }
