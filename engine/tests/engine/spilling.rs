@@ -375,3 +375,13 @@ async fn a_top_k_of_large_rows_spills() {
     let keys = found.iter().flat_map(|batch| batch.column(0).as_primitive::<Int64Type>().values().to_vec());
     assert!(keys.eq(0..2500));
 }
+
+#[tokio::test]
+async fn a_large_partition_gives_no_slivers_of_batches() {
+    let context = SessionContext::new_with_config(
+        context().copied_config().with_batch_size(100).with_target_partitions(1),
+    );
+    let query = "SELECT value, sum(value) OVER (ORDER BY value) FROM range(3000)";
+    let found = bounded(&context, query, usize::MAX, u64::MAX).await.unwrap().rows;
+    assert_eq!(Vec::from_iter(found.iter().map(RecordBatch::num_rows)), [100; 30]);
+}

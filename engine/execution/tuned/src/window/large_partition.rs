@@ -338,7 +338,7 @@ fn repeated(values: ArrayRef, counts: Vec<usize>, batch_size: usize) -> Values {
     stream::iter(batches).boxed()
 }
 
-/// Batches end where those of the rows or the arrays of the values end.
+/// Batches stay whole unless the values are large. A slice of one row would keep its batch alive wherever rows are coalesced.
 fn with_column(rows: Batches, values: Values, schema: SchemaRef) -> Batches {
     let zip = Zip { rows, values, schema, rows_left: None, values_left: None };
     stream::try_unfold(zip, |mut zip| async move { Ok(zip.next().await?.map(|batch| (batch, zip))) }).boxed()
@@ -358,14 +358,14 @@ impl Zip {
             self.rows_left = self.rows.try_next().await?;
         }
         let Some(rows) = self.rows_left.take() else { return Ok(None) };
-        let values = match self.values_left.take() {
-            Some(values) => values,
-            None => self
-                .values
-                .try_next()
-                .await?
-                .ok_or_else(|| internal_datafusion_err!("a window has fewer values than rows"))?,
-        };
+        let mut parts = Vec::from_iter(self.values_left.take());
+        while parts.iter().map(|part| part.len()).sum::<usize>() < rows.num_rows()
+            && parts.iter().map(|part| array_bytes(part)).sum::<usize>() < BATCH_BYTES / 4
+        {
+            let part = self.values.try_next().await?;
+            parts.push(part.ok_or_else(|| internal_datafusion_err!("a window has fewer values than rows"))?);
+        }
+        let values = concat(&Vec::from_iter(parts.iter().map(AsRef::as_ref)))?;
 
         let count = rows.num_rows().min(values.len());
         self.rows_left = (count < rows.num_rows()).then(|| rows.slice(count, rows.num_rows() - count));
