@@ -70,7 +70,7 @@ impl Resolver<'_> {
         Ok(functions::aggregate(function, vec![value], false, Some(only), Vec::new(), None, self.session)?)
     }
 
-    /// One row, with an array of texts for each column. It may be NULL without rows.
+    /// One row, with an array of texts for each column.
     fn statistics_of(&self, rows: Rows, columns: &[Value], statistics: &[&str]) -> Result<Rows> {
         let all_of = |column: &Value| {
             let as_text =
@@ -86,8 +86,18 @@ impl Resolver<'_> {
         let ByColumn { rows, number, slots, slot_of_column } = self.by_column(rows, columns)?;
         let rows = self.aggregate(rows, vec![number], slots.iter().map(all_of).collect::<Result<_>>()?)?;
         let found = typed_columns(&rows);
+
+        let of_no_rows = |name: &&str| {
+            self.call(
+                "nullif",
+                [text(if name.to_lowercase().contains("count") { "0" } else { "" }), text("")],
+            )
+        };
+        let of_no_rows =
+            self.call("array", statistics.iter().map(of_no_rows).collect::<Result<Vec<_>>>()?)?;
         let own = |(column, slot): (usize, usize)| {
-            Ok(Value::named(self.of_column("max", found[1 + slot].clone(), &found[0], column)?, "statistics"))
+            let texts = self.of_column("max", found[1 + slot].clone(), &found[0], column)?;
+            Ok(Value::named(self.call("coalesce", [texts, of_no_rows.clone()])?, "statistics"))
         };
         self.aggregate(
             rows,
@@ -109,28 +119,20 @@ impl Resolver<'_> {
         let statistics = Vec::from_iter(statistics.iter().map(AsRef::as_ref));
         let rows = self.statistics_of(rows, &columns, &statistics)?;
 
-        let mut lines = Vec::new();
-        for (statistic, place) in statistics.into_iter().zip(0..) {
-            let mut cells = vec![int(place), Typed { nullable: true, ..text(statistic) }];
-            for texts in typed_columns(&rows) {
-                let mut cell = self.call("get", [texts, int(place)])?;
-                if statistic.to_lowercase().contains("count") {
-                    cell = self.call("coalesce", [cell, text("0")])?;
-                }
-                cells.push(Typed { nullable: true, ..cell });
-            }
-            lines.push(self.call("struct", cells)?);
-        }
+        // A row for each statistic, with all arrays.
+        let names =
+            self.call("array", statistics.iter().map(|name| Typed { nullable: true, ..text(name) }))?;
+        let mut items = self.generator("posexplode", vec![names], false)?;
+        items.extend(typed_columns(&rows).into_iter().map(|texts| Value::named(texts, "statistics")));
+        let rows = self.project(rows, items)?;
 
-        // As an expression, the table would be repeated for each of its columns.
-        let rows = self.project(rows, vec![Value::named(self.call("array", lines)?, "lines")])?;
-        let headings = ["place", "summary"].into_iter().chain(columns.iter().map(Value::name));
-        let items = self
-            .generator("inline", typed_columns(&rows), false)?
-            .into_iter()
-            .zip(headings)
-            .map(|(item, name)| item.renamed(name));
-        let mut rows = self.project(rows, items.collect())?;
+        let found = typed_columns(&rows);
+        let mut items =
+            vec![Value::named(found[0].clone(), "place"), Value::named(found[1].clone(), "summary")];
+        for (texts, column) in found[2..].iter().zip(&columns) {
+            items.push(Value::named(self.call("get", [texts.clone(), found[0].clone()])?, column.name()));
+        }
+        let mut rows = self.project(rows, items)?;
         rows.order = vec![Key::ascending(rows.scope.columns.remove(0).id.clone())];
         Ok(rows)
     }
