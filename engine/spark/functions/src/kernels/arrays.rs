@@ -8,6 +8,7 @@ use crate::time::zone::Zone;
 use arrow::array::*;
 use arrow::compute::take;
 use arrow::datatypes::*;
+use std::sync::Arc;
 
 /// `array(a, b, …)`
 pub(crate) fn array(call: &Call<'_>) -> Result<ArrayRef> {
@@ -318,12 +319,19 @@ pub(crate) fn flatten(call: &Call<'_>) -> Result<ArrayRef> {
 /// `array_contains(a, x)`: NULL if it is not there, but a NULL is.
 pub(crate) fn array_contains(call: &Call<'_>) -> Result<ArrayRef> {
     let (list, value) = (call.list(0)?, call.column(1)?);
-    let keys = comparable(&[list.values(), &value.array])?;
+    let elements = list.values();
+    let wanted = crate::conform::conform(Arc::clone(&value.array), elements.data_type())?;
+    let compare = arrow::array::make_comparator(
+        &crate::keys::normalize(elements)?,
+        &crate::keys::normalize(&wanted)?,
+        Default::default(),
+    )?;
+
     call.booleans(|row| {
         let Some(range) = list.get(row).filter(|_| !value.is_null(row)) else { return Ok(None) };
-        let wanted = keys[1].row(value.row(row));
-        let found = range.clone().any(|at| keys[0].row(at) == wanted);
-        Ok((found || range.clone().all(|at| list.values().is_valid(at))).then_some(found))
+        let found = range.clone().any(|at| compare(at, value.row(row)).is_eq());
+        let has_null = || elements.nulls().is_some_and(|nulls| range.clone().any(|at| nulls.is_null(at)));
+        Ok((found || !has_null()).then_some(found))
     })
 }
 
@@ -369,8 +377,8 @@ pub(crate) fn arrays_zip(call: &Call<'_>) -> Result<ArrayRef> {
     let values = StructArray::try_new_with_length(fields.clone(), columns, None, size)?;
     let offsets = arrow::buffer::OffsetBuffer::from_lengths(shape.iter().map(|size| size.unwrap_or(0)));
     let nulls = arrow::buffer::NullBuffer::from_iter(shape.iter().map(Option::is_some));
-    let values: ArrayRef = std::sync::Arc::new(values);
-    Ok(std::sync::Arc::new(ListArray::try_new(std::sync::Arc::clone(item), offsets, values, Some(nulls))?))
+    let values: ArrayRef = Arc::new(values);
+    Ok(Arc::new(ListArray::try_new(Arc::clone(item), offsets, values, Some(nulls))?))
 }
 
 /// `sequence(start, end, step)` of whole numbers.
@@ -398,7 +406,7 @@ pub(crate) fn sequence(call: &Call<'_>) -> Result<ArrayRef> {
         }
         builder.append(true);
     }
-    Ok(std::sync::Arc::new(builder.finish()))
+    Ok(Arc::new(builder.finish()))
 }
 
 /// A sequence has to lead from its start to its end.
@@ -436,7 +444,7 @@ pub(crate) fn shown(call: &Call<'_>) -> Result<ArrayRef> {
 
 /// A value in the form that its type has here.
 pub(crate) fn plain(call: &Call<'_>) -> Result<ArrayRef> {
-    Ok(std::sync::Arc::clone(&call.column(0)?.array))
+    Ok(Arc::clone(&call.column(0)?.array))
 }
 
 /// Each element as a struct that begins with its position; the fields of a map's entries follow, else the element.
@@ -453,15 +461,14 @@ pub(crate) fn with_positions(call: &Call<'_>) -> Result<ArrayRef> {
         sizes.push(range.map(|range| range.len()));
     }
     let elements = picks.into_values()?;
-    let mut columns: Vec<ArrayRef> = vec![std::sync::Arc::new(positions.finish())];
+    let mut columns: Vec<ArrayRef> = vec![Arc::new(positions.finish())];
     match elements.as_struct_opt() {
         Some(entries) if fields.len() > 2 => columns.extend(entries.columns().iter().cloned()),
         _ => columns.push(elements),
     }
     let size = sizes.iter().flatten().sum();
-    let values: ArrayRef =
-        std::sync::Arc::new(StructArray::try_new_with_length(fields.clone(), columns, None, size)?);
+    let values: ArrayRef = Arc::new(StructArray::try_new_with_length(fields.clone(), columns, None, size)?);
     let offsets = arrow::buffer::OffsetBuffer::from_lengths(sizes.iter().map(|size| size.unwrap_or(0)));
     let nulls = arrow::buffer::NullBuffer::from_iter(sizes.iter().map(Option::is_some));
-    Ok(std::sync::Arc::new(ListArray::try_new(std::sync::Arc::clone(item), offsets, values, Some(nulls))?))
+    Ok(Arc::new(ListArray::try_new(Arc::clone(item), offsets, values, Some(nulls))?))
 }
