@@ -385,3 +385,11 @@ async fn a_large_partition_gives_no_slivers_of_batches() {
     let found = bounded(&context, query, usize::MAX, u64::MAX).await.unwrap().rows;
     assert_eq!(Vec::from_iter(found.iter().map(RecordBatch::num_rows)), [100; 30]);
 }
+
+#[tokio::test]
+async fn an_anti_join_with_an_empty_build_side_keeps_all_rows() {
+    let query =
+        "SELECT * FROM (SELECT * FROM t WHERE many % 2 = 2) b RIGHT ANTI JOIN range(9) ON b.many = value";
+    let found = bounded(&as_written(false).await, query, usize::MAX, u64::MAX).await.unwrap().rows;
+    assert_eq!(found.iter().map(RecordBatch::num_rows).sum::<usize>(), 9);
+}

@@ -144,7 +144,7 @@ impl ExistenceJoin {
             matches!(join.join_type(), LeftSemi | LeftAnti | LeftMark | RightSemi | RightAnti | RightMark)
                 && !join.null_aware
                 && join.on().iter().all(is_comparable);
-        if !suits || !has_hot_key(join, rows)? {
+        if !suits || rows.rows < HOT_ROWS_MIN || !has_hot_key(join, rows)? {
             return Ok(None);
         }
 
