@@ -4,6 +4,7 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
 from pyspark.sql import SparkSession
+from pyspark.sql.functions import expr
 
 spark = SparkSession.builder.getOrCreate()
 BY_TIME = "PARTITION BY k ORDER BY at"
@@ -78,11 +79,12 @@ def test_a_running_sum_of_doubles_ends_at_its_total():
     assert ends.where("is_end").count() == 1
 
 
-@pytest.mark.parametrize("count", [[], [4]])
-def test_a_repartition_holds_through_a_split_window(tmp_path, count):
+@pytest.mark.parametrize(("count", "key"), [([], "k"), ([4], "k"), ([4], "upper(k)")])
+def test_a_repartition_holds_through_a_split_window(tmp_path, count, key):
     spark.conf.set("spark.sql.files.openCostInBytes", 1)
-    spark.table("events").repartition(*count, "k").createOrReplaceTempView("by_key")
-    spark.sql(f"SELECT k, row_number() OVER ({BY_TIME}) AS r FROM by_key").write.parquet(f"{tmp_path}/t")
+    spark.table("events").repartition(*count, expr(key)).createOrReplaceTempView("by_key")
+    window = BY_TIME.replace("PARTITION BY k", f"PARTITION BY {key}")
+    spark.sql(f"SELECT k, row_number() OVER ({window}) AS r FROM by_key").write.parquet(f"{tmp_path}/t")
 
     files = [pq.read_table(path, filters=[("k", "=", "7")]) for path in tmp_path.glob("t/*.parquet")]
     assert [rows["r"].to_pylist() for rows in files if len(rows)] == [list(range(1, 2001))]

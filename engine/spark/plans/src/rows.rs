@@ -6,6 +6,7 @@
 use crate::faults::Result;
 use crate::scope::{Column, Scope, by_id, new_id};
 use crate::wide::IndexedSchema;
+use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{DFSchema, TableReference};
 use datafusion::logical_expr::expr::Sort;
 use datafusion::logical_expr::{Expr, ExprSchemable, Filter, LogicalPlan, Projection, logical_plan};
@@ -60,8 +61,41 @@ pub(crate) struct Layout {
     /// Without one, the engine chooses.
     pub count: Option<u32>,
     pub by: Dealing,
-    /// The ids of the columns whose values alone decide a row's partition. Empty if unknown.
-    pub keys: Vec<String>,
+    /// What alone decides a row's partition. Empty if unknown.
+    pub keys: Vec<PartitionKey>,
+}
+
+/// An expression of a `repartition`, and the columns that have since been computed by it.
+#[derive(Debug, Clone)]
+pub(crate) struct PartitionKey {
+    equivalents: Vec<Expr>,
+}
+
+impl PartitionKey {
+    pub fn new(expr: Expr) -> Self {
+        Self { equivalents: vec![expr] }
+    }
+
+    fn is_among(&self, exprs: &[Expr]) -> bool {
+        self.equivalents.iter().any(|expr| exprs.contains(expr))
+    }
+
+    fn note_alias(&mut self, expr: &Expr, id: &str) {
+        if self.equivalents.contains(expr) && !expr.is_volatile() {
+            self.equivalents.push(by_id(id));
+        }
+    }
+
+    fn rename_columns(&mut self, new_ids: &HashMap<String, String>) -> Result<()> {
+        for expr in &mut self.equivalents {
+            let renamed = std::mem::take(expr).transform_up(|part| {
+                let new_id = part.try_as_col().and_then(|column| new_ids.get(&column.name));
+                Ok(Transformed::yes(new_id.map_or(part, |id| by_id(id))))
+            })?;
+            *expr = renamed.data;
+        }
+        Ok(())
+    }
 }
 
 impl Layout {
@@ -71,7 +105,7 @@ impl Layout {
 
     /// Whether rows that are equal in these columns share a partition, so that Spark needs no shuffle.
     pub fn is_clustered_by(&self, columns: &[Expr]) -> bool {
-        !self.keys.is_empty() && self.keys.iter().all(|key| columns.contains(&by_id(key)))
+        !self.keys.is_empty() && self.keys.iter().all(|key| key.is_among(columns))
     }
 }
 
@@ -131,13 +165,16 @@ impl Rows {
             depths.extend(self.depths.get(id).map(|depth| (new.clone(), *depth)));
             *id = new;
         };
+        let mut new_ids = HashMap::new();
         self.scope.change(|column| {
             let old = column.id.clone();
             renew(&mut column.id);
-
-            let keys = self.layout.iter_mut().flat_map(|layout| &mut layout.keys);
-            keys.filter(|key| **key == old).for_each(|key| key.clone_from(&column.id));
+            new_ids.insert(old, column.id.clone());
         });
+        self.layout
+            .iter_mut()
+            .flat_map(|layout| &mut layout.keys)
+            .try_for_each(|key| key.rename_columns(&new_ids))?;
         self.order.iter_mut().for_each(|key| renew(&mut key.id));
         if let Some(Layout { by: Dealing::Column(id), .. }) = &mut self.layout {
             renew(id);
@@ -200,6 +237,10 @@ impl Rows {
             schema.iter().map(|(table, field)| (table.cloned(), Arc::clone(field))).collect();
         let columns = IndexedSchema::new(input.schema(), added.len());
         for (expr, id) in added {
+            for key in self.layout.iter_mut().flat_map(|layout| &mut layout.keys) {
+                key.note_alias(&expr, &id);
+            }
+
             let depth = self.depth_of(&expr);
             let expr = expr.alias(&id);
             fields.push(expr.to_field(&columns)?);

@@ -4,7 +4,7 @@ use super::join_hints::{join_hint, with_hint};
 use crate::expression::{Names, int, sure};
 use crate::faults::{Result, illegal};
 use crate::resolve::Resolver;
-use crate::rows::{Dealing, Key, Layout, Rows};
+use crate::rows::{Dealing, Key, Layout, PartitionKey, Rows};
 use crate::scope::by_id;
 use arrow::compute::SortOptions;
 use arrow::datatypes::DataType as Arrow;
@@ -111,8 +111,8 @@ impl Resolver<'_> {
         {
             (rows.order, rows.is_sorted_within) = (vec![Key::ascending(range.clone())], true);
         }
-        let keys: Option<_> = key_exprs.iter().map(|key| Some(key.try_as_col()?.name.clone())).collect();
-        rows.layout = Some(Layout { count, by, keys: keys.unwrap_or_default() });
+        let keys = key_exprs.into_iter().map(PartitionKey::new).collect();
+        rows.layout = Some(Layout { count, by, keys });
         Ok(rows)
     }
 
