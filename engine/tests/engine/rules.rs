@@ -234,6 +234,11 @@ async fn every_aggregate_moves() {
     check(&[
         ("SELECT a, bool_and(a < 9) OVER (ORDER BY a ROWS 1 PRECEDING) AS x, bool_or(a > 1) OVER (ORDER BY a ROWS 1 PRECEDING) AS y FROM n", "1,true,false 3,true,true 9,false,true"),
         ("SELECT a, string_agg(d::VARCHAR, '+') OVER (ORDER BY a ROWS 1 PRECEDING) AS x FROM n", "1,2 3,2+4 9,4+9"),
+        (
+            "SELECT value, string_agg(value::VARCHAR, '+') OVER (ORDER BY value DESC) AS x FROM range(3)",
+            "0,2+1+0 1,2+1 2,2",
+        ),
+        ("SELECT (array_agg(value) OVER (ORDER BY value DESC))[1] AS x FROM range(3)", "2 2 2"),
         ("SELECT a, bit_or(d) OVER (ORDER BY a ROWS 1 PRECEDING) AS x, avg(DISTINCT d) OVER (ORDER BY a ROWS 1 PRECEDING) AS y FROM n", "1,2,2.0 3,6,3.0 9,13,6.5"),
         ("SELECT a, sum(x) OVER w AS s, avg(x) OVER w AS m, var_samp(x) OVER w AS v FROM (SELECT a, CASE a WHEN 1 THEN 'NaN'::DOUBLE ELSE a END AS x FROM n) WINDOW w AS (ORDER BY a ROWS 1 PRECEDING)", "1,NaN,NaN,- 3,NaN,NaN,NaN 9,12.0,6.0,18.0"),
         ("SELECT a, bool_and(a < 9) OVER (ORDER BY a ROWS BETWEEN 1 FOLLOWING AND 2 FOLLOWING) AS x FROM n", "1,false 3,false 9,-"),

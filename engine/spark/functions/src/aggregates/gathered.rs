@@ -1,6 +1,5 @@
 //! Aggregates that need all values of a group at once.
 
-use super::frame_list::ForwardArrayAgg;
 use super::{Aggregation, Built, typed};
 use crate::build::constant;
 use crate::coerce::{is_number, is_text};
@@ -60,10 +59,7 @@ fn gather(call: &mut Aggregation<'_>, value: Typed) -> Built {
 }
 
 fn gather_in_order(call: &mut Aggregation<'_>, value: Typed) -> Built {
-    let function = match call.over {
-        Some(_) => AggregateUDF::from(ForwardArrayAgg::default()),
-        None => array_agg_udaf().as_ref().clone(),
-    };
+    let function = array_agg_udaf().as_ref().clone();
     gather_by(Arc::new(function.with_aliases([IN_ROW_ORDER])), call, value)
 }
 

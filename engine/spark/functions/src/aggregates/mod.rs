@@ -7,7 +7,6 @@ mod accumulators;
 mod basic;
 mod cardinality;
 mod folds;
-mod frame_list;
 pub(crate) mod frame_summary;
 pub(crate) mod gathered;
 pub(crate) mod large_groups;

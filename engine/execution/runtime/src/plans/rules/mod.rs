@@ -6,6 +6,7 @@ pub mod casts;
 pub mod columns_first;
 mod distinct_sums;
 mod empty_sets;
+mod forward_only;
 pub mod frames;
 pub mod guards;
 mod in_lists;

@@ -1,6 +1,7 @@
 //! Aggregates in plans that were not made from SQL. A program may call DataFusion's own `sum`; executors find ours by that name, and its
 //! state has another type.
 
+use super::forward_only::forward_only;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
@@ -46,6 +47,7 @@ impl AnalyzerRule for OwnAggregates {
 }
 
 fn own(mut expr: Expr) -> Result<Transformed<Expr>> {
+    let is_window = matches!(expr, Expr::WindowFunction(_));
     let function = match &mut expr {
         Expr::AggregateFunction(call) => &mut call.func,
         Expr::WindowFunction(call) => match &mut call.fun {
@@ -54,9 +56,13 @@ fn own(mut expr: Expr) -> Result<Transformed<Expr>> {
         },
         _ => return Ok(Transformed::no(expr)),
     };
-    let Some([_, own]) = REPLACED.iter().find(|[theirs, _]| theirs == function) else {
+
+    let own = REPLACED.iter().find(|[theirs, _]| theirs == function).map(|[_, own]| Arc::clone(own));
+    let forward = forward_only(own.as_ref().unwrap_or(function)).filter(|_| is_window);
+    let Some(replacement) = forward.or(own) else {
         return Ok(Transformed::no(expr));
     };
-    *function = Arc::clone(own);
+
+    *function = replacement;
     Ok(Transformed::yes(expr))
 }
