@@ -21,6 +21,7 @@ mod sample;
 mod time_slices;
 mod unread;
 mod updates;
+mod window_keys;
 
 pub use arrangement::{Arrangement, Spread};
 pub use codec::OperatorCodec;
@@ -42,6 +43,7 @@ pub use sample::Sample;
 pub use time_slices::{TimeSlices, in_time_slices};
 pub use unread::UnreadSteps;
 pub use updates::AccumulatorUpdates;
+pub use window_keys::few_partition_keys;
 
 use datafusion::execution::TaskContext;
 use datafusion_distributed::DistributedTaskContext;

@@ -15,11 +15,11 @@ impl Resolved {
     /// The same columns over an empty relation. Its plan must never run.
     #[must_use]
     pub fn outline(&self) -> Self {
-        let rows = Rows {
-            scope: self.rows.scope.clone(),
-            stream: self.rows.stream,
-            ..empty(Arc::clone(self.rows.plan.schema()))
-        };
+        // It has the columns that a step after `distinct()` may name.
+        let widest = self.rows.before_distinct.as_deref().unwrap_or(&self.rows);
+        let mut scope = self.rows.scope.clone();
+        scope.dropped.clone_from(&widest.scope.dropped);
+        let rows = Rows { scope, stream: self.rows.stream, ..empty(Arc::clone(widest.plan.schema())) };
         let observed = self
             .observed
             .iter()

@@ -30,6 +30,8 @@ pub struct Rows {
     /// How deep the expression of a computed column is once the optimizer has merged projections.
     pub(crate) depths: HashMap<String, usize>,
     pub(crate) stream: Option<crate::Stream>,
+    /// After `distinct()`: its input, which has the columns that were dropped before it.
+    pub(crate) before_distinct: Option<Arc<Rows>>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -130,6 +132,7 @@ impl Rows {
             layout: None,
             depths: HashMap::new(),
             stream: None,
+            before_distinct: None,
         }
     }
 
@@ -158,6 +161,7 @@ impl Rows {
     /// The same rows under new ids, so that a view can be joined with itself.
     pub(crate) fn anew(mut self) -> Result<Self> {
         (self.scope.frames, self.scope.computed) = Default::default();
+        self.before_distinct = None;
         let (mut exprs, mut depths) = (Vec::new(), HashMap::new());
         let mut renew = |id: &mut String| {
             let new = new_id(id);
@@ -191,6 +195,7 @@ impl Rows {
         (self.scope.dropped, self.scope.file) = (Vec::new(), None);
         let position = self.position_to_store(conf)?;
         self.depths.clear();
+        self.before_distinct = None;
         let mut ids = self.needed();
         ids.extend(position);
         let kept = keep(project(std::mem::take(&mut self.plan), ids.iter().map(|id| by_id(id)).collect())?)?;

@@ -228,10 +228,11 @@ impl Scope {
             none if none.is_empty() => Fault::new(
                 "UNRESOLVED_COLUMN.WITHOUT_SUGGESTION",
                 "42703",
-                format!("there is no column {name}"),
+                format!("the column {name} cannot be resolved"),
             ),
             nearest => {
-                let message = format!("there is no column {name}. Did you mean one of [{nearest}]?");
+                let message =
+                    format!("the column {name} cannot be resolved. Did you mean one of [{nearest}]?");
                 Fault::new("UNRESOLVED_COLUMN.WITH_SUGGESTION", "42703", message).with("proposal", nearest)
             }
         };

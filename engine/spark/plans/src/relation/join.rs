@@ -5,7 +5,7 @@ use crate::expression::{Names, Value};
 use crate::faults::{Fault, Result, quoted};
 use crate::resolve::Resolver;
 use crate::rows::{Rows, renamed};
-use crate::scope::{Column, Scope, same_name};
+use crate::scope::{Column, Frame, Scope, same_name};
 use datafusion::common::NullEquality;
 use datafusion::logical_expr::utils::conjunction;
 use datafusion::logical_expr::{Expr, Join, JoinConstraint, JoinType, LogicalPlan, lit};
@@ -113,7 +113,7 @@ impl Resolver<'_> {
         };
         let pairs = self.common_columns(one, other, condition)?;
         let filter = match condition {
-            JoinCondition::On(condition) => Some(self.condition(condition, Names::of(&both))?),
+            JoinCondition::On(condition) => Some(self.join_condition(condition, [one, other], &both)?),
             _ => {
                 let equal = pairs.iter().map(|[one, other]| Ok(self.equal_columns(one, other)?.expr));
                 conjunction(equal.collect::<Result<Vec<Expr>>>()?)
@@ -165,6 +165,25 @@ impl Resolver<'_> {
         let mut rows = Rows { scope, depths, ..Rows::new(LogicalPlan::Join(join), Vec::new()) };
         later.map_or(Ok(()), |later| self.filter(&mut rows, later))?;
         Ok((rows, pairs))
+    }
+
+    /// As in Spark, `df.join(df, df.id == df.id)` compares the two sides.
+    fn join_condition(&mut self, condition: &Expression, sides: [&Scope; 2], both: &Scope) -> Result<Expr> {
+        let mut across = condition.clone();
+        if !compare_across_sides(&mut across, sides) {
+            return self.condition(condition, Names::of(both));
+        }
+
+        let mut both = both.clone();
+        for (side, plan_id) in sides.into_iter().zip(SIDE_IDS) {
+            both.frames.push(Frame {
+                plan_id,
+                columns: side.columns.as_slice().into(),
+                hidden: Vec::new(),
+                is_input: true,
+            });
+        }
+        self.condition(&across, Names::of(&both))
     }
 
     /// Both sides' columns of `USING` and `NATURAL`.
@@ -274,4 +293,22 @@ fn as_generator(
         ),
         _ => None,
     }
+}
+
+/// Numbers that no DataFrame has.
+const SIDE_IDS: [i64; 2] = [i64::MIN, i64::MIN + 1];
+
+/// Points the operands of each `df.x == df.x` to the two sides, if both have `df`. Returns whether there was any.
+fn compare_across_sides(condition: &mut Expression, sides: [&Scope; 2]) -> bool {
+    let Expression::Function { name, arguments, .. } = condition else { return false };
+    let is_trivial = matches!(name.as_str(), "==" | "=" | "<=>") && arguments.first() == arguments.last();
+    if let [Expression::Column { plan_id: Some(left), .. }, Expression::Column { plan_id: Some(right), .. }] =
+        &mut arguments[..]
+        && is_trivial
+        && sides.iter().all(|side| side.has_frame(*left))
+    {
+        [*left, *right] = SIDE_IDS;
+        return true;
+    }
+    arguments.iter_mut().fold(false, |found, argument| compare_across_sides(argument, sides) | found)
 }

@@ -34,7 +34,7 @@ impl Resolver<'_> {
     /// Resolves the inputs, then the node. This function is on the stack once for each level, so it holds little.
     pub(crate) fn node(&mut self, relation: &Relation) -> Result<Rows> {
         if let Some(select) = Select::of(relation) {
-            let rows = self.relation(select.input)?;
+            let rows = Rows { before_distinct: None, ..self.relation(select.input)? };
             return self.select(rows, &select);
         }
         match &relation.node {
@@ -65,6 +65,12 @@ impl Resolver<'_> {
 
     #[inline(never)]
     fn above(&mut self, mut rows: Rows, relation: &Relation) -> Result<Rows> {
+        if let Some(before) = rows.before_distinct.take()
+            && matches!(relation.node, Node::Filter { .. } | Node::Sort { .. })
+        {
+            return self.above_distinct(rows, &before, relation);
+        }
+
         match &relation.node {
             Node::Filter { condition, .. } | Node::Having { condition, .. } => {
                 let condition = self.condition(condition, Names::with_dropped(&rows.scope))?;

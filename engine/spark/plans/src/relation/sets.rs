@@ -8,8 +8,11 @@ use crate::resolve::Resolver;
 use crate::rows::{Key, Rows, project};
 use crate::scope::{Column, Scope, by_id, new_id, same_name};
 use datafusion::logical_expr::{Distinct, LogicalPlan, LogicalPlanBuilder, Union, lit};
-use firesteel_spark_functions::{common_type, common_type_by_position, equality_key, needs_equality_key};
-use firesteel_spark_tree::{DataType, Field, SetOperator};
+use firesteel_operators::few_partition_keys;
+use firesteel_spark_functions::{
+    common_type, common_type_by_position, equality_key, literal, needs_equality_key,
+};
+use firesteel_spark_tree::{DataType, Field, Literal, Relation, SetOperator};
 use std::sync::Arc;
 
 impl Resolver<'_> {
@@ -32,6 +35,12 @@ impl Resolver<'_> {
             frame.columns = frame.columns.iter().filter_map(new).collect();
         }
         let is_union = operator == SetOperator::Union;
+        if is_union && all {
+            let sides = [&left.scope.file, &right.scope.file];
+            let nullable = sides.iter().any(|file| file.as_ref().is_none_or(|file| file.nullable));
+            let first = sides.into_iter().flatten().next();
+            scope.file = first.map(|file| Arc::new(Column::new(Field { nullable, ..file.field() })));
+        }
         // A sorted table with a row of totals below it stays so.
         let is_sorted = !(left.order.is_empty() && right.order.is_empty());
         let keeps_order = is_union && all && is_sorted && self.outer.is_empty();
@@ -44,6 +53,9 @@ impl Resolver<'_> {
                 let id = if is_union || number == 0 { column.id.clone() } else { new_id(&column.id) };
                 let value = self.cast(own.typed(), &column.data_type)?;
                 exprs.push(if is_union { value.expr } else { equality_key(&value) }.alias(id));
+            }
+            if let Some(file) = &scope.file {
+                exprs.push(self.file_of_side(&rows.scope, &file.data_type)?.alias(&file.id));
             }
             if let Some([side, place]) = &order {
                 let row = self.row_id(&mut rows)?;
@@ -127,6 +139,23 @@ impl Resolver<'_> {
         Ok((side(left)?, side(right)?))
     }
 
+    /// `_metadata` of one side of a union. Formats differ in its fields, and local rows have none.
+    fn file_of_side(&self, side: &Scope, to: &DataType) -> Result<datafusion::logical_expr::Expr> {
+        let null = |to: &DataType| literal(&Literal::Null(to.clone()));
+        let (Some(file), DataType::Struct(fields)) = (&side.file, to) else { return Ok(null(to)?.expr) };
+        if file.data_type == *to {
+            return Ok(by_id(&file.id));
+        }
+
+        let mut arguments = Vec::new();
+        for field in fields {
+            let name = literal(&Literal::String(field.name.clone()))?;
+            let value = firesteel_spark_functions::extract(file.typed(), name.clone(), self.session);
+            arguments.extend([name, value.or_else(|_| null(&field.data_type))?]);
+        }
+        Ok(self.call("named_struct", arguments)?.expr)
+    }
+
     fn merged_fields(&self, left: &[Field], right: &[Field], allow_missing: bool) -> Result<Vec<Field>> {
         let find = |among: &[Field], field: &Field| {
             among.iter().position(|other| same_name(&other.name, &field.name, self.session))
@@ -189,12 +218,7 @@ impl Resolver<'_> {
     }
 
     /// Keeps the first row of each key: scripts sort, and then drop duplicates.
-    pub(super) fn deduplicate(
-        &self,
-        mut rows: Rows,
-        names: &[String],
-        within_watermark: bool,
-    ) -> Result<Rows> {
+    pub(super) fn deduplicate(&self, rows: Rows, names: &[String], within_watermark: bool) -> Result<Rows> {
         if within_watermark {
             Self::check_within_watermark(&rows)?;
         }
@@ -210,10 +234,34 @@ impl Resolver<'_> {
         }
         let keys: Vec<_> = keys.map(|column| equality_key(&column.typed())).collect();
         if keys.is_empty() || keys.len() == columns.len() {
-            return Self::distinct(rows);
+            let before_distinct = (!rows.scope.dropped.is_empty()).then(|| Arc::new(rows.clone()));
+            return Ok(Rows { before_distinct, ..Self::distinct(rows)? });
         }
+        self.first_of_each(rows, keys)
+    }
+
+    /// A filter or sort after `distinct()` may name a column that was dropped before, and gets its value in
+    /// the first of the equal rows. That takes a window, so it is planned only for who needs it.
+    pub(super) fn above_distinct(&mut self, rows: Rows, before: &Rows, relation: &Relation) -> Result<Rows> {
+        let frames = rows.scope.frames.clone();
+        match self.above(rows, relation) {
+            Err(fault)
+                if fault.0.state == "42703"
+                    || fault.0.name.contains("DATAFRAME_COLUMN")
+                    || fault.0.name.starts_with("MISSING_ATTRIBUTES") =>
+            {
+                let keys = before.scope.columns.iter().map(|column| equality_key(&column.typed())).collect();
+                let mut rows = self.first_of_each(before.clone(), keys)?;
+                rows.scope.frames = frames;
+                self.above(rows, relation)
+            }
+            other => other,
+        }
+    }
+
+    fn first_of_each(&self, mut rows: Rows, keys: Vec<datafusion::logical_expr::Expr>) -> Result<Rows> {
         rows.fix_order(&self.session.conf)?;
-        let is_first = place_among(keys, rows.sorts()).eq(lit(0i64));
+        let is_first = place_among(few_partition_keys(keys), rows.sorts()).eq(lit(0i64));
         self.filter(&mut rows, is_first)?;
         Ok(rows)
     }

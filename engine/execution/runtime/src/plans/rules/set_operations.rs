@@ -12,6 +12,7 @@ use datafusion::logical_expr::{
     Distinct, Expr, ExprFunctionExt, Join, JoinConstraint, LogicalPlan, LogicalPlanBuilder, col,
 };
 use datafusion::optimizer::AnalyzerRule;
+use firesteel_operators::few_partition_keys;
 use std::sync::Arc;
 
 const LEFT_NUMBER: &str = "__nth_on_the_left";
@@ -67,6 +68,6 @@ fn by_number(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
 
 /// The rows, each with its number among those that have the same keys.
 fn numbered(rows: &LogicalPlan, keys: Vec<Expr>, name: &str) -> Result<LogicalPlan> {
-    let number = row_number().partition_by(keys).build()?.alias(name);
+    let number = row_number().partition_by(few_partition_keys(keys)).build()?.alias(name);
     LogicalPlanBuilder::from(LogicalPlan::clone(rows)).window([number])?.build()
 }
