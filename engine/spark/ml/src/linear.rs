@@ -124,9 +124,30 @@ impl<'a> LinearProblem<'a> {
         constraint: Constraint,
         start: Vec<f64>,
     ) -> Result<(LinearLoss, Vec<f64>)> {
+        // L-BFGS keeps twenty vectors. Of hashed features most never occur, and their coefficients stay 0.
+        let is_free = |at: &usize| {
+            *at >= self.coefficient_count() || self.scales[at % self.scales.len()] != 0.0 || start[*at] != 0.0
+        };
+        let free: Vec<usize> = (0..start.len()).filter(is_free).collect();
+        let narrow = |all: &[f64]| free.iter().map(|at| all[*at]).collect::<Vec<_>>();
+        let widen = |x: &[f64]| {
+            let mut all = vec![0.0; start.len()];
+            free.iter().zip(x).for_each(|(at, value)| all[*at] = *value);
+            all
+        };
+
+        let constraint = match constraint {
+            Constraint::None => Constraint::None,
+            Constraint::L1(weights) => Constraint::L1(narrow(&weights)),
+            Constraint::Bounds { lower, upper } => {
+                Constraint::Bounds { lower: narrow(&lower), upper: narrow(&upper) }
+            }
+        };
+        let evaluate =
+            |x: &[f64]| self.evaluate(&widen(x)).map(|(value, gradient)| (value, narrow(&gradient)));
         let Minimum { x, history } =
-            minimize(self.dataset.host(), params, constraint, start, &|x| self.evaluate(x))?;
-        Ok((self.model(&x), history))
+            minimize(self.dataset.host(), params, constraint, narrow(&start), &evaluate)?;
+        Ok((self.model(&widen(&x)), history))
     }
 }
 
