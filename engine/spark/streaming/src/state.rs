@@ -97,7 +97,11 @@ impl Chain {
                     self.directory.address(),
                     segment.signature()
                 );
-                return Err(invalid_stream("STATE_STORE_SCHEMA_NOT_COMPATIBLE", message));
+                let condition = match store.has_key_types_of(&segment) {
+                    true => "STATE_STORE_VALUE_SCHEMA_NOT_COMPATIBLE",
+                    false => "STATE_STORE_KEY_SCHEMA_NOT_COMPATIBLE",
+                };
+                return Err(invalid_stream(condition, message));
             }
             store.restore(&segment).map_err(|error| self.directory.unusable(error.message()))?;
             self.rows += segment.rows();

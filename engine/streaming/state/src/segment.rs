@@ -136,6 +136,11 @@ impl Store {
         segment.signature() == self.signature && segment.schema.fields() == self.schema().fields()
     }
 
+    pub fn has_key_types_of(&self, segment: &Segment) -> bool {
+        let stored = segment.schema.fields().iter().map(|field| field.data_type());
+        stored.take(self.keys.types.len()).eq(&self.keys.types)
+    }
+
     /// Applies a segment that [fits](Self::fits).
     pub fn restore(&mut self, segment: &Segment) -> Result<()> {
         for chunk in &segment.chunks {
