@@ -215,6 +215,8 @@ impl Daemon {
         let traces = config.otlp_endpoint.as_ref().map(to_collector).transpose()?;
         let known = (own.clone(), config.plan.clone());
         duties::start(&mut tasks, &cluster, known, config.history, config.queues.clone(), traces);
+        let own_name = rustix::system::uname().nodename().to_string_lossy().into_owned();
+        let own_name = firesteel_proto::channel::leads_to_loopback(&own_name).then_some(own_name);
         let pages = web::router(WebContext {
             published: cluster.published(),
             members: cluster.members(),
@@ -223,7 +225,7 @@ impl Daemon {
             cluster: Some(cluster.clone()),
             master_url,
             ui_url,
-            hosts: AllowedHosts::new(&config.host, names.into_iter().chain([host])),
+            hosts: AllowedHosts::new(&config.host, names.into_iter().chain([host]).chain(own_name)),
             door: Door::new(security.as_ref().map(|security| security.tokens.clone())),
             audit,
             certificate: security.as_ref().map(|security| security.certificate.clone()),

@@ -362,6 +362,17 @@ pub fn is_loopback(host: &str) -> bool {
     host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
 }
 
+/// Whether a client of `host` stays on the loopback interface, as it may by this machine's name. No other name is looked up.
+pub fn leads_to_loopback(host: &str) -> bool {
+    let is_own = || {
+        std::fs::read_to_string("/proc/sys/kernel/hostname")
+            .is_ok_and(|own| own.trim().eq_ignore_ascii_case(host))
+    };
+    let addresses = || std::net::ToSocketAddrs::to_socket_addrs(&(host, 0));
+    is_loopback(host)
+        || is_own() && addresses().is_ok_and(|mut all| all.all(|address| address.ip().is_loopback()))
+}
+
 /// Whether `host` was meant for other machines, and a server that is bound to it has got an address that they cannot reach.
 pub fn is_cut_off(host: &str, bound: IpAddr) -> bool {
     bound.is_loopback() && !is_loopback(host)

@@ -118,6 +118,9 @@ fn execute(cli: Cli, started: Instant) -> Result<Exit, Failure> {
 
 fn submit(common: Common, mut submission: Submission, started: Instant) -> Result<Exit, Failure> {
     let mut ignored_flags = submission.foreign.check()?;
+    for warning in submission.foreign.warnings(&submission.conf) {
+        exit::warn(&display::one_line(&warning), "a script fails only where it uses them");
+    }
     let mut application = application::of(&submission)?;
     let lines = application.take_conf_lines()?;
     ignored_flags.extend(lines.ignored);

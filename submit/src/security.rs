@@ -2,7 +2,7 @@
 
 use crate::exit::{Failure, warn};
 use firesteel_common::{Authorities, MasterUrl};
-use firesteel_proto::channel::{Credentials, is_loopback};
+use firesteel_proto::channel::{Credentials, leads_to_loopback};
 use firesteel_security::{ClientTls, Roots, UserSecurity, WORKERS_NAME, user_files};
 use std::path::{Path, PathBuf};
 
@@ -28,7 +28,7 @@ impl Security {
         if let Some(dir) = dir {
             return Self::read(&dir);
         }
-        if let Some((host, _)) = master.addresses().iter().find(|(host, _)| !is_loopback(host)) {
+        if let Some((host, _)) = master.addresses().iter().find(|(host, _)| !leads_to_loopback(host)) {
             warn(
                 &format!("what goes to {host} and comes from there can be read and changed on the way"),
                 "--security-dir takes the files that the cluster's operator has for you; --security-dir none says that it has no \

@@ -462,7 +462,7 @@ impl Config {
 fn host(args: &Args) -> Result<String, ConfigError> {
     let Some(host) = &args.host else {
         let mut masters = args.master.addresses().iter().map(|(master, _)| master);
-        return match masters.find(|master| !channel::is_loopback(master)) {
+        return match masters.find(|master| !channel::leads_to_loopback(master)) {
             Some(master) => Err(ConfigError::NoHost(master.clone())),
             None => Ok("127.0.0.1".to_owned()),
         };

@@ -165,13 +165,9 @@ impl ForeignFlags {
     pub fn check(&self) -> Result<Vec<String>, Failure> {
         const CLASSES: &str = "there is no JVM to load classes into";
         const USER: &str = "an application belongs to the user whose token submits it\nhint: --security-dir names another token";
-        let foreign = |list: &Option<OsString>| {
-            list.clone().filter(|list| !list.to_string_lossy().split(',').all(is_built_in))
-        };
+
         let refused = [
             ("class", &self.class, CLASSES),
-            ("jars", &foreign(&self.jars), CLASSES),
-            ("packages", &foreign(&self.packages), CLASSES),
             ("proxy-user", &self.proxy_user, USER),
             ("principal", &self.principal, USER),
             ("keytab", &self.keytab, USER),
@@ -191,13 +187,33 @@ impl ForeignFlags {
             ("--driver-class-path", &self.driver_class_path),
             ("--driver-library-path", &self.driver_library_path),
         ];
-        Ok(ignored.iter().filter(|(_, given)| given.is_some()).map(|(flag, _)| (*flag).to_owned()).collect())
+        let given = ignored.iter().filter(|(_, given)| given.is_some());
+        Ok(given.map(|(flag, _)| (*flag).to_owned()).collect())
+    }
+
+    /// One for each jar or package that is not built in.
+    pub fn warnings(&self, conf: &[String]) -> Vec<String> {
+        let lists = [&self.jars, &self.packages].into_iter().flatten().map(|list| list.to_string_lossy());
+        let of_conf = conf.iter().filter_map(|pair| {
+            pair.strip_prefix("spark.jars.packages=").or(pair.strip_prefix("spark.jars="))
+        });
+        let lists = Vec::from_iter(lists.chain(of_conf.map(Into::into))).join(",");
+        let unknown = lists.split(',').filter(|package| !package.is_empty() && !is_built_in(package));
+
+        // The rest of an address may hold a password.
+        let names = unknown.filter_map(|package| package.split('?').next()?.rsplit('/').next());
+        names.map(|name| format!("{name} is ignored: there is no JVM to load its classes into")).collect()
     }
 }
 
-/// Whether a Maven coordinate or the path of a jar is that of a lake format, a JDBC driver, spark-excel or Kafka, which needs no classes here.
+/// Whether a Maven coordinate or the path of a jar is that of something that is built in.
 fn is_built_in(package: &str) -> bool {
-    const ARTIFACTS: [&str; 15] = [
+    const ARTIFACTS: [&str; 20] = [
+        "aws-java-sdk",
+        "graphframes",
+        "hadoop-aws",
+        "spark-avro",
+        "spark-xml",
         "delta-spark",
         "delta-core",
         "delta-storage",

@@ -70,6 +70,8 @@ fn mistakes_and_time_limits_have_their_exit_codes() {
         (&["--deploy-mode", "cluster", "-e", "SELECT 1"], 2, "needs a cluster"),
         (&["--master", "local[0]", "-e", "SELECT 1"], 2, "is not a local master"),
         (&["--queue", "etl", "-e", "SELECT 1"], 0, "ignored"),
+        (&["--packages", "com.example:geo:1.0", "-e", "SELECT 1"], 0, "com.example:geo:1.0 is ignored"),
+        (&["--conf", "spark.jars=/lib/geo.jar", "-e", "SELECT 1"], 0, "geo.jar is ignored"),
         (&["list"], 2, "needs a cluster"),
     ] {
         let run = run_alone(&binary("submit"), home.path(), &[&["--master", "local"], arguments].concat());
