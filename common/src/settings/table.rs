@@ -227,6 +227,9 @@ table! {
         TIME_ZONE: String = Type { words: "a time zone", example: "Europe/Berlin", ..TEXT }, Engine, "firesteel.submit.timeZone",
             "that of submit's machine",
             "the time zone of a PySpark script, and the default of spark.sql.session.timeZone";
+        SPARK_VERSION: String = Type { words: "a version", example: "3.5", ..TEXT }, Engine, "firesteel.spark.version",
+            "that of the script's PySpark, else 4.3.0",
+            "the release of Spark whose defaults a session has, from 3.5 on";
         WRITE_ID: String = Type { words: "a name", example: "interest-2026-10", ..TEXT }, Engine, "firesteel.write.id", "",
             "names the application's writes to databases: run again with the same name, it skips those that were committed";
         SCRIPT: String = TEXT, SubmissionApi, "firesteel.script", "",

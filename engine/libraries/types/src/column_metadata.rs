@@ -8,7 +8,7 @@ const CURRENT_DEFAULT: &str = "CURRENT_DEFAULT";
 const DECLARED_TYPE: &str = "__CHAR_VARCHAR_TYPE_STRING";
 
 impl Field {
-    fn entries(&self) -> Map<String, Value> {
+    pub(crate) fn entries(&self) -> Map<String, Value> {
         self.metadata.as_deref().and_then(|metadata| serde_json::from_str(metadata).ok()).unwrap_or_default()
     }
 

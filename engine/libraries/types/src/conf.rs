@@ -3,6 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// The release of Spark whose defaults and results a session has.
+pub const SPARK_VERSION: &str = "firesteel.spark.version";
+
 /// The settings that have been set. Whoever reads one names its default. Cheap to clone.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SqlConf(Arc<BTreeMap<String, String>>);
@@ -23,6 +26,15 @@ impl SqlConf {
     /// Whether the setting has been set to this value, in any letter case.
     pub fn is(&self, key: &str, value: &str) -> bool {
         self.get(key).is_some_and(|set| set.eq_ignore_ascii_case(value))
+    }
+
+    pub fn spark_version(&self) -> &str {
+        self.get(SPARK_VERSION).unwrap_or("4.3.0")
+    }
+
+    /// For what Spark 4 has changed without a setting.
+    pub fn is_spark_3(&self) -> bool {
+        self.spark_version().starts_with("3.")
     }
 
     pub fn flag(&self, key: &str, default: bool) -> bool {

@@ -8,6 +8,7 @@ mod condition;
 mod conf;
 mod data_type;
 mod ddl;
+mod generation;
 mod json;
 mod partition_transform;
 mod rounding;
@@ -16,8 +17,9 @@ pub mod syntax;
 pub mod tokens;
 
 pub use condition::Condition;
-pub use conf::SqlConf;
+pub use conf::{SPARK_VERSION, SqlConf};
 pub use data_type::{DataType, Field, IntervalUnit, UserDefined};
+pub use generation::{Generation, Identity};
 pub use partition_transform::PartitionTransform;
 pub use spelling::{quote_text, quoted_if_needed};
 

@@ -1,6 +1,6 @@
 //! Reading tokens one after the other, and faults with their place in the text.
 
-use crate::tokens::{Kind, Token, tokens, unescape};
+use crate::tokens::{DoubledQuote, Kind, Token, tokens, unescape, unescape_with};
 use crate::{Condition, DataType, SqlConf};
 
 /// How deeply expressions, queries and types may stand in each other. Each level takes some stack, in every room behind this one, too.
@@ -172,6 +172,8 @@ impl<'a> Reader<'a> {
             return Err(self.unexpected());
         }
         let mut said = String::new();
+        let joins = self.conf.flag("spark.sql.legacy.consecutiveStringLiterals.enabled", false);
+        let doubled = if joins { DoubledQuote::JoinsStrings } else { DoubledQuote::IsOne };
         let keeps_escapes = self.conf.flag("spark.sql.parser.escapedStringLiterals", false);
         while self.sees_string() {
             let token = self.advance();
@@ -179,7 +181,7 @@ impl<'a> Reader<'a> {
                 quoted if keeps_escapes && quoted.starts_with(['\'', '"']) => {
                     said.push_str(&quoted[1..quoted.len() - 1]);
                 }
-                quoted => said.push_str(&unescape(quoted)),
+                quoted => said.push_str(&unescape_with(quoted, doubled)),
             }
         }
         Ok(said)

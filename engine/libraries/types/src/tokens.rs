@@ -219,6 +219,18 @@ fn raw(text: &str, at: usize, quote: char) -> Result<usize, Condition> {
 
 /// What a text in quotes says: `'it''s'`, `'it\'s'`, `r'\d'`.
 pub fn unescape(quoted: &str) -> String {
+    unescape_with(quoted, DoubledQuote::IsOne)
+}
+
+/// What `''` means inside a string.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum DoubledQuote {
+    IsOne,
+    /// Before Spark 4.1 it ends one string and begins the next.
+    JoinsStrings,
+}
+
+pub(crate) fn unescape_with(quoted: &str, doubled: DoubledQuote) -> String {
     if quoted.starts_with(['r', 'R']) {
         return quoted.get(2..quoted.len() - 1).unwrap_or_default().to_owned();
     }
@@ -233,6 +245,9 @@ pub fn unescape(quoted: &str) -> String {
         rest = &rest[c.len_utf8()..];
         if c == quote {
             rest = &rest[quote.len_utf8()..];
+            if doubled == DoubledQuote::JoinsStrings {
+                continue;
+            }
         } else if c == '\\' && quote != '`' {
             let (meant, length) = escape(rest);
             said.push_str(&meant);

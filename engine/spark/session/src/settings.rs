@@ -4,8 +4,8 @@ use crate::extensions::Extensions;
 use firesteel_common::hadoop;
 use firesteel_common::settings::{CONNECTION, WRITE_ID};
 use firesteel_sources::warehouse::{WAREHOUSE_DIR, WarehouseSettings};
-use firesteel_spark_settings::{Setting, warning};
-use firesteel_spark_tree::Condition;
+use firesteel_spark_settings::{Setting, release_defaults, warning};
+use firesteel_spark_tree::{Condition, SPARK_VERSION};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -46,7 +46,18 @@ impl Settings {
         let choice = WarehouseSettings { explicit: None, ..WarehouseSettings::of(initial) };
         let warehouse = choice.cluster.clone().filter(|_| choice.roots().len() == 1);
         let unchecked = initial.keys().cloned().collect();
-        Self { initial: initial.clone(), set: initial.clone(), warehouse, unchecked, ..Self::default() }
+        let mut settings =
+            Self { initial: initial.clone(), set: initial.clone(), warehouse, unchecked, ..Self::default() };
+        settings.add_release_defaults();
+        settings
+    }
+
+    /// Whoever reads a setting names the newest release's default, so those of an older one count as set.
+    fn add_release_defaults(&mut self) {
+        let defaults = self.set.get(SPARK_VERSION).and_then(|version| release_defaults(version));
+        for (key, value) in defaults.unwrap_or_default() {
+            self.set.entry(key.to_owned()).or_insert_with(|| value.to_owned());
+        }
     }
 
     /// About unknown keys and unsupported values, each once.
@@ -91,6 +102,10 @@ impl Settings {
             self.write_ids = Arc::default();
         }
         self.set.insert(key.to_owned(), value.to_owned());
+        if key == SPARK_VERSION {
+            self.initial.insert(key.to_owned(), value.to_owned());
+            self.add_release_defaults();
+        }
         self.unchecked.insert(key.to_owned());
         self.changed.insert(key.to_owned());
         Ok(())
@@ -99,6 +114,7 @@ impl Settings {
     pub fn unset(&mut self, key: &str) -> Result<(), Condition> {
         self.check_modifiable(key)?;
         self.set.remove(key);
+        self.add_release_defaults();
         self.changed.insert(key.to_owned());
         Ok(())
     }
@@ -145,6 +161,7 @@ impl Settings {
     pub fn reset(&mut self) {
         self.changed.extend(self.set.keys().chain(self.initial.keys()).cloned());
         self.set.clone_from(&self.initial);
+        self.add_release_defaults();
     }
 
     pub fn is_modifiable(&self, key: &str) -> bool {
@@ -160,7 +177,8 @@ impl Settings {
         let is_of_session = key == WRITE_ID.about.name || key.starts_with(CONNECTION);
         let is_of_application = OF_APPLICATION.iter().any(|prefix| key.starts_with(prefix))
             || hadoop::is_for_stores(hadoop::bare_name(key));
-        if self.begun && !is_of_session && is_of_application {
+        let is_fixed = self.begun || key == SPARK_VERSION && self.set.contains_key(key);
+        if is_fixed && !is_of_session && is_of_application {
             let message = format!(
                 "{key} belongs to the application, which runs already: set it in the builder, or when submitting"
             );
@@ -173,6 +191,10 @@ impl Settings {
 }
 
 fn check(key: &str, value: &str) -> Result<(), Condition> {
+    if key == SPARK_VERSION && release_defaults(value).is_none() {
+        let message = format!("{key} is a version of Spark from 3.5 on, not {value}");
+        return Err(Condition::new("INVALID_CONF_VALUE.REQUIREMENT", "22022", message));
+    }
     if key == "spark.sql.session.timeZone" && !firesteel_spark_functions::is_time_zone(value) {
         let message = format!("{key}: there is no time zone {value}");
         return Err(Condition::new("INVALID_CONF_VALUE.TIME_ZONE", "22022", message)

@@ -2,12 +2,14 @@
 
 mod guard;
 mod options;
+mod releases;
 mod settings;
 mod trigger;
 mod values;
 
 pub use guard::Guard;
 pub use options::{Direction, FORMATS, FormatOption, check_options, check_overwrite_options};
+pub use releases::release_defaults;
 pub use settings::{Setting, warning};
 pub use trigger::{Feature, Triggers};
 

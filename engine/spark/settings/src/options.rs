@@ -5,8 +5,20 @@ use firesteel_spark_tree::{Condition, Options};
 use std::sync::LazyLock;
 
 /// The formats that the table covers. Others check their options themselves.
-pub const FORMATS: [&str; 10] =
-    ["csv", "json", "text", "parquet", "orc", "avro", "binaryfile", "delta", "iceberg", "paimon"];
+pub const FORMATS: [&str; 12] = [
+    "csv",
+    "json",
+    "xml",
+    "hivetext",
+    "text",
+    "parquet",
+    "orc",
+    "avro",
+    "binaryfile",
+    "delta",
+    "iceberg",
+    "paimon",
+];
 
 static TABLE: LazyLock<Vec<FormatOption>> =
     LazyLock::new(|| include_str!("../data/options.tsv").lines().filter_map(FormatOption::parse).collect());

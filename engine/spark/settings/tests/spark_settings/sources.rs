@@ -57,8 +57,14 @@ fn settings_are_followed_where_the_code_reads_them() {
 
 #[test]
 fn followed_options_are_read() {
-    let read =
-        literals_in(&["../files", "../functions/src/formats", "../lakes", "../session", "../connectors"]);
+    let read = literals_in(&[
+        "../files",
+        "../functions/src/formats",
+        "../functions/src/documents",
+        "../lakes",
+        "../session",
+        "../connectors",
+    ]);
     let is_unread = |row: &&FormatOption| {
         row.class == Class::Followed && !read.contains(row.name.to_lowercase().trim_end_matches('*'))
     };
