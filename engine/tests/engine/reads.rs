@@ -92,8 +92,13 @@ impl Tables {
             return self.table(&format!("STORED AS CSV LOCATION '{path}'")).await;
         }
         let run = |_: LogicalPlan| async { Ok(Vec::new()) }.boxed();
-        let files =
-            Files { session: &Default::default(), state: &state, settings: &Default::default(), run: &run };
+        let files = Files {
+            session: &Default::default(),
+            state: &state,
+            settings: &Default::default(),
+            run: &run,
+            notify: &drop,
+        };
         let options = [("header".to_owned(), "true".to_owned())].into();
         let scan = files.read(Some("csv"), None, &options, &[path]).await;
         state.create_physical_plan(&scan.map_err(|error| DataFusionError::Plan(error.message))?.plan).await

@@ -1,6 +1,6 @@
 //! Excel's workbooks, read by executors from both dialects.
 
-use firesteel_tests::cluster::Cluster;
+use firesteel_tests::cluster::{Cluster, Run};
 use firesteel_tests::matrix::SPREAD;
 use firesteel_tests::{Share, chosen_case, pyspark, pytest};
 
@@ -34,5 +34,17 @@ fn workbooks_give_their_rows_or_say_why_not() {
     ] {
         let run = sql("auto", options, statement);
         assert!(run.code != 0 && run.stderr.contains(why), "{statement}: {}", run.stderr);
+    }
+}
+
+#[test]
+fn what_differs_from_the_screen_is_told() {
+    let Some(cluster) = pyspark::with_workers(Cluster::start(0, 1), 1) else { return };
+    let Some(writers) = pyspark::installed("excel") else { return };
+    let mut command = pyspark::submit(&cluster, &[], &pyspark::file("excel/notices.py"));
+
+    let run = Run::of(command.env("PYTHONPATH", writers).output().unwrap());
+    for notice in ["one of Notes", "B5 is the sum", "C2 is #DIV/0!", "A3 is displayed as 01067"] {
+        assert!(run.code == 0 && run.stderr.contains(notice), "{notice}: {}", run.stderr);
     }
 }

@@ -114,7 +114,13 @@ pub fn session(cx: &Context<'_>) -> functions::Session {
 pub fn files<'a>(cx: &Context<'a>, session: &'a functions::Session) -> Files<'a> {
     const NO_RUN: &Run<'static> =
         &|_| async { not_impl_err!("these files' columns cannot be inferred here; declare them") }.boxed();
-    Files { session, state: cx.state, settings: cx.settings, run: cx.run.unwrap_or(NO_RUN) }
+    Files {
+        session,
+        state: cx.state,
+        settings: cx.settings,
+        run: cx.run.unwrap_or(NO_RUN),
+        notify: &|notice| tracing::warn!("{notice}"),
+    }
 }
 
 pub fn fields(schema: &SchemaRef) -> Result<Vec<Field>> {

@@ -15,6 +15,7 @@ pub mod options;
 mod orc;
 mod patterns;
 pub mod place;
+mod records;
 mod registered;
 mod rows;
 pub mod scan;
@@ -58,6 +59,8 @@ pub struct Files<'a> {
     /// `spark.sql.…`, as far as they were set.
     pub settings: &'a BTreeMap<String, String>,
     pub run: &'a Run<'a>,
+    /// Tells the user something that is no error.
+    pub notify: &'a (dyn Fn(String) + Send + Sync),
 }
 
 impl<'a> Files<'a> {

@@ -16,7 +16,7 @@ use firesteel_spark_tree::{Condition, Field, Options};
 use std::sync::Arc;
 
 /// Formats that Spark's users have, and we do not.
-const UNSUPPORTED: [&str; 4] = ["xml", "iceberg", "paimon", "hudi"];
+const UNSUPPORTED: [&str; 3] = ["iceberg", "paimon", "hudi"];
 
 pub fn format(files: &Files<'_>, name: &str) -> Result<Arc<dyn TableFormat>, Condition> {
     Registry::of(files.state).format(name).map_err(|unknown| {

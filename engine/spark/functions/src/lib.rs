@@ -42,6 +42,7 @@ pub use coerce::{common_type, common_type_by_position, is_floating, is_integral,
 pub use conform::conform;
 pub use documents::infer::json_fields;
 pub use documents::messages::{MessageLayout, message_columns, message_fields};
+pub use documents::records::{RecordCodec, RecordFormat, XmlSchema};
 pub use keys::{equality_key, needs_equality_key, sort_key};
 pub use lambdas::captures::with_list_views;
 pub use lambdas::{higher_order, lambda_parameters, lambda_variable};

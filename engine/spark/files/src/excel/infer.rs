@@ -52,6 +52,7 @@ impl CellType {
 pub struct SeenColumns {
     file: String,
     columns: Vec<(String, CellType)>,
+    pub notices: Vec<String>,
 }
 
 impl SeenColumns {
@@ -63,7 +64,11 @@ impl SeenColumns {
                 *seen = seen.with(CellType::of(sheet.value(cell), options));
             }
         }
-        Ok(Self { file: sheet.file.clone(), columns: header.names.into_iter().zip(types).collect() })
+        Ok(Self {
+            file: sheet.file.clone(),
+            notices: super::notices::of(sheet, &header, options),
+            columns: header.names.into_iter().zip(types).collect(),
+        })
     }
 
     /// A named column that `other` lacks.

@@ -3,6 +3,7 @@
 mod address;
 mod header;
 mod infer;
+mod notices;
 mod options;
 mod read;
 mod sheet;
@@ -10,6 +11,7 @@ mod value;
 mod workbook;
 
 pub use infer::{SeenColumns, columns};
+pub use notices::NOTICES_MAX;
 pub use options::ExcelReadOptions;
 pub use workbook::check_size;
 

@@ -4,6 +4,7 @@ use super::address::cell_name;
 use super::refusal;
 use super::value::Value;
 use datafusion::error::{DataFusionError, Result};
+use std::collections::BTreeMap;
 
 /// With these, a sheet takes half of a small executor's memory at most.
 pub const CELLS_MAX: usize = 10_000_000;
@@ -23,11 +24,22 @@ pub struct Sheet {
     /// Row by row, from the left, once they are [sorted](Self::sorted).
     pub cells: Vec<Cell>,
     texts: String,
+    /// The other sheets, if this one is read only because it is the first.
+    pub passed_over: Vec<String>,
+    /// By column, the first number that its format pads with zeros: its row, and what is displayed.
+    pub padded: BTreeMap<u32, (u32, String)>,
 }
 
 impl Sheet {
     pub fn new(file: String, name: String) -> Self {
-        Self { file, name, cells: Vec::new(), texts: String::new() }
+        Self {
+            file,
+            name,
+            cells: Vec::new(),
+            texts: String::new(),
+            passed_over: Vec::new(),
+            padded: BTreeMap::new(),
+        }
     }
 
     pub fn add(&mut self, row: u32, column: u32, value: Value<&str>) -> Result<()> {

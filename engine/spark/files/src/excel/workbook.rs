@@ -87,7 +87,44 @@ pub fn load(bytes: Bytes, file: String, options: &ExcelReadOptions) -> Result<Sh
             }
         }
     }
+
+    if options.sheet.is_none() {
+        sheet.passed_over = workbook.sheet_names().into_iter().filter(|other| *other != name).collect();
+    }
+    if let Sheets::Xlsx(book) = &mut workbook {
+        find_padded(book, &name, options, &mut sheet).map_err(|error| damaged(&file, error))?;
+    }
     Ok(sheet.sorted())
+}
+
+/// A second pass, and only if a format such as `00000` exists: the library tells a cell's formula or its style.
+fn find_padded(
+    book: &mut Xlsx<Cursor<Bytes>>,
+    name: &str,
+    options: &ExcelReadOptions,
+    sheet: &mut Sheet,
+) -> Result<(), XlsxError> {
+    let mut cells = book.worksheet_cells_reader(name)?;
+    let codes = cells
+        .styles()
+        .iter()
+        .map(|style| style.number_format.as_ref().map_or("", |format| &format.format_code));
+    let widths: Vec<usize> =
+        codes.map(|code| if code.bytes().all(|byte| byte == b'0') { code.len() } else { 0 }).collect();
+    if widths.iter().all(|width| *width < 2) {
+        return Ok(());
+    }
+
+    while let Some((cell, style)) = cells.next_cell_with_style_id()? {
+        let (row, column) = cell.get_position();
+        if let (DataRef::Float(number), Some(width)) = (cell.get_value(), widths.get(style))
+            && number.to_string().len() < *width
+            && options.range.contains(row, column)
+        {
+            sheet.padded.entry(column).or_insert_with(|| (row, format!("{number:0width$.0}")));
+        }
+    }
+    Ok(())
 }
 
 /// By its content: the endings of exported files are often wrong.

@@ -160,9 +160,8 @@ async fn roots_of(
     };
     if roots.is_empty() {
         let path = address.shown();
-        return Err(
-            Condition::new("PATH_NOT_FOUND", "42K03", format!("{path} does not exist")).with("path", path)
-        );
+        return Err(Condition::new("PATH_NOT_FOUND", "42K03", format!("Path does not exist: {path}"))
+            .with("path", path));
     }
     Ok(roots)
 }

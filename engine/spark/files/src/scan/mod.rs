@@ -19,12 +19,14 @@ pub use schemas::{arrow, check_names, check_types, repeated};
 
 use crate::Files;
 use crate::place::{self, Found, Listing};
+use crate::records::RecordOptions;
 use crate::text::{self, Format, TextReadOptions};
 use crate::typed::{self, Typed};
 use crate::{csv, excel, infer, instants, json, options};
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, col};
 use datafusion::object_store::ObjectMeta;
+use firesteel_spark_functions::{RecordFormat, XmlSchema};
 use firesteel_spark_tree::{Condition, DataType, Field, Options};
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -53,10 +55,11 @@ pub enum Kind {
     Text,
     Typed(Typed),
     Excel,
+    Records(RecordFormat),
 }
 
 impl Kind {
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 10] = [
         Self::Parquet,
         Self::Typed(Typed::Orc),
         Self::Typed(Typed::Avro),
@@ -65,6 +68,8 @@ impl Kind {
         Self::Text,
         Self::Typed(Typed::BinaryFile),
         Self::Excel,
+        Self::Records(RecordFormat::Xml),
+        Self::Records(RecordFormat::HiveText),
     ];
 
     /// By Spark's name or that of a class, such as `org.apache.spark.sql.execution.datasources.orc.OrcFileFormat`.
@@ -85,6 +90,8 @@ impl Kind {
             Self::Typed(Typed::Avro) => "avro",
             Self::Typed(Typed::BinaryFile) => "binaryfile",
             Self::Excel => "excel",
+            Self::Records(RecordFormat::Xml) => "xml",
+            Self::Records(RecordFormat::HiveText) => "hivetext",
         }
     }
 
@@ -96,6 +103,8 @@ impl Kind {
             Self::Text => "Text",
             Self::Typed(format) => format.name(),
             Self::Excel => "Excel",
+            Self::Records(RecordFormat::Xml) => "XML",
+            Self::Records(RecordFormat::HiveText) => "HiveText",
         }
     }
 }
@@ -168,6 +177,7 @@ pub async fn read_found(
     let cannot_infer = || cannot_infer(kind);
     let has_no_columns = match kind {
         Kind::Text => false,
+        Kind::Records(RecordFormat::HiveText) => true,
         Kind::Parquet | Kind::Typed(Typed::Orc | Typed::Avro) => {
             found.files.iter().all(|(file, _)| file.size == 0)
         }
@@ -188,6 +198,7 @@ pub async fn read_found(
         Kind::Csv => reader.csv(schema).await?,
         Kind::Json => reader.json(schema).await?,
         Kind::Excel => reader.excel(schema).await?,
+        Kind::Records(format) => reader.records(format, schema).await?,
         Kind::Text => {
             let value = Field {
                 name: "value".to_owned(),
@@ -331,10 +342,33 @@ impl Reader<'_> {
             Some(schema) => schema.to_vec(),
             None => {
                 let seen = self.look(Format::ExcelColumns(Arc::clone(&reading))).await;
-                excel::columns(seen.map_err(excel::without_wrappers)?, &reading)?
+                let seen: Vec<excel::SeenColumns> = seen.map_err(excel::without_wrappers)?;
+                let notices = seen.iter().flat_map(|file| &file.notices);
+                notices.take(excel::NOTICES_MAX).cloned().for_each(self.files.notify);
+                excel::columns(seen, &reading)?
             }
         };
         Ok((Content::Text(Format::Excel(reading)), columns))
+    }
+
+    async fn records(
+        &self,
+        format: RecordFormat,
+        schema: Option<&[Field]>,
+    ) -> Result<(Content, Vec<Field>), Condition> {
+        let options = Arc::new(RecordOptions::of(format, self.options, self.files)?);
+        let content = Content::Text(Format::Records(Arc::clone(&options)));
+        if let Some(schema) = schema {
+            return Ok((content, schema.to_vec()));
+        }
+
+        let mut inferred = XmlSchema(DataType::Null);
+        for seen in self.look::<String>(Format::XmlTypes(Arc::clone(&options))).await? {
+            inferred.merge(DataType::from_json(&seen)?, &options.codec);
+        }
+        let columns = inferred.columns();
+        check_names(&columns, self.files.session.case_sensitive)?;
+        Ok((content, columns))
     }
 
     /// Has executors read all files and say what they have seen.

@@ -58,7 +58,8 @@ fn is_possible(data_type: &DataType, kind: Kind, is_write: bool) -> bool {
         DataType::UserDefined(own) => is_nested(&own.stored),
         DataType::Array { element, .. } => kind != Kind::Csv && is_nested(element),
         DataType::Map { key, value, .. } => {
-            let has_text_keys = kind == Kind::Typed(Typed::Avro) || kind == Kind::Json && !is_write;
+            let has_text_keys = matches!(kind, Kind::Typed(Typed::Avro) | Kind::Records(_))
+                || kind == Kind::Json && !is_write;
             kind != Kind::Csv && is_nested(value) && if has_text_keys { is_text(key) } else { is_nested(key) }
         }
         DataType::Struct(fields) => {

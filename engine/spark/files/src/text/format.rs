@@ -1,6 +1,7 @@
 //! What a scan of text files reads them as.
 
 use super::{Charset, blocks, lines};
+use crate::records::{RecordOptions, RecordReader};
 use crate::rows::Parser;
 use crate::typed::{Part, Typed};
 use crate::{csv, excel, json};
@@ -32,6 +33,8 @@ pub enum Format {
     Excel(Arc<excel::ExcelReadOptions>),
     /// Only looks which columns there are.
     ExcelColumns(Arc<excel::ExcelReadOptions>),
+    Records(Arc<RecordOptions>),
+    XmlTypes(Arc<RecordOptions>),
 }
 
 impl FileReader for Format {
@@ -42,6 +45,9 @@ impl FileReader for Format {
             Self::Csv(_) | Self::CsvTypes { .. } => "csv",
             Self::Json(_) | Self::JsonTypes(_) => "json",
             Self::Text(_) => "text",
+            Self::Records(options) | Self::XmlTypes(options) => {
+                crate::scan::Kind::Records(options.codec.format).registry_name()
+            }
             Self::Typed(format, _) => format.name(),
             Self::Excel(_) | Self::ExcelColumns(_) => "excel",
         }
@@ -51,6 +57,7 @@ impl FileReader for Format {
     fn has_splits(&self) -> bool {
         let are_lines = match self {
             Self::Typed(format, _) => *format == Typed::Orc,
+            Self::Records(options) | Self::XmlTypes(options) => !options.is_xml(),
             Self::Excel(_) | Self::ExcelColumns(_) => false,
             Self::Csv(reading) | Self::CsvTypes { reading, .. } => {
                 !reading.multi_line && reading.line_separator.is_none()
@@ -97,6 +104,7 @@ impl Format {
             Self::Csv(reading) | Self::CsvTypes { reading, .. } => &reading.encoding,
             Self::Json(reading) | Self::JsonTypes(reading) => &reading.encoding,
             Self::Text(_) | Self::Typed(..) | Self::Excel(_) | Self::ExcelColumns(_) => "UTF-8",
+            Self::Records(options) | Self::XmlTypes(options) => &options.encoding,
         }
     }
 
@@ -106,6 +114,7 @@ impl Format {
             Self::Json(reading) | Self::JsonTypes(reading) => reading.ignored,
             Self::Text(reading) => reading.ignored,
             Self::Typed(_, options) => options.ignored,
+            Self::Records(options) | Self::XmlTypes(options) => options.ignored,
             Self::Excel(options) | Self::ExcelColumns(options) => options.ignored,
         }
     }
@@ -131,6 +140,10 @@ impl Format {
             Self::Json(reading) => {
                 Box::new(json::Reader::new(Arc::clone(reading), Arc::new(file.project(wanted)?), batch_size)?)
             }
+            Self::Records(options) => {
+                Box::new(RecordReader::of_rows(Arc::clone(options), file, wanted, batch_size)?)
+            }
+            Self::XmlTypes(options) => Box::new(RecordReader::of_types(Arc::clone(options))),
             Self::JsonTypes(reading) => Box::new(json::SchemaInference::new(Arc::clone(reading))),
             Self::Text(reading) => {
                 Box::new(lines::Reader::new(reading.clone(), Arc::new(file.project(wanted)?), batch_size)?)

@@ -3,6 +3,7 @@
 use super::packing::Packing;
 use super::{csv, json, parquet};
 use crate::options::{self, either, raised};
+use crate::records::RecordOptions;
 use crate::scan::Kind;
 use crate::text::Charset;
 use crate::typed::Typed;
@@ -67,6 +68,10 @@ pub enum Encoding {
         codec: Codec,
         separator: String,
     },
+    Records {
+        codec: Codec,
+        options: RecordOptions,
+    },
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -90,7 +95,7 @@ impl Codec {
             _ => None,
         };
         let (is_text, has_columns) = (
-            matches!(kind, Kind::Csv | Kind::Json | Kind::Text),
+            matches!(kind, Kind::Csv | Kind::Json | Kind::Text | Kind::Records(_)),
             matches!(kind, Kind::Parquet | Kind::Typed(Typed::Orc)),
         );
         let named = either(options, &["compression", "codec", "parquet.compression", "orc.compress"])
@@ -236,6 +241,9 @@ impl Encoding {
                 schema: Some(DataType::Struct(columns).json()),
                 charset: charset()?,
             },
+            Kind::Records(format) => {
+                Self::Records { codec, options: RecordOptions::of(format, options, files)? }
+            }
             Kind::Text => Self::Text {
                 codec,
                 separator: options::line_separator(options)?.unwrap_or_else(|| "\n".to_owned()),
@@ -253,7 +261,8 @@ impl Encoding {
                 format!(".{}{}", writing.extension.as_deref().unwrap_or("csv"), codec.extension())
             }
             Self::Json { codec, .. } => format!(".json{}", codec.extension()),
-            Self::Text { codec, .. } => format!(".txt{}", codec.extension()),
+            Self::Records { codec, options } if options.is_xml() => format!(".xml{}", codec.extension()),
+            Self::Records { codec, .. } | Self::Text { codec, .. } => format!(".txt{}", codec.extension()),
         }
     }
 
@@ -298,6 +307,9 @@ impl Encoding {
                 (codec, writing.header(&rows.schema()), charset, schema)
             }
             Self::Json { codec, charset, schema, .. } => (codec, String::new(), charset, schema),
+            Self::Records { codec, options } => {
+                (codec, options.header(), &Some(options.encoding.clone()), &None)
+            }
             Self::Text { codec, .. } => (codec, String::new(), &None, &None),
         };
         let charset = charset.as_deref().map_or(Ok(Charset::Utf8), Charset::named).map_err(raised)?;
@@ -351,6 +363,7 @@ impl OpenFile {
                 match encoding {
                     Encoding::Csv { writing, .. } => writing.rows(rows, columns, pending)?,
                     Encoding::Json { writing, .. } => writing.rows(rows, columns, pending)?,
+                    Encoding::Records { options, .. } => options.write(rows, pending)?,
                     Encoding::Text { separator, .. } => lines(rows, separator, pending)?,
                     other => return exec_err!("{} is no text", other.extension()),
                 }
@@ -373,6 +386,9 @@ impl OpenFile {
             }
             Self::Avro { pending, output, .. } => (output, pending),
             Self::Text(mut file) => {
+                if let Encoding::Records { options, .. } = &file.encoding {
+                    file.pending.push_str(&options.footer());
+                }
                 let rest = file.take_bytes(true)?;
                 (file.output, rest)
             }

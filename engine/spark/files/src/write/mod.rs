@@ -103,8 +103,9 @@ impl FileWrite<'_> {
                 return Ok(None);
             }
             let path = address.shown();
-            let message =
-                format!("{path} exists; mode(\"overwrite\") replaces it, mode(\"append\") adds to it");
+            let message = format!(
+                "{path} already exists; mode(\"overwrite\") replaces it, mode(\"append\") adds to it"
+            );
             return Err(Condition::new("PATH_ALREADY_EXISTS", "42K04", message).with("outputPath", path));
         }
         if *self.mode != SaveMode::Overwrite

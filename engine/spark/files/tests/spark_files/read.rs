@@ -52,7 +52,7 @@ pub async fn with_settings<T>(
         let context = own.clone();
         async move { run(&context, plan).await }.boxed()
     };
-    work(Files { session: &session, state: &state, settings: &settings, run: &run }).await
+    work(Files { session: &session, state: &state, settings: &settings, run: &run, notify: &drop }).await
 }
 
 pub fn rows(batches: &[RecordBatch]) -> Vec<Vec<String>> {

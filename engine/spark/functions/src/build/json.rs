@@ -58,6 +58,7 @@ fn options(function: &str, value: Option<&Typed>, session: &Session) -> Result<O
         ("allowsemptytext", session.conf.get("spark.sql.legacy.json.allowEmptyString.enabled")),
         ("quotesnull", session.conf.get("spark.sql.legacy.nullValueWrittenAsQuotedEmptyStringCsv")),
         ("preferstimestampntz", is_ntz),
+        ("casesensitive", session.case_sensitive.then_some("true")),
     ] {
         if let Some(setting) = setting {
             options.entry(name.to_owned()).or_insert_with(|| setting.to_owned());

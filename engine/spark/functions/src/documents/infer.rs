@@ -52,12 +52,12 @@ pub fn json_fields<'a>(texts: impl Iterator<Item = &'a str>) -> Vec<Field> {
     }
 }
 
-fn array(element: DataType) -> DataType {
+pub(super) fn array(element: DataType) -> DataType {
     DataType::Array { element: Box::new(element), contains_null: true }
 }
 
 /// The type of values of two types in one place: text, if nothing else holds both.
-fn merged(a: DataType, b: DataType) -> DataType {
+pub(super) fn merged(a: DataType, b: DataType) -> DataType {
     use DataType as T;
     match (a, b) {
         (a, b) if a == b => a,

@@ -4,9 +4,12 @@
 
 mod columns;
 pub(crate) mod csv;
+mod hive_text;
 pub(crate) mod infer;
 pub(crate) mod json;
 pub(crate) mod messages;
 mod options;
+pub(crate) mod records;
 mod values;
 pub(crate) mod xml;
+mod xml_infer;

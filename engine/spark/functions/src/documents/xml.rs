@@ -1,9 +1,10 @@
 //! `from_xml`, `to_xml`, `schema_of_xml`
 
 use super::columns::{MISFIT, records, scalar};
-use super::infer::{canonical, decimal_type, text_type, type_of};
+use super::infer::canonical;
 use super::options::DocumentOptions;
 use super::values::{Shape, Values, Writer};
+use super::xml_infer::type_of;
 use crate::call::{Call, rows};
 use crate::error::{Result, runtime};
 use crate::formats::tape::Grammar;
@@ -24,6 +25,7 @@ struct XmlOptions<'a> {
     has_attributes: bool,
     has_prefixes: bool,
     trims: bool,
+    is_case_sensitive: bool,
     /// Whether something in the document at hand did not fit.
     is_malformed: Cell<bool>,
 }
@@ -51,16 +53,22 @@ fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace("]]>", "]]&gt;")
 }
 
+/// A parser would read plain line breaks and tabs as spaces.
+fn attribute_value(escaped: &str) -> String {
+    escaped.replace('"', "&quot;").replace('\n', "&#xa;").replace('\r', "&#xd;").replace('\t', "&#x9;")
+}
+
 impl<'a> XmlOptions<'a> {
     fn of(all: &'a DocumentOptions) -> Result<Self> {
         Ok(Self {
             all,
-            value_tag: all.text("valuetag").unwrap_or("_VALUE"),
+            value_tag: super::xml_infer::value_tag(&all.all),
             attribute_prefix: all.text("attributeprefix").unwrap_or("_"),
             null: all.text("nullvalue"),
             has_attributes: !all.flag("excludeattribute", false)?,
             has_prefixes: !all.flag("ignorenamespace", false)?,
             trims: all.flag("ignoresurroundingspaces", true)?,
+            is_case_sensitive: all.flag("casesensitive", false)?,
             is_malformed: Cell::new(false),
         })
     }
@@ -96,7 +104,14 @@ impl<'a> XmlOptions<'a> {
             let to = match to {
                 Some(DataType::Struct(fields)) => {
                     let others = || fields.find(wildcard).filter(|_| matches!(child, Child::Element(_)));
-                    let Some((_, field)) = fields.find(&name).or_else(others) else { continue };
+                    let in_other_case = || {
+                        fields.iter().enumerate().find(|(_, field)| {
+                            !self.is_case_sensitive && field.name().eq_ignore_ascii_case(&name)
+                        })
+                    };
+                    let Some((_, field)) = fields.find(&name).or_else(in_other_case).or_else(others) else {
+                        continue;
+                    };
                     name.clone_from(field.name());
                     Some(field.data_type())
                 }
@@ -143,6 +158,10 @@ impl<'a> XmlOptions<'a> {
         let text = if self.trims { text.trim() } else { &text };
         match to {
             _ if Some(text) == self.null || text.is_empty() && to != Some(&DataType::Utf8) => Json::Null,
+            Some(DataType::Boolean) if matches!(text, "0" | "1") => Json::Boolean(text == "1"),
+            Some(to) if to.is_floating() && self.all.text("locale").is_none() => {
+                scalar(text.replace(',', ""), to)
+            }
             Some(to) => scalar(text.to_owned(), to),
             None => Json::Text(text.to_owned().into()),
         }
@@ -171,24 +190,23 @@ pub(crate) fn from_xml(call: &Call<'_>) -> Result<ArrayRef> {
     })
 }
 
+/// The type of a document, in which what has only been empty is `Null`. `None` if it is malformed.
+pub(super) fn document_type(xml: &str, options: &DocumentOptions) -> Result<Option<Spark>> {
+    XmlOptions::of(options)?.parse(xml, None).map(|json| type_of(&json, options)).transpose()
+}
+
 pub(crate) fn schema_of_xml(call: &Call<'_>) -> Result<ArrayRef> {
-    let all = DocumentOptions::of(call)?;
-    let (options, infers, prefers_decimal) =
-        (XmlOptions::of(&all)?, all.flag("inferschema", true)?, all.flag("prefersdecimal", false)?);
-    let scalar = |json: &Json| match json {
-        Json::Text(text) if infers && text.parse::<i64>().is_ok() => Ok(Spark::Long),
-        Json::Text(text) if infers => {
-            decimal_type(text).filter(|_| prefers_decimal).map_or_else(|| text_type(text, &all), Ok)
-        }
-        _ => Ok(Spark::String),
-    };
-    rows!(call.texts, |xml: text| {
-        let Some(json) = options.parse(xml, None) else { return Ok(None) };
-        Ok(Some(canonical(type_of(&json, &scalar)?, false).unwrap_or(Spark::Struct(Vec::new())).sql()))
-    })
+    let options = DocumentOptions::of(call)?;
+    let sql = |found| canonical(found, false).unwrap_or(Spark::Struct(Vec::new())).sql();
+    rows!(call.texts, |xml: text| Ok(document_type(xml, &options)?.map(sql)))
 }
 
 pub(crate) fn to_xml(call: &Call<'_>) -> Result<ArrayRef> {
+    print(call, 0)
+}
+
+/// `depth` is 1 for the rows of a file, which are indented below its root.
+pub(super) fn print(call: &Call<'_>, depth: usize) -> Result<ArrayRef> {
     let (column, writer) = (call.column(0)?, Writer::of(call)?);
     let (options, values) = (XmlOptions::of(&writer.options)?, writer.values(column.array.as_ref())?);
     let printer = Printer {
@@ -203,7 +221,7 @@ pub(crate) fn to_xml(call: &Call<'_>) -> Result<ArrayRef> {
         }
         let mut out = String::new();
         let document = tree(&values, column.row(row));
-        printer.element(writer.options.text("rowtag").unwrap_or("ROW"), &document, 0, &mut out)?;
+        printer.element(writer.options.text("rowtag").unwrap_or("ROW"), &document, depth, &mut out)?;
         out.extend(printer.indent.is_empty().then_some('\n'));
         Ok(Some(out))
     })
@@ -278,8 +296,7 @@ impl Printer<'_> {
                 }
                 (Some(attribute), _) if !self.options.attribute_prefix.is_empty() => {
                     tag.extend(
-                        self.text(value)
-                            .map(|text| format!(" {attribute}=\"{}\"", text.replace('"', "&quot;"))),
+                        self.text(value).map(|text| format!(" {attribute}=\"{}\"", attribute_value(&text))),
                     );
                 }
                 (_, Json::List(values)) => {

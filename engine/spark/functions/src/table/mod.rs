@@ -300,7 +300,7 @@ pub(crate) const TABLE: &[Entry] = &[
     built("current_user user session_user", "() -> string!", |_, s| build::constant(s.user.as_str())),
     built("current_catalog", "() -> string!", |_, s| build::constant(s.catalog.as_str())),
     built("current_database current_schema", "() -> string!", |_, s| build::constant(s.database.as_str())),
-    built("version", "() -> string!", |_, _| build::constant("4.3.0")),
+    built("version", "() -> string!", |_, s| build::constant(s.conf.spark_version())),
     // Arrays.
     built("array", "(T...) -> array<T>!", build::array),
     built("size cardinality", "(any) -> int", build::size),

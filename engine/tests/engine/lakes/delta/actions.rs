@@ -150,6 +150,7 @@ fn a_damaged_schema_is_refused_or_keeps_its_column() {
 fn with_files<T>(work: impl FnOnce(&Files<'_>) -> T) -> T {
     let settings = Options::from([("spark.sql.session.timeZone".to_owned(), "+01:00".to_owned())]);
     work(&Files {
+        notify: &drop,
         session: &Session::new(SqlConf::new(settings.clone().into_iter().collect())),
         state: &SessionStateBuilder::new().build(),
         settings: &settings,

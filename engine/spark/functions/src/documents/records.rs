@@ -1,0 +1,105 @@
+//! The records of XML files and of Hive's text files, for the crate that reads and writes files.
+
+use super::infer::canonical;
+use super::options::DocumentOptions;
+use super::{hive_text, xml, xml_infer};
+use crate::call::{Call, Column};
+use crate::time::pattern::ParserPolicy;
+use arrow::array::{ArrayRef, AsArray, StringArray, StructArray};
+use arrow::datatypes::{DataType as Arrow, Fields};
+use datafusion::error::Result;
+use firesteel_spark_tree::{DataType, Field, Options};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RecordFormat {
+    Xml,
+    HiveText,
+}
+
+/// Turns the texts of records into rows, and back.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct RecordCodec {
+    pub format: RecordFormat,
+    pub options: Options,
+    pub time_zone: String,
+    pub parser_policy: ParserPolicy,
+}
+
+impl RecordCodec {
+    fn call<'a>(&'a self, input: ArrayRef, result: &'a Arrow) -> Call<'a> {
+        let constant =
+            |text: String| Column { array: Arc::new(StringArray::from(vec![text])), constant: true };
+        Call {
+            rows: input.len(),
+            columns: vec![
+                Column { array: input, constant: false },
+                constant(serde_json::json!(self.options).to_string()),
+                // The units of intervals.
+                constant(String::new()),
+            ],
+            result,
+            ansi: false,
+            parser_policy: self.parser_policy,
+            last_key_wins: true,
+            time_zone: &self.time_zone,
+            settings: "",
+        }
+    }
+
+    pub fn parse(&self, records: StringArray, columns: Fields) -> Result<StructArray> {
+        let result = Arrow::Struct(columns);
+        let call = self.call(Arc::new(records), &result);
+        let rows = match self.format {
+            RecordFormat::Xml => xml::from_xml(&call)?,
+            RecordFormat::HiveText => hive_text::parse(&call)?,
+        };
+        Ok(rows.as_struct().clone())
+    }
+
+    pub fn print(&self, rows: StructArray) -> Result<StringArray> {
+        let call = self.call(Arc::new(rows), &Arrow::Utf8);
+        let records = match self.format {
+            RecordFormat::Xml => xml::print(&call, 1)?,
+            RecordFormat::HiveText => hive_text::print(&call)?,
+        };
+        Ok(records.as_string().clone())
+    }
+}
+
+/// The type of the XML records that have been seen so far.
+pub struct XmlSchema(pub DataType);
+
+impl XmlSchema {
+    pub fn add_records(&mut self, records: &StringArray, codec: &RecordCodec) -> Result<()> {
+        let options = DocumentOptions::of(&codec.call(Arc::new(records.clone()), &Arrow::Utf8))?;
+        let keeps_malformed =
+            options.text("mode").is_none_or(|mode| !mode.eq_ignore_ascii_case("dropmalformed"));
+        let corrupt = || {
+            Vec::from_iter(
+                keeps_malformed.then(|| Field::new(options.corrupt_column(), DataType::String, true)),
+            )
+        };
+
+        for record in records.iter().flatten() {
+            self.merge(
+                xml::document_type(record, &options)?.unwrap_or_else(|| DataType::Struct(corrupt())),
+                codec,
+            );
+        }
+        Ok(())
+    }
+
+    pub fn merge(&mut self, other: DataType, codec: &RecordCodec) {
+        let known = std::mem::replace(&mut self.0, DataType::Null);
+        self.0 = xml_infer::merged(known, other, xml_infer::value_tag(&codec.options));
+    }
+
+    pub fn columns(self) -> Vec<Field> {
+        match canonical(self.0, false) {
+            Some(DataType::Struct(columns)) => columns,
+            _ => Vec::new(),
+        }
+    }
+}
