@@ -53,7 +53,10 @@ def run_sql(spark, path, directory):
     for statement in statements(path.read_text()):
         print(">", " ".join(statement.split())[:100])
         try:
-            print_rows(spark, statement.replace("$DIR", directory))
+            if statement.endswith("/* any result */"):
+                spark.sql(statement.replace("$DIR", directory))
+            else:
+                print_rows(spark, statement.replace("$DIR", directory))
         except PySparkException as error:
             print("error", error.getCondition())
             print(f"{statement}\n  {str(error)[:300]}", file=sys.stderr)

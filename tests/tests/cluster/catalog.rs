@@ -165,7 +165,7 @@ fn the_default_dialect_reads_and_writes_the_same_tables() {
         DEFAULT,
         &[
             ("FROM copie", "did you mean copied?"),
-            ("CREATE TABLE copied AS SELECT 1 AS a", "exists already"),
+            ("CREATE TABLE copied AS SELECT 1 AS a", "already exists"),
             ("CREATE TABLE other.db.t (a INT)", "there is no catalog other"),
             ("CREATE TABLE t (a INT NOT NULL)", "enforce no NOT NULL"),
             ("INSERT INTO names VALUES ('a')", "is a view"),

@@ -14,7 +14,7 @@ pub(crate) const IN_COMMIT_TIMESTAMPS: &str = "delta.enableInCommitTimestamps";
 pub(crate) const MIN_READER: &str = "delta.minReaderVersion";
 pub(crate) const MIN_WRITER: &str = "delta.minWriterVersion";
 /// Before the name of a table feature.
-pub(crate) const FEATURE: &str = "delta.feature.";
+pub const FEATURE: &str = "delta.feature.";
 const CHECKPOINT_INTERVAL: &str = "delta.checkpointInterval";
 const INDEXED_COLUMNS: &str = "delta.dataSkippingNumIndexedCols";
 const RETENTION: &str = "delta.deletedFileRetentionDuration";

@@ -62,15 +62,13 @@ pub(crate) fn check_readable(protocol: &Protocol, table: &str) -> Result<()> {
     Err(DeltaError::new("DELTA_UNSUPPORTED_FEATURES_FOR_READ", "56038", message))
 }
 
-pub fn check_writable(protocol: &Protocol, metadata: &Metadata, table: &str) -> Result<()> {
+pub fn check_writable(protocol: &Protocol, table: &str) -> Result<()> {
     let is_known = |name: &&str| {
         READABLE.contains(name) || WRITABLE.contains(name) || LEGACY.iter().any(|(legacy, ..)| legacy == name)
     };
     let unknown = protocol.features().into_iter().filter(|name| !is_known(name));
-    // Protocols imply these two for tables that make no use of them.
-    let in_use =
-        required(metadata).into_iter().filter(|name| ["generatedColumns", "identityColumns"].contains(name));
-    let mut lacking: Vec<String> = unknown.chain(in_use).map(str::to_owned).collect();
+
+    let mut lacking: Vec<String> = unknown.map(str::to_owned).collect();
     if protocol.min_writer_version > LISTING.1 {
         lacking.push(format!("writer version {}", protocol.min_writer_version));
     }

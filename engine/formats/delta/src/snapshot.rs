@@ -24,6 +24,10 @@ impl Snapshot {
         self.files.values()
     }
 
+    pub fn has_tombstones(&self) -> bool {
+        !self.tombstones.is_empty()
+    }
+
     pub fn contains(&self, file: &AddFile) -> bool {
         self.files.contains_key(&file.key())
     }

@@ -288,9 +288,9 @@ impl LakeTable for DeltaTable {
     }
 
     fn check_change(&self, definition: &Definition, _: bool) -> Result<()> {
-        let (protocol, metadata) = self.upgraded(definition);
-        protocol::check_writable(&self.snapshot.protocol, &self.snapshot.metadata, &self.name)?;
-        Ok(protocol::check_writable(&protocol, &metadata, &self.name)?)
+        let (protocol, _) = self.upgraded(definition);
+        protocol::check_writable(&self.snapshot.protocol, &self.name)?;
+        Ok(protocol::check_writable(&protocol, &self.name)?)
     }
 
     fn check_removal(&self) -> Result<()> {

@@ -10,7 +10,7 @@ use object_store::ObjectMeta;
 use object_store::path::Path;
 use std::collections::HashSet;
 
-/// A file that the log has never named may belong to a write that still runs. It stays so long, whatever the retention.
+/// A data file that the log has never named may belong to a write that still runs. It stays so long, whatever the retention.
 const UNCOMMITTED_MS: i64 = 86_400_000;
 
 impl DeltaLog {
@@ -31,7 +31,7 @@ impl DeltaLog {
         // The files are listed first, so the snapshot knows each one that was committed by then.
         let objects: Vec<ObjectMeta> = self.store.list(Some(&self.root)).try_collect().await?;
         let snapshot = self.latest().await?.ok_or_else(|| self.no_table())?;
-        protocol::check_writable(&snapshot.protocol, &crate::Metadata::default(), &self.shown())?;
+        protocol::check_writable(&snapshot.protocol, &self.shown())?;
         let cutoff = now_ms().saturating_sub(retention_ms);
         let (mut needed, mut expired) = (HashSet::new(), HashSet::new());
         for file in snapshot.files() {
@@ -44,8 +44,11 @@ impl DeltaLog {
             paths.extend(self.deletion_vector_path(file.deletion_vector.as_ref())?);
         }
 
-        let is_old =
-            |file: &ObjectMeta| file.last_modified.timestamp_millis() < cutoff.min(now_ms() - UNCOMMITTED_MS);
+        let is_old = |file: &ObjectMeta| {
+            let is_data = matches!(file.location.extension(), Some("parquet" | "bin"));
+            let limit = if is_data { cutoff.min(now_ms() - UNCOMMITTED_MS) } else { cutoff };
+            file.last_modified.timestamp_millis() < limit
+        };
 
         let partitions =
             DeltaSchema::of(&snapshot.metadata).map(|schema| schema.partition_keys()).unwrap_or_default();

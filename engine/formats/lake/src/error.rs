@@ -95,7 +95,7 @@ pub fn table_exists(name: &str) -> Condition {
     Condition::new(
         "TABLE_OR_VIEW_ALREADY_EXISTS",
         "42P07",
-        format!("{name} exists already: drop it first, or replace it"),
+        format!("{name} already exists: drop it first, or replace it"),
     )
     .with("relationName", name)
 }

@@ -136,9 +136,9 @@ pub enum CatalogError {
     NoDatabase(String),
     #[error("there is no table or view {0}")]
     NoTable(String),
-    #[error("the database {0} exists already")]
+    #[error("the database {0} already exists")]
     DatabaseExists(String),
-    #[error("{0} exists already; drop it first, or replace it")]
+    #[error("{0} already exists; drop it first, or replace it")]
     TableExists(String),
     #[error("the database {0} has tables, views or functions; drop them first, or use CASCADE")]
     DatabaseNotEmpty(String),

@@ -13,9 +13,6 @@ use firesteel_spark_tree::{Condition, DataType, Node, Relation};
 use prost::bytes::Bytes;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-/// What scripts compare.
-const VERSION: &str = "4.3.0";
-
 /// Keeps a script's DataFrame under `id`, and returns the names of its columns.
 pub fn bind(cx: &StatementContext<'_>, id: &str, plan: Option<wire::Plan>) -> Result<Vec<String>, Condition> {
     let mut reader = Reader::new(cx.session);
@@ -70,9 +67,9 @@ pub fn analyze(cx: &StatementContext<'_>, question: Analyze) -> Result<Answer, C
             let files = firesteel_spark_files::files_of(&cx.resolve(&read(of.plan)?)?.plan()?);
             Answer::InputFiles(answers::InputFiles { files: files.map_err(|error| of_engine(&error))? })
         }
-        Analyze::SparkVersion(_) => {
-            Answer::SparkVersion(answers::SparkVersion { version: VERSION.to_owned() })
-        }
+        Analyze::SparkVersion(_) => Answer::SparkVersion(answers::SparkVersion {
+            version: cx.functions.conf.spark_version().to_owned(),
+        }),
         Analyze::DdlParse(text) => {
             let parsed = DataType::from_ddl_with(&text.ddl_string, &cx.functions.conf)?;
             Answer::DdlParse(answers::DdlParse { parsed: Some(to_wire(&parsed)) })

@@ -11,7 +11,7 @@ use crate::protocol::{
 use firesteel_spark_session::batches::{Encoder, joined};
 use firesteel_spark_session::catalog::CachedRelation;
 use firesteel_spark_session::session_cache::{MEMORY_AND_DISK, Subject};
-use firesteel_spark_session::{Output, Registered, StatementContext};
+use firesteel_spark_session::{Output, Registered, StatementContext, object_commands};
 use firesteel_spark_tree::{Condition, DataType, Node, Relation, Statement};
 use prost::Message;
 use prost::bytes::Bytes;
@@ -56,9 +56,13 @@ pub fn execute(
         CommandType::MlCommand(command) => answers
             .send(ResponseType::MlCommandResult(crate::ml_commands::execute(cx, &mut reader, &command)?)),
         CommandType::ExecuteExternalCommand(external) => {
-            let connector = cx.connectors().of_format(&external.runner);
-            let output =
-                connector.execute_command(cx, &external.command, convert::options(&external.options))?;
+            let options = convert::options(&external.options);
+            let output = match external.runner.as_str() {
+                object_commands::RUNNER => object_commands::execute(cx, &external.command, &options)?,
+                format => {
+                    cx.connectors().of_format(format).execute_command(cx, &external.command, options)?
+                }
+            };
             answers
                 .send(ResponseType::SqlCommandResult(SqlCommandResult { relation: local(cx, output, None)? }))
         }

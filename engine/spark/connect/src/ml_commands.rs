@@ -63,7 +63,9 @@ pub fn execute(
                     MlOperatorInfo::default(),
                 ),
                 Answer::Rows(_) => {
-                    return Err(invalid_plan(
+                    return Err(Condition::new(
+                        "ML_ATTRIBUTE_IS_DATAFRAME",
+                        "22023",
                         "this attribute is a DataFrame, and is asked for as a relation",
                     ));
                 }

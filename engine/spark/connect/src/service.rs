@@ -1,4 +1,4 @@
-//! The gRPC service: Spark's twelve calls, `BindPlan` and `StreamCallback`.
+//! The gRPC service: Spark's twelve calls, and three for our Python package.
 
 use crate::analyze::{analyze, bind};
 use crate::artifacts::Receiver;
@@ -207,6 +207,13 @@ impl SparkConnectService for Service {
         Ok(Response::new(wire::StreamCallbackMessage { json: json.map_err(|condition| plain(&condition))? }))
     }
 
+    async fn describe_protocol(
+        &self,
+        _request: Request<wire::DescribeProtocolRequest>,
+    ) -> Result<Response<wire::DescribeProtocolResponse>, Status> {
+        Ok(Response::new(wire::DescribeProtocolResponse { file_descriptor_set: wire::DESCRIPTORS.into() }))
+    }
+
     async fn reattach_execute(
         &self,
         request: Request<wire::ReattachExecuteRequest>,
@@ -260,7 +267,8 @@ impl SparkConnectService for Service {
                 request.analyze.ok_or_else(|| crate::convert::invalid("the question is missing"))?;
             let caller = Caller { label: "PySpark: a schema".to_owned(), ..Caller::of(&[]) };
             // Making a UDF or a DataFrame asks these, which must not start executors.
-            let is_about_text = matches!(question, Analyze::DdlParse(_) | Analyze::JsonToDdl(_));
+            let is_about_text =
+                matches!(question, Analyze::DdlParse(_) | Analyze::JsonToDdl(_) | Analyze::SparkVersion(_));
             let cx = match is_about_text.then(|| own.in_driver(engine.as_ref())).flatten() {
                 Some(in_driver) => caller.context_on(&own, in_driver, work),
                 None => caller.context(&own, engine.as_ref(), work)?,

@@ -11,7 +11,7 @@ use firesteel_spark_tree::{
 };
 
 /// Adds, alters, renames or drops columns, and refuses any other change. `alter` gets what formats differ
-/// in: another type, or a default.
+/// in: another type, place or default.
 pub fn change_columns(
     format: &dyn SparkFormat,
     table: &str,
@@ -28,6 +28,11 @@ pub fn change_columns(
                 let declared = column.clone().with_lengths_in_type().data_type;
                 columns[at] = match change {
                     ColumnChange::Comment(comment) => column.with_comment(comment),
+                    ColumnChange::Move(position) => {
+                        let moved = alter(columns.remove(at), change)?;
+                        columns.insert(index_at(columns, position)?, moved);
+                        continue;
+                    }
                     ColumnChange::DropNotNull => Field { nullable: true, ..column },
                     ColumnChange::Type(to) if to.simple_string() == declared.simple_string() => column,
                     ColumnChange::Type(_) | ColumnChange::Default(_) => alter(column, change)?,
@@ -75,15 +80,19 @@ fn add(
         return Err(Condition::unsupported(what));
     }
     let fields = fields_of(columns, parent).ok_or_else(|| no_column(parent))?;
-    let at = match position {
+    let at = index_at(fields, position)?;
+    fields.splice(at..at, format.new_columns(std::slice::from_ref(field)));
+    Ok(())
+}
+
+fn index_at(fields: &[Field], position: &ColumnPosition) -> Result<usize, Condition> {
+    Ok(match position {
         ColumnPosition::First => 0,
         ColumnPosition::After(name) => {
             index_of(fields, name).ok_or_else(|| no_column(std::slice::from_ref(name)))? + 1
         }
         ColumnPosition::Last => fields.len(),
-    };
-    fields.splice(at..at, format.new_columns(std::slice::from_ref(field)));
-    Ok(())
+    })
 }
 
 /// The fields among which the named one is, and its index.

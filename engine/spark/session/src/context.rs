@@ -300,7 +300,9 @@ impl<'a> StatementContext<'a> {
         work: impl AsyncFnOnce(Files<'_>) -> Result<T, Condition>,
     ) -> Result<T, Condition> {
         let (state, run) = (self.engine.context().state(), self.runner());
+        let engine = &self.engine;
         self.wait(work(Files {
+            notify: &|notice| engine.notify(notice),
             session: &self.functions,
             state: &state,
             settings: &self.settings,

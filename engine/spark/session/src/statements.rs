@@ -145,6 +145,9 @@ impl StatementContext<'_> {
             }
             LakeStatement::Maintain(task) => return self.open_named(task.table())?.maintain(self, task),
             LakeStatement::Call { procedure, arguments } => return self.call(&procedure, &arguments),
+            LakeStatement::ConvertToDelta { table, partition_columns } => {
+                self.connectors().of_format("delta").convert(self, &table, partition_columns)?;
+            }
             LakeStatement::StartTransaction => self.start_transaction()?,
             LakeStatement::Commit => self.commit_transaction()?,
             LakeStatement::Rollback => self.roll_back_transaction()?,

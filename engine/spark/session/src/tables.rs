@@ -12,16 +12,25 @@ use firesteel_spark_tree::{Condition, DataType, Field, Node, Options, TableDefin
 
 impl StatementContext<'_> {
     /// `CREATE TABLE`, with a query or without.
-    pub fn create_table(&self, new: TableDefinition) -> Result<(), Condition> {
+    pub fn create_table(&self, mut new: TableDefinition) -> Result<(), Condition> {
         if new.temporary_view {
             return self.create_view_of_files(new);
         }
+        self.apply_hive_default(&mut new)?;
+        crate::hive_tables::resolve_format(&mut new)?;
+        self.qualify_location(&mut new)?;
         if new.must_exist && self.find_stored(&new.name)?.is_none() {
             let missing = no_table(&new.name);
             let message = format!("{}. CREATE OR REPLACE also creates a table", missing.message);
             return Err(Condition { message, ..missing });
         }
         let connector = self.connector_of_new(&new)?;
+        let is_generated = |field: &Field| field.generation().is_some();
+        let generates =
+            matches!(&new.schema, Some(DataType::Struct(fields)) if fields.iter().any(is_generated));
+        if (generates || new.clone_of.is_some()) && connector.name() != "delta" {
+            return Err(Condition::unsupported("GENERATED or CLONE in this format").instead("USING delta"));
+        }
         if new.replace
             && let Some(old) = self.find_stored(&new.name)?
         {
@@ -204,6 +213,33 @@ impl StatementContext<'_> {
         let invalid =
             |error| Condition::new("INVALID_LOCATION", "42K05", format!("'{path}' is no location: {error}"));
         std::path::absolute(local).map(|path| path.display().to_string()).map_err(invalid)
+    }
+
+    /// In Spark a table's relative path starts from its database, and that of a Delta table from the warehouse.
+    /// Scripts for PySpark 4 have had the working directory since the first release, and keep it.
+    pub(crate) fn qualify_location(&self, new: &mut TableDefinition) -> Result<(), Condition> {
+        if !self.functions.conf.is_spark_3() || self.connectors().of_path(&new.name).is_some() {
+            return Ok(());
+        }
+
+        let connector = self.connector_of_new(new)?.name();
+        let is_delta = connector == "delta";
+        // Spark infers the columns of plain files from the working directory, too.
+        let has_columns = new.schema.is_some() || new.query.is_some();
+        let applies = is_delta || has_columns && connector == self.connectors().of_format("parquet").name();
+        let path = new.location.as_mut().or(new.options.get_mut("path"));
+        let Some(path) =
+            path.filter(|path| applies && !path.is_empty() && !path.starts_with('/') && !path.contains(':'))
+        else {
+            return Ok(());
+        };
+
+        let name = self.qualify(&new.name)?;
+        let database = if is_delta { "default".to_owned() } else { name.database };
+        if let Some(base) = self.database(&[name.catalog.name().to_owned(), database])?.1.location {
+            *path = format!("{}/{path}", base.trim_end_matches('/'));
+        }
+        Ok(())
     }
 
     /// `DROP TABLE` and `DROP VIEW`.

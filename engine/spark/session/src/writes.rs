@@ -8,6 +8,7 @@ use crate::connector::{
 use crate::context::StatementContext;
 use crate::engine::Query;
 use crate::errors::{invalid_plan, of_engine};
+use crate::hive_tables::{names_hive, resolve_format};
 use crate::ml::InSession;
 use crate::write_target::ClaimedLayout;
 use firesteel_spark_files::discarded;
@@ -71,6 +72,14 @@ impl StatementContext<'_> {
     /// `saveAsTable`. A temporary view of the same name is in nobody's way.
     pub(crate) fn save_table(&self, mut new: TableDefinition, mode: SaveMode) -> Result<(), Condition> {
         let old = self.find_stored(&new.name)?;
+        if mode == SaveMode::Append && names_hive(&new) && old.as_ref().is_some_and(Table::is_hive_serde) {
+            new.format = None;
+        }
+        if mode != SaveMode::Append || old.is_none() {
+            resolve_format(&mut new)?;
+        }
+        self.qualify_location(&mut new)?;
+
         if mode == SaveMode::Append
             && let Some(table) = &old
         {
@@ -84,6 +93,16 @@ impl StatementContext<'_> {
             && let Some(old) = old.filter(|old| self.is_versioned(old))
         {
             new.format = old.files().map(|files| files.format.clone());
+            // Spark would replace the table, and with it the columns.
+            if new.replace
+                && new.format.as_deref() == Some("delta")
+                && !new.options.contains_key("replacewhere")
+                && !new.options.contains_key("mergeschema")
+                && new.partition_by == old.partition_by()
+                && self.write_mode(self.connector_of_new(&new)?, mode, &new.options)? == WriteMode::Overwrite
+            {
+                new.options.entry("overwriteschema".to_owned()).or_insert_with(|| "true".to_owned());
+            }
         }
         self.connector_of_new(&new)?.create(self, new, Some(mode))
     }

@@ -83,14 +83,18 @@ impl Parser<'_> {
             self.expect(".")?;
         }
         let field = self.column_before(&["FIRST", "AFTER"])?;
-        let position = if self.take("FIRST") {
+        let position = self.column_position()?;
+        Ok(NewColumn { parent, field, position })
+    }
+
+    fn column_position(&mut self) -> Result<ColumnPosition, Condition> {
+        Ok(if self.take("FIRST") {
             ColumnPosition::First
         } else if self.take("AFTER") {
             ColumnPosition::After(self.name()?)
         } else {
             ColumnPosition::Last
-        };
-        Ok(NewColumn { parent, field, position })
+        })
     }
 
     /// Skips the rest of the statement.
@@ -116,12 +120,15 @@ impl Parser<'_> {
             } else if self.take_all(&["DROP", "NOT", "NULL"]) {
                 ColumnChange::DropNotNull
             } else if self.sees_any(&["FIRST", "AFTER"]) {
-                return Ok(self.refused_change("ALTER COLUMN ... FIRST | AFTER"));
+                ColumnChange::Move(self.column_position()?)
             } else if self.sees_all(&["SET", "NOT"]) {
                 return Ok(self.refused_change("ALTER COLUMN ... SET NOT NULL"));
             } else {
                 // Hive's `CHANGE a a INT COMMENT 'x'`.
-                let field = self.column()?;
+                let field = self.column_before(&["FIRST", "AFTER"])?;
+                if self.sees_any(&["FIRST", "AFTER"]) {
+                    changes.push((column.clone(), ColumnChange::Move(self.column_position()?)));
+                }
                 if !field.name.eq_ignore_ascii_case(&column) {
                     return Ok(self.refused_change("RENAME COLUMN"));
                 }

@@ -156,12 +156,15 @@ impl Parser<'_> {
         if self.take("LIKE") {
             return self.table_like(&name, if_not_exists);
         }
-        if self.sees("CLONE") || self.sees_at(1, "CLONE") {
-            return Err(self.unsupported("CLONE").instead("CREATE TABLE … AS SELECT"));
-        }
-        let mut columns = if self.sees("(") && !self.sees_query_at(1) { self.columns()? } else { Vec::new() };
+        let clone_of = self.clone_source()?;
+        let mut columns = if self.sees("(") && !self.sees_query_at(1) {
+            self.in_brackets(|p| p.items(Self::table_column))?
+        } else {
+            Vec::new()
+        };
         let written = !columns.is_empty();
-        let mut table = TableDefinition { name, if_not_exists, ..begun };
+        let mut table = TableDefinition { name, if_not_exists, clone_of, ..begun };
+        table.format = table.clone_of.as_ref().map(|_| "delta".to_owned());
         while self.clause_of_table(&mut table, &mut columns)? {}
         if self.take("AS") || self.sees_query_at(0) {
             if written {
@@ -181,14 +184,9 @@ impl Parser<'_> {
         if self.take("USING") {
             table.format = Some(self.qualified_name()?.join("."));
         } else if self.take_all(&["STORED", "AS"]) {
-            let format = self.name()?.to_ascii_lowercase();
-            if !["parquet", "orc", "avro"].contains(&format.as_str()) {
-                return Err(self
-                    .unsupported(format!("STORED AS {format}"))
-                    .instead("USING csv, json, text or parquet"));
-            }
-            table.format = Some(format);
-            table.is_hive_serde = true;
+            self.stored_as(table)?;
+        } else if self.take_all(&["ROW", "FORMAT"]) {
+            self.row_format(table)?;
         } else if self.take("OPTIONS") {
             table.options.extend(self.properties()?);
         } else if self.take("TBLPROPERTIES") {
@@ -206,8 +204,8 @@ impl Parser<'_> {
             table.buckets = Some(self.buckets()?);
         } else if self.take_all(&["CLUSTER", "BY"]) {
             table.cluster_by = self.in_brackets(|p| p.items(Self::qualified_name))?;
-        } else if self.sees_any(&["ROW", "SKEWED", "DEFAULT"]) {
-            return Err(self.unsupported("a table of Hive").instead("USING csv, json, text or parquet"));
+        } else if self.sees_any(&["STORED", "SKEWED", "DEFAULT"]) {
+            return Err(self.unsupported("this clause of Hive").instead("USING csv, json, text or parquet"));
         } else {
             return Ok(false);
         }
@@ -260,7 +258,21 @@ impl Parser<'_> {
     pub fn column_before(&mut self, words: &[&str]) -> Result<Field> {
         let name = self.name()?;
         let data_type = self.data_type()?;
-        let mut field = Field::new(name, data_type, true);
+        self.column_options(Field::new(name, data_type, true), words)
+    }
+
+    /// A column of `CREATE TABLE`, which may be generated.
+    fn table_column(&mut self) -> Result<Field> {
+        let field = self.column_before(&["GENERATED"])?;
+        if !self.take("GENERATED") {
+            return Ok(field);
+        }
+
+        let field = field.with_generation(&self.generation()?);
+        self.column_options(field, &[])
+    }
+
+    fn column_options(&mut self, mut field: Field, words: &[&str]) -> Result<Field> {
         loop {
             if self.take_all(&["NOT", "NULL"]) {
                 field.nullable = false;

@@ -3,9 +3,9 @@
 use crate::parser::Parser;
 use crate::statement::{question, written};
 use firesteel_spark_tree::{
-    CatalogCommand, ColumnAssignment, Condition, Expression, LakeStatement, Literal, Merge, MergeAction,
-    MergeClause, Node, Options, PartitionTransform, Relation, RowChange, Statement, TIMESTAMP_EXPRESSION,
-    TableChange, TableMaintenance,
+    CatalogCommand, CloneSource, ColumnAssignment, Condition, Expression, Generation, Identity,
+    LakeStatement, Literal, Merge, MergeAction, MergeClause, Node, Options, PartitionTransform, Relation,
+    RowChange, Statement, TIMESTAMP_EXPRESSION, TableChange, TableMaintenance,
 };
 
 type Result<T> = std::result::Result<T, Condition>;
@@ -58,12 +58,59 @@ impl Parser<'_> {
             LakeStatement::Commit
         } else if self.take("ROLLBACK") {
             LakeStatement::Rollback
-        } else if self.sees_all(&["CONVERT", "TO"]) {
-            return Err(self.unsupported("CONVERT TO DELTA").instead("CREATE TABLE … USING delta AS SELECT"));
+        } else if self.take_all(&["CONVERT", "TO", "DELTA"]) {
+            let table = self.identifier()?;
+            self.take_all(&["NO", "STATISTICS"]);
+            let partition_columns =
+                if self.take_all(&["PARTITIONED", "BY"]) { self.columns()? } else { Vec::new() };
+            LakeStatement::ConvertToDelta { table, partition_columns }
+        } else if self.take("GENERATE") {
+            let mode = self.name()?;
+            self.expect_all(&["FOR", "TABLE"])?;
+            LakeStatement::Maintain(TableMaintenance::Generate { table: self.table_or_path()?, mode })
         } else {
             return Ok(self.lake_description()?.map(Statement::Query));
         };
         Ok(Some(Statement::Lake(statement)))
+    }
+
+    /// `[SHALLOW | DEEP] CLONE table [VERSION AS OF …]`
+    pub fn clone_source(&mut self) -> Result<Option<Box<CloneSource>>> {
+        let is_shallow = self.take_all(&["SHALLOW", "CLONE"]);
+        if !(is_shallow || self.take_all(&["DEEP", "CLONE"]) || self.take("CLONE")) {
+            return Ok(None);
+        }
+
+        let table = self.identifier()?;
+        let version = self.time_travel()?.unwrap_or_default();
+        Ok(Some(Box::new(CloneSource { table, version, is_shallow })))
+    }
+
+    /// What follows `GENERATED`.
+    pub fn generation(&mut self) -> Result<Generation> {
+        let allows_insert = self.take_all(&["BY", "DEFAULT", "AS"]);
+        if !allows_insert {
+            self.expect_all(&["ALWAYS", "AS"])?;
+            if self.sees("(") {
+                return Ok(Generation::Expression(self.in_brackets(|p| p.with_text(Self::expression))?.1));
+            }
+        }
+
+        self.expect("IDENTITY")?;
+        let mut identity = Identity { start: 1, step: 1, allows_insert, high_water_mark: None };
+        if self.take("(") {
+            while !self.take(")") {
+                let number = if self.take_all(&["START", "WITH"]) {
+                    &mut identity.start
+                } else {
+                    self.expect_all(&["INCREMENT", "BY"])?;
+                    &mut identity.step
+                };
+                let sign = if self.take("-") { -1 } else { 1 };
+                *number = sign * self.integer::<i64>()?;
+            }
+        }
+        Ok(Generation::Identity(identity))
     }
 
     pub fn sees_lake_description_at(&self, n: usize) -> bool {

@@ -11,6 +11,7 @@ mod from;
 mod function;
 mod group;
 mod hint;
+mod hive;
 mod identifier;
 mod insert;
 mod interval;
@@ -30,6 +31,8 @@ mod statement;
 mod unnest;
 mod variable;
 mod window;
+
+pub use hive::set_hive_format;
 
 use std::collections::BTreeMap;
 

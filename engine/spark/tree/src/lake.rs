@@ -1,6 +1,6 @@
 //! Statements that plain files lack: row changes, maintenance and transactions.
 
-use crate::{Condition, Expression, Literal, Options, PartitionTransform, Relation, TableDefinition};
+use crate::{Condition, Expression, Field, Literal, Options, PartitionTransform, Relation, TableDefinition};
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum LakeStatement {
@@ -10,6 +10,11 @@ pub enum LakeStatement {
     Call {
         procedure: Vec<String>,
         arguments: Vec<Expression>,
+    },
+    /// The table may be ``parquet.`path` ``.
+    ConvertToDelta {
+        table: Vec<String>,
+        partition_columns: Vec<Field>,
     },
     StartTransaction,
     Commit,
@@ -65,6 +70,20 @@ pub enum TableMaintenance {
         table: Vec<String>,
         version: Options,
     },
+    /// `GENERATE symlink_format_manifest FOR TABLE …`
+    Generate {
+        table: Vec<String>,
+        mode: String,
+    },
+}
+
+/// What follows `CLONE`.
+#[derive(Debug, Clone, PartialEq)]
+pub struct CloneSource {
+    pub table: Vec<String>,
+    /// Empty, or one of the [options of time travel](TIME_TRAVEL).
+    pub version: Options,
+    pub is_shallow: bool,
 }
 
 impl TableMaintenance {
@@ -73,11 +92,15 @@ impl TableMaintenance {
             Self::Optimize { .. } => "OPTIMIZE",
             Self::Vacuum { .. } => "VACUUM",
             Self::Restore { .. } => "RESTORE",
+            Self::Generate { .. } => "GENERATE",
         }
     }
 
     pub fn table(&self) -> &[String] {
-        let (Self::Optimize { table, .. } | Self::Vacuum { table, .. } | Self::Restore { table, .. }) = self;
+        let (Self::Optimize { table, .. }
+        | Self::Vacuum { table, .. }
+        | Self::Restore { table, .. }
+        | Self::Generate { table, .. }) = self;
         table
     }
 }

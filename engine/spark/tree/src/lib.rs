@@ -18,11 +18,11 @@ pub use expression::{
     CastMode, Expression, Frame, FrameBound, FrameUnit, SortOrder, SubqueryKind, TableArgument,
 };
 pub use firesteel_types::{
-    Condition, DataType, Field, IntervalUnit, Options, PartitionTransform, SqlConf, UserDefined, quote_text,
-    quoted_if_needed, syntax, tokens,
+    Condition, DataType, Field, Generation, Identity, IntervalUnit, Options, PartitionTransform,
+    SPARK_VERSION, SqlConf, UserDefined, quote_text, quoted_if_needed, syntax, tokens,
 };
 pub use lake::{
-    ColumnAssignment, LakeStatement, Merge, MergeAction, MergeClause, RowChange, TIME_TRAVEL,
+    CloneSource, ColumnAssignment, LakeStatement, Merge, MergeAction, MergeClause, RowChange, TIME_TRAVEL,
     TIMESTAMP_EXPRESSION, TableMaintenance,
 };
 pub use literal::Literal;

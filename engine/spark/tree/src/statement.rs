@@ -162,6 +162,7 @@ pub enum ColumnChange {
     /// The text behind `SET DEFAULT`, or none for `DROP DEFAULT`.
     Default(Option<String>),
     DropNotNull,
+    Move(ColumnPosition),
 }
 
 /// `CLUSTERED BY … SORTED BY … INTO … BUCKETS`
@@ -205,6 +206,7 @@ pub struct TableDefinition {
     pub cluster_by: Vec<Vec<String>>,
     /// Whether the format was named by `STORED AS`.
     pub is_hive_serde: bool,
+    pub clone_of: Option<Box<crate::CloneSource>>,
     pub location: Option<String>,
     pub query: Option<Relation>,
     pub comment: Option<String>,

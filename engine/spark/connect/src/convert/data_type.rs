@@ -72,6 +72,9 @@ pub fn tree_type(data_type: &wire::DataType) -> Result<DataType, Condition> {
                 pickled_class: udt.serialized_python_class.clone(),
             })),
         },
+        Kind::Unparsed(text) if text.data_type_string.starts_with('{') => {
+            DataType::from_json(&text.data_type_string)?
+        }
         Kind::Unparsed(text) => DataType::from_ddl(&text.data_type_string)?,
         Kind::Geometry(_) | Kind::Geography(_) => return Err(Condition::unsupported("a geographic type")),
         Kind::TimestampNtzNanos(_) | Kind::TimestampLtzNanos(_) => {

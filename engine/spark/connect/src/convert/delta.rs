@@ -6,9 +6,9 @@ use crate::protocol::delta_command::CommandType;
 use crate::protocol::delta_relation::RelationType;
 use firesteel_spark_sql::{delta_path_name, parse_expression_with, parse_name};
 use firesteel_spark_tree::{
-    CatalogCommand, ColumnAssignment, Condition, DataType, Expression, Field, LakeStatement, Merge,
-    MergeAction, MergeClause, MetadataChange, Node, Options, Relation, RowChange, Statement, TableChange,
-    TableDefinition, TableMaintenance, quoted_if_needed,
+    CatalogCommand, CloneSource, ColumnAssignment, Condition, DataType, Expression, Field, Generation,
+    Identity, LakeStatement, Merge, MergeAction, MergeClause, MetadataChange, Node, Options, Relation,
+    RowChange, Statement, TableChange, TableDefinition, TableMaintenance, quoted_if_needed,
 };
 use prost::Message;
 use prost::bytes::Bytes;
@@ -55,11 +55,7 @@ impl Reader<'_> {
                 RelationType::IsDeltaTable(of) => {
                     return Ok(question(CatalogCommand::IsDeltaTable, &delta_path_name(&of.path)));
                 }
-                RelationType::ConvertToDelta(_) => {
-                    return Err(
-                        Condition::unsupported("convertToDelta").instead("df.write.format(\"delta\")")
-                    );
-                }
+                RelationType::ConvertToDelta(convert) => convert_to_delta(&convert)?,
                 RelationType::RestoreTable(restore) => {
                     let version =
                         restore.version.map(|version| ("versionasof".to_owned(), version.to_string()));
@@ -206,25 +202,64 @@ pub fn delta_command(extension: &wire::Extension) -> Result<Statement, Condition
             [(format!("delta.feature.{}", add.feature_name), "supported".to_owned())].into(),
         ),
         CommandType::CreateDeltaTable(create) => create_table(create).map(Statement::CreateTable),
-        CommandType::CloneTable(_) => {
-            Err(Condition::unsupported("clone").instead("CREATE TABLE … AS SELECT"))
+        CommandType::CloneTable(clone) => clone_table(clone).map(Statement::CreateTable),
+        CommandType::Generate(generate) => {
+            let task = TableMaintenance::Generate { table: table_name(generate.table)?, mode: generate.mode };
+            Ok(Statement::Lake(LakeStatement::Maintain(task)))
         }
-        CommandType::Generate(_) => Err(Condition::unsupported("generating a manifest")),
         CommandType::DropFeatureSupport(_) => Err(Condition::unsupported("dropFeatureSupport")),
     }
+}
+
+fn convert_to_delta(convert: &wire::delta_relation::Convert) -> Result<LakeStatement, Condition> {
+    let partitions = match (&convert.partition_schema_struct, convert.partition_schema_string.as_str()) {
+        (Some(schema), _) => tree_type(schema)?,
+        (None, "") => DataType::Struct(Vec::new()),
+        (None, ddl) => DataType::from_ddl(ddl)?,
+    };
+    let DataType::Struct(partition_columns) = partitions else {
+        return Err(invalid("a partition schema has names and types, as in `day DATE`"));
+    };
+    Ok(LakeStatement::ConvertToDelta { table: parse_name(&convert.identifier)?, partition_columns })
+}
+
+fn clone_table(clone: wire::delta_command::CloneTable) -> Result<TableDefinition, Condition> {
+    let mut version = Options::new();
+    version.extend(clone.version.map(|number| ("versionasof".to_owned(), number.to_string())));
+    version.extend(clone.timestamp.map(|time| ("timestampasof".to_owned(), time)));
+    let source = CloneSource { table: table_name(clone.table)?, version, is_shallow: clone.is_shallow };
+
+    let is_path = clone.target.contains('/') && !clone.target.contains('`');
+    Ok(TableDefinition {
+        name: if is_path { delta_path_name(&clone.target) } else { parse_name(&clone.target)? },
+        format: Some("delta".to_owned()),
+        clone_of: Some(Box::new(source)),
+        replace: clone.replace,
+        properties: clone.properties,
+        ..TableDefinition::default()
+    })
 }
 
 fn create_table(create: wire::delta_command::Create) -> Result<TableDefinition, Condition> {
     use wire::delta_command::create::{Column, Mode};
     let field = |column: &Column| {
-        if column.generated_always_as.is_some() || column.identity_info.is_some() {
-            return Err(Condition::unsupported(format!("the generated column `{}`", column.name)));
-        }
         let data_type = tree_type(column.data_type.as_ref().ok_or_else(|| missing("Column.data_type"))?)?;
-        let field = Field::new(&column.name, data_type, column.nullable);
+        let field = Field {
+            metadata: column.metadata.clone(),
+            ..Field::new(&column.name, data_type, column.nullable)
+        };
+        let identity = column.identity_info.map(|info| Identity {
+            start: info.start,
+            step: info.step,
+            allows_insert: info.allow_explicit_insert,
+            high_water_mark: None,
+        });
+        let expression = column.generated_always_as.clone().map(Generation::Expression);
+        let field =
+            expression.or(identity.map(Generation::Identity)).iter().fold(field, Field::with_generation);
         Ok(column.comment.iter().fold(field, |field, comment| field.with_comment(comment)))
     };
-    let fields = create.columns.iter().map(field).collect::<Result<Vec<_>, _>>()?;
+    let fields = create.columns.iter().map(field).collect::<Result<Vec<_>, Condition>>()?;
     let (name, location) = match (&create.table_name, &create.location) {
         (Some(name), location) => (parse_name(name)?, location.clone()),
         (None, Some(path)) => (delta_path_name(path), None),

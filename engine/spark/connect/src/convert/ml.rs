@@ -7,12 +7,14 @@ use crate::protocol::data_type::{Kind, Udt};
 use crate::protocol::expression::Literal as WireLiteral;
 use crate::protocol::expression::literal::specialized_array::ValueType;
 use crate::protocol::expression::literal::{Array, LiteralType, SpecializedArray, Struct};
-use firesteel_spark_ml::{Argument, Model, Value};
+use firesteel_spark_ml::{Argument, Model, Object, Value};
 use firesteel_spark_session::ml::{MlCall, Step, Target};
 use firesteel_spark_tree::{Condition, DataType, Literal, Node, Opaque};
 use prost::bytes::Bytes;
 use std::collections::BTreeMap;
 
+/// Our package calls this first, with the name and the value of each parameter that the model has now.
+const WITH_PARAMS: &str = "withParams";
 const VECTOR: &str = "org.apache.spark.ml.linalg.VectorUDT";
 const MATRIX: &str = "org.apache.spark.ml.linalg.MatrixUDT";
 
@@ -53,9 +55,16 @@ impl Reader<'_> {
     }
 
     pub fn ml_fetch(&mut self, fetch: wire::Fetch) -> Result<(Target, Vec<Step>), Condition> {
-        let (target, mut steps) =
-            (self.session.ml_objects().target(&fetch.obj_ref.unwrap_or_default().id)?, Vec::new());
+        let id = fetch.obj_ref.unwrap_or_default().id;
+        let mut target = self.session.ml_objects().target(&id)?;
+        let mut steps = Vec::new();
         for method in fetch.methods {
+            if method.method == WITH_PARAMS {
+                let model = self.session.ml_objects().model(&id)?.with_params(named_values(&method.args)?)?;
+                target = Target::Object(Object::Model(Box::new(model)));
+                continue;
+            }
+
             let argument = |given: &wire::fetch::method::Args| match &given.param {
                 Some(literal) => value(literal).map(Argument::Value),
                 None => self.child(&given.input).map(Argument::Dataset),
@@ -67,6 +76,15 @@ impl Reader<'_> {
         }
         Ok((target, steps))
     }
+}
+
+fn named_values(args: &[wire::fetch::method::Args]) -> Result<BTreeMap<String, Value>, Condition> {
+    let mut values = args.iter().filter_map(|arg| arg.param.as_ref()).map(value);
+    let mut named = BTreeMap::new();
+    while let (Some(Ok(Value::Text(name))), Some(value)) = (values.next(), values.next()) {
+        named.insert(name, value?);
+    }
+    Ok(named)
 }
 
 fn value(literal: &WireLiteral) -> Result<Value, Condition> {

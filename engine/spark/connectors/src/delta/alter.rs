@@ -3,8 +3,8 @@
 use super::create::check_no_secrets;
 use super::{begin, open_delta};
 use crate::nested_columns::{change_columns, follow_in_properties};
-use crate::row_level::commit_after;
 use crate::row_level::trees::{self, filter};
+use crate::row_level::{commit_after, generated};
 use firesteel_delta::schema::DeltaSchema;
 use firesteel_delta::{Delta, FORMAT, Metadata, clustering, properties};
 use firesteel_spark_lakes::delta::schema::{self, PhysicalNames};
@@ -73,6 +73,9 @@ pub fn alter_delta(cx: &StatementContext<'_>, stored: &Table, change: &TableChan
     follow_in_properties(&mut metadata.configuration, change);
     schema::set_columns(&mut metadata, &columns, names)?;
     check_constraints_resolve(cx, &metadata)?;
+    if matches!(change, TableChange::RenameColumn { .. } | TableChange::DropColumns { .. }) {
+        generated::check_definitions(cx, &columns, &metadata.partition_columns)?;
+    }
 
     let mut lake = begin(cx, stored.location(), operation)?;
     lake.transaction.set_definition(metadata.definition()?)?;
@@ -104,7 +107,7 @@ fn check_rows(
     Err(Condition::new("DELTA_NEW_CHECK_CONSTRAINT_VIOLATION", "23512", message).raised_as(ANALYSIS))
 }
 
-fn constraint_key(name: &str) -> String {
+pub(super) fn constraint_key(name: &str) -> String {
     format!("{}{}", properties::CONSTRAINTS, name.to_lowercase())
 }
 
@@ -134,7 +137,7 @@ fn set_properties(metadata: &mut Metadata, change: &MetadataChange) -> Result<&'
 
 fn changed(cx: &StatementContext<'_>, column: Field, change: &ColumnChange) -> Result<Field, Condition> {
     match change {
-        ColumnChange::Comment(_) | ColumnChange::DropNotNull => Ok(column),
+        ColumnChange::Comment(_) | ColumnChange::DropNotNull | ColumnChange::Move(_) => Ok(column),
         ColumnChange::Default(sql) => {
             let column = column.with_default(sql.as_deref());
             cx.check_default(&column)?;
@@ -162,7 +165,10 @@ fn require_mapping(metadata: &Metadata, verb: &str) -> Result<(), Condition> {
 }
 
 /// Fails if a constraint names a column that the table would no longer have.
-fn check_constraints_resolve(cx: &StatementContext<'_>, metadata: &Metadata) -> Result<(), Condition> {
+pub(super) fn check_constraints_resolve(
+    cx: &StatementContext<'_>,
+    metadata: &Metadata,
+) -> Result<(), Condition> {
     let columns = DeltaSchema::of(metadata)?.columns();
     for (name, sql) in properties::constraints(metadata) {
         cx.resolve(&filter(trees::without_rows(columns.clone()), cx.parse_sql(sql)?)).map_err(|error| {

@@ -3,7 +3,7 @@
 use super::alter::alter_delta;
 use super::create::create_delta_table;
 use super::describe::describe_delta;
-use super::maintenance::{check_optimize, restore, vacuum};
+use super::maintenance::{check_optimize, generate, restore, vacuum};
 use super::write::{DeltaWrite, write_delta};
 use super::{begin, delta_log, open_delta, stream_source};
 use crate::LakeSink;
@@ -29,7 +29,7 @@ use firesteel_spark_session::connector::{
 use firesteel_spark_session::write_target::{LOCATION_MISMATCH, PARTITIONING_MISMATCH};
 use firesteel_spark_session::{Output, StatementContext};
 use firesteel_spark_tree::{
-    Condition, DataType, Options, RowChange, SaveMode, TableChange, TableDefinition, TableMaintenance,
+    Condition, DataType, Field, Options, RowChange, SaveMode, TableChange, TableDefinition, TableMaintenance,
 };
 use firesteel_stream::Timeline;
 
@@ -95,6 +95,15 @@ impl Connector for DeltaConnector {
         cx.check_no_transaction("CREATE TABLE")?;
         check_no_transforms(&new)?;
         create_delta_table(cx, new, saved).map_err(as_delta_error)
+    }
+
+    fn convert(
+        &self,
+        cx: &StatementContext<'_>,
+        table: &[String],
+        partition_columns: Vec<Field>,
+    ) -> Result<(), Condition> {
+        super::convert::convert(cx, table, partition_columns)
     }
 
     fn open(&self, table: Table) -> Box<dyn SparkTable> {
@@ -166,6 +175,41 @@ impl DeltaEntry {
         open_by_path(cx, &Delta, self.0.location())
     }
 
+    /// The table without the generated columns for which an insert has no values.
+    fn without_omitted_columns(
+        &self,
+        cx: &StatementContext<'_>,
+        request: &WriteRequest,
+    ) -> Result<Table, Condition> {
+        let mut table = self.0.clone();
+        let Some(open) = find_by_path(cx, &Delta, table.location())? else { return Ok(table) };
+        let stored = open.table.definition().columns.iter();
+        let generated =
+            Vec::from_iter(stored.filter(|column| column.generation().is_some()).map(|column| &column.name));
+        if generated.is_empty() {
+            return Ok(table);
+        }
+
+        let is_static =
+            |column: &Field| request.static_partition.iter().any(|(name, _)| *name == column.name);
+        // This also refuses DEFAULT, which would be NULL.
+        let input = cx.resolve(&request.input)?.fields();
+        let given: Vec<String> = match &request.columns {
+            ColumnMatch::ByPosition(listed) if listed.is_empty() => {
+                let dynamic = table.schema.iter().filter(|column| !is_static(column));
+                dynamic.take(input.len()).map(|column| column.name.clone()).collect()
+            }
+            ColumnMatch::ByPosition(listed) => listed.clone(),
+            _ => input.into_iter().map(|column| column.name).collect(),
+        };
+
+        let is_given = |column: &Field| {
+            is_static(column) || given.iter().any(|name| cx.is_same_name(name, &column.name))
+        };
+        table.schema.retain(|column| is_given(column) || !generated.contains(&&column.name));
+        Ok(table)
+    }
+
     fn target(&self, cx: &StatementContext<'_>, operation: &'static str) -> Result<Target, Condition> {
         // Only a write may create the table.
         self.version(cx)?;
@@ -208,7 +252,8 @@ impl SparkTable for DeltaEntry {
     fn write(&self, cx: &StatementContext<'_>, request: WriteRequest) -> Result<(), Condition> {
         let evolves =
             flag(&request.options, "mergeschema")?.unwrap_or(Delta.evolves_by_default(&cx.functions.conf));
-        let rows = inserted_rows(cx, &self.0, &request, evolves || request.columns == ColumnMatch::Saved)
+        let table = self.without_omitted_columns(cx, &request)?;
+        let rows = inserted_rows(cx, &table, &request, evolves || request.columns == ColumnMatch::Saved)
             .map_err(|error| {
                 let lists_columns =
                     matches!(&request.columns, ColumnMatch::ByPosition(listed) if !listed.is_empty());
@@ -245,12 +290,18 @@ impl SparkTable for DeltaEntry {
                 if order_by.is_empty() {
                     order_by = open_delta(cx, self.0.location())?.snapshot.clustering_columns()?;
                 }
-                let path = check_optimize(cx, &self.0, partitions.as_ref())?;
-                row_level::optimize(cx, self.target(cx, "OPTIMIZE")?, &path, partitions, order_by)
+                let path = check_optimize(cx, &self.0, partitions.as_ref(), &order_by)?;
+                let mut lake = begin(cx, self.0.location(), "OPTIMIZE")?;
+                let parameters = &mut lake.transaction.info.parameters;
+                let keys = order_by.iter().map(|path| path.join("."));
+                parameters.insert("zOrderBy", serde_json::Value::from_iter(keys).to_string());
+                parameters.extend(partitions.is_none().then(|| ("predicate", "[]".to_owned())));
+                row_level::optimize(cx, Target::new(&self.0, lake), &path, partitions, order_by)
             }
             TableMaintenance::Vacuum { retain_hours, is_dry_run, .. } => {
                 vacuum(cx, &self.0, retain_hours, is_dry_run)
             }
+            TableMaintenance::Generate { mode, .. } => generate(cx, &self.0, &mode),
             TableMaintenance::Restore { version, .. } => restore(cx, &self.0, &version),
         }
     }

@@ -1,10 +1,12 @@
 //! `CREATE TABLE … USING delta` and `saveAsTable`: first the log, then the entry in the catalog.
 
+use super::alter::{check_constraints_resolve, constraint_key};
+use super::clone::Original;
 use super::write::{DeltaWrite, write_delta};
 use super::{SETTINGS, begin, delta_log, open_delta};
 use crate::DeltaConnector;
 use crate::lake::find_by_path;
-use crate::row_level::commit_after;
+use crate::row_level::{commit_after, generated};
 use firesteel_delta::schema::DeltaSchema;
 use firesteel_delta::{Delta, DeltaTable, FORMAT, Metadata, clustering, properties};
 use firesteel_lake::{Overwrite, Transaction};
@@ -32,6 +34,7 @@ pub fn create_delta_table(
         }
         _ => {}
     }
+    let original = Original::of(cx, &mut new)?;
     let input = new.query.take().map(|query| cx.resolve(&query)).transpose()?;
     let own = old
         .as_ref()
@@ -120,13 +123,14 @@ pub fn create_delta_table(
         )
     };
     match &input {
+        _ if let Some(original) = original => original.clone_to(cx, &location, &new)?,
         Some(input) => write_delta(cx, input, &location, write)?,
         None => create_empty(cx, &location, &new, &write)?,
     }
     entry.map_or(Ok(()), |entry| cx.store(&name, &entry, old.is_some()))
 }
 
-fn check_is_empty(cx: &StatementContext<'_>, location: &str) -> Result<(), Condition> {
+pub(super) fn check_is_empty(cx: &StatementContext<'_>, location: &str) -> Result<(), Condition> {
     let log = delta_log(cx, location)?;
     if cx.wait(log.has_data_files())?? {
         let message = format!(
@@ -179,7 +183,7 @@ pub(super) fn define(
         .filter_map(|(key, value)| Some((format!("delta.{}", key.strip_prefix(&prefix)?), value.clone())));
     let of_options = write.options.clone().into_iter().filter(|(key, _)| key.starts_with("delta."));
     let all = defaults.chain(of_options).chain(write.properties.clone());
-    let configuration = all.map(|(key, value)| properties::checked(&key, &value)).collect::<Result<_, _>>();
+    let configuration = all.map(|(key, value)| checked_property(&key, &value)).collect::<Result<_, _>>();
     let table = DeltaTable::of(transaction.base())?;
     let old = &table.snapshot.metadata;
     let mut metadata = Metadata {
@@ -198,8 +202,18 @@ pub(super) fn define(
 
     check_no_secrets(&metadata)?;
     schema::set_columns(&mut metadata, columns, PhysicalNames::Random)?;
+    check_constraints_resolve(cx, &metadata)?;
+    generated::check_definitions(cx, columns, &metadata.partition_columns)?;
     transaction.set_definition(metadata.definition()?)?;
     clustering::cluster_by(transaction, write.cluster_by.clone())
+}
+
+/// A new table has no rows that a constraint could fail, so one may come as a property.
+fn checked_property(key: &str, value: &str) -> Result<(String, String), Condition> {
+    match key.strip_prefix(properties::CONSTRAINTS) {
+        Some(name) => Ok((constraint_key(name), value.to_owned())),
+        None => Ok(properties::checked(key, value)?),
+    }
 }
 
 /// Whoever reads the table reads its properties.
@@ -223,7 +237,7 @@ fn check_declaration(table: &DeltaTable, columns: &[Field], new: &TableDefinitio
         |fields: &[Field]| DataType::Struct(fields.to_vec()).without_lengths().simple_string().to_lowercase();
     let partition_by = schema.partition_names().join(", ");
     let has = |(key, value): (&String, &String)| {
-        properties::checked(key, value)
+        checked_property(key, value)
             .is_ok_and(|(key, value)| metadata.configuration.get(&key) == Some(&value))
     };
     let (name, what) = if !columns.is_empty() && spelt(columns) != spelt(&schema.columns()) {

@@ -1,9 +1,10 @@
-//! `OPTIMIZE`, `VACUUM` and `RESTORE`.
+//! `OPTIMIZE`, `VACUUM`, `RESTORE` and `GENERATE`.
 
 use super::{SETTINGS, begin, delta_setting, open_delta};
 use crate::lake::with_timestamp;
 use crate::output::{counts_output, output};
 use crate::row_level::commit_after;
+use crate::row_level::generated::keep_high_water_marks;
 use crate::row_level::trees::{self, filter};
 use firesteel_delta::{DeltaTable, Metadata, properties};
 use firesteel_lake::FileScanTask;
@@ -20,7 +21,13 @@ pub fn check_optimize(
     cx: &StatementContext<'_>,
     stored: &Table,
     partitions: Option<&Expression>,
+    order_by: &[Vec<String>],
 ) -> Result<String, Condition> {
+    let is_ordered = |name: &&String| order_by.iter().any(|path| path.join(".").eq_ignore_ascii_case(name));
+    if let Some(name) = stored.partition_by().iter().find(is_ordered) {
+        cx.engine.notify(format!("{name} is a partition column, so ZORDER BY gains nothing from it"));
+    }
+
     let table = open_delta(cx, stored.location())?;
 
     if let Some(holds) = partitions {
@@ -90,7 +97,9 @@ pub fn restore(cx: &StatementContext<'_>, stored: &Table, version: &Options) -> 
 
     let mut metadata = Metadata::clone(&then.metadata);
     properties::keep_lasting(&table.snapshot.metadata, &mut metadata);
-    transaction.set_definition(metadata.definition()?)?;
+    let mut definition = metadata.definition()?;
+    keep_high_water_marks(&mut definition.columns, &transaction.definition().columns);
+    transaction.set_definition(definition)?;
     transaction.cluster_by = Some(then.clustering_columns()?);
 
     let bytes = |tasks: &[FileScanTask]| tasks.iter().map(|task| task.file.size).sum();
@@ -105,4 +114,15 @@ pub fn restore(cx: &StatementContext<'_>, stored: &Table, version: &Options) -> 
     transaction.info.metrics.extend(counts.map(|(_, metric, count)| (metric, count)));
     commit_after(cx, &mut lake, |_| Ok(()))?;
     counts_output(&counts.map(|(column, _, count)| (column, count)))
+}
+
+pub fn generate(cx: &StatementContext<'_>, stored: &Table, mode: &str) -> Result<Output, Condition> {
+    if !mode.eq_ignore_ascii_case("symlink_format_manifest") {
+        let message = format!("GENERATE makes a symlink_format_manifest, and no {mode}");
+        return Err(Condition::new("DELTA_MODE_NOT_SUPPORTED", "0AKDC", message));
+    }
+
+    let table = open_delta(cx, stored.location())?;
+    cx.wait(table.log.write_manifests(&table.snapshot, firesteel_spark_files::directory))??;
+    Ok(Output::default())
 }

@@ -4,7 +4,9 @@
 //! mapping where the others have catalogs, transforms and field ids, and nearly every refusal differs.
 
 mod alter;
+mod clone;
 mod connector;
+mod convert;
 mod create;
 mod describe;
 mod maintenance;
@@ -12,6 +14,7 @@ mod stream_source;
 mod write;
 
 pub use connector::DeltaConnector;
+pub use convert::read_as_parquet;
 
 use crate::lake::write::{LakeWrite, begin_lake};
 use crate::lake::{find_by_path, lake_location, open_by_path};

@@ -6,7 +6,9 @@
 use super::open_delta;
 use crate::budget::Budget;
 use crate::lake::open_by_path;
-use firesteel_delta::{Action, Delta, DeltaTable, FORMAT};
+use crate::row_level::generated::keep_high_water_marks;
+use firesteel_delta::schema::DeltaSchema;
+use firesteel_delta::{Action, Delta, DeltaTable, FORMAT, Metadata};
 use firesteel_lake::{ChangeKind, FileScanTask, LakeTable};
 use firesteel_spark_lakes::delta::starting_version;
 use firesteel_spark_lakes::lake::OpenTable;
@@ -184,7 +186,7 @@ impl DeltaSource {
     fn added(&self, version: u64, actions: &[Action]) -> Result<Vec<FileScanTask>, Condition> {
         let (format, known) = (&self.format, &self.table.snapshot);
         let changes_columns = actions.iter().filter_map(|action| action.meta_data.as_ref()).any(|new| {
-            new.schema_string != known.metadata.schema_string
+            !has_same_columns(new, &known.metadata)
                 || new.partition_columns != known.metadata.partition_columns
         });
         if changes_columns && version > known.version {
@@ -274,4 +276,12 @@ impl Source for DeltaSource {
         let scan = cx.with_files(async |files| open.read_files(&files, &self.format.options, &added))?;
         Ok((Rows::of(scan.with_files, &scan.schema)?, added.is_empty().then_some(0)))
     }
+}
+
+/// Each insert into an identity column changes its high water mark, and nothing that a reader sees.
+fn has_same_columns(one: &Metadata, other: &Metadata) -> bool {
+    let (Ok(mut one), Ok(mut other)) = (DeltaSchema::of(one), DeltaSchema::of(other)) else { return false };
+    keep_high_water_marks(&mut one.stored, &other.stored);
+    keep_high_water_marks(&mut other.stored, &one.stored);
+    one.stored == other.stored
 }

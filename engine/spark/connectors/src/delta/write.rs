@@ -95,6 +95,10 @@ pub(super) fn write_delta(
             write.replace_where.into_iter().chain([cx.parse_sql(sql)?]).reduce(|a, b| call("and", [a, b]));
     }
 
+    if !lake.open.table.exists() && write.replace_where.is_some() {
+        // There is nothing to replace, and the condition only checks the rows.
+        write.mode = WriteMode::Overwrite;
+    }
     let overwrite = overwrite_scope(&write, &*DeltaTable::of(&lake.open.table)?)?;
     fit_metadata(cx, &mut lake.transaction, &input.fields(), &write, overwrite)?;
     check_has_data_column(&lake.transaction, &input.fields())?;

@@ -33,7 +33,11 @@ impl Connector for FileConnector {
     }
 
     fn read(&self, names: &Names<'_>, request: &ReadRequest<'_>) -> Result<Rows, Condition> {
-        names.bound_files(request)
+        names.bound_files(request).or_else(|error| {
+            let is_parquet = names.cx.format_or_default(request.format).eq_ignore_ascii_case("parquet");
+            let may_be_delta = is_parquet && error.name == "UNSUPPORTED_FEATURE";
+            may_be_delta.then(|| crate::delta::read_as_parquet(names, request)).flatten().ok_or(error)
+        })
     }
 
     fn save(

@@ -1,4 +1,4 @@
-//! The commands behind `firesteel/driver_manager.py`. A connection ends with its session at the latest.
+//! The commands behind `firesteel/jvm/driver_manager.py`. A connection ends with its session at the latest.
 
 use firesteel_jdbc::error::condition;
 use firesteel_jdbc::statements::ScriptConnection;

@@ -81,6 +81,9 @@ fn drop_partition_field(definition: &mut Definition, given: &PartitionTransform)
 }
 
 fn widened(column: Field, change: &ColumnChange) -> Result<Field, Condition> {
+    if let ColumnChange::Move(_) = change {
+        return Err(Condition::unsupported("ALTER COLUMN ... FIRST | AFTER of this table"));
+    }
     let ColumnChange::Type(to) = change else {
         return Err(Condition::unsupported("a DEFAULT in an Iceberg or Paimon table"));
     };

@@ -279,6 +279,9 @@ impl SparkTable for LakeEntry {
                 order_by,
             ),
             TableMaintenance::Restore { version, .. } => restore_lake(cx, &open, &version),
+            TableMaintenance::Generate { .. } => {
+                Err(Condition::unsupported("GENERATE for another format than Delta"))
+            }
             TableMaintenance::Vacuum { .. } => {
                 let message = format!(
                     "`{}` is no Delta table, and only those have VACUUM; Iceberg has \

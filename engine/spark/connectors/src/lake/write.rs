@@ -5,12 +5,15 @@ use super::any_schema::rows_of_any_schema;
 use super::transactions::{check_joinable, check_not_written, commit_or_keep};
 use crate::output::counts_output;
 use crate::row_level::new_rows::{
-    above, by_column_names, inserted_rows, mode_with_partition, with_checked_nulls,
+    above, by_column_names, inserted_rows, mode_with_partition, with_checked_nulls, with_values,
 };
-use crate::row_level::{FileStats, Rewrite, RowLevelWrite, TargetFiles, commit_after, delete_rows, trees};
+use crate::row_level::{
+    FileStats, Rewrite, RowLevelWrite, TargetFiles, commit_after, delete_rows, generated, trees,
+};
 use crate::write_options::flag;
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::LogicalPlan;
+use firesteel_lake::definition::index_of;
 use firesteel_lake::evolution::{OtherTypes, merged};
 use firesteel_lake::{
     DataFile, Definition, FileScanTask, LakeError, LakeTable, Overwrite, Transaction, keys,
@@ -39,6 +42,7 @@ pub struct LakeWrite {
 }
 
 struct LakeFiles {
+    definition: Arc<Definition>,
     open: OpenTable,
     scanner: LakeScanner,
     files: Arc<[FileScanTask]>,
@@ -47,6 +51,13 @@ struct LakeFiles {
 impl TargetFiles for LakeFiles {
     fn columns(&self) -> Vec<Field> {
         self.scanner.columns()
+    }
+
+    fn stored_columns(&self) -> Vec<Field> {
+        let with_generation = |(column, stored): (Field, &Field)| {
+            stored.generation().iter().fold(column, Field::with_generation)
+        };
+        self.columns().into_iter().zip(&self.definition.columns).map(with_generation).collect()
     }
 
     fn facts(&self) -> Vec<FileStats> {
@@ -121,11 +132,23 @@ impl LakeWrite {
         }
 
         let columns = self.open.table.columns(self.transaction.definition())?.logical;
-        let rows = by_column_names(cx, input, &columns)?;
+        let given = input.fields();
+        let stored = &self.transaction.definition().columns;
+        let rows = with_values(
+            cx,
+            by_column_names(cx, input, &columns)?,
+            generated::missing_values(cx, stored, &given)?,
+        )?;
+        let identities = stored
+            .iter()
+            .filter(|column| column.identity().is_some() && index_of(&given, &column.name).is_none());
+        let identities = Vec::from_iter(identities.map(|column| column.name.clone()));
+
         cx.report(&input.observed)?;
 
         commit_after(cx, &mut self, |lake| {
-            lake.write_rows(cx, rows, FileKind::Data, options, checks)?;
+            let files = lake.write_rows(cx, rows, FileKind::Data, options, checks)?;
+            lake.advance_identities(&identities, files.iter().filter_map(|file| file.rows).sum())?;
             lake.transaction.record_output();
             match replaced {
                 Some(filter) if lake.open.table.exists() => lake.delete_replaced(cx, filter),
@@ -186,6 +209,7 @@ impl LakeWrite {
         for RowCheck { holds, error } in format.row_checks(self.transaction.definition())? {
             checks.push(RowCheck { holds: cx.parse_sql(&holds)?, error });
         }
+        checks.extend(generated::checks(cx, &self.transaction.definition().columns)?);
         if let Some(first) = columns.first().filter(|_| !checks.is_empty()) {
             // In a filter the optimizer could move a check below a join, to rows that are never written.
             let failures = checks.iter().enumerate().map(|(index, check)| {
@@ -250,7 +274,12 @@ impl RowLevelWrite for LakeWrite {
         }
 
         let scanner = self.scanner(cx)?;
-        Ok(Box::new(LakeFiles { open: self.open.clone(), scanner, files: Arc::clone(&self.files) }))
+        Ok(Box::new(LakeFiles {
+            definition: Arc::clone(definition),
+            open: self.open.clone(),
+            scanner,
+            files: Arc::clone(&self.files),
+        }))
     }
 
     fn evolve(&mut self, columns: &[Field], copied: &[Field]) -> Result<(), Condition> {
@@ -282,11 +311,24 @@ impl RowLevelWrite for LakeWrite {
     }
 
     fn write(&mut self, cx: &StatementContext<'_>, rows: Resolved, kind: FileKind) -> Result<u64, Condition> {
+        let rows =
+            with_values(cx, rows, generated::in_place_of_nulls(cx, &self.transaction.definition().columns)?)?;
         Ok(self
             .write_rows(cx, rows, kind, &Options::new(), Vec::new())?
             .iter()
             .filter_map(|file| file.rows)
             .sum())
+    }
+
+    fn advance_identities(&mut self, names: &[String], rows: u64) -> Result<(), Condition> {
+        if names.is_empty() || rows == 0 {
+            return Ok(());
+        }
+
+        // As a change of the metadata, it conflicts with any other write that has taken the same values.
+        let mut definition = Definition::clone(self.transaction.definition());
+        generated::advance(&mut definition.columns, names, rows)?;
+        self.transaction.set_definition(definition)
     }
 
     fn write_compacted(

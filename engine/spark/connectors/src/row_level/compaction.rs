@@ -55,12 +55,15 @@ pub fn optimize(
         "numFilesRemoved": removed.len(),
         "filesAdded": sizes(&added),
         "filesRemoved": sizes(&removed),
+        "numBatches": added.len(),
+        "zOrderStats": (!how.order_by.is_empty()).then(|| json!({ "strategyName": "all", "numOutputCubes": added.len() })),
         "totalConsideredFiles": considered,
         "totalFilesSkipped": considered - removed.len(),
     });
     let columns = format!(
         "path STRING, metrics STRUCT<numFilesAdded: BIGINT, numFilesRemoved: BIGINT, filesAdded: {SIZES}, filesRemoved: {SIZES}, \
-         totalConsideredFiles: BIGINT, totalFilesSkipped: BIGINT>"
+         totalConsideredFiles: BIGINT, totalFilesSkipped: BIGINT, numBatches: BIGINT, \
+         zOrderStats: STRUCT<strategyName: STRING, numOutputCubes: BIGINT>>"
     );
     output(&columns, &[json!({ "path": path, "metrics": metrics })])
 }

@@ -5,7 +5,7 @@ use super::rewrite::{
     Branch, CLAUSE, Effect, MissingFields, NO_CLAUSE, Rewrite, check_written, locate, qualifier,
 };
 use super::trees::{self, TRUE, call, count, grouped, join, named};
-use super::{RowLevelError, RowLevelWrite, Target, commit_after};
+use super::{RowLevelError, RowLevelWrite, Target, commit_after, generated};
 use firesteel_lake::definition::index_of;
 use firesteel_spark_files::FILE_NUMBER;
 use firesteel_spark_session::{Output, StatementContext};
@@ -43,6 +43,8 @@ struct Merging<'a> {
     matched: Clauses,
     not_matched: Clauses,
     not_matched_by_source: Clauses,
+    /// The identity columns whose values an `INSERT` generates.
+    identities: Vec<String>,
 }
 
 pub fn merge(cx: &StatementContext<'_>, table: Target, mut merge: Merge) -> Result<Output, Condition> {
@@ -98,6 +100,7 @@ fn merging<'r>(
 ) -> Result<Merging<'r>, Condition> {
     // Several queries read the source, which may give other rows each time.
     let (source, no_rows) = (rewrite.computed_once(merge.source), rewrite.only(&[])?);
+    let stored = rewrite.target_files.stored_columns();
     let star = |column: &Field, inserts: bool| match index_of(source_columns, &column.name) {
         Some(at) => {
             let value =
@@ -111,7 +114,7 @@ fn merging<'r>(
             let value = completed.filter(|_| !inserts).unwrap_or(value);
             Some(Ok(ColumnAssignment { column: vec![column.name.clone()], value }))
         }
-        None => (!evolves).then(|| Err(not_in_source(&column.name))),
+        None => (!evolves && column.generation().is_none()).then(|| Err(not_in_source(&column.name))),
     };
     let resolve = |clauses: Vec<MergeClause>, input: &Relation, inserts: bool| {
         let clause = |MergeClause { condition, action }| {
@@ -119,31 +122,53 @@ fn merging<'r>(
             let assignments = match action {
                 MergeAction::Delete => return Ok((condition, Effect::Delete)),
                 MergeAction::Assign(assignments) => assignments,
-                MergeAction::AssignAll => rewrite
-                    .columns
-                    .iter()
-                    .filter_map(|column| star(column, inserts))
-                    .collect::<Result<_, _>>()?,
+                MergeAction::AssignAll => {
+                    stored.iter().filter_map(|column| star(column, inserts)).collect::<Result<_, _>>()?
+                }
             };
             let missing = if evolves || inserts { MissingFields::Null } else { MissingFields::Refused };
             let values = rewrite.values(&assignments, input, missing)?;
             Ok((
                 condition,
-                if inserts { inserted(cx, rewrite, &assignments, values)? } else { Effect::Update(values) },
+                if inserts {
+                    inserted(cx, rewrite, &assignments, values)?
+                } else {
+                    Effect::Update(generated::for_update(&stored, values)?)
+                },
             ))
         };
         clauses.into_iter().map(clause).collect::<Result<Clauses, Condition>>()
     };
     let both = join(no_rows.clone(), source.clone(), JoinKind::Inner, &merge.condition);
     rewrite.check_condition(&both, &merge.condition)?;
+    let matched = resolve(merge.matched, &both, false)?;
+    let not_matched = resolve(merge.not_matched, &source, true)?;
     Ok(Merging {
-        matched: resolve(merge.matched, &both, false)?,
-        not_matched: resolve(merge.not_matched, &source, true)?,
+        identities: generated_identities(cx, &stored, &not_matched)?,
+        matched,
+        not_matched,
         not_matched_by_source: resolve(merge.not_matched_by_source, &no_rows, false)?,
         rewrite,
         source,
         on: merge.condition,
     })
+}
+
+fn generated_identities(
+    cx: &StatementContext<'_>,
+    columns: &[Field],
+    clauses: &Clauses,
+) -> Result<Vec<String>, Condition> {
+    let mut names = Vec::new();
+    for (index, column) in columns.iter().enumerate() {
+        let Some(identity) = column.identity() else { continue };
+        let ids = Some(generated::next_ids(cx, &identity)?);
+        if clauses.iter().any(|(_, effect)| matches!(effect, Effect::Insert(values) if values[index] == ids))
+        {
+            names.push(column.name.clone());
+        }
+    }
+    Ok(names)
 }
 
 /// Delta takes `INSERT (s.id) VALUES (s.id)`, unless the target has a column `s`.
@@ -172,7 +197,7 @@ fn drop_source_alias(
     Ok(())
 }
 
-/// A column that an `INSERT` leaves out gets its default.
+/// A column that an `INSERT` leaves out gets its default, or the next identity.
 fn inserted(
     cx: &StatementContext<'_>,
     rewrite: &Rewrite<'_>,
@@ -187,9 +212,15 @@ fn inserted(
     }
     let value = |(value, column): (Option<Expression>, &Field)| match value {
         None if column.default_sql().is_some() => cx.column_default(column).map(Some),
-        value => Ok(value),
+        None => column.identity().map(|identity| generated::next_ids(cx, &identity)).transpose(),
+        value => generated::check_insertable(column).map(|()| value),
     };
-    values.into_iter().zip(&rewrite.columns).map(value).collect::<Result<_, _>>().map(Effect::Insert)
+    values
+        .into_iter()
+        .zip(&rewrite.target_files.stored_columns())
+        .map(value)
+        .collect::<Result<_, _>>()
+        .map(Effect::Insert)
 }
 
 impl Merging<'_> {
@@ -225,6 +256,7 @@ impl Merging<'_> {
         changed.inserted =
             if self.not_matched.is_empty() { 0 } else { written.saturating_sub(kept).min(source_rows) };
         check_written(written, kept + changed.inserted)?;
+        transaction.advance_identities(&self.identities, changed.inserted)?;
         transaction.record(&[
             ("numSourceRows", source_rows),
             ("numOutputRows", written),

@@ -2,6 +2,7 @@
 
 mod compaction;
 mod errors;
+pub mod generated;
 pub mod merge;
 pub mod new_rows;
 pub mod rewrite;
@@ -35,6 +36,11 @@ pub struct FileStats {
 pub trait TargetFiles {
     /// As they will be after the commit.
     fn columns(&self) -> Vec<Field>;
+
+    /// The same, with the metadata that says how they are generated.
+    fn stored_columns(&self) -> Vec<Field> {
+        self.columns()
+    }
 
     fn facts(&self) -> Vec<FileStats>;
 
@@ -80,6 +86,11 @@ pub trait RowLevelWrite {
 
     /// Checks rows that have the table's columns, and writes them. Returns how many there were.
     fn write(&mut self, cx: &StatementContext<'_>, rows: Resolved, kind: FileKind) -> Result<u64, Condition>;
+
+    /// So many values of these identity columns have been used.
+    fn advance_identities(&mut self, names: &[String], rows: u64) -> Result<(), Condition> {
+        Ok(())
+    }
 
     /// Writes rows that the table has already.
     fn write_compacted(

@@ -7,7 +7,7 @@ use firesteel_spark_plans::{Assignment, Resolved};
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::{Names, Table, partition_column};
 use firesteel_spark_session::connector::{WriteMode, WriteRequest};
-use firesteel_spark_tree::{Condition, Expression, Field, Relation, SqlConf};
+use firesteel_spark_tree::{Condition, Expression, Field, Node, Relation, SqlConf};
 
 /// The rows of an insert. With `evolves` they keep their own columns, of which the table may lack some.
 pub fn inserted_rows(
@@ -73,6 +73,18 @@ pub fn with_checked_nulls(
     conf.insert("spark.sql.fileSource.insert.enforceNotNull".to_owned(), "true".to_owned());
     let session = functions::Session { conf: SqlConf::new(conf), ..cx.functions.clone() };
     rows.assigned(Assignment { table, columns, by_name: false }, &Names::of(cx), &session)
+}
+
+/// Replaces columns by these named values.
+pub fn with_values(
+    cx: &StatementContext<'_>,
+    rows: Resolved,
+    columns: Vec<Expression>,
+) -> Result<Resolved, Condition> {
+    if columns.is_empty() {
+        return Ok(rows);
+    }
+    above(cx, rows, |input| Node::WithColumns { input: Box::new(input), columns }.into())
 }
 
 pub fn above(

@@ -2,7 +2,7 @@
 
 use super::rewrite::{Branch, Effect, MissingFields, Rewrite, check_written};
 use super::trees::{self, TRUE, filter, is_not_true};
-use super::{RowLevelWrite, Target, commit_after};
+use super::{RowLevelWrite, Target, commit_after, generated};
 use firesteel_spark_files::FILE_NUMBER;
 use firesteel_spark_session::{Output, StatementContext};
 use firesteel_spark_tree::{ColumnAssignment, Condition, Expression, Relation, RowChange};
@@ -48,7 +48,8 @@ fn update_rows(
     transaction.check_removal()?;
     let (rewrite, holds) =
         (Rewrite::new(cx, target.clone(), name, transaction.as_mut())?, holds.unwrap_or(TRUE));
-    let effect = Effect::Update(rewrite.values(assignments, &rewrite.only(&[])?, MissingFields::Refused)?);
+    let values = rewrite.values(assignments, &rewrite.only(&[])?, MissingFields::Refused)?;
+    let effect = Effect::Update(generated::for_update(&rewrite.target_files.stored_columns(), values)?);
     let updated = commit_after(cx, transaction.as_mut(), |transaction| {
         let matches = matches(&rewrite, &holds)?;
         let (touched, updated): (Vec<_>, u64) =

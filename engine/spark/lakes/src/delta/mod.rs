@@ -26,8 +26,10 @@ impl SparkFormat for Delta {
             Err(error) => return error,
         };
         match async { place::exists(files.state, &Address::parse(location)?).await }.await {
-            Ok(false) => Condition::new("PATH_NOT_FOUND", "42K03", format!("there is no {}", log.shown()))
-                .with("path", log.shown()),
+            Ok(false) => {
+                Condition::new("PATH_NOT_FOUND", "42K03", format!("Path does not exist: {}", log.shown()))
+                    .with("path", log.shown())
+            }
             _ => log.no_table().into(),
         }
     }

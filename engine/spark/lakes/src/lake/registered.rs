@@ -206,9 +206,10 @@ fn check_table(
         is_mapped(logical, physical) || logical.data_type.contains(&has_required)
     };
     if !format.row_checks(definition)?.is_empty()
+        || definition.columns.iter().any(|column| column.generation().is_some())
         || has_plain_files && columns.logical.iter().zip(&columns.physical).any(needs_more)
     {
-        return Err(needs_spark("writing a table with constraints or mapped structs"));
+        return Err(needs_spark("writing a table with constraints, generated columns or mapped structs"));
     }
     Ok(indexes)
 }

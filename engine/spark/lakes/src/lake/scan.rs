@@ -236,7 +236,10 @@ impl LakeScanner {
         let has_files = !listed.is_empty();
 
         let mut schema = [self.columns(), stored.clone(), constants.clone()].concat();
-        schema.iter_mut().for_each(|field| field.nullable |= self.has_plain_files);
+        schema
+            .iter_mut()
+            .skip(self.columns.physical.len())
+            .for_each(|field| field.nullable |= self.has_plain_files);
 
         let deletes = equality_deletes(&mut listed, &mut constants);
         let mut columns = [self.columns.physical.clone(), stored].concat();

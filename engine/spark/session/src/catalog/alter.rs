@@ -53,6 +53,9 @@ impl StatementContext<'_> {
                 let path = self.location(path)?;
                 self.update(&name, |old| moved(old, &path))
             }
+            TableChange::Metadata(change) if crate::hive_tables::changes_serde(table, change) => {
+                Err(of_plain_files(table, "changing a property of the SerDe"))
+            }
             TableChange::Metadata(change) => self.update(&name, |old| {
                 let mut new = old.clone();
                 change_properties(change, &mut new.properties, &mut new.comment).map(|()| new)
@@ -182,6 +185,7 @@ fn changed_column(table: &Table, field: Field, change: &ColumnChange) -> Result<
     match change {
         ColumnChange::Comment(comment) => Ok(field.with_comment(comment)),
         _ if table.is_view() => Err(not_a_table(&table.name, "ALTER COLUMN", "ALTER VIEW … AS")),
+        ColumnChange::Move(_) => Err(of_plain_files(table, "ALTER COLUMN ... FIRST | AFTER")),
         ColumnChange::DropNotNull => Err(of_plain_files(table, "ALTER COLUMN ... DROP NOT NULL")),
         ColumnChange::Default(sql) => Ok(field.with_default(sql.as_deref())),
         ColumnChange::Type(to) if to.simple_string() == field.data_type.simple_string() => Ok(field),

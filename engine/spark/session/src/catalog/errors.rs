@@ -37,9 +37,10 @@ impl From<CatalogError> for Failure {
     }
 }
 
+/// Scripts look for "cannot be found", as they do for "already exists" and "Path does not exist".
 pub fn no_table(name: &[String]) -> Condition {
     let name = quoted(name);
-    let message = format!("there is no table or view {name}: check its name, or the schema before it");
+    let message = format!("table or view {name} cannot be found: check its name, or the schema before it");
     Condition::new("TABLE_OR_VIEW_NOT_FOUND", "42P01", message)
         .with("relationName", name)
         .with("searchPath", format!("[`system`.`session`, `{DEFAULT_CATALOG}`.`{DEFAULT_DATABASE}`]"))
@@ -48,7 +49,7 @@ pub fn no_table(name: &[String]) -> Condition {
 pub fn exists(name: &str, is_temporary: bool) -> Condition {
     let condition =
         if is_temporary { "TEMP_TABLE_OR_VIEW_ALREADY_EXISTS" } else { "TABLE_OR_VIEW_ALREADY_EXISTS" };
-    Condition::new(condition, "42P07", format!("`{name}` exists already: drop it first, or replace it"))
+    Condition::new(condition, "42P07", format!("`{name}` already exists: drop it first, or replace it"))
         .with("relationName", format!("`{name}`"))
 }
 

@@ -73,7 +73,7 @@ impl StatementContext<'_> {
             return Ok(());
         }
         let message = format!(
-            "the function {} exists already; drop it first, or use CREATE OR REPLACE",
+            "the function {} already exists; drop it first, or use CREATE OR REPLACE",
             quoted(&new.name)
         );
         Err(Condition::new("ROUTINE_ALREADY_EXISTS", "42723", message).with("routineName", quoted(&new.name)))

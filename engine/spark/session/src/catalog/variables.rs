@@ -164,7 +164,7 @@ impl StatementContext<'_> {
         }
         if let Some(name) = names.iter().find(|name| !replace && scope.all().contains_key(*name)) {
             let message = format!(
-                "the variable `{name}` exists already; choose another name, or use DECLARE OR REPLACE"
+                "the variable `{name}` already exists; choose another name, or use DECLARE OR REPLACE"
             );
             return Err(Condition::new("VARIABLE_ALREADY_EXISTS", "42723", message)
                 .with("variableName", format!("`{name}`")));

@@ -175,6 +175,16 @@ pub trait Connector: Send + Sync {
         Err(Condition::unsupported("executeCommand"))
     }
 
+    /// Makes a table of Parquet files one of this format, without copying them.
+    fn convert(
+        &self,
+        cx: &StatementContext<'_>,
+        table: &[String],
+        partition_columns: Vec<firesteel_spark_tree::Field>,
+    ) -> Result<(), Condition> {
+        Err(Condition::unsupported("CONVERT"))
+    }
+
     /// Whether the error says that its server is away. A streaming query then waits.
     fn is_unreachable(&self, error: &Condition) -> bool {
         false

@@ -34,16 +34,12 @@ async fn an_unknown_reader_feature_is_refused_from_its_version_on() {
 
 #[tokio::test]
 async fn an_unknown_writer_feature_is_refused_only_for_writes() {
-    for (protocol, column, named) in [
-        (legacy_protocol(1, 8), json!({}), "writer version 8"),
-        (with_features(&[], &["rowTracking"]), json!({}), "rowTracking"),
-        (with_features(&[], &["icebergCompatV2"]), json!({}), "icebergCompatV2"),
-        (legacy_protocol(1, 4), json!({ "delta.generationExpression": "1" }), "generatedColumns"),
-        (legacy_protocol(1, 6), json!({ "delta.identity.start": 1 }), "identityColumns"),
+    for (protocol, named) in [
+        (legacy_protocol(1, 8), "writer version 8"),
+        (with_features(&[], &["rowTracking"]), "rowTracking"),
+        (with_features(&[], &["icebergCompatV2"]), "icebergCompatV2"),
     ] {
-        let mut metadata = metadata();
-        metadata["metaData"]["schemaString"] = schema(json!("long"), column).into();
-        let table = table_with(&[protocol, metadata]).await;
+        let table = table_with(&[protocol, metadata()]).await;
         assert!(latest(&table).await.is_ok());
 
         let error = begin(&table).await.err().unwrap();

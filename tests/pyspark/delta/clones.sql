@@ -1,0 +1,25 @@
+-- CLONE, CONVERT, constraints as properties, and moved columns. Spark's CLONE tells sizes of files, which differ.
+CREATE TABLE t (id INT, name STRING, p STRING) USING delta PARTITIONED BY (p) TBLPROPERTIES ('delta.constraints.positive' = 'id > 0');
+INSERT INTO t VALUES (1, 'a', 'x y'), (2, 'b', '%/'), (3, 'c', NULL);
+INSERT INTO t VALUES (0, 'z', 'x');
+CREATE TABLE c SHALLOW CLONE t /* any result */;
+DELETE FROM c WHERE id = 1;
+INSERT INTO c VALUES (0, 'z', 'x');
+UPDATE t SET name = 'new' WHERE id = 2;
+SELECT * FROM c;
+SELECT * FROM t;
+CREATE TABLE delta.`$DIR/old` SHALLOW CLONE t VERSION AS OF 1 /* any result */;
+SELECT * FROM delta.`$DIR/old` WHERE p = '%/';
+DROP TABLE c;
+ALTER TABLE t ALTER COLUMN p FIRST;
+ALTER TABLE t CHANGE COLUMN id id INT AFTER name;
+INSERT INTO t VALUES ('q', 'd', 4);
+SELECT * FROM t;
+CREATE TABLE plain (id INT, day DATE, s STRING) USING parquet PARTITIONED BY (day, s);
+INSERT INTO plain VALUES (1, DATE '2024-01-01', 'a:b'), (2, NULL, 'c'), (3, NULL, 'c');
+CONVERT TO DELTA plain;
+CONVERT TO DELTA plain;
+DELETE FROM plain WHERE id = 2;
+SELECT * FROM plain;
+CREATE TABLE lines (id INT) USING csv;
+CONVERT TO DELTA lines;
