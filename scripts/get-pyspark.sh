@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Puts PySpark into the build directory, for the tests to submit scripts with: the client of each release that Firesteel serves, and
-# the newest full PySpark. All comes from the configured Python registry, is under the Apache licence and needs no Java.
+# the full PySpark 3.5 and 4. All comes from the configured Python registry, is under the Apache licence and needs no Java.
 #
 # usage: scripts/get-pyspark.sh                    quiet when it is there already
 #        scripts/get-pyspark.sh --all              also the full PySpark of each release, 2 GB
@@ -15,13 +15,13 @@ dir="${CARGO_TARGET_DIR:-target}/pyspark"
 
 fail() { echo "get-pyspark: $*" >&2 && exit 1; }
 
-wanted=("pyspark==$newest")
+wanted=("pyspark==$newest" pyspark==3.5.10)
 for version in $releases; do wanted+=("pyspark-client==$version"); done
 for argument in "$@"; do
     case "$argument" in
         -h | --help) sed -n '2,7s/^# \{0,1\}//p' "$0" && exit 0 ;;
         --all) for version in $releases; do wanted+=("pyspark==$version"); done ;;
-        pyspark==4.* | pyspark-client==4.*) wanted+=("$argument") ;;
+        pyspark==3.5.* | pyspark==4.* | pyspark-client==4.*) wanted+=("$argument") ;;
         *) fail "unexpected argument $argument" ;;
     esac
 done
@@ -57,9 +57,11 @@ done
 [ -e "$dir/oldest" ] || ln -s "releases/pyspark-client-$oldest" "$dir/oldest"
 # The test of the wheel makes it without a registry.
 fill "$dir/hatchling" download "hatchling>=1.27,<2" --dest
+fill "$dir/py4j" install py4j --target
 fill "$dir/pytest" install "pytest>=8,<10" "pytest-xdist>=3,<4" --target
 # Delta's Python API, and a second implementation of the format. With its dependencies, delta-spark would bring a full PySpark.
 fill "$dir/delta" install --no-deps delta-spark==4.4.1 importlib_metadata zipp deltalake==1.7.0 arro3-core Deprecated wrapt --target
+fill "$dir/delta-3" install --no-deps delta-spark==3.3.3 importlib_metadata zipp --target
 # Second implementations of Iceberg and Paimon. Both use the environment's pyarrow, of which pypaimon would bring an older one.
 fill "$dir/iceberg" install "pyiceberg[sql-sqlite,pyiceberg-core]==0.12.0" --target
 fill "$dir/paimon" install --no-deps pypaimon==2.1.0 polars==1.44.2 polars-runtime-32==1.44.2 backports.zstd "cachetools<6" cramjam \

@@ -1,6 +1,6 @@
 """Has `import pyspark` run on Firesteel. Every Python of the environment imports this at its start, so it is small.
 
-The thin client has no engine of its own, so it gets ours. The full PySpark keeps its JVM unless FIRESTEEL_PYSPARK says otherwise.
+The thin client has no engine of its own, so it gets ours. The full PySpark keeps its JVM until `firesteel on`.
 """
 
 from __future__ import annotations
@@ -16,17 +16,45 @@ if TYPE_CHECKING:
 
 SWITCH = "FIRESTEEL_PYSPARK"
 VALUES = {"on": True, "1": True, "true": True, "off": False, "0": False, "false": False}
+# `firesteel on` and `firesteel off` write it. No package owns it, so no installation changes it.
+CHOICE_FILE = os.path.join(os.path.dirname(__file__), "_firesteel_choice")
+NOT_CHOSEN = "`firesteel on` switches this environment to Firesteel, and `firesteel off` keeps Spark without this note"
+NOT_OUR_COMMAND = "its own spark-submit has started this script; `firesteel on` replaces that command"
+# A driver's script and the UDFs of an executor, ours or Spark's, have their engine already.
+INSIDE_AN_ENGINE = ("FIRESTEEL_DRIVER", "FIRESTEEL_SHELF", "PYTHON_WORKER_FACTORY_SECRET")
+
+untold = {NOT_CHOSEN, NOT_OUR_COMMAND}
 
 
-def is_wanted(spec: ModuleSpec) -> bool:
-    # A driver's script and an executor's UDFs have their engine already.
-    if spec.origin is None or "FIRESTEEL_DRIVER" in os.environ or "FIRESTEEL_SHELF" in os.environ:
-        return False
+def choice(origin: str) -> tuple[bool, str]:
+    """Whether the PySpark with this `__init__.py` runs on Firesteel, and why."""
     said = os.environ.get(SWITCH, "").lower()
     if said and said not in VALUES:
         raise ImportError(f"{SWITCH} is on or off, not {said!r}")
-    is_full = any(os.path.exists(os.path.join(os.path.dirname(spec.origin), name)) for name in ("core", "context.py"))
-    return VALUES.get(said, not is_full)
+    if said:
+        return VALUES[said], f"{SWITCH}={said}"
+
+    if os.path.exists(CHOICE_FILE):
+        with open(CHOICE_FILE, "rb") as file:
+            if file.read().strip() != b"on":
+                return False, "`firesteel off` has chosen it"
+        if "PYSPARK_GATEWAY_PORT" in os.environ:
+            return False, NOT_OUR_COMMAND
+        return True, "`firesteel on` has chosen it"
+
+    is_full = any(os.path.exists(os.path.join(os.path.dirname(origin), name)) for name in ("core", "context.py"))
+    return (False, NOT_CHOSEN) if is_full else (True, "pyspark-client has no other engine")
+
+
+def is_wanted(spec: ModuleSpec) -> bool:
+    if spec.origin is None or any(name in os.environ for name in INSIDE_AN_ENGINE):
+        return False
+
+    is_ours, reason = choice(spec.origin)
+    if reason in untold and sys.stderr is not None:
+        untold.remove(reason)
+        print(f"note: PySpark runs on Spark's JVM, not on Firesteel: {reason}", file=sys.stderr)
+    return is_ours
 
 
 class Loader:

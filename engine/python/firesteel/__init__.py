@@ -4,19 +4,34 @@ import contextlib
 import gc
 import importlib.util
 import os
-import re
 import sys
 from collections.abc import Iterator
 from importlib.machinery import PathFinder
 from types import ModuleType
 from typing import Any
 
-OLDEST_PYSPARK = 4
+OLDEST_PYSPARK = (3, 5)
+REQUIRED = ("grpc", "grpc_status", "pandas", "pyarrow")
 
 
-def _keep_from_jvm() -> None:
-    """The full PySpark would start a JVM. After this it behaves as the thin client does, if its `__init__` has not yet run."""
-    vars(importlib.import_module("pyspark.util"))["_is_remote_only"] = True
+def _run_without_jvm(module: ModuleType, loader: Any) -> None:
+    """Runs PySpark's `__init__`. The full PySpark would start a JVM; this way it behaves as the thin client does."""
+    if "py4j" not in sys.modules and importlib.util.find_spec("py4j") is None:
+        importlib.import_module("firesteel.py4j_stand_in").install()
+
+    if importlib.import_module("firesteel.release").IS_SPARK_3:
+        spark3 = importlib.import_module("firesteel.spark3")
+        spark3.before_pyspark()
+        loader.exec_module(module)
+        spark3.after_pyspark()
+    else:
+        vars(importlib.import_module("pyspark.util"))["_is_remote_only"] = True
+        loader.exec_module(module)
+
+    # `pyspark.testing` of the thin client ends the process where it finds no installation of Spark.
+    for name in ("pyspark.find_spark_home", "pyspark.sql.utils"):
+        finder = vars(importlib.import_module(name))
+        finder["_find_spark_home"] = lambda: os.environ.get("SPARK_HOME") or module.__path__[0]
 
 
 @contextlib.contextmanager
@@ -39,8 +54,7 @@ def import_thin_pyspark() -> None:
     if spec is None or spec.loader is None:
         raise ModuleNotFoundError("there is no PySpark", name="pyspark")
     module = sys.modules["pyspark"] = importlib.util.module_from_spec(spec)
-    _keep_from_jvm()
-    spec.loader.exec_module(module)
+    _run_without_jvm(module, spec.loader)
     # A function's module may import `graphframes.lib`.
     importlib.import_module("firesteel.graphs").install()
 
@@ -62,18 +76,26 @@ def become_pyspark() -> None:
     importlib.import_module("firesteel.client").attach_submitted()
 
 
+@paused_gc()
 def run_pyspark(module: ModuleType, loader: Any, other: str) -> None:
-    """Runs PySpark's `__init__` without a JVM. `other` is one more way out for a PySpark that is too old."""
+    """Runs PySpark's `__init__` for a script. `other` is one more way out for a PySpark that cannot be used."""
     version = importlib.import_module("pyspark.version").__version__
-    if int(re.split(r"\D", version)[0]) < OLDEST_PYSPARK:
-        hint = f"{sys.executable} -m pip install --upgrade pyspark[connect], {other}"
-        raise ImportError(f"{sys.executable} has PySpark {version}, and 4.0 or later is needed\nhint: {hint}")
-    _keep_from_jvm()
-    loader.exec_module(module)
-    importlib.import_module("firesteel.names").install()
-    importlib.import_module("firesteel.compat").install()
-    importlib.import_module("firesteel.graphs").install()
-    importlib.import_module("firesteel.ml").install()
+    release = importlib.import_module("firesteel.release")
+    if release.RELEASE < OLDEST_PYSPARK:
+        hint = f"{sys.executable} -m pip install 'pyspark[connect]==3.5.*', {other}"
+        raise ImportError(f"{sys.executable} has PySpark {version}, and 3.5 or later is needed\nhint: {hint}")
+    if missing := [name for name in REQUIRED if name not in sys.modules and importlib.util.find_spec(name) is None]:
+        hint = f"{sys.executable} -m pip install 'pyspark[connect]=={version}' 'pandas<3', {other}"
+        raise ImportError(f"{sys.executable} lacks {', '.join(missing)}, which PySpark needs here\nhint: {hint}")
+
+    _run_without_jvm(module, loader)
+    if release.IS_SPARK_3:
+        importlib.import_module("firesteel.spark3.client").install()
+    # All of it now: a test may patch PySpark's classes before it has a session.
+    for name in ("names", "client", "graphs", "ml"):
+        importlib.import_module(f"firesteel.{name}").install()
+    if release.IS_SPARK_3:
+        importlib.import_module("firesteel.spark3").replace_core_classes()
 
 
 def load_ipython_extension(ipython: object) -> None:

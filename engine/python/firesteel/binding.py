@@ -25,6 +25,8 @@ from pyspark.sql.connect.expressions import Expression
 from pyspark.sql.connect.session import SparkSession
 from pyspark.sql.connect.udf import UserDefinedFunction
 
+from firesteel.release import IS_SPARK_3
+
 BIND_PLAN = "/spark.connect.SparkConnectService/BindPlan"
 # Begins the tag that lists the DataFrames which were dropped since the last request.
 RELEASED = "firesteel.released:"
@@ -68,7 +70,7 @@ class BoundPlan(plans.LogicalPlan):  # type: ignore[misc]
     def __init__(self, original: Any, binder: Binder, relation_id: str, columns: str) -> None:
         super().__init__(None)
         self._original, self._binder, self._relation_id, self._columns = original, binder, relation_id, columns
-        self._root_plan_id = original._plan_id
+        setattr(self, "_plan_id" if IS_SPARK_3 else "_root_plan_id", original._plan_id)
         self._observations = original.observations
 
     @functools.cached_property
@@ -122,6 +124,17 @@ def binder_of(client: Any) -> Binder | None:
     return getattr(client, "binder", None)
 
 
+def is_own(session: Any) -> bool:
+    """Whether it stands for a classic session. One at `sc://` behaves as Spark Connect does."""
+    return binder_of(session._client) is not None
+
+
+def own_session() -> Any:
+    """The running session, if it is the script's own."""
+    session = SparkSession.getActiveSession() or SparkSession._get_default_session()
+    return session if session is not None and is_own(session) else None
+
+
 @contextlib.contextmanager
 def _setting(name: str) -> Iterator[None]:
     before = getattr(_state, name)
@@ -159,10 +172,13 @@ def install() -> None:
         setattr(DataFrame, name, _within(paused, getattr(DataFrame, name)))
     for name in ("sameSemantics", "semanticHash", "isLocal"):
         setattr(DataFrame, name, _within(expanded, getattr(DataFrame, name)))
-    Column.outer = functools.wraps(Column.outer)(lambda self: Column(OuterReference(self._expr)))
     UserDefinedFunction._build_common_inline_user_defined_function = _pickling(
         UserDefinedFunction._build_common_inline_user_defined_function
     )
+    if IS_SPARK_3:
+        return
+
+    Column.outer = functools.wraps(Column.outer)(lambda self: Column(OuterReference(self._expr)))
     plans.LogicalPlan._collect_references = staticmethod(_within(_depth_checked, plans.LogicalPlan._collect_references))
 
 
@@ -188,10 +204,8 @@ def _depth_checked() -> Iterator[None]:
 def _binding(plain: Any) -> Any:
     @functools.wraps(plain)
     def __init__(self: Any, plan: Any, session: Any) -> None:
-        # PySpark 4.0 initializes each DataFrame twice.
-        if "_plan" not in vars(self):
-            plain(self, plan, session)
-            self._plan = _bound(plan, session._client)
+        plain(self, plan, session)
+        self._plan = _bound(plan, session._client)
 
     return __init__
 
@@ -236,6 +250,8 @@ def _checking_attribute(plain: Any) -> Any:
         if not isinstance(plan, BoundPlan) or name.startswith("_j"):
             return plain(self, name)
         if name not in plan.column_counts:
+            if IS_SPARK_3:
+                raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}")
             raise PySparkAttributeError(errorClass="ATTRIBUTE_NOT_SUPPORTED", messageParameters={"attr_name": name})
         return self[name]
 
@@ -261,8 +277,7 @@ def _pickling(plain: Any) -> Any:
     @functools.wraps(plain)
     def build(self: Any, *args: Any, **kwargs: Any) -> Any:
         call = plain(self, *args, **kwargs)
-        session = SparkSession.getActiveSession() or SparkSession._get_default_session()
-        if session is not None and binder_of(session._client) is not None:
+        if (session := own_session()) is not None:
             if "_pickled" not in vars(self):
                 self._pickled = call._function.to_plan(session._client).SerializeToString()
             call._function.to_plan = functools.partial(_unpickled, self._pickled)

@@ -21,14 +21,17 @@ from urllib.parse import urlencode, urlparse
 import pyspark
 from pyspark.errors import PySparkException
 from pyspark.sql.connect.client.core import DefaultChannelBuilder, SparkConnectClient
-from pyspark.sql.session import SparkSession
+from pyspark.sql.connect.session import SparkSession
 from pyspark.version import __version__
 
-from firesteel import binding, classic, results, source_lines, streaming
+from firesteel import binding, classic, jvm, results, source_lines, streaming
 
 LIBRARIES: tuple[str, ...] = (os.path.dirname(pyspark.__file__) + os.sep, os.path.dirname(__file__) + os.sep)
 if "FIRESTEEL_DRIVER" in os.environ:
     LIBRARIES += (os.environ["FIRESTEEL_DRIVER"] + os.sep,)
+
+#: In a thread that a library has started: the `frame` that waits for it, and the `step` that it works on.
+delegated = threading.local()
 
 
 class Driver:
@@ -96,7 +99,6 @@ def _is_own_path(entry: Any) -> bool:
 def attach(driver: Driver | None) -> None:
     """From now on, sessions that name it go there."""
     global _driver
-    _install()
     _driver = driver
     if driver is not None:
         driver.describe_script()
@@ -110,7 +112,6 @@ def attach_submitted() -> None:
     attach(driver)
     builder = SparkSession.Builder
     # The submission says where it runs. A script's .master("local[4]") is for its author's machine.
-    builder._validate_startup_urls = lambda self: None
     for name in ("getOrCreate", "create"):
         setattr(builder, name, _in_application(driver, getattr(builder, name)))
     sys.excepthook = functools.partial(_failed, driver, sys.excepthook)
@@ -122,8 +123,7 @@ def attach_submitted() -> None:
             pass  # Only the main thread may.
 
 
-@functools.cache
-def _install() -> None:
+def install() -> None:
     importlib.import_module("firesteel.rdd")
     by_address = DefaultChannelBuilder.toChannel
     DefaultChannelBuilder.toChannel = lambda self: (
@@ -132,10 +132,12 @@ def _install() -> None:
     plain_request = SparkConnectClient._execute_plan_request_with_metadata
 
     def request(self: Any, *args: Any, **kwargs: Any) -> Any:
-        if _driver is not None:
-            # A driver that has ended has no directory, and the request says so better.
-            with contextlib.suppress(FileNotFoundError):
-                _driver.describe_script()
+        if _driver is None:
+            return plain_request(self, *args, **kwargs)
+
+        # A driver that has ended has no directory, and the request says so better.
+        with contextlib.suppress(FileNotFoundError):
+            _driver.describe_script()
         message = plain_request(self, *args, **kwargs)
         caller, source = _caller(getattr(self, "job_description", None))
         message.tags.append("firesteel.caller:" + caller)
@@ -151,9 +153,10 @@ def _install() -> None:
     SparkConnectClient.__init__ = _with_binder(SparkConnectClient.__init__)
     SparkConnectClient.close = _unless_finalizing(SparkConnectClient.close)
     binding.install()
-    classic.install()
     results.install()
     streaming.install()
+    jvm.install()
+    classic.install()
     _allow_deep_plans()
     _spare_searches_for_ipython()
 
@@ -211,7 +214,7 @@ def _in_application(driver: Driver, begin: Any) -> Any:
     @functools.wraps(begin)
     def wrapper(self: Any) -> Any:
         self._options.pop("spark.master", None)
-        if not str(self._options.get("spark.remote")).startswith("sc://"):
+        if self._channel_builder is None and not str(self._options.get("spark.remote")).startswith("sc://"):
             self._options["spark.remote"] = f"sc://{driver.host}"
         return begin(self)
 
@@ -220,10 +223,14 @@ def _in_application(driver: Driver, begin: Any) -> Any:
 
 def _caller(description: str | None) -> tuple[str, str]:
     """The method that the script has called and where, as in `show at job.py:12`, and the text of that line."""
-    frame: FrameType | None = sys._getframe()
+    frame: FrameType | None = getattr(delegated, "frame", None) or sys._getframe()
+    description = description or getattr(delegated, "step", None)
     action = "query"
     while frame is not None and _is_library(frame):
-        action, frame = frame.f_code.co_name, frame.f_back
+        name = frame.f_code.co_name
+        # A wrapper stands for the method that it wraps.
+        action = getattr(frame.f_locals.get("plain"), "__name__", name) if name == "wrapper" else name
+        frame = frame.f_back
     place = "" if frame is None else f" at {os.path.basename(frame.f_code.co_filename)}:{frame.f_lineno}"
     # A tag has no commas.
     return (f"{description}: " if description else "").replace(",", ";") + action + place, source_lines.of(frame)

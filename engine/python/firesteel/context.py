@@ -2,33 +2,68 @@
 
 from __future__ import annotations
 
+import contextlib
+import functools
 import getpass
 import os
 import re
+import socket
 import sys
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar, NoReturn
+from urllib.parse import urlparse
 
 from pyspark.conf import SparkConf
 from pyspark.errors import PySparkRuntimeError
 from pyspark.sql.session import SparkSession
 from pyspark.taskcontext import TaskContext
 
-from firesteel.rdd import accumulators, jobs, jvm, lineage, listed, missing, reading, sent_files
+from firesteel.jvm.objects import no_jvm, system_properties
+from firesteel.rdd import (
+    accumulators,
+    jobs,
+    lineage,
+    listed,
+    missing,
+    pickle_files,
+    reading,
+    sent_files,
+    sequence_files,
+)
 from firesteel.rdd.api import RDD
 from firesteel.rdd.broadcast import Broadcast
 
 BUDGET_BYTES_MAX = 512 << 20
+LOOPBACK = "127.0.0.1"
 JOB_DESCRIPTION, JOB_GROUP = "spark.job.description", "spark.jobGroup.id"
 
 
+class ActiveContext:
+    """`SparkContext._active_spark_context`. The context of a session is made when it is first needed."""
+
+    def __get__(self, instance: Any, owner: Any = None) -> Any:
+        session = SparkSession._instantiatedSession
+        return None if session is None or session.is_stopped else session.sparkContext
+
+
+class OfActiveContext:
+    """`SparkContext._jvm`, for scripts. To PySpark's own modules it is `None`, or they would hand it their work."""
+
+    def __init__(self, name: str) -> None:
+        self._name = name
+
+    def __get__(self, instance: Any, owner: Any = None) -> Any:
+        is_pyspark = sys._getframe(1).f_globals.get("__name__", "").partition(".")[0] == "pyspark"
+        return None if is_pyspark else getattr(owner._active_spark_context, self._name, None)
+
+
 class SparkContext:
-    # PySpark's own modules take a context that they find here for one with a JVM.
-    _active_spark_context: ClassVar[None] = None
-    _jvm: ClassVar[None] = None
-    _gateway: ClassVar[None] = None
+    _active_spark_context: ClassVar[Any] = ActiveContext()
+    _lock: ClassVar[Any] = threading.RLock()
+    _jvm: ClassVar[Any] = OfActiveContext("_jvm")
+    _gateway: ClassVar[Any] = OfActiveContext("_gateway")
 
     _session: Any
 
@@ -84,9 +119,40 @@ class SparkContext:
         self.listArchives: list[str] = []
         self._checkpoint_directory: str | None = None
         self._properties = session.client.local_properties = threading.local()
-        packages = jvm.packages(session)
-        vars(self).update(_jvm=packages, _gateway=jvm.Names("_gateway", jvm=packages), _jsc=jvm.context(session))
         self._under_frames: list[object] = []
+
+    @functools.cached_property
+    def _view(self) -> Any:
+        from firesteel.jvm.view import JvmView
+
+        return JvmView(self._session)
+
+    def __getattribute__(self, name: str) -> Any:
+        """Fixtures set these two to `None` on the class, and expect the next context to have them."""
+        if name not in ("_jvm", "_gateway") or name in vars(self):
+            return super().__getattribute__(name)
+        from firesteel.jvm.view import gateway
+
+        return self._view if name == "_jvm" else gateway(self._view)
+
+    @property
+    def _jsc(self) -> Any:
+        from firesteel.jvm.context import JavaContext
+
+        return None if self._session.is_stopped else JavaContext(self)
+
+    @classmethod
+    def _ensure_initialized(cls, *_: Any, **__: Any) -> None:
+        """Shells and fixtures call it to start the JVM."""
+
+    @classmethod
+    def setSystemProperty(cls, key: str, value: str) -> None:
+        """Those that begin with `spark.` are settings of the next application."""
+        system_properties[key] = value
+
+    @classmethod
+    def getSystemProperty(cls, key: str) -> str | None:
+        return system_properties.get(key)
 
     def stop(self) -> None:
         self._session.stop()
@@ -125,10 +191,12 @@ class SparkContext:
     def _parallelism_set(self) -> int | None:
         return int(self._session.conf.get("spark.default.parallelism", None) or 0) or None
 
+    def _task_slots(self) -> int:
+        return int(self._setting("spark.executor.cores")) * int(self._setting("spark.executor.instances"))
+
     @property
     def defaultParallelism(self) -> int:
-        cores = int(self._setting("spark.executor.cores")) * int(self._setting("spark.executor.instances"))
-        return self._parallelism_set() or max(cores, 1 if self.master.startswith("local") else 2)
+        return self._parallelism_set() or max(self._task_slots(), 1 if self.master.startswith("local") else 2)
 
     @property
     def defaultMinPartitions(self) -> int:
@@ -141,8 +209,19 @@ class SparkContext:
         share = _bytes(self._setting("spark.executor.memory")) // int(self._setting("spark.executor.cores"))
         return min(share // 6, BUDGET_BYTES_MAX)
 
+    @functools.cached_property
+    def _driver_host(self) -> str:
+        """The address from which this machine reaches its master."""
+        master = urlparse(self.master.partition(",")[0]).hostname
+        with contextlib.suppress(OSError), socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
+            # This only chooses a route, and sends nothing.
+            probe.connect((master or LOOPBACK, 1))
+            return str(probe.getsockname()[0])
+        return LOOPBACK
+
     def getConf(self) -> Any:
-        return SparkConf(loadDefaults=False).setAll(list(self._session.conf.getAll.items()))
+        settings = {"spark.driver.host": self._driver_host, **self._session.conf.getAll}
+        return SparkConf(loadDefaults=False).setAll(list(settings.items()))
 
     _conf = property(getConf)
 
@@ -189,7 +268,25 @@ class SparkContext:
         return reading.binary_records(self, path, recordLength)
 
     def pickleFile(self, name: str, minPartitions: int | None = None) -> RDD:
-        return reading.pickle_file(self, name)
+        return reading.decoded_files(self, name, pickle_files.read)
+
+    def sequenceFile(
+        self,
+        path: str,
+        keyClass: str | None = None,
+        valueClass: str | None = None,
+        keyConverter: str | None = None,
+        valueConverter: str | None = None,
+        minSplits: int | None = None,
+        batchSize: int = 0,
+    ) -> RDD:
+        if converter := keyConverter or valueConverter:
+            raise no_jvm(converter)
+
+        pairs = reading.decoded_files(self, path, sequence_files.read)
+        # Spark reads a record now, and scripts tell a file's format by the error.
+        pairs.take(1)
+        return pairs
 
     def runJob(
         self,

@@ -23,7 +23,10 @@ import weakref
 from typing import Any
 
 from pyspark.errors import PySparkRuntimeError
+from pyspark.sql.connect.client.core import SparkConnectClient
 from pyspark.sql.session import SparkSession
+
+from firesteel import client
 
 # A name that no server can have.
 HOST = "firesteel.invalid"
@@ -37,9 +40,9 @@ _gateway: Gateway | None = None
 class Gateway:
     """A running `submit pyspark-shell`, which ends when its standard input is closed."""
 
-    def __init__(self, master: str | None) -> None:
+    def __init__(self, flags: list[str]) -> None:
         arguments = [word for word in shlex.split(os.environ.get("PYSPARK_SUBMIT_ARGS", "")) if word != "pyspark-shell"]
-        arguments += [] if master is None else [f"--master={master}"]
+        arguments += flags
         pipe = subprocess.PIPE
         # A session of its own: Ctrl-C is meant for Python.
         self.process = subprocess.Popen(
@@ -53,9 +56,6 @@ class Gateway:
         self._driver: Any = None
 
     def attach(self) -> None:
-        # The driver starts meanwhile.
-        from firesteel import client
-
         assert self.process.stdout is not None
         with self.process.stdout as stdout:
             line = stdout.readline()
@@ -67,7 +67,6 @@ class Gateway:
         os.environ["FIRESTEEL_FILES"] = hello["files"]
         self._driver = client.Driver(hello["directory"], HOST)
         client.attach(self._driver)
-        _watch_clients()
 
     def _copy_stderr(self) -> None:
         """Notebooks and pytest show only what passes through `sys.stderr`."""
@@ -100,7 +99,7 @@ class Gateway:
         if self.has_ended(STOP_SECONDS):
             self._copier.join(STOP_SECONDS)
         if self._driver is not None:
-            sys.modules["firesteel.client"].attach(None)
+            client.attach(None)
             self._driver.close()
             sys.path[:] = [path for path in sys.path if path not in self._paths]
             os.environ.pop("FIRESTEEL_FILES", None)
@@ -108,10 +107,9 @@ class Gateway:
 
 def install() -> None:
     builder = SparkSession.Builder
-    # SPARK_REMOTE sends a test suite to a cluster, whatever master its fixture names.
-    builder._validate_startup_urls = lambda self: None
     builder.getOrCreate = _with_driver(builder.getOrCreate, reuses=True)
     builder.create = _with_driver(builder.create, reuses=False)
+    _watch_clients()
     atexit.register(_stop)
     os.register_at_fork(after_in_child=_disown)
 
@@ -123,28 +121,36 @@ def _with_driver(begin: Any, reuses: bool) -> Any:
         builder = copy.copy(self)
         options = builder._options = dict(self._options)
         master = options.pop("spark.master", None)
+        # SPARK_REMOTE sends a test suite to a cluster, whatever master its fixture names.
         remote = options.get("spark.remote", os.environ.get("SPARK_REMOTE"))
-        if remote is not None and not remote.startswith("local"):
+        if self._channel_builder is not None or (remote is not None and not remote.startswith("local")):
             return begin(builder)
         options["spark.remote"] = f"sc://{HOST}"
         with _lock:
             if _gateway is not None and _gateway.has_ended():
                 _stop()
             if _gateway is None and not (reuses and _has_session()):
-                _start(remote or master)
+                _start(_flags(remote or master, options))
             return begin(builder)
 
     return wrapper
 
 
 def _has_session() -> bool:
-    connect = sys.modules.get("pyspark.sql.connect.session")
-    return bool(connect and (connect.SparkSession.getActiveSession() or connect.SparkSession._get_default_session()))
+    return bool(SparkSession.getActiveSession() or SparkSession._get_default_session())
 
 
-def _start(master: str | None) -> None:
+def _flags(master: str | None, options: dict[str, Any]) -> list[str]:
+    flags = [] if master is None else [f"--master={master}"]
+    # `submit` warns of those that are not built in. The rest of an address may hold a password.
+    jars = ",".join(filter(None, map(options.get, ("spark.jars", "spark.jars.packages")))).split(",")
+    names = ",".join(jar.partition("?")[0].rpartition("/")[2].strip() for jar in jars)
+    return [*flags, f"--jars={names}"] if names else flags
+
+
+def _start(flags: list[str]) -> None:
     global _gateway
-    _gateway = Gateway(master)
+    _gateway = Gateway(flags)
     try:
         _gateway.attach()
     except BaseException:
@@ -168,12 +174,10 @@ def _disown() -> None:
         gateway.release()
 
 
-@functools.cache
 def _watch_clients() -> None:
-    from pyspark.sql.connect.client.core import SparkConnectClient
-    from pyspark.sql.connect.session import SparkSession as Remote
-
-    plain_init, plain_handle, plain_stop = SparkConnectClient.__init__, SparkConnectClient._handle_error, Remote.stop
+    plain_init = SparkConnectClient.__init__
+    plain_handle = SparkConnectClient._handle_error
+    plain_stop = SparkSession.stop
 
     @functools.wraps(plain_init)
     def __init__(self: Any, *args: Any, **kwargs: Any) -> None:
@@ -199,7 +203,7 @@ def _watch_clients() -> None:
         if is_ours:
             _stop()
 
-    SparkConnectClient.__init__, SparkConnectClient._handle_error, Remote.stop = __init__, _handle_error, stop
+    SparkConnectClient.__init__, SparkConnectClient._handle_error, SparkSession.stop = __init__, _handle_error, stop
 
 
 def _submit() -> str:

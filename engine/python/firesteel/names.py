@@ -10,6 +10,8 @@ from typing import Any
 
 import pyspark
 
+from firesteel.release import IS_SPARK_3
+
 CONTEXT = {
     "SparkContext": "firesteel.context",
     "SparkConf": "pyspark.conf",
@@ -17,6 +19,7 @@ CONTEXT = {
 }
 RDD = {
     "RDD": "firesteel.rdd.api",
+    "RDDBarrier": "firesteel.rdd.barrier",
     "PipelinedRDD": "firesteel.rdd.api",
     "Partitioner": "firesteel.rdd.shuffle",
     "portable_hash": "firesteel.rdd.shuffle",
@@ -27,11 +30,37 @@ RDD = {
 BROADCAST = {"Broadcast": "firesteel.rdd.broadcast"}
 FILES = {"SparkFiles": CONTEXT["SparkFiles"]}
 MODULES = {"context": CONTEXT, "rdd": RDD, "broadcast": BROADCAST, "files": FILES}
-TOP = {**CONTEXT, **BROADCAST, "RDD": RDD["RDD"], "SQLContext": "pyspark.sql", "HiveContext": "pyspark.sql"}
+TOP = {
+    **CONTEXT,
+    **BROADCAST,
+    "RDD": RDD["RDD"],
+    "RDDBarrier": RDD["RDDBarrier"],
+    "SQLContext": "pyspark.sql",
+    "HiveContext": "pyspark.sql",
+}
+# The modules of `pyspark.sql.classic`.
+CLASSIC = {
+    "dataframe": dict.fromkeys(
+        ["DataFrame", "DataFrameNaFunctions", "DataFrameStatFunctions"], "pyspark.sql.connect.dataframe"
+    ),
+    "column": {
+        "Column": "pyspark.sql.connect.column",
+        **dict.fromkeys(["_to_seq", "_to_java_column"], "firesteel.jvm.objects"),
+    },
+    "window": dict.fromkeys(["Window", "WindowSpec"], "pyspark.sql.connect.window"),
+    "table_arg": {"TableArg": "pyspark.sql.connect.table_arg"},
+}
 
 
 @functools.cache
 def install() -> None:
+    if IS_SPARK_3:
+        return
+
+    if "pyspark.core" not in sys.modules:
+        classic = _add(pyspark.sql, "classic", {})
+        for name, names in CLASSIC.items():
+            _add(classic, name, names)
     _offer(pyspark, TOP)
     # The full PySpark has a `core` of its own, which needs a JVM. Where that is imported, PySpark relies on it.
     parents = [pyspark] if "pyspark.core" in sys.modules else [pyspark, _add(pyspark, "core", {})]

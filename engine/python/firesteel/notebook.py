@@ -196,6 +196,11 @@ class Bar:
 
 def show_progress(in_page: bool) -> None:
     """Gives the actions of all sessions, also of later ones, our bar instead of PySpark's. Handlers are called as before."""
+    from firesteel.release import IS_SPARK_3
+
+    if IS_SPARK_3:
+        return  # Its client reads no progress.
+
     from pyspark.sql.connect.client import core
     from pyspark.sql.connect.shell import progress
 

@@ -7,11 +7,9 @@ import functools
 from typing import Any
 
 from pyspark.sql.connect.client.core import ChannelBuilder, SparkConnectClient
-from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.connect.session import SparkSession
 
 from firesteel import query_threads
-from firesteel.rdd.jvm import Names
 
 QUERY_HEADER = "firesteel-query"
 
@@ -64,11 +62,3 @@ def install() -> None:
         return [*plain(self), (QUERY_HEADER, name)] if name else plain(self)
 
     ChannelBuilder.metadata = metadata
-    DataFrame._jdf = property(_java_frame)
-
-
-def _java_frame(frame: Any) -> Names:
-    """For `batch._jdf.sparkSession().sql(...)`, the spelling before PySpark 3.3."""
-    if not isinstance(frame.sparkSession, QuerySession):
-        raise AttributeError("_jdf")  # noqa: TRY004
-    return Names("_jdf", sparkSession=lambda: frame.sparkSession)

@@ -22,6 +22,7 @@ from pyspark.sql.streaming.readwriter import DataStreamWriter as ClassicWriter
 
 from firesteel import query_session
 from firesteel.binding import binder_of
+from firesteel.release import IS_SPARK_3
 
 STREAM_CALLBACK = "/spark.connect.SparkConnectService/StreamCallback"
 TAKES_CALLBACKS = "firesteel.callbacks"
@@ -38,6 +39,9 @@ def install() -> None:
     DataStreamWriter.foreach = _kept(DataStreamWriter.foreach, _for_rows)
     DataStreamWriter._start_internal = _with_callbacks(DataStreamWriter._start_internal)
     queries.StreamingQuery.stop = _joining(queries.StreamingQuery.stop)
+    if IS_SPARK_3:
+        return
+
     bus = queries.StreamingQueryListenerBus
     bus.post_to_all = _without_lock(bus.post_to_all)
     # A script that has not removed its listener would never end.

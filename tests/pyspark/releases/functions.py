@@ -14,9 +14,7 @@ from pyspark.errors import PythonException
 from pyspark.ml.linalg import Vectors, VectorUDT
 from pyspark.sql import SparkSession, Window
 from pyspark.sql import functions as F
-from pyspark.sql.datasource import DataSource, DataSourceReader, InputPartition
 from pyspark.sql.types import StructType
-from pyspark.sql.udtf import AnalyzeResult
 
 spark = SparkSession.builder.config("spark.sql.shuffle.partitions", 2).getOrCreate()
 # Releases differ in how they take a group of several batches.
@@ -42,14 +40,14 @@ def plain():
     return df.select(pickled("k", "v"), over_arrow("v", by=F.lit(3)), F.udf(lambda: 7, "int")())
 
 
-@kind("4.0")
+@kind("3.5")
 def accumulated():
     total = spark.sparkContext.accumulator(0)
     df.select(F.udf(lambda v: total.add(v))("v")).collect()
     return spark.range(total.value, 8)
 
 
-@kind("4.0")
+@kind("3.5")
 def vectors():
     made = df.select(F.udf(lambda v: Vectors.dense(v, 1), VectorUDT())("v").alias("v"))
     return made.select(F.udf(lambda v: float(v[0]), "double")("v"))
@@ -63,7 +61,7 @@ def types():
     return rows.select(*(F.udf(lambda s: s, schema, useArrow=arrow)("s") for arrow in (False, True)))
 
 
-@kind("4.0")
+@kind("3.5")
 def same_pyspark_in_tasks():
     version = pyspark.__version__
 
@@ -77,7 +75,7 @@ def same_pyspark_in_tasks():
     return spark.range(1).select(look())
 
 
-@kind("4.0")
+@kind("3.5")
 def raising():
     try:
         df.select(F.udf(lambda v: v // 0, "long")("v")).collect()
@@ -85,7 +83,7 @@ def raising():
         return spark.range(1).select(F.lit("ZeroDivisionError" in str(error)))
 
 
-@kind("4.0")
+@kind("3.5")
 def pandas_scalar():
     @F.pandas_udf("k string, twice long")
     def both(k: pd.Series, v: pd.Series) -> pd.DataFrame:
@@ -103,27 +101,27 @@ def mean(v: pd.Series) -> float:
     return v.mean()
 
 
-@kind("4.0")
+@kind("3.5")
 def pandas_aggregate():
     return groups.agg(mean("v"))
 
 
-@kind("4.0")
+@kind("3.5")
 def pandas_window():
     return df.select("v", mean("v").over(window), mean("v").over(running))
 
 
-@kind("4.0")
+@kind("3.5")
 def map_in_pandas():
     return df.mapInPandas(lambda frames: (frame[frame.v > 1] for frame in frames), df.schema)
 
 
-@kind("4.0")
+@kind("3.5")
 def map_in_arrow():
     return df.mapInArrow(lambda batches: (batch.filter(pc.less(batch["v"], 4)) for batch in batches), df.schema)
 
 
-@kind("4.0")
+@kind("3.5")
 def apply_in_pandas():
     return groups.applyInPandas(lambda key, frame: pd.DataFrame({"v": [frame.v.sum()], "k": [key[0]]}), df.schema)
 
@@ -133,7 +131,7 @@ def apply_in_arrow():
     return groups.applyInArrow(lambda table: table.sort_by("v").slice(0, 1), df.schema)
 
 
-@kind("4.0")
+@kind("3.5")
 def cogroup_in_pandas():
     def sizes(key, left, right):
         return pd.DataFrame([(key[0], len(left), len(right))])
@@ -152,19 +150,21 @@ class Count:
         yield from ((i,) for i in range(n))
 
 
-@kind("4.0")
+@kind("3.5")
 def table_function():
     spark.udtf.register("counted", F.udtf(Count, returnType="i int", useArrow=False))
     return spark.sql("SELECT * FROM range(1, 3), LATERAL counted(id)")
 
 
-@kind("4.0")
+@kind("3.5")
 def table_function_over_arrow():
     return F.udtf(Count, returnType="i int", useArrow=True)(F.lit(2))
 
 
 @kind("4.0")
 def table_function_that_analyzes():
+    from pyspark.sql.udtf import AnalyzeResult
+
     @F.udtf
     class Echo:
         @staticmethod
@@ -194,6 +194,8 @@ def table_function_of_a_table():
 
 @kind("4.0")
 def data_source():
+    from pyspark.sql.datasource import DataSource, DataSourceReader, InputPartition
+
     class Reader(DataSourceReader):
         def partitions(self):
             return [InputPartition(1), InputPartition(2)]

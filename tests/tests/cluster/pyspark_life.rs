@@ -82,8 +82,8 @@ fn a_python_without_pyspark_or_with_an_old_one_is_told_what_to_install() {
     assert_fails(&mut command, 1, "pip install pyspark-client");
     std::fs::create_dir(bare.join("pyspark")).unwrap();
     cluster.script("bare/pyspark/__init__.py", "");
-    cluster.script("bare/pyspark/version.py", "__version__ = '3.5.1'");
-    assert_fails(command.env("PYTHONPATH", bare), 1, "has PySpark 3.5.1, and 4.0 or later is needed");
+    cluster.script("bare/pyspark/version.py", "__version__ = '3.4.1'");
+    assert_fails(command.env("PYTHONPATH", bare), 1, "has PySpark 3.4.1, and 3.5 or later is needed");
 }
 
 #[test]

@@ -2,7 +2,8 @@
 
 use firesteel_tests::cluster::Cluster;
 use firesteel_tests::pyspark::{environment, file, printed, submit, with_workers};
-use firesteel_tests::{is_long, missing_tool, rounds};
+use firesteel_tests::s3;
+use firesteel_tests::{Share, is_long, missing_tool, pytest, rounds};
 use std::path::PathBuf;
 
 /// The patches of a release that `scripts/get-pyspark.sh` has installed.
@@ -37,9 +38,19 @@ fn assert_served(package: &str, release: &str) {
         );
         // Releases differ most in how they call functions. The newest runs every other test, too.
         let names = ["releases/functions", "releases/rdds", "orders"];
-        for name in &names[..if is_long() || release == "4.0" { 3 } else { 1 }] {
+        for name in &names[..if is_long() || release <= "4.0" { 3 } else { 1 }] {
             assert_eq!(run(&file(&format!("{name}.py"))), answers(name, release), "{name} with {patch:?}");
         }
+
+        let delta = environment().join(if release == "3.5" { "delta-3" } else { "delta" });
+        let mut classic = submit(&cluster, &[], &pytest::runner());
+        classic.env("PYTHONPATH", std::env::join_paths([patch, delta]).unwrap());
+        let runs_all = is_long() || release == "4.0" || package == "pyspark";
+        pytest::assert_passes(
+            &mut classic,
+            if runs_all { "classic" } else { "classic/test_classes.py" },
+            Share::ALL,
+        );
     }
     cluster.assert_clean();
 }
@@ -61,6 +72,20 @@ print(SparkSession.builder.getOrCreate().range(1).select(F.udf(look)()).first()[
     assert_eq!(printed(submit.env("PYTHONPATH", "/proc/self/cwd/own")), "4.0 True\n");
 }
 
+#[test]
+fn hadoops_file_system_reaches_an_object_store() {
+    let Some(store) = s3::S3::start() else { return };
+    let Some(cluster) = with_workers(Cluster::start(0, 1), 1) else { return };
+    store.make_bucket("files");
+
+    let mut command = cluster.submit(["-q"]);
+    s3::reach(&mut command, &store.endpoint());
+    command.arg(format!("--python={}/bin/python", environment().display())).arg(pytest::runner());
+    // `submit` passes the keys on only if the script or an argument names S3.
+    command.arg("--store-url=s3a://files");
+    pytest::assert_passes(command.current_dir(cluster.dir()), "classic/test_jvm.py", Share::ALL);
+}
+
 macro_rules! matrix {
     ($($test:ident: $package:literal $release:literal,)*) => {
         $(#[test]
@@ -71,6 +96,7 @@ macro_rules! matrix {
 }
 
 matrix! {
+    full_3_5: "pyspark" "3.5",
     thin_4_0: "pyspark-client" "4.0",
     thin_4_1: "pyspark-client" "4.1",
     thin_4_2: "pyspark-client" "4.2",

@@ -39,7 +39,7 @@ impl Home {
         printed(python().args(["-m", "venv", "--without-pip"]).arg(home.path("env")));
         let packages = printed(home.command("env/bin/python").args(["-c", PACKAGES]));
         let libraries = printed(python().args(["-c", PACKAGES]));
-        let libraries = format!("{libraries}\n{}/pytest", environment().display());
+        let libraries = format!("{libraries}\n{0}/pytest\n{0}/py4j", environment().display());
         std::fs::write(Path::new(&packages).join("libraries.pth"), libraries).unwrap();
         let mut pip = home.command("env/bin/python");
         printed(pip.args(["-m", "pip", "install", "--no-index", &format!("{}[spark]", wheel.display())]));
@@ -77,7 +77,7 @@ fn assert_runs_without_a_cluster(home: &Home) {
     printed(Command::new("cp").arg("-r").arg(file("local")).arg(home.path("project/suite")));
     let summary =
         python(&["-m", "pytest", "-q", "-n", "2", "--dist=loadfile", "--basetemp=../basetemp", "suite"]);
-    assert!(summary.contains("\n54 passed"), "{summary}");
+    assert!(summary.contains("\n55 passed"), "{summary}");
     assert_eq!(procs::under(home.0.path()), []);
     assert_eq!(std::fs::read_dir(&temporary).unwrap().count(), 0);
 }

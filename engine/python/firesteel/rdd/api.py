@@ -152,6 +152,11 @@ class RDD:
 
     mapPartitionsWithSplit = mapPartitionsWithIndex
 
+    def barrier(self) -> Any:
+        from firesteel.rdd.barrier import RDDBarrier
+
+        return RDDBarrier(self)
+
     def mapPartitions(self, f: Callable[[Iterator[Any]], Iterable[Any]], preservesPartitioning: bool = False) -> RDD:
         return self.mapPartitionsWithIndex(lambda _, elements: f(elements), preservesPartitioning)
 
@@ -530,6 +535,9 @@ class RDD:
 
     def saveAsPickleFile(self, path: str, batchSize: int = 10) -> None:
         saving.save_pickles(self, path, batchSize)
+
+    def saveAsSequenceFile(self, path: str, compressionCodecClass: str | None = None) -> None:
+        saving.save_sequences(self, path, compressionCodecClass)
 
 
 class PipelinedRDD(RDD):

@@ -67,7 +67,7 @@ def _packed(batch: Any, is_in_order: bool) -> Iterator[pieces.Message]:
             yield batch["p"][start].as_py(), int(numbers[start]), pieces.dumps([sink.getvalue().to_pybytes()])
 
 
-def _node_of(frame: Any) -> Node:
+def node_of(frame: Any) -> Node:
     """Where the script has named a number of partitions, there are so many, empty ones too."""
     # Executors import this module too, and may have no gRPC.
     from firesteel import binding
@@ -76,7 +76,8 @@ def _node_of(frame: Any) -> Node:
         relation, most = frame._plan.to_proto(frame.sparkSession.client).root, None
     while True:
         kind = relation.WhichOneof("rel_type")
-        step = getattr(relation, kind)
+        # The client of 3.5 does not know the relations of `pyspark.ml`.
+        step: Any = kind and getattr(relation, kind)
         if kind == "repartition" and not step.shuffle:
             most = min(most or step.num_partitions, step.num_partitions)
         elif kind in ("repartition", "repartition_by_expression", "range") and step.num_partitions > 0:
@@ -97,11 +98,15 @@ def _rows(schema: Any, _: int, streams: Iterator[bytes]) -> Iterator[Any]:
         yield from ArrowTableToRowsConversion.convert(table, schema)
 
 
+def rows_of_batch(schema: Any, batch: Any) -> Any:
+    return ArrowTableToRowsConversion.convert(pa.table(batch.columns, schema.names), schema)
+
+
 class FrameRDD(RDD):
     """`df.rdd`"""
 
     def __init__(self, frame: Any) -> None:
-        super().__init__(frame.sparkSession.sparkContext, _node_of(frame), None, partial(_rows, frame.schema))
+        super().__init__(frame.sparkSession.sparkContext, node_of(frame), None, partial(_rows, frame.schema))
         self._frame = frame
 
     def take(self, num: int) -> list[Any]:
@@ -111,5 +116,5 @@ class FrameRDD(RDD):
 
 
 def first_column(frame: Any) -> RDD:
-    streams = RDD(frame.sparkSession.sparkContext, _node_of(frame))
+    streams = RDD(frame.sparkSession.sparkContext, node_of(frame))
     return streams.mapPartitions(_tables).flatMap(lambda table: table.column(0).to_pylist())

@@ -139,7 +139,10 @@ def stream(session: Any, node: Node) -> Iterator[Any]:
 
 
 def _messages(frame: Any) -> Iterator[tuple[int, bytes]]:
-    table = frame.toArrow().sort_by([(name, "ascending") for name in "psk"])
+    from firesteel.classic.errors import rdd_job
+
+    with rdd_job():
+        table = frame._to_table()[0].sort_by([(name, "ascending") for name in "psk"])
     return pieces.joined(pieces.rows_of(table.to_batches(pieces.BATCH_PIECES), "p"))
 
 

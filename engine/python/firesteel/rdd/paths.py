@@ -53,7 +53,9 @@ def in_executor(ctx: SparkContext, work: Callable[[], Any]) -> Any:
 
     (result,) = ctx.range(1, numSlices=1).map(attempt).collect()
     if isinstance(result, OSError):
-        raise result
+        from firesteel.classic.errors import file_error
+
+        raise file_error(result)
     return result
 
 
@@ -64,7 +66,7 @@ def listed(ctx: SparkContext, paths: str) -> list[File]:
 
 
 def _files(pattern: str) -> list[File]:
-    found = {path for plain in _without_braces(pattern) for path in glob.glob(plain.replace("[^", "[!"))}
+    found = {path for plain in without_braces(pattern) for path in glob.glob(plain.replace("[^", "[!"))}
     paths = [pattern] if os.path.exists(pattern) else sorted(filter(_is_data, found))
     if not paths:
         raise FileNotFoundError(errno.ENOENT, "Input path does not exist on the executors' machine", pattern)
@@ -78,12 +80,12 @@ def _files(pattern: str) -> list[File]:
     return files
 
 
-def _without_braces(pattern: str) -> list[str]:
+def without_braces(pattern: str) -> list[str]:
     found = BRACES.search(pattern)
     if found is None:
         return [pattern]
     choices = (pattern[: found.start()] + choice + pattern[found.end() :] for choice in found[1].split(","))
-    return [plain for choice in choices for plain in _without_braces(choice)]
+    return [plain for choice in choices for plain in without_braces(choice)]
 
 
 def _is_data(path: str) -> bool:

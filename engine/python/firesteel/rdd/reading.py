@@ -6,9 +6,9 @@ import io
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, BinaryIO
 
-from firesteel.rdd import frames, lines, paths, pickle_files
+from firesteel.rdd import frames, lines, paths
 from firesteel.rdd.api import RDD
 from firesteel.rdd.lineage import Made
 from firesteel.rdd.paths import File
@@ -18,6 +18,8 @@ if TYPE_CHECKING:
 
 # A partition of `binaryFiles` ends when its files have so many bytes.
 BINARY_BYTES_MIN, BINARY_BYTES_MAX = 4 << 20, 128 << 20
+
+Decode = Callable[[BinaryIO, str], Iterator[Any]]
 
 
 def _of_parts(
@@ -64,10 +66,10 @@ def binary_records(ctx: SparkContext, path: str, length: int) -> RDD:
     return _of_parts(ctx, path, partial(lines.splits, at_least=1, multiple_of=length), partial(_records_of, length))
 
 
-def pickle_file(ctx: SparkContext, path: str) -> RDD:
+def decoded_files(ctx: SparkContext, path: str, read: Decode) -> RDD:
     if paths.is_in_store(path):
-        return _in_store(ctx, path).flatMap(lambda file: pickle_files.read(io.BytesIO(file[1]), file[0]))
-    return _of_parts(ctx, path, lambda files: [file.path for file in files], _pickles)
+        return _in_store(ctx, path).flatMap(lambda file: read(io.BytesIO(file[1]), file[0]))
+    return _of_parts(ctx, path, lambda files: [file.path for file in files], partial(_decode, read))
 
 
 def _grouped(files: list[File], size_wanted: int) -> Iterator[list[str]]:
@@ -104,6 +106,6 @@ def _records(file: Any, size: int, length: int) -> Iterator[bytes]:
     return (file.read(length) for _ in range(size // length))
 
 
-def _pickles(path: str) -> Iterator[Any]:
+def _decode(read: Decode, path: str) -> Iterator[Any]:
     with open(path, "rb") as file:
-        yield from pickle_files.read(file, path)
+        yield from read(file, path)

@@ -1,4 +1,4 @@
-"""`saveAsTextFile` and `saveAsPickleFile`: a file for each partition, which appear when all are written."""
+"""`saveAsTextFile` and its relatives: a file for each partition, which appear when all are written."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 import pyarrow as pa
 
-from firesteel.rdd import lines, paths, pickle_files
+from firesteel.rdd import lines, paths, pickle_files, sequence_files
 
 if TYPE_CHECKING:
     from firesteel.rdd.api import RDD
@@ -36,9 +36,12 @@ def save_text(rdd: RDD, path: str, codec_class: str | None) -> None:
 
 
 def save_pickles(rdd: RDD, path: str, batch_size: int) -> None:
-    if paths.is_in_store(path):
-        raise ValueError(f"pickle files are written to disks only; toDF().write.parquet(…) writes to {path}")
     _save(rdd, path, "", partial(pickle_files.written, batch_size))
+
+
+def save_sequences(rdd: RDD, path: str, codec_class: str | None) -> None:
+    key_class, value_class = map(sequence_files.writable_of, rdd.first())
+    _save(rdd, path, "", partial(sequence_files.written, key_class, value_class, codec_class))
 
 
 def _line(element: Any) -> bytes:
@@ -46,6 +49,9 @@ def _line(element: Any) -> bytes:
 
 
 def _save(rdd: RDD, path: str, ending: str, encode: Encode) -> None:
+    if paths.is_in_store(path):
+        raise ValueError(f"pickle and sequence files go to disks only; toDF().write.parquet(…) writes to {path}")
+
     staging = Path(paths.absolute(rdd.ctx, path), f"_temporary-{uuid.uuid4()}")
     paths.in_executor(rdd.ctx, partial(_begin, staging))
     try:

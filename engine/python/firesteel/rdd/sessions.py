@@ -15,6 +15,8 @@ from pyspark.sql.connect.readwriter import DataFrameReader
 from pyspark.sql.connect.session import SparkSession
 from pyspark.util import InheritableThread
 
+from firesteel.release import IS_SPARK_3
+
 # The metric in which the driver sends what functions have added to accumulators (`observed.rs`).
 ACCUMULATORS = "firesteel.accumulators"
 
@@ -23,7 +25,7 @@ def install() -> None:
     SparkSession.sparkContext = SparkSession._sc = property(_context)
     SparkSession._jvm = property(lambda self: self.sparkContext._jvm)
     SparkSession._jsc = property(lambda self: self.sparkContext._jsc)
-    # `SparkSession(sc)` and `SQLContext(sc)` give the session that the context has begun.
+    # In a notebook whose PySpark is not ours, `SparkSession(sc)` and `SQLContext(sc)` give the context's session.
     for old in (pyspark.sql.SparkSession, pyspark.sql.SQLContext):
         old.__new__ = _session_of
     DataFrame.rdd = functools.cached_property(_rdd)
@@ -34,7 +36,8 @@ def install() -> None:
     SparkSession.createDataFrame = _creating(SparkSession.createDataFrame)
     DataFrameReader.load = _loading(DataFrameReader.load)
     DataFrameReader.json = _reading_json(DataFrameReader.json)
-    InheritableThread.__init__ = _with_session(InheritableThread.__init__)
+    if not IS_SPARK_3:
+        InheritableThread.__init__ = _with_session(InheritableThread.__init__)
     SparkConnectClient._execute_and_fetch_as_iterator = _accumulating(SparkConnectClient._execute_and_fetch_as_iterator)
 
 
@@ -42,7 +45,7 @@ def _session_of(cls: type, sparkContext: Any, *_: Any, **__: Any) -> Any:
     return sparkContext._session
 
 
-def _is_rdd(value: object) -> bool:
+def is_rdd(value: object) -> bool:
     api = sys.modules.get("firesteel.rdd.api")
     return api is not None and isinstance(value, api.RDD)
 
@@ -93,7 +96,7 @@ def _accumulating(plain: Any) -> Any:
 def _creating(plain: Any) -> Any:
     @functools.wraps(plain)
     def createDataFrame(self: Any, data: Any, *args: Any, **kwargs: Any) -> Any:
-        if not _is_rdd(data):
+        if not is_rdd(data):
             return plain(self, data, *args, **kwargs)
         from firesteel.rdd.to_frame import to_frame
 
@@ -106,7 +109,7 @@ def _reading_json(plain: Any) -> Any:
     @functools.wraps(plain)
     def json(self: Any, path: Any, *args: Any, **kwargs: Any) -> Any:
         # PySpark sets the options, and hands a list on to `load`.
-        return plain(self, [path] if _is_rdd(path) else path, *args, **kwargs)
+        return plain(self, [path] if is_rdd(path) else path, *args, **kwargs)
 
     return json
 
@@ -115,7 +118,7 @@ def _loading(plain: Any) -> Any:
     @functools.wraps(plain)
     def load(self: Any, path: Any = None, format: Any = None, schema: Any = None, **options: Any) -> Any:
         lines = path[0] if isinstance(path, list) and len(path) == 1 else path
-        if not _is_rdd(lines) or format not in ("csv", "json"):
+        if not is_rdd(lines) or format not in ("csv", "json"):
             return plain(self, path, format, schema, **options)
         from firesteel.rdd.parsing import parse
 

@@ -33,7 +33,13 @@ def to_frame(rdd: RDD, schema: Any = None, samplingRatio: float | None = None, v
             rdd, schema = rdd.map(lambda value: (value,)), types.StructType().add("value", schema)
         if verifySchema is not False:
             rdd = rdd.mapPartitions(partial(_verified, schema))
-    node = rdd.mapPartitions(partial(_converted, schema))._node
+    return of_batches(rdd.mapPartitions(partial(_converted, schema)), schema)
+
+
+def of_batches(rdd: RDD, schema: Any) -> Any:
+    """The elements are Arrow's record batches."""
+    session = rdd.ctx._session
+    node = rdd._node
     jobs.prepare(session, node)
     stage = jobs.Stage(session, node)
     if stage.accumulators:

@@ -28,6 +28,8 @@ def main(python_version: str, pyspark_version: str | None = None) -> None:
     # What functions print belongs in the executor's log.
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     os.dup2(2, 1)
+    # Settings for Spark 2 have it. Arrow is not used in the way that it was meant for, and PySpark refuses it.
+    os.environ.pop("ARROW_PRE_0_15_IPC_FORMAT", None)
     refusal = _refusal(python_version, pyspark_version)
     _say(control, _hello() | {"refusal": refusal})
     if refusal is None:
@@ -48,6 +50,8 @@ def _refusal(python_version: str, pyspark_version: str | None) -> str | None:
         importlib.import_module("firesteel.worker.task")
         # A function may import `SparkFiles`.
         importlib.import_module("firesteel.rdd")
+        if sys.modules["firesteel.release"].IS_SPARK_3:
+            sys.modules["firesteel.spark3"].replace_core_classes()
     except ImportError as error:
         return f"it lacks {error.name}" if isinstance(error, ModuleNotFoundError) else str(error)
     found = sys.modules["pyspark"].__version__

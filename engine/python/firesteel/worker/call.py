@@ -16,6 +16,10 @@ from pyspark.sql.types import StructField, StructType, _parse_datatype_json_stri
 Runner = Callable[[Iterator[pa.RecordBatch], Callable[[pa.RecordBatch], None]], None]
 
 
+# Spark sends every setting, so PySpark's own default is an old one. With it, 2**40 would be the `int` 0.
+DEFAULTS = {"spark.sql.execution.pandas.convertToArrowArraySafely": "true"}
+
+
 @dataclass
 class Call:
     name: str
@@ -33,7 +37,7 @@ class Call:
         call, environment = definition["call"], definition["environment"]
         sends, makes = (_schema(definition[side]) for side in ("sends", "makes"))
         notes = json.loads(call["notes"] or "{}")
-        around = environment["settings"], dict(parse_qsl(environment["properties"], keep_blank_values=True))
+        around = DEFAULTS | environment["settings"], dict(parse_qsl(environment["properties"], keep_blank_values=True))
         return cls(definition["name"], call["eval_type"], command, call["how"], notes, sends, makes, *around)
 
     def unpickled(self) -> Any:

@@ -14,13 +14,12 @@ from typing import Any
 
 import pyarrow as pa
 from pyspark.sql.pandas.serializers import ArrowStreamSerializer
-from pyspark.version import __version__
 
+from firesteel.release import IS_SPARK_3, RELEASE
 from firesteel.worker.call import Call
 
 worker = importlib.import_module("pyspark.worker")
 
-RELEASE = tuple(int(part) for part in __version__.split(".")[:2])
 NO, YES = b"\0", b"\1"
 # Kinds of functions, by the numbers of PySpark's `PythonEvalType`.
 PLAIN_OVER_ARROW = 101
@@ -68,7 +67,7 @@ def pipeline(
     bounds = {"window_bound_types": window, "pandas_window_bound_types": window} if window else {}
     read = _read_udfs if RELEASE >= (4, 3) else _read_udfs_from_bytes
     function, _, reader, writer = read(call, eval_type, plain, named, call.settings | bounds)
-    is_one_batch = RELEASE == (4, 0) and eval_type in GROUP_IS_A_BATCH_IN_4_0
+    is_one_batch = RELEASE <= (4, 0) and eval_type in GROUP_IS_A_BATCH_IN_4_0
 
     def run(inputs: list[Iterable[pa.RecordBatch]], answer: Answer) -> None:
         streams = _Streams([[_joined(inputs[0])]] if is_one_batch else inputs, answer)
@@ -96,7 +95,7 @@ def _read_udfs_from_bytes(
     call: Call, eval_type: int, plain: list[int], named: dict[str, int], settings: dict[str, str]
 ) -> Any:
     """Before 4.3 PySpark reads the description of a call as the JVM writes it."""
-    may_name = RELEASE == (4, 2) or eval_type in NAMES_ARGUMENTS
+    may_name = RELEASE == (4, 2) or (eval_type in NAMES_ARGUMENTS and not IS_SPARK_3)
     arguments = [_number(at) + (NO if may_name else b"") for at in plain]
     arguments += [_number(at) + YES + _text(name) for name, at in named.items()]
     # One function, which is a chain of one.
@@ -107,7 +106,7 @@ def _read_udfs_from_bytes(
         result_id = bytes(8)
         return worker.read_udfs(worker.pickleSer, io.BytesIO(functions + result_id), eval_type, of_session, of_call)
     input_types = _text(call.sends.json()) if RELEASE == (4, 1) and eval_type == PLAIN_OVER_ARROW else b""
-    is_profiled = NO
+    is_profiled = b"" if IS_SPARK_3 else NO
     header = _settings(settings) + input_types + is_profiled + functions
     return worker.read_udfs(worker.pickleSer, io.BytesIO(header), eval_type)
 

@@ -10,12 +10,15 @@ from typing import Any
 import pyarrow as pa
 from pyspark.cloudpickle import dumps
 from pyspark.errors import PySparkNotImplementedError
-from pyspark.sql import datasource
 from pyspark.sql.types import Row, StructType, _parse_datatype_json_string
 
+from firesteel.release import IS_SPARK_3
 from firesteel.worker import values
 from firesteel.worker.call import Call, Runner, column, each
 from firesteel.worker.tables import in_batches, to_batch
+
+if not IS_SPARK_3:
+    from pyspark.sql import datasource
 
 Batches = Iterator[pa.RecordBatch]
 

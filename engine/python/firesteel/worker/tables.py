@@ -12,15 +12,17 @@ from typing import Any
 import pyarrow as pa
 from pyspark.cloudpickle import dumps
 from pyspark.errors import PySparkRuntimeError
+from pyspark.sql import udtf
 from pyspark.sql.conversion import LocalDataToArrowConversion
 from pyspark.sql.types import StructType
-from pyspark.sql.udtf import AnalyzeArgument, AnalyzeResult, SkipRestOfInputTableException
 
+from firesteel.release import IS_SPARK_3
 from firesteel.worker import values
 from firesteel.worker.call import Call, Runner, column, each
 
 Batches = Iterator[pa.RecordBatch]
 BATCH_ROWS = 8192
+SKIP_REST = () if IS_SPARK_3 else udtf.SkipRestOfInputTableException
 
 
 def _failed(method: str, error: Exception) -> Any:
@@ -42,7 +44,7 @@ def _results(call: Call, handler: Any, inputs: Iterable[tuple[Any, ...]]) -> Ite
         nonlocal is_skipping
         try:
             result = method(*arguments)
-        except SkipRestOfInputTableException:
+        except SKIP_REST:
             is_skipping, result = True, None
         except Exception as error:
             raise _failed(name, error) from error
@@ -51,7 +53,7 @@ def _results(call: Call, handler: Any, inputs: Iterable[tuple[Any, ...]]) -> Ite
             raise PySparkRuntimeError(errorClass="UDTF_RETURN_NOT_ITERABLE", messageParameters=parameters)
         try:
             yield from () if result is None else result
-        except SkipRestOfInputTableException:
+        except SKIP_REST:
             is_skipping = True
 
     try:
@@ -75,7 +77,8 @@ def to_batch(rows: list[Any], schema: StructType, *, is_lenient: bool = False) -
     if is_lenient or not rows:
         structs = values.lenient(schema)(rows)
         return pa.RecordBatch.from_arrays(structs.flatten(), [field.name for field in structs.type])
-    return LocalDataToArrowConversion.convert(rows, schema, False).combine_chunks().to_batches()[0]
+    large_types = () if IS_SPARK_3 else (False,)
+    return LocalDataToArrowConversion.convert(rows, schema, *large_types).combine_chunks().to_batches()[0]
 
 
 def in_batches(rows: Iterator[Any]) -> Iterator[list[Any]]:
@@ -141,11 +144,11 @@ def _analyze(call: Call) -> Runner:
     def answers(batches: Batches) -> Batches:
         row = next(values.rows_of(call.sends)(next(batches)))
         arguments = [
-            AnalyzeArgument(field.dataType, value, at == call.how["table"], is_constant)
+            udtf.AnalyzeArgument(field.dataType, value, at == call.how["table"], is_constant)
             for at, (field, value, is_constant) in enumerate(zip(call.sends, row, call.how["constant"]))
         ]
         result = call.by_places(call.unpickled().analyze)(*arguments)
-        if not (isinstance(result, AnalyzeResult) and isinstance(result.schema, StructType)):
+        if not (isinstance(result, udtf.AnalyzeResult) and isinstance(result.schema, StructType)):
             raise TypeError(f"`analyze` of `{call.name}` has to return an AnalyzeResult whose schema is a StructType")
         analysis = {
             "schema": result.schema.json(),

@@ -13,6 +13,7 @@ from pyspark.sql.conversion import ArrowTableToRowsConversion
 from pyspark.sql.pandas.types import to_arrow_type
 
 Convert = Callable[[Any], Any]
+LONGS = range(-(1 << 63), 1 << 63)
 BITS = {types.ByteType: 8, types.ShortType: 16, types.IntegerType: 32, types.DateType: 32}
 WHOLE = (
     types.IntegralType,
@@ -69,7 +70,7 @@ def _lenient(to: Any) -> Convert:
         return _lenient(to.sqlType())
     if isinstance(to, WHOLE):
         half = 1 << BITS.get(type(to), 64) - 1
-        return lambda value: (value + half) % (2 * half) - half if type(value) is int else None
+        return lambda value: (value + half) % (2 * half) - half if type(value) is int and value in LONGS else None
     if isinstance(to, types.DecimalType):
         return lambda value: _decimal(value, to.precision, to.scale)
     if isinstance(to, types.FractionalType):
@@ -106,7 +107,7 @@ def _decimal(value: Any, precision: int, scale: int) -> decimal.Decimal | None:
     try:
         return value.quantize(decimal.Decimal(1).scaleb(-scale), decimal.ROUND_HALF_UP, decimal.Context(precision))
     except decimal.InvalidOperation:
-        return None
+        raise ValueError(f"{value} does not fit a decimal({precision},{scale})") from None
 
 
 def _text(value: Any) -> str:
@@ -117,4 +118,11 @@ def _text(value: Any) -> str:
         return "[" + ", ".join(map(_text, value)) + "]"
     if isinstance(value, dict):
         return "{" + ", ".join(f"{_text(k)}={_text(v)}" for k, v in value.items()) + "}"
-    return str(value)
+    return _float_text(value) if isinstance(value, float) else str(value)
+
+
+def _float_text(value: float) -> str:
+    if value == 0 or 1e-3 <= abs(value) < 1e7:
+        return str(value)
+    text = f"{decimal.Decimal(str(value)).normalize():E}".replace("+", "")
+    return text if "." in text else text.replace("E", ".0E")

@@ -1,4 +1,5 @@
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -60,3 +61,29 @@ def test_a_full_pyspark_is_taken_over_only_on_request(switch, is_ours, tmp_path)
     environment = {**os.environ, "FIRESTEEL_PYSPARK": switch, "PYTHONPATH": str(tmp_path)}
     loader = subprocess.check_output([sys.executable, "-c", script], env=environment, text=True)
     assert (loader == "_firesteel_hook\n") == is_ours
+
+
+def test_one_command_chooses_the_engine_of_a_full_pyspark_for_good(tmp_path):
+    (tmp_path / "site/pyspark/core").mkdir(parents=True)
+    (tmp_path / "site/pyspark/__init__.py").touch()
+    subprocess.run([sys.executable, "-m", "venv", "--without-pip", tmp_path], check=True)
+    shutil.copy(sys.modules["_firesteel_hook"].__file__, tmp_path / "site")
+    (tmp_path / "site/firesteel").symlink_to(sys.modules["firesteel"].__path__[0])
+    (tmp_path / "bin/submit").write_text("ours")
+    (tmp_path / "bin/spark-submit").write_text("theirs")
+
+    def python(*arguments):
+        command = [tmp_path / "bin/python", *arguments]
+        return subprocess.check_output(
+            command, env={"PYTHONPATH": tmp_path / "site"}, stderr=subprocess.STDOUT, text=True
+        )
+
+    assert "runs on Spark's JVM" in python("-c", "import _firesteel_hook, pyspark")
+
+    python("-m", "firesteel", "on")
+    assert "PySpark runs on Firesteel" in python("-m", "firesteel")
+    assert (tmp_path / "bin/spark-submit").read_text() == "ours"
+
+    python("-m", "firesteel", "off")
+    assert python("-c", "import _firesteel_hook, pyspark") == ""
+    assert (tmp_path / "bin/spark-submit").read_text() == "theirs"

@@ -95,14 +95,13 @@ refused(lambda: numbers.saveAsTextFile(out), "FileExistsError", out)
 assert sc.textFile(out).map(int).collect() == list(range(100))
 assert sc.textFile(f"file://{out},file://{out}").getNumPartitions() == 8
 refused(sc.textFile(f"{out}-typo").count, "FileNotFoundError", "out-typo")
-refused(sc.pickleFile(out).count, "not what saveAsPickleFile writes")
+refused(sc.pickleFile(out).count, "not a SequenceFile")
 
 refused(lambda: numbers.zip(numbers.filter(bool)).count(), "same number of elements")
 refused(lambda: numbers.map(lambda n: 1 // (n - 99)).pipe("cat").count(), "ZeroDivisionError")
-refused(lambda: numbers.saveAsSequenceFile(out), "not offered", "Parquet")
+refused(lambda: numbers.saveAsHadoopFile(out), "not offered", "Parquet")
 refused(lambda: sc.newAPIHadoopFile(out), "not offered", "Parquet")
-refused(lambda: numbers.barrier(), "not offered")
-refused(lambda: sc._jsc.sc(), "no JVM", "_jsc.sc")
-refused(lambda: sc._jvm.org.apache.hadoop.fs.Path, "no JVM", "org.apache.hadoop")
+refused(lambda: sc._jsc.sc().listenerBus(), "no JVM", "listenerBus")
+refused(lambda: sc._jvm.org.apache.hadoop.io.Text(), "no JVM", "org.apache.hadoop")
 assert SparkContext.getOrCreate() is sc
 print("all promises kept")

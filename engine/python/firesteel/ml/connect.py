@@ -1,21 +1,29 @@
-"""What scripts for classic Spark expect of pyspark.ml, and its client for Spark Connect lacks."""
+"""What scripts for classic Spark expect of pyspark.ml, and the client of Spark Connect 4 lacks."""
 
 from __future__ import annotations
 
 import collections
 import contextlib
+import contextvars
 import functools
 import inspect
 import sys
 from typing import Any
 
+from pyspark.sql.connect import proto
+
+from firesteel.binding import own_session
 from firesteel.imports import on_import
+from firesteel.patching import wrap
+
+# The object whose method is being sent.
+_called: contextvars.ContextVar[Any] = contextvars.ContextVar("called")
 
 
 def install() -> None:
     on_import("pyspark.ml.util", _load_util)
     on_import("pyspark.ml.wrapper", _load_wrapper)
-    on_import("pyspark.ml.feature", _load_features)
+    on_import("pyspark.ml.connect.util", _load_calls)
 
 
 def _load_wrapper(load: Any, module: Any) -> None:
@@ -27,7 +35,8 @@ def _load_wrapper(load: Any, module: Any) -> None:
 def _load_util(load: Any, module: Any) -> None:
     load(module)
     plain = module.try_remote_attribute_relation
-    module.try_remote_attribute_relation = lambda method: _by_position(plain(method))
+    module.try_remote_attribute_relation = lambda method: _by_position(_noting_model(plain(method)))
+    wrap(module, "try_remote_call", lambda decorate, method: _noting_model(decorate(method)))
     module.try_remote_del = _unless_finalizing(module.try_remote_del)
     if hasattr(module, "RemoteModelRef"):
         _release_later(module)
@@ -69,14 +78,31 @@ def _by_position(method: Any) -> Any:
     return positional
 
 
-def _load_features(load: Any, module: Any) -> None:
+def _noting_model(method: Any) -> Any:
+    @functools.wraps(method)
+    def call(self: Any, *args: Any, **kwargs: Any) -> Any:
+        token = _called.set(self)
+        try:
+            return method(self, *args, **kwargs)
+        finally:
+            _called.reset(token)
+
+    return call
+
+
+def _load_calls(load: Any, module: Any) -> None:
     load(module)
-    module.HashingTF.indexOf = _index_of
+    wrap(module, "_extract_id_methods", _with_params)
 
 
-def _index_of(self: Any, term: Any) -> int:
-    from pyspark.sql import SparkSession
+def _with_params(plain: Any, identifier: str) -> Any:
+    """The client sends a model's parameters only with `transform`, so `predict` would miss a new threshold."""
+    from pyspark.ml.connect.serialize import serialize
+    from pyspark.ml.wrapper import JavaModel
 
-    terms = SparkSession.active().createDataFrame([([term],)], ["terms"])
-    hashed = self.transform(terms, {self.inputCol: "terms", self.outputCol: "counts"})
-    return int(hashed.first().counts.indices[0])
+    methods, reference = plain(identifier)
+    model, session = _called.get(None), own_session()
+    if session is not None and isinstance(model, JavaModel) and str(model._java_obj) == identifier:
+        pairs = [part for param, value in model._paramMap.items() for part in (param.name, value)]
+        methods.insert(0, proto.Fetch.Method(method="withParams", args=serialize(session.client, *pairs)))
+    return methods, reference

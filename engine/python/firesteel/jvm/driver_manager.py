@@ -11,18 +11,13 @@ from typing import Any
 
 from pyspark.errors import PySparkException
 
+from firesteel import protocol
+
 # A question mark in a string, a quoted name or a comment is no parameter.
 QUOTED = r"""|"[^"]*"|`[^`]*`|--[^\n]*|/\*.*?\*/|\?\??"""
 ESCAPED_STRING = r"'(?:[^'\\]|\\.)*'"
 POSTGRES_TOKEN = re.compile(rf"\b[eE]{ESCAPED_STRING}|'[^']*'|(\$\w*\$).*?\1" + QUOTED, re.DOTALL)
 MYSQL_TOKEN = re.compile(rf"{ESCAPED_STRING}|#[^\n]*" + QUOTED, re.DOTALL)
-
-
-class Properties(dict[str, str]):
-    """`java.util.Properties`"""
-
-    setProperty = put = dict.__setitem__
-    getProperty = dict.get
 
 
 class Connection:
@@ -40,15 +35,7 @@ class Connection:
         self._send("open", {"url": url, **{key: value for key, value in login.items() if value is not None}})
 
     def _send(self, name: str, options: dict[str, str]) -> Any:
-        import pyarrow as pa
-        from pyspark.sql.connect import proto
-
-        external = proto.ExecuteExternalCommand(
-            runner="jdbc", command=name, options={**options, "connection id": self._id}
-        )
-        _, properties, _ = self._client.execute_command(proto.Command(execute_external_command=external))
-        rows = pa.ipc.open_stream(properties["sql_command_result"].local_relation.data).read_all()
-        return json.loads(rows[0][0].as_py())
+        return protocol.execute_external(self._client, "jdbc", name, {**options, "connection id": self._id})
 
     def _execute(self, statement: str) -> None:
         self._send("run", {"parts": json.dumps([statement])})

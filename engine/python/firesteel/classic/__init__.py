@@ -1,0 +1,10 @@
+"""Makes the client of Spark Connect look and behave as classic PySpark does. README.md in `engine/python` has the map."""
+
+from firesteel.classic import classes, column, dataframe, errors, local_data, session
+
+
+def install() -> None:
+    for part in (session, dataframe, column, local_data, errors):
+        part.install()
+    # Last, because the others take methods from the classic classes.
+    classes.install()

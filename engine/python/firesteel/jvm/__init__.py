@@ -1,0 +1,50 @@
+"""What scripts reach into the JVM for, done in Python. The parts load when a script first uses them."""
+
+from __future__ import annotations
+
+import importlib
+from typing import Any
+
+from firesteel.imports import on_import
+from firesteel.jvm.objects import no_jvm
+
+
+def install() -> None:
+    from pyspark.sql.connect.column import Column
+    from pyspark.sql.connect.dataframe import DataFrame
+    from pyspark.sql.connect.session import SparkSession
+
+    DataFrame._jdf = _Handle("Dataset")
+    Column._jc = _Handle("JavaColumn")
+    SparkSession._jsparkSession = _Handle("JavaSession")
+    SparkSession._jconf = _Handle("SqlConf")
+    on_import("delta.tables", _load_delta)
+    on_import("pyspark.streaming.context", _load_dstreams)
+
+
+class _Handle:
+    """Unlike a property, it lets a subclass or a test assign its own."""
+
+    def __init__(self, class_name: str) -> None:
+        self._class_name = class_name
+
+    def __get__(self, instance: Any, owner: Any = None) -> Any:
+        if instance is None:
+            return self
+        return getattr(importlib.import_module("firesteel.jvm.sql"), self._class_name)(instance)
+
+
+def _load_delta(load: Any, module: Any) -> None:
+    """With a driver of our own, delta-spark 4 keeps to its classic classes, as 3 always does."""
+    from firesteel.binding import own_session
+
+    load(module)
+    module.is_remote = lambda: own_session() is None
+
+
+def _load_dstreams(load: Any, module: Any) -> None:
+    def refuse() -> None:
+        raise no_jvm("StreamingContext")
+
+    load(module)
+    module.StreamingContext._ensure_initialized = staticmethod(refuse)

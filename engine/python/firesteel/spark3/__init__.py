@@ -1,0 +1,60 @@
+"""Gives PySpark 3.5 what the rest of this package expects of 4.0, and mends its client of Spark Connect.
+
+This file is for scripts and executors alike. The others need gRPC.
+"""
+
+from __future__ import annotations
+
+import importlib.util
+import sys
+from types import ModuleType
+from typing import Any
+
+from firesteel.imports import on_import
+from firesteel.patching import rebind, wrap
+
+KEYWORDS = {"errorClass": "error_class", "messageParameters": "message_parameters"}
+
+
+def before_pyspark() -> None:
+    on_import("pyspark.sql.utils", _load_utils)
+    on_import("pyspark.sql.connect.utils", _load_connect_utils)
+
+
+def _load_utils(load: Any, module: Any) -> None:
+    load(module)
+    module.is_remote = lambda: True
+
+
+def _load_connect_utils(load: Any, module: Any) -> None:
+    """The check imports distutils, which is slow, and gone from Python 3.12."""
+    load(module)
+    module.check_dependencies = lambda name: None
+
+
+def after_pyspark() -> None:
+    from pyspark.errors import PySparkException
+
+    wrap(PySparkException, "__init__", _with_keywords_of_spark_4)
+    if importlib.util.find_spec("grpc") is None:
+        # An executor needs only the conversions of values, which import the messages and do not use them.
+        sys.modules["pyspark.sql.connect.proto"] = messages = ModuleType("pyspark.sql.connect.proto")
+        vars(messages)["StorageLevel"] = None
+    sys.modules["pyspark.sql.conversion"] = importlib.import_module("pyspark.sql.connect.conversion")
+
+
+def _with_keywords_of_spark_4(plain: Any, *args: Any, **kwargs: Any) -> None:
+    plain(*args, **{KEYWORDS.get(name, name): value for name, value in kwargs.items()})
+
+
+def replace_core_classes() -> None:
+    """3.5 imports its own `SparkContext` and `RDD` everywhere, so `names.py` cannot offer ours in their place."""
+    from firesteel import names
+
+    replacements = {}
+    for module, offered in names.MODULES.items():
+        theirs = vars(sys.modules[f"pyspark.{module}"])
+        for name, place in offered.items():
+            if place.startswith("firesteel.") and name in theirs:
+                replacements[theirs[name]] = getattr(importlib.import_module(place), name)
+    rebind(replacements)
