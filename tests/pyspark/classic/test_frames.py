@@ -147,13 +147,12 @@ def test_errors_have_the_words_that_scripts_look_for(spark, path):
 
 if pyspark.__version__ < "4":
 
-    @pytest.mark.parametrize(("format_name", "parent"), [("parquet", "/shop.db"), ("delta", "")])
-    def test_a_relative_path_of_a_table_is_in_the_warehouse(spark, format_name, parent):
-        spark.sql("CREATE DATABASE IF NOT EXISTS shop")
-        spark.range(4).write.saveAsTable(f"shop.of_{format_name}", format_name, path="some/where")
+    def test_a_relative_path_of_a_table_starts_from_its_database(spark):
+        spark.sql("CREATE DATABASE shop")
+        spark.range(4).write.saveAsTable("shop.numbers", path="some/where")
 
-        warehouse = spark.catalog.getDatabase("default").locationUri
-        assert spark.read.load(f"{warehouse}{parent}/some/where", format_name).count() == 4
+        database = spark.catalog.getDatabase("shop").locationUri
+        assert spark.read.parquet(f"{database}/some/where").count() == 4
 
 
 def test_local_values_are_converted_as_in_java(spark):

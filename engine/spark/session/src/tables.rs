@@ -215,7 +215,8 @@ impl StatementContext<'_> {
         std::path::absolute(local).map(|path| path.display().to_string()).map_err(invalid)
     }
 
-    /// In Spark a table's relative path starts from its database, and that of a Delta table from the warehouse.
+    /// In Spark a table's relative path starts from its database. That of a Delta table starts from the warehouse
+    /// up to 3.5.2, and later from the working directory.
     /// Scripts for PySpark 4 have had the working directory since the first release, and keep it.
     pub(crate) fn qualify_location(&self, new: &mut TableDefinition) -> Result<(), Condition> {
         if !self.functions.conf.is_spark_3() || self.connectors().of_path(&new.name).is_some() {
@@ -223,10 +224,12 @@ impl StatementContext<'_> {
         }
 
         let connector = self.connector_of_new(new)?.name();
-        let is_delta = connector == "delta";
+        let is_early_delta = connector == "delta"
+            && matches!(self.functions.conf.spark_version(), "3.5.0" | "3.5.1" | "3.5.2");
         // Spark infers the columns of plain files from the working directory, too.
         let has_columns = new.schema.is_some() || new.query.is_some();
-        let applies = is_delta || has_columns && connector == self.connectors().of_format("parquet").name();
+        let applies =
+            is_early_delta || has_columns && connector == self.connectors().of_format("parquet").name();
         let path = new.location.as_mut().or(new.options.get_mut("path"));
         let Some(path) =
             path.filter(|path| applies && !path.is_empty() && !path.starts_with('/') && !path.contains(':'))
@@ -235,7 +238,7 @@ impl StatementContext<'_> {
         };
 
         let name = self.qualify(&new.name)?;
-        let database = if is_delta { "default".to_owned() } else { name.database };
+        let database = if is_early_delta { "default".to_owned() } else { name.database };
         if let Some(base) = self.database(&[name.catalog.name().to_owned(), database])?.1.location {
             *path = format!("{}/{path}", base.trim_end_matches('/'));
         }
