@@ -5,6 +5,7 @@ use datafusion::arrow::datatypes::{DataType, FieldRef};
 use datafusion::error::Result;
 use datafusion::logical_expr::function::{AccumulatorArgs, StateFieldsArgs};
 use datafusion::logical_expr::{Accumulator, AggregateUDF, AggregateUDFImpl, ReversedUDAF, Signature};
+use std::fmt;
 use std::sync::Arc;
 
 /// `None` if reversing the function does no harm.
@@ -15,8 +16,15 @@ pub(super) fn forward_only(function: &Arc<AggregateUDF>) -> Option<Arc<Aggregate
 }
 
 /// It lacks `reverse_expr`. Executors find the original by its name.
-#[derive(Debug, PartialEq, Eq, Hash)]
+#[derive(PartialEq, Eq, Hash)]
 struct ForwardOnly(Arc<AggregateUDF>);
+
+/// It restricts only the planner, so a plan shows the function that executors run.
+impl fmt::Debug for ForwardOnly {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.inner().fmt(formatter)
+    }
+}
 
 impl AggregateUDFImpl for ForwardOnly {
     fn name(&self) -> &str {
