@@ -5,7 +5,7 @@ use super::private_files;
 use crate::client;
 use crate::driver::Attached;
 use crate::registry::registry;
-use crate::sql::cache::CachedTable;
+use crate::sql::cache::{CachedTable, OwnedTable};
 use datafusion::catalog::TableProvider;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::{SendableRecordBatchStream, SessionStateBuilder};
@@ -349,17 +349,11 @@ impl EngineSession for OnExecutors {
     }
 }
 
-struct Cached(CachedTable);
+struct Cached(Arc<OwnedTable>);
 
 impl Cache for Cached {
     fn table(&self) -> Arc<dyn TableProvider> {
-        Arc::new(self.0.clone())
-    }
-}
-
-impl Drop for Cached {
-    fn drop(&mut self) {
-        self.0.retire();
+        Arc::new(self.0.0.clone())
     }
 }
 

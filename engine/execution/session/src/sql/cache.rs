@@ -29,7 +29,7 @@ use firesteel_macros::outline_futures;
 use firesteel_runtime::panics::lock;
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 
 /// How often one statement may find a cached table lost and have it made again.
 const RECOMPUTATIONS_MAX: u32 = 4;
@@ -106,6 +106,19 @@ struct Inner {
     rows: Mutex<Rows>,
     /// Held while the rows are made: several statements may need them at once.
     making: tokio::sync::Mutex<()>,
+    owner: Weak<OwnedTable>,
+    /// What the query reads, until its rows are made. Else a chain of lazy checkpoints would be computed from its start.
+    inputs: Mutex<Vec<Arc<OwnedTable>>>,
+}
+
+/// A table that is cached as long as this lives.
+#[derive(Debug)]
+pub struct OwnedTable(pub CachedTable);
+
+impl Drop for OwnedTable {
+    fn drop(&mut self) {
+        self.0.retire();
+    }
 }
 
 #[derive(Debug, Clone, Default)]
@@ -120,14 +133,16 @@ enum Rows {
 
 impl CachedTable {
     /// The rows of a query, in no catalog: made when a plan that scans them first runs.
-    pub fn of(name: &str, query: LogicalPlan, maker: &SessionContext) -> DfResult<Self> {
+    pub fn of(name: &str, query: LogicalPlan, maker: &SessionContext) -> DfResult<Arc<OwnedTable>> {
         // Planning may choose views for text; the table has the types that it promises.
         let promised = query.schema().iter().map(|(table, field)| {
             cast(Expr::from((table, field)), field.data_type().clone()).alias(format!("{}'", field.name()))
         });
         let query = LogicalPlanBuilder::from(query.clone()).project(promised)?.build()?;
         let name = TableReference::bare(name);
-        Ok(Self(Arc::new(Inner {
+        let inputs = read_by(&query)?.iter().filter_map(|table| table.0.owner.upgrade()).collect();
+
+        let inner = |owner: &Weak<OwnedTable>| Inner {
             key: Resolve::new(maker).of(&name),
             name,
             original: Arc::new(ViewTable::new(query.clone(), None)),
@@ -136,7 +151,10 @@ impl CachedTable {
             maker: Some(maker.state()),
             rows: Mutex::default(),
             making: tokio::sync::Mutex::default(),
-        })))
+            owner: Weak::clone(owner),
+            inputs: Mutex::new(inputs),
+        };
+        Ok(Arc::new_cyclic(|owner| OwnedTable(Self(Arc::new(inner(owner))))))
     }
 
     fn kept(&self) -> Option<Arc<dyn KeptResult>> {
@@ -159,8 +177,9 @@ impl CachedTable {
     }
 
     /// Drops the rows for good. Plans that still scan the table compute them.
-    pub fn retire(&self) {
+    fn retire(&self) {
         *lock(&self.0.rows) = Rows::Retired;
+        lock(&self.0.inputs).clear();
     }
 
     fn is_filled(&self) -> bool {
@@ -355,6 +374,7 @@ async fn make<B: Backend>(
         }
     };
     *lock(&table.0.rows) = Rows::Kept(kept.result);
+    lock(&table.0.inputs).clear();
     Ok(Some((kept.rows, kept.bytes)))
 }
 
@@ -455,8 +475,18 @@ impl CachedTables {
         let sources = sources(&query, &Resolve::new(ctx))?;
         let (name, key, rows) = (name.clone(), resolved.clone(), Mutex::default());
         let making = tokio::sync::Mutex::default();
-        let table =
-            CachedTable(Arc::new(Inner { name, key, original, query, sources, maker: None, rows, making }));
+        let table = CachedTable(Arc::new(Inner {
+            name,
+            key,
+            original,
+            query,
+            sources,
+            maker: None,
+            rows,
+            making,
+            owner: Weak::new(),
+            inputs: Mutex::default(),
+        }));
         replace(ctx, &resolved, Arc::new(table.clone()))?;
         lock(&self.tables).insert(resolved, table.clone());
         Ok(table)
