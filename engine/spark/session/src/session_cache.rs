@@ -8,6 +8,7 @@ use crate::errors::of_engine;
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
 use firesteel_sources::catalog::TableMetadata;
+use firesteel_spark_files::address_of;
 use firesteel_spark_plans::{Rows, is_small};
 use firesteel_spark_tree::{Condition, Node, Relation};
 use std::collections::{BTreeMap, VecDeque};
@@ -100,6 +101,15 @@ impl SessionCache {
                 && let Some(binding) = binding.upgrade()
             {
                 binding.refresh(&is_touched);
+
+                // The files of the cached rows say nothing of a table or a directory that had none.
+                let is_stale = binding.depends_on(|inputs| {
+                    let tables = inputs.tables.values().filter_map(|bound| bound.table.files());
+                    let mut addresses = tables.filter_map(|files| address_of(&files.location).ok());
+                    addresses.any(|address| is_below(&address))
+                        || inputs.reads.iter().any(|read| read.files.is_empty())
+                });
+                cached.rows.take_if(|_| is_stale);
             }
             cached.rows.take_if(|(_, files)| match subject {
                 Subject::DataFrame(_) => files.iter().any(is_below),
@@ -113,6 +123,17 @@ impl SessionCache {
     pub fn refresh(&mut self, subject: &Subject) {
         self.reads.clear();
         self.cached.entry(subject.clone()).and_modify(|cached| cached.rows = None);
+
+        for cached in self.cached.values_mut() {
+            if let Origin::Query(binding) = &cached.origin
+                && let Some(binding) = binding.upgrade()
+                && binding.depends_on(|inputs| {
+                    inputs.tables.values().any(|bound| bound.table.subject() == *subject)
+                })
+            {
+                cached.rows = None;
+            }
+        }
     }
 
     pub fn persist(&mut self, subject: Subject, level: StorageLevel) {

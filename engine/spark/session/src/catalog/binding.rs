@@ -133,15 +133,24 @@ impl Binding {
 
     /// Makes the reads below it whose files `is_affected` picks list them again.
     pub fn refresh(self: &Arc<Self>, is_affected: &dyn Fn(&[String]) -> bool) {
+        self.visit(|inputs| {
+            inputs.reads.iter_mut().filter(|read| is_affected(&read.files)).for_each(|read| read.conf = None);
+        });
+    }
+
+    /// Whether this holds for its own inputs, or for those of a query below it.
+    pub fn depends_on(self: &Arc<Self>, is_it: impl Fn(&Inputs) -> bool) -> bool {
+        let mut found = false;
+        self.visit(|inputs| found |= is_it(inputs));
+        found
+    }
+
+    fn visit(self: &Arc<Self>, mut each: impl FnMut(&mut Inputs)) {
         let (mut waiting, mut seen) = (vec![Arc::clone(self)], BTreeSet::new());
         while let Some(binding) = waiting.pop() {
             if seen.insert(binding.id) {
                 let mut inputs = binding.inputs();
-                inputs
-                    .reads
-                    .iter_mut()
-                    .filter(|read| is_affected(&read.files))
-                    .for_each(|read| read.conf = None);
+                each(&mut inputs);
                 waiting.extend(inputs.bindings().cloned());
             }
         }
