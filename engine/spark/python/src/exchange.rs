@@ -2,7 +2,7 @@
 
 use crate::channel::{self, Frames, Incoming};
 use crate::fork_server::{ForkServer, lock};
-use crate::pool::{Lease, Pool, Worker};
+use crate::pool::{Lease, Pool, RowStream, Worker};
 use crate::work::{Column, Flow, Work};
 use crate::{failure, rounds};
 use arrow::array::{Array, ArrayRef, RecordBatch, RecordBatchOptions};
@@ -54,12 +54,11 @@ impl<E: Into<DataFusionError>> From<E> for Stop {
 
 pub struct Exchange {
     work: Arc<Work>,
+    /// Dropped before the lease, which then ends the processes that have grown.
+    stream: Arc<RowStream>,
     lease: Lease,
     /// By which workers know the function. Each partition has its own copy of what that has closed over, as each task has in Spark.
     function: u64,
-    partition: usize,
-    /// The stage and the attempt, where the query runs in stages.
-    task: Option<String>,
     updates: Option<Arc<AccumulatorUpdates>>,
     sends: Vec<usize>,
     keys: Vec<usize>,
@@ -93,8 +92,7 @@ impl Exchange {
         Ok(Self {
             lease: pool.lease(context.memory_pool()),
             function: FUNCTIONS.fetch_add(1, Ordering::Relaxed),
-            partition,
-            task: context.task_id(),
+            stream: Arc::new(RowStream { task: context.task_id(), partition }),
             updates: config.get_extension(),
             sends: places(&work.sends)?,
             keys: places(&work.keys)?,
@@ -165,7 +163,9 @@ impl Exchange {
         // Python starts while the first rows are made.
         let (server, first) = tokio::try_join!(self.lease.0.server(&self.work), input.try_next())?;
         // A function may make rows out of none, but a partition that the script knows nothing of has to stay silent.
-        if first.is_none() && (self.work.flow == Flow::Rows || !self.keys.is_empty() || self.partition > 0) {
+        if first.is_none()
+            && (self.work.flow == Flow::Rows || !self.keys.is_empty() || self.stream.partition > 0)
+        {
             return Ok(());
         }
         let ((mut worker, frames), waiting) = (self.begin(&server).await?, Mutex::default());
@@ -184,9 +184,15 @@ impl Exchange {
 
     /// A worker, and the frames with which its run begins.
     async fn begin(&self, server: &Arc<ForkServer>) -> Result<(Worker, Frames)> {
-        let mut worker = self.lease.0.take(server, self.function).await?;
+        // A function of an iterator keeps its process to the end, so it takes none that is reserved.
+        let stream = (self.work.flow == Flow::Batches).then_some(&*self.stream);
+        let mut worker = self.lease.0.take(server, self.function, stream).await?;
         let mut frames = Frames::default();
         if worker.learns(self.function) {
+            if self.work.flow == Flow::Batches && !self.work.is_pure {
+                worker.reserve_for(&self.stream);
+            }
+
             let Work { call, environment, sends, makes, name, .. } = &*self.work;
             let definition = json!({
                 "key": self.function, "name": name, "call": call, "environment": environment, "sends": sends, "makes": makes,
@@ -195,7 +201,7 @@ impl Exchange {
             frames.put(channel::COMMAND, &self.work.command);
         }
         let is_round = self.work.flow == Flow::Batches;
-        let run = json!({"key": self.function, "partition": self.partition, "task": self.task, "is_round": is_round});
+        let run = json!({"key": self.function, "partition": self.stream.partition, "task": self.stream.task, "is_round": is_round});
         frames.put(channel::RUN, run.to_string().as_bytes());
         Ok((worker, frames))
     }

@@ -10,7 +10,7 @@ use datafusion::error::Result;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryLimit, MemoryPool};
 use std::collections::VecDeque;
 use std::path::Path;
-use std::sync::{Arc, Condvar, Mutex, Once, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, Once, PoisonError, Weak};
 use std::time::{Duration, Instant};
 use tokio::net::unix::OwnedWriteHalf;
 
@@ -29,9 +29,29 @@ pub(crate) struct Worker {
     pub from: Incoming,
     pub to: OwnedWriteHalf,
     functions: VecDeque<u64>,
+    reserved: Vec<Weak<RowStream>>,
+}
+
+/// The rows that pass through a chain of functions, one round after the other.
+#[derive(PartialEq, Eq)]
+pub(crate) struct RowStream {
+    /// The stage and the attempt, where the query runs in stages.
+    pub task: Option<String>,
+    pub partition: usize,
 }
 
 impl Worker {
+    /// In another process, a function's counter or seeded generator would start again.
+    pub(crate) fn reserve_for(&mut self, stream: &Arc<RowStream>) {
+        self.reserved.retain(|other| other.strong_count() > 0);
+        self.reserved.push(Arc::downgrade(stream));
+    }
+
+    /// `None`: for anybody.
+    fn is_free_for(&self, stream: Option<&RowStream>) -> bool {
+        self.reserved.iter().filter_map(Weak::upgrade).all(|other| Some(&*other) == stream)
+    }
+
     /// Whether the function has to be sent. From now on the worker counts as having it.
     pub fn learns(&mut self, function: u64) -> bool {
         if self.functions.contains(&function) {
@@ -72,7 +92,7 @@ impl Drop for Lease {
     fn drop(&mut self) {
         let mut state = lock(&self.0.state);
         state.users -= 1;
-        state.idle.retain(|(_, worker)| !worker.has_grown(&self.0.host));
+        state.idle.retain(|(_, worker)| !worker.has_grown(&self.0.host) || !worker.is_free_for(None));
     }
 }
 
@@ -104,7 +124,7 @@ impl Pool {
         let executor = Gauge::of(Path::new("/proc/self"));
         loop {
             let mut state = lock(&self.state);
-            state.idle.retain(|(since, _)| since.elapsed() < IDLE_MAX);
+            state.idle.retain(|(since, worker)| since.elapsed() < IDLE_MAX || !worker.is_free_for(None));
             if state.users == 0 {
                 reserved.free();
                 drop(self.is_used.wait_timeout(state, LOOK_IDLE).unwrap_or_else(PoisonError::into_inner));
@@ -151,12 +171,19 @@ impl Pool {
     }
 
     /// An idle worker, one that knows the function if there is one; else a new one.
-    pub(crate) async fn take(&self, server: &Arc<ForkServer>, function: u64) -> Result<Worker> {
+    pub(crate) async fn take(
+        &self,
+        server: &Arc<ForkServer>,
+        function: u64,
+        stream: Option<&RowStream>,
+    ) -> Result<Worker> {
         {
             let idle = &mut lock(&self.state).idle;
             idle.retain(|(_, Worker { process, .. })| process.end.borrow().is_none() && !process.is_killed());
-            let suited =
-                idle.iter().enumerate().filter(|(_, (_, worker))| Arc::ptr_eq(&worker.server, server));
+            let suited = idle
+                .iter()
+                .enumerate()
+                .filter(|(_, (_, worker))| Arc::ptr_eq(&worker.server, server) && worker.is_free_for(stream));
             if let Some((at, _)) = suited.max_by_key(|(_, (_, worker))| worker.functions.contains(&function))
             {
                 return Ok(idle.remove(at).1);
@@ -165,7 +192,14 @@ impl Pool {
         let forked = server.fork().await.and_then(|(socket, process)| Ok((channel::open(socket)?, process)));
         let ((from, to), process) =
             forked.map_err(|error| exec_datafusion_err!("no Python process could be forked: {error}"))?;
-        Ok(Worker { server: Arc::clone(server), process, from, to, functions: VecDeque::new() })
+        Ok(Worker {
+            server: Arc::clone(server),
+            process,
+            from,
+            to,
+            functions: VecDeque::new(),
+            reserved: Vec::new(),
+        })
     }
 
     /// For a worker that has said its last word about a run. Any other is dropped, and so killed.
