@@ -96,6 +96,8 @@ pub struct Assignment<'a> {
     pub columns: &'a [Field],
     /// Whether the fields of structs are matched by name, not by position.
     pub by_name: bool,
+    /// Whether the policy `ANSI` takes all that `CAST` does, as in Delta Lake.
+    pub casts_any_type: bool,
 }
 
 impl Resolved {
@@ -152,7 +154,7 @@ struct Rules<'a> {
 
 impl<'a> Rules<'a> {
     fn padding(columns: &'a [Field]) -> Self {
-        let assignment = Assignment { table: "", columns, by_name: false };
+        let assignment = Assignment { table: "", columns, by_name: false, casts_any_type: false };
         Self {
             assignment,
             policy: StorePolicy::Legacy,
@@ -160,6 +162,10 @@ impl<'a> Rules<'a> {
             checks_lengths: false,
             checks_nulls: false,
         }
+    }
+
+    fn allows(&self, from: &DataType, to: &DataType) -> bool {
+        (self.assignment.casts_any_type && self.policy == StorePolicy::Ansi) || self.policy.allows(from, to)
     }
 
     fn incompatible(&self, kind: &str, path: &[&str], why: &str) -> Fault {
@@ -230,7 +236,7 @@ impl Resolver<'_> {
                 self.fit_each("transform_keys", map, &[parts[0], (&now, true)], (0, key), path, rules)?
                     .or(values)
             }
-            (from, to) if !rules.policy.allows(from, to) => {
+            (from, to) if !rules.allows(from, to) => {
                 let (from, to) = (format!("\"{}\"", from.sql()), format!("\"{}\"", to.sql()));
                 let why = format!("{from} does not safely become {to}; CAST the value");
                 return Err(rules

@@ -12,8 +12,11 @@ impl StatementContext<'_> {
     /// The rows of a write, with the table's columns and types.
     pub fn assigned_rows(&self, request: &WriteRequest, table: &Table) -> Result<Resolved, Condition> {
         let rows = self.resolve(&self.in_table_order(request, table)?)?;
-        let assignment =
-            Assignment { table: &table.name, columns: &table.schema, by_name: request.is_by_name() };
+        let by_name = request.is_by_name();
+        let connector = table.files().map(|files| self.connectors().of_format(&files.format));
+        let casts_any_type = !by_name && connector.is_some_and(|own| own.capabilities().inserts_any_type);
+
+        let assignment = Assignment { table: &table.name, columns: &table.schema, by_name, casts_any_type };
         rows.assigned(assignment, &Names::of(self), &self.functions)
     }
 

@@ -66,7 +66,12 @@ impl Connector for DeltaConnector {
     }
 
     fn capabilities(&self) -> Capabilities {
-        Capabilities { is_versioned: true, truncates_dynamically: true, ..Capabilities::default() }
+        Capabilities {
+            is_versioned: true,
+            truncates_dynamically: true,
+            inserts_any_type: true,
+            ..Capabilities::default()
+        }
     }
 
     fn read(&self, names: &Names<'_>, request: &ReadRequest<'_>) -> Result<Rows, Condition> {

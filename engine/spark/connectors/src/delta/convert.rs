@@ -59,7 +59,12 @@ fn convert_table(cx: &StatementContext<'_>, name: &[String], table: &Table) -> R
         FORMAT.clone_into(&mut files.format);
         files.options.clear();
     }
+    entry.properties.retain(|key, _| !belongs_in_log(key));
     cx.store(&cx.qualify(name)?, &entry, true)
+}
+
+fn belongs_in_log(property: &str) -> bool {
+    !property.starts_with("firesteel.")
 }
 
 fn write_log(
@@ -102,7 +107,14 @@ fn write_log(
         }
     };
     let partition_by = Vec::from_iter(partitions.iter().map(|column| column.name.clone()));
+    let mut kept = table.and_then(Table::metadata).map(|entry| entry.properties.clone()).unwrap_or_default();
+    kept.retain(|key, _| belongs_in_log(key));
+    if kept.keys().any(|key| key.starts_with(properties::CONSTRAINTS)) {
+        return Err(Condition::unsupported("converting with constraints").instead("ALTER TABLE afterwards"));
+    }
+
     let write = DeltaWrite {
+        properties: kept,
         comment: table.and_then(|table| table.comment.clone()),
         ..DeltaWrite::new(WriteMode::ErrorIfExists, &partition_by, &no_options)
     };

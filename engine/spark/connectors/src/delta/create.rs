@@ -35,6 +35,10 @@ pub fn create_delta_table(
         _ => {}
     }
     let original = Original::of(cx, &mut new)?;
+    // Such a table gets its columns from a write with `mergeSchema`.
+    if new.query.is_none() && new.location.is_none() && by_path.is_none() && old.is_none() {
+        new.schema.get_or_insert(DataType::Struct(Vec::new()));
+    }
     let input = new.query.take().map(|query| cx.resolve(&query)).transpose()?;
     let own = old
         .as_ref()
@@ -201,7 +205,12 @@ pub(super) fn define(
     }
 
     check_no_secrets(&metadata)?;
-    schema::set_columns(&mut metadata, columns, PhysicalNames::Random)?;
+    match columns {
+        [] if write.operation == "CREATE TABLE" => {
+            metadata.schema_string = DataType::Struct(Vec::new()).json()
+        }
+        _ => schema::set_columns(&mut metadata, columns, PhysicalNames::Random)?,
+    }
     check_constraints_resolve(cx, &metadata)?;
     generated::check_definitions(cx, columns, &metadata.partition_columns)?;
     transaction.set_definition(metadata.definition()?)?;

@@ -74,7 +74,12 @@ pub fn insert(cx: &StatementContext<'_>, table: &Table, mut request: WriteReques
         .zip(&columns)
         .map(|(from, to)| (from.data_type.sql(), to.data_type.sql()))
         .collect();
-    let assignment = Assignment { table: &table.name, columns: &columns, by_name: request.is_by_name() };
+    let assignment = Assignment {
+        table: &table.name,
+        columns: &columns,
+        by_name: request.is_by_name(),
+        casts_any_type: false,
+    };
     let input = input.assigned(assignment, &Names::of(cx), &cx.functions)?;
 
     request.partition_by.clone_from(partition_by);

@@ -72,7 +72,11 @@ pub fn with_checked_nulls(
     let mut conf = cx.functions.conf.all().clone();
     conf.insert("spark.sql.fileSource.insert.enforceNotNull".to_owned(), "true".to_owned());
     let session = functions::Session { conf: SqlConf::new(conf), ..cx.functions.clone() };
-    rows.assigned(Assignment { table, columns, by_name: false }, &Names::of(cx), &session)
+    rows.assigned(
+        Assignment { table, columns, by_name: false, casts_any_type: false },
+        &Names::of(cx),
+        &session,
+    )
 }
 
 /// Replaces columns by these named values.

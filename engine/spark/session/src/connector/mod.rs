@@ -38,6 +38,8 @@ pub struct Capabilities {
     pub overwrite_mode_option: Option<&'static str>,
     /// Whether `partitionOverwriteMode` also narrows `writeTo(…).overwrite(lit(True))`.
     pub truncates_dynamically: bool,
+    /// Whether an `INSERT` by position casts what is unsafe, such as a string to a date.
+    pub inserts_any_type: bool,
     /// A format that statements may name in the place of its own, to mean that of the data files.
     pub data_format: Option<&'static str>,
 }
