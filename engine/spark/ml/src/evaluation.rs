@@ -103,7 +103,8 @@ pub fn curve(frame: &Frame<'_>, label: &str, score: &str, weight: Expression, bi
         (scores, field) if is_vector(&field) => {
             kernel(&Kernel::OfVector(VectorKernel::Element(1)), vec![scores], DataType::Double)?
         }
-        _ => finite(frame, score)?,
+        // NaN and infinities have their places in the order.
+        _ => call("coalesce", [frame.number(score)?, finite(frame, score)?]),
     };
     let query = format!(
         "SELECT min(score) AS threshold, sum(positives), sum(negatives) FROM (

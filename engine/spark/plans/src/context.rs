@@ -64,10 +64,17 @@ pub struct Source {
     pub name: Vec<String>,
 }
 
+pub(crate) const LOCAL_SCAN: &str = "local";
+pub(crate) const VALUES_SCAN: &str = "values";
+pub(crate) const RANGE_SCAN: &str = "range";
+
 /// Rows that travel inside the plan. No two columns of `batch` are called alike.
 pub fn in_memory(batch: RecordBatch, schema: &[Field]) -> Result<Rows, Condition> {
-    let plan = MemTable::try_new(batch.schema(), vec![vec![batch]]).and_then(|table| {
-        LogicalPlanBuilder::scan("local", provider_as_source(Arc::new(table)), None)?.build()
-    });
+    memory_scan(LOCAL_SCAN, batch, schema)
+}
+
+pub(crate) fn memory_scan(name: &str, batch: RecordBatch, schema: &[Field]) -> Result<Rows, Condition> {
+    let plan = MemTable::try_new(batch.schema(), vec![vec![batch]])
+        .and_then(|table| LogicalPlanBuilder::scan(name, provider_as_source(Arc::new(table)), None)?.build());
     Rows::of(plan.map_err(crate::faults::Fault::from)?, schema)
 }

@@ -13,6 +13,8 @@ pub struct Nesting {
     pub enclosing_tables: usize,
     /// Whether the query runs once for each level of a recursion.
     pub is_recursive_term: bool,
+    /// Tells apart the branches of the `CASE`s around an expression. It is 0 where each row evaluates it.
+    pub branch: i32,
 }
 
 /// Of the `SELECT` whose expressions are being resolved.

@@ -3,7 +3,9 @@
 //! The order that the user has asked for comes first, and [positions](crate::position) break its ties.
 
 use crate::faults::Result;
-use crate::position::{self, Positioned, State, Tracer, densified, hash_of, index_among, single_key};
+use crate::position::{
+    self, JoinStrategy, Positioned, Side, State, Tracer, densified, hash_of, index_among, single_key,
+};
 use crate::rows::{Key, Rows};
 use crate::scope::{by_id, new_id};
 use crate::size::{FEW_BYTES, input_bytes, is_small, only_filters_a_database, only_reads};
@@ -11,6 +13,7 @@ use arrow::datatypes::DataType as Arrow;
 use datafusion::common::tree_node::TreeNode;
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, cast, lit};
 use firesteel_operators::{Numbering, PlansItself, ROW_BITS};
+use firesteel_spark_functions::arrow_type;
 use firesteel_spark_tree::SqlConf;
 use std::collections::HashSet;
 
@@ -66,11 +69,56 @@ impl Rows {
     /// Whether the query will be one task that gives the rows in their order.
     fn comes_in_order(&self, conf: &SqlConf) -> Result<bool> {
         let is_in_turn = match is_small(&self.plan, conf) {
-            true => !self.has_join()?,
+            true => !self.has_join()? && !self.has_shuffled_groups(conf)?,
             // The pieces of a cache are in no order.
             false => only_reads(&self.plan) && !position::reads_stored_positions(&self.plan)?,
         };
         Ok(self.order.is_empty() && is_in_turn)
+    }
+
+    fn has_shuffled_groups(&self, conf: &SqlConf) -> Result<bool> {
+        let groups = |node: &LogicalPlan| match node {
+            LogicalPlan::Aggregate(node) => Ok(!node.group_expr.is_empty()),
+            node => Ok(matches!(node, LogicalPlan::Distinct(_))),
+        };
+        Ok(position::follows_shuffle(&self.plan, conf) && self.plan.exists(groups)?)
+    }
+
+    /// Spark drops duplicates with a hash aggregate if the other columns allow it. Returns its order then.
+    pub(crate) fn order_of_hashed_duplicates(
+        &mut self,
+        keys: &[Expr],
+        conf: &SqlConf,
+    ) -> Result<Option<Vec<Key>>> {
+        let mut others = self.scope.columns.iter().filter(|column| !keys.contains(&by_id(&column.id)));
+        let is_hashed = others.all(|column| position::has_fixed_width(&arrow_type(&column.data_type)));
+        if !is_hashed
+            || !self.order.is_empty()
+            || !self.takes_any_step()
+            || !position::follows_shuffle(&self.plan, conf)
+        {
+            return Ok(None);
+        }
+
+        let rows = Tracer { conf, is_exact: false }.shuffled(&self.plan, &self.visible(), keys)?;
+        Ok(Some(self.adopt(rows)))
+    }
+
+    /// Whether the topmost join leaves the order of this side alone.
+    pub(crate) fn join_keeps_order_of(&self, streamed: Side, conf: &SqlConf) -> bool {
+        let mut plan = &self.plan;
+        while let [input] = plan.inputs()[..] {
+            plan = input;
+        }
+
+        match plan {
+            LogicalPlan::Join(join) if position::follows_shuffle(plan, conf) => {
+                position::join_strategy(join, conf).is_none_or(|strategy| {
+                    strategy == JoinStrategy::BroadcastHash { streamed, is_shuffled: false }
+                })
+            }
+            _ => true,
+        }
     }
 
     pub(crate) fn ends_in_aggregate(&self) -> bool {

@@ -6,6 +6,7 @@ use datafusion::logical_expr::Expr;
 use firesteel_spark_functions::{Session, Typed};
 use firesteel_spark_tree::{DataType, Expression, Field};
 use std::collections::{HashMap, HashSet};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -95,6 +96,16 @@ pub struct Frame {
     pub hidden: Vec<Arc<Column>>,
     /// Whether it is an input of the node that is being resolved.
     pub is_input: bool,
+}
+
+impl Frame {
+    /// In Spark, all queries of a temporary view have the very same columns.
+    pub fn of_temporary_view(name: &str, columns: &[Arc<Column>]) -> Self {
+        let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(name.to_lowercase());
+        // No DataFrame has a negative number.
+        let plan_id = hash.cast_signed() | i64::MIN;
+        Self { plan_id, columns: columns.into(), hidden: Vec::new(), is_input: false }
+    }
 }
 
 #[derive(Debug, Clone, Default)]

@@ -2,7 +2,7 @@
 
 use crate::Rows;
 use crate::resolve::Resolver;
-use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::datasource::{MemTable, source_as_provider};
 use datafusion::logical_expr::{LogicalPlan, TableScan};
 use firesteel_spark_tree::SqlConf;
@@ -13,6 +13,7 @@ pub(crate) const FEW_BYTES: usize = 4 << 20;
 
 /// From so many times a small input, a group or a sort may not fit into one task.
 const LARGE_FACTOR: usize = 8;
+const GUESSED_ROW_BYTES: usize = 32;
 
 /// Spark reads so much in one partition, however many cores it has.
 pub(crate) fn small_bytes(conf: &SqlConf) -> usize {
@@ -51,6 +52,37 @@ pub(crate) fn input_bytes(plan: &LogicalPlan) -> Option<usize> {
     sum
 }
 
+/// How many rows are read. Those of files may be a guess.
+pub(crate) fn input_rows(plan: &LogicalPlan) -> Option<usize> {
+    let LogicalPlan::TableScan(scan) = plan else {
+        return plan
+            .inputs()
+            .into_iter()
+            .try_fold(0, |sum: usize, input| sum.checked_add(input_rows(input)?));
+    };
+    if only_filters_a_database(plan) {
+        return None;
+    }
+
+    let table = source_as_provider(&scan.source).ok()?;
+    match (table.as_ref() as &dyn Any).downcast_ref::<MemTable>() {
+        Some(memory) => Some(memory.batches.first()?.try_read().ok()?.first()?.num_rows()),
+        None => table.statistics()?.num_rows.get_value().copied().or(Some(bytes(scan)? / GUESSED_ROW_BYTES)),
+    }
+}
+
+/// `None` if a step may give more rows than it reads. So may what a cache was made of.
+pub(crate) fn rows_max(plan: &LogicalPlan) -> Option<usize> {
+    let multiplies = |node: &LogicalPlan| {
+        Ok(match node {
+            LogicalPlan::Join(_) | LogicalPlan::Unnest(_) | LogicalPlan::RecursiveQuery(_) => true,
+            LogicalPlan::TableScan(scan) => bytes(scan) == Some(0),
+            _ => firesteel_operators::step_of(node).is_some_and(|step| !step.keeps_rows()),
+        })
+    };
+    input_rows(plan).filter(|_| matches!(plan.exists(multiplies), Ok(false)))
+}
+
 impl Resolver<'_> {
     pub fn is_small(&self, rows: &Rows) -> bool {
         is_small(&rows.plan, &self.session.conf)
@@ -70,8 +102,13 @@ fn bytes(scan: &TableScan) -> Option<usize> {
             let batches = memory.batches.first()?.try_read().ok()?;
             let batch = batches.first()?;
             // A plan is as small with the positions of its rows as without them.
-            let positions = batch.column_by_name(firesteel_operators::PARTITION_COLUMN);
-            Some(batch.get_array_memory_size() - positions.map_or(0, |column| column.get_array_memory_size()))
+            let columns = batch.schema_ref().fields().iter().zip(batch.columns());
+            let columns = columns.filter(|(field, _)| field.name() != firesteel_operators::PARTITION_COLUMN);
+            // The columns of a client's batch are slices of one buffer.
+            columns
+                .map(|(_, column)| column.to_data().get_slice_memory_size().ok())
+                .sum::<Option<usize>>()
+                .map(|sum| sum.max(1))
         }
         None => table.statistics()?.total_byte_size.get_value().copied(),
     }

@@ -24,6 +24,7 @@ use crate::text::{self, Format, TextReadOptions};
 use crate::typed::{self, Typed};
 use crate::{csv, excel, infer, instants, json, options};
 use datafusion::datasource::provider_as_source;
+use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, col};
 use datafusion::object_store::ObjectMeta;
 use firesteel_spark_functions::{RecordFormat, XmlSchema};
@@ -134,10 +135,16 @@ pub async fn read(
     if let Some(schema) = schema {
         schemas::check_types(schema, kind, false)?;
     }
-    if paths.is_empty() {
-        return Err(cannot_infer(kind));
-    }
-    read_found(files, kind, schema, options, find(files, schema, options, paths).await?).await
+    let found = match (paths, schema) {
+        ([], None) => return Err(cannot_infer(kind)),
+        ([], Some(_)) => Found {
+            store: ObjectStoreUrl::local_filesystem(),
+            files: Vec::new(),
+            partition_columns: Vec::new(),
+        },
+        _ => find(files, schema, options, paths).await?,
+    };
+    read_found(files, kind, schema, options, found).await
 }
 
 fn cannot_infer(kind: Kind) -> Condition {

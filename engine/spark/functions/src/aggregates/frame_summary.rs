@@ -25,10 +25,11 @@ pub(super) static FUNCTION: LazyLock<Arc<AggregateUDF>> =
 static NO_OPTIONS: LazyLock<Arc<ConfigOptions>> = LazyLock::new(Arc::default);
 
 /// They are part of an aggregate or cannot fail, so they may run for rows that a `CASE` skips.
-const KERNELS: [&str; 9] = [
+const KERNELS: [&str; 10] = [
     "list_or_empty",
     "array_distinct",
     "sort_array",
+    "in_hash_order",
     "size_of",
     "array_size",
     "percentile_of",

@@ -7,8 +7,10 @@ use crate::operators::logic::is_not_null;
 use crate::signature::{unexpected, wrong_count};
 use crate::types::{DAY_TIME, YEAR_MONTH};
 use crate::{Order, Session, Typed, cast, keys, known_value, table};
+use datafusion::common::DFSchema;
 use datafusion::common::ScalarValue;
 use datafusion::functions_aggregate::array_agg::array_agg_udaf;
+use datafusion::logical_expr::ExprSchemable;
 use datafusion::logical_expr::expr::AggregateFunction;
 use datafusion::logical_expr::{AggregateUDF, Expr, lit};
 use firesteel_spark_tree::{CastMode, Condition, DataType, Field};
@@ -51,6 +53,32 @@ pub fn with_row_order(
     (call.func, call.params.args) = (array_agg_udaf(), vec![row.expr]);
     arguments.insert(0, typed(Expr::AggregateFunction(call), list_of(row.data_type), true));
     Ok(table::call("sorted_by_fields", arguments, like, session)?.expr)
+}
+
+/// A `sum` or `avg` of few doubles, added one by one for Spark's last digits: without keys, DataFusion adds several
+/// lanes side by side. Other calls stay as they are.
+pub fn added_in_order(call: Expr, input: &DFSchema, session: &Session) -> Result<Expr, Condition> {
+    let is_double = call.get_type(input).is_ok_and(|own| own.is_floating());
+
+    match call {
+        Expr::AggregateFunction(mut call)
+            if is_double && !call.params.distinct && matches!(call.func.name(), "sum" | "avg") =>
+        {
+            let is_mean = constant(call.func.name() == "avg")?;
+            call.func = array_agg_udaf();
+            for argument in &mut call.params.args {
+                *argument = datafusion::logical_expr::cast(
+                    std::mem::take(argument),
+                    crate::arrow_type(&DataType::Double),
+                );
+            }
+
+            let list = DataType::Array { element: Box::new(DataType::Double), contains_null: true };
+            let values = typed(Expr::AggregateFunction(call), list, true);
+            Ok(table::call("sum_in_order", vec![values, is_mean], (DataType::Double, true), session)?.expr)
+        }
+        other => Ok(other),
+    }
 }
 
 /// All values of a group but NULL, in any order.
@@ -123,7 +151,17 @@ fn in_order(set: Typed, session: &crate::Session) -> Built {
         DataType::Array { element, .. } => !matches!(**element, DataType::Map { .. }),
         _ => false,
     };
-    if sortable { table::scalar("sort_array", vec![set], session) } else { Ok(set) }
+    if !sortable {
+        return Ok(set);
+    }
+
+    let sorted = table::scalar("sort_array", vec![set], session)?;
+    // Scripts for PySpark 4 may rely on the sorted sets of earlier releases of Firesteel.
+    if !session.conf.is_spark_3() {
+        return Ok(sorted);
+    }
+    let like = (sorted.data_type.clone(), sorted.nullable);
+    table::call("in_hash_order", vec![sorted], like, session)
 }
 
 /// `mode(x)`, `mode(x, deterministic)`, `mode() WITHIN GROUP (ORDER BY x)`. Of several, the first in that order.

@@ -5,6 +5,7 @@ use crate::coerce::{common_type_without_text, is_integral, is_number, is_text};
 use crate::operators::logic::{coalesce, together};
 use crate::signature::{Bound, argument, unexpected};
 use crate::{Session, Typed, table};
+use datafusion::common::tree_node::TreeNode;
 use firesteel_spark_tree::{Condition, DataType, Field};
 
 /// The size of an array or a map; before ANSI mode, NULL had the size -1.
@@ -72,13 +73,14 @@ pub(crate) fn reverse(arguments: Vec<Typed>, session: &Session) -> Built {
 pub(crate) fn element_at(arguments: Vec<Typed>, try_: bool, session: &Session) -> Built {
     let [container, key] = crate::operators::two("element_at", arguments)?;
     match &container.data_type {
-        DataType::Array { element, .. } => {
+        DataType::Array { element, contains_null } => {
             if !is_integral(&key.data_type) && key.data_type != DataType::Null {
                 return Err(unexpected("element_at", 1, "\"INT\"", &key.data_type));
             }
             let data_type = (**element).clone();
             let key = to(key, &DataType::Integer, session)?;
-            table::call("element_at", vec![container, key, mode(try_)], (data_type, true), session)
+            let nullable = try_ || *contains_null || may_lack_element(&container, &key, session);
+            table::call("element_at", vec![container, key, mode(try_)], (data_type, nullable), session)
         }
         // Unlike `map[key]`, it widens the map's keys and does not narrow the one that is asked for.
         DataType::Map { key: own, value, value_contains_null }
@@ -98,6 +100,13 @@ pub(crate) fn element_at(arguments: Vec<Typed>, try_: bool, session: &Session) -
     }
 }
 
+/// In ANSI mode an index out of bounds is an error. Spark relies on that only if the index is no constant.
+fn may_lack_element(array: &Typed, index: &Typed, session: &Session) -> bool {
+    let varies = index.expr.any_column_refs()
+        || index.expr.exists(|part| Ok(crate::Position::of(part).is_some())).unwrap_or(false);
+    !session.ansi || !varies || array.nullable || index.nullable
+}
+
 fn value_of(map: Typed, key: Typed, session: &Session) -> Built {
     let DataType::Map { key: wanted, value, .. } = &map.data_type else {
         return Err(unexpected("element_at", 0, "\"MAP\"", &map.data_type));
@@ -111,11 +120,12 @@ fn value_of(map: Typed, key: Typed, session: &Session) -> Built {
 pub fn extract(child: Typed, extraction: Typed, session: &Session) -> Built {
     let by_name = is_text(&extraction.data_type);
     match child.data_type.clone() {
-        DataType::Array { element, .. }
+        DataType::Array { element, contains_null }
             if !by_name || !matches!(*element, DataType::Struct(_)) && is_index(&extraction) =>
         {
             let index = argument("[]", 1, extraction, &DataType::Integer, session)?;
-            table::call("get_item", vec![child, index], (*element, true), session)
+            let nullable = contains_null || may_lack_element(&child, &index, session);
+            table::call("get_item", vec![child, index], (*element, nullable), session)
         }
         DataType::Array { element, contains_null } if by_name => match *element {
             DataType::Struct(fields) => {

@@ -130,7 +130,7 @@ pub(crate) fn array_min(call: &Call<'_>) -> Result<ArrayRef> {
 }
 
 /// Each array with its elements in another order, or fewer of them.
-fn rearranged(
+pub(super) fn rearranged(
     call: &Call<'_>,
     mut order: impl FnMut(usize, Vec<usize>) -> Result<Option<Vec<usize>>>,
 ) -> Result<ArrayRef> {

@@ -8,6 +8,7 @@ pub(crate) mod dates;
 pub(crate) mod digest;
 pub(crate) mod encoding;
 pub(crate) mod hash;
+pub(crate) mod hash_set;
 pub(crate) mod intervals;
 pub(crate) mod json;
 pub(crate) mod lists;

@@ -396,3 +396,16 @@ pub(crate) fn pivot_cells(call: &Call<'_>) -> Result<ArrayRef> {
         None,
     )?))
 }
+
+/// The sum of a list's doubles, or with a flag their mean.
+pub(crate) fn sum_in_order(call: &Call<'_>) -> Result<ArrayRef> {
+    let list = call.list(0)?;
+    let is_mean = call.boolean(1)?;
+    let values = list.values().as_primitive::<Float64Type>();
+
+    call.doubles(|row| {
+        let places = list.get(row).unwrap_or_default().filter(|at| values.is_valid(*at));
+        let (sum, count) = places.fold((0.0, 0.0), |(sum, count), at| (sum + values.value(at), count + 1.0));
+        Ok((count > 0.0).then(|| if is_mean.get(row) == Some(true) { sum / count } else { sum }))
+    })
+}

@@ -66,6 +66,12 @@ pub(crate) fn in_list(mut arguments: Vec<Typed>, session: &Session) -> Built {
         arguments.into_iter().map(|item| cast(item, &common, CastMode::Session, session).map(normalized));
     let list = list.collect::<Result<Vec<_>, _>>()?;
     let nullable = value.nullable || list.iter().any(|item| item.nullable);
+    if list.is_empty() && session.conf.flag("spark.sql.legacy.nullInEmptyListBehavior", !session.ansi) {
+        let is_known = super::logic::is_not_null(vec![value], session)?;
+        let found = super::logic::when(vec![is_known, crate::build::constant(false)?], session)?;
+        return Ok(Typed { nullable, ..found });
+    }
+
     let list = list.into_iter().map(|item| item.expr).collect();
     let expr = Expr::InList(InList::new(Box::new(value.expr), list, false));
     Ok(Typed { expr, data_type: DataType::Boolean, nullable })

@@ -108,6 +108,8 @@ pub(crate) const OWN: &[(&str, Kernel)] = &[
     ("pivot_cells", statistics::pivot_cells),
     ("quantile_of", statistics::quantile_of),
     ("mode_of", statistics::mode_of),
+    ("sum_in_order", statistics::sum_in_order),
+    ("in_hash_order", hash_set::in_hash_order),
     ("modes_of", statistics::modes_of),
     ("sorted_by_fields", statistics::sorted_by_fields),
     ("fold_of", crate::aggregates::fold_of),

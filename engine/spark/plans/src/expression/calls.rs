@@ -9,7 +9,7 @@ use crate::scope::new_id;
 use datafusion::logical_expr::Expr;
 use datafusion::logical_expr::expr::Unnest;
 use firesteel_spark_functions::{self as functions, Argument, Kind, Over, Typed};
-use firesteel_spark_tree::{DataType, Expression};
+use firesteel_spark_tree::{CastMode, DataType, Expression};
 
 impl Resolver<'_> {
     pub(super) fn function(
@@ -32,7 +32,8 @@ impl Resolver<'_> {
         else {
             return Err(not_for_windows("this expression"));
         };
-        let lower = name.to_lowercase();
+        // No registered function hides one with this prefix.
+        let lower = name.strip_prefix("builtin.").unwrap_or(name).to_lowercase();
         let kind = functions::kind(&lower).ok_or_else(|| functions::unresolved(name))?;
         let arguments = &*super::named::positional(&lower, arguments)?;
         match (kind, &over) {
@@ -145,10 +146,16 @@ impl Resolver<'_> {
         if arguments.iter().any(|argument| matches!(argument, Expression::Lambda { .. })) {
             return self.with_lambdas(name, arguments, names);
         }
-        let mut values = self.arguments(arguments, names)?;
+        let mut values = match name {
+            "when" | "case" | "if" => self.branches(arguments, names)?,
+            _ => self.arguments(arguments, names)?,
+        };
         if let ("assert_true", [condition]) = (name, values.as_slice()) {
             let message = format!("'{}' is not true!", condition.text);
             values.push(Value::new(text(&message), message));
+        }
+        if let ("element_at", [_, written], [_, index]) = (name, arguments, &mut values[..]) {
+            index.typed.nullable &= !self.is_total_arithmetic(written, names);
         }
         let shown = call_text(name, &values, false);
         let values = self.padded_operands(name, values)?;
@@ -182,7 +189,7 @@ impl Resolver<'_> {
             "input_file_name" | "input_file_block_start" | "input_file_block_length" => {
                 self.call(name, names.scope.file.iter().map(|file| file.typed()))?
             }
-            _ => self.call(name, seeded(name, typed(values), names, self.catalog))?,
+            _ => self.call(name, self.seeded(name, typed(values), names)?)?,
         };
         let is_parsed_map =
             name == "from_json" && matches!(value.data_type, firesteel_spark_tree::DataType::Map { .. });
@@ -192,6 +199,60 @@ impl Resolver<'_> {
             metadata,
             ..Value::new(value, shown)
         })
+    }
+
+    /// Whether it is never NULL, although Spark calls a remainder or a cast nullable. In ANSI mode they fail instead.
+    fn is_total_arithmetic(&mut self, expression: &Expression, names: Names<'_>) -> bool {
+        const TOTAL: [&str; 10] = ["+", "-", "*", "/", "%", "pmod", "abs", "round", "floor", "rand"];
+
+        match expression {
+            _ if !self.session.ansi => false,
+            Expression::Function { name, arguments, .. } if TOTAL.contains(&name.as_str()) => {
+                arguments.iter().all(|argument| self.is_total_arithmetic(argument, names))
+            }
+            Expression::Cast { child, to, mode: CastMode::Session } if functions::is_integral(to) => {
+                self.is_total_arithmetic(child, names)
+            }
+            Expression::Column { .. } | Expression::Literal(_) => self
+                .value(expression, names)
+                .is_ok_and(|value| !value.typed.nullable && functions::is_number(&value.typed.data_type)),
+            _ => false,
+        }
+    }
+
+    /// The arguments of a `CASE`, of which only the first is evaluated for each row.
+    fn branches(&mut self, arguments: &[Expression], names: Names<'_>) -> Result<Vec<Value>> {
+        let outer = self.nesting.branch;
+        let mut values = Vec::new();
+
+        for (at, argument) in (0..).zip(arguments) {
+            if at > 0 {
+                self.nesting.branch = outer.wrapping_mul(1009).wrapping_add(at);
+            }
+            let resolved = self.arguments(std::slice::from_ref(argument), names);
+            self.nesting.branch = outer;
+            values.extend(resolved?);
+        }
+        Ok(values)
+    }
+
+    /// A seed makes chance a function of the row, so that `rand() AS r` is one value wherever `r` is named. In a lambda each element needs
+    /// its own value, and so no seed.
+    fn seeded(&self, name: &str, mut arguments: Vec<Typed>, names: Names<'_>) -> Result<Vec<Typed>> {
+        let Some(at) = functions::seed_position(name) else { return Ok(arguments) };
+
+        if !names.variables.is_empty() {
+            arguments.truncate(at);
+        } else if arguments.len() == at {
+            arguments.push(long(self.catalog.seed()));
+        } else if let Some(seed) = arguments.get_mut(at)
+            && self.nesting.branch != 0
+            && matches!(seed.data_type, DataType::Integer | DataType::Long)
+        {
+            // Spark draws only for the rows that take a branch, so its number is independent of the condition's.
+            *seed = self.call("^", [seed.clone(), long(i64::from(self.nesting.branch) << 32)])?;
+        }
+        Ok(arguments)
     }
 
     fn with_lambdas(&mut self, name: &str, written: &[Expression], names: Names<'_>) -> Result<Value> {
@@ -285,22 +346,6 @@ impl Resolver<'_> {
         });
         columns.collect()
     }
-}
-
-/// A seed makes chance a function of the row, so that `rand() AS r` is one value wherever `r` is named. In a lambda each element needs
-/// its own value, and so no seed.
-fn seeded(
-    name: &str,
-    mut arguments: Vec<Typed>,
-    names: Names<'_>,
-    context: &dyn crate::ResolverContext,
-) -> Vec<Typed> {
-    match functions::seed_position(name) {
-        Some(at) if !names.variables.is_empty() => arguments.truncate(at),
-        Some(at) if arguments.len() == at => arguments.push(long(context.seed())),
-        _ => {}
-    }
-    arguments
 }
 
 fn typed(values: Vec<Value>) -> Vec<Typed> {

@@ -27,13 +27,16 @@ pub(super) fn as_they_come(mut rows: Positioned) -> Result<Positioned> {
     Ok(Positioned { plan: Numbering { column, ..Numbering::default() }.above(rows.plan)?, ..rows })
 }
 
+/// The first function of a window that the query has asked for.
+pub(super) fn sorting_function(window: &Window) -> Option<&WindowFunction> {
+    let Expr::Alias(named) = window.window_expr.first()? else { return None };
+    let Expr::WindowFunction(function) = named.expr.as_ref() else { return None };
+    (!named.name.starts_with(COUNTING)).then_some(function.as_ref())
+}
+
 /// A window leaves its rows sorted.
 pub(super) fn sorted_by(window: &Window, rows: Positioned) -> Positioned {
-    let Some(Expr::Alias(named)) = window.window_expr.first() else { return rows };
-    let Expr::WindowFunction(function) = named.expr.as_ref() else { return rows };
-    if named.name.starts_with(COUNTING) {
-        return rows;
-    }
+    let Some(function) = sorting_function(window) else { return rows };
     let groups = function.params.partition_by.iter().map(|key| key.clone().sort(true, true));
     let sorts: Vec<_> = groups.chain(function.params.order_by.iter().cloned()).collect();
     match sorts.is_empty() {

@@ -7,14 +7,19 @@
 //! | steps without an exchange, over files, splits or a range | the scan's fixed splits. Rows are counted as they stream by |
 //! | a join with a small side, a subquery, a window | the same, counted below that step |
 //! | an aggregate | its keys; for small inputs the first row of each group, as one task gives them |
+//! | an aggregate or a join of few rows, in local mode | [Spark's shuffle](shuffle) |
 //! | anything else | the values that can be seen of a row: rows that tie cannot be told apart |
 
 mod columns;
 mod keys;
 mod scans;
+mod shuffle;
+mod spark_plan;
 
 pub(crate) use keys::{count_among, densified, hash_of, index_among, single_key};
 pub(crate) use scans::{reads_stored_positions, stored_name};
+pub(crate) use shuffle::follows_shuffle;
+pub(crate) use spark_plan::{JoinStrategy, Side, has_fixed_width, join_strategy};
 
 use crate::faults::Result;
 use crate::lower::has_subquery;
@@ -206,6 +211,12 @@ impl Tracer<'_> {
         if join.null_equality == NullEquality::NullEqualsNull {
             return Ok(None);
         }
+        if follows_shuffle(plan, self.conf)
+            && let Some(strategy) = join_strategy(join, self.conf)
+        {
+            return self.shuffled_join(join, strategy, seen).map(Some);
+        }
+
         let limit = self.conf.bytes("spark.sql.autoBroadcastJoinThreshold", 10 << 20);
         let [left, right] =
             [&join.left, &join.right].map(|side| input_bytes(side).map_or(u64::MAX, |bytes| bytes as u64));
@@ -242,6 +253,10 @@ impl Tracer<'_> {
             && !only_filters_a_database(&node.input)
             && is_small(&node.input, self.conf)
         {
+            if follows_shuffle(&node.input, self.conf) {
+                return self.shuffled_aggregate(node, &keys);
+            }
+
             let rows = self.counted(&node.input, &[])?;
             if let (Some(_), [position]) = (rows.partitions, &rows.keys[..]) {
                 let id = new_id("first");

@@ -6,21 +6,25 @@ use super::select::at_place;
 use crate::expression::{Names, Value};
 use crate::faults::{Fault, Result};
 use crate::lower::{has, is_aggregate, is_window, parts, replaced};
+use crate::position::follows_shuffle;
 use crate::resolve::Resolver;
 use crate::rows::{Key, Rows, project};
 use crate::scope::{Scope, by_id, new_id, same_name};
+use crate::size::rows_max;
 use arrow::datatypes::DataType;
 use datafusion::common::ScalarValue;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::logical_expr::expr::{AggregateFunction, Sort};
 use datafusion::logical_expr::{Aggregate, Expr, ExprSchemable, GroupingSet, LogicalPlan, cast, lit};
-use firesteel_spark_functions::{Order, Typed};
+use firesteel_spark_functions::{Order, Typed, added_in_order};
 use firesteel_spark_tree::{Expression, GroupKind};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 /// A cube of more keys has more sets than any executor holds.
 const CUBE_KEYS_MAX: usize = 12;
+/// Values that are added in their order are all in memory.
+const ORDERED_VALUES_MAX: usize = 1 << 20;
 
 #[derive(Default)]
 pub struct Groups {
@@ -193,7 +197,16 @@ impl Resolver<'_> {
             .transpose()?
             .map(|count| count.expr);
         let written = parts(exprs.iter().map(|expr| &**expr).chain(&count), is_aggregate);
-        let calls = self.aggregate_calls(&mut rows, &written, &pairs)?;
+        let mut calls = self.aggregate_calls(&mut rows, &written, &pairs)?;
+        if keys.is_empty()
+            && rows.takes_any_step()
+            && follows_shuffle(&rows.plan, &self.session.conf)
+            && rows_max(&rows.plan).is_some_and(|count| count * calls.len() <= ORDERED_VALUES_MAX)
+        {
+            for call in &mut calls {
+                *call = added_in_order(std::mem::take(call), rows.plan.schema(), self.session)?;
+            }
+        }
         let functions: Vec<Expr> = calls.iter().flat_map(|call| parts([call], is_aggregate)).collect();
         let (plan, columns) = match query {
             Some(query) => self.stream_aggregate(query, &mut rows, (&groups.keys, &ids), functions)?,

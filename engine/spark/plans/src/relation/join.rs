@@ -3,6 +3,7 @@
 use super::join_hints::with_hint;
 use crate::expression::{Names, Value};
 use crate::faults::{Fault, Result, quoted};
+use crate::position::Side;
 use crate::resolve::Resolver;
 use crate::rows::{Rows, renamed};
 use crate::scope::{Column, Frame, Scope, same_name};
@@ -60,7 +61,10 @@ impl Resolver<'_> {
         let order = if streamed { std::mem::take(&mut side.order) } else { Vec::new() };
         let mut rows =
             self.joined(with_hint(left, left_hint)?, with_hint(right, right_hint)?, kind, condition)?;
-        rows.order_by(order);
+        let side = if kind == JoinKind::Right { Side::Right } else { Side::Left };
+        if !order.is_empty() && rows.join_keeps_order_of(side, &self.session.conf) {
+            rows.order_by(order);
+        }
         Ok(rows)
     }
 

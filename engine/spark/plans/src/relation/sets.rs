@@ -54,6 +54,10 @@ impl Resolver<'_> {
                 let value = self.cast(own.typed(), &column.data_type)?;
                 exprs.push(if is_union { value.expr } else { equality_key(&value) }.alias(id));
             }
+            // Rows without columns are all equal, and the join needs a key.
+            if !is_union && exprs.is_empty() {
+                exprs.push(lit(true).alias(new_id("row")));
+            }
             if let Some(file) = &scope.file {
                 exprs.push(self.file_of_side(&rows.scope, &file.data_type)?.alias(&file.id));
             }
@@ -260,9 +264,15 @@ impl Resolver<'_> {
     }
 
     fn first_of_each(&self, mut rows: Rows, keys: Vec<datafusion::logical_expr::Expr>) -> Result<Rows> {
-        rows.fix_order(&self.session.conf)?;
+        let hashed = rows.order_of_hashed_duplicates(&keys, &self.session.conf)?;
+        match &hashed {
+            Some(order) => rows.order.clone_from(order),
+            None => rows.fix_order(&self.session.conf)?,
+        }
+
         let is_first = place_among(few_partition_keys(keys), rows.sorts()).eq(lit(0i64));
         self.filter(&mut rows, is_first)?;
+        rows.order_by(hashed.unwrap_or_default());
         Ok(rows)
     }
 }

@@ -1,11 +1,11 @@
 //! Relations without an input: tables, constants, ranges, names of `WITH`.
 
-use crate::context::in_memory;
+use crate::context::{RANGE_SCAN, VALUES_SCAN, memory_scan};
 use crate::expression::{Names, Value, long};
 use crate::faults::{Fault, Result, illegal};
 use crate::resolve::Resolver;
 use crate::rows::{Dealing, Layout, Rows};
-use crate::scope::{Scope, same_name};
+use crate::scope::{Frame, Scope, same_name};
 use arrow::array::{RecordBatch, new_empty_array};
 use datafusion::common::ScalarValue;
 use datafusion::datasource::provider_as_source;
@@ -59,12 +59,18 @@ impl Resolver<'_> {
         } else {
             self.table_alias(source.rows, &source.name, &[])?
         };
-        Ok(Rows { stream, ..rows.anew()? })
+        let mut rows = Rows { stream, ..rows.anew()? };
+
+        if let (None, [view]) = (common, &source.name[..]) {
+            rows.scope.frames.push(Frame::of_temporary_view(view, &rows.scope.columns));
+        }
+        Ok(rows)
     }
 
     fn range(&self, start: i64, end: i64, step: i64, partitions: Option<u32>) -> Result<Rows> {
         let range = Range::new(start, end, step).ok_or_else(|| illegal("the step of a range cannot be 0"))?;
-        let plan = LogicalPlanBuilder::scan("range", provider_as_source(Arc::new(range)), None)?.build()?;
+        let plan =
+            LogicalPlanBuilder::scan(RANGE_SCAN, provider_as_source(Arc::new(range)), None)?.build()?;
         let mut rows = Rows::of(plan, &[Field::new("id", DataType::Long, false)])?;
         if let Some(count) = partitions
             .filter(|count| *count > 0)
@@ -166,7 +172,7 @@ impl Resolver<'_> {
             arrays.push((format!("c{}", arrays.len()), array, true));
             fields.push(Field::new(name, common, nullable));
         }
-        Ok(in_memory(RecordBatch::try_from_iter_with_nullable(arrays)?, &fields)?)
+        Ok(memory_scan(VALUES_SCAN, RecordBatch::try_from_iter_with_nullable(arrays)?, &fields)?)
     }
 
     /// Runs a query now, and gives its rows as constants; `None` if there are more than `most`.
