@@ -6,7 +6,7 @@ from pyspark import BarrierTaskContext
 from pyspark.ml import Pipeline, PipelineModel
 from pyspark.ml.classification import LogisticRegression
 from pyspark.ml.evaluation import BinaryClassificationEvaluator
-from pyspark.ml.feature import VectorAssembler
+from pyspark.ml.feature import Binarizer, VectorAssembler
 from pyspark.ml.linalg import Vectors
 from pyspark.ml.tuning import CrossValidator, CrossValidatorModel
 from pyspark.mllib import evaluation, linalg
@@ -94,3 +94,19 @@ def test_one_failed_task_ends_its_barrier_stage(spark):
 
     with pytest.raises(Exception, match="ZeroDivisionError"):
         spark.sparkContext.range(2, numSlices=2).barrier().mapPartitionsWithIndex(step).collect()
+
+
+def test_own_defaults_and_cleared_parameters_count(spark):
+    numbers = spark.range(9).selectExpr("double(id) AS x")
+    binarizer = Binarizer(inputCol="x", outputCol="label")._setDefault(threshold=5.0)
+    rows = VectorAssembler(inputCols=["x"], outputCol="features").transform(binarizer.transform(numbers))
+    assert rows.where("label = 1").count() == 3
+
+    model = LogisticRegression(threshold=0.999, regParam=0.05, maxIter=5).fit(rows)
+    model.clear(model.threshold)
+    assert model.transform(rows).where("prediction = 1").count() == 3
+
+
+def test_nan_is_the_highest_score(spark):
+    scores = spark.createDataFrame([(0.9, 1.0), (0.2, 0.0), (float("nan"), 0.0)], ["rawPrediction", "label"])
+    assert BinaryClassificationEvaluator().evaluate(scores) == 0.5

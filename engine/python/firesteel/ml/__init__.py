@@ -14,7 +14,7 @@ def install() -> None:
     if not IS_SPARK_3:
         importlib.import_module("firesteel.ml.connect").install()
     parts = ["spark3.ml", "ml.classic"] if IS_SPARK_3 else ["ml.classic"]
-    on_import("pyspark.ml", functools.partial(_load, [*parts, "ml.searches"]))
+    on_import("pyspark.ml", functools.partial(_load, [*parts, "ml.defaults", "ml.searches"]))
     on_import("pyspark.mllib.common", functools.partial(_load, ["ml.mllib"]))
 
 

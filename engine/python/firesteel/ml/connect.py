@@ -100,9 +100,11 @@ def _with_params(plain: Any, identifier: str) -> Any:
     from pyspark.ml.connect.serialize import serialize
     from pyspark.ml.wrapper import JavaModel
 
+    from firesteel.ml.defaults import sent_params
+
     methods, reference = plain(identifier)
     model, session = _called.get(None), own_session()
     if session is not None and isinstance(model, JavaModel) and str(model._java_obj) == identifier:
-        pairs = [part for param, value in model._paramMap.items() for part in (param.name, value)]
+        pairs = [part for param, value in sent_params(model).items() for part in (param.name, value)]
         methods.insert(0, proto.Fetch.Method(method="withParams", args=serialize(session.client, *pairs)))
     return methods, reference

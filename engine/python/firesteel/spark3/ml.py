@@ -22,6 +22,7 @@ from pyspark.sql.connect.functions import _invoke_function
 from firesteel import protocol
 from firesteel.jvm.objects import no_jvm
 from firesteel.ml.classic import ModelId
+from firesteel.ml.defaults import sent_params
 from firesteel.patching import wrap
 from firesteel.spark3.ml_values import from_literal, to_literal
 
@@ -101,7 +102,7 @@ def _reference(session: Any, object_id: str) -> ModelId:
 def _params(stage: Any) -> Message:
     """The default seed is Python's own."""
     values = {param: value for param, value in stage._defaultParamMap.items() if param.name == "seed"}
-    return {"params": {param.name: to_literal(value) for param, value in (values | stage._paramMap).items()}}
+    return {"params": {param.name: to_literal(value) for param, value in (values | sent_params(stage)).items()}}
 
 
 def _subject(stage: Any, operator_field: str) -> Message:
