@@ -32,6 +32,8 @@ from firesteel import client
 HOST = "firesteel.invalid"
 STOP_SECONDS = 15
 LAST_LINES = 10
+# These Pythons start no thread at exit, and gRPC would wait for that thread when its channel is closed.
+HAS_THREADS_AT_EXIT = not (3, 12) <= sys.version_info < (3, 12, 3)
 
 _lock = threading.RLock()
 _gateway: Gateway | None = None
@@ -110,7 +112,7 @@ def install() -> None:
     builder.getOrCreate = _with_driver(builder.getOrCreate, reuses=True)
     builder.create = _with_driver(builder.create, reuses=False)
     _watch_clients()
-    atexit.register(_stop)
+    atexit.register(_stop_at_exit)
     os.register_at_fork(after_in_child=_disown)
 
 
@@ -164,6 +166,12 @@ def _stop() -> None:
         gateway, _gateway = _gateway, None
         if gateway is not None:
             gateway.stop()
+
+
+def _stop_at_exit() -> None:
+    if _gateway is not None and not HAS_THREADS_AT_EXIT:
+        _gateway.clients.clear()
+    _stop()
 
 
 def _disown() -> None:

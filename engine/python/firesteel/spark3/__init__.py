@@ -6,6 +6,7 @@ This file is for scripts and executors alike. The others need gRPC.
 from __future__ import annotations
 
 import importlib.util
+import re
 import sys
 from types import ModuleType
 from typing import Any
@@ -16,7 +17,21 @@ from firesteel.patching import rebind, wrap
 KEYWORDS = {"errorClass": "error_class", "messageParameters": "message_parameters"}
 
 
+class LooseVersion(tuple[int, ...]):
+    """As much of distutils' class as PySpark needs to compare the versions of pandas and pyarrow."""
+
+    __slots__ = ()
+
+    def __new__(cls, version: str) -> Any:
+        return super().__new__(cls, map(int, re.findall(r"\d+", version)))
+
+
 def before_pyspark() -> None:
+    # Python 3.12 has distutils only through setuptools.
+    if sys.modules.get("distutils") is None and importlib.util.find_spec("distutils") is None:
+        sys.modules["distutils.version"] = version = ModuleType("distutils.version")
+        vars(version)["LooseVersion"] = LooseVersion
+
     on_import("pyspark.sql.utils", _load_utils)
     on_import("pyspark.sql.connect.utils", _load_connect_utils)
 
@@ -27,7 +42,7 @@ def _load_utils(load: Any, module: Any) -> None:
 
 
 def _load_connect_utils(load: Any, module: Any) -> None:
-    """The check imports distutils, which is slow, and gone from Python 3.12."""
+    """The check imports distutils, which is slow."""
     load(module)
     module.check_dependencies = lambda name: None
 
