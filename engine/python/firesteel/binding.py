@@ -261,6 +261,10 @@ def _checking_attribute(plain: Any) -> Any:
 def _checking_item(plain: Any) -> Any:
     @functools.wraps(plain)
     def __getitem__(self: Any, item: Any) -> Any:
+        if isinstance(self._plan, BoundPlan) and isinstance(item, int):
+            # The client would forget whose column it is.
+            name = self._plan.columns[item]
+            return self._col(name if name.isidentifier() else f"`{name.replace('`', '``')}`")
         if not isinstance(self._plan, BoundPlan) or not isinstance(item, str) or item == "*":
             return plain(self, item)
         if self._plan.column_counts[item] != 1 or "." in item or "`" in item:

@@ -62,3 +62,32 @@ def test_a_conversion_takes_the_files_of_every_directory(spark, path):
     spark.range(1).write.parquet(path)
     spark.range(1, 2).write.parquet(f"{path}/below")
     assert sorted(DeltaTable.convertToDelta(spark, f"parquet.`{path}`").toDF().collect()) == [(0,), (1,)]
+
+
+def test_a_table_stays_the_same_after_use(spark):
+    spark.sql("CREATE DATABASE elsewhere")
+    for name in ("twin", "elsewhere.twin"):
+        spark.range(2).write.format("delta").saveAsTable(name)
+
+    table = DeltaTable.forName(spark, "twin")
+    spark.sql("USE elsewhere")
+    table.delete()
+    spark.sql("USE default")
+    assert [spark.table(name).count() for name in ("twin", "elsewhere.twin")] == [0, 2]
+
+
+def test_a_converted_table_keeps_its_properties(spark):
+    spark.sql("CREATE TABLE ledger USING parquet TBLPROPERTIES ('delta.appendOnly' = 'true') AS SELECT 1 AS n")
+    spark.sql("CONVERT TO DELTA ledger")
+    with pytest.raises(Exception, match="APPEND_ONLY"):
+        spark.sql("DELETE FROM ledger")
+
+
+def test_a_table_gets_its_columns_later_and_casts_what_is_inserted(spark):
+    spark.sql("CREATE TABLE blank USING delta")
+    spark.range(1).write.format("delta").mode("append").option("mergeSchema", True).saveAsTable("blank")
+    spark.sql("INSERT INTO blank VALUES ('7')")
+    with pytest.raises(Exception, match="CAST_INVALID_INPUT"):
+        spark.sql("INSERT INTO blank VALUES ('x')")
+
+    assert sorted(spark.table("blank").collect()) == [(0,), (7,)]

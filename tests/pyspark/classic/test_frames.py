@@ -1,10 +1,14 @@
 """Calls that Spark Connect's clients refuse or answer otherwise, and the defaults of each release."""
 
 import datetime
+import enum
+import gc
 import json
 import math
 import queue
 from decimal import Decimal
+from pathlib import Path
+from unittest import mock
 
 import numpy as np
 import pandas as pd
@@ -145,7 +149,20 @@ def test_errors_have_the_words_that_scripts_look_for(spark, path):
         spark.range(1).write.parquet(path)
 
 
+if (Path(pyspark.__file__).parent / "jars").exists():
+
+    def test_errors_have_the_wording_of_a_full_pyspark(spark):
+        with pytest.raises(Exception, match="parameter with name `nothing`"):
+            spark.range(1).select("nothing")
+
+
 if pyspark.__version__ < "4":
+
+    def test_a_small_set_has_the_order_of_its_hashes(spark):
+        rows = spark.createDataFrame([(10, "a", 0.5), (20, "b", 1.5), (30, "c", 2.5)])
+        sets = [F.collect_set(name) for name in rows.columns]
+        assert rows.agg(*sets).first() == ([30, 20, 10], ["c", "b", "a"], [2.5, 0.5, 1.5])
+        assert rows.selectExpr("collect_set(_1) OVER ()").first()[0] == [30, 20, 10]
 
     def test_a_relative_path_of_a_table_starts_from_its_database(spark):
         spark.sql("CREATE DATABASE shop")
@@ -170,3 +187,142 @@ def test_a_command_of_the_catalog_runs_once(spark):
     spark.range(1).createTempView("once")
     assert [spark.catalog.dropTempView("once") for _ in range(2)] == [True, False]
     assert spark.catalog.createTable("once", schema=spark.range(1).schema).count() == 0
+
+
+def test_a_branch_draws_other_numbers_than_its_condition(spark):
+    drawn = spark.range(2000).selectExpr("CASE WHEN rand(7) < 0.5 THEN rand(7) END AS x")
+    assert drawn.agg(F.avg("x")).first()[0] == pytest.approx(0.5, abs=0.05)
+
+    named = spark.range(100).withColumn("r", F.rand(7)).selectExpr("if(r < 0.5, r, NULL) AS x")
+    assert named.agg(F.max("x")).first()[0] < 0.5
+
+
+def test_an_element_is_not_null_where_a_missing_one_is_an_error(spark):
+    rows = spark.range(2).selectExpr(
+        "element_at(array(4, 5), CAST(id % 2 AS INT) + 1)", "array(4, 5)[id]", "array(4, NULL)[id]"
+    )
+    assert [field.nullable for field in rows.schema] == [IS_3, IS_3, True]
+
+
+def test_queries_of_a_temporary_view_share_its_columns(spark):
+    spark.range(3).createTempView("shared")
+    first = spark.sql("SELECT id FROM shared")
+    assert spark.sql("SELECT id FROM shared WHERE id > 1").select(first.id).collect() == [(2,)]
+
+    with pytest.raises(Exception, match="id"):
+        spark.sql("SELECT -id AS id FROM shared").select(first.id)
+
+
+def test_an_empty_list_names_nothing(spark):
+    rows = spark.createDataFrame([(1, "a", 1.5), (2, "b", None), (3, None, 2.5)], "i int, s string, d double")
+    for same in (rows.dropna(subset=[]), rows.na.fill(0, []), rows.replace(1, 9, subset=[])):
+        assert same.collect() == rows.collect()
+
+    assert rows.dropna("all", subset=[]).count() == 0
+    assert rows.dropDuplicates([]).count() == 1
+    assert rows.groupBy("s").pivot("i", []).sum("d").columns == ["s"]
+    assert rows.where(~F.col("s").isin([])).count() == (2 if IS_3 else 3)
+    assert spark.createDataFrame([], "").columns == []
+    assert rows.select().subtract(rows.select()).count() == 0
+
+
+def test_a_writer_forgets_its_last_target(spark, path):
+    writer = spark.range(3).write.mode("append")
+    writer.saveAsTable("first_target")
+    writer.parquet(path)
+
+    assert spark.table("first_target").count() == spark.read.parquet(path).count() == 3
+    assert spark.catalog.tableExists("first_target") is True
+
+
+def test_a_reader_is_patched_where_pyspark_looks_it_up(spark):
+    with mock.patch("pyspark.sql.session.DataFrameReader") as reader:
+        assert spark.read is reader.return_value
+    assert not isinstance(spark.read, mock.Mock)
+
+
+def test_a_decimal_literal_has_its_own_digits(spark):
+    literals = spark.range(1).select(F.lit(Decimal("1.50")), F.lit(Decimal("0.001")))
+    assert [kind for _, kind in literals.dtypes] == ["decimal(3,2)", "decimal(3,3)"]
+
+
+def test_many_aggregates_by_name_have_the_order_of_scala(spark):
+    names = ["price", "qty", "tax", "total", "amount", "age", "id"]
+    sums = spark.createDataFrame([list(range(7))], names).agg(dict.fromkeys(names, "sum"))
+    assert sums.first() == ((2, 0, 3, 5, 4, 6, 1) if IS_3 else (2, 0, 4, 6, 1, 3, 5))
+
+
+def test_a_lazy_checkpoint_keeps_the_one_that_it_reads(spark, path):
+    spark.range(3).write.parquet(path)
+    rows = spark.read.parquet(path).localCheckpoint().where("id > 0").localCheckpoint(eager=False)
+    gc.collect()
+
+    spark.range(9).write.mode("overwrite").parquet(path)
+    assert rows.count() == 2
+
+
+def test_a_nondeterministic_function_keeps_its_state_within_a_partition(spark):
+    counter = iter(range(10**6))
+    number = F.udf(lambda _: next(counter), "long").asNondeterministic()
+    rows = spark.range(0, 60_000, 1, 2).select(F.expr("id < 30000"), number("id"))
+    assert len(set(rows.collect())) == 60_000
+
+    numbers = spark.range(0, 700_000, 1, 1).select(number("id").alias("n"))
+    assert numbers.mapInPandas(lambda frames: frames, "n long").agg(F.max("n")).first()[0] == 699_999
+
+
+def test_the_last_value_of_an_option_counts(spark, path):
+    rows = spark.createDataFrame([(1, None), (2, "None")], "n int, s string").coalesce(1)
+    rows.write.mode("default").option("nullvalue", "A").csv(path, nullValue="B")
+    reader = spark.read.option("inferschema", False).option("nullValue", None)
+    assert reader.csv(path, inferSchema=True).collect() == [(1, "B"), (2, "None")]
+
+    rows.write.option("compression", "gzip").parquet(path, "overwrite")
+    assert spark.read.parquet(path).inputFiles()[0].endswith(".gz.parquet")
+    for kind in ("csv", "json", "parquet"):
+        assert spark.read.schema("n int").load([], kind).collect() == []
+
+
+def test_names_and_values_are_taken_as_a_classic_session_takes_them(spark):
+    kind = enum.Enum("Kind", {"A": "a"}, type=str)
+    day = datetime.date(2020, 1, 2)
+    rows = spark.createDataFrame([(1, "a", day), (2, "b", None)], "i int, k string, t date")
+    other = spark.createDataFrame([(2,)], "i int")
+
+    assert rows.where(rows.k == kind.A).count() == rows.where(rows.k.cast("binary") == b"a").count() == 1
+    assert rows.groupBy().sum("I").first().asDict() == {"sum(I)": 3}
+    assert rows.groupBy().pivot("t", (day, None)).sum("i").first().asDict() == {"2020-01-02": 1, "null": 2}
+    assert rows.fillna({}).join(other, rows[0] == other[0]).drop(other[0]).collect() == [(2, "b", None)]
+
+
+def test_a_registered_function_hides_a_built_in_one_only_from_4_on(spark):
+    session = spark.newSession()
+    session.udf.register("soundex", lambda _: "own")
+    calls = [F.soundex(F.lit("a")), F.call_udf("soundex", F.lit("a")), F.expr("soundex('a')")]
+    assert session.range(1).select(calls).first() == ("A000" if IS_3 else "own", "own", "own")
+
+
+def test_a_cache_follows_a_table_that_was_empty_and_its_refresh(spark, path):
+    Path(path).mkdir()
+    spark.sql(f"CREATE TABLE growing (id LONG) USING parquet LOCATION '{path}'")
+    rows = spark.table("growing").where("id > 0").cache()
+    assert rows.count() == 0
+
+    spark.sql("INSERT INTO growing VALUES (5)")
+    assert rows.count() == 1
+
+    pd.DataFrame({"id": [7]}).to_parquet(f"{path}/other.parquet")
+    spark.catalog.refreshTable("growing")
+    assert rows.count() == 2
+    rows.unpersist()
+
+
+@pytest.mark.parametrize(("value", "kind"), [(1.9, "int"), ([2.5], "array<long>"), (20200101, "date")])
+def test_a_local_value_is_not_cut_to_fit(spark, value, kind):
+    with pytest.raises(TypeError):
+        spark.createDataFrame([(value,)], f"a {kind}")
+
+
+def test_none_is_no_option_of_a_function(spark):
+    rows = spark.sql("SELECT struct(2, string(NULL)) AS s")
+    assert rows.select(F.to_csv("s", {"nullValue": None})).first()[0] == "2,"

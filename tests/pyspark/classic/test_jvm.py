@@ -107,3 +107,24 @@ def test_sequence_files_keep_their_pairs(spark, path, codec):
 def test_missing_files_of_an_rdd_are_an_error_of_java(spark, path):
     with pytest.raises(Py4JJavaError, match="Input path does not exist"):
         spark.sparkContext.textFile(path).take(1)
+
+
+def test_a_rename_into_a_local_directory_replaces_its_file(spark, tmp_path):
+    (tmp_path / "to").mkdir()
+    (tmp_path / "to/file").write_text("old")
+    (tmp_path / "file").write_text("new")
+
+    source, target = (spark._jvm.org.apache.hadoop.fs.Path(str(tmp_path / name)) for name in ("file", "to"))
+    assert source.getFileSystem(spark._jsc.hadoopConfiguration()).rename(source, target)
+    assert (tmp_path / "to/file").read_text() == "new"
+    assert not (tmp_path / "file").exists()
+
+
+def test_text_files_follow_the_record_delimiter(spark, tmp_path):
+    (tmp_path / "file").write_text("a|b\nc")
+    conf = spark._jsc.hadoopConfiguration()
+
+    conf.set("textinputformat.record.delimiter", "|")
+    records = spark.sparkContext.textFile(str(tmp_path / "file")).collect()
+    conf.unset("textinputformat.record.delimiter")
+    assert records == ["a", "b\nc"]

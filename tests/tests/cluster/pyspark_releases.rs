@@ -73,6 +73,42 @@ print(SparkSession.builder.getOrCreate().range(1).select(F.udf(look)()).first()[
 }
 
 #[test]
+fn few_rows_have_the_order_of_sparks_shuffle_in_local_mode() {
+    let Some(cluster) = with_workers(Cluster::start(0, 1), 0) else { return };
+    let mut script = submit(&cluster, &["--master", "local[2]"], &file("releases/shuffle_order.py"));
+
+    assert_eq!(printed(script.arg(cluster.dir())), answers("releases/shuffle_order", "4.3"));
+}
+
+#[test]
+fn pyspark_3_needs_no_distutils() {
+    let Some(patch) = patches("pyspark", "3.5").pop() else {
+        return missing_tool("pyspark 3.5 (run scripts/get-pyspark.sh)");
+    };
+    let Some(cluster) = with_workers(Cluster::start(0, 1), 0) else { return };
+    let text = "import sys; sys.modules['distutils'] = None
+from pyspark.sql import SparkSession
+from distutils.version import LooseVersion
+print(len(SparkSession.builder.getOrCreate().range(3).toPandas()), LooseVersion('10.0.1') > LooseVersion('4.0.0'))";
+
+    let mut script = submit(&cluster, &["--master", "local"], &cluster.script("job.py", text));
+    assert_eq!(printed(script.env("PYTHONPATH", patch)), "3 True\n");
+}
+
+#[test]
+fn delta_may_be_imported_before_pyspark() {
+    let Some(cluster) = with_workers(Cluster::start(0, 1), 0) else { return };
+    let text = "from delta.tables import DeltaTable
+from pyspark.sql import SparkSession
+spark = SparkSession.builder.getOrCreate()
+spark.range(3).write.format('delta').save('numbers')
+print(type(DeltaTable.forPath(spark, 'numbers')) is DeltaTable)";
+
+    let mut script = submit(&cluster, &["--master", "local"], &cluster.script("job.py", text));
+    assert_eq!(printed(script.env("PYTHONPATH", environment().join("delta"))), "True\n");
+}
+
+#[test]
 fn hadoops_file_system_reaches_an_object_store() {
     let Some(store) = s3::S3::start() else { return };
     let Some(cluster) = with_workers(Cluster::start(0, 1), 1) else { return };

@@ -8,6 +8,7 @@ from __future__ import annotations
 import importlib
 import importlib.util
 from collections.abc import Iterator
+from types import ModuleType
 from typing import Any
 
 from firesteel.patching import rebind
@@ -39,6 +40,15 @@ ELSEWHERE = {
 }
 
 
+class _ForwardsPatches(ModuleType):
+    """Tests also patch a reader or a writer where PySpark looks it up, which here is Spark Connect's module."""
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        super().__setattr__(name, value)
+        if name.endswith(("Reader", "Writer", "WriterV2")):
+            setattr(importlib.import_module(self.__name__.replace(".sql.", ".sql.connect.")), name, value)
+
+
 def _pairs() -> Iterator[tuple[Any, Any]]:
     """Each classic class, with that of Spark Connect."""
     for short_name in MODULES:
@@ -64,3 +74,6 @@ def install() -> None:
             ours.__name__ = ours.__qualname__ = classic.__name__
             replacements[classic] = ours
     rebind(replacements)
+
+    for short_name in ("dataframe", "session"):
+        importlib.import_module(f"pyspark.sql.{short_name}").__class__ = _ForwardsPatches

@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+from decimal import Decimal
 from typing import Any
 
 import numpy as np
-from pyspark.sql.connect import column
+from pyspark.sql.connect import column, functions
 from pyspark.sql.connect.column import Column
+from pyspark.sql.connect.expressions import LiteralExpression
+from pyspark.sql.types import DecimalType
+from pyspark.sql.utils import to_str
 
+from firesteel.binding import binder_of
 from firesteel.jvm.objects import JavaObject
 from firesteel.patching import wrap
 from firesteel.release import IS_SPARK_3
@@ -17,13 +22,37 @@ def install() -> None:
     Column.__new__ = lambda cls, *args, **kwargs: object.__new__(cls)
     wrap(Column, "__init__", _init)
     Column.__repr__ = _repr
+    wrap(LiteralExpression, "to_plan", _literal_to_plan)
+    wrap(getattr(functions, "builtin", functions), "_options_to_col", _options_to_column)
     if not IS_SPARK_3:
         wrap(column, "_bin_op", _binary_operator)
+        wrap(Column, "__eq__", lambda plain, self, other: plain(self, _operand(other)))
 
 
 def _binary_operator(plain: Any, name: str, left: Any, right: Any, *args: Any, **kwargs: Any) -> Any:
-    """Numbers that come out of pandas are NumPy's."""
-    return plain(name, left, right.item() if isinstance(right, (np.number, np.bool_)) else right, *args, **kwargs)
+    return plain(name, left, _operand(right), *args, **kwargs)
+
+
+def _options_to_column(plain: Any, options: dict[str, Any]) -> Any:
+    return plain({key: to_str(value) for key, value in options.items() if value is not None})
+
+
+def _operand(value: Any) -> Any:
+    if isinstance(value, (bytes, bytearray)):
+        return Column(LiteralExpression._from_value(value))
+    # Numbers that come out of pandas are NumPy's.
+    return value.item() if isinstance(value, (np.number, np.bool_)) else value
+
+
+def _literal_to_plan(plain: Any, self: Any, session: Any) -> Any:
+    plan = plain(self, session)
+    if isinstance(self._value, str) and plan.literal.HasField("string"):
+        # `str` of an enum gives its name.
+        plan.literal.string = str.__str__(self._value)
+    if isinstance(self._value, Decimal) and self._dataType == DecimalType() and binder_of(session):
+        # The client gives it at least ten digits, which would cost a product its scale.
+        plan.literal.decimal.ClearField("precision")
+    return plan
 
 
 def _init(plain: Any, self: Any, expr: Any = None, jc: Any = None) -> None:

@@ -16,6 +16,7 @@ from pyspark.sql.connect.group import GroupedData
 from firesteel import binding
 from firesteel.jvm.objects import JavaObject
 from firesteel.patching import wrap
+from firesteel.release import IS_SPARK_3
 
 # What `agg({"x": "mean"})` calls, and so what its column is called.
 AGGREGATES = {"average": "avg", "mean": "avg", "std": "stddev", "size": "count"}
@@ -173,8 +174,10 @@ def _scala_hash(code: int) -> int:
 
 
 def _trie_order(hashes: dict[str, int]) -> list[str]:
-    """A hash trie branches by five bits, and lists its own entries before those of its branches."""
+    """A hash trie branches by five bits. That of Scala 2.13 lists its own entries before those of its branches."""
     if len(set(hashes.values())) <= 1:
         return list(hashes)
     branches = [{name: code >> 5 for name, code in hashes.items() if code & 31 == slot} for slot in range(32)]
-    return [name for branch in sorted(branches, key=lambda branch: len(branch) > 1) for name in _trie_order(branch)]
+    if not IS_SPARK_3:
+        branches.sort(key=lambda branch: len(branch) > 1)
+    return [name for branch in branches for name in _trie_order(branch)]

@@ -56,6 +56,7 @@ def _handle_rpc_error(plain: Any, client: Any, rpc_error: Any, *args: Any, **kwa
             info = _error_info(rpc_error)
             if IS_SPARK_3:
                 _complete(error, client, info.metadata)
+            _add_spark_message(error, info.metadata)
             as_classic(error, info.reason or SPARK_EXCEPTION)
         raise
 
@@ -79,6 +80,16 @@ def _complete(error: Any, client: Any, metadata: Any) -> None:
     error.error_class = metadata.get("errorClass")
     error.message_parameters = json.loads(metadata.get("messageParameters", "{}"))
     error.sql_state = metadata.get("sqlState")
+
+
+def _add_spark_message(error: Any, metadata: Any) -> None:
+    from firesteel.classic.error_texts import spark_message
+
+    condition = metadata.get("errorClass", "")
+    text = spark_message(condition, json.loads(metadata.get("messageParameters", "{}")))
+    if text is not None:
+        name = "message" if IS_SPARK_3 else "_message"
+        vars(error)[name] = vars(error)[name].replace(f"[{condition}] ", f"{text}\n", 1)
 
 
 def as_classic(error: Any, java_class: str) -> Any:

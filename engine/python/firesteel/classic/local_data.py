@@ -54,7 +54,7 @@ def _create(
 ) -> Any:
     if isinstance(schema, str):
         # `str` unwraps a proxy, which protobuf would refuse.
-        schema = self._parse_ddl(str(schema))
+        schema = self._parse_ddl(str(schema)) if schema.strip() else types.StructType()
     if is_rdd(data):
         return plain(self, data, schema, samplingRatio, verifySchema)
     if not is_own(self) or isinstance(data, (DataFrame, np.ndarray, pa.Table)):
@@ -71,11 +71,25 @@ def _create(
         table, struct = _to_table(self, data, schema, verifySchema is not False)
     except Exception:
         # Scripts for PySpark 4 may rely on what only Spark Connect takes, such as 1 for a double.
-        if not IS_SPARK_3:
-            with contextlib.suppress(Exception):
+        rows = data.itertuples(index=False) if isinstance(data, pd.DataFrame) else data
+        with contextlib.suppress(Exception):
+            if not IS_SPARK_3 and not any(_would_change(row, schema) for row in rows):
                 return plain(self, data, schema)
         raise
     return _frame_of(plain, self, table, struct)
+
+
+def _would_change(value: Any, kind: Any) -> bool:
+    """Arrow would cut off a fraction, or take a number for days since 1970."""
+    if isinstance(kind, types.StructType) and isinstance(value, dict):
+        return any(_would_change(value.get(field.name), field.dataType) for field in kind)
+    if isinstance(kind, types.StructType) and isinstance(value, (list, tuple)):
+        return any(_would_change(part, field.dataType) for part, field in zip(value, kind))
+    if isinstance(kind, types.ArrayType) and isinstance(value, (list, tuple)):
+        return any(_would_change(element, kind.elementType) for element in value)
+    if isinstance(kind, types.IntegralType):
+        return isinstance(value, float) and value % 1 > 0
+    return isinstance(kind, types.DateType) and isinstance(value, int)
 
 
 @paused_gc()
@@ -141,8 +155,9 @@ def _in_nanoseconds(frame: Any) -> Any:
 
 def _to_pandas(plain: Any, self: Any) -> Any:
     session = self.sparkSession
-    # 3.5 runs the catalog's commands this way, and a question for the schema would run them once more.
-    if not is_own(session) or self._plan.to_proto(session.client).root.HasField("catalog"):
+    # Commands of Delta, and of the catalog in 3.5, run this way. They must not be asked for their schema.
+    is_command = type(self._plan).__module__.startswith("delta.")
+    if not is_own(session) or is_command or self._plan.to_proto(session.client).root.HasField("catalog"):
         return plain(self)
     if _uses_arrow(session) or not any(isinstance(field.dataType, OBJECT_TYPES) for field in self.schema):
         frame = plain(self)

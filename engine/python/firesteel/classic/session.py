@@ -18,6 +18,7 @@ from pyspark.version import __version__
 
 from firesteel.binding import is_own
 from firesteel.classic.column_text import quoted
+from firesteel.jvm import keep_delta_classic
 from firesteel.jvm.objects import system_properties
 from firesteel.patching import wrap
 
@@ -50,6 +51,7 @@ class Builder(SparkSession.Builder):  # type: ignore[misc]
         _configure(session, options)
         if is_own(session):
             _publish(session)
+            keep_delta_classic()
 
 
 def _configure(session: Any, options: dict[str, str]) -> None:
@@ -87,11 +89,16 @@ def install() -> None:
             cached = functools.cached_property(plain.fget)
             cached.__set_name__(SparkSession, name)
             setattr(SparkSession, name, cached)
-    wrap(RuntimeConf, "set", lambda plain, self, key, value: plain(self, key, to_str(value)))
+    wrap(RuntimeConf, "set", _set)
     Catalog._reset = _reset_catalog
     for name in ("createTable", "createExternalTable"):
         wrap(Catalog, name, _create_table)
     _install_sql_context()
+
+
+def _set(plain: Any, self: Any, key: str, value: Any) -> None:
+    # `str` of an enum gives its name.
+    plain(self, key, str.__str__(value) if isinstance(value, str) else to_str(value))
 
 
 def _create_table(plain: Any, self: Any, tableName: str, *args: Any, **kwargs: Any) -> Any:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib
+import sys
 from typing import Any
 
 from firesteel.imports import on_import
@@ -35,11 +36,19 @@ class _Handle:
 
 
 def _load_delta(load: Any, module: Any) -> None:
-    """With a driver of our own, delta-spark 4 keeps to its classic classes, as 3 always does."""
+    load(module)
+    keep_delta_classic()
+
+
+def keep_delta_classic() -> None:
+    """With a driver of our own, delta-spark 4 keeps to its classic classes, as 3 always does.
+
+    A new session calls this too: if `delta` is what first imports PySpark, it is loading before our hook exists.
+    """
     from firesteel.binding import own_session
 
-    load(module)
-    module.is_remote = lambda: own_session() is None
+    if module := sys.modules.get("delta.tables"):
+        vars(module)["is_remote"] = lambda: own_session() is None
 
 
 def _load_dstreams(load: Any, module: Any) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import dataclasses
 import functools
 import json
+import re
 from typing import Any
 
 from pyspark.sql import DataFrame, functions
@@ -37,6 +38,13 @@ def _run(session: Any, **relation: Any) -> Dataset:
     """Runs it now, and once."""
     table, schema = _relation(session, **relation)._to_table()
     return Dataset(DataFrame(LocalRelation(table if len(table) else None, schema.json()), session))
+
+
+def _named(session: Any, name: str) -> Message:
+    """With its database, so that a later `USE` does not make it another table."""
+    if "." not in re.sub("`[^`]*`", "", name):
+        name = f"{quoted(session.catalog.currentDatabase())}.{name}"
+    return {"table_or_view_name": name}
 
 
 def _encode_column(session: Any, column: Any) -> bytes:
@@ -115,7 +123,7 @@ class DeltaTable(JavaObject):
         name = f"delta.{quoted(target)}" if target.startswith("/") or ":/" in target else target
         clone = {"target": name, "is_shallow": is_shallow, "replace": replace, "properties": properties}
         _command(self._session, clone_table={"table": self._table, **clone, **as_of})
-        return DeltaTable(self._session, {"table_or_view_name": name})
+        return DeltaTable(self._session, _named(self._session, name))
 
     def cloneAtVersion(self, version: int, *arguments: Any) -> DeltaTable:
         return self.clone(*arguments, version=version)
@@ -231,7 +239,7 @@ class TableBuilder(MessageBuilder):
     def execute(self) -> DeltaTable:
         _command(self._session, create_delta_table=self._fields)
         if "table_name" in self._fields:
-            return DeltaTable(self._session, {"table_or_view_name": self._fields["table_name"]})
+            return DeltaTable(self._session, _named(self._session, self._fields["table_name"]))
         return DeltaTable(self._session, {"path": {"path": self._fields["location"]}})
 
 
@@ -265,7 +273,7 @@ def _for_name(java_session: Any, name: str) -> DeltaTable:
         described = session.sql(f"DESCRIBE EXTENDED {name}").collect() if session.catalog.tableExists(name) else []
         if not any(row[0] == "Provider" and row[1].lower() == "delta" for row in described):
             raise _not_delta(name if "`" in name else ".".join(f"`{part}`" for part in name.split(".")))
-    return _open(session, {"table_or_view_name": name})
+    return _open(session, _named(session, name))
 
 
 def _is_delta_table(java_session: Any, path: str) -> bool:
@@ -279,7 +287,7 @@ def _convert(java_session: Any, identifier: str, partitions: str | JavaType | No
 
     prefix, _, path = identifier.partition(".")
     is_path = prefix.lower() == "parquet" and "/" in path
-    return DeltaTable(session, {"table_or_view_name": f"delta.{path}" if is_path else identifier})
+    return DeltaTable(session, _named(session, f"delta.{path}" if is_path else identifier))
 
 
 def table_class() -> Members:

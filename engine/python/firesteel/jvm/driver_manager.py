@@ -12,6 +12,7 @@ from typing import Any
 from pyspark.errors import PySparkException
 
 from firesteel import protocol
+from firesteel.jvm.objects import JavaObject
 
 # A question mark in a string, a quoted name or a comment is no parameter.
 QUOTED = r"""|"[^"]*"|`[^`]*`|--[^\n]*|/\*.*?\*/|\?\??"""
@@ -20,7 +21,9 @@ POSTGRES_TOKEN = re.compile(rf"\b[eE]{ESCAPED_STRING}|'[^']*'|(\$\w*\$).*?\1" + 
 MYSQL_TOKEN = re.compile(rf"{ESCAPED_STRING}|#[^\n]*" + QUOTED, re.DOTALL)
 
 
-class Connection:
+class Connection(JavaObject):
+    _java_class = "java.sql.Connection"
+
     def __init__(
         self, session: Any, url: str, user: str | dict[str, str] | None = None, password: str | None = None
     ) -> None:
@@ -129,8 +132,10 @@ class Connection:
         return self._is_closed
 
 
-class Statement:
+class Statement(JavaObject):
     """Also `PreparedStatement`. The driver quotes the parameters."""
+
+    _java_class = "java.sql.Statement"
 
     def __init__(self, connection: Connection, sql: str) -> None:
         self._connection = connection
@@ -207,7 +212,9 @@ class Statement:
         self._batch.clear()
 
 
-class ResultSet:
+class ResultSet(JavaObject):
+    _java_class = "java.sql.ResultSet"
+
     def __init__(self, columns: list[str], rows: list[list[str | None]]) -> None:
         self._columns = [name.lower() for name in columns]
         self._rows = iter(rows)

@@ -238,6 +238,7 @@ class FileSystem(JavaObject):
         return getters(
             f"{PACKAGE}.FileStatus",
             getPath=Path(self._root + entry.path),
+            toString=f"FileStatus{{path={self._root}{entry.path}; length={entry.size}}}",
             getLen=entry.size,
             getModificationTime=entry.modified_ms,
             isDirectory=entry.is_directory,
@@ -316,7 +317,7 @@ class FileSystem(JavaObject):
 
     @_java_errors()
     def rename(self, source: Path, target: Path) -> bool:
-        """It replaces no file. A directory takes the place of an empty one; all else moves into a directory."""
+        """A file as the target stays. A directory takes the place of an empty one; all else moves into a directory."""
         entry = self._require(source)
         old = self._find(target)
         if f"{self._absolute(target)}/".startswith(f"{entry.path.rstrip('/')}/"):
@@ -328,7 +329,11 @@ class FileSystem(JavaObject):
             elif entry.is_directory and not self._is_local:
                 return False
             else:
-                target = Path(target, posixpath.basename(entry.path))
+                inside = Path(target, posixpath.basename(entry.path))
+                if self._is_local and self._find(inside) not in (None, entry):
+                    # Hadoop falls back to a copy, which replaces files.
+                    return _copy(self, source, self, target, deletes_source=True)
+                target = inside
         if self.exists(target):
             return self._absolute(target) == entry.path
 
@@ -371,12 +376,17 @@ class FileSystem(JavaObject):
 @_java_errors()
 def _copy(
     origin: FileSystem,
-    source: Path,
+    source: Path | list[Path],
     destination: FileSystem,
     target: Path,
     deletes_source: bool = False,
     overwrite: bool = True,
 ) -> bool:
+    if isinstance(source, list):
+        if len(source) != 1 and not destination.isDirectory(target):
+            raise OSError(f"several files need a directory as their target, and {target} is none")
+        return all(_copy(origin, one, destination, target, deletes_source, overwrite) for one in source)
+
     top = origin._require(source)
     if destination.isDirectory(target):
         target = Path(target, posixpath.basename(top.path))

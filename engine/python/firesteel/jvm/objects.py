@@ -68,7 +68,8 @@ def getters(java_class: str, /, **values: Any) -> Members:
 
 
 def option(value: Any) -> Members:
-    return getters("scala.Option", get=value, isDefined=value is not None, isEmpty=value is None)
+    is_defined = value is not None
+    return getters("scala.Option", get=value, isDefined=is_defined, nonEmpty=is_defined, isEmpty=not is_defined)
 
 
 class Throwable(JavaObject):

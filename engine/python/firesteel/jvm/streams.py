@@ -56,11 +56,16 @@ class OutputStream(Closeable):
         self._file.write(text.encode("utf-16-le")[::2])
 
 
+class _Text(io.TextIOWrapper):
+    def __del__(self) -> None:
+        """A reader or writer that is dropped leaves its stream open."""
+
+
 class Reader(Closeable):
     _java_class = "java.io.BufferedReader"
 
     def __init__(self, stream: InputStream, charset: str = "UTF-8") -> None:
-        super().__init__(io.TextIOWrapper(stream._file, charset, errors="replace"))
+        super().__init__(_Text(stream._file, charset, errors="replace"))
 
     def readLine(self) -> str | None:
         line = self._file.readline()
@@ -71,7 +76,7 @@ class Writer(Closeable):
     _java_class = "java.io.BufferedWriter"
 
     def __init__(self, stream: OutputStream, charset: str = "UTF-8") -> None:
-        super().__init__(io.TextIOWrapper(stream._file, charset, errors="replace"))
+        super().__init__(_Text(stream._file, charset, errors="replace"))
 
     def write(self, text: str) -> None:
         self._file.write(text)

@@ -14,7 +14,7 @@ from pyspark.errors import AnalysisException
 if TYPE_CHECKING:
     from firesteel.context import SparkContext
 
-BRACES = re.compile(r"\{([^{}]*)\}")
+BRACES = re.compile(r"(?<!\\)\{([^{}]*)\}")
 
 
 class File(NamedTuple):

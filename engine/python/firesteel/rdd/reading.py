@@ -34,8 +34,9 @@ def _in_store(ctx: SparkContext, path: str) -> RDD:
 
 
 def text_file(ctx: SparkContext, path: str, at_least: int, as_text: bool) -> RDD:
-    if paths.is_in_store(path):
-        rdd = frames.first_column(ctx._session.read.text(paths.split(path)))
+    delimiter = ctx._session.conf.get("spark.hadoop.textinputformat.record.delimiter", None)
+    if delimiter or paths.is_in_store(path):
+        rdd = frames.first_column(ctx._session.read.text(paths.split(path), lineSep=delimiter or None))
         return rdd if as_text else rdd.map(str.encode)
     return _of_parts(ctx, path, partial(lines.splits, at_least=at_least), partial(lines.read, as_text=as_text))
 

@@ -10,6 +10,7 @@ import grpc
 from pyspark.errors import PySparkException
 from pyspark.sql import types
 from pyspark.sql.connect import proto
+from pyspark.sql.connect.catalog import Catalog
 from pyspark.sql.connect.client import core
 from pyspark.sql.connect.column import Column
 from pyspark.sql.connect.conf import RuntimeConf
@@ -36,6 +37,9 @@ def install() -> None:
 
     # The client of 3.5.0 closes its channel without waiting for its own threads.
     warnings.filterwarnings("ignore", "ReleaseExecute failed")
+
+    # `tableExists(…) is False` fails with the booleans of NumPy.
+    wrap(Catalog, "_execute_and_fetch", lambda plain, self, catalog: plain(self, catalog).astype(object))
 
     RuntimeConf.getAll = property(_all_settings)
     RuntimeConf._set_all = _set_all

@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 import random
+import re
 from typing import Any
 
 from pyspark.sql.connect import functions
+from pyspark.sql.connect.client.core import SparkConnectClient
 from pyspark.sql.connect.column import Column
-from pyspark.sql.connect.expressions import LiteralExpression
+from pyspark.sql.connect.expressions import LiteralExpression, UnresolvedFunction
 from pyspark.sql.connect.session import SparkSession
 from pyspark.sql.connect.types import UnparsedDataType
 from pyspark.sql.connect.udf import UserDefinedFunction
-from pyspark.sql.utils import to_str
 
 from firesteel.patching import wrap
 
+# The driver finds these by their bare names.
+GENERATOR = re.compile("(pos)?explode|inline|stack|json_tuple")
 OPERATORS = ("add", "sub", "mul", "truediv", "mod", "pow", "and", "or")
 COMPARISONS = ("__eq__", "__ne__", "__lt__", "__le__", "__gt__", "__ge__", "eqNullSafe")
 
@@ -30,9 +33,27 @@ def install() -> None:
     for name in ("rand", "randn"):
         wrap(functions, name, _with_seed)
     wrap(functions, "slice", lambda plain, x, start, length: plain(x, start, length))
-    wrap(functions, "_options_to_col", lambda plain, given: plain({key: to_str(one) for key, one in given.items()}))
     functions.power = functions.pow
     wrap(UserDefinedFunction, "__init__", _with_parsed_type)
+
+    wrap(SparkConnectClient, "register_udf", _register)
+    wrap(UnresolvedFunction, "to_plan", _call_to_plan)
+    wrap(functions, "call_udf", lambda plain, udfName, *cols: functions.call_function(udfName, *cols))
+
+
+def _register(plain: Any, client: Any, *args: Any, **kwargs: Any) -> Any:
+    """In 3.5 a registered function hides a built-in one only in SQL text."""
+    name = plain(client, *args, **kwargs)
+    if hasattr(functions, name.lower()) and not GENERATOR.match(name.lower()):
+        vars(client).setdefault("registered_names", set()).add(name.lower())
+    return name
+
+
+def _call_to_plan(plain: Any, self: Any, session: Any) -> Any:
+    plan = plain(self, session)
+    if self._name.lower() in getattr(session, "registered_names", ()):
+        plan.unresolved_function.function_name = f"builtin.{self._name}"
+    return plan
 
 
 def _with_seed(plain: Any, seed: int | None = None) -> Any:
