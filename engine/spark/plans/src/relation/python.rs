@@ -123,6 +123,16 @@ impl Resolver<'_> {
                 // It may remember rows.
                 rows.fix_order(&self.session.conf)?;
                 work.order = sorted(&rows.order).collect();
+            } else if !function.is_deterministic
+                && function.kind() != Some(PythonKind::Table)
+                && rows.has_one_partition()
+                && rows.takes_any_step()
+                && !self.is_small(rows)
+            {
+                // After `coalesce(1)` a counter in the function has to see all rows.
+                rows.fix_order(&self.session.conf)?;
+                work.order = sorted(&rows.order).collect();
+                work.meeting = Meeting::All;
             }
         }
         let arguments = ids.into_iter().zip(call.types.clone()).skip(first).enumerate();
