@@ -121,8 +121,9 @@ fn similar<'a>(model: &Model, asked: &Call<'a>) -> Result<Frame<'a>> {
         ])?;
         own.sql("SELECT own, vector, buckets, posexplode(buckets) AS (at, bucket) FROM t")
     };
+    // No key is NULL. With `=`, few rows would come in the order of a shuffle that Spark does not have here.
     let pairs = side(0)?.sql_with(
-        "SELECT t.own AS a, u.own AS b, t.vector AS x, u.vector AS y FROM t JOIN u ON t.at = u.at AND t.bucket = u.bucket
+        "SELECT t.own AS a, u.own AS b, t.vector AS x, u.vector AS y FROM t JOIN u ON t.at <=> u.at AND t.bucket <=> u.bucket
          WHERE array_position(zip_with(t.buckets, u.buckets, (one, other) -> one = other), true) = t.at + 1",
         &[("u", &side(1)?)],
     )?;

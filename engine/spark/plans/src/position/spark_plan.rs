@@ -86,10 +86,10 @@ fn is_number(expr: &Expr, input: &LogicalPlan) -> bool {
     expr.get_type(input.schema()).is_ok_and(|own| own.is_numeric())
 }
 
-/// The left and the right sides of the condition's equalities.
+/// The left and the right sides of the condition's equalities. Spark has other keys for `<=>`.
 pub(super) fn join_keys(join: &Join) -> (Vec<Expr>, Vec<Expr>) {
     let pair = |conjunct: &Expr| match conjunct {
-        Expr::BinaryExpr(equal) if matches!(equal.op, Operator::Eq | Operator::IsNotDistinctFrom) => {
+        Expr::BinaryExpr(equal) if equal.op == Operator::Eq => {
             find_valid_equijoin_key_pair(&equal.left, &equal.right, join.left.schema(), join.right.schema())
                 .ok()?
         }
