@@ -91,3 +91,12 @@ def test_a_table_gets_its_columns_later_and_casts_what_is_inserted(spark):
         spark.sql("INSERT INTO blank VALUES ('x')")
 
     assert sorted(spark.table("blank").collect()) == [(0,), (7,)]
+
+
+def test_a_cache_follows_a_path_that_had_no_rows(spark, path):
+    spark.range(0).write.format("delta").save(path)
+    rows = spark.read.format("delta").load(path).cache()
+    assert rows.count() == 0
+
+    spark.range(2).write.format("delta").mode("append").save(path)
+    assert rows.count() == 2

@@ -106,8 +106,7 @@ impl SessionCache {
                 let is_stale = binding.depends_on(|inputs| {
                     let tables = inputs.tables.values().filter_map(|bound| bound.table.files());
                     let mut addresses = tables.filter_map(|files| address_of(&files.location).ok());
-                    addresses.any(|address| is_below(&address))
-                        || inputs.reads.iter().any(|read| read.files.is_empty())
+                    addresses.any(|address| is_below(&address)) || inputs.addresses.iter().any(is_below)
                 });
                 cached.rows.take_if(|_| is_stale);
             }

@@ -56,6 +56,8 @@ pub struct Inputs {
     pub tables: BTreeMap<Vec<String>, BoundTable>,
     pub relations: BTreeMap<String, CachedRelation>,
     pub reads: Vec<BoundRead>,
+    /// Of the paths that it reads, in whichever format.
+    pub addresses: BTreeSet<String>,
     /// The results of the queries that the resolver has run, in their order: the values of a pivot.
     pub fetched: BTreeMap<usize, Vec<RecordBatch>>,
     /// See [`Binding::remember`].

@@ -15,6 +15,7 @@ use arrow::array::RecordBatch;
 use datafusion::logical_expr::LogicalPlan;
 use firesteel_sources::catalog::{DEFAULT_CATALOG, TableKind, ViewDefinition};
 use firesteel_sources::format::PREDICATES;
+use firesteel_spark_files::address_of;
 use firesteel_spark_ml::{is_libsvm, read_libsvm};
 use firesteel_spark_plans as plans;
 use firesteel_spark_plans::{Resolved, ResolverContext, Source};
@@ -290,6 +291,10 @@ impl<'a> Names<'a> {
         if options.contains_key(PREDICATES) && !connector.capabilities().takes_predicates {
             return Err(Condition::unsupported(format!("reading {name} with predicates")));
         }
+
+        let address = |path: &String| address_of(&self.cx.data_path(path).ok()?).ok();
+        let addresses: Vec<String> = paths.iter().chain(options.get("path")).filter_map(address).collect();
+        self.binding.inputs().addresses.extend(addresses);
 
         connector.read(self, &ReadRequest { relation, format, schema: schema.as_ref(), options, paths })
     }
