@@ -6,6 +6,7 @@ import gc
 import json
 import math
 import queue
+import uuid
 from decimal import Decimal
 from pathlib import Path
 from unittest import mock
@@ -317,7 +318,16 @@ def test_a_cache_follows_a_table_that_was_empty_and_its_refresh(spark, path):
     rows.unpersist()
 
 
-@pytest.mark.parametrize(("value", "kind"), [(1.9, "int"), ([2.5], "array<long>"), (20200101, "date")])
+@pytest.mark.parametrize(
+    ("value", "kind"),
+    [
+        (1.9, "int"),
+        ([2.5], "array<long>"),
+        (20200101, "date"),
+        (Decimal("1.5"), "int"),
+        ({"k": 1.5}, "map<string,int>"),
+    ],
+)
 def test_a_local_value_is_not_cut_to_fit(spark, value, kind):
     with pytest.raises(TypeError):
         spark.createDataFrame([(value,)], f"a {kind}")
@@ -326,3 +336,18 @@ def test_a_local_value_is_not_cut_to_fit(spark, value, kind):
 def test_none_is_no_option_of_a_function(spark):
     rows = spark.sql("SELECT struct(2, string(NULL)) AS s")
     assert rows.select(F.to_csv("s", {"nullValue": None})).first()[0] == "2,"
+    assert rows.select(F.to_csv(F.expr("struct(0, '')"), {"emptyValue": None})).first()[0] == "0,"
+
+
+def test_a_cache_over_an_empty_directory_follows_only_writes_there(spark, path):
+    Path(path).mkdir()
+    key = F.udf(lambda: uuid.uuid4().hex).asNondeterministic()
+    rows = spark.range(2).union(spark.read.schema("id long").csv(path)).withColumn("key", key()).cache()
+    before = set(rows.collect())
+
+    spark.range(1).write.csv(f"{path}-other")
+    assert set(rows.collect()) == before
+
+    spark.range(1).write.csv(path, "append")
+    assert rows.count() == 3
+    rows.unpersist()

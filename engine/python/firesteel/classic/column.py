@@ -10,9 +10,9 @@ from pyspark.sql.connect import column, functions
 from pyspark.sql.connect.column import Column
 from pyspark.sql.connect.expressions import LiteralExpression
 from pyspark.sql.types import DecimalType
-from pyspark.sql.utils import to_str
 
 from firesteel.binding import binder_of
+from firesteel.classic.readwriter import as_texts
 from firesteel.jvm.objects import JavaObject
 from firesteel.patching import wrap
 from firesteel.release import IS_SPARK_3
@@ -34,7 +34,7 @@ def _binary_operator(plain: Any, name: str, left: Any, right: Any, *args: Any, *
 
 
 def _options_to_column(plain: Any, options: dict[str, Any]) -> Any:
-    return plain({key: to_str(value) for key, value in options.items() if value is not None})
+    return plain(as_texts(options))
 
 
 def _operand(value: Any) -> Any:

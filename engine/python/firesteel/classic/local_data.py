@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import math
+from decimal import Decimal
 from typing import Any
 
 import numpy as np
@@ -80,16 +82,22 @@ def _create(
 
 
 def _would_change(value: Any, kind: Any) -> bool:
-    """Arrow would cut off a fraction, or take a number for days since 1970."""
+    """Arrow would cut off a fraction, or take a number for a time since 1970."""
     if isinstance(kind, types.StructType) and isinstance(value, dict):
         return any(_would_change(value.get(field.name), field.dataType) for field in kind)
     if isinstance(kind, types.StructType) and isinstance(value, (list, tuple)):
         return any(_would_change(part, field.dataType) for part, field in zip(value, kind))
-    if isinstance(kind, types.ArrayType) and isinstance(value, (list, tuple)):
+    if isinstance(kind, types.ArrayType) and isinstance(value, (list, tuple, np.ndarray)):
         return any(_would_change(element, kind.elementType) for element in value)
+    if isinstance(kind, types.MapType) and isinstance(value, dict):
+        return any(_would_change(key, kind.keyType) or _would_change(own, kind.valueType) for key, own in value.items())
+
+    # NaN is how pandas says NULL.
+    if not isinstance(value, (int, float, Decimal, np.number)) or not math.isfinite(value):
+        return False
     if isinstance(kind, types.IntegralType):
-        return isinstance(value, float) and value % 1 > 0
-    return isinstance(kind, types.DateType) and isinstance(value, int)
+        return bool(value % 1)
+    return isinstance(kind, (types.DateType, types.TimestampType))
 
 
 @paused_gc()

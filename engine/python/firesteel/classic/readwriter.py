@@ -38,15 +38,20 @@ def _option(plain: Any, self: Any, key: str, value: Any) -> Any:
 
 
 def _options(_plain: Any, self: Any, /, **given: Any) -> Any:
-    """The last value of a key counts, in whichever letter case. `None` unsets it."""
+    """The last value of a key counts, in whichever letter case."""
     options = next(attrgetter(place)(self) for owner, place in OPTIONS.items() if isinstance(self, owner))
 
     for key, value in given.items():
         for earlier in [known for known in options if known.lower() == key.lower()]:
             del options[earlier]
-        if value is not None:
-            options[key] = to_str(value)
+        options.update(as_texts({key: value}))
     return self
+
+
+def as_texts(options: dict[str, Any]) -> dict[str, str]:
+    """`None` stands for the default. Only as `emptyValue` it means something else: no quotes."""
+    kept = {key: value for key, value in options.items() if value is not None or key.lower() == "emptyvalue"}
+    return {key: to_str(value) or "" for key, value in kept.items()}
 
 
 def _parquet(
