@@ -155,7 +155,7 @@ impl Parser<'_> {
             let parameter = self.name()?;
             return self.lambda(vec![parameter]);
         }
-        if matches!(self.ahead(1).kind, Kind::Text | Kind::DoubleText) {
+        if word != "CASE" && matches!(self.ahead(1).kind, Kind::Text | Kind::DoubleText) {
             return self.typed_literal(&word);
         }
         if self.sees_at(1, "(")
@@ -168,16 +168,22 @@ impl Parser<'_> {
             "TRUE" => Literal::Boolean(true),
             "FALSE" => Literal::Boolean(false),
             "INTERVAL" if self.sees_interval() => return self.interval(),
-            "CASE"
-                if !self.ends_at(1) && !self.sees_at(1, "FROM") && self.ahead(1).kind != Kind::Symbol
-                    || self.sees_all(&["CASE", "("]) =>
-            {
+            "CASE" if self.sees_case() => {
                 return self.nested(Self::case);
             }
             _ => return self.reference(),
         };
         self.advance();
         Ok(Expression::Literal(constant))
+    }
+
+    /// A column may be called `case`, too.
+    fn sees_case(&self) -> bool {
+        if self.ahead(1).kind != Kind::Symbol {
+            return !self.ends_at(1) && !self.sees_at(1, "FROM");
+        }
+
+        self.sees_at(1, "(") || self.sees_at(1, "?") || self.sees_at(1, ":") && self.sees_at(3, "WHEN")
     }
 
     fn case(&mut self) -> Result<Expression> {
