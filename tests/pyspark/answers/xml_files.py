@@ -41,3 +41,7 @@ print(next(directory.glob("out/*.xml")).read_text().strip())
 many = spark.range(60000).selectExpr("id", "repeat('<é', id % 40) AS text", "id % 2 AS p")
 many.write.partitionBy("p").xml(str(directory / "many"), rowTag="r")
 spark.read.xml(str(directory / "many"), rowTag="r").selectExpr("sum(id)", "sum(length(text))", "sum(p)").show()
+
+spark.createDataFrame([("\xa0a\r\nb",)], "text string").write.xml(str(directory / "spaces"), rowTag="r")
+print(spark.read.xml(str(directory / "spaces"), rowTag="r").collect())
+show("breaks.xml", b'<r><book note="a\nb"><m/></book></r>', "_note string, m map<string, string>")

@@ -50,12 +50,25 @@ fn content(element: &Element) -> String {
 }
 
 fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace("]]>", "]]&gt;")
+    text.replace('&', "&amp;").replace('<', "&lt;").replace("]]>", "]]&gt;").replace('\r', "&#xd;")
+}
+
+/// As in Java, a no-break space stays.
+fn trimmed(text: &str) -> &str {
+    text.trim_matches(|character| character <= ' ')
+}
+
+fn check_characters(document: &str) -> Result<()> {
+    let Some(code) = document.bytes().find(|byte| *byte < b' ' && !b"\t\n\r".contains(byte)) else {
+        return Ok(());
+    };
+    let message = format!("XML cannot hold the control character {code:#04x}; regexp_replace can remove it");
+    Err(runtime("INVALID_XML", "22023", message).into())
 }
 
 /// A parser would read plain line breaks and tabs as spaces.
 fn attribute_value(escaped: &str) -> String {
-    escaped.replace('"', "&quot;").replace('\n', "&#xa;").replace('\r', "&#xd;").replace('\t', "&#x9;")
+    escaped.replace('"', "&quot;").replace('\n', "&#xa;").replace('\t', "&#x9;")
 }
 
 impl<'a> XmlOptions<'a> {
@@ -90,7 +103,7 @@ impl<'a> XmlOptions<'a> {
             (format!("{}{}", self.attribute_prefix, self.name(name)), Child::Text(value))
         });
         let nodes = element.children.iter().filter_map(|node| match node {
-            Node::Text(text) if text.trim().is_empty() => None,
+            Node::Text(text) if trimmed(text).is_empty() => None,
             Node::Text(text) => Some((self.value_tag.to_owned(), Child::Text(text))),
             Node::Element(inner) => Some((self.name(&inner.name).to_owned(), Child::Element(inner))),
         });
@@ -148,6 +161,10 @@ impl<'a> XmlOptions<'a> {
             Child::Text(text) => text.to_owned(),
             Child::Element(element) => {
                 let children = self.children(element);
+                if children.is_empty() && matches!(to, Some(DataType::Map(..))) {
+                    return Json::Null;
+                }
+
                 let is_scalar = children.iter().all(|(name, _)| name == self.value_tag);
                 if to.map_or(!is_scalar, DataType::is_nested) {
                     return self.object(children, to);
@@ -155,7 +172,7 @@ impl<'a> XmlOptions<'a> {
                 content(element)
             }
         };
-        let text = if self.trims { text.trim() } else { &text };
+        let text = if self.trims { trimmed(&text) } else { &text };
         match to {
             _ if Some(text) == self.null || text.is_empty() && to != Some(&DataType::Utf8) => Json::Null,
             Some(DataType::Boolean) if matches!(text, "0" | "1") => Json::Boolean(text == "1"),
@@ -222,6 +239,7 @@ pub(super) fn print(call: &Call<'_>, depth: usize) -> Result<ArrayRef> {
         let mut out = String::new();
         let document = tree(&values, column.row(row));
         printer.element(writer.options.text("rowtag").unwrap_or("ROW"), &document, depth, &mut out)?;
+        check_characters(&out)?;
         out.extend(printer.indent.is_empty().then_some('\n'));
         Ok(Some(out))
     })

@@ -1,7 +1,7 @@
 //! An XML document as a tree. As for Spark, a namespace's prefix is part of a name, and its declaration an attribute.
 
 use quick_xml::Reader;
-use quick_xml::escape::resolve_xml_entity;
+use quick_xml::escape::{resolve_xml_entity, unescape};
 use quick_xml::events::{BytesStart, Event};
 
 /// Deeper documents are refused: each level takes stack.
@@ -66,9 +66,8 @@ impl Element {
         let mut element = Self { name: text(start.name().as_ref()), ..Self::default() };
         for attribute in start.attributes() {
             let attribute = attribute.ok()?;
-            element
-                .attributes
-                .push((text(attribute.key.as_ref()), attribute.unescape_value().ok()?.into_owned()));
+            let value = text(&attribute.value).replace("\r\n", " ").replace(['\r', '\n', '\t'], " ");
+            element.attributes.push((text(attribute.key.as_ref()), unescape(&value).ok()?.into_owned()));
         }
         Some(element)
     }
