@@ -15,8 +15,6 @@ from pyspark.taskcontext import TaskContext
 from firesteel.worker import channel, plain, sources, stateful, surroundings, tables, vectorized
 from firesteel.worker.call import Call, Runner
 
-# `pool.rs` forgets the same ones.
-FUNCTIONS_KEPT = 32
 # An error's text is cut at 7 KiB on its way.
 TRACEBACK_CHARS_MAX = 4000
 # Their frames tell a user nothing.
@@ -41,8 +39,8 @@ def serve(line: channel.Channel) -> None:
             if new is not None:
                 # Unpickling runs the user's code, too.
                 _enter(run, None, {})
-                if len(functions) == FUNCTIONS_KEPT:
-                    del functions[next(iter(functions))]
+                for key in new[0]["evicted"]:
+                    del functions[key]
                 surroundings.prepare(new[0]["environment"])
                 call, new = Call.of(*new), None
                 functions[run["key"]] = call, _runner(call)

@@ -189,6 +189,7 @@ impl Exchange {
         let mut worker = self.lease.0.take(server, self.function, stream).await?;
         let mut frames = Frames::default();
         if worker.learns(self.function) {
+            let evicted = worker.evict();
             if self.work.flow == Flow::Batches && !self.work.is_pure {
                 worker.reserve_for(&self.stream);
             }
@@ -196,6 +197,7 @@ impl Exchange {
             let Work { call, environment, sends, makes, name, .. } = &*self.work;
             let definition = json!({
                 "key": self.function, "name": name, "call": call, "environment": environment, "sends": sends, "makes": makes,
+                "evicted": evicted,
             });
             frames.put(channel::DEFINE, definition.to_string().as_bytes());
             frames.put(channel::COMMAND, &self.work.command);

@@ -20,7 +20,7 @@ const LOOK_BUSY: Duration = Duration::from_millis(20);
 const LOOK_IDLE: Duration = Duration::from_secs(5);
 /// A worker with more than this part of the executor's memory does not outlive its task.
 const GROWN_DIVISOR: u64 = 4;
-/// So many functions a worker keeps unpickled. `firesteel/worker/task.py` forgets the same ones.
+/// So many functions a worker keeps unpickled, unless it is reserved.
 const FUNCTIONS_KEPT: usize = 32;
 
 pub(crate) struct Worker {
@@ -57,11 +57,18 @@ impl Worker {
         if self.functions.contains(&function) {
             return false;
         }
-        if self.functions.len() == FUNCTIONS_KEPT {
-            self.functions.pop_front();
-        }
         self.functions.push_back(function);
         true
+    }
+
+    /// The oldest functions, which it has to drop now. None goes while a task depends on a function's state.
+    pub fn evict(&mut self) -> Vec<u64> {
+        if !self.is_free_for(None) {
+            return Vec::new();
+        }
+
+        let excess = self.functions.len().saturating_sub(FUNCTIONS_KEPT);
+        self.functions.drain(..excess).collect()
     }
 
     fn has_grown(&self, host: &Host) -> bool {

@@ -57,6 +57,8 @@ impl Resolver<'_> {
         // Spark sends a small table to the other side's rows, which so keep their order.
         let keeps_order = is_data_frame && !lateral && kind != JoinKind::Full && self.outer.is_empty();
         let streamed = keeps_order && self.is_small(&left) && self.is_small(&right);
+        let stays_in_one_partition =
+            !lateral && self.outer.is_empty() && self.streams_one_partition(&left, &right, kind);
         let side = if kind == JoinKind::Right { &mut right } else { &mut left };
         let order = if streamed { std::mem::take(&mut side.order) } else { Vec::new() };
         let mut rows =
@@ -65,7 +67,19 @@ impl Resolver<'_> {
         if !order.is_empty() && rows.join_keeps_order_of(side, &self.session.conf) {
             rows.order_by(order);
         }
+        rows.is_one_partition = stays_in_one_partition;
         Ok(rows)
+    }
+
+    /// Whether Spark broadcasts one side to the only partition of the other.
+    fn streams_one_partition(&self, left: &Rows, right: &Rows, kind: JoinKind) -> bool {
+        let streams = |probe: &Rows, build: &Rows| probe.has_one_partition() && self.is_small(build);
+        match kind {
+            JoinKind::Inner | JoinKind::Cross => streams(left, right) || streams(right, left),
+            JoinKind::Left | JoinKind::LeftSemi | JoinKind::LeftAnti => streams(left, right),
+            JoinKind::Right => streams(right, left),
+            JoinKind::Full => false,
+        }
     }
 
     fn lateral(&mut self, relation: &Relation, left: &Scope) -> Result<Rows> {

@@ -205,6 +205,7 @@ impl Resolver<'_> {
     }
 
     pub(super) fn distinct(mut rows: Rows) -> Result<Rows> {
+        let is_one_partition = rows.has_one_partition();
         rows.scope.close();
         rows.shuffled();
         if rows.scope.columns.is_empty() {
@@ -218,7 +219,11 @@ impl Resolver<'_> {
                 keys.map(|(column, field)| equality_key(&column.typed()).alias(field.name())).collect();
             plan = project(plan, keys)?;
         }
-        Ok(Rows { scope, ..Rows::new(LogicalPlan::Distinct(Distinct::All(Arc::new(plan))), Vec::new()) })
+        Ok(Rows {
+            scope,
+            is_one_partition,
+            ..Rows::new(LogicalPlan::Distinct(Distinct::All(Arc::new(plan))), Vec::new())
+        })
     }
 
     /// Keeps the first row of each key: scripts sort, and then drop duplicates.
