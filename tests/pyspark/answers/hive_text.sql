@@ -22,3 +22,15 @@ STORED AS INPUTFORMAT 'org.apache.hadoop.hive.ql.io.parquet.MapredParquetInputFo
 OUTPUTFORMAT 'org.apache.hadoop.hive.ql.io.parquet.MapredParquetOutputFormat' LOCATION '$DIR/classes';
 INSERT INTO classes VALUES (1);
 SELECT * FROM parquet.`$DIR/classes`;
+INSERT OVERWRITE DIRECTORY '$DIR/deep/p=1' USING text VALUES ('1,000.5');
+INSERT OVERWRITE DIRECTORY '$DIR/deep/p=1/below' USING text VALUES ('2');
+SET mapreduce.input.fileinputformat.input.dir.recursive = true;
+CREATE EXTERNAL TABLE deep (d DECIMAL(9, 1)) STORED AS TEXTFILE LOCATION '$DIR/deep/p=1';
+SELECT * FROM deep;
+CREATE EXTERNAL TABLE deep_parts (d DECIMAL(9, 1)) PARTITIONED BY (p INT) STORED AS TEXTFILE LOCATION '$DIR/deep';
+MSCK REPAIR TABLE deep_parts;
+SELECT * FROM deep_parts;
+SET hive.exec.compress.output = true;
+SET mapreduce.output.fileoutputformat.compress.codec = org.apache.hadoop.io.compress.GzipCodec;
+CREATE TABLE packed STORED AS TEXTFILE AS SELECT 1 AS n;
+SELECT n, right(input_file_name(), 3) AS extension FROM packed;

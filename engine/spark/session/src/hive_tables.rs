@@ -2,8 +2,10 @@
 
 use crate::StatementContext;
 use crate::catalog::Table;
+use firesteel_common::hadoop::bare_name;
+use firesteel_sources::catalog::TableFiles;
 use firesteel_spark_sql::set_hive_format;
-use firesteel_spark_tree::{Condition, MetadataChange, TableDefinition};
+use firesteel_spark_tree::{Condition, MetadataChange, Options, TableDefinition};
 
 const TEXT: &str = "hivetext";
 
@@ -33,6 +35,12 @@ pub(crate) fn resolve_format(new: &mut TableDefinition) -> Result<(), Condition>
             set_hive_format(new, "textfile")?;
         }
     }
+    let is_managed = new.location.is_none() && !new.options.contains_key("path");
+    let has_hives_format = matches!(new.format.as_deref(), Some(TEXT | "parquet" | "orc" | "avro"));
+    if is_managed && has_hives_format && says_external(&new.properties) {
+        return Err(not_external());
+    }
+
     if new.format.as_deref() != Some(TEXT) {
         return Ok(());
     }
@@ -60,11 +68,54 @@ pub(crate) fn changes_serde(table: &Table, change: &MetadataChange) -> bool {
         }
 }
 
+/// In Hive this property keeps the files of a dropped table.
+fn says_external(properties: &Options) -> bool {
+    properties.get("EXTERNAL").is_some_and(|value| value.eq_ignore_ascii_case("true"))
+}
+
+pub(crate) fn makes_external(table: &Table, change: &MetadataChange) -> bool {
+    table.files().is_some_and(|files| files.is_managed)
+        && matches!(change, MetadataChange::SetProperties(new) if says_external(new))
+}
+
+pub(crate) fn not_external() -> Condition {
+    Condition::unsupported("the property EXTERNAL of a managed table").instead("CREATE TABLE … LOCATION")
+}
+
 fn is_serde_property(key: &str) -> bool {
     key.starts_with("serialization.") || key.ends_with(".delim") || key == "timestamp.formats"
 }
 
 impl StatementContext<'_> {
+    /// Hadoop has an old and a new name for most settings.
+    fn hadoop_setting(&self, names: &[&str]) -> Option<String> {
+        let mut settings = self.functions.conf.all().iter();
+        settings
+            .find(|(key, _)| names.contains(&bare_name(key)))
+            .map(|(_, value)| value.trim().to_lowercase())
+    }
+
+    /// What Hadoop's settings say about reading a table of Hive's text.
+    pub fn hive_read_options(&self, files: &TableFiles) -> Options {
+        let names = ["mapreduce.input.fileinputformat.input.dir.recursive", "mapred.input.dir.recursive"];
+
+        // Partition discovery descends by itself.
+        let is_recursive = files.format == TEXT
+            && files.partition_by.is_empty()
+            && self.hadoop_setting(&names).as_deref() == Some("true");
+        Options::from_iter(is_recursive.then(|| ("recursivefilelookup".to_owned(), "true".to_owned())))
+    }
+
+    pub fn hive_write_options(&self, format: &str) -> Options {
+        if format != TEXT || self.hadoop_setting(&["hive.exec.compress.output"]).as_deref() != Some("true") {
+            return Options::new();
+        }
+
+        let names = ["mapreduce.output.fileoutputformat.compress.codec", "mapred.output.compression.codec"];
+        let codec = self.hadoop_setting(&names).filter(|class| !class.ends_with(".defaultcodec"));
+        Options::from([("compression".to_owned(), codec.unwrap_or_else(|| "deflate".to_owned()))])
+    }
+
     /// Such a table is overwritten partition by partition. Where no other program looks for its files, they stay
     /// Parquet, which holds every value.
     pub(crate) fn apply_hive_default(&self, new: &mut TableDefinition) -> Result<(), Condition> {

@@ -10,7 +10,13 @@ use firesteel_spark_tree::{Condition, DataType, Field, Node, Options};
 pub fn scan_table(names: &Names<'_>, table: &Table, options: &Options) -> Result<Rows, Condition> {
     let (metadata, files) =
         table.metadata().zip(table.files()).ok_or_else(|| not_a_table(&table.name, "a scan", "its query"))?;
-    let options = files.options.clone().into_iter().chain(options.clone()).collect();
+    let options = names
+        .cx
+        .hive_read_options(files)
+        .into_iter()
+        .chain(files.options.clone())
+        .chain(options.clone())
+        .collect();
     let declared = stored(&table.schema, &[]);
     let schema = DataType::Struct(declared.iter().cloned().map(Field::with_lengths_in_metadata).collect());
     let paths = std::slice::from_ref(&files.location);

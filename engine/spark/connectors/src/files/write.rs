@@ -46,11 +46,14 @@ pub fn write_files(
         false => input.arranged(&Names::of(cx), &cx.functions)?,
     };
     let in_order = firesteel_spark_plans::is_small(&plan, &cx.functions.conf);
+    let options = &cx.hive_write_options(format).into_iter().chain(options.clone()).collect();
     let write = FileWrite { path, mode: &mode, partition_by, options, columns: &input.fields(), arrangement };
 
-    if let Some(plan) = cx.with_files(async |files| files.write(format, plan, write).await)? {
-        cx.run(Query { plan, in_order })?.try_for_each(|batch| batch.map(drop))?;
-    }
+    let Some(plan) = cx.with_files(async |files| files.write(format, plan, write).await)? else {
+        // The write is ignored, so caches hold.
+        return Ok(());
+    };
+    cx.run(Query { plan, in_order })?.try_for_each(|batch| batch.map(drop))?;
     cx.changed(path)
 }
 

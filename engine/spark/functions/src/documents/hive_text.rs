@@ -98,6 +98,7 @@ impl<'a> SerDe<'a> {
                 }
                 Json::Object(members)
             }
+            DataType::Decimal128(..) if text.contains(',') => Json::Null,
             DataType::Binary if BASE64_STANDARD.decode(text).is_ok() => Json::Text(text.to_owned().into()),
             _ => {
                 let whole = text.split_once('.').filter(|(_, fraction)| {

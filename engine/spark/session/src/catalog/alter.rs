@@ -53,6 +53,9 @@ impl StatementContext<'_> {
                 let path = self.location(path)?;
                 self.update(&name, |old| moved(old, &path))
             }
+            TableChange::Metadata(change) if crate::hive_tables::makes_external(table, change) => {
+                Err(crate::hive_tables::not_external())
+            }
             TableChange::Metadata(change) if crate::hive_tables::changes_serde(table, change) => {
                 Err(of_plain_files(table, "changing a property of the SerDe"))
             }
