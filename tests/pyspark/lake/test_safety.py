@@ -364,3 +364,32 @@ def test_a_merge_with_evolution_rounds_nothing(t):
         merge("*")
     merge("n = int(u.n), x = u.x")
     assert t.sql() == [(2, 1.23456789012)]
+
+
+@formats("delta")
+def test_a_clone_that_replaces_a_table_issues_no_identity_twice(t):
+    copy = f"delta.`{t.path}-copy`"
+    t.sql("CREATE TABLE $t (id BIGINT GENERATED ALWAYS AS IDENTITY, n INT) USING delta")
+
+    issued = []
+    for _ in range(2):
+        t.sql(f"CREATE OR REPLACE TABLE {copy} SHALLOW CLONE $t")
+        t.sql(f"INSERT INTO {copy} (n) VALUES (0)")
+        issued += t.sql(f"SELECT id FROM {copy}")
+    assert issued == [(1,), (2,)]
+
+
+def test_a_managed_table_cannot_claim_to_be_external():
+    create = "CREATE TABLE claimed (n INT) STORED AS PARQUET"
+    with refused("EXTERNAL"):
+        first_session.sql(f"{create} TBLPROPERTIES ('EXTERNAL' = 'TRUE')")
+
+    first_session.sql(create)
+    with refused("EXTERNAL"):
+        first_session.sql("ALTER TABLE claimed SET TBLPROPERTIES ('EXTERNAL' = 'TRUE')")
+    first_session.sql("DROP TABLE claimed")
+
+
+def test_xml_that_nobody_could_read_is_not_written(tmp_path):
+    with refused("control character"):
+        first_session.sql("SELECT char(1) AS text").write.xml(str(tmp_path / "out"), rowTag="row")

@@ -3,6 +3,7 @@
 use super::create::{check_is_empty, check_no_secrets};
 use super::{begin, delta_log};
 use crate::lake::{find_by_path, open_by_path, read_lake, with_timestamp};
+use crate::row_level::generated::keep_high_water_marks;
 use crate::row_level::{RowLevelWrite, commit_after};
 use firesteel_delta::schema::DeltaSchema;
 use firesteel_delta::{Delta, DeltaTable, FORMAT, Metadata, clustering, properties};
@@ -71,7 +72,9 @@ impl Original {
         let transaction = &mut lake.transaction;
         transaction.info.parameters.insert("source", self.table.log.shown());
         transaction.info.parameters.insert("sourceVersion", self.table.snapshot.version.to_string());
-        transaction.set_definition(self.metadata(&target, &new.properties)?.definition()?)?;
+        let mut definition = self.metadata(&target, &new.properties)?.definition()?;
+        keep_high_water_marks(&mut definition.columns, &transaction.definition().columns);
+        transaction.set_definition(definition)?;
         clustering::cluster_by(transaction, self.table.snapshot.clustering_columns()?)?;
 
         if self.is_shallow {
