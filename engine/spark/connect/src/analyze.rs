@@ -6,9 +6,10 @@ use crate::protocol::analyze_plan_request::explain::ExplainMode;
 use crate::protocol::analyze_plan_response::{self as answers, Result as Answer};
 use crate::protocol::{self as wire};
 use firesteel_spark_session::StatementContext;
+use firesteel_spark_session::cache_target::CacheTarget;
 use firesteel_spark_session::catalog::CachedRelation;
 use firesteel_spark_session::errors::of_engine;
-use firesteel_spark_session::session_cache::{MEMORY_AND_DISK, StorageLevel, Subject};
+use firesteel_spark_session::session_cache::{MEMORY_AND_DISK, StorageLevel};
 use firesteel_spark_tree::{Condition, DataType, Node, Relation};
 use prost::bytes::Bytes;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -27,9 +28,10 @@ pub fn bind(cx: &StatementContext<'_>, id: &str, plan: Option<wire::Plan>) -> Re
 
 pub fn analyze(cx: &StatementContext<'_>, question: Analyze) -> Result<Answer, Condition> {
     let read = |plan: Option<wire::Plan>| Reader::new(cx.session).query(plan);
-    let subject = |relation: &Bytes| {
+    let target = |relation: &Bytes| {
+        let bound = relation_id(relation).and_then(|id| cx.session.kept(&id));
         plan_id(relation)
-            .map(Subject::DataFrame)
+            .map(|id| CacheTarget::of_frame(id, bound))
             .ok_or_else(|| invalid("a relation with a number is missing"))
     };
     let fields = |relation: Relation| cx.analyze(|cx| Ok(cx.resolve(&relation)?.fields()));
@@ -90,22 +92,19 @@ pub fn analyze(cx: &StatementContext<'_>, question: Analyze) -> Result<Answer, C
             Answer::SemanticHash(answers::SemanticHash { result })
         }
         Analyze::Persist(of) => {
-            let subject = subject(&of.relation)?;
-            cache().persist(subject.clone(), of.storage_level.map_or(MEMORY_AND_DISK, level_of_wire));
-            if let Some(CachedRelation::DataFrame(query)) =
-                relation_id(&of.relation).and_then(|id| cx.session.kept(&id))
-            {
-                cache().comes_from(&subject, &query.binding);
-            }
+            let target = target(&of.relation)?;
+            cache().persist_target(&target, of.storage_level.map_or(MEMORY_AND_DISK, level_of_wire));
             Answer::Persist(answers::Persist {})
         }
         Analyze::Unpersist(of) => {
-            cache().unpersist(&subject(&of.relation)?);
+            let target = target(&of.relation)?;
+            cache().unpersist_target(&target);
             Answer::Unpersist(answers::Unpersist {})
         }
         Analyze::GetStorageLevel(of) => {
+            let subject = target(&of.relation)?.subject;
             let storage_level = cache()
-                .level(&subject(&of.relation)?)
+                .level(&subject)
                 .map_or(wire::StorageLevel { replication: 1, ..Default::default() }, level_to_wire);
             Answer::GetStorageLevel(answers::GetStorageLevel { storage_level: Some(storage_level) })
         }

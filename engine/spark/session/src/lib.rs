@@ -3,6 +3,7 @@
 mod analysis;
 pub mod artifacts;
 pub mod batches;
+pub mod cache_target;
 pub mod catalog;
 mod cli_output;
 pub mod client;

@@ -221,9 +221,13 @@ impl Session {
         if !replace && views.contains_key(&key) {
             return false;
         }
-        let replaced = views.insert(key, Arc::new(view));
+        let view = Arc::new(view);
+        let replaced = views.insert(key, Arc::clone(&view));
         drop(views);
-        replaced.into_iter().for_each(|view| self.uncache(view));
+        if let Some(replaced) = replaced {
+            self.cache().hand_over(&replaced, &view);
+            self.uncache(replaced);
+        }
         true
     }
 

@@ -1,6 +1,7 @@
 //! What a session remembers between its queries: files that it has looked at, and cached rows.
 
-use crate::catalog::{Binding, BoundRead};
+use crate::cache_target::CacheTarget;
+use crate::catalog::{Binding, BoundRead, Table};
 use crate::connector::Connectors;
 use crate::context::StatementContext;
 use crate::engine::{Cache, Query};
@@ -57,6 +58,19 @@ struct Cached {
     /// What the catalog said of the table when it was last named.
     table: Option<TableMetadata>,
     origin: Origin,
+    /// Of a view that looks its names up anew for each query: what they last meant.
+    last_lookup: Option<Arc<Binding>>,
+    /// What `CACHE TABLE` has named. If that is dropped, so is the cache.
+    named_as: Option<Subject>,
+}
+
+impl Cached {
+    fn binding(&self) -> Option<Arc<Binding>> {
+        match (&self.last_lookup, &self.origin) {
+            (None, Origin::Query(binding)) => binding.upgrade(),
+            (last, _) => last.clone(),
+        }
+    }
 }
 
 /// What the cached rows belong to. They go when nothing can name that any more.
@@ -90,30 +104,35 @@ impl SessionCache {
     /// A checkpoint stays what it was.
     pub fn changed(&mut self, directory: &str) {
         let directory = directory.trim_end_matches('/');
-        let is_below = |file: &String| {
-            file.strip_prefix(directory).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-        };
+        let is_below = |file: &String| lies_in(file, directory);
         // Without files, it may be of a directory that was empty.
         let is_touched = |files: &[String]| files.is_empty() || files.iter().any(is_below);
         self.reads.retain(|(_, read)| !is_touched(&read.files));
         for (subject, cached) in &mut self.cached {
-            if let Origin::Query(binding) = &cached.origin
-                && let Some(binding) = binding.upgrade()
-            {
-                binding.refresh(&is_touched);
-
+            let binding = cached.binding();
+            if let Some(binding) = &binding {
                 // The files of the cached rows say nothing of a table or a directory that had none.
                 let is_stale = binding.depends_on(|inputs| {
                     let tables = inputs.tables.values().filter_map(|bound| bound.table.files());
                     let mut addresses = tables.filter_map(|files| address_of(&files.location).ok());
                     addresses.any(|address| is_below(&address)) || inputs.addresses.iter().any(is_below)
                 });
+
+                // Spark compares the paths that were given to the reader, so a write into one partition refreshes nothing.
+                let is_inside_a_root = || {
+                    binding.depends_on(|inputs| inputs.addresses.iter().any(|root| lies_in(directory, root)))
+                };
+                if !is_stale && is_inside_a_root() {
+                    continue;
+                }
+
+                binding.refresh(&is_touched);
                 cached.rows.take_if(|_| is_stale);
             }
             cached.rows.take_if(|(_, files)| match subject {
-                Subject::DataFrame(_) => files.iter().any(is_below),
-                Subject::Table(_) | Subject::View { .. } => is_touched(files),
                 Subject::Checkpoint(_) => false,
+                Subject::Table(_) if binding.is_none() => is_touched(files),
+                _ => files.iter().any(is_below),
             });
         }
     }
@@ -123,13 +142,24 @@ impl SessionCache {
         self.reads.clear();
         self.cached.entry(subject.clone()).and_modify(|cached| cached.rows = None);
 
+        self.invalidate(|binding| {
+            binding.depends_on(|inputs| inputs.tables.values().any(|bound| bound.table.subject() == *subject))
+        });
+    }
+
+    /// The table's cache goes, and those above it. Those below a view stay, as in Spark 3.5.
+    pub(crate) fn refresh_table(&mut self, table: &Table) {
+        let target = CacheTarget::of_table(table);
+        if let Some(own) = &target.binding {
+            own.refresh(&|_| true);
+            self.invalidate(|binding| binding.includes(own.id));
+        }
+        target.subjects().for_each(|subject| self.refresh(subject));
+    }
+
+    fn invalidate(&mut self, is_stale: impl Fn(&Arc<Binding>) -> bool) {
         for cached in self.cached.values_mut() {
-            if let Origin::Query(binding) = &cached.origin
-                && let Some(binding) = binding.upgrade()
-                && binding.depends_on(|inputs| {
-                    inputs.tables.values().any(|bound| bound.table.subject() == *subject)
-                })
-            {
+            if cached.binding().is_some_and(|binding| is_stale(&binding)) {
                 cached.rows = None;
             }
         }
@@ -141,13 +171,34 @@ impl SessionCache {
             rows: None,
             table: None,
             origin: Origin::Unknown,
+            last_lookup: None,
+            named_as: None,
         });
     }
 
-    /// Names the bound query of a subject, if that is cached.
-    pub fn comes_from(&mut self, subject: &Subject, binding: &Arc<Binding>) {
-        if let Some(cached) = self.cached.get_mut(subject) {
+    pub fn persist_target(&mut self, target: &CacheTarget, level: StorageLevel) {
+        self.persist(target.subject.clone(), level);
+        if let (Some(cached), Some(binding)) = (self.cached.get_mut(&target.subject), &target.binding) {
             cached.origin = Origin::Query(Arc::downgrade(binding));
+        }
+    }
+
+    /// `CACHE TABLE`
+    pub(crate) fn persist_table(&mut self, table: &Table) {
+        let target = CacheTarget::of_table(table);
+        if !self.cached.contains_key(&target.subject) {
+            self.persist_target(&target, MEMORY_AND_DISK);
+            self.cached.entry(target.subject).and_modify(|cached| cached.named_as = Some(table.subject()));
+        }
+    }
+
+    /// The rows of a view are computed again if anything below it has been redefined.
+    pub(crate) fn follow_view(&mut self, subject: &Subject, lookup: &Arc<Binding>) {
+        if let Some(cached) = self.cached.get_mut(subject)
+            && let Some(last) = cached.last_lookup.replace(Arc::clone(lookup))
+            && last.definitions() != lookup.definitions()
+        {
+            cached.rows = None;
         }
     }
 
@@ -171,11 +222,33 @@ impl SessionCache {
             self.cached.get_mut(subject).filter(|cached| cached.table.as_ref() != Some(table))
         {
             (cached.rows, cached.table) = (None, Some(table.clone()));
+            cached.last_lookup = None;
         }
     }
 
     pub fn unpersist(&mut self, subject: &Subject) {
-        self.cached.remove(subject);
+        self.cached.retain(|own, cached| own != subject && cached.named_as.as_ref() != Some(subject));
+    }
+
+    pub fn unpersist_target(&mut self, target: &CacheTarget) {
+        target.subjects().for_each(|subject| self.unpersist(subject));
+    }
+
+    /// `UNCACHE TABLE`. Of a stored table it also reaches the caches above.
+    pub(crate) fn unpersist_table(&mut self, table: &Table) {
+        self.unpersist_target(&CacheTarget::of_table(table));
+        if !table.is_temporary() {
+            self.refresh(&table.subject());
+        }
+    }
+
+    /// A DataFrame that is registered again keeps the cache of its view.
+    pub(crate) fn hand_over(&mut self, old: &Table, new: &Table) {
+        if let Some(cached) = self.cached.get_mut(&CacheTarget::of_table(new).subject)
+            && cached.named_as == Some(old.subject())
+        {
+            cached.named_as = Some(new.subject());
+        }
     }
 
     pub fn clear_cache(&mut self) {
@@ -186,7 +259,7 @@ impl SessionCache {
         self.cached.get(subject).map(|cached| cached.level)
     }
 
-    /// The files that a plan reads, also by way of cached rows.
+    /// The files that a plan reads, also by way of cached rows. A checkpoint has cut that tie.
     fn files_of(&self, plan: &LogicalPlan, connectors: Connectors) -> datafusion::error::Result<Vec<String>> {
         let mut files = Vec::new();
         for connector in connectors.all() {
@@ -196,7 +269,8 @@ impl SessionCache {
             if let LogicalPlan::TableScan(scan) = node {
                 let read = self.cached.iter().find(|(subject, _)| subject.name() == scan.table_name.table());
                 files.extend(
-                    read.and_then(|(_, cached)| cached.rows.as_ref())
+                    read.filter(|(subject, _)| !matches!(subject, Subject::Checkpoint(_)))
+                        .and_then(|(_, cached)| cached.rows.as_ref())
                         .into_iter()
                         .flat_map(|(_, files)| files.clone()),
                 );
@@ -205,6 +279,11 @@ impl SessionCache {
         })?;
         Ok(files)
     }
+}
+
+fn lies_in(path: &str, directory: &str) -> bool {
+    let rest = path.strip_prefix(directory.trim_end_matches('/'));
+    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 impl Subject {
@@ -235,11 +314,16 @@ impl StatementContext<'_> {
         }
         let mut remembered = self.session.cache();
         let Some(cached) = remembered.cached.get(subject) else { return Ok(rows) };
+        let is_of_frame = matches!(subject, Subject::DataFrame(_)) && cached.named_as.is_none();
+        if is_of_frame && !self.reads_cached_frames {
+            return Ok(rows);
+        }
         if rows.stream().is_some() {
             return Err(Condition::unsupported("cache() of a streaming DataFrame")
                 .instead("cache() of a batch in foreachBatch"));
         }
         let known = cached.rows.as_ref().map(|(cache, _)| cache.table());
+        let shown = cached.named_as.clone().unwrap_or_else(|| subject.clone());
         let mut keep = |plan: LogicalPlan| {
             let types = |schema: &arrow::datatypes::Schema| {
                 schema.fields().iter().map(|field| field.data_type().clone()).collect::<Vec<_>>()
@@ -251,7 +335,7 @@ impl StatementContext<'_> {
                     None => {
                         let files = remembered.files_of(&plan, self.connectors())?;
                         let cache = self.engine.cache(
-                            &subject.title(&files),
+                            &shown.title(&files),
                             Query { in_order: is_small(&plan, &self.functions.conf), plan },
                         )?;
                         let table = cache.table();

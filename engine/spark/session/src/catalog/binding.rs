@@ -4,10 +4,12 @@
 //! else that the resolver asks for is answered as it was the first time.
 
 use super::{MemoryTable, Table};
+use crate::cache_target::CacheTarget;
 use crate::errors::{DEPTH_MAX, too_deep};
 use arrow::array::RecordBatch;
+use firesteel_sources::catalog::TableMetadata;
 use firesteel_spark_plans::Rows;
-use firesteel_spark_tree::{Condition, Field, Node, Relation, SqlConf};
+use firesteel_spark_tree::{Condition, Field, Node, PythonFunction, Relation, SqlConf};
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -60,6 +62,10 @@ pub struct Inputs {
     pub addresses: BTreeSet<String>,
     /// The results of the queries that the resolver has run, in their order: the values of a pivot.
     pub fetched: BTreeMap<usize, Vec<RecordBatch>>,
+    /// Of the bodies of SQL functions, in the order of their calls.
+    pub calls: BTreeMap<u64, Arc<Binding>>,
+    /// The functions and variables that it uses.
+    objects: Vec<DefinitionId>,
     /// See [`Binding::remember`].
     others: BTreeMap<(&'static str, String), Box<dyn Any + Send>>,
 }
@@ -69,6 +75,30 @@ pub struct BoundTable {
     pub table: Arc<Table>,
     /// Of the query, if it is a view.
     pub binding: Arc<Binding>,
+}
+
+/// Tells a table, view, function or variable from what had its name before.
+#[derive(Debug, Clone, PartialEq)]
+pub enum DefinitionId {
+    /// The id of a binding.
+    Temporary(Option<u64>),
+    Stored(Box<TableMetadata>),
+    Python(Arc<PythonFunction>),
+    /// A SQL function or a variable, as it prints.
+    Sql(String),
+}
+
+impl DefinitionId {
+    fn of(table: &Table) -> Self {
+        let Some(metadata) = table.metadata() else {
+            return Self::Temporary(CacheTarget::of_table(table).binding.map(|binding| binding.id));
+        };
+        Self::Stored(Box::new(TableMetadata {
+            comment: None,
+            properties: BTreeMap::new(),
+            ..metadata.clone()
+        }))
+    }
 }
 
 /// The files that a `spark.read` has found.
@@ -147,6 +177,31 @@ impl Binding {
         found
     }
 
+    /// Whether it is the binding of this id, or lies above it.
+    pub fn includes(self: &Arc<Self>, id: u64) -> bool {
+        self.id == id || self.depends_on(|inputs| inputs.bindings().any(|below| below.id == id))
+    }
+
+    pub fn note_object(&self, id: DefinitionId) {
+        let objects = &mut self.inputs().objects;
+        if !objects.contains(&id) {
+            objects.push(id);
+        }
+    }
+
+    /// Of all that it names, or a query below it does.
+    pub fn definitions(self: &Arc<Self>) -> Vec<DefinitionId> {
+        let mut tables = Vec::new();
+        let mut found = Vec::new();
+        self.visit(|inputs| {
+            tables.extend(inputs.tables.values().map(|bound| Arc::clone(&bound.table)));
+            found.extend_from_slice(&inputs.objects);
+        });
+
+        found.extend(tables.iter().map(|table| DefinitionId::of(table)));
+        found
+    }
+
     fn visit(self: &Arc<Self>, mut each: impl FnMut(&mut Inputs)) {
         let (mut waiting, mut seen) = (vec![Arc::clone(self)], BTreeSet::new());
         while let Some(binding) = waiting.pop() {
@@ -165,7 +220,7 @@ impl Inputs {
             CachedRelation::DataFrame(query) => Some(&query.binding),
             CachedRelation::Checkpoint(_) | CachedRelation::Memory(_) => None,
         });
-        of_frames.chain(self.tables.values().map(|table| &table.binding))
+        of_frames.chain(self.tables.values().map(|table| &table.binding)).chain(self.calls.values())
     }
 }
 

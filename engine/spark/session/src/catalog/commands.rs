@@ -1,8 +1,9 @@
 //! Runs catalog commands: `spark.catalog`, `SHOW`, `DESCRIBE`.
 
 use super::rows::Answer;
-use super::{Definition, GLOBAL, Table, alter, describe, describe_json, functions};
+use super::{GLOBAL, Table, alter, describe, describe_json, functions};
 use crate::Output;
+use crate::cache_target::CacheTarget;
 use crate::connector::TableReport;
 use crate::context::StatementContext;
 use crate::errors::invalid_plan;
@@ -202,7 +203,7 @@ pub fn run_command(
         }
         CatalogCommand::AnalyzeTables => cx.database(&database).map(|_| one())?,
         CatalogCommand::IsCached => {
-            let subject = table()?.subject();
+            let subject = CacheTarget::of_table(&*table()?).subject;
             yes_or_no(session.cache().level(&subject).is_some())
         }
         CatalogCommand::CacheTable
@@ -210,18 +211,12 @@ pub fn run_command(
         | CatalogCommand::RefreshTable
         | CatalogCommand::RecoverPartitions
         | CatalogCommand::AnalyzeTable => {
-            let subject = table()?.subject();
+            let table = table()?;
             match command {
-                CatalogCommand::CacheTable => {
-                    session.cache().persist(subject, crate::session_cache::MEMORY_AND_DISK)
-                }
-                CatalogCommand::UncacheTable => session.cache().unpersist(&subject),
-                _ => {
-                    if let Definition::Temporary(view) = &table()?.definition {
-                        view.query.binding.refresh(&|_| true);
-                    }
-                    session.cache().refresh(&subject);
-                }
+                CatalogCommand::CacheTable => session.cache().persist_table(&table),
+                CatalogCommand::UncacheTable => session.cache().unpersist_table(&table),
+                CatalogCommand::AnalyzeTable => {}
+                _ => session.cache().refresh_table(&table),
             }
             one()
         }

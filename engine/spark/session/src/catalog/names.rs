@@ -1,5 +1,6 @@
 //! Names in a query, looked up where its session is.
 
+use super::binding::DefinitionId;
 use super::binding::{
     Binding, BoundQuery, BoundRead, BoundTable, CachedRelation, effective_conf, reads_alike,
 };
@@ -37,7 +38,7 @@ const NESTING_MAX: usize = 100;
 pub struct View {
     pub query: BoundQuery,
     /// Whether each reader binds its names anew. Otherwise a DataFrame may replace a view that it reads.
-    is_by_names: bool,
+    pub(crate) is_by_names: bool,
     pub schema: Vec<Field>,
 }
 
@@ -168,10 +169,7 @@ impl ResolverContext for Names<'_> {
     }
 
     fn cached(&self, plan_id: i64, rows: plans::Rows) -> Result<plans::Rows, Condition> {
-        match self.cx.reads_cached_frames {
-            true => self.cx.cached(&Subject::DataFrame(plan_id), rows),
-            false => Ok(rows),
-        }
+        self.cx.cached(&Subject::DataFrame(plan_id), rows)
     }
 
     fn function(&self, name: &str, gives_table: bool) -> Option<Arc<PythonFunction>> {
@@ -179,6 +177,7 @@ impl ResolverContext for Names<'_> {
         let look_up = || self.cx.session.registered(kind, name).filter(|_| !self.is_stored);
         let function =
             self.binding.remember(if gives_table { "table function" } else { "function" }, name, look_up)?;
+        self.binding.note_object(DefinitionId::Python(Arc::clone(&function)));
         self.uses.borrow_mut().temporary.get_or_insert_with(|| ("function", name.to_owned()));
         Some(function)
     }
@@ -228,7 +227,8 @@ impl<'a> Names<'a> {
         locals: Locals,
     ) -> Names<'p> {
         let new = || Binding::new(cx.functions.conf.clone(), function.database.clone());
-        let binding = self.binding.remember("call", &self.next_seed().to_string(), new);
+        let number = self.seeds.replace(self.seeds.get() + 1);
+        let binding = Arc::clone(self.binding.inputs().calls.entry(number).or_insert_with(new));
         let (is_stored, uses) = (self.is_stored || !function.is_temporary, Rc::clone(&self.uses));
         Names { locals, nesting: self.nesting + 1, is_stored, uses, ..Names::with(cx, binding) }
     }
@@ -480,7 +480,7 @@ impl<'a> Names<'a> {
             _ if nesting > NESTING_MAX => return Err(recursive(&table.name)),
             Definition::Temporary(view) => {
                 self.uses.borrow_mut().temporary.get_or_insert_with(|| ("view", table.name.clone()));
-                self.enter(&BoundQuery { binding, ..view.query.clone() }, nesting)?.rows
+                self.enter(&BoundQuery { binding: Arc::clone(&binding), ..view.query.clone() }, nesting)?.rows
             }
             Definition::Stored(catalog, metadata) => {
                 let in_warehouse = (catalog.name() == DEFAULT_CATALOG)
@@ -489,17 +489,23 @@ impl<'a> Names<'a> {
                 self.cx.session.cache().follow(&table.subject(), metadata);
                 match &metadata.kind {
                     TableKind::Table(_) => self.cx.open(&table).scan(self, options)?,
-                    TableKind::View(view) => self.stored_view(&table, view, binding, nesting)?,
+                    TableKind::View(view) => self.stored_view(&table, view, Arc::clone(&binding), nesting)?,
                 }
             }
         };
-        // The cache of a name is not that of a view which had the name before.
-        if let Definition::Temporary(view) = &table.definition
-            && self.cx.temporary_view(name).is_some_and(|current| Arc::ptr_eq(&current, &table))
-        {
-            self.cx.session.cache().comes_from(&table.subject(), &view.query.binding);
-            rows = self.cx.cached(&table.subject(), rows)?;
-        } else if !table.is_temporary() && !travels {
+        let (has_cache, is_by_names) = match &table.definition {
+            Definition::Temporary(view) => {
+                // A global view's cache goes by its name, which another view may have now.
+                let is_current =
+                    || self.cx.temporary_view(name).is_some_and(|current| Arc::ptr_eq(&current, &table));
+                (table.database.is_none() || is_current(), view.is_by_names)
+            }
+            Definition::Stored(..) => (options.is_empty(), table.is_view()),
+        };
+        if has_cache {
+            if is_by_names {
+                self.cx.session.cache().follow_view(&table.subject(), &binding);
+            }
             rows = self.cx.cached(&table.subject(), rows)?;
         }
         if table.schema != schema && !travels {

@@ -1,6 +1,7 @@
 //! SQL variables and functions in a query, looked up where its session is.
 
 use super::Names;
+use super::binding::DefinitionId;
 use super::errors::quoted;
 use firesteel_spark_plans::{ResolveBody, SqlFunction, SqlObjects, Variable};
 use firesteel_spark_tree::Condition;
@@ -12,6 +13,7 @@ impl SqlObjects for Names<'_> {
             let variable =
                 self.binding.remember("variable", &quoted(name), || self.cx.session.variables.get(name));
             let variable = variable.filter(|_| !self.is_stored && !self.locals.hides_session)?;
+            self.binding.note_object(DefinitionId::Sql(format!("{variable:?}")));
             self.uses.borrow_mut().temporary.get_or_insert_with(|| ("variable", variable.name.clone()));
             Some(variable)
         };
@@ -33,6 +35,9 @@ impl SqlObjects for Names<'_> {
                 .transpose()
         };
         let function: Option<Arc<SqlFunction>> = self.binding.remember("SQL function", name, look_up)?;
+        if let Some(function) = &function {
+            self.binding.note_object(DefinitionId::Sql(format!("{function:?}")));
+        }
         if function.as_ref().is_some_and(|function| function.is_temporary) {
             self.uses.borrow_mut().temporary.get_or_insert_with(|| ("function", name.to_owned()));
         }
