@@ -128,3 +128,20 @@ def test_text_files_follow_the_record_delimiter(spark, tmp_path):
     records = spark.sparkContext.textFile(str(tmp_path / "file")).collect()
     conf.unset("textinputformat.record.delimiter")
     assert records == ["a", "b\nc"]
+
+
+def test_texts_and_equality_are_those_of_the_jvm(spark, tmp_path):
+    hadoop_path = spark._jvm.org.apache.hadoop.fs.Path
+    assert hadoop_path("s3a://bucket").toString() == "s3a://bucket"
+
+    schema = spark.sql("SELECT array(1.5) AS a")._jdf.schema()
+    assert schema.toString() == "StructType(StructField(a,ArrayType(DecimalType(2,1),false),false))"
+
+    spark.conf.set("job.root", "/data")
+    conf = spark._jsparkSession.sessionState().newHadoopConf()
+    conf.set("job.input", "${job.root}/${job.unknown}")
+    assert conf.get("job.input") == "/data/${job.unknown}"
+
+    directory = hadoop_path(str(tmp_path))
+    files = directory.getFileSystem(conf)
+    assert files.getFileStatus(directory) == files.getFileStatus(directory)

@@ -9,6 +9,7 @@ import posixpath
 import re
 import shutil
 from collections.abc import Iterator
+from collections.abc import Set as AbstractSet
 from typing import Any
 from urllib.parse import quote, unquote
 
@@ -36,9 +37,22 @@ class Configuration(JavaObject):
         self._session = session
         self._overrides = overrides
 
+    def getRaw(self, key: str) -> Any:
+        return (self._overrides or {}).get(key, self._session.conf.get(PREFIX + key, DEFAULTS.get(key)))
+
     def get(self, key: str, default: str | None = None) -> Any:
-        value = (self._overrides or {}).get(key, self._session.conf.get(PREFIX + key, DEFAULTS.get(key)))
-        return default if value is None else value
+        value = self.getRaw(key)
+        value = default if value is None else value
+        return value and self._expand(value, {key})
+
+    def _expand(self, value: str, outer: AbstractSet[str]) -> str:
+        """`${name}` stands for another setting. One that is unknown or names itself stays."""
+
+        def replacement(found: re.Match[str]) -> str:
+            inner = None if found[1] in outer else self.getRaw(found[1])
+            return found[0] if inner is None else self._expand(inner, outer | {found[1]})
+
+        return re.sub(r"\$\{([^}$ ]+)\}", replacement, value)
 
     def set(self, key: str, value: Any) -> None:
         if self._overrides is None:
@@ -62,10 +76,13 @@ class Configuration(JavaObject):
 
     getLong = getInt
 
+    def _shared(self, key: str) -> Any:
+        return self._session.conf.get(key, self._session.conf.get(PREFIX + key, None))
+
     def _check_shared(self) -> None:
         """Stores are opened with the session's keys and endpoints."""
         for key, value in (self._overrides or {}).items():
-            if key.startswith("fs.") and key not in DEFAULTS and value != self._session.conf.get(PREFIX + key, None):
+            if key.startswith("fs.") and key not in DEFAULTS and value != self._shared(key):
                 message = f"{key} cannot be set for one FileSystem; set {PREFIX}{key} in the session's builder"
                 raise java_error("java.lang.UnsupportedOperationException", message)
 
@@ -128,9 +145,10 @@ class Path(JavaObject):
 
         self._root = _root(scheme, authority)
         self._path = posixpath.normpath(re.sub("/+", "/", path)) if path else "/"
+        self._written_path = self._path if path else ""
 
     def toString(self) -> str:
-        return self._root + self._path
+        return self._root + self._written_path
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Path) and str(self) == str(other)
@@ -139,7 +157,7 @@ class Path(JavaObject):
         return hash(str(self))
 
     def toUri(self) -> Uri:
-        return Uri(self._root + re.sub(r"[ %?#\[\]{}]", lambda found: quote(found[0]), self._path))
+        return Uri(self._root + re.sub(r"[ %?#\[\]{}]", lambda found: quote(found[0]), self._written_path))
 
     def getName(self) -> str:
         return posixpath.basename(self._path)
@@ -151,10 +169,46 @@ class Path(JavaObject):
         return Path(f"{self}{end}")
 
     def isAbsolute(self) -> bool:
-        return self._path.startswith("/")
+        return self._written_path.startswith("/")
 
     def getFileSystem(self, conf: Configuration) -> FileSystem:
         return FileSystem.get(self.toUri(), conf)
+
+
+class FileStatus(JavaObject):
+    """Two are equal if their paths are."""
+
+    _java_class = f"{PACKAGE}.FileStatus"
+
+    def __init__(self, path: Path, entry: Entry) -> None:
+        self._path = path
+        self._entry = entry
+
+    def getPath(self) -> Path:
+        return self._path
+
+    def getLen(self) -> int:
+        return self._entry.size
+
+    def getModificationTime(self) -> int:
+        return self._entry.modified_ms
+
+    def isDirectory(self) -> bool:
+        return self._entry.is_directory
+
+    isDir = isDirectory
+
+    def isFile(self) -> bool:
+        return not self._entry.is_directory
+
+    def toString(self) -> str:
+        return f"FileStatus{{path={self._path}; length={self._entry.size}}}"
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, FileStatus) and self._path == other._path
+
+    def __hash__(self) -> int:
+        return hash(self._path)
 
 
 @contextlib.contextmanager
@@ -234,17 +288,8 @@ class FileSystem(JavaObject):
         for child in self._children(entry):
             yield from self._walk(child)
 
-    def _status(self, entry: Entry) -> Members:
-        return getters(
-            f"{PACKAGE}.FileStatus",
-            getPath=Path(self._root + entry.path),
-            toString=f"FileStatus{{path={self._root}{entry.path}; length={entry.size}}}",
-            getLen=entry.size,
-            getModificationTime=entry.modified_ms,
-            isDirectory=entry.is_directory,
-            isDir=entry.is_directory,
-            isFile=not entry.is_directory,
-        )
+    def _status(self, entry: Entry) -> FileStatus:
+        return FileStatus(Path(self._root + entry.path), entry)
 
     def exists(self, path: Path) -> bool:
         return self._find(path) is not None
@@ -257,7 +302,7 @@ class FileSystem(JavaObject):
         entry = self._find(path)
         return entry is not None and not entry.is_directory
 
-    def getFileStatus(self, path: Path) -> Members:
+    def getFileStatus(self, path: Path) -> FileStatus:
         return self._status(self._require(path))
 
     def listStatus(self, path: Path) -> JavaList:

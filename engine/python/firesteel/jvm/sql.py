@@ -85,7 +85,19 @@ class JavaType(Delegate):
         return json.dumps(self._python.jsonValue(), indent=2, separators=(",", " : "))
 
     def toString(self) -> str:
-        return repr(self._python)
+        return _scala_text(self._python)
+
+
+def _scala_text(value: Any) -> str:
+    """A type or a field, as its case class prints."""
+    if isinstance(value, bool):
+        return str(value).lower()
+    if not isinstance(value, types.DataType):
+        return str(value)
+
+    own = [part for name, part in vars(value).items() if name not in ("metadata", "collation", "hasPrecisionInfo")]
+    parts = value.fields if isinstance(value, types.StructType) else own
+    return type(value).__name__ + (f"({','.join(map(_scala_text, parts))})" if own else "")
 
 
 def _field_sql(field: Any, separator: str) -> str:
@@ -230,8 +242,11 @@ class JavaSession(Delegate):
         return JavaType(types._parse_datatype_json_string(json_text), self._session)
 
     def sessionState(self) -> JavaObject:
-        hadoop_conf = Configuration(self._session, overrides={})
-        return getters(f"{PACKAGE}.catalyst.SessionState", conf=self.conf(), newHadoopConf=hadoop_conf)
+        return Members(f"{PACKAGE}.catalyst.SessionState", conf=self.conf, newHadoopConf=self._new_hadoop_conf)
+
+    def _new_hadoop_conf(self) -> Configuration:
+        """Spark copies the session's settings into it."""
+        return Configuration(self._session, overrides=dict(self._session.conf.getAll))
 
     def sharedState(self) -> JavaObject:
         cache = Members(f"{PACKAGE}.execution.CacheManager", clearCache=self._session.catalog.clearCache)

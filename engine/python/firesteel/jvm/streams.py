@@ -76,6 +76,10 @@ class Writer(Closeable):
     _java_class = "java.io.BufferedWriter"
 
     def __init__(self, stream: OutputStream, charset: str = "UTF-8") -> None:
+        if charset.upper() == "UTF-16":
+            # Java writes it big-endian, and Python in the machine's order.
+            stream._file.write(b"\xfe\xff")
+            charset = "UTF-16BE"
         super().__init__(_Text(stream._file, charset, errors="replace"))
 
     def write(self, text: str) -> None:
