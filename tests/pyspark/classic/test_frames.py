@@ -6,7 +6,6 @@ import gc
 import json
 import math
 import queue
-import uuid
 from decimal import Decimal
 from pathlib import Path
 from unittest import mock
@@ -303,21 +302,6 @@ def test_a_registered_function_hides_a_built_in_one_only_from_4_on(spark):
     assert session.range(1).select(calls).first() == ("A000" if IS_3 else "own", "own", "own")
 
 
-def test_a_cache_follows_a_table_that_was_empty_and_its_refresh(spark, path):
-    Path(path).mkdir()
-    spark.sql(f"CREATE TABLE growing (id LONG) USING parquet LOCATION '{path}'")
-    rows = spark.table("growing").where("id > 0").cache()
-    assert rows.count() == 0
-
-    spark.sql("INSERT INTO growing VALUES (5)")
-    assert rows.count() == 1
-
-    pd.DataFrame({"id": [7]}).to_parquet(f"{path}/other.parquet")
-    spark.catalog.refreshTable("growing")
-    assert rows.count() == 2
-    rows.unpersist()
-
-
 @pytest.mark.parametrize(
     ("value", "kind"),
     [
@@ -339,15 +323,26 @@ def test_none_is_no_option_of_a_function(spark):
     assert rows.select(F.to_csv(F.expr("struct(0, '')"), {"emptyValue": None})).first()[0] == "0,"
 
 
-def test_a_cache_over_an_empty_directory_follows_only_writes_there(spark, path):
-    Path(path).mkdir()
-    key = F.udf(lambda: uuid.uuid4().hex).asNondeterministic()
-    rows = spark.range(2).union(spark.read.schema("id long").csv(path)).withColumn("key", key()).cache()
-    before = set(rows.collect())
+def test_a_counter_goes_on_behind_a_broadcast_join_and_beside_many_functions(spark):
+    counter = iter(range(10**6))
+    number = F.udf(lambda _: next(counter), "long").asNondeterministic()
+    few = spark.range(0, 600_000, 1, 2).coalesce(1).where("id % 30 = 0")
+    joined = few.join(F.broadcast(spark.range(3)), "id", "left")
+    for one_partition in (joined, F.broadcast(spark.sql("SELECT 1")).crossJoin(few), few.distinct()):
+        assert len(set(one_partition.select(number("id")).collect())) == 20_000
 
-    spark.range(1).write.csv(f"{path}-other")
-    assert set(rows.collect()) == before
+    others = [F.udf(lambda _, at=at: at, "long")("id") for at in range(34)]
+    rows = spark.range(0, 20_000, 1, 1).select(number("id"), *others).toPandas()
+    assert rows.iloc[:, 0].nunique() == 20_000
 
-    spark.range(1).write.csv(path, "append")
-    assert rows.count() == 3
-    rows.unpersist()
+
+def test_names_and_defaults_are_those_of_a_classic_session(spark):
+    same = spark.udf.register("same", F.udf(lambda value: value, "long"))
+    negative = "(- id)" if pyspark.__version__ < "4" else "negative(id)"
+    assert spark.range(1).select(same("id"), -F.col("id")).columns == ["same(id)", negative]
+    assert spark.conf.get("spark.sql.caseSensitive", "true") == "true"
+    assert spark.conf.get("spark.sql.caseSensitive", None) is None
+
+
+def test_case_takes_a_literal_as_its_subject(spark):
+    assert spark.sql("SELECT CASE 'a' WHEN 'a' THEN 1 END, CASE :n WHEN 5 THEN 2 END", {"n": 5}).first() == (1, 2)

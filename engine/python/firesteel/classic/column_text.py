@@ -16,6 +16,7 @@ from firesteel.release import IS_SPARK_3
 INFIX = {"==": "=", "and": "AND", "or": "OR"} | {sign: sign for sign in ["<=", ">=", "<=>", *"+-*/%<>&|^"]}
 FORMS_OF_SPARK_3 = {
     "not": "(NOT {})",
+    "negate": "(- {})",
     "negative": "(- {})",
     "isnull": "({} IS NULL)",
     "isnotnull": "({} IS NOT NULL)",

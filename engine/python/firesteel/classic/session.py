@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import functools
 import os
 import sys
@@ -11,6 +12,7 @@ from pyspark.errors import PySparkRuntimeError
 from pyspark.sql.connect.catalog import Catalog
 from pyspark.sql.connect.conf import RuntimeConf
 from pyspark.sql.connect.session import SparkSession
+from pyspark.sql.connect.udf import UDFRegistration
 from pyspark.sql.context import HiveContext, SQLContext
 from pyspark.sql.session import SparkSession as ClassicSession
 from pyspark.sql.utils import to_str
@@ -90,6 +92,7 @@ def install() -> None:
             cached.__set_name__(SparkSession, name)
             setattr(SparkSession, name, cached)
     wrap(RuntimeConf, "set", _set)
+    wrap(UDFRegistration, "register", _register)
     Catalog._reset = _reset_catalog
     for name in ("createTable", "createExternalTable"):
         wrap(Catalog, name, _create_table)
@@ -99,6 +102,17 @@ def install() -> None:
 def _set(plain: Any, self: Any, key: str, value: Any) -> None:
     # `str` of an enum gives its name.
     plain(self, key, str.__str__(value) if isinstance(value, str) else to_str(value))
+
+
+def _register(plain: Any, self: Any, name: str, f: Any, returnType: Any = None) -> Any:
+    """The result has the registered name, and so have its columns."""
+    registered = plain(self, name, f, returnType)
+    if registered is not f or not is_own(self.sparkSession):
+        return registered
+
+    renamed = copy.copy(getattr(f, "_unwrapped", f))
+    renamed._name = name
+    return renamed._wrapped()
 
 
 def _create_table(plain: Any, self: Any, tableName: str, *args: Any, **kwargs: Any) -> Any:

@@ -30,6 +30,8 @@ def install() -> None:
         # The client knows no numbers of numpy there.
         wrap(Column, name, lambda plain, self, other: plain(self, functions.lit(other)))
 
+    Column.__neg__ = lambda self: Column(UnresolvedFunction("negate", [self._expr]))
+
     for name in ("rand", "randn"):
         wrap(functions, name, _with_seed)
     wrap(functions, "slice", lambda plain, x, start, length: plain(x, start, length))
