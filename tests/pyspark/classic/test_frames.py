@@ -345,4 +345,7 @@ def test_names_and_defaults_are_those_of_a_classic_session(spark):
 
 
 def test_case_takes_a_literal_as_its_subject(spark):
-    assert spark.sql("SELECT CASE 'a' WHEN 'a' THEN 1 END, CASE :n WHEN 5 THEN 2 END", {"n": 5}).first() == (1, 2)
+    assert spark.sql("SELECT CASE 'a' WHEN 'a' THEN 1 END, CASE -abs(:n) WHEN -5 THEN 2 END", {"n": 5}).first() == (
+        1,
+        2,
+    )

@@ -183,7 +183,28 @@ impl Parser<'_> {
             return !self.ends_at(1) && !self.sees_at(1, "FROM");
         }
 
-        self.sees_at(1, "(") || self.sees_at(1, "?") || self.sees_at(1, ":") && self.sees_at(3, "WHEN")
+        self.sees_any_at(1, &["(", "?", "~"]) || self.sees_any_at(1, &["-", "+", ":"]) && self.sees_own_when()
+    }
+
+    /// Whether a `WHEN` comes before the expression ends, and belongs to no other `CASE`.
+    fn sees_own_when(&self) -> bool {
+        let before =
+            self.text().get(..self.token().start).and_then(|text| text.split_whitespace().next_back());
+        if before.is_some_and(|word| word.eq_ignore_ascii_case("THEN")) {
+            return false;
+        }
+
+        let mut depth = 0;
+        let mut at = 1;
+        while self.ahead(at).kind != Kind::End {
+            if depth == 0 && (self.ends_at(at) || self.sees_any_at(at, &["WHEN", "THEN", "CASE"])) {
+                break;
+            }
+            depth +=
+                i32::from(self.sees_any_at(at, &["(", "["])) - i32::from(self.sees_any_at(at, &[")", "]"]));
+            at += 1;
+        }
+        self.sees_at(at, "WHEN")
     }
 
     fn case(&mut self) -> Result<Expression> {
