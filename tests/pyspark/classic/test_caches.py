@@ -142,3 +142,41 @@ def test_a_read_with_options_neither_uses_nor_fills_the_cache_of_its_table(spark
         assert read(spark.read.option("header", True).table("letters")) == [("b",)]
         assert read(spark.table("letters")) == [("a",), ("b",)]
     spark.sql("DROP TABLE letters")
+
+
+def test_cache_table_as_follows_a_view_that_is_replaced_below_it(spark):
+    spark.range(1).createOrReplaceTempView("batch")
+    spark.sql("CACHE TABLE hot AS SELECT id FROM batch")
+
+    spark.range(2).createOrReplaceTempView("batch")
+    assert read(spark.table("hot")) == [(0,), (1,)]
+    spark.sql("DROP VIEW hot")
+
+
+def test_a_filter_names_a_column_that_a_cached_global_view_has_left_out(spark):
+    rows = spark.range(2).selectExpr("id * 2 AS twice")
+    rows.createOrReplaceGlobalTempView("doubled")
+    spark.catalog.cacheTable("global_temp.doubled")
+
+    assert rows.storageLevel.useMemory
+    assert read(rows.where("id > 0")) == [(2,)]
+    spark.catalog.dropGlobalTempView("doubled")
+
+
+def test_uncaching_a_table_reaches_the_caches_above_it(spark):
+    spark.range(1).write.saveAsTable("base")
+    rows = spark.table("base").where("id >= 0").cache()
+
+    spark.catalog.uncacheTable("base")
+    assert not rows.storageLevel.useMemory
+    spark.sql("DROP TABLE base")
+
+
+def test_refreshing_a_sql_view_lists_the_files_below_it_again(spark, tmp_path):
+    (tmp_path / "a.csv").write_text("a")
+    spark.read.csv(str(tmp_path)).createOrReplaceTempView("landed")
+    spark.sql("CREATE OR REPLACE TEMPORARY VIEW cleaned AS SELECT * FROM landed")
+
+    (tmp_path / "b.csv").write_text("b")
+    spark.catalog.refreshTable("cleaned")
+    assert read(spark.table("cleaned")) == [("a",), ("b",)]

@@ -393,3 +393,13 @@ def test_a_managed_table_cannot_claim_to_be_external():
 def test_xml_that_nobody_could_read_is_not_written(tmp_path):
     with refused("control character"):
         first_session.sql("SELECT char(1) AS text").write.xml(str(tmp_path / "out"), rowTag="row")
+
+
+def test_cache_table_as_outlasts_the_view_that_it_has_read():
+    spark = first_session.newSession()
+    spark.range(2).createTempView("source")
+    spark.sql("CACHE TABLE kept AS SELECT id, uuid() FROM source")
+    before = spark.table("kept").collect()
+
+    spark.catalog.dropTempView("source")
+    assert spark.table("kept").collect() == before

@@ -30,8 +30,7 @@ impl CacheTarget {
             return Self { subject, binding: None, table: None };
         };
 
-        // The DataFrame of a global view may be another session's.
-        if view.is_by_names || table.database.is_some() {
+        if view.is_by_names {
             return Self { subject, binding: Some(Arc::clone(&view.query.binding)), table: None };
         }
         Self::of_query(subject, &view.query)

@@ -9,6 +9,7 @@ use crate::errors::{internal, of_engine};
 use crate::extensions::Extensions;
 use crate::features::warn_of_settings;
 use crate::session::Session;
+use crate::session_cache::FrameCaches;
 use crate::settings::{Settings, WORKING_DIRECTORY};
 use crate::work::Work;
 use arrow::array::RecordBatch;
@@ -53,7 +54,7 @@ pub struct StatementContext<'a> {
     pub client_binds: bool,
     /// Whether `other.x` may mean the same column of a common ancestor. Not where it may be an outer reference.
     pub finds_relatives: bool,
-    pub reads_cached_frames: bool,
+    pub frame_caches: FrameCaches,
     /// There while plans are made only for their columns.
     pub analysis: Option<Arc<Analysis>>,
     /// The variables of the script that this statement is in.
@@ -85,7 +86,7 @@ impl<'a> StatementContext<'a> {
             properties: String::new(),
             client_binds: false,
             finds_relatives: false,
-            reads_cached_frames: true,
+            frame_caches: FrameCaches::All,
             analysis: None,
             locals: Locals::default(),
             extensions: Arc::default(),

@@ -9,7 +9,6 @@ use crate::errors::of_engine;
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
 use firesteel_sources::catalog::TableMetadata;
-use firesteel_spark_files::address_of;
 use firesteel_spark_plans::{Rows, is_small};
 use firesteel_spark_tree::{Condition, Node, Relation};
 use std::collections::{BTreeMap, VecDeque};
@@ -51,6 +50,15 @@ pub enum Subject {
     Checkpoint(String),
 }
 
+/// Which cached DataFrames a query reads from their caches.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FrameCaches {
+    All,
+    /// Those that `CACHE TABLE` has named.
+    OfViews,
+    None,
+}
+
 struct Cached {
     level: StorageLevel,
     /// There once a query has named it, with the files that it comes from.
@@ -62,9 +70,17 @@ struct Cached {
     last_lookup: Option<Arc<Binding>>,
     /// What `CACHE TABLE` has named. If that is dropped, so is the cache.
     named_as: Option<Subject>,
+    /// See [`CacheTarget::table`].
+    same_as: Option<Subject>,
 }
 
 impl Cached {
+    fn reads_table(&self, subject: &Subject) -> bool {
+        self.binding().is_some_and(|binding| {
+            binding.depends_on(|inputs| inputs.tables.values().any(|bound| bound.table.subject() == *subject))
+        })
+    }
+
     fn binding(&self) -> Option<Arc<Binding>> {
         match (&self.last_lookup, &self.origin) {
             (None, Origin::Query(binding)) => binding.upgrade(),
@@ -112,16 +128,11 @@ impl SessionCache {
             let binding = cached.binding();
             if let Some(binding) = &binding {
                 // The files of the cached rows say nothing of a table or a directory that had none.
-                let is_stale = binding.depends_on(|inputs| {
-                    let tables = inputs.tables.values().filter_map(|bound| bound.table.files());
-                    let mut addresses = tables.filter_map(|files| address_of(&files.location).ok());
-                    addresses.any(|address| is_below(&address)) || inputs.addresses.iter().any(is_below)
-                });
+                let is_stale = binding.depends_on(|inputs| inputs.roots().any(|root| is_below(&root)));
 
                 // Spark compares the paths that were given to the reader, so a write into one partition refreshes nothing.
-                let is_inside_a_root = || {
-                    binding.depends_on(|inputs| inputs.addresses.iter().any(|root| lies_in(directory, root)))
-                };
+                let is_inside_a_root =
+                    || binding.depends_on(|inputs| inputs.roots().any(|root| lies_in(directory, &root)));
                 if !is_stale && is_inside_a_root() {
                     continue;
                 }
@@ -142,9 +153,7 @@ impl SessionCache {
         self.reads.clear();
         self.cached.entry(subject.clone()).and_modify(|cached| cached.rows = None);
 
-        self.invalidate(|binding| {
-            binding.depends_on(|inputs| inputs.tables.values().any(|bound| bound.table.subject() == *subject))
-        });
+        self.invalidate(|cached| cached.reads_table(subject));
     }
 
     /// The table's cache goes, and those above it. Those below a view stay, as in Spark 3.5.
@@ -152,14 +161,14 @@ impl SessionCache {
         let target = CacheTarget::of_table(table);
         if let Some(own) = &target.binding {
             own.refresh(&|_| true);
-            self.invalidate(|binding| binding.includes(own.id));
+            self.invalidate(|cached| cached.binding().is_some_and(|binding| binding.includes(own.id)));
         }
         target.subjects().for_each(|subject| self.refresh(subject));
     }
 
-    fn invalidate(&mut self, is_stale: impl Fn(&Arc<Binding>) -> bool) {
+    fn invalidate(&mut self, is_stale: impl Fn(&Cached) -> bool) {
         for cached in self.cached.values_mut() {
-            if cached.binding().is_some_and(|binding| is_stale(&binding)) {
+            if is_stale(cached) {
                 cached.rows = None;
             }
         }
@@ -173,6 +182,7 @@ impl SessionCache {
             origin: Origin::Unknown,
             last_lookup: None,
             named_as: None,
+            same_as: None,
         });
     }
 
@@ -180,6 +190,7 @@ impl SessionCache {
         self.persist(target.subject.clone(), level);
         if let (Some(cached), Some(binding)) = (self.cached.get_mut(&target.subject), &target.binding) {
             cached.origin = Origin::Query(Arc::downgrade(binding));
+            cached.same_as.clone_from(&target.table);
         }
     }
 
@@ -231,14 +242,24 @@ impl SessionCache {
     }
 
     pub fn unpersist_target(&mut self, target: &CacheTarget) {
-        target.subjects().for_each(|subject| self.unpersist(subject));
+        for subject in target.subjects() {
+            self.unpersist(subject);
+        }
+
+        // Two DataFrames of a SQL view may have found different views below it.
+        let table = target
+            .table
+            .as_ref()
+            .filter(|table| matches!(table, Subject::Table(_)))
+            .unwrap_or(&target.subject);
+        self.cached.retain(|_, cached| cached.same_as.as_ref() != Some(table));
     }
 
     /// `UNCACHE TABLE`. Of a stored table it also reaches the caches above.
     pub(crate) fn unpersist_table(&mut self, table: &Table) {
         self.unpersist_target(&CacheTarget::of_table(table));
         if !table.is_temporary() {
-            self.refresh(&table.subject());
+            self.cached.retain(|_, cached| !cached.reads_table(&table.subject()));
         }
     }
 
@@ -314,8 +335,12 @@ impl StatementContext<'_> {
         }
         let mut remembered = self.session.cache();
         let Some(cached) = remembered.cached.get(subject) else { return Ok(rows) };
-        let is_of_frame = matches!(subject, Subject::DataFrame(_)) && cached.named_as.is_none();
-        if is_of_frame && !self.reads_cached_frames {
+        let reads_frame = match self.frame_caches {
+            FrameCaches::All => true,
+            FrameCaches::OfViews => cached.named_as.is_some(),
+            FrameCaches::None => false,
+        };
+        if matches!(subject, Subject::DataFrame(_)) && !reads_frame {
             return Ok(rows);
         }
         if rows.stream().is_some() {

@@ -8,6 +8,7 @@ use crate::cache_target::CacheTarget;
 use crate::errors::{DEPTH_MAX, too_deep};
 use arrow::array::RecordBatch;
 use firesteel_sources::catalog::TableMetadata;
+use firesteel_spark_files::address_of;
 use firesteel_spark_plans::Rows;
 use firesteel_spark_tree::{Condition, Field, Node, PythonFunction, Relation, SqlConf};
 use std::any::Any;
@@ -215,6 +216,12 @@ impl Binding {
 }
 
 impl Inputs {
+    /// The addresses of the paths and tables that it reads.
+    pub fn roots(&self) -> impl Iterator<Item = String> {
+        let tables = self.tables.values().filter_map(|bound| bound.table.files());
+        tables.filter_map(|files| address_of(&files.location).ok()).chain(self.addresses.iter().cloned())
+    }
+
     fn bindings(&self) -> impl Iterator<Item = &Arc<Binding>> {
         let of_frames = self.relations.values().filter_map(|relation| match relation {
             CachedRelation::DataFrame(query) => Some(&query.binding),

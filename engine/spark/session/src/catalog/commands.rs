@@ -1,7 +1,7 @@
 //! Runs catalog commands: `spark.catalog`, `SHOW`, `DESCRIBE`.
 
 use super::rows::Answer;
-use super::{GLOBAL, Table, alter, describe, describe_json, functions};
+use super::{Definition, GLOBAL, Table, alter, describe, describe_json, functions};
 use crate::Output;
 use crate::cache_target::CacheTarget;
 use crate::connector::TableReport;
@@ -9,7 +9,7 @@ use crate::context::StatementContext;
 use crate::errors::invalid_plan;
 use firesteel_sources::catalog::DatabaseMetadata;
 use firesteel_spark_sql::{keywords, parse_name};
-use firesteel_spark_tree::{CatalogCommand, Condition, DataType, Options, TableDefinition};
+use firesteel_spark_tree::{CatalogCommand, Condition, DataType, Node, Options, TableDefinition};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -216,7 +216,17 @@ pub fn run_command(
                 CatalogCommand::CacheTable => session.cache().persist_table(&table),
                 CatalogCommand::UncacheTable => session.cache().unpersist_table(&table),
                 CatalogCommand::AnalyzeTable => {}
-                _ => session.cache().refresh_table(&table),
+                _ => {
+                    // The names in a SQL view may mean other views by now, whose files are listed again.
+                    if let Definition::Temporary(view) = &table.definition
+                        && view.is_by_names
+                        && let Ok(now) =
+                            cx.bind(Node::Table { name: name(arguments)?, options: Options::new() }.into())
+                    {
+                        now.query.binding.refresh(&|_| true);
+                    }
+                    session.cache().refresh_table(&table);
+                }
             }
             one()
         }

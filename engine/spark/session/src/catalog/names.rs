@@ -11,7 +11,7 @@ use crate::context::StatementContext;
 use crate::errors::{invalid_plan, of_engine};
 use crate::ml::InSession;
 use crate::session::Registered;
-use crate::session_cache::Subject;
+use crate::session_cache::{FrameCaches, Subject};
 use arrow::array::RecordBatch;
 use datafusion::logical_expr::LogicalPlan;
 use firesteel_sources::catalog::{DEFAULT_CATALOG, TableKind, ViewDefinition};
@@ -39,6 +39,8 @@ pub struct View {
     pub query: BoundQuery,
     /// Whether each reader binds its names anew. Otherwise a DataFrame may replace a view that it reads.
     pub(crate) is_by_names: bool,
+    /// What its names meant at first, for when they are gone.
+    fallback: Option<Arc<Binding>>,
     pub schema: Vec<Field>,
 }
 
@@ -52,6 +54,12 @@ impl View {
         let query = BoundQuery { binding: self.query.binding.unbound(), ..self.query };
         Ok(Self { query, is_by_names: true, ..self })
     }
+
+    /// For `CACHE TABLE … AS`. Scripts for release 0.3 may drop what it has read, and go on using it.
+    pub(crate) fn by_names_while_found(self) -> Self {
+        let query = BoundQuery { binding: self.query.binding.unbound(), ..self.query };
+        Self { query, is_by_names: true, fallback: Some(self.query.binding), ..self }
+    }
 }
 
 impl StatementContext<'_> {
@@ -61,7 +69,7 @@ impl StatementContext<'_> {
         let resolved = self.analyze(|cx| Names::with(cx, Arc::clone(&binding)).resolve(&relation))?;
         self.session.outlines().insert(binding.id, &resolved);
         let query = BoundQuery { relation: Arc::new(relation), binding };
-        Ok(View { query, is_by_names: false, schema: resolved.rows.fields() })
+        Ok(View { query, is_by_names: false, fallback: None, schema: resolved.rows.fields() })
     }
 }
 
@@ -263,15 +271,19 @@ impl<'a> Names<'a> {
                 Names { nesting, locals: Locals::default(), uses: Rc::clone(&self.uses), ..inside }
                     .resolve(&query.relation)
             };
-            match resolve(cx) {
-                // A filter or a sort may name a column that a cached DataFrame has left out.
-                Err(error) if error.name.starts_with("UNRESOLVED_COLUMN") && cx.reads_cached_frames => {
+
+            // A filter or a sort may name a column that a cached DataFrame has left out.
+            let mut resolved = resolve(cx);
+            for fewer in [FrameCaches::OfViews, FrameCaches::None] {
+                let misses_column =
+                    resolved.as_ref().is_err_and(|error| error.name.starts_with("UNRESOLVED_COLUMN"));
+                if misses_column && cx.frame_caches == FrameCaches::All {
                     let mut uncached = cx.clone();
-                    uncached.reads_cached_frames = false;
-                    resolve(&uncached)
+                    uncached.frame_caches = fewer;
+                    resolved = resolve(&uncached);
                 }
-                resolved => resolved,
             }
+            resolved
         };
         let resolved = match &self.cx.analysis {
             Some(analysis) => analysis.outline(self.cx, query.binding.id, resolve)?,
@@ -472,15 +484,31 @@ impl<'a> Names<'a> {
                 table.name
             )));
         }
-        let (schema, binding) = match known {
+        let (schema, mut binding) = match known {
             Some(known) => (known.table.schema.clone(), known.binding),
-            None => (table.schema.clone(), self.bind_table(key, &table)),
+            None => (table.schema.clone(), self.bind_table(key.clone(), &table)),
         };
         let mut rows = match &table.definition {
             _ if nesting > NESTING_MAX => return Err(recursive(&table.name)),
             Definition::Temporary(view) => {
                 self.uses.borrow_mut().temporary.get_or_insert_with(|| ("view", table.name.clone()));
-                self.enter(&BoundQuery { binding: Arc::clone(&binding), ..view.query.clone() }, nesting)?.rows
+                let enter = |binding: &Arc<Binding>| {
+                    self.enter(&BoundQuery { binding: Arc::clone(binding), ..view.query.clone() }, nesting)
+                };
+                match (enter(&binding), &view.fallback) {
+                    (Err(error), Some(first))
+                        if error.name.ends_with("NOT_FOUND") || error.name.starts_with("UNRESOLVED") =>
+                    {
+                        binding = Arc::clone(first);
+                        self.binding
+                            .inputs()
+                            .tables
+                            .entry(key)
+                            .and_modify(|bound| bound.binding = Arc::clone(first));
+                        enter(first)?.rows
+                    }
+                    (resolved, _) => resolved?.rows,
+                }
             }
             Definition::Stored(catalog, metadata) => {
                 let in_warehouse = (catalog.name() == DEFAULT_CATALOG)
