@@ -180,3 +180,22 @@ def test_refreshing_a_sql_view_lists_the_files_below_it_again(spark, tmp_path):
     (tmp_path / "b.csv").write_text("b")
     spark.catalog.refreshTable("cleaned")
     assert read(spark.table("cleaned")) == [("a",), ("b",)]
+
+
+@pytest.mark.parametrize("create", ["CACHE TABLE pair", "CREATE TEMPORARY VIEW pair (x, y)"])
+def test_a_sql_view_keeps_its_columns(spark, create):
+    spark.sql("SELECT 1 AS a, 2 AS b").createOrReplaceTempView("source")
+    spark.sql(f"{create} AS SELECT * FROM source")
+
+    spark.sql("SELECT 20 AS b, 0 AS c, 10 AS a").createOrReplaceTempView("source")
+    assert read(spark.table("pair")) == [(10, 20)]
+    spark.sql("DROP VIEW pair")
+
+
+def test_a_sql_view_may_hide_the_table_that_it_reads(spark):
+    spark.range(1).write.saveAsTable("hidden")
+    spark.sql("CACHE TABLE hidden AS SELECT id + 1 FROM hidden")
+    assert read(spark.table("hidden")) == [(1,)]
+
+    spark.sql("DROP VIEW hidden")
+    spark.sql("DROP TABLE hidden")

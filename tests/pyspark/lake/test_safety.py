@@ -399,6 +399,7 @@ def test_cache_table_as_outlasts_the_view_that_it_has_read():
     spark = first_session.newSession()
     spark.range(2).createTempView("source")
     spark.sql("CACHE TABLE kept AS SELECT id, uuid() FROM source")
+    spark.range(3).createOrReplaceTempView("source")
     before = spark.table("kept").collect()
 
     spark.catalog.dropTempView("source")

@@ -56,8 +56,7 @@ impl CacheTarget {
                 Some(Self::of_frame(query.relation.plan_id?, Some(frame)))
             }
             Node::Table { name, options } if options.is_empty() => {
-                let key: Vec<String> = name.iter().map(|part| part.to_lowercase()).collect();
-                let table = Arc::clone(&query.binding.inputs().tables.get(&key)?.table);
+                let table = Arc::clone(&query.binding.inputs().table(name)?.table);
                 Some(Self::of_table(&table))
             }
             _ => None,

@@ -204,13 +204,22 @@ impl SessionCache {
     }
 
     /// The rows of a view are computed again if anything below it has been redefined.
-    pub(crate) fn follow_view(&mut self, subject: &Subject, lookup: &Arc<Binding>) {
-        if let Some(cached) = self.cached.get_mut(subject)
-            && let Some(last) = cached.last_lookup.replace(Arc::clone(lookup))
-            && last.definitions() != lookup.definitions()
-        {
-            cached.rows = None;
+    /// Returns whether the cache serves this lookup: it does not serve a DataFrame from before that.
+    pub(crate) fn follow_view(&mut self, subject: &Subject, lookup: &Arc<Binding>, is_new: bool) -> bool {
+        let Some(cached) = self.cached.get_mut(subject) else { return false };
+        let differs =
+            cached.last_lookup.as_ref().is_some_and(|last| last.definitions() != lookup.definitions());
+        if differs && !is_new {
+            return false;
         }
+
+        cached.rows.take_if(|_| differs);
+        cached.last_lookup = Some(Arc::clone(lookup));
+        true
+    }
+
+    pub(crate) fn last_lookup(&self, subject: &Subject) -> Option<Arc<Binding>> {
+        self.cached.get(subject)?.last_lookup.clone()
     }
 
     pub fn is_held_by(&mut self, subject: &Subject, checkpoint: &Arc<Rows>) {
@@ -247,12 +256,15 @@ impl SessionCache {
         }
 
         // Two DataFrames of a SQL view may have found different views below it.
-        let table = target
-            .table
-            .as_ref()
-            .filter(|table| matches!(table, Subject::Table(_)))
-            .unwrap_or(&target.subject);
-        self.cached.retain(|_, cached| cached.same_as.as_ref() != Some(table));
+        let definitions = |binding: Option<Arc<Binding>>| binding.map(|binding| binding.definitions());
+        let is_same = |cached: &Cached| match &target.table {
+            Some(_) => {
+                cached.same_as == target.table
+                    && definitions(cached.binding()) == definitions(target.binding.clone())
+            }
+            None => cached.same_as.as_ref() == Some(&target.subject),
+        };
+        self.cached.retain(|_, cached| !is_same(cached));
     }
 
     /// `UNCACHE TABLE`. Of a stored table it also reaches the caches above.

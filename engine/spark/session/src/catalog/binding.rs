@@ -48,6 +48,8 @@ pub struct Binding {
     pub id: u64,
     pub conf: SqlConf,
     pub database: String,
+    /// In a SQL view: the names that meant stored tables when it was created. No later temporary view hides them.
+    stored_names: BTreeSet<Vec<String>>,
     /// How many bound queries lie below it, on the longest path.
     depth: AtomicUsize,
     inputs: Mutex<Inputs>,
@@ -115,11 +117,16 @@ pub struct BoundRead {
 
 impl Binding {
     pub fn new(conf: SqlConf, database: String) -> Arc<Self> {
+        Self::with_stored_names(conf, database, BTreeSet::new())
+    }
+
+    fn with_stored_names(conf: SqlConf, database: String, stored_names: BTreeSet<Vec<String>>) -> Arc<Self> {
         let (high, low) = uuid::Uuid::new_v4().as_u64_pair();
         Arc::new(Self {
             id: high ^ low,
             conf,
             database,
+            stored_names,
             depth: AtomicUsize::new(0),
             inputs: Mutex::default(),
         })
@@ -127,7 +134,14 @@ impl Binding {
 
     /// One with the same settings and database that has not looked anything up.
     pub fn unbound(&self) -> Arc<Self> {
-        Self::new(self.conf.clone(), self.database.clone())
+        let inputs = self.inputs();
+        let stored = inputs.tables.iter().filter(|(_, bound)| !bound.table.is_temporary());
+        let stored_names = stored.map(|(name, _)| name).chain(&self.stored_names).cloned().collect();
+        Self::with_stored_names(self.conf.clone(), self.database.clone(), stored_names)
+    }
+
+    pub fn means_stored_table(&self, name: &[String]) -> bool {
+        self.stored_names.contains(&table_key(name))
     }
 
     /// Hold it for one lookup or change only: other threads resolve the same query.
@@ -215,7 +229,16 @@ impl Binding {
     }
 }
 
+/// The key of a name in [`Inputs::tables`].
+pub(crate) fn table_key(name: &[String]) -> Vec<String> {
+    name.iter().map(|part| part.to_lowercase()).collect()
+}
+
 impl Inputs {
+    pub fn table(&self, name: &[String]) -> Option<&BoundTable> {
+        self.tables.get(&table_key(name))
+    }
+
     /// The addresses of the paths and tables that it reads.
     pub fn roots(&self) -> impl Iterator<Item = String> {
         let tables = self.tables.values().filter_map(|bound| bound.table.files());

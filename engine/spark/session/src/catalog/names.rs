@@ -1,9 +1,9 @@
 //! Names in a query, looked up where its session is.
 
-use super::binding::DefinitionId;
 use super::binding::{
     Binding, BoundQuery, BoundRead, BoundTable, CachedRelation, effective_conf, reads_alike,
 };
+use super::binding::{DefinitionId, table_key};
 use super::local::local;
 use super::{Definition, Locals, Table, TableName, views};
 use crate::connector::ReadRequest;
@@ -362,15 +362,63 @@ impl<'a> Names<'a> {
         let inside =
             Names { nesting, locals: Locals::default(), is_stored: true, uses, ..Names::with(&cx, binding) };
         let rows = inside.resolve(&cx.parse_query(&view.text)?)?.rows;
-        match views::conformed(table, view, &rows.fields(), Node::CachedRelation(String::new()).into())? {
-            Some(conformed) => Ok(Names { input: Some(rows), ..inside }.resolve(&conformed)?.rows),
+        inside.conform(rows, table, &view.query_columns, &view.schema_mode)
+    }
+
+    /// Gives the rows of a view's query the view's columns.
+    fn conform(
+        self,
+        rows: plans::Rows,
+        table: &Table,
+        query_columns: &[String],
+        schema_mode: &str,
+    ) -> Result<plans::Rows, Condition> {
+        let input = Node::CachedRelation(String::new()).into();
+        match views::conformed(table, query_columns, schema_mode, &rows.fields(), input)? {
+            Some(conformed) => Ok(Names { input: Some(rows), ..self }.resolve(&conformed)?.rows),
             None => Ok(rows),
         }
     }
 
+    /// Changes `binding` if the view falls back on an earlier one.
+    fn temporary_view(
+        &self,
+        table: &Table,
+        view: &View,
+        binding: &mut Arc<Binding>,
+        nesting: usize,
+    ) -> Result<plans::Rows, Condition> {
+        let enter = |binding: &Arc<Binding>| {
+            self.enter(&BoundQuery { binding: Arc::clone(binding), ..view.query.clone() }, nesting)
+        };
+        let is_gone =
+            |error: &Condition| error.name.ends_with("NOT_FOUND") || error.name == "UNRESOLVED_ROUTINE";
+
+        let rows = match (enter(binding), &view.fallback) {
+            (Err(error), Some(first)) if is_gone(&error) => {
+                *binding = self
+                    .cx
+                    .session
+                    .cache()
+                    .last_lookup(&table.subject())
+                    .unwrap_or_else(|| Arc::clone(first));
+                enter(binding)?.rows
+            }
+            (resolved, _) => resolved?.rows,
+        };
+        if !view.is_by_names {
+            return Ok(rows);
+        }
+
+        let query_columns: Vec<String> = view.schema.iter().map(|field| field.name.clone()).collect();
+        Names::of(self.cx).conform(rows, table, &query_columns, "BINDING")
+    }
+
     /// What the name means now.
     pub(super) fn current(&self, name: &[String]) -> Result<Option<Arc<Table>>, Condition> {
-        if let Some(view) = self.cx.temporary_view(name).filter(|_| !self.is_stored) {
+        if let Some(view) =
+            self.cx.temporary_view(name).filter(|_| !self.is_stored && !self.binding.means_stored_table(name))
+        {
             return Ok(Some(view));
         }
         let mut qualified = self.cx.qualify(name)?;
@@ -445,9 +493,10 @@ impl<'a> Names<'a> {
         if let Some(key) = options.keys().find(|key| firesteel_common::names_a_secret(key)) {
             self.uses.borrow_mut().secret_option = Some(key.clone());
         }
-        let key: Vec<String> = name.iter().map(|part| part.to_lowercase()).collect();
+        let key = table_key(name);
         let known = self.binding.inputs().tables.get(&key).cloned();
-        let nesting = self.nesting + usize::from(known.is_none());
+        let is_new = known.is_none();
+        let nesting = self.nesting + usize::from(is_new);
         let found = match &known {
             Some(known) => self.now(&known.table),
             None => self.current(name),
@@ -492,23 +541,13 @@ impl<'a> Names<'a> {
             _ if nesting > NESTING_MAX => return Err(recursive(&table.name)),
             Definition::Temporary(view) => {
                 self.uses.borrow_mut().temporary.get_or_insert_with(|| ("view", table.name.clone()));
-                let enter = |binding: &Arc<Binding>| {
-                    self.enter(&BoundQuery { binding: Arc::clone(binding), ..view.query.clone() }, nesting)
-                };
-                match (enter(&binding), &view.fallback) {
-                    (Err(error), Some(first))
-                        if error.name.ends_with("NOT_FOUND") || error.name.starts_with("UNRESOLVED") =>
-                    {
-                        binding = Arc::clone(first);
-                        self.binding
-                            .inputs()
-                            .tables
-                            .entry(key)
-                            .and_modify(|bound| bound.binding = Arc::clone(first));
-                        enter(first)?.rows
-                    }
-                    (resolved, _) => resolved?.rows,
-                }
+                let rows = self.temporary_view(&table, view, &mut binding, nesting)?;
+                self.binding
+                    .inputs()
+                    .tables
+                    .entry(key)
+                    .and_modify(|bound| bound.binding = Arc::clone(&binding));
+                rows
             }
             Definition::Stored(catalog, metadata) => {
                 let in_warehouse = (catalog.name() == DEFAULT_CATALOG)
@@ -530,10 +569,9 @@ impl<'a> Names<'a> {
             }
             Definition::Stored(..) => (options.is_empty(), table.is_view()),
         };
-        if has_cache {
-            if is_by_names {
-                self.cx.session.cache().follow_view(&table.subject(), &binding);
-            }
+        if has_cache
+            && (!is_by_names || self.cx.session.cache().follow_view(&table.subject(), &binding, is_new))
+        {
             rows = self.cx.cached(&table.subject(), rows)?;
         }
         if table.schema != schema && !travels {

@@ -198,12 +198,7 @@ impl StatementContext<'_> {
             return Err(Condition::unsupported("TBLPROPERTIES of a temporary view").instead("CREATE VIEW"));
         }
         let name = view.name.last().map_or("", String::as_str);
-        let columns: Vec<String> = view.columns.iter().map(|(name, _)| name.clone()).collect();
-        let query = match columns.is_empty() {
-            true => view.query,
-            false => Node::ToDf { input: Box::new(view.query), columns }.into(),
-        };
-        let mut table = temporary(name, self.bind(query)?.by_names(name)?, view.global);
+        let mut table = temporary(name, self.bind(view.query)?.by_names(name)?, view.global);
         table.schema = renamed(name, table.schema, &view.columns)?;
         table.comment = view.comment;
         match self.add_temporary(table, view.replace) {
@@ -291,13 +286,13 @@ fn renamed(
 /// its columns when the table gains one. `None` if the query's columns are the view's as they are. Pure.
 pub fn conformed(
     table: &Table,
-    view: &stored::ViewDefinition,
+    query_columns: &[String],
+    schema_mode: &str,
     now: &[Field],
     input: Relation,
 ) -> Result<Option<Relation>, Condition> {
-    let is_unchanged =
-        table.schema == now && view.query_columns.iter().eq(now.iter().map(|field| &field.name));
-    if is_unchanged || view.schema_mode == "EVOLUTION" {
+    let is_unchanged = table.schema == now && query_columns.iter().eq(now.iter().map(|field| &field.name));
+    if is_unchanged || schema_mode == "EVOLUTION" {
         return Ok(None);
     }
     let changed = |column: &str, why: String| {
@@ -311,7 +306,7 @@ pub fn conformed(
             .with("colName", column)
     };
     let (mut expressions, mut taken) = (Vec::new(), Vec::new());
-    for (field, name) in table.schema.iter().zip(&view.query_columns) {
+    for (field, name) in table.schema.iter().zip(query_columns) {
         let find = |same: fn(&str, &str) -> bool| {
             (0..now.len()).find(|at| !taken.contains(at) && same(&now[*at].name, name))
         };
@@ -321,7 +316,7 @@ pub fn conformed(
         taken.push(at);
         let mut value = Expression::column(format!("c{at}"));
         if now[at].data_type.simple_string() != field.data_type.simple_string() {
-            value = match view.schema_mode.as_str() {
+            value = match schema_mode {
                 "TYPE EVOLUTION" => value,
                 "BINDING" if !firesteel_spark_plans::can_up_cast(&now[at].data_type, &field.data_type) => {
                     let error = changed(&field.name, format!("is now {}", now[at].data_type.sql()));
