@@ -183,14 +183,15 @@ impl Parser<'_> {
             return !self.ends_at(1) && !self.sees_at(1, "FROM");
         }
 
-        self.sees_any_at(1, &["(", "?", "~"]) || self.sees_any_at(1, &["-", "+", ":"]) && self.sees_own_when()
+        self.sees_any_at(1, &["(", "?", "~", "!"])
+            || self.sees_any_at(1, &["-", "+", ":"]) && self.sees_own_when()
     }
 
     /// Whether a `WHEN` comes before the expression ends, and belongs to no other `CASE`.
     fn sees_own_when(&self) -> bool {
         let before =
             self.text().get(..self.token().start).and_then(|text| text.split_whitespace().next_back());
-        if before.is_some_and(|word| word.eq_ignore_ascii_case("THEN")) {
+        if !self.sees_at(1, ":") && before.is_some_and(|word| word.eq_ignore_ascii_case("THEN")) {
             return false;
         }
 
