@@ -349,3 +349,13 @@ def test_case_takes_a_literal_as_its_subject(spark):
         1,
         2,
     )
+
+
+def test_any_statement_takes_a_frame_as_an_argument(spark):
+    rows = spark.range(2)
+    spark.sql("CREATE TABLE formatted USING parquet AS SELECT * FROM {rows}", rows=rows)
+    spark.sql("INSERT INTO formatted SELECT {rows.id} FROM {rows} WHERE id > :low", {"low": 0}, rows=rows)
+
+    joined = spark.sql("SELECT id FROM formatted JOIN {rows} USING (id) ORDER BY id", rows=rows)
+    assert joined.collect() == [(0,), (1,), (1,)]
+    assert not spark.catalog.listTables(pattern="_pyspark*")
