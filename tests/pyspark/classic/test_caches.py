@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pandas as pd
 import pytest
+from pyspark.errors import AnalysisException
 from pyspark.sql import functions as F
 
 
@@ -189,6 +190,10 @@ def test_a_sql_view_keeps_its_columns(spark, create):
 
     spark.sql("SELECT 20 AS b, 0 AS c, 10 AS a").createOrReplaceTempView("source")
     assert read(spark.table("pair")) == [(10, 20)]
+
+    spark.sql("SELECT 0 AS b, 10 AS a, 20 AS b").createOrReplaceTempView("source")
+    with pytest.raises(AnalysisException, match="INCOMPATIBLE_VIEW_SCHEMA_CHANGE"):
+        read(spark.table("pair"))
     spark.sql("DROP VIEW pair")
 
 

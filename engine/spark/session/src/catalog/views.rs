@@ -313,6 +313,12 @@ pub fn conformed(
         let at = find(|one, other| one == other)
             .or_else(|| find(|one, other| one.to_lowercase() == other.to_lowercase()));
         let at = at.ok_or_else(|| changed(&field.name, "is no longer in its query".to_owned()))?;
+        let is_namesake = |other: &&String| other.eq_ignore_ascii_case(name);
+        if now.iter().map(|field| &field.name).filter(is_namesake).count()
+            > query_columns.iter().filter(is_namesake).count()
+        {
+            return Err(changed(&field.name, "has become ambiguous in its query".to_owned()));
+        }
         taken.push(at);
         let mut value = Expression::column(format!("c{at}"));
         if now[at].data_type.simple_string() != field.data_type.simple_string() {
