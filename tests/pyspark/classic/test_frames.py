@@ -359,3 +359,19 @@ def test_any_statement_takes_a_frame_as_an_argument(spark):
     joined = spark.sql("SELECT id FROM formatted JOIN {rows} USING (id) ORDER BY id", rows=rows)
     assert joined.collect() == [(0,), (1,), (1,)]
     assert not spark.catalog.listTables(pattern="_pyspark*")
+
+
+def test_a_column_as_an_argument_keeps_its_quotes_and_its_alias(spark):
+    years = spark.sql("SELECT 5 AS `2020`")
+    assert spark.sql("SELECT {year} FROM {years}", years=years, year=years["2020"]).first() == (5,)
+
+    text = "SELECT * FROM {one} l WHERE EXISTS (SELECT 1 FROM {other} r WHERE {one.id} = {other.id})"
+    assert spark.sql(text, one=spark.range(2).alias("l"), other=spark.range(1, 3).alias("r")).collect() == [(1,)]
+
+
+def test_an_observation_below_a_view_is_reported(spark):
+    observation = Observation()
+    spark.range(3).observe(observation, F.count("*").alias("rows")).createOrReplaceTempView("observed")
+
+    assert spark.sql("SELECT * FROM observed WHERE id > 0").count() == 2
+    assert observation.get == {"rows": 3}

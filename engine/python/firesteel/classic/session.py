@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import copy
 import functools
 import os
@@ -24,7 +23,6 @@ from firesteel.classic.column_text import quoted
 from firesteel.jvm import keep_delta_classic
 from firesteel.jvm.objects import system_properties
 from firesteel.patching import wrap
-from firesteel.release import IS_SPARK_3
 
 # The release of Spark whose defaults a session has.
 SPARK_VERSION = "firesteel.spark.version"
@@ -86,8 +84,6 @@ def install() -> None:
     wrap(SparkSession, "__init__", _init)
     wrap(SparkSession, "__del__", _finalize)
     wrap(SparkSession, "stop", _stop)
-    if not IS_SPARK_3:
-        wrap(SparkSession, "sql", _sql)
     SparkSession.newSession = _new_session(getattr(SparkSession, "newSession", None))
     # One object for each session, so that a test can patch it.
     for name in ("conf", "catalog"):
@@ -106,22 +102,6 @@ def install() -> None:
 def _set(plain: Any, self: Any, key: str, value: Any) -> None:
     # `str` of an enum gives its name.
     plain(self, key, str.__str__(value) if isinstance(value, str) else to_str(value))
-
-
-def _sql(plain: Any, self: Any, /, sqlQuery: str, args: Any = None, **kwargs: Any) -> Any:
-    """`{df}` becomes a temporary view. Spark Connect makes it a table of `WITH`, which only a query can have."""
-    from pyspark.sql.connect.sql_formatter import SQLStringFormatter
-
-    if not kwargs or not is_own(self):
-        return plain(self, sqlQuery, args, **kwargs)
-
-    formatter = SQLStringFormatter(self)
-    text = formatter.format(sqlQuery, **kwargs)
-    with contextlib.ExitStack() as views:
-        for frame, name in formatter._temp_views:
-            frame.createTempView(name)
-            views.callback(self.catalog.dropTempView, name)
-        return plain(self, text, args)
 
 
 def _register(plain: Any, self: Any, name: str, f: Any, returnType: Any = None) -> Any:

@@ -12,13 +12,10 @@ from pyspark.sql import types
 from pyspark.sql.connect import proto
 from pyspark.sql.connect.catalog import Catalog
 from pyspark.sql.connect.client import core
-from pyspark.sql.connect.column import Column
 from pyspark.sql.connect.conf import RuntimeConf
 from pyspark.sql.connect.dataframe import DataFrame
-from pyspark.sql.connect.expressions import ColumnReference
 from pyspark.sql.connect.plan import CachedRemoteRelation
 from pyspark.sql.connect.session import SparkSession
-from pyspark.sql.sql_formatter import SQLStringFormatter
 
 from firesteel import protocol
 from firesteel.patching import rebind, wrap
@@ -51,9 +48,7 @@ def install() -> None:
     SparkSession._parse_ddl = lambda self, ddl: self._client._analyze(method="ddl_parse", ddl_string=ddl).parsed
     SparkSession._create_remote_dataframe = lambda self, name: DataFrame(CachedRemoteRelation(name), self)
     wrap(SparkSession.Builder, "getOrCreate", _get_or_create)
-    wrap(SparkSession, "sql", _sql)
     wrap(SparkSession, "stop", _stop)
-    wrap(SQLStringFormatter, "_convert_value", _format_value)
     rebind({types._parse_datatype_string: _parse_datatype_string})
 
     for part in (dataframe, expressions, listeners):
@@ -97,19 +92,3 @@ def _stop(plain: Any, self: Any) -> None:
         with contextlib.suppress(PySparkException):
             protocol.call(self._client, "ReleaseSession")
     plain(self)
-
-
-def _sql(plain: Any, self: Any, sqlQuery: str, args: Any = None, **kwargs: Any) -> Any:
-    formatter = SQLStringFormatter(self)
-    try:
-        return plain(self, formatter.format(sqlQuery, **kwargs) if kwargs else sqlQuery, args)
-    finally:
-        formatter.clear()
-
-
-def _format_value(plain: Any, self: Any, value: Any, name: str) -> Any:
-    if not isinstance(value, Column):
-        return plain(self, value, name)
-    if not isinstance(value._expr, ColumnReference):
-        raise ValueError(f"{value} in {name} should be a plain column reference")  # noqa: TRY004
-    return value._jc.expr().sql()

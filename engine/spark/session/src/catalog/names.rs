@@ -99,6 +99,8 @@ pub struct Names<'a> {
     /// The rows of a stored view's query, while they are given the view's columns.
     input: Option<plans::Rows>,
     pub(super) uses: Rc<RefCell<Uses>>,
+    /// Inside the views that it has read.
+    observed: RefCell<Vec<plans::Observed>>,
 }
 
 impl ResolverContext for Names<'_> {
@@ -223,6 +225,7 @@ impl<'a> Names<'a> {
             is_stored: false,
             input: None,
             uses,
+            observed: RefCell::default(),
             locals: cx.locals.clone(),
         }
     }
@@ -242,7 +245,17 @@ impl<'a> Names<'a> {
     }
 
     pub fn resolve(&self, relation: &Relation) -> Result<Resolved, Condition> {
-        plans::resolve(relation, self, &self.cx.functions)
+        let outer = self.observed.take();
+        let resolved = plans::resolve(relation, self, &self.cx.functions);
+        let in_views = self.observed.replace(outer);
+
+        let mut resolved = resolved?;
+        for observed in in_views {
+            if resolved.observed.iter().all(|known| known.name != observed.name) {
+                resolved.observed.push(observed);
+            }
+        }
+        Ok(resolved)
     }
 
     fn next_seed(&self) -> i64 {
@@ -394,7 +407,7 @@ impl<'a> Names<'a> {
         let is_gone =
             |error: &Condition| error.name.ends_with("NOT_FOUND") || error.name == "UNRESOLVED_ROUTINE";
 
-        let rows = match (enter(binding), &view.fallback) {
+        let Resolved { rows, observed, .. } = match (enter(binding), &view.fallback) {
             (Err(error), Some(first)) if is_gone(&error) => {
                 *binding = self
                     .cx
@@ -402,16 +415,19 @@ impl<'a> Names<'a> {
                     .cache()
                     .last_lookup(&table.subject())
                     .unwrap_or_else(|| Arc::clone(first));
-                enter(binding)?.rows
+                enter(binding)?
             }
-            (resolved, _) => resolved?.rows,
+            (resolved, _) => resolved?,
         };
+        self.observed.borrow_mut().extend(observed);
         if !view.is_by_names {
             return Ok(rows);
         }
 
         let query_columns: Vec<String> = view.schema.iter().map(|field| field.name.clone()).collect();
-        Names::of(self.cx).conform(rows, table, &query_columns, "BINDING")
+        let conf = effective_conf(&binding.conf, &self.cx.functions.conf);
+        let own = (conf != self.cx.functions.conf).then(|| self.cx.with_conf(&conf));
+        Names::of(own.as_ref().unwrap_or(self.cx)).conform(rows, table, &query_columns, "BINDING")
     }
 
     /// What the name means now.
