@@ -404,3 +404,10 @@ def test_cache_table_as_outlasts_the_view_that_it_has_read():
 
     spark.catalog.dropTempView("source")
     assert spark.table("kept").collect() == before
+
+
+def test_column_arguments_are_not_compared_as_one_column():
+    one = first_session.range(1)
+    other = first_session.range(2)
+    with pytest.raises(ValueError, match="name their tables"):
+        first_session.sql("FROM {a} SELECT * WHERE EXISTS (SELECT 1 FROM {b} WHERE {a.id} = {b.id})", a=one, b=other)

@@ -30,6 +30,7 @@ def install() -> None:
 class _Formatter(sql_formatter.SQLStringFormatter):  # type: ignore[misc]
     def __init__(self, session: Any, text: str, arguments: dict[str, Any]) -> None:
         super().__init__(session)
+        self._sources: dict[str, set[int | None]] = {}
         self._words = set(re.findall(r"\w+", re.sub(r"\{.*?\}", " ", text).lower()))
         self._frames = {one._plan._plan_id: one for one in arguments.values() if isinstance(one, DataFrame)}
 
@@ -37,10 +38,18 @@ class _Formatter(sql_formatter.SQLStringFormatter):  # type: ignore[misc]
         if not isinstance(value, Column):
             return super()._convert_value(value, name)
         if isinstance(value._expr, ColumnReference):
-            return self._qualified(value)
+            text = self._qualified(value)
+            self._sources.setdefault(text, set()).add(value._expr._plan_id)
+            return text
         if IS_SPARK_3:
             raise ValueError(f"{value} in {name} should be a plain column reference")
         return super()._convert_value(value, name)
+
+    def check_comparisons(self, text: str) -> None:
+        for name, sources in self._sources.items():
+            with_itself = rf"(?<![\w.]){re.escape(name)}\s*[<=>!]+\s*{re.escape(name)}(?![\w.])"
+            if len(sources) > 1 and re.search(with_itself, text):
+                raise ValueError(f"two columns called {name} are compared; name their tables, as in a.{name}")
 
     def _qualified(self, column: Any) -> str:
         """With its table or alias, if the text has that. Else `{a.id} = {b.id}` would compare a column with itself."""
@@ -78,6 +87,7 @@ def _sql(plain: Any, self: Any, /, sqlQuery: str, args: Any = None, **kwargs: An
     formatter = _Formatter(self, sqlQuery, kwargs)
     try:
         text = formatter.format(sqlQuery, **kwargs)
+        formatter.check_comparisons(text)
         for frame, name in formatter._temp_views:
             frame.createOrReplaceTempView(name)
         return plain(self, text, args)
