@@ -18,6 +18,8 @@ from pyspark.sql.connect import proto
 from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.connect.plan import CachedRelation
 
+from firesteel.rdd.sessions import accumulate
+
 SERVICE = "/spark.connect.SparkConnectService/"
 
 _pool: Any = None
@@ -68,7 +70,11 @@ def responses(client: Any, **command: Any) -> Iterator[Any]:
         method = client._channel.unary_stream(SERVICE + "ExecutePlan")
         stream = method(request.SerializeToString(), metadata=client._builder.metadata())
         try:
-            yield from map(decode, stream)
+            for response in map(decode, stream):
+                client._record_observations(response.observed_metrics)
+                for metrics in response.observed_metrics:
+                    accumulate(metrics.name, metrics.values)
+                yield response
         finally:
             stream.cancel()
     except (grpc.RpcError, ValueError) as error:

@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 from delta.tables import DeltaTable, IdentityGenerator
 from pyspark.errors import AnalysisException
+from pyspark.sql import Observation
 from pyspark.sql import functions as F
 
 
@@ -100,3 +101,12 @@ def test_a_cache_follows_a_path_that_had_no_rows(spark, path):
 
     spark.range(2).write.format("delta").mode("append").save(path)
     assert rows.count() == 2
+
+
+def test_a_merge_reports_the_observation_of_its_source(spark, path):
+    spark.range(1).write.format("delta").save(path)
+    observation = Observation()
+    source = spark.range(3).observe(observation, F.count("*").alias("rows")).alias("new")
+
+    DeltaTable.forPath(spark, path).alias("old").merge(source, "old.id = new.id").whenNotMatchedInsertAll().execute()
+    assert observation.get == {"rows": 3}

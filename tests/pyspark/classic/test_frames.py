@@ -375,3 +375,16 @@ def test_an_observation_below_a_view_is_reported(spark):
 
     assert spark.sql("SELECT * FROM observed WHERE id > 0").count() == 2
     assert observation.get == {"rows": 3}
+
+
+@pytest.mark.parametrize("action", ["write", "checkpoint"])
+def test_an_observed_function_runs_once_for_each_row(spark, path, action):
+    calls = spark.sparkContext.accumulator(0)
+    counted = F.udf(lambda value: calls.add(1) or value, "long").asNondeterministic()
+    observation = Observation()
+    rows = spark.range(3).select(counted("id").alias("n")).observe(observation, F.sum("n").alias("total"))
+
+    if action == "checkpoint":
+        rows = rows.localCheckpoint()
+    rows.write.parquet(path)
+    assert (observation.get, calls.value) == ({"total": 3}, 3)

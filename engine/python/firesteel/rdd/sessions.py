@@ -80,15 +80,20 @@ def _with_session(plain: Any) -> Any:
     return __init__
 
 
+def accumulate(name: str, values: Any) -> bool:
+    """Takes a metric, if it has updates of accumulators."""
+    if name == ACCUMULATORS and (accumulators := sys.modules.get("firesteel.rdd.accumulators")):
+        accumulators.add_updates(values[0].binary)
+    return name == ACCUMULATORS
+
+
 def _accumulating(plain: Any) -> Any:
     @functools.wraps(plain)
     def answers(*args: Any, **kwargs: Any) -> Iterator[Any]:
         with contextlib.closing(plain(*args, **kwargs)) as parts:
             for part in parts:
-                if not (isinstance(part, PlanObservedMetrics) and part.name == ACCUMULATORS):
+                if not (isinstance(part, PlanObservedMetrics) and accumulate(part.name, part.metrics)):
                     yield part
-                elif accumulators := sys.modules.get("firesteel.rdd.accumulators"):
-                    accumulators.add_updates(part.metrics[0].binary)
 
     return answers
 

@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-import contextlib
 import functools
 import threading
 import uuid
 import weakref
-from collections.abc import Iterator
 from typing import Any
 
 from pyspark.sql import DataFrame as ClassicDataFrame
 from pyspark.sql import Observation, Row
 from pyspark.sql.connect import plan as plans
-from pyspark.sql.connect.client.core import PlanObservedMetrics, SparkConnectClient
+from pyspark.sql.connect.client.core import SparkConnectClient
 from pyspark.sql.connect.column import Column
 from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.connect.expressions import ColumnReference, LiteralExpression, UnresolvedStar
@@ -48,7 +46,8 @@ def install() -> None:
         wrap(DataFrame, name, lambda plain, self, num: plain(self, num))
     wrap(DataFrame, "withColumnsRenamed", _rename_in_turn)
     wrap(DataFrame, "observe", _observe)
-    wrap(SparkConnectClient, "_execute_and_fetch_as_iterator", _with_observations)
+    wrap(SparkConnectClient, "_build_observed_metrics", _on_metrics)
+    SparkConnectClient._record_observations = staticmethod(_record)
     Observation.get = property(_observed_values)
 
 
@@ -116,14 +115,17 @@ def _observe(plain: Any, self: Any, observation: Any, *exprs: Any) -> Any:
     return observed
 
 
-def _with_observations(plain: Any, *args: Any, **kwargs: Any) -> Iterator[Any]:
-    with contextlib.closing(plain(*args, **kwargs)) as parts:
-        for part in parts:
-            # As in Spark, the first action counts.
-            if isinstance(part, PlanObservedMetrics) and (observation := _observations.pop(part.name, None)):
-                observation._values = part.metrics
-                observation._has_values.set()
-            yield part
+def _on_metrics(plain: Any, self: Any, metrics: Any) -> Any:
+    _record(metrics)
+    return plain(self, metrics)
+
+
+def _record(reported: Any) -> None:
+    for metrics in reported:
+        # As in Spark, the first action counts.
+        if observation := _observations.pop(metrics.name, None):
+            observation._values = list(metrics.values)
+            observation._has_values.set()
 
 
 def _observed_values(self: Any) -> dict[str, Any]:

@@ -149,10 +149,13 @@ fn checkpoint(
     eager: bool,
     answers: &Answering<'_>,
 ) -> Result<(), Condition> {
-    let (relation_id, rows) = (uuid::Uuid::new_v4().to_string(), cx.resolve(relation)?.rows);
+    let relation_id = uuid::Uuid::new_v4().to_string();
+    let resolved = cx.resolve(relation)?;
+    cx.report(&resolved.observed)?;
+
     let subject = Subject::Checkpoint(relation_id.clone());
     cx.session.cache().persist(subject.clone(), MEMORY_AND_DISK);
-    let rows = Arc::new(cx.cached(&subject, rows)?);
+    let rows = Arc::new(cx.cached(&subject, resolved.rows)?);
     cx.session.cache().is_held_by(&subject, &rows);
     cx.session.keep(&relation_id, CachedRelation::Checkpoint(rows));
     if eager {

@@ -310,6 +310,12 @@ impl Rows {
         }
     }
 
+    pub(crate) fn calls_python(&self) -> Result<bool> {
+        Ok(self.plan.exists(|node| {
+            Ok(matches!(node, LogicalPlan::Extension(step) if step.node.name() == "Python"))
+        })?)
+    }
+
     /// Spark sorts and groups a single partition without a shuffle.
     pub(crate) fn has_one_partition(&self) -> bool {
         self.is_one_partition || self.layout.as_ref().is_some_and(|layout| layout.count == Some(1))

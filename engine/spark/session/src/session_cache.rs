@@ -6,13 +6,15 @@ use crate::connector::Connectors;
 use crate::context::StatementContext;
 use crate::engine::{Cache, Query};
 use crate::errors::of_engine;
+use crate::extensions::lock;
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
 use firesteel_sources::catalog::TableMetadata;
 use firesteel_spark_plans::{Rows, is_small};
 use firesteel_spark_tree::{Condition, Node, Relation};
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, Mutex, Weak};
 
 /// Of so many `spark.read`s the files and columns are remembered.
 const READS_MAX: usize = 256;
@@ -339,7 +341,32 @@ impl Subject {
     }
 }
 
+/// The scans of the rows that one statement shares, by the number of their DataFrame.
+#[derive(Default)]
+struct SharedRows(Mutex<BTreeMap<i64, CachedScan>>);
+
+type CachedScan = (LogicalPlan, Arc<dyn Cache>);
+
 impl StatementContext<'_> {
+    /// The same rows, cached until the statement ends.
+    pub(crate) fn shared(&self, plan_id: i64, rows: Rows) -> Result<Rows, Condition> {
+        if self.analysis.is_some() || self.batch.is_some() || self.frame_caches != FrameCaches::All {
+            return Ok(rows);
+        }
+
+        let shared = self.extensions.get::<SharedRows>();
+        rows.cached(&self.functions.conf, |plan| {
+            let mut scans = lock(&shared.0);
+            let (scan, _) = match scans.entry(plan_id) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(free) => {
+                    free.insert(self.cached_scan(&format!("observed DataFrame {plan_id}"), plan)?)
+                }
+            };
+            Ok(scan.clone())
+        })
+    }
+
     /// The same rows, from the cache if the subject has one.
     pub fn cached(&self, subject: &Subject, rows: Rows) -> Result<Rows, Condition> {
         if self.analysis.is_some() {
@@ -390,11 +417,7 @@ impl StatementContext<'_> {
     }
 
     /// A scan of a plan's rows, which the first query stores and which stay until the cache is dropped.
-    pub fn cached_scan(
-        &self,
-        name: &str,
-        plan: LogicalPlan,
-    ) -> Result<(LogicalPlan, Arc<dyn Cache>), Condition> {
+    pub fn cached_scan(&self, name: &str, plan: LogicalPlan) -> Result<CachedScan, Condition> {
         let query = Query { in_order: is_small(&plan, &self.functions.conf), plan };
         let scanned = self.engine.cache(name, query).and_then(|cache| {
             let name = datafusion::common::TableReference::bare(name);

@@ -8,7 +8,8 @@ use arrow::array::RecordBatch;
 use firesteel_sources::catalog::DatabaseMetadata;
 use firesteel_spark_plans::{Rows, in_memory};
 use firesteel_spark_tree::{
-    CatalogCommand, Condition, Expression, Field, LakeStatement, Node, Relation, Statement, quoted_if_needed,
+    CatalogCommand, Condition, Expression, Field, LakeStatement, Node, Relation, RowChange, Statement,
+    quoted_if_needed,
 };
 use std::collections::BTreeMap;
 
@@ -141,6 +142,13 @@ impl StatementContext<'_> {
     fn lake_statement(&self, statement: LakeStatement) -> Result<Output, Condition> {
         match statement {
             LakeStatement::ChangeRows(change) => {
+                if let RowChange::Merge(merge) = &change
+                    && self
+                        .analyze(|cx| cx.resolve(&merge.source))
+                        .is_ok_and(|source| !source.observed.is_empty())
+                {
+                    self.report(&self.resolve(&merge.source)?.observed)?;
+                }
                 return self.open_named(target_name(change.target())?)?.change_rows(self, change);
             }
             LakeStatement::Maintain(task) => return self.open_named(task.table())?.maintain(self, task),

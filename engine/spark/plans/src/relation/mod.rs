@@ -138,6 +138,15 @@ impl Resolver<'_> {
             }
             Node::FrequentItems { columns, support, .. } => self.frequent(rows, columns, *support),
             Node::Observe { name, metrics, .. } => {
+                // The metrics are a query of their own, and a user's function may answer otherwise the second time.
+                let calls_python = rows.calls_python()?;
+                let rows = match relation.plan_id {
+                    Some(plan_id) if calls_python && rows.takes_any_step() => {
+                        self.catalog.shared(plan_id, rows)?
+                    }
+                    _ => rows,
+                };
+
                 let metrics = self.values(metrics, Names::of(&rows.scope))?;
                 let metrics = self.aggregate(rows.clone().into_batch(), Vec::new(), metrics)?.into();
                 self.observe(Observed {

@@ -182,6 +182,10 @@ impl ResolverContext for Names<'_> {
         self.cx.cached(&Subject::DataFrame(plan_id), rows)
     }
 
+    fn shared(&self, plan_id: i64, rows: plans::Rows) -> Result<plans::Rows, Condition> {
+        self.cx.shared(plan_id, rows)
+    }
+
     fn function(&self, name: &str, gives_table: bool) -> Option<Arc<PythonFunction>> {
         let kind = if gives_table { Registered::Table } else { Registered::Function };
         let look_up = || self.cx.session.registered(kind, name).filter(|_| !self.is_stored);
@@ -386,8 +390,13 @@ impl<'a> Names<'a> {
         query_columns: &[String],
         schema_mode: &str,
     ) -> Result<plans::Rows, Condition> {
-        let input = Node::CachedRelation(String::new()).into();
-        match views::conformed(table, query_columns, schema_mode, &rows.fields(), input)? {
+        match views::conformed(
+            table,
+            query_columns,
+            schema_mode,
+            &rows.fields(),
+            self.cx.functions.case_sensitive,
+        )? {
             Some(conformed) => Ok(Names { input: Some(rows), ..self }.resolve(&conformed)?.rows),
             None => Ok(rows),
         }

@@ -282,15 +282,16 @@ fn renamed(
     Ok(fields.into_iter().zip(columns).map(rename).collect())
 }
 
-/// The view's columns from those that its query has now, which `input` gives. They are found by name, so a view over `SELECT *` keeps
+/// The view's columns from those that its query has now, over the rows of `Names::input`. They are found by name, so a view over `SELECT *` keeps
 /// its columns when the table gains one. `None` if the query's columns are the view's as they are. Pure.
 pub fn conformed(
     table: &Table,
     query_columns: &[String],
     schema_mode: &str,
     now: &[Field],
-    input: Relation,
+    case_sensitive: bool,
 ) -> Result<Option<Relation>, Condition> {
+    let input = Relation::from(Node::CachedRelation(String::new()));
     let is_unchanged = table.schema == now && query_columns.iter().eq(now.iter().map(|field| &field.name));
     if is_unchanged || schema_mode == "EVOLUTION" {
         return Ok(None);
@@ -313,7 +314,8 @@ pub fn conformed(
         let at = find(|one, other| one == other)
             .or_else(|| find(|one, other| one.to_lowercase() == other.to_lowercase()));
         let at = at.ok_or_else(|| changed(&field.name, "is no longer in its query".to_owned()))?;
-        let is_namesake = |other: &&String| other.eq_ignore_ascii_case(name);
+        let is_namesake =
+            |other: &&String| *other == name || !case_sensitive && other.eq_ignore_ascii_case(name);
         if now.iter().map(|field| &field.name).filter(is_namesake).count()
             > query_columns.iter().filter(is_namesake).count()
         {
