@@ -11,6 +11,7 @@ import functools
 import itertools
 import json
 import threading
+import weakref
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -62,6 +63,14 @@ class Binder:
             while True:
                 ids.append(self.released.popleft())
         return RELEASED + " ".join(ids)
+
+
+def observation_release(observation: Any, frame: Any) -> Callable[[], None]:
+    """Tells the driver, when it is called or the observation is dropped, that nobody waits for its values."""
+    binder = binder_of(frame._session.client)
+    if binder is None:
+        return lambda: None
+    return weakref.finalize(observation, binder.released.append, f"observation-{frame._plan._plan_id}")
 
 
 class BoundPlan(plans.LogicalPlan):  # type: ignore[misc]

@@ -388,3 +388,17 @@ def test_an_observed_function_runs_once_for_each_row(spark, path, action):
         rows = rows.localCheckpoint()
     rows.write.parquet(path)
     assert (observation.get, calls.value) == ({"total": 3}, 3)
+
+
+def test_an_observed_frame_keeps_its_hidden_columns_and_can_be_cached(spark, path):
+    spark.range(4).write.parquet(path)
+    calls = spark.sparkContext.accumulator(0)
+    counted = F.udf(lambda value: calls.add(1) or value, "long").asNondeterministic()
+    source = spark.read.parquet(path).select(counted("id").alias("n"))
+
+    rows = source.observe(Observation(), F.sum("n")).cache()
+    assert [len(rows.collect()), len(rows.union(rows).collect()), calls.value] == [4, 8, 4]
+    rows.unpersist()
+
+    (row,) = source.observe(Observation(), F.sum("n")).where("id = 2").select("n", F.input_file_name()).collect()
+    assert row.n == 2 and row[1].endswith(".parquet")

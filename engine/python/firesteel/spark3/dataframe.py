@@ -47,7 +47,8 @@ def install() -> None:
     wrap(DataFrame, "withColumnsRenamed", _rename_in_turn)
     wrap(DataFrame, "observe", _observe)
     wrap(SparkConnectClient, "_build_observed_metrics", _on_metrics)
-    SparkConnectClient._record_observations = staticmethod(_record)
+    SparkConnectClient._record_observations = _record
+    wrap(plans.CollectMetrics, "plan", _with_own_id)
     Observation.get = property(_observed_values)
 
 
@@ -103,6 +104,8 @@ def _rename_in_turn(plain: Any, self: Any, colsMap: Any) -> Any:
 
 
 def _observe(plain: Any, self: Any, observation: Any, *exprs: Any) -> Any:
+    from firesteel.binding import observation_release
+
     if not isinstance(observation, Observation):
         return plain(self, observation, *exprs)
 
@@ -110,22 +113,31 @@ def _observe(plain: Any, self: Any, observation: Any, *exprs: Any) -> Any:
     name = f"{observation._name} {uuid.uuid4()}"
     observed = plain(self, name, *exprs)
     observation._keys = self.agg(*exprs).columns
+    observation._release = observation_release(observation, observed)
     observation._has_values = threading.Event()
     _observations[name] = observation
     return observed
 
 
+def _with_own_id(plain: Any, self: Any, session: Any) -> Any:
+    """The client sends that of the input, so a cache would not find the DataFrame."""
+    relation = plain(self, session)
+    relation.common.plan_id = self._plan_id
+    return relation
+
+
 def _on_metrics(plain: Any, self: Any, metrics: Any) -> Any:
-    _record(metrics)
+    _record(self, metrics)
     return plain(self, metrics)
 
 
-def _record(reported: Any) -> None:
+def _record(client: Any, reported: Any) -> None:
     for metrics in reported:
         # As in Spark, the first action counts.
         if observation := _observations.pop(metrics.name, None):
             observation._values = list(metrics.values)
             observation._has_values.set()
+            observation._release()
 
 
 def _observed_values(self: Any) -> dict[str, Any]:

@@ -193,6 +193,15 @@ impl Rows {
         keep: impl FnOnce(LogicalPlan) -> std::result::Result<LogicalPlan, Condition>,
     ) -> std::result::Result<Self, Condition> {
         (self.scope.dropped, self.scope.file) = (Vec::new(), None);
+        self.stored(conf, keep)
+    }
+
+    /// As [`Self::cached`], but dropped columns and `_metadata` are stored too.
+    pub fn stored(
+        mut self,
+        conf: &SqlConf,
+        keep: impl FnOnce(LogicalPlan) -> std::result::Result<LogicalPlan, Condition>,
+    ) -> std::result::Result<Self, Condition> {
         let position = self.position_to_store(conf)?;
         self.depths.clear();
         self.before_distinct = None;
@@ -310,9 +319,10 @@ impl Rows {
         }
     }
 
-    pub(crate) fn calls_python(&self) -> Result<bool> {
+    pub(crate) fn calls_impure_python(&self) -> Result<bool> {
         Ok(self.plan.exists(|node| {
-            Ok(matches!(node, LogicalPlan::Extension(step) if step.node.name() == "Python"))
+            Ok(firesteel_operators::step_as::<firesteel_spark_python::Work>(node)
+                .is_some_and(|work| !work.is_pure))
         })?)
     }
 

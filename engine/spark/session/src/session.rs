@@ -327,6 +327,7 @@ impl Session {
     /// The client has dropped these. They last as long as a view or another DataFrame reads them.
     pub fn forget<'i>(&self, ids: impl IntoIterator<Item = &'i str>) {
         for id in ids {
+            self.release_observation(id);
             let forgotten = self.objects().kept.remove(id);
             drop(forgotten);
         }

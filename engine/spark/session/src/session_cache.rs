@@ -53,7 +53,7 @@ pub enum Subject {
 }
 
 /// Which cached DataFrames a query reads from their caches.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FrameCaches {
     All,
     /// Those that `CACHE TABLE` has named.
@@ -343,21 +343,21 @@ impl Subject {
 
 /// The scans of the rows that one statement shares, by the number of their DataFrame.
 #[derive(Default)]
-struct SharedRows(Mutex<BTreeMap<i64, CachedScan>>);
+struct SharedRows(Mutex<BTreeMap<(i64, FrameCaches), CachedScan>>);
 
 type CachedScan = (LogicalPlan, Arc<dyn Cache>);
 
 impl StatementContext<'_> {
     /// The same rows, cached until the statement ends.
     pub(crate) fn shared(&self, plan_id: i64, rows: Rows) -> Result<Rows, Condition> {
-        if self.analysis.is_some() || self.batch.is_some() || self.frame_caches != FrameCaches::All {
+        if self.analysis.is_some() || self.batch.is_some() || self.session.has_observed(plan_id) {
             return Ok(rows);
         }
 
         let shared = self.extensions.get::<SharedRows>();
-        rows.cached(&self.functions.conf, |plan| {
+        rows.stored(&self.functions.conf, |plan| {
             let mut scans = lock(&shared.0);
-            let (scan, _) = match scans.entry(plan_id) {
+            let (scan, _) = match scans.entry((plan_id, self.frame_caches)) {
                 Entry::Occupied(known) => known.into_mut(),
                 Entry::Vacant(free) => {
                     free.insert(self.cached_scan(&format!("observed DataFrame {plan_id}"), plan)?)
