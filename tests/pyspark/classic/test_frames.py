@@ -380,9 +380,10 @@ def test_an_observation_below_a_view_is_reported(spark):
 @pytest.mark.parametrize("action", ["write", "checkpoint"])
 def test_an_observed_function_runs_once_for_each_row(spark, path, action):
     calls = spark.sparkContext.accumulator(0)
-    counted = F.udf(lambda value: calls.add(1) or value, "long").asNondeterministic()
+    counted = F.udf(lambda value: calls.add(1) or value, "long")
     observation = Observation()
-    rows = spark.range(3).select(counted("id").alias("n")).observe(observation, F.sum("n").alias("total"))
+    source = spark.range(3).withColumn("dropped", F.raise_error("never computed"))
+    rows = source.select(counted("id").alias("n")).observe(observation, F.sum("n").alias("total"))
 
     if action == "checkpoint":
         rows = rows.localCheckpoint()

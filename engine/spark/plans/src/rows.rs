@@ -192,8 +192,13 @@ impl Rows {
         conf: &SqlConf,
         keep: impl FnOnce(LogicalPlan) -> std::result::Result<LogicalPlan, Condition>,
     ) -> std::result::Result<Self, Condition> {
-        (self.scope.dropped, self.scope.file) = (Vec::new(), None);
-        self.stored(conf, keep)
+        self.scope.file = None;
+        self.without_dropped().stored(conf, keep)
+    }
+
+    pub fn without_dropped(mut self) -> Self {
+        self.scope.dropped.clear();
+        self
     }
 
     /// As [`Self::cached`], but dropped columns and `_metadata` are stored too.
@@ -319,10 +324,9 @@ impl Rows {
         }
     }
 
-    pub(crate) fn calls_impure_python(&self) -> Result<bool> {
+    pub(crate) fn calls_python(&self) -> Result<bool> {
         Ok(self.plan.exists(|node| {
-            Ok(firesteel_operators::step_as::<firesteel_spark_python::Work>(node)
-                .is_some_and(|work| !work.is_pure))
+            Ok(firesteel_operators::step_as::<firesteel_spark_python::Work>(node).is_some())
         })?)
     }
 

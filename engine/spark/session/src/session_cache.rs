@@ -56,6 +56,8 @@ pub enum Subject {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FrameCaches {
     All,
+    /// From here on, observed rows are stored with the columns that were dropped before.
+    AllWithDropped,
     /// Those that `CACHE TABLE` has named.
     OfViews,
     None,
@@ -354,6 +356,7 @@ impl StatementContext<'_> {
             return Ok(rows);
         }
 
+        let rows = if self.frame_caches == FrameCaches::All { rows.without_dropped() } else { rows };
         let shared = self.extensions.get::<SharedRows>();
         rows.stored(&self.functions.conf, |plan| {
             let mut scans = lock(&shared.0);
@@ -375,7 +378,7 @@ impl StatementContext<'_> {
         let mut remembered = self.session.cache();
         let Some(cached) = remembered.cached.get(subject) else { return Ok(rows) };
         let reads_frame = match self.frame_caches {
-            FrameCaches::All => true,
+            FrameCaches::All | FrameCaches::AllWithDropped => true,
             FrameCaches::OfViews => cached.named_as.is_some(),
             FrameCaches::None => false,
         };

@@ -139,9 +139,9 @@ impl Resolver<'_> {
             Node::FrequentItems { columns, support, .. } => self.frequent(rows, columns, *support),
             Node::Observe { name, metrics, .. } => {
                 // The metrics are a query of their own, and a user's function may answer otherwise the second time.
-                let is_impure = rows.calls_impure_python()?;
+                let calls_python = rows.calls_python()?;
                 let rows = match relation.plan_id {
-                    Some(plan_id) if is_impure && rows.takes_any_step() => {
+                    Some(plan_id) if calls_python && rows.takes_any_step() => {
                         self.catalog.shared(plan_id, rows)?
                     }
                     _ => rows,

@@ -291,7 +291,7 @@ impl<'a> Names<'a> {
 
             // A filter or a sort may name a column that a cached DataFrame has left out.
             let mut resolved = resolve(cx);
-            for fewer in [FrameCaches::OfViews, FrameCaches::None] {
+            for fewer in [FrameCaches::AllWithDropped, FrameCaches::OfViews, FrameCaches::None] {
                 let misses_column =
                     resolved.as_ref().is_err_and(|error| error.name.starts_with("UNRESOLVED_COLUMN"));
                 if misses_column && cx.frame_caches == FrameCaches::All {
