@@ -369,11 +369,12 @@ def test_a_column_as_an_argument_keeps_its_quotes_and_its_alias(spark):
     assert spark.sql(text, one=spark.range(2).alias("l"), other=spark.range(1, 3).alias("r")).collect() == [(1,)]
 
 
-def test_an_observation_below_a_view_is_reported(spark):
+@pytest.mark.parametrize("statement", ["SELECT * FROM observed WHERE id > 0", "CACHE TABLE observed"])
+def test_an_observation_below_a_view_is_reported(spark, statement):
     observation = Observation()
     spark.range(3).observe(observation, F.count("*").alias("rows")).createOrReplaceTempView("observed")
 
-    assert spark.sql("SELECT * FROM observed WHERE id > 0").count() == 2
+    spark.sql(statement).count()
     assert observation.get == {"rows": 3}
 
 

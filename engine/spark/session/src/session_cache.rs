@@ -433,6 +433,8 @@ impl StatementContext<'_> {
     pub fn fill(&self, relation: Relation) -> Result<(), Condition> {
         let limit = firesteel_spark_tree::Expression::Literal(firesteel_spark_tree::Literal::Integer(1));
         let first = firesteel_spark_tree::Node::Limit { input: Box::new(relation), limit };
-        self.collect(&self.resolve(&first.into())?).map(drop)
+        let resolved = self.resolve(&first.into())?;
+        self.collect(&resolved)?;
+        self.report(&resolved.observed)
     }
 }
