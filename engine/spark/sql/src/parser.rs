@@ -26,6 +26,8 @@ pub(crate) struct Parser<'a> {
     pub lambdas: Vec<String>,
     /// What `WINDOW` defines in the query around.
     pub windows: Vec<(String, WindowDefinition)>,
+    /// How many `CASE` expressions around still lack their `END`.
+    pub open_cases: usize,
     brackets: Brackets,
 }
 
@@ -54,6 +56,7 @@ impl<'a> Parser<'a> {
             positional: 0,
             lambdas: Vec::new(),
             windows: Vec::new(),
+            open_cases: 0,
             brackets,
         })
     }

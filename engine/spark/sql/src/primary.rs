@@ -179,36 +179,52 @@ impl Parser<'_> {
 
     /// A column may be called `case`, too.
     fn sees_case(&self) -> bool {
-        if self.ahead(1).kind != Kind::Symbol {
-            return !self.ends_at(1) && !self.sees_at(1, "FROM");
-        }
-
-        self.sees_any_at(1, &["(", "?", "~", "!"])
-            || self.sees_any_at(1, &["-", "+", ":"]) && self.sees_own_when()
+        self.is_sure_case_at(0)
+            || self.sees_any_at(1, &["-", "+", ":"]) && self.sees_own_when() && self.has_own_end()
     }
 
-    /// Whether a `WHEN` comes before the expression ends, and belongs to no other `CASE`.
-    fn sees_own_when(&self) -> bool {
-        let before =
-            self.text().get(..self.token().start).and_then(|text| text.split_whitespace().next_back());
-        if !self.sees_at(1, ":") && before.is_some_and(|word| word.eq_ignore_ascii_case("THEN")) {
-            return false;
+    fn is_sure_case_at(&self, at: usize) -> bool {
+        match self.ahead(at + 1).kind {
+            Kind::Symbol => self.sees_any_at(at + 1, &["(", "?", "~", "!"]),
+            _ => !self.ends_at(at + 1) && !self.sees_at(at + 1, "FROM"),
         }
+    }
 
+    /// Whether a `WHEN` comes before the expression ends, and belongs to no `CASE` inside it.
+    fn sees_own_when(&self) -> bool {
         let mut depth = 0;
         let mut at = 1;
         while self.ahead(at).kind != Kind::End {
-            if depth == 0 && (self.ends_at(at) || self.sees_any_at(at, &["WHEN", "THEN", "CASE"])) {
+            if depth == 0 && (self.ends_at(at) || self.sees_any_at(at, &["WHEN", "THEN", "END"])) {
                 break;
             }
-            depth +=
-                i32::from(self.sees_any_at(at, &["(", "["])) - i32::from(self.sees_any_at(at, &[")", "]"]));
+            depth += i32::from(self.sees_any_at(at, &["(", "[", "CASE"]));
+            depth -= i32::from(self.sees_any_at(at, &[")", "]", "END"]));
             at += 1;
         }
         self.sees_at(at, "WHEN")
     }
 
+    /// In `THEN case - 1 WHEN`, only the number of `END`s tells a column from a nested `CASE`.
+    fn has_own_end(&self) -> bool {
+        let mut lacking = self.open_cases + 1;
+        let mut at = 1;
+        while lacking > 0 && self.ahead(at).kind != Kind::End && !self.sees_at(at, ";") {
+            lacking += usize::from(self.sees_at(at, "CASE") && self.is_sure_case_at(at));
+            lacking -= usize::from(self.sees_at(at, "END"));
+            at += 1;
+        }
+        lacking == 0
+    }
+
     fn case(&mut self) -> Result<Expression> {
+        self.open_cases += 1;
+        let read = self.case_branches();
+        self.open_cases -= 1;
+        read
+    }
+
+    fn case_branches(&mut self) -> Result<Expression> {
         self.expect("CASE")?;
         let subject = if self.sees("WHEN") { None } else { Some(self.expression()?) };
         let mut arguments = Vec::new();
