@@ -351,6 +351,19 @@ def test_case_takes_a_literal_as_its_subject(spark):
     )
 
 
+@pytest.mark.parametrize(
+    ("expression", "value"),
+    [
+        ("CASE WHEN true THEN 2 * case - 1 WHEN false THEN 0 END", 5),
+        ("CASE WHEN true THEN CASE -a WHEN -4 THEN case + 1 WHEN 0 THEN 0 END END", 4),
+        ("CASE -1 * CASE WHEN true THEN a END WHEN -4 THEN 7 END", 7),
+        ("case - CASE WHEN true THEN 1 END", 2),
+    ],
+)
+def test_a_column_may_be_called_case(spark, expression, value):
+    assert spark.sql(f"SELECT {expression} FROM VALUES (3, 4) t(case, a)").first() == (value,)
+
+
 def test_any_statement_takes_a_frame_as_an_argument(spark):
     rows = spark.range(2)
     spark.sql("CREATE TABLE formatted USING parquet AS SELECT * FROM {rows}", rows=rows)
@@ -390,6 +403,15 @@ def test_an_observed_function_runs_once_for_each_row(spark, path, action):
         rows = rows.localCheckpoint()
     rows.write.parquet(path)
     assert (observation.get, calls.value) == ({"total": 3}, 3)
+
+
+def test_an_observation_runs_no_function_that_nobody_reads(spark):
+    failing = F.udf(lambda value: value // 0, "long")
+    observation = Observation()
+    rows = spark.range(3).withColumn("a", failing("id")).withColumn("b", failing(F.col("a") + 1))
+
+    assert rows.observe(observation, F.sum("id").alias("total")).count() == 3
+    assert observation.get == {"total": 3}
 
 
 def test_an_observed_frame_keeps_its_hidden_columns_and_can_be_cached(spark, path):

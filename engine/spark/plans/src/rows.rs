@@ -10,6 +10,8 @@ use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{DFSchema, TableReference};
 use datafusion::logical_expr::expr::Sort;
 use datafusion::logical_expr::{Expr, ExprSchemable, Filter, LogicalPlan, Projection, logical_plan};
+use datafusion::optimizer::optimize_projections::OptimizeProjections;
+use datafusion::optimizer::{Optimizer, OptimizerContext};
 use firesteel_operators::{Numbering, PlansItself};
 use firesteel_spark_functions::spark_type;
 use firesteel_spark_tree::{Condition, Field, SqlConf};
@@ -324,10 +326,25 @@ impl Rows {
         }
     }
 
-    pub(crate) fn calls_python(&self) -> Result<bool> {
-        Ok(self.plan.exists(|node| {
-            Ok(firesteel_operators::step_as::<firesteel_spark_python::Work>(node).is_some())
-        })?)
+    /// Whether a Python function decides any of these rows or their values.
+    pub(crate) fn depends_on_python(&self) -> Result<bool> {
+        let calls_python = |plan: &LogicalPlan| {
+            plan.exists(|node| {
+                Ok(firesteel_operators::step_as::<firesteel_spark_python::Work>(node).is_some())
+            })
+        };
+        if !calls_python(&self.plan)? {
+            return Ok(false);
+        }
+
+        // Each pass removes one function of a chain.
+        let config = OptimizerContext::new().with_max_passes(u8::MAX).with_skip_failing_rules(true);
+        let pruning = Optimizer::with_rules(vec![
+            Arc::new(OptimizeProjections::new()),
+            Arc::new(firesteel_operators::UnreadSteps),
+        ]);
+        let pruned = pruning.optimize(self.plan.clone(), &config, |_, _| {});
+        Ok(pruned.map_or(Ok(true), |plan| calls_python(&plan))?)
     }
 
     /// Spark sorts and groups a single partition without a shuffle.

@@ -138,17 +138,22 @@ impl Resolver<'_> {
             }
             Node::FrequentItems { columns, support, .. } => self.frequent(rows, columns, *support),
             Node::Observe { name, metrics, .. } => {
+                let metrics_of = |resolver: &mut Self, rows: &Rows| {
+                    let metrics = resolver.values(metrics, Names::of(&rows.scope))?;
+                    resolver.aggregate(rows.clone().into_batch(), Vec::new(), metrics)
+                };
+
                 // The metrics are a query of their own, and a user's function may answer otherwise the second time.
-                let calls_python = rows.calls_python()?;
                 let rows = match relation.plan_id {
-                    Some(plan_id) if calls_python && rows.takes_any_step() => {
+                    Some(plan_id)
+                        if rows.takes_any_step() && metrics_of(self, &rows)?.depends_on_python()? =>
+                    {
                         self.catalog.shared(plan_id, rows)?
                     }
                     _ => rows,
                 };
 
-                let metrics = self.values(metrics, Names::of(&rows.scope))?;
-                let metrics = self.aggregate(rows.clone().into_batch(), Vec::new(), metrics)?.into();
+                let metrics = metrics_of(self, &rows)?.into();
                 self.observe(Observed {
                     name: name.clone(),
                     plan_id: relation.plan_id.unwrap_or(-1),
