@@ -377,37 +377,3 @@ def test_a_clone_that_replaces_a_table_issues_no_identity_twice(t):
         t.sql(f"INSERT INTO {copy} (n) VALUES (0)")
         issued += t.sql(f"SELECT id FROM {copy}")
     assert issued == [(1,), (2,)]
-
-
-def test_a_managed_table_cannot_claim_to_be_external():
-    create = "CREATE TABLE claimed (n INT) STORED AS PARQUET"
-    with refused("EXTERNAL"):
-        first_session.sql(f"{create} TBLPROPERTIES ('EXTERNAL' = 'TRUE')")
-
-    first_session.sql(create)
-    with refused("EXTERNAL"):
-        first_session.sql("ALTER TABLE claimed SET TBLPROPERTIES ('EXTERNAL' = 'TRUE')")
-    first_session.sql("DROP TABLE claimed")
-
-
-def test_xml_that_nobody_could_read_is_not_written(tmp_path):
-    with refused("control character"):
-        first_session.sql("SELECT char(1) AS text").write.xml(str(tmp_path / "out"), rowTag="row")
-
-
-def test_cache_table_as_outlasts_the_view_that_it_has_read():
-    spark = first_session.newSession()
-    spark.range(2).createTempView("source")
-    spark.sql("CACHE TABLE kept AS SELECT id, uuid() FROM source")
-    spark.range(3).createOrReplaceTempView("source")
-    before = spark.table("kept").collect()
-
-    spark.catalog.dropTempView("source")
-    assert spark.table("kept").collect() == before
-
-
-def test_column_arguments_are_not_compared_as_one_column():
-    one = first_session.range(1)
-    other = first_session.range(2)
-    with pytest.raises(ValueError, match="name their tables"):
-        first_session.sql("FROM {a} SELECT * WHERE EXISTS (SELECT 1 FROM {b} WHERE {a.id} = {b.id})", a=one, b=other)

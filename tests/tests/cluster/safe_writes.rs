@@ -42,6 +42,11 @@ fn lake_tables_keep_their_rows_and_metadata() {
 }
 
 #[test]
+fn statements_that_would_go_wrong_are_refused() {
+    assert_passes("statements/test_guards.py", |_| {});
+}
+
+#[test]
 fn postgres_behind_a_faulty_proxy() {
     let Some(server) = Database::start(Kind::Postgres) else { return };
     assert_passes("databases/test_proxy.py", |command| {
