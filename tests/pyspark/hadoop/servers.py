@@ -1,0 +1,214 @@
+"""A real HDFS and a real Hive Metastore on free loopback ports, from the jars of scripts/get-hadoop.sh.
+
+A server is killed when its `with` block ends, or the thread that started it.
+"""
+
+import json
+import os
+import socket
+import subprocess
+import time
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, closing, contextmanager
+from dataclasses import dataclass
+from http.client import HTTPConnection
+from pathlib import Path
+from xml.sax.saxutils import escape
+
+JARS = Path(__file__).resolve().parents[3] / os.environ.get("CARGO_TARGET_DIR", "target") / "hadoop"
+START_SECONDS = 120
+JAVA_OPTIONS = [
+    "-XX:TieredStopAtLevel=1",
+    "-XX:+UseSerialGC",
+    "-XX:-UsePerfData",
+    "-Xverify:none",
+    "-Xmx512m",
+    "-Djava.net.preferIPv4Stack=true",
+    "-Djava.io.tmpdir=.",
+    "-Dlog4j.configurationFile=log4j2.properties",
+]
+LOGGING = """
+appender.out.type = Console
+appender.out.name = out
+appender.out.layout.type = PatternLayout
+appender.out.layout.pattern = %d %p %c{1}: %m%n
+rootLogger = INFO, out
+"""
+HADOOP_JARS = ["spark/hadoop-client-*", "spark/log4j-*", "spark/slf4j-api-*", "spark/jcl-over-slf4j-*"]
+HDFS_JARS = [*HADOOP_JARS, "hdfs/web", "hdfs/*.jar"]
+METASTORE_JARS = {
+    "2.3": ["loopback", "spark/*.jar", "s3a/*.jar"],
+    "4.0": [*HADOOP_JARS, "metastore-4.0/*.jar", "spark/commons-*", "s3a/*.jar"],
+}
+NAMENODE = "org.apache.hadoop.hdfs.server.namenode.NameNode"
+DATANODE = "org.apache.hadoop.hdfs.server.datanode.DataNode"
+HIVE = "org.apache.hadoop.hive.metastore"
+
+
+@dataclass
+class JavaProcess:
+    process: subprocess.Popen[bytes]
+    log: Path
+
+    def kill(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+    def log_tail(self) -> str:
+        return f"\n--- {self.log}\n{self.log.read_text(errors='replace')[-6000:]}"
+
+
+@dataclass
+class HdfsCluster:
+    url: str
+    datanodes: list[JavaProcess]
+
+    def stop_datanode(self, n: int) -> None:
+        """Kills a DataNode, counted from 0. The NameNode goes on offering it to clients for minutes."""
+        self.datanodes[n].kill()
+
+
+@dataclass
+class HiveMetastore:
+    uri: str
+
+
+@contextmanager
+def hdfs(directory: Path | str, datanodes: int = 1) -> Iterator[HdfsCluster]:
+    """An empty file system, whose superuser is the user of this process."""
+    home = Path(directory).resolve()
+    with ExitStack() as stack:
+        url = f"hdfs://127.0.0.1:{stack.enter_context(_reserved_port())}"
+        http_port = stack.enter_context(_reserved_port())
+        settings = {
+            "fs.defaultFS": url,
+            "hadoop.tmp.dir": "${user.dir}",
+            "ipc.client.connect.retry.interval": 200,
+            "ipc.client.connect.max.retries": 5 * START_SECONDS,
+            "dfs.replication": min(datanodes, 3),
+            "dfs.permissions.enabled": "true",
+            "dfs.heartbeat.interval": "1s",
+            "dfs.namenode.http-address": f"127.0.0.1:{http_port}",
+            "dfs.namenode.fs-limits.min-block-size": 512,
+            "dfs.namenode.redundancy.considerLoad": "false",
+            "dfs.datanode.hostname": "127.0.0.1",
+            "dfs.datanode.address": "127.0.0.1:0",
+            "dfs.datanode.ipc.address": "127.0.0.1:0",
+            "dfs.datanode.http.address": "127.0.0.1:0",
+        }
+
+        def start(name: str, *arguments: str) -> JavaProcess:
+            _write_settings(home / name / "hdfs-site.xml", settings)
+            return stack.enter_context(_java(home / name, HDFS_JARS, *arguments))
+
+        formatter = start("namenode", NAMENODE, "-format", "-nonInteractive")
+        workers = [start(f"datanode-{n}", DATANODE) for n in range(datanodes)]
+        _wait_until(lambda: formatter.process.poll() == 0, [formatter])
+
+        namenode = start("namenode", NAMENODE)
+        _wait_until(lambda: _writable_datanodes(http_port) == datanodes, [namenode, *workers])
+        yield HdfsCluster(url, workers)
+
+
+@contextmanager
+def metastore(
+    directory: Path | str, version: str = "2.3", settings: Mapping[str, object] = {}
+) -> Iterator[HiveMetastore]:
+    """An empty metastore of version 2.3 or 4.0, over Derby in memory. The settings are Hadoop's and Hive's."""
+    home = Path(directory).resolve() / f"metastore-{version}"
+    defaults = {
+        "javax.jdo.option.ConnectionURL": "jdbc:derby:memory:metastore;create=true",
+        "datanucleus.schema.autoCreateAll": "true",
+        # PySpark lacks the default pool, BoneCP.
+        "datanucleus.connectionPoolingType": "HikariCP",
+        "hadoop.tmp.dir": home,
+        "hive.async.log.enabled": "false",
+        "hive.metastore.schema.verification": "false",
+        "hive.metastore.server.min.threads": 4,
+        "hive.metastore.warehouse.dir": f"file:{home}/warehouse",
+        # Without these two, S3A may ask EC2's metadata service.
+        "fs.s3a.aws.credentials.provider": "org.apache.hadoop.fs.s3a.SimpleAWSCredentialsProvider",
+        "fs.s3a.endpoint.region": "us-east-1",
+        "fs.s3a.input.stream.type": "classic",
+        "fs.s3a.path.style.access": "true",
+        # Only 4.0 reads the rest. Its default classes are in the query engine, which is not installed.
+        "metastore.thrift.bind.host": "127.0.0.1",
+        "metastore.expression.proxy": f"{HIVE}.DefaultPartitionExpressionProxy",
+        "metastore.task.threads.always": f"{HIVE}.events.EventCleanerTask",
+        "metastore.task.threads.remote": f"{HIVE}.events.EventCleanerTask",
+    }
+    for name in ("core-site.xml", "hive-site.xml"):
+        _write_settings(home / name, {**defaults, **settings})
+
+    with (
+        _reserved_port() as port,
+        _java(home, METASTORE_JARS[version], f"{HIVE}.HiveMetaStore", "-p", str(port)) as server,
+    ):
+        _wait_until(lambda: _is_listening(port), [server])
+        yield HiveMetastore(f"thrift://127.0.0.1:{port}")
+
+
+@contextmanager
+def _java(home: Path, jars: list[str], *arguments: str) -> Iterator[JavaProcess]:
+    class_path = [home]
+    for pattern in jars:
+        found = sorted(JARS.glob(pattern))
+        if not found:
+            raise FileNotFoundError(f"there is no {JARS / pattern} (run scripts/get-hadoop.sh --all)")
+        class_path += found
+
+    (home / "log4j2.properties").write_text(LOGGING)
+    command = ["setpriv", "--pdeathsig", "KILL", "java", *JAVA_OPTIONS, *arguments]
+    # The user's HADOOP_*, HIVE_* and AWS_* variables describe other servers.
+    env = {"PATH": os.environ["PATH"], "LC_ALL": "C.UTF-8", "CLASSPATH": ":".join(map(str, class_path))}
+    log = home / "server.log"
+    with log.open("wb") as output:
+        process = subprocess.Popen(command, cwd=home, env=env, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+
+    server = JavaProcess(process, log)
+    try:
+        yield server
+    finally:
+        server.kill()
+
+
+@contextmanager
+def _reserved_port() -> Iterator[int]:
+    """Linux gives a bound port to nobody else, but with SO_REUSEADDR a server can still listen on it."""
+    with socket.socket() as holder:
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        holder.bind(("127.0.0.1", 0))
+        yield holder.getsockname()[1]
+
+
+def _write_settings(file: Path, settings: Mapping[str, object]) -> None:
+    lines = [f"<property><name>{k}</name><value>{escape(str(v))}</value></property>\n" for k, v in settings.items()]
+    file.parent.mkdir(parents=True, exist_ok=True)
+    file.write_text(f"<configuration>\n{''.join(lines)}</configuration>\n")
+
+
+def _wait_until(is_ready: Callable[[], bool], servers: list[JavaProcess]) -> None:
+    deadline = time.monotonic() + START_SECONDS
+    while not is_ready():
+        for server in servers:
+            if code := server.process.poll():
+                raise RuntimeError(f"a server has ended with code {code}{server.log_tail()}")
+        if time.monotonic() > deadline:
+            raise TimeoutError(f"not ready after {START_SECONDS} s{''.join(s.log_tail() for s in servers)}")
+        time.sleep(0.2)
+
+
+def _is_listening(port: int) -> bool:
+    with socket.socket() as client:
+        return client.connect_ex(("127.0.0.1", port)) == 0
+
+
+def _writable_datanodes(http_port: int) -> int:
+    """A registered DataNode gets no blocks before its first heartbeat has reported its capacity."""
+    try:
+        with closing(HTTPConnection("127.0.0.1", http_port, timeout=5)) as connection:
+            connection.request("GET", "/jmx?get=Hadoop:service=NameNode,name=NameNodeInfo::LiveNodes")
+            nodes = json.loads(json.load(connection.getresponse())["beans"][0]["LiveNodes"])
+    except (OSError, LookupError, ValueError):
+        return 0
+    return sum(node["capacity"] > 0 for node in nodes.values())
