@@ -8,6 +8,12 @@ use crate::parser::Parser;
 
 type Result<T> = std::result::Result<T, Condition>;
 
+/// Words that follow a column more often than they name one.
+const AFTER_COLUMN: &[&str] = &[
+    "AND", "AS", "ASC", "BETWEEN", "DESC", "ELSE", "END", "FROM", "GROUP", "HAVING", "IN", "IS", "LIKE",
+    "LIMIT", "NOT", "OR", "ORDER", "THEN",
+];
+
 impl Parser<'_> {
     pub fn primary(&mut self) -> Result<Expression> {
         let mut read = self.bare()?;
@@ -179,30 +185,46 @@ impl Parser<'_> {
 
     /// A column may be called `case`, too.
     fn sees_case(&self) -> bool {
-        self.is_sure_case_at(0)
-            || self.sees_any_at(1, &["-", "+", ":"]) && self.sees_own_when() && self.has_own_end()
+        self.is_sure_case_at(0) || self.may_be_case_at(0) && self.has_own_end()
     }
 
     fn is_sure_case_at(&self, at: usize) -> bool {
         match self.ahead(at + 1).kind {
             Kind::Symbol => self.sees_any_at(at + 1, &["(", "?", "~", "!"]),
-            _ => !self.ends_at(at + 1) && !self.sees_at(at + 1, "FROM"),
+            _ => !self.ends_at(at + 1) && !self.sees_any_at(at + 1, AFTER_COLUMN),
         }
     }
 
     /// Whether a `WHEN` comes before the expression ends, and belongs to no `CASE` inside it.
-    fn sees_own_when(&self) -> bool {
+    fn may_be_case_at(&self, start: usize) -> bool {
+        let mut at = start + 1;
+
+        if self.ahead(at).kind == Kind::Symbol && !self.sees_any_at(at, &["-", "+", ":"]) {
+            return false;
+        }
+
         let mut depth = 0;
-        let mut at = 1;
         while self.ahead(at).kind != Kind::End {
-            if depth == 0 && (self.ends_at(at) || self.sees_any_at(at, &["WHEN", "THEN", "END"])) {
+            if depth == 0 && (self.ends_at(at) || self.sees_keyword_at(at, &["WHEN", "THEN", "END"])) {
                 break;
             }
-            depth += i32::from(self.sees_any_at(at, &["(", "[", "CASE"]));
-            depth -= i32::from(self.sees_any_at(at, &[")", "]", "END"]));
+            let opens_case = self.sees_keyword_at(at, &["CASE"]) && self.is_sure_case_at(at);
+            depth += i32::from(opens_case || self.sees_any_at(at, &["(", "["]));
+            depth -= i32::from(self.sees_keyword_at(at, &[")", "]", "END"]));
             at += 1;
         }
         self.sees_at(at, "WHEN")
+    }
+
+    /// Not the name of a field, a parameter or an alias, nor an `end` where an operand is due.
+    fn sees_keyword_at(&self, at: usize, words: &[&str]) -> bool {
+        let is_operand = match self.ahead(at - 1).kind {
+            Kind::Symbol => !self.sees_any_at(at - 1, &[")", "]", "?"]),
+            _ => at == 1 || self.sees_any_at(at - 1, &["AND", "ELSE", "NOT", "OR", "THEN", "WHEN"]),
+        };
+        let is_name = self.ahead(at).kind == Kind::Word && self.sees_any_at(at - 1, &[".", ":", "AS"])
+            || is_operand && self.sees_at(at, "END");
+        !is_name && self.sees_any_at(at, words)
     }
 
     /// In `THEN case - 1 WHEN`, only the number of `END`s tells a column from a nested `CASE`.
@@ -210,8 +232,8 @@ impl Parser<'_> {
         let mut lacking = self.open_cases + 1;
         let mut at = 1;
         while lacking > 0 && self.ahead(at).kind != Kind::End && !self.sees_at(at, ";") {
-            lacking += usize::from(self.sees_at(at, "CASE") && self.is_sure_case_at(at));
-            lacking -= usize::from(self.sees_at(at, "END"));
+            lacking += usize::from(self.sees_keyword_at(at, &["CASE"]) && self.is_sure_case_at(at));
+            lacking -= usize::from(self.sees_keyword_at(at, &["END"]));
             at += 1;
         }
         lacking == 0
