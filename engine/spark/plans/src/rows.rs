@@ -6,6 +6,7 @@
 use crate::faults::Result;
 use crate::scope::{Column, Scope, by_id, new_id};
 use crate::wide::IndexedSchema;
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{DFSchema, TableReference};
 use datafusion::logical_expr::expr::Sort;
@@ -329,9 +330,13 @@ impl Rows {
     /// Whether a Python function decides any of these rows or their values.
     pub(crate) fn depends_on_python(&self) -> Result<bool> {
         let calls_python = |plan: &LogicalPlan| {
-            plan.exists(|node| {
-                Ok(firesteel_operators::step_as::<firesteel_spark_python::Work>(node).is_some())
-            })
+            let search = plan.apply_with_subqueries(|node| {
+                match firesteel_operators::step_as::<firesteel_spark_python::Work>(node) {
+                    Some(_) => Ok(TreeNodeRecursion::Stop),
+                    None => Ok(TreeNodeRecursion::Continue),
+                }
+            });
+            search.map(|end| end == TreeNodeRecursion::Stop)
         };
         if !calls_python(&self.plan)? {
             return Ok(false);
