@@ -344,6 +344,13 @@ def test_names_and_defaults_are_those_of_a_classic_session(spark):
     assert spark.conf.get("spark.sql.caseSensitive", None) is None
 
 
+def test_a_second_session_has_checkpoints_and_rdds(spark):
+    other = spark.newSession()
+    spark.builder.getOrCreate()
+    rows = other.range(3)
+    assert rows.localCheckpoint().join(rows, "id").count() == rows.rdd.count() == 3
+
+
 def test_case_takes_a_literal_as_its_subject(spark):
     assert spark.sql("SELECT CASE 'a' WHEN 'a' THEN 1 END, CASE -abs(:n) WHEN -5 THEN 2 END", {"n": 5}).first() == (
         1,
@@ -358,10 +365,14 @@ def test_case_takes_a_literal_as_its_subject(spark):
         ("CASE WHEN true THEN CASE -a WHEN -4 THEN case + 1 WHEN 0 THEN 0 END END", 4),
         ("CASE -1 * CASE WHEN true THEN a END WHEN -4 THEN 7 END", 7),
         ("case - CASE WHEN true THEN 1 END", 2),
+        ("CASE -named_struct('end', a).end WHEN -4 THEN t.case END AS end", 3),
+        ("CASE WHEN case IN (3) AND case IS NOT NULL THEN case ELSE cast(case AS int) END", 3),
+        ("CASE NOT case > end WHEN true THEN 1 END", 1),
+        ("CASE end - a WHEN 1 THEN end END", 5),
     ],
 )
 def test_a_column_may_be_called_case(spark, expression, value):
-    assert spark.sql(f"SELECT {expression} FROM VALUES (3, 4) t(case, a)").first() == (value,)
+    assert spark.sql(f"SELECT {expression} FROM VALUES (3, 4, 5) t(case, a, end)").first() == (value,)
 
 
 def test_any_statement_takes_a_frame_as_an_argument(spark):
@@ -403,6 +414,14 @@ def test_an_observed_function_runs_once_for_each_row(spark, path, action):
         rows = rows.localCheckpoint()
     rows.write.parquet(path)
     assert (observation.get, calls.value) == ({"total": 3}, 3)
+
+
+def test_an_observed_function_in_a_subquery_runs_once(spark):
+    calls = spark.sparkContext.accumulator(0)
+    picked = spark.range(3).where(F.udf(lambda _: calls.add(1) or True, "boolean").asNondeterministic()("id"))
+    rows = spark.sql("SELECT * FROM range(5) WHERE id IN (SELECT id FROM {picked})", picked=picked)
+
+    assert len(rows.observe(Observation(), F.sum("id")).collect()) == calls.value == 3
 
 
 def test_an_observation_runs_no_function_that_nobody_reads(spark):

@@ -42,6 +42,9 @@ def install() -> None:
     for name in ("rollup", "cube", "summary", "repartition", "repartitionByRange"):
         wrap(DataFrame, name, _with_list_spread)
 
+    for name in ("checkpoint", "localCheckpoint"):
+        wrap(DataFrame, name, _checkpoint)
+
     wrap(DataFrame, "persist", _persist)
     wrap(DataFrame, "unpersist", _unpersist)
     wrap(Catalog, "clearCache", _clear_cache)
@@ -55,6 +58,13 @@ def _init(plain: Any, self: Any, plan: Any = None, session: Any = None, jdf: Any
     elif "_plan" not in vars(self):
         # The `__new__` of the parent class may have done it.
         plain(self, plan, session)
+
+
+def _checkpoint(plain: Any, self: Any, *args: Any, **kwargs: Any) -> Any:
+    """The client gives the result to the active session, which may be another."""
+    frame = plain(self, *args, **kwargs)
+    frame._session = frame._plan._spark_session = self._session
+    return frame
 
 
 def _context(self: Any) -> Any:
