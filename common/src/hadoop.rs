@@ -1,5 +1,9 @@
 //! Hadoop's and Hive's settings. Those that say where data goes, or as whom, are followed or refused.
 
+mod store_options;
+
+pub use store_options::StoreAddress;
+
 use crate::key_table::{KeyClass, KeyRule, KeyTable};
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -7,8 +11,13 @@ use std::sync::LazyLock;
 /// Settings of stores reach executors as options with this prefix, which are secrets like all others.
 pub const STORE_OPTION: &str = "hadoop.";
 
-const STORES: [&str; 3] = ["s3", "azure", "gcs"];
-const SESSION: [&str; 3] = ["paths", "warehouse", "metastore"];
+/// Whom HDFS and a metastore take the application for.
+pub const USER: &str = "user.name";
+
+const OBJECT_STORES: [&str; 4] = ["s3", "azure", "gcs", "oss"];
+const SESSION: [&str; 5] = ["paths", "warehouse", "metastore", "thrift", "embedded"];
+
+type Settings = BTreeMap<String, String>;
 
 static TABLE: LazyLock<KeyTable> = LazyLock::new(|| KeyTable::parse(include_str!("hadoop.txt")));
 
@@ -22,9 +31,9 @@ fn rule(scopes: &[&str], name: &str) -> Option<&'static KeyRule> {
     scopes.iter().find_map(|scope| TABLE.find(scope, name)).filter(|rule| rule.class != KeyClass::NoEffect)
 }
 
-/// Whether a store has to follow or refuse it. Names of buckets and hosts have dots, so each split is tried.
+/// Whether an object store has to follow or refuse it. Names of buckets and hosts have dots, so each split is tried.
 pub fn is_for_stores(name: &str) -> bool {
-    let counts = |general: &str| rule(&STORES, general).is_some();
+    let counts = |general: &str| rule(&OBJECT_STORES, general).is_some();
     match name.strip_prefix("fs.s3a.bucket.") {
         Some(rest) => rest.match_indices('.').any(|(at, _)| counts(&format!("fs.s3a{}", &rest[at..]))),
         None => {
@@ -32,6 +41,11 @@ pub fn is_for_stores(name: &str) -> bool {
                 || name.starts_with("fs.azure.") && name.match_indices('.').any(|(at, _)| counts(&name[..at]))
         }
     }
+}
+
+/// These hold no secret, and scripts set some of them whatever they write to.
+pub fn is_for_hdfs(name: &str) -> bool {
+    rule(&["hdfs"], name).is_some()
 }
 
 pub fn has_effect(name: &str) -> bool {
@@ -43,88 +57,43 @@ pub fn refusal(scope: &str, settings: &BTreeMap<String, String>) -> Option<Strin
     settings.iter().find_map(|(key, value)| TABLE.find(scope, bare_name(key))?.refusal(key, value))
 }
 
-/// Where a store is: `user` is Azure's container.
-#[derive(Debug, Clone, Copy)]
-pub struct StoreAddress<'a> {
-    pub scope: &'a str,
-    pub user: &'a str,
-    pub host: &'a str,
+/// A session's setting under any of its spellings. A site file's has the weakest, `spark.hadoop.`.
+pub fn setting<'a>(settings: &'a Settings, name: &str) -> Option<&'a str> {
+    let keys = ["", "spark.", "spark.hadoop."].map(|prefix| format!("{prefix}{name}"));
+    let value = keys.iter().filter(|key| bare_name(key) == name).find_map(|key| settings.get(key))?;
+    Some(value.trim()).filter(|value| !value.is_empty())
 }
 
-impl StoreAddress<'_> {
-    /// The general name of a setting that is for this store alone.
-    fn general_name(&self, name: &str) -> Option<String> {
-        if let Some(rest) = name.strip_prefix(&format!("fs.s3a.bucket.{}.", self.host)) {
-            return Some(format!("fs.s3a.{rest}"));
-        }
-        let name = name.strip_suffix(&format!(".{}", self.host)).filter(|_| self.scope == "azure")?;
-        Some(name.strip_suffix(&format!(".{}", self.user)).unwrap_or(name).to_owned())
+/// The scheme and the authority of `fs.defaultFS`, unless that is the local disk.
+pub fn default_file_system(settings: &Settings) -> Option<(&str, &str)> {
+    let url = setting(settings, "fs.defaultFS").or(setting(settings, "fs.default.name"))?;
+    if url.starts_with("file:") || url == "local" {
+        return None;
     }
 
-    /// The application's options of stores, with Hadoop's translated for this one. Later ones count.
-    pub fn options(&self, all: &[(String, String)]) -> Result<Vec<(String, String)>, String> {
-        let of_hadoop =
-            || all.iter().filter_map(|(name, value)| Some((name.strip_prefix(STORE_OPTION)?, value)));
-        let own = of_hadoop().filter_map(|(name, value)| Some((self.general_name(name)?, value)));
-        let settings: BTreeMap<_, _> =
-            of_hadoop().map(|(name, value)| (name.to_owned(), value)).chain(own).collect();
-
-        let mut options = all.to_vec();
-        options.retain(|(name, _)| !name.starts_with(STORE_OPTION));
-        for (name, value) in settings.into_iter().filter(|(_, value)| !value.trim().is_empty()) {
-            let Some(rule) = rule(&[self.scope], &name) else { continue };
-            rule.refusal(&name, value).map_or(Ok(()), Err)?;
-            if rule.class == KeyClass::Followed {
-                set_option(&mut options, rule.note, value.trim())?;
-            }
-        }
-        Ok(options)
-    }
+    let (scheme, rest) = url.split_once("://").unwrap_or(("hdfs", url));
+    Some((scheme, rest.split('/').next()?))
 }
 
-fn set_option(options: &mut Vec<(String, String)>, name: &str, value: &str) -> Result<(), String> {
-    let mut value = value.to_owned();
-    match name {
-        // A token belongs to the key that it came with.
-        "aws_access_key_id" => options.retain(|(name, _)| !name.ends_with("token")),
-        "aws_skip_signature" if is_anonymous(&value)? => "true".clone_into(&mut value),
-        "aws_skip_signature" => return Ok(()),
-        "aws_endpoint" => {
-            options.retain(|(name, _)| !name.ends_with("endpoint_url_s3"));
-            if value.starts_with("http://") {
-                options.push(("allow_http".to_owned(), "true".to_owned()));
-            } else if !value.contains("://") {
-                value.insert_str(0, "https://");
-            }
+/// The URL of a path that leaves its file system, or that one's host, to `fs.defaultFS`.
+pub fn qualified(settings: &Settings, path: &str) -> Option<String> {
+    let (scheme, authority) = default_file_system(settings)?;
+    let path = match path.split_once(':').filter(|(own, _)| !own.contains('/')) {
+        None => path,
+        Some((own, rest)) if own == scheme => {
+            Some(rest.strip_prefix("//").unwrap_or(rest)).filter(|path| path.starts_with('/'))?
         }
-        _ => {}
+        Some(_) => return None,
+    };
+    if path.is_empty() {
+        return None;
     }
-    options.push((name.to_owned(), value));
-    Ok(())
-}
 
-/// Of `fs.s3a.aws.credentials.provider`. The others that are known take the given keys, or the machine's.
-fn is_anonymous(providers: &str) -> Result<bool, String> {
-    const KNOWN: [&str; 10] = [
-        "Anonymous",
-        "SimpleAWS",
-        "TemporaryAWS",
-        "EnvironmentVariable",
-        "Default",
-        "InstanceProfile",
-        "IAMInstance",
-        "Container",
-        "EC2Container",
-        "WebIdentityToken",
-    ];
-
-    let mut classes = providers.split_terminator(',').filter_map(|class| class.trim().rsplit('.').next());
-    match classes.clone().find(|class| !KNOWN.iter().any(|known| class.starts_with(known))) {
-        Some(class) => Err(format!(
-            "fs.s3a.aws.credentials.provider names {class}, which is not supported; give that identity's keys as fs.s3a.access.key, secret.key and session.token"
-        )),
-        None => Ok(classes.next().is_some_and(|class| class.starts_with("Anonymous"))),
-    }
+    let home = match path.starts_with('/') {
+        true => String::new(),
+        false => format!("/user/{}/", setting(settings, USER).unwrap_or("spark")),
+    };
+    Some(format!("{scheme}://{authority}{home}{}", path.trim_start_matches("./")))
 }
 
 #[cfg(test)]
@@ -167,16 +136,55 @@ mod tests {
     #[test]
     fn only_the_store_that_a_setting_is_for_refuses_it() {
         for (scope, setting) in [
-            ("s3", "fs.s3a.encryption.algorithm=SSE-KMS"),
-            ("s3", "fs.s3a.bucket.b.server-side-encryption.key=k"),
-            ("s3", "fs.s3a.assumed.role.arn=r"),
+            ("s3", "fs.s3a.encryption.algorithm=CSE-KMS"),
+            ("s3", "fs.s3a.bucket.b.server-side-encryption-algorithm=SSE-C"),
+            ("s3", "fs.s3a.aws.credentials.provider=x.AssumedRoleCredentialProvider"),
+            ("hdfs", "hadoop.security.authentication=kerberos"),
             ("s3", "fs.s3a.aws.credentials.provider=x.ProfileCredentialsProvider"),
             ("azure", "fs.azure.account.auth.type.b=OAuth"),
-            ("gcs", "fs.gs.storage.root.url=u"),
+            ("gcs", "fs.gs.proxy.address=u"),
         ] {
-            for used in STORES {
+            for used in ["s3", "azure", "gcs", "hdfs"] {
                 assert_eq!(options([used, "", "b"], setting).is_err(), used == scope, "{setting} on {used}");
             }
+        }
+    }
+
+    #[test]
+    fn a_buckets_encryption_wins_under_either_name() {
+        let settings = "fs.s3a.encryption.algorithm=AES256 fs.s3a.bucket.b.server-side-encryption-algorithm=SSE-KMS fs.s3a.encryption.key=k";
+        assert_eq!(Vec::from_iter(options(["s3", "", "b"], settings).unwrap().values()), ["aws:kms", "k"]);
+    }
+
+    #[test]
+    fn oauth_takes_the_place_of_the_account_key() {
+        let settings = "fs.azure.account.key=k fs.azure.account.auth.type.h=OAuth \
+            fs.azure.account.oauth.provider.type=x.ClientCredsTokenProvider fs.azure.account.oauth2.client.id=id \
+            fs.azure.account.oauth2.client.secret=s fs.azure.account.oauth2.client.endpoint=https://login/t/oauth2/token";
+        let own = options(["azure", "c", "h"], settings).unwrap();
+        assert_eq!(Vec::from_iter(own.values()), ["https://login", "id", "s", "t"]);
+        assert_eq!(options(["azure", "c", "other"], settings).unwrap()["azure_storage_account_key"], "k");
+    }
+
+    #[test]
+    fn oss_gets_no_key_of_s3() {
+        let settings = "fs.s3a.access.key=a fs.s3a.secret.key=b fs.oss.endpoint=oss-eu.example";
+        assert!(options(["oss", "", "b"], settings).is_err());
+
+        let own = options(["oss", "", "b"], &format!("{settings} fs.oss.accessKeyId=own")).unwrap();
+        assert_eq!(own["aws_endpoint"], "https://b.oss-eu.example");
+        assert!(!own.contains_key("aws_secret_access_key"));
+    }
+
+    #[test]
+    fn the_default_file_system_completes_paths() {
+        let settings = [("spark.hadoop.fs.defaultFS", "hdfs://n:1/"), (USER, "ana")];
+        let settings = settings.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
+        for path in ["/user/ana/t", "t", "./t", "hdfs:///user/ana/t", "hdfs:/user/ana/t"] {
+            assert_eq!(qualified(&settings, path).unwrap(), "hdfs://n:1/user/ana/t");
+        }
+        for path in ["", "file:/t", "hdfs://other/t", "s3a://b/t"] {
+            assert_eq!(qualified(&settings, path), None);
         }
     }
 

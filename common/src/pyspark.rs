@@ -36,7 +36,8 @@ impl WorkerPython {
 pub fn our_name(key: &str) -> Option<String> {
     renamed(key).or_else(|| {
         let name = hadoop::bare_name(key);
-        hadoop::is_for_stores(name).then(|| format!("{STORE}{}{name}", hadoop::STORE_OPTION))
+        (hadoop::is_for_stores(name) || hadoop::is_for_hdfs(name))
+            .then(|| format!("{STORE}{}{name}", hadoop::STORE_OPTION))
     })
 }
 

@@ -135,6 +135,9 @@ fn sorted(layers: &[Vec<Property>], speaks_spark: bool) -> (Layers, BTreeMap<Str
                     travelling.insert(ours.clone(), Property { key: ours, ..property.clone() });
                 }
                 _ if is_understood && crate::pyspark::our_name(key).is_some() => {
+                    if crate::hadoop::is_for_hdfs(crate::hadoop::bare_name(key)) {
+                        travelling.insert(key.to_owned(), property.clone());
+                    }
                     for (key, value) in crate::pyspark::translated(key, &property.value) {
                         travelling
                             .insert(key.clone(), Property { key, value, origin: property.origin.clone() });

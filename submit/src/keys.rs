@@ -29,9 +29,11 @@ pub fn expiry(
     }
 }
 
-/// Whether a script or a location has an address in S3.
+/// Whether a script or a setting has an address in S3, or names a metastore, whose tables may be there.
 pub fn names_s3(text: &str) -> bool {
-    ["s3://", "s3a://", ".amazonaws.com/"].iter().any(|part| text.contains(part))
+    ["s3://", "s3a://", ".amazonaws.com/", "thrift://", "AWSGlueDataCatalog", "GlueCatalog"]
+        .iter()
+        .any(|part| text.contains(part))
 }
 
 #[cfg(test)]

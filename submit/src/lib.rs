@@ -227,9 +227,10 @@ fn read_site(path: &Path) -> Result<Vec<Property>, Failure> {
     let name = path.to_string_lossy();
     let unreadable =
         |error: String| Failure::usage(format!("cannot read Hadoop's settings in {name}: {error}"));
-    let xml = firesteel_common::text::decode_read(std::fs::read(path))
-        .map_err(|error| unreadable(error.to_string()))?;
-    settings::hadoop_site::parse_site(&name, &xml).map_err(|error| unreadable(error.to_string()))
+    let read = |path: &Path| {
+        Ok(firesteel_common::text::decode_read(std::fs::read(path)).map_err(|error| error.to_string())?)
+    };
+    settings::hadoop_site::parse_site(path, &read).map_err(|error| unreadable(error.to_string()))
 }
 
 /// Reads what is not on the command line. Spark's commands also read what they read in Spark, as the weakest of its kind.
@@ -241,9 +242,12 @@ fn sources(common: &Common, submission: &Submission) -> Result<Sources, Failure>
     let sites = [of_spark("HADOOP_CONF_DIR"), spark_directory.clone()]
         .into_iter()
         .flatten()
-        .flat_map(|directory| ["core-site.xml", "hive-site.xml"].map(|name| Path::new(&directory).join(name)))
+        .flat_map(|directory| {
+            ["core-site.xml", "hdfs-site.xml", "hive-site.xml"].map(|name| Path::new(&directory).join(name))
+        })
         .filter(|path| path.exists())
         .map(|path| read_site(&path));
+    let sites = settings::hadoop_site::effective(&sites.collect::<Result<Vec<_>, _>>()?.concat(), variable);
     let spark_defaults = spark_directory
         .map(|directory| Path::new(&directory).join("spark-defaults.conf"))
         .filter(|_| common.properties_file.is_none() || submission.load_spark_defaults);
@@ -256,7 +260,7 @@ fn sources(common: &Common, submission: &Submission) -> Result<Sources, Failure>
         script: Vec::new(),
         file: common.properties_file.as_deref().map(read_properties).transpose()?.unwrap_or_default(),
         environment: master.into_iter().chain(settings::environment(variable)).collect(),
-        defaults: sites.chain(defaults).collect::<Result<Vec<_>, _>>()?.concat(),
+        defaults: [Ok(sites)].into_iter().chain(defaults).collect::<Result<Vec<_>, _>>()?.concat(),
         aws: settings::aws_environment(variable),
     })
 }

@@ -73,7 +73,13 @@ pub fn surroundings(spec: &ApplicationSpec) -> Vec<Property> {
     let python = variable("PYSPARK_DRIVER_PYTHON")
         .filter(|_| spec.deploy_mode == DeployMode::Client && !spec.kind.is_interactive())
         .or_else(|| variable("PYSPARK_PYTHON"));
-    let said = [(settings::PYTHON.about.name, python), (settings::TIME_ZONE.about.name, time_zone())];
+    let user =
+        variable("HADOOP_USER_NAME").or_else(|| Some(spec.user.clone()).filter(|user| !user.is_empty()));
+    let said = [
+        (settings::PYTHON.about.name, python),
+        (settings::TIME_ZONE.about.name, time_zone()),
+        ("spark.hadoop.user.name", user),
+    ];
     said.into_iter().filter_map(|(key, value)| Some(Property::of(key, &value?))).collect()
 }
 

@@ -123,7 +123,8 @@ impl Run {
     /// Completes the specification with what is known only now.
     async fn complete(&mut self) -> Result<(), Failure> {
         if let Some(with_keys) = self.for_s3_warehouse.take()
-            && keys::names_s3(&self.warehouse().await?)
+            && (self.settings.spec.conf.values().any(|value| keys::names_s3(value))
+                || keys::names_s3(&self.warehouse().await?))
         {
             self.settings = with_keys;
         }
