@@ -34,11 +34,14 @@ pub fn runtime(settings: &Settings, memory_bytes: Option<u64>, scratch: &Path) -
         Some(bytes) => Arc::new(ThresholdPool::new(bytes as usize)),
         None => Arc::new(UnboundedMemoryPool::default()),
     };
+    let stores = Arc::new(Stores::new(settings.store_options.clone(), scratch.to_owned()));
+    firesteel_sources::aws::register(Arc::downgrade(&stores) as _);
+
     RuntimeEnvBuilder::new()
         .with_memory_pool(pool)
         .with_temp_file_path(scratch)
         .with_max_temp_directory_size(settings.spill_bytes_max)
-        .with_object_store_registry(Arc::new(Stores::new(settings.store_options.clone(), scratch.to_owned())))
+        .with_object_store_registry(stores)
         .build_arc()
 }
 

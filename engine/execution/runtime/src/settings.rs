@@ -4,6 +4,7 @@
 use datafusion::config::{ConfigEntry, ConfigExtension, ConfigOptions, ExtensionOptions};
 use datafusion::error::DataFusionError;
 use firesteel_common::allocation::Allocation;
+use firesteel_common::hadoop;
 use firesteel_common::settings::{self as table, About, DATAFUSION, Property, STORE, SchedulerMode};
 use firesteel_common::{MemorySize, redacted_value};
 use firesteel_engine_core::JobOrder;
@@ -110,7 +111,11 @@ impl Default for Settings {
 
 impl Settings {
     pub fn parse(conf: &BTreeMap<String, String>) -> Result<Self, InvalidSetting> {
-        let (mut store_options, mut datafusion) = (Vec::new(), Vec::new());
+        // `submit` sends it under Spark's name, which an older engine passes over.
+        let user = hadoop::setting(conf, hadoop::USER)
+            .map(|user| ([hadoop::STORE_OPTION, hadoop::USER].concat(), user.to_owned()));
+        let mut store_options = Vec::from_iter(user);
+        let mut datafusion = Vec::new();
         for (key, value) in conf {
             if let Some(option) = key.strip_prefix(STORE) {
                 let option = option.to_ascii_lowercase();
@@ -274,7 +279,7 @@ fn is_store_option(name: &str) -> bool {
         || name.parse::<AzureConfigKey>().is_ok()
         || name.parse::<ClientConfigKey>().is_ok()
         || crate::store::options::is_own(name)
-        || name.starts_with(firesteel_common::hadoop::STORE_OPTION)
+        || name.starts_with(hadoop::STORE_OPTION)
 }
 
 pub const EXCLUDED_RULES: &str = table::EXCLUDED_RULES.about.name;

@@ -3,6 +3,7 @@
 //! Nothing is cached: each call sees what other applications have done. Names of databases and tables are compared without case.
 
 use crate::SourceError;
+use crate::partitions::PartitionCatalog;
 use crate::warehouse::{Warehouse, WarehouseSettings};
 use async_trait::async_trait;
 use datafusion::error::DataFusionError;
@@ -16,6 +17,16 @@ use std::sync::Arc;
 pub const DEFAULT_CATALOG: &str = "spark_catalog";
 /// Every catalog has it.
 pub const DEFAULT_DATABASE: &str = "default";
+/// Properties of tables that begin so are not shown.
+pub const HIDDEN: &str = "firesteel.table.";
+/// Count, columns and sort columns, as a JSON array.
+pub const BUCKETS: &str = "firesteel.table.buckets";
+/// Marks a table that was created with `STORED AS`.
+pub const HIVE_SERDE: &str = "firesteel.table.hiveSerde";
+/// Marks a table whose partitions are those that its [`PartitionCatalog`] has, not its directories.
+pub const REGISTERED_PARTITIONS: &str = "firesteel.table.registeredPartitions";
+/// What keeps us from reading and writing another engine's table.
+pub const UNSUPPORTED: &str = "firesteel.table.unsupported";
 /// How often a change is tried when other applications change the same table.
 const ATTEMPTS_MAX: usize = 100;
 
@@ -199,6 +210,11 @@ pub trait Catalog: Debug + Send + Sync {
         false
     }
 
+    /// `None` unless it is a Hive Metastore or Glue.
+    fn metastore(&self) -> Option<&dyn PartitionCatalog> {
+        None
+    }
+
     /// See [`Notify`].
     fn notify(&self, notice: String);
 
@@ -309,10 +325,12 @@ impl Catalogs {
         Self(vec![Arc::new(Warehouse::open(settings, runtime, notify))])
     }
 
-    /// With these, too, unless their names are taken.
+    /// With these, too, unless their names are taken. A metastore takes the place of the warehouse.
     pub fn with(mut self, more: impl IntoIterator<Item = Arc<dyn Catalog>>) -> Self {
         for catalog in more {
-            if self.get(catalog.name()).is_err() {
+            if catalog.metastore().is_some() {
+                self.0[0] = catalog;
+            } else if self.get(catalog.name()).is_err() {
                 self.0.push(catalog);
             }
         }

@@ -1,5 +1,6 @@
 //! The table layer under both SQL dialects: formats, catalogs, scans, writes and their commit protocol. It knows no dialect.
 
+pub mod aws;
 pub mod catalog;
 pub mod codec;
 pub mod columnar;
@@ -9,6 +10,7 @@ pub mod file_counts;
 pub mod files;
 pub mod format;
 pub mod invalid_utf8;
+pub mod partitions;
 pub mod registry;
 pub mod replacement;
 pub mod scan;

@@ -16,7 +16,9 @@ mod location;
 mod root;
 mod storage;
 
-pub use location::{WAREHOUSE_DIR, WarehouseSettings, normalized};
+pub use description::{refuse_secrets_of_database, refuse_secrets_of_table};
+pub use location::{WAREHOUSE_DIR, WarehouseSettings, below, normalized, overlap};
+pub use storage::Storage;
 
 use crate::catalog::{
     Catalog, CatalogError, DEFAULT_CATALOG, DEFAULT_DATABASE, DatabaseMetadata, FunctionMetadata, Notify,
@@ -29,7 +31,7 @@ use root::Root;
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::sync::Arc;
-use storage::{Storage, Version};
+use storage::Version;
 
 const TABLES: &str = "_tables";
 const DATABASE: &str = "_database.json";
@@ -153,13 +155,6 @@ impl Warehouse {
         self.load_database(name).await?.ok_or_else(|| CatalogError::NoDatabase(name.to_owned()))
     }
 
-    async fn require_empty(&self, location: &str) -> Result<()> {
-        match self.first.storage.files(location).await?.iter().all(|file| is_hidden(file)) {
-            true => Ok(()),
-            false => Err(CatalogError::LocationNotEmpty(location.to_owned())),
-        }
-    }
-
     /// Gives the table a second name and then removes the first, so that a crash leaves it whole under at least one.
     async fn rename_files(
         &self,
@@ -169,7 +164,7 @@ impl Warehouse {
         to: &str,
     ) -> Result<()> {
         let storage = &self.first.storage;
-        self.require_empty(to).await?;
+        self.first.storage.require_empty(to).await?;
         let files = storage.files(from).await?;
         let copy = async {
             storage.copy(from, to, &files).await?;
@@ -299,7 +294,7 @@ impl Catalog for Warehouse {
             None => self.require_database(database).await?.location,
         };
         let location = format!("{}/{}", directory.unwrap_or_default(), name.to_lowercase());
-        self.require_empty(&location).await?;
+        self.first.storage.require_empty(&location).await?;
         self.first.storage.delete_if_empty(&location).await;
         Ok(location)
     }

@@ -23,7 +23,7 @@ from firesteel.rdd import paths
 
 PACKAGE = "org.apache.hadoop.fs"
 PREFIX = "spark.hadoop."
-DEFAULTS = {"fs.defaultFS": "file:///"}
+DEFAULT_FS = ("fs.defaultFS", "fs.default.name")
 ADDRESS = re.compile(r"(?:([^:/]+):(?=/))?(?://([^/]*))?(.*)", re.DOTALL)
 ILLEGAL_ARGUMENT = "java.lang.IllegalArgumentException"
 
@@ -38,7 +38,10 @@ class Configuration(JavaObject):
         self._overrides = overrides
 
     def getRaw(self, key: str) -> Any:
-        return (self._overrides or {}).get(key, self._session.conf.get(PREFIX + key, DEFAULTS.get(key)))
+        own = self._overrides or {}
+        if key in DEFAULT_FS:
+            return next(filter(None, map(own.get, DEFAULT_FS)), None) or paths.default_file_system(self._session)
+        return own.get(key, self._session.conf.get(PREFIX + key, None))
 
     def get(self, key: str, default: str | None = None) -> Any:
         value = self.getRaw(key)
@@ -82,7 +85,7 @@ class Configuration(JavaObject):
     def _check_shared(self) -> None:
         """Stores are opened with the session's keys and endpoints."""
         for key, value in (self._overrides or {}).items():
-            if key.startswith("fs.") and key not in DEFAULTS and value != self._shared(key):
+            if key.startswith("fs.") and key not in DEFAULT_FS and value != self._shared(key):
                 message = f"{key} cannot be set for one FileSystem; set {PREFIX}{key} in the session's builder"
                 raise java_error("java.lang.UnsupportedOperationException", message)
 
@@ -234,7 +237,8 @@ class FileSystem(JavaObject):
     def get(cls, uri_or_conf: Any, conf: Configuration | None = None) -> FileSystem:
         root = _root(uri_or_conf._scheme, uri_or_conf._authority) if conf else ""
         settings = conf or uri_or_conf
-        return cls(settings, root or Path(settings.get("fs.defaultFS"))._root)
+        default = Path(settings.get("fs.defaultFS"))._root
+        return cls(settings, default if not root or default.startswith(f"{root}//") else root)
 
     newInstance = get
 
@@ -255,11 +259,13 @@ class FileSystem(JavaObject):
         """It holds no connection."""
 
     def _absolute(self, path: Path) -> str:
-        if path._root not in ("", self._root):
+        if path._root not in ("", self._root, f"{self.getScheme()}:"):
             message = f"Wrong FS: {path}, expected: {self.getUri()}; path.getFileSystem(conf) gives the right one"
             raise java_error(ILLEGAL_ARGUMENT, message)
         if path.isAbsolute():
             return path._path
+        if self.getScheme() == "hdfs":
+            return f"/user/{self._conf.get('user.name')}/{path._path}"
         if not self._is_local:
             raise java_error(ILLEGAL_ARGUMENT, f"{path} is relative, and {self._root} has no working directory")
         return paths.absolute(self._conf._session.sparkContext, f"file:{path._path}")
@@ -363,6 +369,9 @@ class FileSystem(JavaObject):
     @_java_errors()
     def rename(self, source: Path, target: Path) -> bool:
         """A file as the target stays. A directory takes the place of an empty one; all else moves into a directory."""
+        if self.getScheme() == "hdfs":
+            return self._rename_on_hdfs(source, target)
+
         entry = self._require(source)
         old = self._find(target)
         if f"{self._absolute(target)}/".startswith(f"{entry.path.rstrip('/')}/"):
@@ -383,6 +392,22 @@ class FileSystem(JavaObject):
             return self._absolute(target) == entry.path
 
         self._store.rename(entry, self._absolute(target))
+        return True
+
+    def _rename_on_hdfs(self, source: Path, target: Path) -> bool:
+        """All moves into a directory that exists, and no directory is made."""
+        entry = self._find(source)
+        if entry is None:
+            return False
+
+        new = self._absolute(target)
+        if self.isDirectory(target):
+            new = posixpath.join(new, posixpath.basename(entry.path))
+        is_free = not self.exists(Path(new)) and self.isDirectory(Path(posixpath.dirname(new)))
+        if not is_free or new.startswith(f"{entry.path}/"):
+            return new == entry.path
+
+        self._store.rename(entry, new)
         return True
 
     @_java_errors()

@@ -93,7 +93,12 @@ class ObjectStore:
         return sorted(Entry(**found) for found in self.send("list", path))
 
     def make_directory(self, path: str) -> None:
-        self._made.add(path)
+        if self._root.startswith("hdfs:"):
+            # A file makes its directories, and they stay.
+            self.send("write", f"{path}/.firesteel-mkdirs", content="")
+            self.send("delete", f"{path}/.firesteel-mkdirs")
+        else:
+            self._made.add(path)
 
     def delete(self, entry: Entry) -> None:
         self.send("delete", entry.path)

@@ -9,8 +9,6 @@ import re
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from pyspark.errors import AnalysisException
-
 if TYPE_CHECKING:
     from firesteel.context import SparkContext
 
@@ -27,17 +25,27 @@ def split(paths: str) -> list[str]:
     return re.split(r",(?![^{]*\})", os.fspath(paths))
 
 
-def is_in_store(path: str) -> bool:
-    return any("://" in one.removeprefix("file://") for one in split(path))
+def is_in_store(ctx: SparkContext, path: str) -> bool:
+    """A path without a scheme is on `fs.defaultFS`."""
+    remote = [one for one in split(path) if not one.startswith("file:")]
+    if any("://" in one or one.startswith("hdfs:") for one in remote):
+        return True
+
+    return bool(remote) and not default_file_system(ctx._session).startswith("file:")
+
+
+def default_file_system(session: Any) -> str:
+    """As `common/src/hadoop.rs` finds it."""
+    settings = session.conf.getAll
+    keys = [prefix + name for name in ("fs.defaultFS", "fs.default.name") for prefix in ("", "spark.hadoop.")]
+    url: str = next((settings[key].strip() for key in keys if settings.get(key, "").strip()), "local")
+    if url == "local":
+        return "file:///"
+    return url if ":/" in url else f"hdfs://{url}"
 
 
 def absolute(ctx: SparkContext, path: str) -> str:
     """Relative paths start where those of DataFrames do."""
-    if not os.fspath(path).startswith("file:"):
-        for key, value in ctx._session.conf.getAll.items():
-            if key.endswith(("fs.defaultFS", "fs.default.name")) and value and not value.startswith("file:"):
-                raise AnalysisException(f"{key} is not supported; begin the path with s3a:// or file://")
-
     start = ctx._session.conf.get("firesteel.submit.workingDirectory", None) or os.getcwd()
     return os.path.abspath(os.path.join(start, re.sub(r"^file:/*(?=/)|^file:", "", os.fspath(path))))
 

@@ -35,7 +35,7 @@ def _in_store(ctx: SparkContext, path: str) -> RDD:
 
 def text_file(ctx: SparkContext, path: str, at_least: int, as_text: bool) -> RDD:
     delimiter = ctx._session.conf.get("spark.hadoop.textinputformat.record.delimiter", None)
-    if delimiter or paths.is_in_store(path):
+    if delimiter or paths.is_in_store(ctx, path):
         rdd = frames.first_column(ctx._session.read.text(paths.split(path), lineSep=delimiter or None))
         return rdd if as_text else rdd.map(str.encode)
     return _of_parts(ctx, path, partial(lines.splits, at_least=at_least), partial(lines.read, as_text=as_text))
@@ -45,7 +45,7 @@ def whole_text_files(ctx: SparkContext, path: str, at_least: int, as_text: bool)
     def cut(files: list[File]) -> Iterator[list[str]]:
         return _grouped(files, -(-sum(file.size for file in files) // at_least))
 
-    files = _in_store(ctx, path) if paths.is_in_store(path) else _of_parts(ctx, path, cut, _unpacked)
+    files = _in_store(ctx, path) if paths.is_in_store(ctx, path) else _of_parts(ctx, path, cut, _unpacked)
     if as_text:
         return files.mapValues(lambda content: content.decode(errors="replace"))
     return files.map(lambda file: (file[0].encode(), file[1]))
@@ -56,19 +56,19 @@ def binary_files(ctx: SparkContext, path: str, at_least: int) -> RDD:
         share = sum(file.size + BINARY_BYTES_MIN for file in files) // max(at_least, ctx.defaultParallelism)
         return _grouped(files, min(max(share, BINARY_BYTES_MIN), BINARY_BYTES_MAX))
 
-    return _in_store(ctx, path) if paths.is_in_store(path) else _of_parts(ctx, path, cut, _as_they_are)
+    return _in_store(ctx, path) if paths.is_in_store(ctx, path) else _of_parts(ctx, path, cut, _as_they_are)
 
 
 def binary_records(ctx: SparkContext, path: str, length: int) -> RDD:
     if length < 1:
         raise ValueError("recordLength must be positive")
-    if paths.is_in_store(path):
+    if paths.is_in_store(ctx, path):
         return _in_store(ctx, path).flatMap(lambda file: _records(io.BytesIO(file[1]), len(file[1]), length))
     return _of_parts(ctx, path, partial(lines.splits, at_least=1, multiple_of=length), partial(_records_of, length))
 
 
 def decoded_files(ctx: SparkContext, path: str, read: Decode) -> RDD:
-    if paths.is_in_store(path):
+    if paths.is_in_store(ctx, path):
         return _in_store(ctx, path).flatMap(lambda file: read(io.BytesIO(file[1]), file[0]))
     return _of_parts(ctx, path, lambda files: [file.path for file in files], partial(_decode, read))
 

@@ -28,7 +28,7 @@ def save_text(rdd: RDD, path: str, codec_class: str | None) -> None:
     ending = ENDINGS.get(codec_class.rpartition(".")[2]) if codec_class else ""
     if ending is None:
         raise ValueError(f"{codec_class} is not offered here; {', '.join(ENDINGS)} are")
-    if paths.is_in_store(path):
+    if paths.is_in_store(rdd.ctx, path):
         text = rdd.map(lambda element: (_line(element)[:-1].decode(errors="replace"),)).toDF("value string")
         text.write.text(path, compression={"bz2": "bzip2"}.get(codec := lines.CODECS.get(ending, "none"), codec))
     else:
@@ -49,7 +49,7 @@ def _line(element: Any) -> bytes:
 
 
 def _save(rdd: RDD, path: str, ending: str, encode: Encode) -> None:
-    if paths.is_in_store(path):
+    if paths.is_in_store(rdd.ctx, path):
         raise ValueError(f"pickle and sequence files go to disks only; toDF().write.parquet(…) writes to {path}")
 
     staging = Path(paths.absolute(rdd.ctx, path), f"_temporary-{uuid.uuid4()}")

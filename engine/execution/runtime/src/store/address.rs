@@ -27,6 +27,8 @@ pub enum Kind {
     S3,
     Google,
     Azure,
+    Oss,
+    Hdfs,
     Http,
 }
 
@@ -40,6 +42,8 @@ impl Kind {
         match url.scheme() {
             "s3" | "s3a" => Some(Self::S3),
             "gs" => Some(Self::Google),
+            "oss" => Some(Self::Oss),
+            "hdfs" => Some(Self::Hdfs),
             "az" | "adl" | "azure" | "abfs" | "abfss" | "wasb" | "wasbs" => Some(Self::Azure),
             "https" if S3Host::parse(host).is_some() || host.ends_with(CLOUDFLARE) => Some(Self::S3),
             "https" if AZURE.iter().any(|end| host.ends_with(end)) => Some(Self::Azure),

@@ -1,9 +1,11 @@
-//! Object stores by URL: `s3://`, `gs://`, `az://`, `http://` stores are made the first time they are met.
+//! Object stores by URL: `s3://`, `gs://`, `az://`, `hdfs://`, `http://` stores are made the first time they are met.
 
 pub mod address;
+mod assumed_role;
 mod copy;
 pub mod deferred;
 mod explain;
+mod hdfs;
 mod open;
 pub mod options;
 mod patience;
@@ -16,13 +18,14 @@ use address::Kind;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::object_store::ObjectStoreRegistry;
 use firesteel_common::hadoop::StoreAddress;
+use firesteel_sources::aws::{AwsAccount, AwsClient};
 use firesteel_sources::files::disk::LocalDisk;
 use object_store::ObjectStore;
 use options::Patience;
 use remote::Remote;
 use std::collections::HashMap;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use url::{Position, Url};
 use whole::WholeFiles;
 
@@ -32,13 +35,14 @@ pub struct Stores {
     options: Vec<(String, String)>,
     scratch: PathBuf,
     local: Arc<LocalDisk>,
+    aws: OnceLock<AwsClient>,
     made: Mutex<HashMap<String, Arc<dyn ObjectStore>>>,
 }
 
 impl Stores {
     /// What has to be kept for a while goes below `scratch`.
     pub fn new(options: Vec<(String, String)>, scratch: PathBuf) -> Self {
-        Self { options, scratch, local: Arc::default(), made: Mutex::default() }
+        Self { options, scratch, local: Arc::default(), aws: OnceLock::new(), made: Mutex::default() }
     }
 
     fn make(&self, root: &Url) -> Result<Arc<dyn ObjectStore>> {
@@ -46,7 +50,7 @@ impl Stores {
         let shown = || address::shown(root, "");
         let kind = Kind::of(root).ok_or_else(|| {
             DataFusionError::Configuration(format!(
-                "no store is known for {}\nhint: addresses begin with s3://, gs://, abfss://, az://, https://, http:// or /",
+                "no store is known for {}\nhint: addresses begin with s3://, gs://, abfss://, az://, oss://, hdfs://NAMENODE, https://, http:// or /",
                 shown()
             ))
         })?;
@@ -54,6 +58,8 @@ impl Stores {
             Kind::S3 => "s3",
             Kind::Azure => "azure",
             Kind::Google => "gcs",
+            Kind::Oss => "oss",
+            Kind::Hdfs => "hdfs",
             Kind::Http => "other",
         };
         let store = StoreAddress { scope, user: root.username(), host: root.host_str().unwrap_or_default() };
@@ -69,6 +75,19 @@ impl Stores {
         })?;
         let whole = (kind == Kind::Http).then(|| WholeFiles::new(self.scratch.clone()));
         Ok(Arc::new(Remote::new(opened, whole, root.to_string())))
+    }
+}
+
+impl AwsAccount for Stores {
+    fn aws_client(&self) -> Result<AwsClient> {
+        if let Some(client) = self.aws.get() {
+            return Ok(client.clone());
+        }
+
+        let any_bucket = StoreAddress { scope: "s3", user: "", host: "" };
+        let options = any_bucket.options(&self.options).map_err(DataFusionError::Configuration)?;
+        let client = open::aws_client(&options, &Patience::parse(&self.options)?)?;
+        Ok(self.aws.get_or_init(|| client).clone())
     }
 }
 

@@ -1,10 +1,13 @@
 //! Makes the store of an address, with the options that its kind knows.
 
 use crate::store::address::{self, CLOUDFLARE, Kind, Login, S3Host};
+use crate::store::assumed_role::AssumedRole;
 use crate::store::copy::PartCopier;
+use crate::store::hdfs::Hdfs;
 use crate::store::options::Patience;
 use crate::store::patience::{Connector, retries};
 use base64::prelude::{BASE64_STANDARD, Engine};
+use firesteel_sources::aws::AwsClient;
 use http::HeaderValue;
 use http::header::{AUTHORIZATION, HeaderMap};
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
@@ -58,7 +61,8 @@ fn unlimited() -> ClientOptions {
 pub fn open(kind: Kind, root: &Url, options: &[(String, String)], patience: &Patience) -> Result<Opened> {
     let whole = |store: Arc<dyn ObjectStore>| Opened { store, copies: Copies::Whole, has_equal_parts: false };
     match kind {
-        Kind::S3 => s3(root, options, patience),
+        Kind::S3 | Kind::Oss => s3(root, options, patience),
+        Kind::Hdfs => Ok(Opened { has_equal_parts: true, ..whole(Arc::new(Hdfs::new(root, options))) }),
         Kind::Google => {
             let builder = with_options!(GoogleCloudStorageBuilder::new(), GoogleConfigKey, options, patience);
             Ok(whole(Arc::new(builder.with_url(root.as_str()).build()?)))
@@ -70,6 +74,27 @@ pub fn open(kind: Kind, root: &Url, options: &[(String, String)], patience: &Pat
         }
         Kind::Http => http(root, options, patience).map(whole),
     }
+}
+
+fn aws_client_options(options: &[(String, String)]) -> ClientOptions {
+    options.iter().fold(unlimited(), |client, (name, value)| match name.parse() {
+        Ok(AmazonS3ConfigKey::Client(key)) => client.with_config(key, value),
+        _ => client,
+    })
+}
+
+/// With the given keys or the machine's, and without a role.
+pub fn aws_client(options: &[(String, String)], patience: &Patience) -> Result<AwsClient> {
+    let builder = with_options!(AmazonS3Builder::new(), AmazonS3ConfigKey, options, patience);
+    let region = builder.get_config_value(&AmazonS3ConfigKey::Region);
+    let connector = Connector { silence: patience.silence, query: None };
+
+    Ok(AwsClient {
+        http: connector.connect(&aws_client_options(options).with_allow_http(true))?,
+        // Only a store gives the library's chain of providers.
+        credentials: Arc::clone(builder.with_bucket_name("unused").build()?.credentials()),
+        region: region.unwrap_or_else(|| "us-east-1".to_owned()),
+    })
 }
 
 fn s3(root: &Url, options: &[(String, String)], patience: &Patience) -> Result<Opened> {
@@ -90,6 +115,11 @@ fn s3(root: &Url, options: &[(String, String)], patience: &Patience) -> Result<O
         host
     };
     builder = builder.with_bucket_name(bucket);
+    if AssumedRole::is_named(options) {
+        builder =
+            builder.with_credentials(Arc::new(AssumedRole::new(aws_client(options, patience)?, options)?));
+    }
+
     let value = |key| builder.get_config_value(&key);
     let is_set = |key| {
         value(key)
@@ -98,18 +128,17 @@ fn s3(root: &Url, options: &[(String, String)], patience: &Patience) -> Result<O
     let endpoint = value(AmazonS3ConfigKey::S3Endpoint).or(value(AmazonS3ConfigKey::Endpoint));
     let has_equal_parts = endpoint.is_some_and(|endpoint| endpoint.contains(CLOUDFLARE));
     let region = value(AmazonS3ConfigKey::Region).unwrap_or_else(|| "us-east-1".to_owned());
-    let is_plain = is_set(AmazonS3ConfigKey::SkipSignature) || is_set(AmazonS3ConfigKey::S3Express);
+    let has_customer_key = options.iter().any(|(name, _)| name.ends_with("sse_customer_key_base64"));
+    let is_plain =
+        is_set(AmazonS3ConfigKey::SkipSignature) || is_set(AmazonS3ConfigKey::S3Express) || has_customer_key;
     let store = builder.build()?;
     let copies = if is_plain {
         Copies::Whole
     } else {
-        let client_options = options.iter().fold(unlimited(), |client, (name, value)| match name.parse() {
-            Ok(AmazonS3ConfigKey::Client(key)) => client.with_config(key, value),
-            _ => client,
-        });
         Copies::Limited(PartCopier {
             store: store.clone(),
-            client: Connector { silence: patience.silence, query: None }.connect(&client_options)?,
+            client: Connector { silence: patience.silence, query: None }
+                .connect(&aws_client_options(options))?,
             bucket: bucket.to_owned(),
             region,
             part_bytes: patience.copy_part_bytes,

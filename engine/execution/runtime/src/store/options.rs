@@ -15,7 +15,7 @@ pub fn is_own(name: &str) -> bool {
 
 /// `object_store` panics at its first request to an endpoint that is no URL.
 pub fn check_endpoints(options: &[(String, String)]) -> Result<()> {
-    let is_endpoint = |name: &str| name.contains("endpoint") && !name.contains("use_");
+    let is_endpoint = |name: &str| name.contains("endpoint") && !name.contains("use_") && !name.contains('.');
     let is_url =
         |value: &str| url::Url::parse(value).is_ok_and(|url| matches!(url.scheme(), "http" | "https"));
     match options.iter().find(|(name, value)| is_endpoint(name) && !is_url(value)) {

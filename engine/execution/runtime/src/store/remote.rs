@@ -14,7 +14,7 @@ use object_store::path::Path;
 use object_store::{
     CopyMode, CopyOptions, Error, GetOptions, GetRange, GetResult, GetResultPayload, ListResult,
     MultipartUpload, ObjectMeta, ObjectStore, ObjectStoreExt, PutMultipartOptions, PutOptions, PutPayload,
-    PutResult, Result,
+    PutResult, RenameOptions, RenameTargetMode, Result,
 };
 use std::fmt;
 use std::sync::Arc;
@@ -158,6 +158,15 @@ impl ObjectStore for Remote {
         let mut listed = self.inner.list_with_delimiter(prefix).await.map_err(explained)?;
         listed.objects = listed.objects.into_iter().map(|meta| version::stamp(&self.key, meta)).collect();
         Ok(listed)
+    }
+
+    async fn rename_opts(&self, from: &Path, to: &Path, options: RenameOptions) -> Result<()> {
+        if matches!(self.copies, Copies::Whole) || options.target_mode == RenameTargetMode::Create {
+            return self.inner.rename_opts(from, to, options).await.map_err(explained);
+        }
+
+        self.copy(from, to).await?;
+        self.delete(from).await
     }
 
     async fn copy_opts(&self, from: &Path, to: &Path, options: CopyOptions) -> Result<()> {

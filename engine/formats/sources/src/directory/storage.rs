@@ -1,7 +1,8 @@
 //! What the commit protocol needs of a disk or an object store, and how an object store provides it.
 
 use super::error::StorageError;
-use super::layout::file_name;
+use super::layout::{CONTROL_DIRECTORY, file_name, join};
+use crate::files::hdfs::{is_directory, is_hdfs};
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt};
@@ -99,7 +100,7 @@ pub trait Storage: Send + Sync {
     }
 }
 
-/// An object store. It has no directories, and what it has acknowledged is durable.
+/// An object store or HDFS. What it has acknowledged is durable.
 pub struct ObjectStorage(Arc<dyn ObjectStore>);
 
 impl ObjectStorage {
@@ -164,7 +165,12 @@ impl Storage for ObjectStorage {
     }
 
     async fn place(&self, from: &str, to: &str) -> Result<()> {
-        Ok(self.0.copy(&Path::parse(from)?, &Path::parse(to)?).await?)
+        let from = Path::parse(from)?;
+        let to = Path::parse(to)?;
+        if is_hdfs(self.0.as_ref()) {
+            return Ok(self.0.rename(&from, &to).await?);
+        }
+        Ok(self.0.copy(&from, &to).await?)
     }
 
     async fn place_success_marker(&self, from: &str, to: &str) -> Result<()> {
@@ -191,7 +197,22 @@ impl Storage for ObjectStorage {
     }
 
     async fn delete_tree(&self, directory: &str) -> Result<()> {
-        self.delete(self.list(directory).await?.into_iter().map(|entry| entry.path).collect()).await
+        self.delete(self.list(directory).await?.into_iter().map(|entry| entry.path).collect()).await?;
+        self.delete_empty(vec![directory.to_owned()]).await
+    }
+
+    async fn delete_empty(&self, directories: Vec<String>) -> Result<()> {
+        for directory in directories {
+            let path = Path::parse(directory)?;
+            if is_directory(self.0.as_ref(), &path).await {
+                found(self.0.delete(&path).await)?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn close_target(&self, target: &str) -> Result<()> {
+        self.delete_empty(vec![join(target, CONTROL_DIRECTORY)]).await
     }
 
     fn is_object_store(&self) -> bool {

@@ -1,6 +1,7 @@
 //! The one listing under both dialects: which objects at a path are files, and committed. Each dialect chooses its data among them.
 
 use super::error::address;
+use super::hdfs;
 use super::lake::LakeTable;
 use super::stream_log;
 use crate::directory::{committed_files, is_made_by_unfinished_write};
@@ -75,7 +76,8 @@ pub async fn list(
     let mut files = committed_files(store, root, below).await?;
     if files.is_empty() && !is_marked.into_inner() {
         let directory = std::path::PathBuf::from(address(url, root));
-        if is_local(url) && directory.is_dir() && !is_made_by_unfinished_write(&directory) {
+        let is_on_disk = is_local(url) && directory.is_dir() && !is_made_by_unfinished_write(&directory);
+        if is_on_disk || hdfs::is_directory(store.as_ref(), root).await {
             return Ok(Some(Listing { root: root.clone(), is_file: false, files, uncommitted: Vec::new() }));
         }
         return Ok(file.map(as_file));

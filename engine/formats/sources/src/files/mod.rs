@@ -5,6 +5,7 @@ pub mod compression;
 pub mod deletion_vector;
 pub mod disk;
 pub mod error;
+pub mod hdfs;
 pub mod hive;
 pub mod ignored;
 pub mod lake;

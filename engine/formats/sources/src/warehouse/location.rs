@@ -1,5 +1,6 @@
 //! Where a session's warehouse is, and how locations compare.
 
+use firesteel_common::hadoop;
 use firesteel_common::settings::{CLUSTER_WAREHOUSE, WORKING_DIRECTORY};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -20,7 +21,7 @@ impl WarehouseSettings {
     pub fn of(conf: &BTreeMap<String, String>) -> Self {
         let given = |key: &str| conf.get(key).filter(|value| !value.is_empty()).cloned();
         Self {
-            explicit: given(WAREHOUSE_DIR),
+            explicit: given(WAREHOUSE_DIR).map(|path| hadoop::qualified(conf, &path).unwrap_or(path)),
             cluster: given(CLUSTER_WAREHOUSE.about.name),
             working_directory: given(WORKING_DIRECTORY.about.name),
         }

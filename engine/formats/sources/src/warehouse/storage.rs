@@ -2,6 +2,7 @@
 
 use crate::catalog::{CatalogError, Result};
 use crate::directory::committed_files;
+use crate::files::hdfs;
 use bytes::Bytes;
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::execution::runtime_env::RuntimeEnv;
@@ -166,6 +167,14 @@ impl Storage {
         }
     }
 
+    /// Fails if a new table there would have rows.
+    pub async fn require_empty(&self, location: &str) -> Result<()> {
+        match self.files(location).await?.iter().all(|file| super::is_hidden(file)) {
+            true => Ok(()),
+            false => Err(CatalogError::LocationNotEmpty(location.to_owned())),
+        }
+    }
+
     /// The files that a query of the directory would read, also after an interrupted commit.
     pub async fn committed_files(&self, location: &str) -> Result<Vec<String>> {
         let url = if location.starts_with('/') { format!("file://{location}") } else { location.to_owned() };
@@ -227,7 +236,9 @@ impl Storage {
     /// Deletes a directory with all that is in it.
     pub async fn delete_directory(&self, location: &str) -> Result<()> {
         let Entry::Disk(directory) = self.entry(location)? else {
-            return self.delete_files(location, &self.files(location).await?).await;
+            self.delete_files(location, &self.files(location).await?).await?;
+            self.delete_if_empty(location).await;
+            return Ok(());
         };
         let delete = move || {
             // So no reader sees a part of the rows, also after a crash.
@@ -244,8 +255,12 @@ impl Storage {
 
     /// Object stores have no empty directories.
     pub async fn delete_if_empty(&self, location: &str) {
-        if let Ok(Entry::Disk(directory)) = self.entry(location) {
-            let _ = tokio::fs::remove_dir(directory).await;
+        match self.entry(location) {
+            Ok(Entry::Disk(directory)) => drop(tokio::fs::remove_dir(directory).await),
+            Ok(Entry::Object(store, path)) if hdfs::is_directory(store.as_ref(), &path).await => {
+                drop(store.delete(&path).await)
+            }
+            _ => {}
         }
     }
 }

@@ -37,12 +37,19 @@ pub trait Committer: fmt::Debug + Send + Sync {
     async fn abort(&self, run: &WriteRun, runtime: &RuntimeEnv);
 }
 
+/// Sees in the driver what the tasks have written to a directory. An error aborts the write.
+#[async_trait]
+pub trait CommitCheck: fmt::Debug + Send + Sync {
+    async fn before_commit(&self, messages: &[CommitMessage]) -> Result<()>;
+}
+
 /// Who commits a write.
 #[derive(Debug, Clone)]
 pub enum CommitProtocol {
     /// Tasks write into a [staging directory](super::Attempt::staging), whose files are moved into place. It is no `Committer`, because
     /// on a disk executors have to do that: the driver may not see the directory.
     Directory(DirectoryTarget),
+    CheckedDirectory(DirectoryTarget, Arc<dyn CommitCheck>),
     Committer(Arc<dyn Committer>),
     /// The one task that writes makes its result visible in one step: a single file.
     ByWriter,
@@ -66,7 +73,7 @@ impl CommitProtocol {
     pub fn new_run(&self) -> Result<WriteRun> {
         let id = uuid::Uuid::new_v4().to_string();
         let directory = match self {
-            Self::Directory(target) => {
+            Self::Directory(target) | Self::CheckedDirectory(target, _) => {
                 let mut target = target.clone();
                 target.write.id.clone_from(&id);
                 Some(Directory::for_target(&target)?)
@@ -76,10 +83,17 @@ impl CommitProtocol {
         Ok(WriteRun { id, directory, attempt: None, progress: CommitProgress::default() })
     }
 
+    pub fn check(&self) -> Option<&Arc<dyn CommitCheck>> {
+        match self {
+            Self::CheckedDirectory(_, check) => Some(check),
+            _ => None,
+        }
+    }
+
     pub fn committer(&self) -> Option<&Arc<dyn Committer>> {
         match self {
             Self::Committer(committer) => Some(committer),
-            Self::Directory(_) | Self::ByWriter => None,
+            Self::Directory(_) | Self::CheckedDirectory(..) | Self::ByWriter => None,
         }
     }
 }
@@ -206,6 +220,9 @@ async fn write_in_this_process(
             committer.begin(&run, &runtime).await?;
         }
         let messages = CommitMessage::in_batches(&collect(with_run(plan, &run)?, context).await?)?;
+        if let Some(check) = protocol.check() {
+            check.before_commit(&messages).await?;
+        }
         if let Some(staged) = &run.directory {
             directory::commit(&runtime, staged, None).await?;
         }
