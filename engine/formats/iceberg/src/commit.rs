@@ -44,6 +44,24 @@ impl<'a> TableCommit<'a> {
         Ok(own)
     }
 
+    /// For a catalog that stores the name of the file, which it returns.
+    pub async fn write_metadata(
+        &self,
+        metadata: &TableMetadata,
+        written: &mut Vec<String>,
+    ) -> Result<String> {
+        let previous = self.table.metadata_location.as_ref();
+        let number =
+            previous.and_then(|file| file.rsplit('/').next()?.split('-').next()?.parse::<u32>().ok());
+        let number = number.map_or(0, |number| number.saturating_add(1));
+
+        let (ending, content) = encode(metadata, &metadata.properties)?;
+        let file = metadata.metadata_file(&format!("{number:05}-{}{ending}", uuid::Uuid::new_v4()));
+        written.push(file.clone());
+        self.table.io.create(&file, content).await?;
+        Ok(file)
+    }
+
     /// The next metadata, and the old metadata files that are to be deleted once that counts.
     pub fn metadata(&self) -> (TableMetadata, Vec<String>) {
         let (mut metadata, now) = (TableMetadata::clone(&self.table.metadata), now_ms());
@@ -87,6 +105,7 @@ pub async fn publish(commits: &[TableCommit<'_>], written: &mut Vec<String>) -> 
     match &first.table.operations {
         TableOperations::Hadoop { directory, version } => hadoop::commit(first, directory, *version).await,
         TableOperations::Sql(catalog, _) => catalog.commit(commits, written).await,
+        TableOperations::Hive(catalog, table) => catalog.commit(table, first, written).await,
         TableOperations::Rest(catalog, _) => catalog.commit(commits).await,
         TableOperations::ReadOnly => Err(first.table.read_only()),
     }

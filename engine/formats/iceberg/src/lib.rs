@@ -57,11 +57,12 @@ impl LakeFormat for Iceberg {
                 suffix: None,
             }),
             "jdbc" => Arc::new(catalog::SqlCatalog::new(name, &wanted("uri")?, wanted("warehouse")?, io)?),
+            "hive" | "glue" => Arc::new(catalog::HiveCatalog::new(name, &kind, &properties, io)?),
             "rest" => Arc::new(catalog::RestCatalog::new(name, wanted("uri")?, properties, io)?),
             _ => {
                 let what = format!("the type {kind} of the Iceberg catalog {name}");
                 return Err(Condition::unsupported(what)
-                    .instead(&format!("spark.sql.catalog.{name}.type=hadoop, jdbc or rest")));
+                    .instead(&format!("spark.sql.catalog.{name}.type=hive, glue, hadoop, jdbc or rest")));
             }
         })
     }

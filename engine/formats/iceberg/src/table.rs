@@ -1,6 +1,6 @@
 //! One version of an Iceberg table.
 
-use crate::catalog::{Identifier, RestCatalog, SqlCatalog, hadoop};
+use crate::catalog::{HiveCatalog, Identifier, RestCatalog, SqlCatalog, hadoop};
 use crate::commit::{TableCommit, definition_updates, publish};
 use crate::metadata::{FORMAT_VERSION, Snapshot, TableMetadata, WRITE_ID};
 use crate::name_mapping::{self, NAME_MAPPING};
@@ -30,6 +30,7 @@ pub enum TableOperations {
         version: u64,
     },
     Sql(SqlCatalog, Identifier),
+    Hive(HiveCatalog, Identifier),
     Rest(RestCatalog, Identifier),
     /// An earlier version, or a metadata file that was named itself.
     ReadOnly,
@@ -300,6 +301,7 @@ impl LakeTable for IcebergTable {
                 Ok(hadoop::open(&self.io, directory, &self.name).await?.map(|table| Arc::new(table) as _))
             }
             TableOperations::Sql(catalog, table) => catalog.load_table(&table.namespace, &table.name).await,
+            TableOperations::Hive(catalog, table) => catalog.load_table(&table.namespace, &table.name).await,
             TableOperations::Rest(catalog, table) => catalog.load_table(&table.namespace, &table.name).await,
             TableOperations::ReadOnly => Err(self.read_only()),
         }

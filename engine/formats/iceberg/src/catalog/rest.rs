@@ -98,7 +98,7 @@ fn creation(metadata: &TableMetadata) -> Vec<TableUpdate> {
 
 impl RestCatalog {
     pub fn new(name: &str, uri: String, properties: Properties, io: FileIO) -> Result<Self> {
-        Ok(Self { client: RestClient::new(name, uri, properties)?, io })
+        Ok(Self { client: RestClient::new(name, uri, properties, &io)?, io })
     }
 
     fn table(

@@ -1,7 +1,8 @@
 //! Requests to a REST catalog: its configuration, and the login.
 
 use firesteel_lake::error::{self, invalid};
-use firesteel_lake::{Properties, Result};
+use firesteel_lake::{FileIO, Properties, Result};
+use firesteel_sources::aws::AwsClient;
 use firesteel_types::Condition;
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{Method, StatusCode};
@@ -33,6 +34,8 @@ pub struct RestClient {
     pub name: String,
     uri: String,
     properties: Arc<Properties>,
+    /// There if requests are signed with SigV4.
+    aws: Option<AwsClient>,
 }
 
 /// Its properties hold secrets.
@@ -55,22 +58,27 @@ pub fn encoded(text: &str) -> String {
 }
 
 impl RestClient {
-    pub fn new(name: &str, uri: String, properties: Properties) -> Result<Self> {
+    pub fn new(name: &str, uri: String, properties: Properties, io: &FileIO) -> Result<Self> {
         if !url::Url::parse(&uri).is_ok_and(|url| ["http", "https"].contains(&url.scheme())) {
             return Err(invalid(format!(
                 "spark.sql.catalog.{name}.uri has to begin with http:// or https://"
             )));
         }
-        let other_login = properties
-            .get("rest.auth.type")
-            .filter(|kind| !["none", "oauth2"].contains(&kind.to_lowercase().as_str()));
-        if other_login.is_some()
-            || properties.get("rest.sigv4-enabled").is_some_and(|on| on.eq_ignore_ascii_case("true"))
-        {
+
+        let property = |key: &str| properties.get(key).map(|value| value.to_lowercase());
+        let login = property("rest.auth.type").unwrap_or_else(|| "none".to_owned());
+        let signs = login == "sigv4" || property("rest.sigv4-enabled").is_some_and(|on| on == "true");
+        let has_other_keys =
+            ["token", "credential", "rest.access-key-id"].iter().any(|key| properties.contains_key(*key));
+        if !["none", "oauth2", "sigv4"].contains(&login.as_str()) || signs && has_other_keys {
             return Err(Condition::unsupported(format!("this login of the catalog {name}"))
-                .instead("`token`, or OAuth2 with `credential`"));
+                .instead("`token`, OAuth2 with `credential`, or SigV4 with the keys of S3"));
         }
-        Ok(Self { name: name.to_owned(), uri, properties: Arc::new(properties) })
+
+        let aws = signs.then(|| AwsClient::of(&io.0)).transpose().map_err(error::storage)?;
+        let aws =
+            aws.map(|aws| AwsClient { region: property("rest.signing-region").unwrap_or(aws.region), ..aws });
+        Ok(Self { name: name.to_owned(), uri, properties: Arc::new(properties), aws })
     }
 
     fn unreachable(&self, error: &(dyn std::error::Error + 'static)) -> Condition {
@@ -141,9 +149,14 @@ impl RestClient {
         if let Some(token) = &session.token {
             request = request.header(AUTHORIZATION, format!("Bearer {token}"));
         }
-        let request = request.body(body.into()).map_err(|error| {
+        let mut request = request.body(body.into()).map_err(|error| {
             invalid(format!("the catalog {} has an invalid address, header or token: {error}", self.name))
         })?;
+        if let Some(aws) = &self.aws {
+            let service = self.properties.get("rest.signing-name").map_or("execute-api", String::as_str);
+            aws.sign(service, &mut request).await.map_err(|error| self.unreachable(&error))?;
+        }
+
         let response = session.http.execute(request).await.map_err(|error| self.unreachable(&error))?;
         let (status, body) = (
             response.status(),

@@ -2,7 +2,7 @@
 
 use super::Identifier;
 use crate::Iceberg;
-use crate::commit::{TableCommit, encode};
+use crate::commit::TableCommit;
 use crate::table::{IcebergTable, TableOperations};
 use async_trait::async_trait;
 use firesteel_lake::catalog::{full_name, no_namespace};
@@ -134,19 +134,9 @@ impl SqlCatalog {
             let TableOperations::Sql(_, table) = &commit.table.operations else {
                 return Err(commit.table.read_only());
             };
-            let ((metadata, old), previous) = (commit.metadata(), commit.table.metadata_location.clone());
-            let number = previous
-                .as_ref()
-                .and_then(|file| file.rsplit('/').next()?.split('-').next()?.parse::<u32>().ok());
-            let (ending, content) = encode(&metadata, &metadata.properties)?;
-            let file = metadata.metadata_file(&format!(
-                "{:05}-{}{ending}",
-                number.map_or(0, |number| number.saturating_add(1)),
-                uuid::Uuid::new_v4()
-            ));
-            written.push(file.clone());
-            self.io.create(&file, content).await?;
-            swaps.push((table.clone(), file, previous));
+            let (metadata, old) = commit.metadata();
+            let file = commit.write_metadata(&metadata, written).await?;
+            swaps.push((table.clone(), file, commit.table.metadata_location.clone()));
             old_files.extend(old);
         }
         let swapped = self.transact(true, move |db| {
@@ -282,9 +272,7 @@ impl LakeCatalog for SqlCatalog {
                     }),
                     name,
                 );
-                // A table that was renamed, or dropped without PURGE, still has its files there.
-                let is_free = self.io.children(&location).await?.is_empty();
-                if is_free { location } else { format!("{location}-{}", uuid::Uuid::new_v4().simple()) }
+                super::free_location(&self.io, location).await?
             }
         };
         let operations = TableOperations::Sql(self.clone(), Identifier::new(namespace, name));
