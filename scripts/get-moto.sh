@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Puts moto, which answers as S3 does, into the build directory, for the tests of object stores. It comes from the configured Python
+# Puts moto, which answers as S3 and Glue do, into the build directory, for the tests of object stores. It comes from the configured Python
 # registry, is under Apache-2.0 and no part of Firesteel. Without it those tests say that they have not looked.
 #
 # usage: scripts/get-moto.sh     quiet when it is there already
@@ -12,13 +12,13 @@ target="${CARGO_TARGET_DIR:-target}"
 
 fail() { echo "get-moto: $*" >&2 && exit 1; }
 
-[ ! -d "$target/moto/moto-$version.dist-info" ] || exit 0
+[ ! -d "$target/moto/moto-$version.dist-info" ] || [ ! -d "$target/moto/pyparsing" ] || exit 0
 python3 -m pip --version >/dev/null 2>&1 || fail "there is no python3 with pip"
 echo "get-moto: moto $version from the Python registry"
 mkdir -p "$target"
 temp="$(mktemp -d "$target/moto.XXXXXX")"
 trap 'rm -rf "$temp"' EXIT
 timeout 300 python3 -m pip install --quiet --no-input --disable-pip-version-check --only-binary :all: --target "$temp/moto" \
-    "moto[s3]==$version" flask flask-cors >"$temp/log" 2>&1 || fail "the registry has not sent it: $(tail -n 1 "$temp/log")"
+    "moto[glue,s3]==$version" flask flask-cors >"$temp/log" 2>&1 || fail "the registry has not sent it: $(tail -n 1 "$temp/log")"
 rm -rf "$target/moto"
 mv "$temp/moto" "$target/moto"

@@ -63,10 +63,6 @@ class HdfsCluster:
     url: str
     datanodes: list[JavaProcess]
 
-    def stop_datanode(self, n: int) -> None:
-        """Kills a DataNode, counted from 0. The NameNode goes on offering it to clients for minutes."""
-        self.datanodes[n].kill()
-
 
 @dataclass
 class HiveMetastore:
@@ -78,14 +74,16 @@ def hdfs(directory: Path | str, datanodes: int = 1) -> Iterator[HdfsCluster]:
     """An empty file system, whose superuser is the user of this process."""
     home = Path(directory).resolve()
     with ExitStack() as stack:
-        url = f"hdfs://127.0.0.1:{stack.enter_context(_reserved_port())}"
-        http_port = stack.enter_context(_reserved_port())
+        url = f"hdfs://127.0.0.1:{stack.enter_context(reserved_port())}"
+        http_port = stack.enter_context(reserved_port())
         settings = {
             "fs.defaultFS": url,
             "hadoop.tmp.dir": "${user.dir}",
             "ipc.client.connect.retry.interval": 200,
             "ipc.client.connect.max.retries": 5 * START_SECONDS,
-            "dfs.replication": min(datanodes, 3),
+            "dfs.replication": min(datanodes, 2),
+            "dfs.namenode.avoid.write.stale.datanode": "true",
+            "dfs.namenode.stale.datanode.interval": 3000,
             "dfs.permissions.enabled": "true",
             "dfs.heartbeat.interval": "1s",
             "dfs.namenode.http-address": f"127.0.0.1:{http_port}",
@@ -141,7 +139,7 @@ def metastore(
         _write_settings(home / name, {**defaults, **settings})
 
     with (
-        _reserved_port() as port,
+        reserved_port() as port,
         _java(home, METASTORE_JARS[version], f"{HIVE}.HiveMetaStore", "-p", str(port)) as server,
     ):
         _wait_until(lambda: _is_listening(port), [server])
@@ -173,7 +171,7 @@ def _java(home: Path, jars: list[str], *arguments: str) -> Iterator[JavaProcess]
 
 
 @contextmanager
-def _reserved_port() -> Iterator[int]:
+def reserved_port() -> Iterator[int]:
     """Linux gives a bound port to nobody else, but with SO_REUSEADDR a server can still listen on it."""
     with socket.socket() as holder:
         holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

@@ -16,7 +16,7 @@ SETTINGS = {
     "spark.hadoop.fs.s3a.bucket.tables.endpoint": f"http://{proxy.address}",
     "spark.hadoop.fs.s3a.bucket.tables.access.key": "minio-test-key",
     "fs.s3a.bucket.tables.secret.key": "minio-test-key",
-    "fs.s3a.bucket.vault.encryption.algorithm": "SSE-KMS",
+    "fs.s3a.bucket.vault.encryption.algorithm": "CSE-KMS",
 }
 spark = SparkSession.builder.config(map=SETTINGS).getOrCreate()
 
@@ -32,5 +32,5 @@ def test_append(fault, kind):
 
 
 def test_nothing_is_written_without_its_encryption():
-    with pytest.raises(PySparkException, match=r"fs\.s3a\.encryption\.algorithm is not supported"):
+    with pytest.raises(PySparkException, match=r"fs\.s3a\.encryption\.algorithm can be"):
         spark.range(2).write.parquet("s3a://vault/t")

@@ -204,35 +204,6 @@ def test_no_rollback_to_a_field_of_another_type(t):
         t.sql(f"CALL lake.system.set_current_snapshot('default.t', {good})")
 
 
-@pytest.mark.parametrize("kind", ["parquet", "delta"])
-def test_another_default_file_system(kind, tmp_path):
-    spark = first_session.newSession()
-    spark.conf.set("spark.hadoop.fs.defaultFS", "s3a://bucket")
-    with refused("defaultFS"):
-        spark.range(1).write.save(f"{tmp_path}/t", kind)
-    with refused("defaultFS"):
-        spark.sparkContext.range(1).saveAsTextFile(f"{tmp_path}/t")
-    assert list(tmp_path.iterdir()) == []
-
-    spark.range(1).write.save(f"file://{tmp_path}/t", kind)
-    assert spark.read.load(f"file://{tmp_path}/t", kind).count() == 1
-
-
-def test_a_metastore(tmp_path):
-    spark = first_session.newSession()
-    spark.conf.set("hive.metastore.uris", "thrift://metastore.invalid")
-    with refused("hive.metastore.uris"):
-        spark.sql("CREATE TABLE t AS SELECT 1 AS n")
-
-    spark.range(1).createTempView("v")
-    assert spark.sql("SELECT abs(id) FROM v").count() == 1
-
-    for kind in ["parquet", "delta"]:
-        spark.range(2).write.save(f"{tmp_path}/{kind}", kind)
-        assert spark.sql(f"SELECT * FROM {kind}.`{tmp_path}/{kind}`").count() == 2
-    assert spark.sql(f"DELETE FROM delta.`{tmp_path}/delta` WHERE id = 0").first()[0] == 1
-
-
 @formats("delta")
 def test_a_replacement_that_would_delete_the_log(t):
     t.name = "replaced"

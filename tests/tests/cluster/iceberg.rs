@@ -185,7 +185,7 @@ fn what_is_not_supported_is_refused_by_name_and_changes_nothing() {
             "CREATE TABLE u (n INT) USING parquet PARTITIONED BY (bucket(2, n))",
             "USING iceberg",
         ),
-        (Format::Iceberg, "SET spark.sql.catalog.lake.type=hive; SELECT * FROM lake.db.t", "type hive"),
+        (Format::Iceberg, "SET spark.sql.catalog.lake.type=nessie; SELECT * FROM lake.db.t", "type nessie"),
         (
             Format::Iceberg,
             "CREATE TABLE lake.db.u (n INT); START TRANSACTION; DELETE FROM lake.db.t; INSERT INTO lake.db.u VALUES (1)",

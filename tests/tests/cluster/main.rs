@@ -24,6 +24,7 @@ mod flow;
 mod formats;
 mod functions;
 mod graphs;
+mod hadoop;
 mod heavy;
 mod iceberg;
 mod judge;

@@ -66,7 +66,9 @@ pub fn analyze(cx: &StatementContext<'_>, question: Analyze) -> Result<Answer, C
             Answer::IsStreaming(answers::IsStreaming { is_streaming })
         }
         Analyze::InputFiles(of) => {
-            let files = firesteel_spark_files::files_of(&cx.resolve(&read(of.plan)?)?.plan()?);
+            let plan = cx.resolve(&read(of.plan)?)?.plan()?;
+            let files =
+                cx.wait(firesteel_spark_files::scan::input_files(&cx.engine.context().state(), &plan))?;
             Answer::InputFiles(answers::InputFiles { files: files.map_err(|error| of_engine(&error))? })
         }
         Analyze::SparkVersion(_) => Answer::SparkVersion(answers::SparkVersion {

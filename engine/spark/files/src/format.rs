@@ -82,6 +82,8 @@ impl TableFormat for FileFormat {
             options: &table.options,
             columns: &fields(table.write_schema()?)?,
             arrangement: Default::default(),
+            check: None,
+            is_one_partition: false,
         };
         output.plan(&files(cx, &session(cx)), self.0).await.map_err(source_error)
     }

@@ -270,20 +270,23 @@ impl<'a> StatementContext<'a> {
         self.with_files(async |files| files.read(format, schema, &options, &paths).await)
     }
 
-    /// The [absolute](Self::absolute) path of data. It fails where Hadoop would take it for another file system's.
+    /// The [absolute](Self::absolute) path of data, or its URL on `fs.defaultFS`.
     pub fn data_path(&self, path: &str) -> Result<String, Condition> {
-        if !path.contains("://") && !path.starts_with("file:") {
-            self.check_hadoop("paths")?;
+        let settings = self.functions.conf.all();
+        if let Some(url) = hadoop::qualified(settings, path) {
+            return Ok(url);
         }
-        Ok(self.absolute(path))
-    }
+        if path.starts_with("hdfs:///") || path.starts_with("hdfs:/") && !path.contains("://") {
+            let message = format!(
+                "{path} names no NameNode; write hdfs://HOST:PORT/…, or set fs.defaultFS or HADOOP_CONF_DIR"
+            );
+            return Err(Condition::new("INVALID_LOCATION", "42K05", message));
+        }
 
-    /// Fails if one of Hadoop's or Hive's settings of this scope is unsupported.
-    pub(crate) fn check_hadoop(&self, scope: &str) -> Result<(), Condition> {
-        match hadoop::refusal(scope, self.functions.conf.all()) {
-            Some(message) => Err(Condition { message, ..Condition::unsupported("a setting of Hadoop") }),
-            None => Ok(()),
-        }
+        // The result may come here again.
+        let absolute = self.absolute(path);
+        let needs_scheme = absolute.starts_with('/') && hadoop::default_file_system(settings).is_some();
+        Ok(if needs_scheme { format!("file:{absolute}") } else { absolute })
     }
 
     /// The keys of stores are settings of the application, so it has to have begun.

@@ -3,7 +3,6 @@
 use crate::StatementContext;
 use crate::catalog::Table;
 use firesteel_common::hadoop::bare_name;
-use firesteel_sources::catalog::TableFiles;
 use firesteel_spark_sql::set_hive_format;
 use firesteel_spark_tree::{Condition, MetadataChange, Options, TableDefinition};
 
@@ -95,13 +94,27 @@ impl StatementContext<'_> {
             .map(|(_, value)| value.trim().to_lowercase())
     }
 
-    /// What Hadoop's settings say about reading a table of Hive's text.
-    pub fn hive_read_options(&self, files: &TableFiles) -> Options {
+    /// Whether Spark would read and write the table with Hive's classes, whose rules then hold.
+    pub fn is_left_to_hive(&self, table: &Table) -> bool {
+        let is_converted = |format: &str| {
+            self.functions.conf.flag(&format!("spark.sql.hive.convertMetastore{format}"), true)
+        };
+        match table.files().map(|files| files.format.as_str()) {
+            Some(TEXT) => true,
+            _ if !table.is_in_metastore() || !table.is_hive_serde() => false,
+            Some("parquet") => !is_converted("Parquet"),
+            Some("orc") => !is_converted("Orc"),
+            _ => true,
+        }
+    }
+
+    /// What Hadoop's settings say about reading such a table.
+    pub fn hive_read_options(&self, table: &Table) -> Options {
         let names = ["mapreduce.input.fileinputformat.input.dir.recursive", "mapred.input.dir.recursive"];
 
         // Partition discovery descends by itself.
-        let is_recursive = files.format == TEXT
-            && files.partition_by.is_empty()
+        let is_recursive = self.is_left_to_hive(table)
+            && (table.partition_by().is_empty() || table.registered_partitions().is_some())
             && self.hadoop_setting(&names).as_deref() == Some("true");
         Options::from_iter(is_recursive.then(|| ("recursivefilelookup".to_owned(), "true".to_owned())))
     }
@@ -126,6 +139,7 @@ impl StatementContext<'_> {
         {
             return Ok(());
         }
-        set_hive_format(new, if new.location.is_some() { "textfile" } else { "parquet" })
+        let is_shared = new.location.is_some() || self.qualify(&new.name)?.catalog.metastore().is_some();
+        set_hive_format(new, if is_shared { "textfile" } else { "parquet" })
     }
 }

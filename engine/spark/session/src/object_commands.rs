@@ -6,6 +6,7 @@ use crate::{Output, StatementContext};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use datafusion::object_store::path::Path;
 use datafusion::object_store::{Error, ObjectMeta, ObjectStore, ObjectStoreExt};
+use firesteel_sources::files::hdfs::{is_directory, is_hdfs};
 use firesteel_spark_files::place::{self, Address};
 use firesteel_spark_tree::{Condition, Options};
 use futures::{StreamExt, TryStreamExt, stream};
@@ -59,6 +60,9 @@ async fn run(store: &dyn ObjectStore, path: &Path, command: Command) -> Result<V
             if let Some(object) = head(store, path).await? {
                 return Ok(file_entry(&object));
             }
+            if is_hdfs(store) {
+                return Ok(is_directory(store, path).await.then(|| directory_entry(path)).into());
+            }
             return Ok(store.list(Some(path)).try_next().await?.map(|_| directory_entry(path)).into());
         }
         Command::List => {
@@ -71,7 +75,13 @@ async fn run(store: &dyn ObjectStore, path: &Path, command: Command) -> Result<V
             return Ok(BASE64_STANDARD.encode(store.get_range(path, range).await?).into());
         }
         Command::Write(content) => drop(store.put(path, content.into()).await?),
-        Command::Delete => delete(store, objects_at(store, path).await?).await?,
+        Command::Delete => {
+            delete(store, objects_at(store, path).await?).await?;
+            if is_directory(store, path).await {
+                store.delete(path).await?;
+            }
+        }
+        Command::Rename(target) if is_hdfs(store) => store.rename_if_not_exists(path, &target).await?,
         Command::Rename(target) => {
             // Nothing is deleted until all is copied.
             let objects = objects_at(store, path).await?;

@@ -1,12 +1,12 @@
 //! The entries of tables: how they are declared, emptied and dropped.
 
 use crate::catalog::{
-    Definition, HIVE_SERDE, Table, TableName, exists, no_table, not_a_view, of_catalog, record_clustering,
-    reserved, same_kind,
+    Definition, Table, TableName, exists, no_table, not_a_view, of_catalog, record_clustering, reserved,
+    same_kind,
 };
 use crate::connector::{Connector, unsupported_operation};
 use crate::context::StatementContext;
-use firesteel_sources::catalog::{TableFiles, TableKind, TableMetadata};
+use firesteel_sources::catalog::{HIVE_SERDE, TableFiles, TableKind, TableMetadata};
 use firesteel_sources::warehouse::normalized;
 use firesteel_spark_tree::{Condition, DataType, Field, Node, Options, TableDefinition};
 
@@ -113,7 +113,7 @@ impl StatementContext<'_> {
         name.catalog.validate(&table).map_err(of_catalog)?;
         match old.zip(old.and_then(Table::metadata)) {
             Some((_, old)) if new.replace => same_kind(old, &table)?,
-            Some((old, _)) if !repeats(old, &files, schema.as_deref()) => {
+            Some((old, _)) if old.is_in_metastore() || !repeats(old, &files, schema.as_deref()) => {
                 return Err(exists(&name.name, false));
             }
             Some(_) => {}
@@ -125,6 +125,7 @@ impl StatementContext<'_> {
                 None => self.in_catalog(name.catalog.new_location(&name.database, &name.name))?,
             };
         }
+        self.check_stored_location(&files.location)?;
         let schema = match schema {
             Some(schema) => schema,
             None if files.is_managed => {
@@ -219,7 +220,9 @@ impl StatementContext<'_> {
     /// up to 3.5.2, and later from the working directory.
     /// Scripts for PySpark 4 have had the working directory since the first release, and keep it.
     pub(crate) fn qualify_location(&self, new: &mut TableDefinition) -> Result<(), Condition> {
-        if !self.functions.conf.is_spark_3() || self.connectors().of_path(&new.name).is_some() {
+        if self.connectors().of_path(&new.name).is_some()
+            || !self.functions.conf.is_spark_3() && self.qualify(&new.name)?.catalog.metastore().is_none()
+        {
             return Ok(());
         }
 
@@ -293,6 +296,7 @@ impl StatementContext<'_> {
     /// Deletes the files of a managed table, or of one of its partitions.
     pub fn delete_rows(&self, table: &Table, partition: Option<&str>) -> Result<(), Condition> {
         self.check_no_transaction("deleting the files of a table")?;
+        table.check_supported()?;
         let Definition::Stored(catalog, metadata) = &table.definition else { return Ok(()) };
         self.in_catalog(catalog.truncate_table(metadata, partition))?;
         metadata.managed_location().map_or(Ok(()), |location| self.changed(location))
@@ -300,8 +304,10 @@ impl StatementContext<'_> {
 
     /// Forgets what is known of the files below a path.
     pub fn changed(&self, path: &str) -> Result<(), Condition> {
-        let address = firesteel_spark_files::address_of(&self.absolute(path))?;
-        self.session.cache().changed(&address);
+        // Lake tables name their local directories without a scheme, whatever `fs.defaultFS` is.
+        for path in std::collections::BTreeSet::from([self.absolute(path), self.data_path(path)?]) {
+            self.session.cache().changed(&firesteel_spark_files::address_of(&path)?);
+        }
         Ok(())
     }
 }

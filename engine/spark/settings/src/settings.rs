@@ -10,6 +10,7 @@ const PREFIX: &str = "spark.sql.";
 /// The settings below the name of an Iceberg, Paimon or JDBC catalog that are followed or change nothing. A dot at the end stands for more.
 const OF_CATALOGS: &str = "type catalog-impl metastore warehouse uri default-namespace defaultDatabase table-default. table-override. \
     token credential scope audience resource oauth2-server-uri prefix header. rest.auth.type rest.sigv4-enabled \
+    rest.signing-name rest.signing-region glue.endpoint glue.id hadoop.hive. clients \
     s3.endpoint s3.access-key-id s3.access-key s3.secret-access-key s3.secret-key s3.session-token s3.region client.region \
     io-impl s3.path-style-access s3.path.style.access cache-enabled cache. jdbc.schema-version token-refresh-enabled \
     url driver user password ssl sslmode sslrootcert sslcert sslkey numPartitions fetchsize batchsize preferTimestampNTZ queryTimeout \

@@ -17,13 +17,32 @@ impl Parser<'_> {
             p.items(|p| Ok((p.name()?.to_lowercase(), p.take("=").then(|| p.partition_text()).transpose()?)))
         })?;
         if let Statement::Query(query) = &mut asked
-            && let Node::Catalog { arguments, .. } = &mut query.node
+            && let Node::Catalog { command, arguments } = &mut query.node
         {
-            arguments.extend(
-                values.into_iter().filter_map(|(name, value)| Some((format!("partition.{name}"), value?))),
-            );
+            let deletes_rows =
+                matches!(command, CatalogCommand::DropPartition | CatalogCommand::TruncatePartition);
+            for (name, value) in values {
+                if value.is_none() && deletes_rows {
+                    return Err(Condition::new(
+                        "EMPTY_PARTITION_VALUE",
+                        "42601",
+                        format!("the partition column `{name}` needs a value"),
+                    ));
+                }
+                if value.and_then(|value| arguments.insert(format!("partition.{name}"), value)).is_some() {
+                    return Err(Condition::new(
+                        "DUPLICATE_KEY",
+                        "23505",
+                        format!("PARTITION names `{name}` twice"),
+                    ));
+                }
+            }
         }
         Ok(asked)
+    }
+
+    fn with_location(&mut self, asked: Statement) -> Result<Statement> {
+        Ok(if self.take("LOCATION") { with_argument(asked, "location", self.string()?) } else { asked })
     }
 
     fn partition_text(&mut self) -> Result<String> {
@@ -42,6 +61,12 @@ impl Parser<'_> {
         if self.take_all(&["RECOVER", "PARTITIONS"]) {
             return Ok(Some(question(CatalogCommand::RecoverPartitions, [table()])));
         }
+        if self.sees("PARTITION") && self.sees_at(1, "(") && self.sees_at(self.closes_at(1) + 2, "LOCATION") {
+            let moved = question(CatalogCommand::AddPartition, [table(), ("moves", Some("true".to_owned()))]);
+            let moved = self.of_partition(moved)?;
+            self.expect("SET")?;
+            return self.with_location(moved).map(Some);
+        }
         let is_added = self.sees("ADD");
         if !self.sees_any(&["ADD", "DROP"]) || !self.sees_any_at(1, &["PARTITION", "IF"]) {
             return Ok(None);
@@ -51,17 +76,28 @@ impl Parser<'_> {
         let mut statements = Vec::new();
         while self.sees("PARTITION") {
             let name = if is_added { CatalogCommand::AddPartition } else { CatalogCommand::DropPartition };
-            statements.push(
-                self.of_partition(question(name, [table(), ("if_exists", Some(is_lenient.to_string()))]))?,
-            );
-            if self.sees("LOCATION") {
-                return Err(self
-                    .unsupported("a partition with a LOCATION")
-                    .instead("a directory NAME=VALUE below the table's"));
-            }
+            let one =
+                self.of_partition(question(name, [table(), ("if_exists", Some(is_lenient.to_string()))]))?;
+            statements.push(if is_added { self.with_location(one)? } else { one });
             self.take(",");
         }
         self.take("PURGE");
-        if statements.is_empty() { Err(self.unexpected()) } else { Ok(Some(Statement::Several(statements))) }
+        if statements.is_empty() {
+            return Err(self.unexpected());
+        }
+
+        // A mistake in the last partition leaves the first as it is.
+        let checks =
+            statements.iter().skip(1).map(|one| with_argument(one.clone(), "only_checks", "true".to_owned()));
+        Ok(Some(Statement::Several(checks.chain(statements.clone()).collect())))
     }
+}
+
+fn with_argument(mut asked: Statement, name: &str, value: String) -> Statement {
+    if let Statement::Query(query) = &mut asked
+        && let Node::Catalog { arguments, .. } = &mut query.node
+    {
+        arguments.insert(name.to_owned(), value);
+    }
+    asked
 }

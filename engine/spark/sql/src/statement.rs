@@ -118,11 +118,14 @@ impl Parser<'_> {
                 self.take("MSCK");
                 self.expect_all(&["REPAIR", "TABLE"])?;
                 let table = self.identifier()?;
-                if self.sees_any(&["ADD", "DROP", "SYNC"]) {
-                    self.advance();
+                let mode = ["ADD", "DROP", "SYNC"].into_iter().find(|mode| self.take(mode));
+                if mode.is_some() {
                     self.expect("PARTITIONS")?;
                 }
-                Ok(question(CatalogCommand::RecoverPartitions, [("table", Some(written(&table)))]))
+                Ok(question(
+                    CatalogCommand::RecoverPartitions,
+                    [("table", Some(written(&table))), ("mode", mode.map(str::to_owned))],
+                ))
             }
             _ => Err(self.unexpected()),
         }

@@ -42,6 +42,10 @@ fn convert_table(cx: &StatementContext<'_>, name: &[String], table: &Table) -> R
             return Err(Condition::new("DELTA_CONVERT_NON_PARQUET_TABLE", "0AKDC", message));
         }
     };
+    if table.registered_partitions().is_some() {
+        return Err(Condition::unsupported("converting a table with registered partitions")
+            .instead("CREATE TABLE … AS SELECT"));
+    }
     let has_options = table.files().is_some_and(|files| files.options.keys().any(|key| key != "compression"));
     if has_options || table.schema.iter().any(|column| column.default_sql().is_some()) {
         return Err(Condition::unsupported("converting a table with options or defaults")

@@ -59,8 +59,7 @@ pub fn create_table_as(
     if old.is_some() && !new.replace && !cx.session.shared.declare(&table.full_name()) {
         return Err(exists(&name.name, false));
     }
-    let Some(TableFiles { format, mut options, location, partition_by, is_managed }) = table.files().cloned()
-    else {
+    let Some(TableFiles { format, mut options, location, is_managed, .. }) = table.files().cloned() else {
         return Ok(());
     };
     // Of two creators, only one can commit files to a new directory.
@@ -74,6 +73,7 @@ pub fn create_table_as(
     };
     if let Some(old) = old.as_ref().and_then(Table::metadata)
         && new.replace
+        && name.catalog.metastore().is_none()
         && firesteel_spark_files::is_built_in(&format)
     {
         cx.in_catalog(announce(name.catalog.as_ref(), old, &table))?;
@@ -85,7 +85,9 @@ pub fn create_table_as(
         mode = WriteMode::Overwrite;
     }
 
-    let request = WriteRequest::saved(input, mode, partition_by, options);
+    let declared = Table::stored(&name.catalog, table.clone())?;
+    let cx = &super::metastore::for_hive(cx, &declared, &mut options);
+    let request = WriteRequest::saved(input, mode, declared.directory_columns(), options);
     let written = FileConnector.save(cx, &format, Some(&location), request);
     let outcome = match written {
         // Another creator was faster, or the table was declared again with files that are still there.
@@ -103,6 +105,14 @@ pub fn create_table_as(
             }
         }),
     };
+    if outcome.is_ok()
+        && name.catalog.metastore().is_some()
+        && let Some(created) = cx.load(&name)?
+    {
+        cx.recover_partitions(&created, true, false)
+            .map_err(|error| super::metastore::unregistered(&created, error))?;
+    }
+
     outcome.or_else(|error| {
         if new.if_not_exists && error.name == "TABLE_OR_VIEW_ALREADY_EXISTS" { Ok(()) } else { Err(error) }
     })

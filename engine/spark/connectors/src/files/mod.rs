@@ -2,13 +2,17 @@
 
 mod create;
 mod file_log;
+mod metastore;
 mod scan;
 mod stream_sink;
 mod stream_source;
 mod write;
 
 use crate::write_options::{check_no_transforms, required_path};
+use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::logical_expr::LogicalPlan;
+use firesteel_hive::MetastoreCatalog;
+use firesteel_sources::catalog::{Catalog, Properties};
 use firesteel_spark_files::{files_of, is_built_in};
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::StatementContext;
@@ -20,6 +24,7 @@ use firesteel_spark_session::connector::{
 use firesteel_spark_tree::{Condition, Options, SaveMode, TableChange, TableDefinition};
 use firesteel_state::OutputMode;
 use firesteel_stream::Timeline;
+use std::sync::Arc;
 
 pub struct FileConnector;
 
@@ -49,7 +54,13 @@ impl Connector for FileConnector {
     ) -> Result<(), Condition> {
         cx.check_format(format)?;
         let path = cx.data_path(required_path(path)?)?;
-        write::write_files(cx, &cx.resolve(&request.input)?, format, &path, &request, Vec::new())
+        write::write_files(
+            cx,
+            &cx.resolve(&request.input)?,
+            format,
+            write::Destination::directory(&path),
+            &request,
+        )
     }
 
     fn create(
@@ -69,6 +80,10 @@ impl Connector for FileConnector {
 
     fn open(&self, table: Table) -> Box<dyn SparkTable> {
         Box::new(FileTable(table))
+    }
+
+    fn catalogs(&self, settings: &Properties, runtime: &Arc<RuntimeEnv>) -> Vec<Arc<dyn Catalog>> {
+        Vec::from_iter(MetastoreCatalog::of_session(settings, runtime).map(|catalog| Arc::new(catalog) as _))
     }
 
     fn scanned_addresses(&self, plan: &LogicalPlan) -> datafusion::error::Result<Vec<String>> {
@@ -104,6 +119,15 @@ impl Connector for FileConnector {
         _: &str,
         timeline: &Timeline,
     ) -> Result<Box<dyn Sink>, Condition> {
+        if let Some(name) = &request.table
+            && let Some(table) = cx.find_stored(name)?
+        {
+            metastore::check_writable(&table)?;
+            if table.is_in_metastore() && table.is_hive_serde() {
+                return Err(Condition::unsupported("a stream into a metastore's table that is STORED AS")
+                    .instead("foreachBatch with insertInto"));
+            }
+        }
         Ok(Box::new(stream_sink::FileSink::open(cx, request, timeline)?))
     }
 }

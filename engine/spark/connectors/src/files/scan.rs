@@ -1,10 +1,13 @@
 //! The rows of a table of plain files.
 
 use firesteel_sources::replacement::is_of_another_definition;
+use firesteel_spark_files::place::{self, Address};
+use firesteel_spark_files::scan::read_partitions;
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::catalog::{Names, Table, local, not_a_table};
 use firesteel_spark_session::errors::of_engine;
 use firesteel_spark_session::tables::stored;
+use firesteel_spark_settings::Direction;
 use firesteel_spark_tree::{Condition, DataType, Field, Node, Options};
 
 pub fn scan_table(names: &Names<'_>, table: &Table, options: &Options) -> Result<Rows, Condition> {
@@ -12,15 +15,27 @@ pub fn scan_table(names: &Names<'_>, table: &Table, options: &Options) -> Result
         table.metadata().zip(table.files()).ok_or_else(|| not_a_table(&table.name, "a scan", "its query"))?;
     let options = names
         .cx
-        .hive_read_options(files)
+        .hive_read_options(table)
         .into_iter()
         .chain(files.options.clone())
         .chain(options.clone())
         .collect();
     let declared = stored(&table.schema, &[]);
-    let schema = DataType::Struct(declared.iter().cloned().map(Field::with_lengths_in_metadata).collect());
+    let fields: Vec<_> = declared.iter().cloned().map(Field::with_lengths_in_metadata).collect();
+    let schema = DataType::Struct(fields.clone());
     let paths = std::slice::from_ref(&files.location);
-    let rows = match names.cx.read(Some(&files.format), Some(&schema), &options, paths) {
+    let scan = if table.registered_partitions().is_some() && !has_stream_log(names, table)? {
+        let catalog = table.stored_name()?.catalog;
+        names.cx.check_files(Direction::Read, Some(&files.format), &options)?;
+        names.cx.with_files(async |files| read_partitions(&files, catalog, metadata, &fields, &options).await)
+    } else {
+        // A store that cannot be opened must not look like a table without files.
+        names.cx.check_store(&files.location)?;
+        names.cx.with_files(async |own| own.location(&files.location))?;
+        names.cx.read(Some(&files.format), Some(&schema), &options, paths)
+    };
+
+    let rows = match scan {
         Ok(mut scan) if scan.has_files => {
             let paths = firesteel_spark_files::files_of(&scan.plan).map_err(|error| of_engine(&error))?;
             if paths.iter().any(|path| is_of_another_definition(metadata, path)) {
@@ -43,6 +58,12 @@ pub fn scan_table(names: &Names<'_>, table: &Table, options: &Options) -> Result
         _ => local(None, Some(&schema))?,
     };
     rows.padded(&declared, names, &names.cx.functions)
+}
+
+/// A streaming sink registers no partition: its log says which files count.
+fn has_stream_log(names: &Names<'_>, table: &Table) -> Result<bool, Condition> {
+    let log = Address::parse(&format!("{}/_spark_metadata", table.location()))?;
+    Ok(!table.is_hive_serde() && names.cx.with_files(async |files| place::exists(files.state, &log).await)?)
 }
 
 fn half_replaced(table: &str) -> Condition {

@@ -56,7 +56,9 @@ pub fn define(
             .raised_as("java.lang.IllegalArgumentException"));
     }
     let mut options = options.0;
-    options.entry("basepath".to_owned()).and_modify(|base| *base = cx.absolute(base));
+    if let Some(base) = options.get_mut("basepath") {
+        *base = cx.data_path(base)?;
+    }
     cx.check_files(Direction::Read, Some(&format), &options)?;
     let may_be_missing = is_table || path.contains(['*', '?', '[', '{']);
     let schema =

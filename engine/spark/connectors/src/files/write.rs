@@ -1,8 +1,10 @@
 //! Rows that become plain files.
 
+use super::metastore;
 use firesteel_sources::SaveMode as DirectoryMode;
 use firesteel_sources::catalog::TableFiles;
 use firesteel_sources::files::hive::NULL_NAME;
+use firesteel_sources::write::CommitCheck;
 use firesteel_spark_files::FileWrite;
 use firesteel_spark_plans::{Assignment, Resolved};
 use firesteel_spark_session::catalog::{Names, Table, column_index, not_a_table, partition_column};
@@ -12,17 +14,32 @@ use firesteel_spark_session::{Query, StatementContext};
 use firesteel_spark_settings::Direction;
 use firesteel_spark_tree::{Condition, Expression, Field, Literal};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-/// `input` stands for that of the request. `replaced` has the values of the partitions that an overwrite is
-/// limited to, as the names of directories have them.
+pub struct Destination<'a> {
+    pub path: &'a str,
+    /// The values of the partitions that an overwrite is limited to, as the names of directories have them.
+    pub replaced: Vec<(String, String)>,
+    /// See [`FileWrite`] for these two.
+    pub check: Option<Arc<dyn CommitCheck>>,
+    pub is_one_partition: bool,
+}
+
+impl<'a> Destination<'a> {
+    pub fn directory(path: &'a str) -> Self {
+        Self { path, replaced: Vec::new(), check: None, is_one_partition: false }
+    }
+}
+
+/// `input` stands for that of the request.
 pub fn write_files(
     cx: &StatementContext<'_>,
     input: &Resolved,
     format: &str,
-    path: &str,
+    destination: Destination<'_>,
     request: &WriteRequest,
-    replaced: Vec<(String, String)>,
 ) -> Result<(), Condition> {
+    let Destination { path, replaced, check, is_one_partition } = destination;
     let WriteRequest { partition_by, options, .. } = request;
     cx.check_no_transaction("a write of plain files")?;
     cx.check_files(Direction::Write, Some(format), options)?;
@@ -31,6 +48,7 @@ pub fn write_files(
         WriteMode::ErrorIfExists => DirectoryMode::ErrorIfExists,
         WriteMode::Ignore => DirectoryMode::Ignore,
         WriteMode::Append => DirectoryMode::Append,
+        _ if is_one_partition => DirectoryMode::Overwrite,
         // With a value for each partition column Spark overwrites statically, also without rows.
         WriteMode::OverwritePartitions { .. } if replaced.len() < partition_by.len() => {
             DirectoryMode::OverwritePartitions
@@ -47,7 +65,16 @@ pub fn write_files(
     };
     let in_order = firesteel_spark_plans::is_small(&plan, &cx.functions.conf);
     let options = &cx.hive_write_options(format).into_iter().chain(options.clone()).collect();
-    let write = FileWrite { path, mode: &mode, partition_by, options, columns: &input.fields(), arrangement };
+    let write = FileWrite {
+        path,
+        mode: &mode,
+        partition_by,
+        options,
+        columns: &input.fields(),
+        arrangement,
+        check,
+        is_one_partition,
+    };
 
     let Some(plan) = cx.with_files(async |files| files.write(format, plan, write).await)? else {
         // The write is ignored, so caches hold.
@@ -58,7 +85,7 @@ pub fn write_files(
 }
 
 pub fn insert(cx: &StatementContext<'_>, table: &Table, mut request: WriteRequest) -> Result<(), Condition> {
-    let TableFiles { format, location, partition_by, options, .. } =
+    let TableFiles { format, location, options, .. } =
         table.files().ok_or_else(|| not_a_table(&table.name, "INSERT", "the table that it reads"))?;
     // Unlike `INSERT … BY NAME`, `saveAsTable` fills in no defaults.
     if request.columns == ColumnMatch::Saved {
@@ -85,10 +112,18 @@ pub fn insert(cx: &StatementContext<'_>, table: &Table, mut request: WriteReques
     };
     let input = input.assigned(assignment, &Names::of(cx), &cx.functions)?;
 
-    request.partition_by.clone_from(partition_by);
+    request.partition_by = table.directory_columns();
     request.options.extend(options.clone());
-    write_files(cx, &input, format, location, &request, replaced)
-        .map_err(|error| overflow_of_column(error, &columns, &casts))?;
+    let cx = &metastore::for_hive(cx, table, &mut request.options);
+    let write = |destination: Destination<'_>| write_files(cx, &input, format, destination, &request);
+    metastore::insert(
+        cx,
+        table,
+        &request,
+        Destination { replaced, ..Destination::directory(location) },
+        write,
+    )
+    .map_err(|error| overflow_of_column(error, &columns, &casts))?;
 
     if cx.load(&table.stored_name()?)?.is_none_or(|now| now.location() != location) {
         let message = format!(

@@ -135,7 +135,10 @@ impl Connector for LakeConnector {
 
         let mut entry = entry(open.table.as_ref(), self.name(), path, Options::new());
         if let TableKind::Table(files) = &mut entry.kind {
-            files.location = open.table.name().to_owned();
+            let has_other_default =
+                firesteel_common::hadoop::default_file_system(cx.functions.conf.all()).is_some();
+            files.location =
+                if has_other_default { cx.location(path)? } else { open.table.name().to_owned() };
             files.is_managed = false;
         }
         Table::stored(&cx.catalog(Some(DEFAULT_CATALOG))?, entry).map(Some)
@@ -150,7 +153,7 @@ impl Connector for LakeConnector {
     }
 
     fn load_table(&self, cx: &StatementContext<'_>, name: &TableName) -> Result<Option<Table>, Condition> {
-        let Some(catalog) = lake_catalog(cx, name.catalog.name())? else { return Ok(None) };
+        let Some(catalog) = lake_catalog(cx, self.format, name)? else { return Ok(None) };
         let Some(open) = find_by_name(cx, self.format, catalog.as_ref(), &name.database, &name.name)? else {
             return Ok(None);
         };
@@ -321,7 +324,7 @@ impl SparkTable for LakeEntry {
 
     fn rename(&self, cx: &StatementContext<'_>, to: &[String]) -> Result<(), Condition> {
         let from = self.entry.stored_name()?;
-        let Some(catalog) = lake_catalog(cx, from.catalog.name())? else {
+        let Some(catalog) = lake_catalog(cx, self.format, &from)? else {
             // The warehouse would move its directory.
             if self.format.rules().has_absolute_paths
                 && self.entry.files().is_some_and(|files| files.is_managed)
@@ -351,7 +354,7 @@ impl SparkTable for LakeEntry {
 
     fn drop_table(&self, cx: &StatementContext<'_>, purge: bool) -> Result<(), Condition> {
         let name = self.entry.stored_name()?;
-        let Some(catalog) = lake_catalog(cx, name.catalog.name())? else { return cx.drop_entry(&self.entry) };
+        let Some(catalog) = lake_catalog(cx, self.format, &name)? else { return cx.drop_entry(&self.entry) };
 
         cx.wait(catalog.drop_table(&name.database, &name.name, purge))??;
         OpenTables::of(cx).all().clear();

@@ -73,7 +73,7 @@ fn creation(
 ) -> Result<(Option<LakeWrite>, Option<TableMetadata>), Condition> {
     let begin = |table| begin_lake(cx, OpenTable::new(format, table), "CREATE").map(Some);
     if let Some(name) = name
-        && let Some(catalog) = lake_catalog(cx, name.catalog.name())?
+        && let Some(catalog) = lake_catalog(cx, format, name)?
     {
         let settings = catalog_properties(cx.functions.conf.all(), catalog.name());
         let below = |prefix: &'static str| {

@@ -26,7 +26,7 @@ use firesteel_sources::catalog::DEFAULT_CATALOG;
 use firesteel_spark_files::Scan;
 use firesteel_spark_lakes::lake::{self, OpenTable, SparkFormat, catalog_format, lake_io};
 use firesteel_spark_session::StatementContext;
-use firesteel_spark_session::catalog::{Definition, Names, Table};
+use firesteel_spark_session::catalog::{Definition, Names, Table, TableName};
 use firesteel_spark_session::constants::text_of;
 use firesteel_spark_settings::{Direction, FormatOption};
 use firesteel_spark_tree::{Condition, DataType, Options, TIMESTAMP_EXPRESSION};
@@ -74,15 +74,22 @@ pub fn with_timestamp(cx: &StatementContext<'_>, options: &Options) -> Result<Op
     Ok(options)
 }
 
-/// `None` if the catalog of this name is no lake catalog.
+/// The catalog that commits for this table; `None` if the table is known by its directory.
 pub fn lake_catalog(
     cx: &StatementContext<'_>,
-    name: &str,
+    format: &dyn SparkFormat,
+    table: &TableName,
 ) -> Result<Option<Arc<dyn LakeCatalog>>, Condition> {
-    if name == DEFAULT_CATALOG {
-        return Ok(None);
+    let settings = cx.functions.conf.all();
+    let runtime = || cx.begun_engine().map(|engine| engine.context().runtime_env());
+    if table.catalog.name() != DEFAULT_CATALOG {
+        return lake::catalog(settings, table.catalog.name(), &runtime()?).transpose();
     }
-    lake::catalog(cx.functions.conf.all(), name, &cx.begun_engine()?.context().runtime_env()).transpose()
+
+    let is_in_metastore = table.catalog.metastore().is_some()
+        && format.name() == firesteel_iceberg::FORMAT
+        && !table.name.contains('/');
+    is_in_metastore.then(|| lake::open_catalog(format, settings, DEFAULT_CATALOG, &runtime()?)).transpose()
 }
 
 /// The table as this statement has first seen it; `None` if there is none.
@@ -134,12 +141,12 @@ pub fn find_by_path(
 
 /// `None` unless its format is one with catalogs.
 pub fn lake_table(cx: &StatementContext<'_>, table: &Table) -> Result<Option<OpenTable>, Condition> {
-    let (Some(format), Some(files), Definition::Stored(catalog, entry)) =
+    let (Some(format), Some(files), Definition::Stored(_, entry)) =
         (table.files().and_then(|files| catalog_format(&files.format)), table.files(), &table.definition)
     else {
         return Ok(None);
     };
-    let found = match lake_catalog(cx, catalog.name())? {
+    let found = match lake_catalog(cx, format, &table.stored_name()?)? {
         Some(catalog) => find_by_name(cx, format, catalog.as_ref(), &entry.database, &entry.name)?,
         None => find_by_path(cx, format, &files.location)?,
     };

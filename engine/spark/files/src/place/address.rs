@@ -56,6 +56,7 @@ pub fn path(names: &[String]) -> Result<Path, Condition> {
 }
 
 fn names(path: &str) -> Vec<String> {
+    let path = firesteel_sources::warehouse::normalized(&format!("/{path}"));
     path.split('/').filter(|name| !name.is_empty()).map(str::to_owned).collect()
 }
 

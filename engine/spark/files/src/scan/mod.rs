@@ -1,5 +1,6 @@
 //! From what the user says of files to a plan that reads them.
 
+mod catalog_partitions;
 mod field_ids;
 mod file_index;
 mod keys;
@@ -10,6 +11,7 @@ mod schemas;
 mod table;
 mod views;
 
+pub use catalog_partitions::read_partitions;
 pub use field_ids::{by_ids, field_id};
 pub use file_index::{FILE_NUMBER, FileIndex, FileStatistics, ScanFilters};
 pub use keys::KeysAsViews;
@@ -23,6 +25,7 @@ use crate::records::RecordOptions;
 use crate::text::{self, Format, TextReadOptions};
 use crate::typed::{self, Typed};
 use crate::{csv, excel, infer, instants, json, options};
+use catalog_partitions::CatalogPartitions;
 use datafusion::datasource::provider_as_source;
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, col};
@@ -32,7 +35,7 @@ use firesteel_spark_tree::{Condition, DataType, Field, Options};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use std::sync::Arc;
-pub use table::{Content, FILE, FILE_FIELDS, FilesTable, files_of};
+pub use table::{Content, FILE, FILE_FIELDS, FilesTable, files_of, input_files};
 
 /// Rows of files.
 #[derive(Debug, Clone)]
@@ -181,7 +184,6 @@ pub async fn read_found(
     options: &Options,
     found: Found,
 ) -> Result<Scan, Condition> {
-    let cannot_infer = || cannot_infer(kind);
     let has_no_columns = match kind {
         Kind::Text => false,
         Kind::Records(RecordFormat::HiveText) => true,
@@ -191,33 +193,12 @@ pub async fn read_found(
         _ => found.files.is_empty(),
     };
     if has_no_columns && schema.is_none() {
-        return Err(cannot_infer());
+        return Err(cannot_infer(kind));
     }
     let found = Arc::new(found);
     let reader = Reader { files, options, found: &found };
-    let (content, columns) = match kind {
-        Kind::Parquet => reader.parquet(schema).await?.ok_or_else(cannot_infer)?,
-        Kind::Typed(format) => {
-            let options = typed::Options::of(kind, files, options)?;
-            let columns = reader.typed(format, schema, &options).await?.ok_or_else(cannot_infer)?;
-            (Content::Text(Format::Typed(format, options)), columns)
-        }
-        Kind::Csv => reader.csv(schema).await?,
-        Kind::Json => reader.json(schema).await?,
-        Kind::Excel => reader.excel(schema).await?,
-        Kind::Records(format) => reader.records(format, schema).await?,
-        Kind::Text => {
-            let value = Field {
-                name: "value".to_owned(),
-                data_type: DataType::String,
-                nullable: true,
-                metadata: None,
-            };
-            let columns = schema.map_or_else(|| vec![value], <[Field]>::to_vec);
-            (Content::Text(Format::Text(TextReadOptions::of(options, files)?)), columns)
-        }
-    };
-    reader.scan(content, columns, schema.is_some())
+    let (content, columns) = reader.content(kind, schema).await?;
+    reader.scan(content, columns, schema.is_some(), None)
 }
 
 struct Reader<'a> {
@@ -227,6 +208,38 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
+    /// How the files are read, and their columns.
+    async fn content(
+        &self,
+        kind: Kind,
+        schema: Option<&[Field]>,
+    ) -> Result<(Content, Vec<Field>), Condition> {
+        let Self { files, options, .. } = *self;
+        let cannot_infer = || cannot_infer(kind);
+        Ok(match kind {
+            Kind::Parquet => self.parquet(schema).await?.ok_or_else(cannot_infer)?,
+            Kind::Typed(format) => {
+                let options = typed::Options::of(kind, files, options)?;
+                let columns = self.typed(format, schema, &options).await?.ok_or_else(cannot_infer)?;
+                (Content::Text(Format::Typed(format, options)), columns)
+            }
+            Kind::Csv => self.csv(schema).await?,
+            Kind::Json => self.json(schema).await?,
+            Kind::Excel => self.excel(schema).await?,
+            Kind::Records(format) => self.records(format, schema).await?,
+            Kind::Text => {
+                let value = Field {
+                    name: "value".to_owned(),
+                    data_type: DataType::String,
+                    nullable: true,
+                    metadata: None,
+                };
+                let columns = schema.map_or_else(|| vec![value], <[Field]>::to_vec);
+                (Content::Text(Format::Text(TextReadOptions::of(options, files)?)), columns)
+            }
+        })
+    }
+
     /// `None` if all files are ignored.
     async fn parquet(&self, schema: Option<&[Field]>) -> Result<Option<(Content, Vec<Field>)>, Condition> {
         let (files, mut options) = (self.files, typed::Options::of(Kind::Parquet, self.files, self.options)?);
@@ -394,7 +407,13 @@ impl Reader<'_> {
     }
 
     /// Columns of files come first, then those of directories, unless a file has one of the same name.
-    fn scan(&self, content: Content, columns: Vec<Field>, is_declared: bool) -> Result<Scan, Condition> {
+    fn scan(
+        &self,
+        content: Content,
+        columns: Vec<Field>,
+        is_declared: bool,
+        unlisted: Option<CatalogPartitions>,
+    ) -> Result<Scan, Condition> {
         let partitions = &self.found.partition_columns;
         let same = |one: &Field, other: &Field| match self.files.session.case_sensitive {
             true => one.name == other.name,
@@ -424,13 +443,16 @@ impl Reader<'_> {
             }
             _ => columns.iter().filter(is_in_files).cloned().collect(),
         };
-        let table = FilesTable::new(
+        let mut table = FilesTable::new(
             Arc::clone(self.found),
             content,
             schemas::arrow(&file_columns),
             partitions.clone(),
             &self.files.session.conf,
         );
+        let has_files = unlisted.is_some() || !self.found.files.is_empty();
+        table.unlisted = unlisted.map(Arc::new);
+
         let plan =
             LogicalPlanBuilder::scan("files", provider_as_source(Arc::new(table)), None).map_err(failed)?;
         let column = |name: &str| col(datafusion::common::Column::new(Some("files"), name));
@@ -443,7 +465,7 @@ impl Reader<'_> {
             with_files: with(Some(table::FILE))?,
             schema,
             partition_by: partitions.iter().map(|column| column.name.clone()).collect(),
-            has_files: !self.found.files.is_empty(),
+            has_files,
         })
     }
 }

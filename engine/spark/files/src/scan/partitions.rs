@@ -84,13 +84,23 @@ pub struct FixedSplits {
     found: Arc<Found>,
     content: Content,
     packing: Packing,
+    /// The number of the first partition. Those before it are of other scans of the table.
+    first: u64,
     /// Of all files, which are sorted by their paths as one task reads them.
     all: OnceLock<(Vec<ObjectMeta>, Vec<Split>)>,
 }
 
 impl FixedSplits {
     pub fn new(found: Arc<Found>, content: Content, conf: &SqlConf) -> Self {
-        Self { found, content, packing: Packing::of(conf), all: OnceLock::new() }
+        Self { found, content, packing: Packing::of(conf), first: 0, all: OnceLock::new() }
+    }
+
+    /// Numbers its partitions behind those of `other`.
+    pub fn behind(self, other: Option<&Self>) -> Self {
+        Self {
+            first: other.map_or(0, |other| other.first + (other.largest()[1] >> ROW_BITS) as u64 + 1),
+            ..self
+        }
     }
 
     fn of(&self, mut files: Vec<ObjectMeta>, packing: Packing) -> (Vec<ObjectMeta>, Vec<Split>) {
@@ -136,7 +146,7 @@ impl FixedSplits {
         let width = config.file_source().table_schema().table_schema().fields().len();
         let split = |split: &Split| -> Option<PartitionedFile> {
             let mut file = (*read.get(&files[split.file].location)?).clone();
-            let partition = (split.partition << ROW_BITS) as i64;
+            let partition = ((self.first + split.partition) << ROW_BITS) as i64;
             file.partition_values.iter_mut().rev().take(2).for_each(|value| *value = partition.into());
             file.statistics =
                 file.statistics.map(|known| Arc::new(without_partitions(known.as_ref().clone(), width)));

@@ -1,5 +1,6 @@
 //! Files as a table of DataFusion's. They were listed before: what a plan says of its columns is of the same files.
 
+use super::catalog_partitions::CatalogPartitions;
 use super::partitions::FixedSplits;
 use super::{FileIndex, parquet, views};
 use crate::place::Found;
@@ -27,8 +28,10 @@ use datafusion::logical_expr::{LogicalPlan, TableScan};
 use datafusion::object_store::ObjectMeta;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::empty::EmptyExec;
+use datafusion::physical_plan::union::UnionExec;
 use datafusion::scalar::ScalarValue;
 use firesteel_macros::outline_futures;
+use firesteel_operators::ROW_BITS;
 use firesteel_operators::{PARTITION_COLUMN, SPLIT_COLUMN};
 use firesteel_sources::file_counts::{self, ScannedFiles};
 use firesteel_spark_functions::arrow_type;
@@ -44,6 +47,9 @@ const HIDDEN: usize = 3;
 /// Opening a file counts as reading so much.
 const OPENING_BYTES: usize = 16 << 10;
 
+/// More than the splits of any table whose files are not listed yet.
+const SPLITS_MAX: i64 = 1 << 24;
+
 pub static FILE_FIELDS: LazyLock<Fields> = LazyLock::new(|| {
     let fields = [
         ("file_path", DataType::Utf8),
@@ -56,19 +62,37 @@ pub static FILE_FIELDS: LazyLock<Fields> = LazyLock::new(|| {
     fields.into_iter().map(|(name, data_type)| ArrowField::new(name, data_type, true)).collect()
 });
 
-/// The addresses of the files that a plan reads, each once.
-pub fn files_of(plan: &LogicalPlan) -> Result<Vec<String>> {
-    let mut files = std::collections::BTreeSet::new();
+fn tables_of(plan: &LogicalPlan) -> Result<Vec<FilesTable>> {
+    let mut tables = Vec::new();
     plan.apply_with_subqueries(|node| {
-        if let LogicalPlan::TableScan(scan) = node
-            && let Some(table) = (source_as_provider(&scan.source)?.as_ref() as &dyn std::any::Any)
-                .downcast_ref::<FilesTable>()
-        {
-            files.extend(table.found.files.iter().map(|(file, _)| table.address(file)));
+        if let LogicalPlan::TableScan(scan) = node {
+            let table = source_as_provider(&scan.source)?;
+            tables.extend((table.as_ref() as &dyn std::any::Any).downcast_ref::<FilesTable>().cloned());
         }
         Ok(TreeNodeRecursion::Continue)
     })?;
-    Ok(files.into_iter().collect())
+    Ok(tables)
+}
+
+fn addresses(tables: &[FilesTable]) -> Vec<String> {
+    let all = tables.iter().flat_map(|table| table.found.files.iter().map(|(file, _)| table.address(file)));
+    all.collect::<std::collections::BTreeSet<_>>().into_iter().collect()
+}
+
+/// The addresses of the files that a plan reads, each once. A table with registered partitions has only its directory.
+pub fn files_of(plan: &LogicalPlan) -> Result<Vec<String>> {
+    let tables = tables_of(plan)?;
+    let directories = tables.iter().filter_map(|table| Some(table.unlisted.as_ref()?.directory.clone()));
+    Ok(addresses(&tables).into_iter().chain(directories).collect())
+}
+
+/// As [`files_of`], with the files of all registered partitions.
+pub async fn input_files(session: &dyn Session, plan: &LogicalPlan) -> Result<Vec<String>> {
+    let mut tables = Vec::new();
+    for table in tables_of(plan)? {
+        tables.extend(table.listed(session, &[]).await?);
+    }
+    Ok(addresses(&tables))
 }
 
 /// The same scan with a column of its Parquet files read as another type; `None` for any other column.
@@ -94,6 +118,9 @@ pub(super) fn retyped_scan(scan: &TableScan, name: &str, data_type: &DataType) -
     }))
 }
 
+/// With the values of the partition columns.
+pub(super) type WithValues<T> = (T, Arc<Vec<ScalarValue>>);
+
 #[derive(Debug, Clone)]
 pub enum Content {
     Parquet(crate::typed::Options),
@@ -108,6 +135,8 @@ pub struct FilesTable {
     pub(super) table: TableSchema,
     splits: Arc<FixedSplits>,
     index: Option<Arc<FileIndex>>,
+    /// With these, `found` has no files: a scan lists those of the partitions that it reads.
+    pub(super) unlisted: Option<Arc<CatalogPartitions>>,
 }
 
 impl FilesTable {
@@ -127,7 +156,7 @@ impl FilesTable {
         let partitions: Vec<FieldRef> = partitions.iter().map(field).chain([file]).chain(numbers).collect();
         let table = TableSchema::builder(columns).with_table_partition_cols(partitions).build();
         let splits = Arc::new(FixedSplits::new(Arc::clone(&found), content.clone(), conf));
-        Self { found, content, table, splits, index: None }
+        Self { found, content, table, splits, index: None, unlisted: None }
     }
 
     pub fn with_index(self, index: FileIndex) -> Self {
@@ -185,21 +214,41 @@ impl FilesTable {
 
     /// The files that may have rows for these filters.
     pub fn files(&self, session: &dyn Session, filters: &[Expr]) -> Result<Vec<PartitionedFile>> {
-        let mut files = self.of_partitions(session, filters)?;
+        let file = |(file, values): &WithValues<ObjectMeta>| {
+            PartitionedFile::new_from_meta(file.clone()).with_partition_values(values.as_ref().clone())
+        };
+        let mut files =
+            self.of_partitions(session, filters, &self.found.files)?.into_iter().map(file).collect();
         if let Some(index) = &self.index {
             index.prune(session, self.table.file_schema(), filters, &mut files);
         }
         Ok(files)
     }
 
-    /// The files in whose directories all these filters hold.
-    fn of_partitions(&self, session: &dyn Session, filters: &[Expr]) -> Result<Vec<PartitionedFile>> {
+    /// A table for each store and format of the partitions in which the filters hold.
+    async fn listed(&self, session: &dyn Session, filters: &[Expr]) -> Result<Vec<Self>> {
+        let Some(unlisted) = &self.unlisted else { return Ok(vec![self.clone()]) };
+        let all = unlisted.all().await?;
+        let wanted = self.of_partitions(session, filters, &all)?;
+
+        let mut tables: Vec<Self> = Vec::new();
+        for (found, content) in unlisted.list(session, wanted, &self.content).await? {
+            let splits = FixedSplits::new(Arc::clone(&found), content.clone(), unlisted.conf());
+            let splits = Arc::new(splits.behind(tables.last().map(|last| last.splits.as_ref())));
+            tables.push(Self { found, content, splits, unlisted: None, ..self.clone() });
+        }
+        Ok(tables)
+    }
+
+    /// The files or partitions for whose values all these filters hold.
+    fn of_partitions<'a, T>(
+        &self,
+        session: &dyn Session,
+        filters: &[Expr],
+        files: &'a [WithValues<T>],
+    ) -> Result<Vec<&'a WithValues<T>>> {
         let filters = filters.iter().filter(|filter| self.is_decided(filter)).cloned();
-        let files = self.found.files.iter();
-        let file = |(file, values): &(_, Arc<Vec<ScalarValue>>)| {
-            PartitionedFile::new_from_meta(Clone::clone(file)).with_partition_values(values.as_ref().clone())
-        };
-        let Some(filter) = conjunction(filters) else { return Ok(files.map(file).collect()) };
+        let Some(filter) = conjunction(filters) else { return Ok(files.iter().collect()) };
         let schema = Schema::new(self.directories().to_vec());
         let known = DFSchema::try_from(schema.clone())?;
         // Names are qualified by whoever asks.
@@ -227,7 +276,7 @@ impl FilesTable {
             };
             last = Some((&entry.1, holds));
             if holds {
-                kept.push(file(entry));
+                kept.push(entry);
             }
         }
         Ok(kept)
@@ -248,6 +297,12 @@ impl TableProvider for FilesTable {
     fn statistics(&self) -> Option<Statistics> {
         let bytes = self.found.files.iter().map(|(file, _)| file.size as usize + OPENING_BYTES).sum();
         let mut statistics = Statistics::new_unknown(&self.schema());
+        if self.unlisted.is_some() {
+            statistics.column_statistics.last_mut()?.max_value =
+                Precision::Inexact((SPLITS_MAX << ROW_BITS).into());
+            return Some(statistics);
+        }
+
         for (column, last) in
             statistics.column_statistics.iter_mut().rev().zip(self.splits.largest().into_iter().rev())
         {
@@ -280,6 +335,16 @@ impl TableProvider for FilesTable {
         filters: &[Expr],
         limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
+        if self.unlisted.is_some() {
+            let mut scans = Vec::new();
+            for table in self.listed(session, filters).await? {
+                scans.push(table.scan(session, projection, filters, limit).await?);
+            }
+            if !scans.is_empty() {
+                return UnionExec::try_new(scans);
+            }
+        }
+
         let mut files = self.files(session, filters)?;
         if let Some(index) = &self.index {
             let (read, skipped) = (files.len() as u64, (self.found.files.len() - files.len()) as u64);

@@ -24,7 +24,7 @@ use firesteel_operators::Arrangement;
 use firesteel_sources::SaveMode;
 use firesteel_sources::directory::DirectoryTarget;
 use firesteel_sources::files::lake::LakeTable;
-use firesteel_sources::write::{CommitProtocol, WritePlan, directory_write};
+use firesteel_sources::write::{CommitCheck, CommitProtocol, WritePlan, directory_write};
 use firesteel_spark_tree::{Condition, DataType, Field, Options};
 use std::sync::Arc;
 
@@ -86,6 +86,10 @@ pub struct FileWrite<'a> {
     pub options: &'a Options,
     pub columns: &'a [Field],
     pub arrangement: Arrangement,
+    /// The payload of each message names the partitions of a task's files, one a line.
+    pub check: Option<Arc<dyn CommitCheck>>,
+    /// `path` is the directory of the partition that all rows are in.
+    pub is_one_partition: bool,
 }
 
 impl FileWrite<'_> {
@@ -140,11 +144,17 @@ impl FileWrite<'_> {
         let mut arrangement = self.arrangement;
         let by_file = arrangement.file.iter().chain(&partition_by).map(|at| (*at, SortOptions::default()));
         arrangement.order.splice(..0, by_file.collect::<Vec<_>>());
-        let writer =
-            Arc::new(FileWriter::new(kind, self.options, files, data, partition_by, arrangement.file)?);
+        let mut writer = FileWriter::new(kind, self.options, files, data, partition_by, arrangement.file)?;
+        writer.is_one_partition = self.is_one_partition;
+        writer.names_partitions = self.check.is_some();
+
         let (path, write) = (address.path()?, directory_write(self.mode, true));
-        let commit = CommitProtocol::Directory(DirectoryTarget { store: address.store, path, write });
-        Ok(Some(WritePlan { schema: arrow(&columns), writer, commit, arrangement }))
+        let target = DirectoryTarget { store: address.store, path, write };
+        let commit = match self.check {
+            Some(check) => CommitProtocol::CheckedDirectory(target, check),
+            None => CommitProtocol::Directory(target),
+        };
+        Ok(Some(WritePlan { schema: arrow(&columns), writer: Arc::new(writer), commit, arrangement }))
     }
 }
 

@@ -23,7 +23,7 @@ use firesteel_spark_functions::time::zone::Zone;
 use firesteel_spark_tree::{Condition, Field, Options};
 use futures::TryStreamExt;
 use serde::{Deserialize, Serialize};
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 /// Travels with the plan.
@@ -46,6 +46,11 @@ pub struct FileWriter {
     zone: String,
     #[serde(default)]
     old_values: OldValues,
+    /// See [`super::FileWrite`] for these two.
+    #[serde(default)]
+    pub is_one_partition: bool,
+    #[serde(default)]
+    pub names_partitions: bool,
 }
 
 impl FileWriter {
@@ -67,6 +72,8 @@ impl FileWriter {
         Ok(Self {
             zone,
             old_values: OldValues::of(kind, files),
+            is_one_partition: false,
+            names_partitions: false,
             width: columns.len() + partition_by.len(),
             file,
             encoding: Encoding::of(kind, options, files, columns)?,
@@ -111,14 +118,14 @@ impl DataWriter for FileWriter {
             id: &id,
             number: attempt.partition,
         };
-        let count = self.write_to(to(staging.clone()), rows).await?;
+        let message = self.write_to(to(staging.clone()), rows).await?;
         // A result without rows has a file, too: it says which columns there are.
-        if attempt.partition == 0 && count == 0 && self.partition_by.is_empty() {
+        if attempt.partition == 0 && message.rows == 0 && self.partition_by.is_empty() {
             let mut output = Output::new(self, to(staging.join(IF_EMPTY)));
             output.file(&[], &RecordBatch::new_empty(schema).project(&self.stored_columns())?).await?;
             output.close().await?;
         }
-        Ok(CommitMessage::new(count, Vec::new()))
+        Ok(message)
     }
 }
 
@@ -136,8 +143,12 @@ impl FileWriter {
         (0..self.width).filter(|at| !self.partition_by.contains(at)).collect()
     }
 
-    /// Returns how many rows there were.
-    async fn write_to(&self, to: Destination<'_>, mut rows: SendableRecordBatchStream) -> Result<u64> {
+    async fn write_to(
+        &self,
+        to: Destination<'_>,
+        mut rows: SendableRecordBatchStream,
+    ) -> Result<CommitMessage> {
+        let mut partitions = BTreeSet::new();
         let (schema, kept, mut output) = (rows.schema(), self.stored_columns(), Output::new(self, to));
         let (mut count, zone) = (0, instants::zone(&self.zone).unwrap_or(Zone::UTC));
         while let Some(batch) = rows.try_next().await? {
@@ -157,15 +168,16 @@ impl FileWriter {
                     output.turn_to(numbers.value(range.start) as usize).await?;
                 }
                 let mut directories = Vec::with_capacity(keys.len());
-                for (at, key) in self.partition_by.iter().zip(&keys) {
+                for (at, key) in self.partition_by.iter().zip(&keys).filter(|_| !self.is_one_partition) {
                     directories
                         .push(directory(schema.field(*at).name(), text(key, range.start, &zone)?.as_deref()));
                 }
+                partitions.extend(self.names_partitions.then(|| directories.join("/")));
                 output.write(&directories, &data.slice(range.start, range.len())).await?;
             }
         }
         output.close().await?;
-        Ok(count)
+        Ok(CommitMessage::new(count, Vec::from_iter(partitions).join("\n").into_bytes()))
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::SparkFormat;
 use datafusion::execution::runtime_env::RuntimeEnv;
+use firesteel_common::hadoop;
 use firesteel_lake::{CatalogAdapter, FileIO, LakeCatalog, LakeFormat, Properties};
 use firesteel_sources::catalog::{Catalog, DEFAULT_CATALOG};
 use firesteel_spark_tree::Condition;
@@ -49,7 +50,25 @@ pub fn catalog(
     runtime: &Arc<RuntimeEnv>,
 ) -> Option<Result<Arc<dyn LakeCatalog>, Condition>> {
     let (name, format) = configured(settings).find(|(own, _)| own.eq_ignore_ascii_case(name))?;
+    Some(open_catalog(format, settings, name, runtime))
+}
+
+pub fn open_catalog(
+    format: &dyn SparkFormat,
+    settings: &Properties,
+    name: &str,
+    runtime: &Arc<RuntimeEnv>,
+) -> Result<Arc<dyn LakeCatalog>, Condition> {
     let mut properties = catalog_properties(settings, name);
+    if format.name() == firesteel_iceberg::FORMAT {
+        let is_of_hive =
+            |name: &&str| *name == hadoop::USER || hadoop::has_effect(name) && !name.starts_with("fs.");
+        for name in settings.keys().map(|key| hadoop::bare_name(key)).filter(is_of_hive) {
+            let value = hadoop::setting(settings, name).unwrap_or_default();
+            properties.entry(format!("hadoop.{name}")).or_insert_with(|| value.to_owned());
+        }
+    }
+
     // A relative path starts where the application was submitted.
     let absolute = |path: &str| match (
         settings.get("firesteel.submit.workingDirectory"),
@@ -60,24 +79,22 @@ pub fn catalog(
         }
         _ => super::location(path),
     };
-    let resolved = || {
-        if let Some(file) = properties
-            .get("uri")
-            .and_then(|uri| uri.strip_prefix("jdbc:sqlite:"))
-            .filter(|file| !file.contains("memory"))
-        {
-            properties.insert("uri".to_owned(), format!("jdbc:sqlite:{}", absolute(file)?));
-        }
-        // That of a REST catalog may be a name.
-        let is_path = !properties.get("uri").is_some_and(|uri| uri.starts_with("http"));
-        if let Some(warehouse) =
-            properties.get_mut("warehouse").filter(|path| is_path && !path.trim().is_empty())
-        {
-            *warehouse = absolute(warehouse.trim())?;
-        }
-        format.catalog(name, properties, FileIO(Arc::clone(runtime)))
-    };
-    Some({ resolved }())
+
+    if let Some(file) = properties
+        .get("uri")
+        .and_then(|uri| uri.strip_prefix("jdbc:sqlite:"))
+        .filter(|file| !file.contains("memory"))
+    {
+        properties.insert("uri".to_owned(), format!("jdbc:sqlite:{}", absolute(file)?));
+    }
+    // That of a REST catalog may be a name.
+    let is_path = !properties.get("uri").is_some_and(|uri| uri.starts_with("http"));
+    if let Some(warehouse) = properties.get_mut("warehouse").filter(|path| is_path && !path.trim().is_empty())
+    {
+        *warehouse =
+            hadoop::qualified(settings, warehouse.trim()).map_or_else(|| absolute(warehouse.trim()), Ok)?;
+    }
+    format.catalog(name, properties, FileIO(Arc::clone(runtime)))
 }
 
 /// Those of one format, for the statements that any catalog has.

@@ -8,7 +8,9 @@ mod scan;
 mod write;
 mod writer;
 
-pub use catalogs::{CATALOG, catalog, catalog_format, catalog_properties, catalogs, default_namespace};
+pub use catalogs::{
+    CATALOG, catalog, catalog_format, catalog_properties, catalogs, default_namespace, open_catalog,
+};
 pub(crate) use format::instant_ms;
 pub use format::{RowCheck, SparkFormat};
 pub use functions::functions;

@@ -98,6 +98,11 @@ impl StatementContext<'_> {
     fn add_columns(&self, name: &TableName, table: &Table, added: &[Field]) -> Result<(), Condition> {
         let files =
             table.files().ok_or_else(|| not_a_table(&table.name, "ADD COLUMNS", "ALTER VIEW … AS"))?;
+        table.check_supported()?;
+        if table.is_in_metastore() && added.iter().any(|field| field.default_sql().is_some()) {
+            return Err(Condition::unsupported("adding a column with a DEFAULT in a metastore")
+                .instead("ADD COLUMN, then SET DEFAULT"));
+        }
         let defaults = self.existence_defaults(&files.location, added)?;
         self.update(name, |old| {
             let mut schema = columns(old)?;

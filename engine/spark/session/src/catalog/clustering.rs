@@ -1,19 +1,14 @@
 //! Buckets and `CLUSTER BY`. They are recorded in a table's properties, and do not arrange its files.
 
 use super::Table;
-use firesteel_sources::catalog::Properties;
+use firesteel_sources::catalog::{BUCKETS, HIVE_SERDE, Properties};
 use firesteel_spark_tree::{Buckets, Condition, DataType, Field};
 
 /// Spark's own property, which it shows.
 const CLUSTER_BY: &str = "clusteringColumns";
-/// Hidden, as all that begin with [`HIDDEN`]: count, columns and sort columns as a JSON array.
-const BUCKETS: &str = "firesteel.table.buckets";
-/// Marks a table that was created with `STORED AS`.
-pub const HIVE_SERDE: &str = "firesteel.table.hiveSerde";
-pub const HIDDEN: &str = "firesteel.table.";
 
 impl Table {
-    fn property(&self, key: &str) -> Option<&str> {
+    pub(super) fn property(&self, key: &str) -> Option<&str> {
         self.metadata()?.properties.get(key).map(String::as_str)
     }
 

@@ -88,7 +88,7 @@ pub fn run_command(
                 CatalogCommand::ListTables | CatalogCommand::ListViews => listed(&tables),
                 CatalogCommand::ShowTableExtended => {
                     let information = |table: &Arc<Table>| {
-                        Ok(describe::information(table, cx.one_partition(table, arguments)?.as_deref()))
+                        Ok(describe::information(table, cx.one_partition(table, arguments)?.as_ref()))
                     };
                     shown.text(
                         "information",
@@ -139,7 +139,7 @@ pub fn run_command(
         }
         CatalogCommand::DescribeTable => {
             let table = cx.as_it_is_read(table()?);
-            describe::table(&table, flag("extended"), cx.one_partition(&table, arguments)?.as_deref())
+            describe::table(&table, flag("extended"), cx.one_partition(&table, arguments)?.as_ref())
         }
         CatalogCommand::DescribeJson => describe_json::table(&cx.as_it_is_read(table()?)),
         CatalogCommand::DescribeColumn => {
@@ -212,6 +212,13 @@ pub fn run_command(
         | CatalogCommand::RecoverPartitions
         | CatalogCommand::AnalyzeTable => {
             let table = table()?;
+            if command == CatalogCommand::RecoverPartitions {
+                cx.recover_partitions(
+                    &table,
+                    argument("mode") != Some("DROP"),
+                    matches!(argument("mode"), Some("DROP" | "SYNC")),
+                )?;
+            }
             match command {
                 CatalogCommand::CacheTable => session.cache().persist_table(&table),
                 CatalogCommand::UncacheTable => session.cache().unpersist_table(&table),

@@ -95,7 +95,9 @@ impl StatementContext<'_> {
         reserved(&new.properties)?;
         let location = new.location.as_deref().map(|path| self.location(path)).transpose()?;
         let new = DatabaseMetadata { name, location, owner: self.owner(), ..new };
-        let is_first = !catalog.is_case_sensitive() && self.session.shared.declare(&new.name);
+        let is_first = !catalog.is_case_sensitive()
+            && catalog.metastore().is_none()
+            && self.session.shared.declare(&new.name);
         match self.wait(catalog.create_database(&new))? {
             Err(CatalogError::DatabaseExists(_)) if if_not_exists => Ok(()),
             Err(CatalogError::DatabaseExists(_)) if is_first && self.repeats(catalog.as_ref(), &new)? => {

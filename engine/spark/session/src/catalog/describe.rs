@@ -1,10 +1,12 @@
 //! What `DESCRIBE`, `SHOW TABLE EXTENDED`, `SHOW TBLPROPERTIES` and `SHOW CREATE TABLE` say. Tools such as dbt parse these texts.
 
 use super::Table;
-use super::clustering::{HIDDEN, field_at};
+use super::clustering::field_at;
+use super::partitions::NamedPartition;
 use super::rows::Answer;
 use crate::context::StatementContext;
 use firesteel_common::{redacted, redacted_value};
+use firesteel_sources::catalog::HIDDEN;
 use firesteel_sources::catalog::{DEFAULT_DATABASE, DatabaseMetadata, Properties, TableKind};
 use firesteel_spark_tree::{Condition, DataType, Field, quote_text, quoted_if_needed};
 
@@ -12,8 +14,7 @@ type Row = (String, String, Option<String>);
 
 pub const CREATED_BY: &str = "Firesteel";
 
-/// `partition` is the directory of one.
-pub fn table(table: &Table, extended: bool, partition: Option<&str>) -> Answer {
+pub fn table(table: &Table, extended: bool, partition: Option<&NamedPartition>) -> Answer {
     let declared: Vec<Field> = table.schema.iter().cloned().map(Field::with_lengths_in_type).collect();
     let mut rows: Vec<Row> = declared.iter().map(column).collect();
     let row = |name: &str, value: &str, comment: &str| {
@@ -75,11 +76,10 @@ fn some_details(table: &Table, names: &[&str]) -> Vec<(&'static str, String)> {
     details(table).into_iter().filter(|(name, _)| names.contains(name)).collect()
 }
 
-fn of_partition(table: &Table, directory: &str) -> Vec<(&'static str, String)> {
-    let location = table.files().map(|files| redacted(&files.location)).unwrap_or_default();
+fn of_partition(table: &Table, partition: &NamedPartition) -> Vec<(&'static str, String)> {
     let own = [
-        ("Partition Values", format!("[{}]", directory.replace('/', ", "))),
-        ("Location", format!("{location}/{directory}")),
+        ("Partition Values", format!("[{}]", partition.name.replace('/', ", "))),
+        ("Location", redacted(&partition.location).into_owned()),
     ];
     own.into_iter()
         .chain(some_details(table, &["Storage Properties"]))
@@ -146,7 +146,7 @@ fn name_list(names: &[String]) -> String {
 }
 
 /// The column `information` of `SHOW TABLE EXTENDED`.
-pub fn information(table: &Table, partition: Option<&str>) -> String {
+pub fn information(table: &Table, partition: Option<&NamedPartition>) -> String {
     let text =
         |lines: Vec<(&str, String)>| lines.iter().map(|(name, value)| format!("{name}: {value}\n")).collect();
     if let Some(partition) = partition {

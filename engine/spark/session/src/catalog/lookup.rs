@@ -6,6 +6,7 @@ use super::{GLOBAL, Table};
 use crate::context::StatementContext;
 use crate::errors::invalid_plan;
 use crate::session::CURRENT_CATALOG;
+use firesteel_common::hadoop;
 use firesteel_sources::catalog::{Catalog, CatalogError, Catalogs, DEFAULT_CATALOG, TableMetadata};
 use firesteel_spark_tree::Condition;
 use std::sync::Arc;
@@ -33,26 +34,40 @@ impl StatementContext<'_> {
     /// The catalog of this name, or that of names without one.
     pub fn catalog(&self, name: Option<&str>) -> Result<Arc<dyn Catalog>, Condition> {
         let name = name.or(self.setting(CURRENT_CATALOG)).unwrap_or(DEFAULT_CATALOG);
-        self.check_catalog_settings(name)?;
-        self.catalogs().get(name).cloned().map_err(of_catalog)
+        let catalog = self.catalogs().get(name).cloned().map_err(of_catalog)?;
+        if catalog.name() == DEFAULT_CATALOG {
+            self.check_hive_settings(catalog.metastore().is_some())?;
+        }
+        Ok(catalog)
     }
 
-    /// Fails if Spark would have this catalog's tables elsewhere.
-    fn check_catalog_settings(&self, name: &str) -> Result<(), Condition> {
-        if !name.eq_ignore_ascii_case(DEFAULT_CATALOG) {
-            let setting = |option| self.setting(&format!("spark.sql.catalog.{name}.{option}"));
-            let directory = setting("warehouse").filter(|_| setting("uri").is_none());
-            return directory.map_or(Ok(()), |directory| self.data_path(directory).map(drop));
-        }
-
+    /// Fails if Spark would have the tables of `spark_catalog` elsewhere.
+    fn check_hive_settings(&self, has_metastore: bool) -> Result<(), Condition> {
         let given = self.functions.conf.all();
-        if given.get("spark.sql.catalogImplementation").is_none_or(|kind| kind == "hive") {
-            self.check_hadoop("metastore")?;
+        let uses_hive = given.get("spark.sql.catalogImplementation").is_none_or(|kind| kind == "hive");
+        let names_warehouse = given.contains_key(firesteel_sources::warehouse::WAREHOUSE_DIR);
+
+        let scopes = [
+            ("metastore", uses_hive),
+            ("embedded", uses_hive && !has_metastore),
+            ("warehouse", !has_metastore && !names_warehouse),
+        ];
+        match scopes.iter().filter(|(_, counts)| *counts).find_map(|(scope, _)| hadoop::refusal(scope, given))
+        {
+            Some(message) => Err(Condition { message, ..Condition::unsupported("a setting of Hadoop") }),
+            None => Ok(()),
         }
-        match given.get(firesteel_sources::warehouse::WAREHOUSE_DIR) {
-            Some(directory) => self.data_path(directory).map(drop),
-            None => self.check_hadoop("warehouse"),
+    }
+
+    /// The warehouse stores local paths without a scheme, and `fs.defaultFS` would lead them to other files.
+    pub(crate) fn check_stored_location(&self, location: &str) -> Result<(), Condition> {
+        if location.starts_with('/') && hadoop::default_file_system(self.functions.conf.all()).is_some() {
+            return Err(Condition::unsupported(format!(
+                "the table in the local directory {location} beside fs.defaultFS"
+            ))
+            .instead("spark.sql.warehouse.dir on that file system, or a metastore"));
         }
+        Ok(())
     }
 
     /// Waits for a call of a catalog.
@@ -99,6 +114,10 @@ impl StatementContext<'_> {
 
     pub fn load_entry(&self, name: &TableName) -> Result<Option<Table>, Condition> {
         let entry = self.in_catalog(name.catalog.load_table(&name.database, &name.name))?;
+        entry
+            .iter()
+            .filter_map(TableMetadata::files)
+            .try_for_each(|files| self.check_stored_location(&files.location))?;
         entry.map(|entry| Table::stored(&name.catalog, entry)).transpose()
     }
 
@@ -171,7 +190,7 @@ impl StatementContext<'_> {
 
     /// Accepts a declaration that repeats the stored one, once: see [`super::ApplicationCatalog::declare`].
     pub fn redeclare(&self, name: &TableName, new: &TableMetadata) -> Result<(), Condition> {
-        if !self.session.shared.declare(&new.full_name()) {
+        if name.catalog.metastore().is_some() || !self.session.shared.declare(&new.full_name()) {
             return Err(super::exists(&name.name, false));
         }
         // The columns may follow from files or tables that have changed since.

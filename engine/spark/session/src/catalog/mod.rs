@@ -14,6 +14,7 @@ pub mod local;
 mod lookup;
 mod memory_table;
 mod metadata_names;
+mod metastore;
 mod names;
 mod partitions;
 mod rows;
@@ -24,7 +25,7 @@ mod views;
 
 pub use alter::{change_properties, reserved};
 pub use binding::{Binding, BoundQuery, BoundRead, CachedRelation};
-pub use clustering::{HIVE_SERDE, record_clustering};
+pub use clustering::record_clustering;
 pub use commands::run_command;
 pub use describe::column_index;
 pub use errors::{exists, no_table, not_a_table, not_a_view, of_catalog};
@@ -33,7 +34,7 @@ pub use lookup::{TableName, same_kind};
 pub use memory_table::MemoryTable;
 pub use metadata_names::LakeView;
 pub use names::{Names, View};
-pub use partitions::partition_column;
+pub use partitions::{empty_partition_value, partition_column};
 pub use rows::Answer;
 pub use variables::{Locals, VariableScope, repeated};
 

@@ -575,6 +575,7 @@ impl<'a> Names<'a> {
                 rows
             }
             Definition::Stored(catalog, metadata) => {
+                table.check_supported()?;
                 let in_warehouse = (catalog.name() == DEFAULT_CATALOG)
                     .then(|| (metadata.database.clone(), table.name.to_lowercase()));
                 self.uses.borrow_mut().stored.extend(in_warehouse);

@@ -1,4 +1,4 @@
-//! The partitions of a table: the directories that have files, and those that `ADD PARTITION` has named.
+//! The partitions of a table: the directories that have files, and those that `ADD PARTITION` has named. A metastore has its own list.
 
 use super::Table;
 use super::commands::Arguments;
@@ -7,15 +7,27 @@ use crate::context::StatementContext;
 use crate::errors::internal;
 use firesteel_sources::catalog::TableFiles;
 use firesteel_sources::files::hive;
-use firesteel_spark_tree::{Condition, DataType, Expression, Field, Options};
+use firesteel_sources::partitions::{partition_name, partition_values};
+use firesteel_spark_tree::{Condition, DataType, Expression, Field, Literal, Options};
 use std::collections::BTreeSet;
 
 /// A hidden property: the directories of partitions that exist without files, one a line.
 const DECLARED: &str = "firesteel.table.emptyPartitions";
 
+pub struct NamedPartition {
+    /// `year=2024/month=1`
+    pub name: String,
+    pub location: String,
+}
+
 impl StatementContext<'_> {
     /// As directories: `year=2024/month=1`.
     pub fn partitions(&self, table: &Table) -> Result<BTreeSet<String>, Condition> {
+        if let Some((metastore, entry)) = table.registered_partitions() {
+            let all = self.in_catalog(metastore.list_partitions(entry))?;
+            return Ok(all.iter().map(|values| partition_name(table.partition_by(), values)).collect());
+        }
+
         let mut all = self.directories(table)?;
         let declared = table.metadata().and_then(|metadata| metadata.properties.get(DECLARED));
         all.extend(declared.into_iter().flat_map(|text| text.lines()).map(str::to_owned));
@@ -61,7 +73,7 @@ impl StatementContext<'_> {
                         < length as usize
                 })
             };
-            if self.directories(table)?.iter().any(is_short) {
+            if !table.is_in_metastore() && self.directories(table)?.iter().any(is_short) {
                 field.data_type = DataType::VarChar(length);
             }
         }
@@ -90,11 +102,28 @@ impl StatementContext<'_> {
     fn named_directories(&self, table: &Table, arguments: &Arguments) -> Result<Vec<String>, Condition> {
         let names = arguments.keys().filter_map(|key| key.strip_prefix("partition."));
         names.into_iter().try_for_each(|name| partition_column(table, name).map(drop))?;
-        let directory = |field: &Field| {
-            let value = arguments.get(&format!("partition.{}", field.name.to_lowercase()))?;
-            Some(firesteel_spark_files::directory(&field.name, Some(&self.padded_text(field, value))))
-        };
-        Ok(self.written_columns(table)?.iter().filter_map(directory).collect())
+
+        let mut directories = Vec::new();
+        for field in self.written_columns(table)? {
+            let Some(value) = arguments.get(&format!("partition.{}", field.name.to_lowercase())) else {
+                continue;
+            };
+            if table.is_in_metastore() && value.is_empty() {
+                return Err(empty_partition_value(&field.name));
+            }
+
+            // In a metastore, '01' and 1 must not become two partitions.
+            let keeps_text =
+                self.functions.conf.flag("spark.sql.legacy.skipTypeValidationOnAlterPartition", false);
+            let text = match table.is_in_metastore() && !keeps_text && value != hive::NULL_NAME {
+                true => self
+                    .partition_value(&field, &Expression::Literal(Literal::String(value.clone())))?
+                    .unwrap_or(value.clone()),
+                false => self.padded_text(&field, value),
+            };
+            directories.push(firesteel_spark_files::directory(&field.name, Some(&text)));
+        }
+        Ok(directories)
     }
 
     /// Those that have the values which a statement names.
@@ -120,17 +149,35 @@ impl StatementContext<'_> {
     }
 
     /// The partition that a statement names, if it names one.
-    pub fn one_partition(&self, table: &Table, arguments: &Arguments) -> Result<Option<String>, Condition> {
+    pub fn one_partition(
+        &self,
+        table: &Table,
+        arguments: &Arguments,
+    ) -> Result<Option<NamedPartition>, Condition> {
         if !arguments.keys().any(|key| key.starts_with("partition.")) {
             return Ok(None);
         }
         let found = self.selected_partitions(table, arguments)?.pop_first();
         self.whole_partition(table, arguments)?;
-        found.ok_or_else(|| not_found(table)).map(Some)
+        let name = found.ok_or_else(|| not_found(table))?;
+
+        let registered = self.registered_partition(table, partition_values(&name))?;
+        let location =
+            registered.map_or_else(|| format!("{}/{name}", table.location()), |partition| partition.location);
+        Ok(Some(NamedPartition { name, location }))
     }
 
     pub fn add_partition(&self, table: &Table, arguments: &Arguments) -> Result<(), Condition> {
-        if self.selected_partitions(table, arguments)?.is_empty() {
+        if table.registered_partitions().is_some() {
+            self.register_partition(
+                table,
+                partition_values(&self.whole_partition(table, arguments)?),
+                arguments,
+            )?;
+        } else if arguments.contains_key("location") {
+            return Err(Condition::unsupported("a partition with a LOCATION")
+                .instead("a directory NAME=VALUE below the table's, or a metastore"));
+        } else if !only_checks(arguments) && self.selected_partitions(table, arguments)?.is_empty() {
             let directory = self.whole_partition(table, arguments)?;
             self.change_declared(table, |declared| declared.extend([directory.clone()]))?;
         }
@@ -147,14 +194,30 @@ impl StatementContext<'_> {
     ) -> Result<(), Condition> {
         let partitions = self.selected_partitions(table, arguments)?;
         let is_managed = table.files().is_some_and(|files| files.is_managed);
-        if !is_managed && !partitions.is_disjoint(&self.directories(table)?) {
+        let registered = table.registered_partitions();
+        let loses_files = || self.directories(table).map(|filled| !partitions.is_disjoint(&filled));
+        if !is_managed && if registered.is_some() { !drops } else { loses_files()? } {
             return Err(Condition::unsupported("dropping or truncating a partition of an external table")
                 .instead("removing the directory"));
         }
         if partitions.is_empty() && arguments.get("if_exists").is_none_or(|flag| flag != "true") {
             return Err(not_found(table));
         }
+        if only_checks(arguments) {
+            return Ok(());
+        }
+
+        if let Some((metastore, entry)) = registered.filter(|_| drops) {
+            self.check_no_transaction("DROP PARTITION")?;
+            let dropped: Vec<_> = partitions.iter().map(|name| partition_values(name)).collect();
+            self.in_catalog(metastore.drop_partitions(entry, &dropped, true))?;
+            return self.changed(table.location());
+        }
+
         partitions.iter().try_for_each(|partition| self.delete_rows(table, Some(partition)))?;
+        if registered.is_some() {
+            return Ok(());
+        }
         self.change_declared(table, |declared| match drops {
             true => declared.retain(|partition| !partitions.contains(partition)),
             false => declared.extend(partitions.clone()),
@@ -193,6 +256,19 @@ pub fn partition_column<'t>(table: &'t Table, name: &str) -> Result<&'t Field, C
     )
 }
 
-fn not_found(table: &Table) -> Condition {
+pub(super) fn not_found(table: &Table) -> Condition {
     Condition::new("PARTITIONS_NOT_FOUND", "428FT", format!("{} has no such partition", table.name))
+}
+
+pub(super) fn only_checks(arguments: &Arguments) -> bool {
+    arguments.contains_key("only_checks")
+}
+
+/// An unset variable of a script would otherwise name the partition of NULL.
+pub fn empty_partition_value(column: &str) -> Condition {
+    Condition::new(
+        "INVALID_PARTITION_VALUE",
+        "42846",
+        format!("the value of `{column}` in PARTITION is empty; NULL names the rows without one"),
+    )
 }

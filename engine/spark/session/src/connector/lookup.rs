@@ -127,6 +127,7 @@ impl StatementContext<'_> {
         table: &Table,
         operation: &str,
     ) -> Result<&'static dyn Connector, Condition> {
+        table.check_supported()?;
         self.connectors()
             .of_table(table)
             .ok_or_else(|| not_a_table(&table.name, operation, "the table that it reads"))

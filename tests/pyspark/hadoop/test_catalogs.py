@@ -1,0 +1,239 @@
+"""Two engines take turns on one metastore. On Glue, which moto plays, both are Firesteel."""
+
+import os
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+
+import pytest
+from pyspark.errors import PySparkException
+from pyspark.sql import functions as F
+from real_spark import rows
+from servers import reserved_port
+
+KINDS = [
+    "USING parquet",
+    "USING csv OPTIONS (header true, nullValue 'NA', sep ';')",
+    "ROW FORMAT DELIMITED FIELDS TERMINATED BY '|'",
+    "STORED AS ORC",
+]
+if os.environ.get("FIRESTEEL_TEST_LONG"):
+    KINDS += ["USING orc", "USING json", "STORED AS PARQUET", "STORED AS AVRO", "STORED AS TEXTFILE"]
+
+
+def refused(words):
+    return pytest.raises(PySparkException, match=words)
+
+
+@pytest.fixture
+def glue(session, path, t):
+    factory = "com.amazonaws.glue.catalog.metastore.AWSGlueDataCatalogHiveClientFactory"
+    settings = {
+        "hive.metastore.client.factory.class": factory,
+        "aws.glue.endpoint": os.environ["GLUE_ENDPOINT"],
+        "spark.sql.catalog.ice": "org.apache.iceberg.spark.SparkCatalog",
+        "spark.sql.catalog.ice.catalog-impl": "org.apache.iceberg.aws.glue.GlueCatalog",
+        "spark.sql.catalog.ice.glue.endpoint": os.environ["GLUE_ENDPOINT"],
+    }
+    sql = partial(rows, session(settings))
+    sql(f"CREATE DATABASE IF NOT EXISTS default LOCATION '{path}-glue'")
+    return sql
+
+
+@pytest.fixture(params=["ours theirs", "theirs ours", "glue glue"])
+def pair(request):
+    return [request.getfixturevalue(name) for name in request.param.split()]
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_partitioned_table(pair, kind, t):
+    one, other = pair
+    one(f"CREATE TABLE {t} (Id INT COMMENT 'key', Name VARCHAR(5)) {kind} PARTITIONED BY (Land STRING, Day INT)")
+    assert other(f"SELECT * FROM {t}") == []
+
+    one(f"INSERT INTO {t} VALUES (1, 'ä', 'a/b: c', 1), (2, NULL, NULL, 1), (3, 'c', 'x', 1), (4, 'd', 'x', 2)")
+    other(f"INSERT INTO {t} VALUES (5, 'e', 'a/b: c', 1), (6, 'f', 'y', 1)")
+    other(f"INSERT OVERWRITE {t} PARTITION (Land = 'x', Day) VALUES (7, 'g', 2)")
+    other(f"ALTER TABLE {t} DROP PARTITION (Land = 'y')")
+    other(f"ALTER TABLE {t} ADD COLUMNS (More DATE)")
+    other(f"ALTER TABLE {t} SET TBLPROPERTIES ('k' = 'v')")
+    one(f"INSERT OVERWRITE {t} PARTITION (Land = 'z', Day = 9) VALUES (8, 'h', DATE'2024-02-29')")
+
+    # Hive's tables keep the partitions that get no rows.
+    kept = [] if "USING" in kind else [[3, "c", None, "x", 1]]
+    no_land = None if "USING" in kind or kind.endswith(("ORC", "PARQUET")) else "__HIVE_DEFAULT_PARTITION__"
+    for sql in pair:
+        assert sql(f"SELECT * FROM {t}") == [
+            [1, "ä", None, "a/b: c", 1],
+            [2, None, None, no_land, 1],
+            *kept,
+            [5, "e", None, "a/b: c", 1],
+            [7, "g", None, "x", 2],
+            [8, "h", "2024-02-29", "z", 9],
+        ]
+        assert len(sql(f"SHOW PARTITIONS {t}")) == 4 + len(kept)
+        assert ["k", "v"] in sql(f"SHOW TBLPROPERTIES {t}")
+    assert one(f"DESCRIBE {t}") == other(f"DESCRIBE {t}")
+
+    other(f"DROP TABLE {t}")
+    one(f"CREATE TABLE {t} {kind} PARTITIONED BY (Land) AS SELECT 1 AS Id, 'q' AS Land")
+    assert other(f"SELECT * FROM {t}") == [[1, "q"]]
+    other(f"TRUNCATE TABLE {t}")
+    assert one(f"SELECT * FROM {t}") == []
+
+
+def test_only_registered_partitions_have_rows(pair, spark, t, path):
+    one, other = pair
+    for n, directory in enumerate(["t/p=0", "t/p=1", "elsewhere"]):
+        spark.range(n, n + 1).write.parquet(f"{path}/{directory}")
+    one(f"CREATE TABLE {t} (id BIGINT, p INT) USING parquet PARTITIONED BY (p) LOCATION '{path}/t'")
+    one(f"ALTER TABLE {t} ADD PARTITION (p = '00') PARTITION (p = 2) LOCATION '{path}/elsewhere'")
+    assert other(f"SELECT * FROM {t}") == [[0, 0], [2, 2]]
+
+    other(f"MSCK REPAIR TABLE {t}")
+    other(f"INSERT OVERWRITE {t} PARTITION (p = 2) VALUES (9)")
+    other(f"ALTER TABLE {t} PARTITION (p = 0) SET LOCATION '{path}/t/p=1'")
+    assert one(f"SELECT * FROM {t}") == [[1, 0], [1, 1], [9, 2]]
+
+    other(f"ALTER TABLE {t} DROP PARTITION (p = 1)")
+    other(f"DROP TABLE {t}")
+    assert spark.read.parquet(f"{path}/t/p=1", f"{path}/elsewhere").count() == 2
+
+
+def test_views_and_databases(pair, t, path):
+    one, other = pair
+    one(f"CREATE DATABASE {t} COMMENT 'shop' LOCATION '{path}'")
+    one(f"CREATE TABLE {t}.a STORED AS TEXTFILE AS SELECT array(1, 2) AS Items, named_struct('X', 1.5) AS s")
+    one(f"CREATE VIEW {t}.v (Second, x) AS SELECT items[1], s.x FROM {t}.a")
+    assert other(f"SELECT second, x FROM {t}.v") == [[2, "1.5"]]
+
+    other(f"ALTER VIEW {t}.v AS SELECT 'new' AS word")
+    assert one(f"SELECT * FROM {t}.v") == [["new"]]
+    assert one(f"SHOW TABLES IN {t}") == [[t, "a", False], [t, "v", False]]
+    other(f"DROP DATABASE {t} CASCADE")
+    assert [t] not in one("SHOW DATABASES")
+
+
+@pytest.mark.parametrize("kind", ["delta", "iceberg"])
+def test_a_lake_table(pair, ours, theirs, kind, t):
+    one, other = (ours if sql is theirs and "LAKE_JARS" not in os.environ else sql for sql in pair)
+    name = f"ice.default.{t}" if kind == "iceberg" else t
+    one(f"CREATE TABLE {name} USING {kind} PARTITIONED BY (p) AS SELECT id, id % 2 AS p FROM range(3)")
+    other(f"DELETE FROM {name} WHERE id = 0")
+    other(f"ALTER TABLE {name} ADD COLUMNS (more STRING)")
+    one(f"INSERT OVERWRITE {name} PARTITION (p = 1) VALUES (5, 'x')")
+    assert other(f"SELECT * FROM {name}") == [[2, 0, None], [5, 1, "x"]]
+
+    other(f"DROP TABLE {name}")
+    assert one(f"SHOW TABLES LIKE '{t}'") == []
+
+
+@pytest.mark.parametrize("kind", ["iceberg", "parquet"])
+def test_concurrent_inserts_all_count(ours, kind, t):
+    ours(f"CREATE TABLE {t} (n INT, p INT) USING {kind} PARTITIONED BY (p)")
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(ours, [f"INSERT INTO {t} VALUES ({n}, 0)" for n in range(4)]))
+    assert ours(f"SELECT n FROM {t}") == [[0], [1], [2], [3]]
+
+
+def test_a_table_is_replaced_and_renamed_and_loses_its_statistics(spark, ours, theirs, t):
+    spark.sql("SELECT 'a' AS n, 1 AS p").write.saveAsTable(t, partitionBy="p")
+    spark.sql("SELECT 1 AS n, 2 AS q").write.saveAsTable(t, mode="overwrite", partitionBy="q")
+    theirs(f"ANALYZE TABLE {t} COMPUTE STATISTICS")
+    ours(f"ALTER TABLE {t} RENAME TO {t}_new")
+    ours(f"INSERT INTO {t}_new VALUES (3, 2)")
+
+    assert theirs(f"SELECT * FROM {t}_new") == [[1, 2], [3, 2]]
+    assert "Statistics" not in [row[0] for row in theirs(f"DESCRIBE EXTENDED {t}_new")]
+
+
+@pytest.mark.parametrize("integer", ["INT", "TINYINT"])
+def test_hive_reads_our_avro(ours, theirs, integer, t):
+    ours(f"CREATE TABLE {t} (N {integer}, At TIMESTAMP, c CHAR(2), s STRUCT<X: ARRAY<DECIMAL(2, 1)>>) STORED AS AVRO")
+    for sql in [ours, theirs]:
+        sql(f"INSERT INTO {t} VALUES (1, TIMESTAMP'2024-01-02 03:04:05', 'a', struct(array(1.5)))")
+    for sql in [ours, theirs]:
+        assert sql(f"SELECT * FROM {t}") == [[1, "2024-01-02 03:04:05", "a ", [["1.5"]]]] * 2
+
+
+def test_a_mistaken_statement_changes_no_partition(ours, t, path):
+    ours(f"CREATE TABLE {t} (n INT) STORED AS TEXTFILE PARTITIONED BY (p STRING) LOCATION '{path}'")
+    ours(f"INSERT INTO {t} VALUES (1, 'a'), (2, NULL), (3, 'dropped')")
+    ours(f"ALTER TABLE {t} DROP PARTITION (p = 'dropped')")
+
+    for statement, why in {
+        "ALTER TABLE {} DROP PARTITION (p)": "needs a value",
+        "ALTER TABLE {} DROP PARTITION (p = '')": "is empty",
+        "ALTER TABLE {} DROP PARTITION (p = 'b', p = 'a')": "twice",
+        "ALTER TABLE {} DROP PARTITION (p = 'a'), PARTITION (p = 'b')": "no such partition",
+        "ALTER TABLE {} ADD PARTITION (p = 'dropped') PARTITION (p = 'a')": "already exists",
+        "INSERT OVERWRITE {} PARTITION (p = '') VALUES (4)": "is empty",
+        "INSERT INTO {} VALUES (4, 'dropped')": "has files",
+    }.items():
+        with refused(why):
+            ours(statement.format(t))
+    assert ours(f"SELECT n FROM {t}") == [[1], [2]]
+
+
+def test_a_table_that_a_stream_fills(spark, ours, theirs, t, path):
+    spark.sql("SELECT 1 AS n, 2 AS p").write.json(f"{path}/in")
+    stream = spark.readStream.json(f"{path}/in", "n int, p int").writeStream.trigger(availableNow=True)
+    stream.toTable(t, partitionBy="p", checkpointLocation=f"{path}/checkpoint").awaitTermination()
+    assert ours(f"SELECT * FROM {t}") == theirs(f"SELECT * FROM {t}") == [[1, 2]]
+
+
+def test_other_partitions_are_not_listed(glue, t):
+    glue(f"CREATE TABLE {t} USING parquet PARTITIONED BY (p) AS SELECT 7 AS n, 1 AS p")
+    glue(f"ALTER TABLE {t} ADD PARTITION (p = 2) LOCATION 'nostore://bucket/p'")
+    assert glue(f"SELECT n FROM {t} WHERE p % 2 = 1") == [[7]]
+    with refused("nostore"):
+        glue(f"SELECT n FROM {t}")
+
+
+def test_partitions_in_several_stores_and_formats(spark, ours, theirs, t, tmp_path):
+    theirs(f"CREATE TABLE {t} (a INT, b INT) ROW FORMAT DELIMITED FIELDS TERMINATED BY ',' PARTITIONED BY (p INT)")
+    ours(f"INSERT INTO {t} VALUES (1, 2, 0)")
+    theirs(f"ALTER TABLE {t} SET SERDEPROPERTIES ('field.delim' = ';')")
+    (tmp_path / "rows").write_text("3;4\n")
+    ours(f"ALTER TABLE {t} ADD PARTITION (p = 1) LOCATION 'file:{tmp_path}'")
+
+    for p, why in enumerate(["another format", "location of its own"]):
+        with refused(why):
+            ours(f"INSERT OVERWRITE {t} VALUES (0, 0, {p}), (0, 0, 5)")
+    assert ours(f"SELECT * FROM {t}") == theirs(f"SELECT * FROM {t}") == [[1, 2, 0], [3, 4, 1]]
+    assert len(set(spark.table(t).select(F.monotonically_increasing_id()).collect())) == 2
+    assert len(spark.table(t).inputFiles()) == spark.table(t).rdd.count() == 2
+
+
+@pytest.mark.parametrize(
+    ("kind", "why"),
+    [
+        ("STORED AS SEQUENCEFILE", "SequenceFile"),
+        ("ROW FORMAT SERDE 'org.apache.hadoop.hive.serde2.OpenCSVSerde'", "OpenCSVSerde"),
+        ("STORED AS ORC CLUSTERED BY (n) INTO 2 BUCKETS TBLPROPERTIES ('transactional' = 'true')", "transactional"),
+        ("USING parquet CLUSTERED BY (n) INTO 2 BUCKETS", "bucketed"),
+    ],
+)
+def test_other_kinds_are_refused_by_name(ours, theirs, kind, why, t):
+    theirs(f"CREATE TABLE {t} (n STRING) {kind}")
+    with refused(why):
+        ours(f"INSERT INTO {t} VALUES ('a')")
+    if why != "bucketed":
+        with refused(why):
+            ours(f"SELECT * FROM {t}")
+    ours(f"DROP TABLE {t}")
+
+
+def test_a_metastore_that_is_away(spark, ours, path):
+    key = "spark.hadoop.hive.metastore.uris"
+    alive = spark.conf.get(key)
+    with reserved_port() as port:
+        spark.conf.set(key, f"thrift://127.0.0.1:{port}")
+        with refused(f"no metastore answers at thrift://127.0.0.1:{port}"):
+            ours("CREATE TABLE t AS SELECT 1 AS n")
+
+        for kind in ["parquet", "delta"]:
+            spark.range(1).write.save(f"{path}/{kind}", kind)
+            assert ours(f"SELECT abs(id) FROM {kind}.`{path}/{kind}`") == [[0]]
+
+        spark.conf.set(key, f"thrift://127.0.0.1:{port},{alive}")
+        assert ["default"] in ours("SHOW DATABASES")
