@@ -33,6 +33,7 @@ use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
 use datafusion::physical_plan::proto::ExecutionPlanEncodeCtx;
 use datafusion::physical_plan::{DisplayFormatType, ExecutionPlan, SortOrderPushdownResult};
 use datafusion_proto::protobuf::PhysicalPlanNode;
+use firesteel_sources::files::read_ahead::SharedFetches;
 use object_store::ObjectStore;
 use std::fmt;
 use std::sync::Arc;
@@ -77,6 +78,7 @@ pub struct ParquetFileSource {
     /// `None`: the library decodes every file.
     tests: Option<Vec<Arc<dyn RowTest>>>,
     batch_rows: Option<usize>,
+    fetches: SharedFetches,
 }
 
 impl ParquetFileSource {
@@ -85,7 +87,7 @@ impl ParquetFileSource {
         options: ReadOptions,
         footers: Option<Arc<FileMetadataCache>>,
     ) -> Self {
-        Self { library, options, footers, tests: None, batch_rows: None }
+        Self { library, options, footers, tests: None, batch_rows: None, fetches: SharedFetches::default() }
     }
 
     /// The same around a source that the library has changed.

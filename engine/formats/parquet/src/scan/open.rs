@@ -28,7 +28,7 @@ use datafusion::physical_optimizer::pruning::FilePruner;
 use datafusion::physical_plan::metrics::{Count, ExecutionPlanMetricsSet};
 use firesteel_operators::batches::rows_per_batch;
 use firesteel_sources::files::error::{address, mark_permanent};
-use firesteel_sources::files::pinned::PinnedStore;
+use firesteel_sources::files::read_ahead::ReadAhead;
 use futures::future::{BoxFuture, ready};
 use futures::stream::{self, BoxStream};
 use futures::{FutureExt, StreamExt, TryStreamExt};
@@ -51,6 +51,7 @@ struct Scan {
     /// Without its files.
     config: FileScanConfig,
     store: Arc<dyn ObjectStore>,
+    read_ahead: ReadAhead,
     loader: FileLoader,
     tests: Option<Vec<Arc<dyn RowTest>>>,
     batch_rows: usize,
@@ -69,11 +70,12 @@ impl Opener {
         let loader = FileLoader::new(source.footers.clone(), &options.global, source.options.clone())?;
         // The loader's schema has that already.
         (options.global.coerce_int96, options.global.coerce_int96_tz) = (None, None);
+        let read_ahead = ReadAhead::new(&source.fetches, Arc::clone(&store), files);
         let mut config = files.clone();
         config.file_groups = Vec::new();
         let (tests, source) =
             (source.tests.clone(), source.library.clone().with_table_parquet_options(options));
-        Ok(Self(Arc::new(Scan { source, config, store, loader, tests, batch_rows, partition })))
+        Ok(Self(Arc::new(Scan { source, config, store, read_ahead, loader, tests, batch_rows, partition })))
     }
 }
 
@@ -142,10 +144,10 @@ impl Scan {
         let pruner = predicate.clone().and_then(|all| FilePruner::try_new(all, table, &file, Count::new()));
         if pruner.map(|mut pruner| pruner.should_prune()).transpose()? == Some(true) {
             self.metrics(&file).files_ranges_pruned_statistics.add_pruned(1);
+            self.read_ahead.skip(&file.object_meta);
             return Ok(stream::empty().boxed());
         }
-        let store: Arc<dyn ObjectStore> =
-            PinnedStore::new(Arc::clone(&self.store), &self.config.object_store_url, [&file.object_meta]);
+        let store: Arc<dyn ObjectStore> = self.read_ahead.open(&file.object_meta);
         let loaded = self.loader.load(store.as_ref(), &file.object_meta).await?;
         let options = &self.loader.options;
         let prepare = |loaded: &ParquetFile| {

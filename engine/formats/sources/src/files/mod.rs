@@ -11,6 +11,7 @@ pub mod ignored;
 pub mod lake;
 pub mod listing;
 pub mod pinned;
+pub mod read_ahead;
 pub mod source;
 mod stream_log;
 pub mod version;

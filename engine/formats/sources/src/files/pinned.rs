@@ -5,6 +5,7 @@
 
 use super::chunks::{self, CHUNK_BYTES, disk_error, read_at};
 use super::error::{FileError, address};
+use super::read_ahead::Content;
 use super::{disk, version};
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -31,6 +32,8 @@ pub struct PinnedStore {
     inner: Arc<dyn ObjectStore>,
     url: ObjectStoreUrl,
     files: HashMap<Path, ObjectMeta>,
+    /// Of the only file, if that was read ahead.
+    content: Option<Content>,
 }
 
 impl PinnedStore {
@@ -41,7 +44,27 @@ impl PinnedStore {
         files: impl IntoIterator<Item = &'a ObjectMeta>,
     ) -> Arc<Self> {
         let files = files.into_iter().map(|file| (file.location.clone(), file.clone())).collect();
-        Arc::new(Self { inner, url: url.clone(), files })
+        Arc::new(Self { inner, url: url.clone(), files, content: None })
+    }
+
+    pub(super) fn fetched(
+        inner: Arc<dyn ObjectStore>,
+        url: &ObjectStoreUrl,
+        file: &ObjectMeta,
+        content: Content,
+    ) -> Arc<Self> {
+        let files = [(file.location.clone(), file.clone())].into();
+        Arc::new(Self { inner, url: url.clone(), files, content: Some(content) })
+    }
+
+    async fn answer_from_memory(&self, listed: &ObjectMeta, options: &GetOptions) -> Option<GetResult> {
+        let whole = self.content.clone()?.await.filter(|whole| whole.len() as u64 == listed.size)?;
+        let range =
+            options.range.as_ref().map_or(Ok(0..listed.size), |range| range.as_range(listed.size)).ok()?;
+
+        let part = whole.slice(range.start as usize..range.end as usize);
+        let payload = GetResultPayload::Stream(futures::stream::iter([Ok(part)]).boxed());
+        Some(GetResult { payload, meta: listed.clone(), range, attributes: Default::default() })
     }
 
     fn is_local(&self) -> bool {
@@ -129,6 +152,10 @@ impl ObjectStore for PinnedStore {
         let Some(listed) = self.files.get(location) else {
             return self.inner.get_opts(location, options).await;
         };
+        if let Some(answer) = self.answer_from_memory(listed, &options).await {
+            return Ok(answer);
+        }
+
         let has_range = options.range.is_some();
         let mut answer = self.checked(listed, options).await?;
         answer.payload = match answer.payload {

@@ -1,7 +1,7 @@
 //! DataFusion's `FileSource` for our own readers, and how such a scan is encoded.
 
 use super::error::{address, mark_permanent};
-use super::pinned::PinnedStore;
+use super::read_ahead::{ReadAhead, SharedFetches};
 use arrow::datatypes::SchemaRef;
 use datafusion::common::internal_err;
 use datafusion::common::tree_node::TreeNodeRecursion;
@@ -81,6 +81,7 @@ pub struct ReaderSource<F> {
     projection: SplitProjection,
     batch_size: Option<usize>,
     metrics: ExecutionPlanMetricsSet,
+    fetches: SharedFetches,
 }
 
 impl<F: FileReader> ReaderSource<F> {
@@ -91,6 +92,7 @@ impl<F: FileReader> ReaderSource<F> {
             table,
             batch_size: None,
             metrics: ExecutionPlanMetricsSet::new(),
+            fetches: SharedFetches::default(),
         }
     }
 
@@ -115,7 +117,7 @@ impl<F: FileReader> FileSource for ReaderSource<F> {
             MetricBuilder::new(&self.metrics).counter(firesteel_operators::BYTES_READ, partition);
         let opener = Opener {
             source: self.clone(),
-            store,
+            read_ahead: ReadAhead::new(&self.fetches, store, files),
             url: files.object_store_url.clone(),
             batch_size,
             bytes_read,
@@ -214,7 +216,7 @@ impl<F: FileReader> FileSource for ReaderSource<F> {
 
 struct Opener<F> {
     source: ReaderSource<F>,
-    store: Arc<dyn ObjectStore>,
+    read_ahead: ReadAhead,
     url: ObjectStoreUrl,
     batch_size: usize,
     bytes_read: Count,
@@ -223,7 +225,7 @@ struct Opener<F> {
 impl<F: FileReader> FileOpener for Opener<F> {
     fn open(&self, file: PartitionedFile) -> Result<FileOpenFuture> {
         let batches = self.source.format.open(FileSplit {
-            store: PinnedStore::new(Arc::clone(&self.store), &self.url, [&file.object_meta]),
+            store: self.read_ahead.open(&file.object_meta),
             store_url: self.url.clone(),
             range: file.range.map(|range| range.start.max(0) as u64..range.end.max(0) as u64),
             file: file.object_meta,
