@@ -174,6 +174,21 @@ def test_a_mistaken_statement_changes_no_partition(ours, t, path):
     assert ours(f"SELECT n FROM {t}") == [[1], [2]]
 
 
+def test_a_refused_replacement_leaves_an_iceberg_table_whole(spark, ours, t, path):
+    spark.conf.set("spark.hadoop.iceberg.engine.hive.lock-enabled", "false")
+    ours(f"CREATE TABLE {t} USING iceberg LOCATION '{path}' AS SELECT 1 AS n")
+    with refused("another format"):
+        spark.range(1).write.saveAsTable(t, "parquet", "overwrite", path=path)
+
+    ours(f"INSERT INTO {t} VALUES (2)")
+    assert ours(f"SELECT * FROM {t}") == [[1], [2]]
+
+
+def test_a_column_that_is_too_long_for_hive(ours, theirs, t):
+    ours(f"CREATE TABLE {t} USING parquet AS SELECT 1 AS {'x' * 1100}")
+    assert theirs(f"SELECT * FROM {t}") == ours(f"SELECT * FROM {t}") == [[1]]
+
+
 def test_a_table_that_a_stream_fills(spark, ours, theirs, t, path):
     spark.sql("SELECT 1 AS n, 2 AS p").write.json(f"{path}/in")
     stream = spark.readStream.json(f"{path}/in", "n int, p int").writeStream.trigger(availableNow=True)
@@ -208,13 +223,14 @@ def test_partitions_in_several_stores_and_formats(spark, ours, theirs, t, tmp_pa
     ("kind", "why"),
     [
         ("STORED AS SEQUENCEFILE", "SequenceFile"),
+        ("USING parquet", "collation"),
         ("ROW FORMAT SERDE 'org.apache.hadoop.hive.serde2.OpenCSVSerde'", "OpenCSVSerde"),
         ("STORED AS ORC CLUSTERED BY (n) INTO 2 BUCKETS TBLPROPERTIES ('transactional' = 'true')", "transactional"),
         ("USING parquet CLUSTERED BY (n) INTO 2 BUCKETS", "bucketed"),
     ],
 )
 def test_other_kinds_are_refused_by_name(ours, theirs, kind, why, t):
-    theirs(f"CREATE TABLE {t} (n STRING) {kind}")
+    theirs(f"CREATE TABLE {t} (n STRING {'COLLATE utf8_lcase' * (why == 'collation')}) {kind}")
     with refused(why):
         ours(f"INSERT INTO {t} VALUES ('a')")
     if why != "bucketed":

@@ -1,7 +1,7 @@
 //! A metastore as `spark_catalog`.
 
 use crate::client::{MetastoreClient, MetastoreConfig, MetastoreError};
-use crate::mapping::{decode, encode, patched, set_location, with_scheme};
+use crate::mapping::{decode, encode, hidden_from_hive, patched, set_location, with_scheme};
 use crate::model::{Database, Table};
 use async_trait::async_trait;
 use datafusion::execution::runtime_env::RuntimeEnv;
@@ -259,7 +259,17 @@ impl Catalog for MetastoreCatalog {
     async fn create_table(&self, table: &TableMetadata) -> Result<()> {
         self.validate(table)?;
         let new = encode(table).map_err(|why| unsupported(&table.full_name(), why))?;
-        match self.client.create_table(&new).await {
+        let mut created = self.client.create_table(&new).await;
+
+        // A name or a type may be too long for the metastore's database.
+        if created.is_err()
+            && matches!(self.client.table(&new.database_name, &new.name).await, Ok(None))
+            && let Some(hidden) = hidden_from_hive(new)
+        {
+            created = self.client.create_table(&hidden).await;
+        }
+
+        match created {
             Err(MetastoreError::Exists(_)) => Err(CatalogError::TableExists(table.full_name())),
             Err(_) if matches!(self.client.database(&table.database).await, Ok(None)) => {
                 Err(CatalogError::NoDatabase(table.database.clone()))
@@ -286,7 +296,7 @@ impl Catalog for MetastoreCatalog {
         }
 
         // What others have stored is their affair.
-        let mut added = new.clone();
+        let mut added = TableMetadata { name: new.name.replace('-', "_"), ..new.clone() };
         added.properties.retain(|key, value| old.properties.get(key) != Some(value));
         self.validate(&added)?;
 

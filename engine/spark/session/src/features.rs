@@ -67,7 +67,7 @@ impl StatementContext<'_> {
         let own = format!("{format}.");
         for (key, value) in self.functions.conf.all() {
             let name = key.trim_start_matches("spark.hadoop.");
-            if name.starts_with(&own) {
+            if name.starts_with(&own) && !firesteel_common::hadoop::has_effect(name) {
                 options.entry(name.to_lowercase()).or_insert_with(|| value.clone());
             }
         }

@@ -94,6 +94,14 @@ impl StatementContext<'_> {
         let format = self.format_or_default(new.format.as_deref()).to_owned();
         self.check_format(&format)?;
         reserved(&new.properties)?;
+        if new.replace
+            && old.is_some_and(|old| {
+                old.is_in_metastore() && old.files().is_some_and(|files| files.format == "iceberg")
+            })
+        {
+            return Err(Condition::unsupported("replacing an Iceberg table by another format")
+                .instead("USING iceberg, or DROP first"));
+        }
         let mut options = new.options.clone();
         let path =
             new.location.clone().or(options.remove("path")).map(|path| self.location(&path)).transpose()?;

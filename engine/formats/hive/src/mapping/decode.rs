@@ -165,6 +165,9 @@ fn files(table: &Table, columns: Result<Vec<Field>, String>) -> (TableFiles, Opt
         _ if fields.iter().any(has_old_default) => {
             Err("a column has a DEFAULT, which its older files may lack".to_owned())
         }
+        _ if DataType::Struct(fields.clone()).json().contains("\"__COLLATIONS\"") => {
+            Err("a column has a collation".to_owned())
+        }
         Some(provider) => Ok((provider, options)),
         None => hive_format(table, storage),
     };

@@ -35,6 +35,18 @@ pub fn encode(ours: &TableMetadata) -> Result<Table, String> {
     Ok(table)
 }
 
+/// A data source table whose columns only Spark's schema has; `None` for other kinds.
+pub fn hidden_from_hive(mut table: Table) -> Option<Table> {
+    table.parameter(PROVIDER)?;
+    set_format(&mut table, &PLACEHOLDER);
+    table.storage_descriptor.columns = placeholder_columns();
+    Some(table)
+}
+
+fn placeholder_columns() -> Vec<Column> {
+    vec![Column { name: "col".to_owned(), data_type: "array<string>".to_owned(), ..Column::default() }]
+}
+
 /// `stored` with what differs between the two others, and nothing else changed.
 pub fn patched(stored: &Table, old: &TableMetadata, new: &TableMetadata) -> Result<Table, String> {
     let before = encode(old)?;
@@ -59,7 +71,11 @@ pub fn patched(stored: &Table, old: &TableMetadata, new: &TableMetadata) -> Resu
         table.view_original_text = after.view_original_text;
         table.view_expanded_text = after.view_expanded_text;
     }
-    if changes_schema {
+    if changes_schema
+        && (changes_view
+            || stored.storage_descriptor.columns != placeholder_columns()
+            || stored.parameter(PROVIDER).is_none())
+    {
         table.storage_descriptor.columns = after.storage_descriptor.columns;
     }
     if let Some((old, new)) = old.files().zip(new.files())
@@ -110,11 +126,7 @@ fn set_columns(table: &mut Table, fields: &[Field], for_hive: Option<&[Field]>) 
 
     table.storage_descriptor.columns = match for_hive {
         Some(fields) => fields.iter().map(hive_column).collect(),
-        None => vec![Column {
-            name: "col".to_owned(),
-            data_type: "array<string>".to_owned(),
-            ..Column::default()
-        }],
+        None => placeholder_columns(),
     };
 }
 

@@ -6,7 +6,7 @@ mod encode;
 
 pub use avro::avro_schema;
 pub use decode::{decode, hive_format};
-pub use encode::{encode, patched, set_location};
+pub use encode::{encode, hidden_from_hive, patched, set_location};
 
 use crate::model::Column;
 use firesteel_sources::catalog::Properties;
