@@ -121,6 +121,7 @@ def metastore(
         "datanucleus.connectionPoolingType": "HikariCP",
         "hadoop.tmp.dir": home,
         "hive.async.log.enabled": "false",
+        "hive.hmshandler.retry.interval": "100ms",
         "hive.metastore.schema.verification": "false",
         "hive.metastore.server.min.threads": 4,
         "hive.metastore.warehouse.dir": f"file:{home}/warehouse",

@@ -11,13 +11,12 @@ from real_spark import rows
 from servers import reserved_port
 
 KINDS = [
-    "USING parquet",
     "USING csv OPTIONS (header true, nullValue 'NA', sep ';')",
     "ROW FORMAT DELIMITED FIELDS TERMINATED BY '|'",
-    "STORED AS ORC",
 ]
 if os.environ.get("FIRESTEEL_TEST_LONG"):
-    KINDS += ["USING orc", "USING json", "STORED AS PARQUET", "STORED AS AVRO", "STORED AS TEXTFILE"]
+    KINDS += ["USING parquet", "USING orc", "USING json"]
+    KINDS += ["STORED AS PARQUET", "STORED AS ORC", "STORED AS AVRO", "STORED AS TEXTFILE"]
 
 
 def refused(words):

@@ -96,14 +96,12 @@ impl StatementContext<'_> {
 
     /// Whether Spark would read and write the table with Hive's classes, whose rules then hold.
     pub fn is_left_to_hive(&self, table: &Table) -> bool {
-        let is_converted = |format: &str| {
-            self.functions.conf.flag(&format!("spark.sql.hive.convertMetastore{format}"), true)
-        };
+        let is_converted = |key| self.functions.conf.flag(key, true);
         match table.files().map(|files| files.format.as_str()) {
             Some(TEXT) => true,
             _ if !table.is_in_metastore() || !table.is_hive_serde() => false,
-            Some("parquet") => !is_converted("Parquet"),
-            Some("orc") => !is_converted("Orc"),
+            Some("parquet") => !is_converted("spark.sql.hive.convertMetastoreParquet"),
+            Some("orc") => !is_converted("spark.sql.hive.convertMetastoreOrc"),
             _ => true,
         }
     }

@@ -4,8 +4,14 @@ use firesteel_spark_settings::{Class, FormatOption, Setting};
 use std::collections::BTreeSet;
 use std::path::Path;
 
-/// Keys in the metadata of files that look like settings.
-const NO_SETTINGS: [&str; 1] = ["spark.sql.catalyst.type"];
+/// How the keys begin that look like settings, and are in the metadata of files or of a metastore's tables.
+const NO_SETTINGS: [&str; 5] = [
+    "spark.sql.catalyst.type",
+    "spark.sql.create.version",
+    "spark.sql.partitionProvider",
+    "spark.sql.sources.provider",
+    "spark.sql.sources.schema.",
+];
 /// Read for a part of what they mean.
 const PARTLY_FOLLOWED: [&str; 1] = ["spark.sql.ansi.enforceReservedKeywords"];
 
@@ -38,7 +44,7 @@ fn settings_are_followed_where_the_code_reads_them() {
             && !text.ends_with('.')
             && !is_prefix(text)
             && text.chars().all(|c| c.is_ascii_alphanumeric() || c == '.' || c == '_')
-            && !NO_SETTINGS.contains(&text.as_str())
+            && !NO_SETTINGS.iter().any(|start| text.starts_with(start))
     };
     let read: BTreeSet<String> = literals_in(&["../.."]).into_iter().filter(is_key).collect();
     let is_followed = |key: &str| {
