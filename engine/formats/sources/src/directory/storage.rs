@@ -205,10 +205,22 @@ impl Storage for ObjectStorage {
         for directory in directories {
             let path = Path::parse(directory)?;
             if is_directory(self.0.as_ref(), &path).await {
-                found(self.0.delete(&path).await)?;
+                match self.0.delete(&path).await {
+                    // Another user's empty directory does no harm.
+                    Err(Error::PermissionDenied { .. } | Error::NotFound { .. }) => {}
+                    deleted => deleted?,
+                }
             }
         }
         Ok(())
+    }
+
+    /// HDFS checks the right to delete a file even if there is none.
+    async fn check_writable(&self, directories: Vec<String>) -> Result<()> {
+        if !is_hdfs(self.0.as_ref()) {
+            return Ok(());
+        }
+        self.delete(directories.iter().map(|directory| join(directory, ".firesteel-probe")).collect()).await
     }
 
     async fn close_target(&self, target: &str) -> Result<()> {
