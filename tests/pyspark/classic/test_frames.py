@@ -369,10 +369,11 @@ def test_case_takes_a_literal_as_its_subject(spark):
         ("CASE WHEN case IN (3) AND case IS NOT NULL THEN case ELSE cast(case AS int) END", 3),
         ("CASE NOT case > end WHEN true THEN 1 END", 1),
         ("CASE end - a WHEN 1 THEN end END", 5),
+        ("CASE -a WHEN -4 THEN or END", 6),
     ],
 )
 def test_a_column_may_be_called_case(spark, expression, value):
-    assert spark.sql(f"SELECT {expression} FROM VALUES (3, 4, 5) t(case, a, end)").first() == (value,)
+    assert spark.sql(f"SELECT {expression} FROM VALUES (3, 4, 5, 6) t(case, a, end, or)").first() == (value,)
 
 
 def test_any_statement_takes_a_frame_as_an_argument(spark):

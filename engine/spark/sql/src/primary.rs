@@ -233,7 +233,10 @@ impl Parser<'_> {
         let mut at = 1;
         while lacking > 0 && self.ahead(at).kind != Kind::End && !self.sees_at(at, ";") {
             lacking += usize::from(self.sees_keyword_at(at, &["CASE"]) && self.is_sure_case_at(at));
-            lacking -= usize::from(self.sees_keyword_at(at, &["END"]));
+            // With no `CASE` around, an `END` too many cannot be another's.
+            let is_end =
+                self.sees_keyword_at(at, &["END"]) || self.open_cases == 0 && self.sees_at(at, "END");
+            lacking -= usize::from(is_end);
             at += 1;
         }
         lacking == 0
