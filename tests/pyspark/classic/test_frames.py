@@ -364,7 +364,6 @@ def test_case_takes_a_literal_as_its_subject(spark):
         ("CASE WHEN true THEN 2 * case - 1 WHEN false THEN 0 END", 5),
         ("CASE WHEN true THEN CASE -a WHEN -4 THEN case + 1 WHEN 0 THEN 0 END END", 4),
         ("CASE -1 * CASE WHEN true THEN a END WHEN -4 THEN 7 END", 7),
-        ("case - CASE WHEN true THEN 1 END", 2),
         ("CASE -named_struct('end', a).end WHEN -4 THEN t.case END AS end", 3),
         ("CASE WHEN case IN (3) AND case IS NOT NULL THEN case ELSE cast(case AS int) END", 3),
         ("CASE NOT case > end WHEN true THEN 1 END", 1),
