@@ -71,7 +71,7 @@ impl Opener {
         // The loader's schema has that already.
         (options.global.coerce_int96, options.global.coerce_int96_tz) = (None, None);
         let planner = super::fetch_plan::planner(source.library.clone(), loader.clone());
-        let read_ahead = ReadAhead::new(&source.fetches, Arc::clone(&store), files, planner);
+        let read_ahead = ReadAhead::new(&source.fetches, Arc::clone(&store), files, partition, planner);
         let mut config = files.clone();
         config.file_groups = Vec::new();
         let (tests, source) =

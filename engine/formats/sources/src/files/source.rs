@@ -134,7 +134,13 @@ impl<F: FileReader> FileSource for ReaderSource<F> {
             MetricBuilder::new(&self.metrics).counter(firesteel_operators::BYTES_READ, partition);
         let opener = Opener {
             source: Arc::new(self.clone()),
-            read_ahead: Arc::new(ReadAhead::new(&self.fetches, store, files, self.fetch_planner())),
+            read_ahead: Arc::new(ReadAhead::new(
+                &self.fetches,
+                store,
+                files,
+                partition,
+                self.fetch_planner(),
+            )),
             url: files.object_store_url.clone(),
             batch_size,
             bytes_read,

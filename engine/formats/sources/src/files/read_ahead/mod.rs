@@ -19,9 +19,9 @@ use object_store::path::Path;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
-const SMALL_FILES_AHEAD: usize = 64;
+const SMALL_FILES_AHEAD: usize = 128;
 /// A large file counts as so many small ones: its footer is fetched outside the budget.
-const LARGE_FILE_WEIGHT: usize = 8;
+const LARGE_FILE_WEIGHT: usize = 16;
 
 /// A format's guess of what it will read of a split. It may read the footer from the store.
 pub type FetchPlanner =
@@ -46,34 +46,55 @@ enum SplitState {
 
 /// The splits of one scan.
 struct Queue {
-    groups: Vec<Vec<(PartitionedFile, SplitState)>>,
-    /// The index of each split's group, and its own there.
-    places: HashMap<SplitKey, (usize, usize)>,
+    /// One file group after the other.
+    splits: Vec<(PartitionedFile, SplitState)>,
+    places: HashMap<SplitKey, Place>,
+    /// Whether a partition has taken a split of another's group. DataFusion then hands out all splits in
+    /// one order. Until then the other groups may be those of other executors.
+    steals_work: bool,
     /// Below a limit it grows with each file that is read, so a scan that ends early wastes little.
     files_ahead: usize,
 }
 
+#[derive(Clone, Copy)]
+struct Place {
+    index: usize,
+    group: usize,
+    group_end: usize,
+}
+
 impl Queue {
     fn new(scan: &FileScanConfig) -> Self {
-        let mut groups = Vec::new();
+        let mut splits = Vec::new();
         let mut places = HashMap::new();
-        for (group, splits) in scan.file_groups.iter().enumerate() {
-            places.extend(splits.iter().enumerate().map(|(index, split)| (key(split), (group, index))));
-            groups.push(splits.iter().map(|split| (split.clone(), SplitState::Waiting)).collect());
+        for (group, files) in scan.file_groups.iter().enumerate() {
+            let group_end = splits.len() + files.len();
+            for split in files.iter() {
+                places.insert(key(split), Place { index: splits.len(), group, group_end });
+                splits.push((split.clone(), SplitState::Waiting));
+            }
         }
 
-        Self { groups, places, files_ahead: if scan.limit.is_some() { 0 } else { SMALL_FILES_AHEAD } }
+        let files_ahead = if scan.limit.is_some() { 0 } else { SMALL_FILES_AHEAD };
+        Self { splits, places, steals_work: false, files_ahead }
     }
 
     /// What was started for the split, and the splits that follow it.
-    fn take(&mut self, split: &PartitionedFile) -> (Option<Started>, &mut [(PartitionedFile, SplitState)]) {
-        let Some(&(group, index)) = self.places.get(&key(split)) else { return (None, &mut []) };
-        let (queued, state) = &mut self.groups[group][index];
+    fn take(
+        &mut self,
+        partition: usize,
+        split: &PartitionedFile,
+    ) -> (Option<Started>, &mut [(PartitionedFile, SplitState)]) {
+        let Some(&place) = self.places.get(&key(split)) else { return (None, &mut []) };
+        let (queued, state) = &mut self.splits[place.index];
         let started = match std::mem::replace(state, SplitState::Taken) {
             SplitState::Started(started) if queued.object_meta == split.object_meta => Some(started),
             _ => None,
         };
-        (started, &mut self.groups[group][index + 1..])
+
+        self.steals_work |= place.group != partition;
+        let end = if self.steals_work { self.splits.len() } else { place.group_end };
+        (started, &mut self.splits[place.index + 1..end])
     }
 }
 
@@ -107,6 +128,7 @@ pub struct ReadAhead {
     store: Arc<dyn ObjectStore>,
     url: ObjectStoreUrl,
     planner: FetchPlanner,
+    partition: usize,
     has_limit: bool,
     /// `None` on a disk.
     queue: Option<Arc<Mutex<Queue>>>,
@@ -121,11 +143,12 @@ impl ReadAhead {
         shared: &SharedFetches,
         store: Arc<dyn ObjectStore>,
         scan: &FileScanConfig,
+        partition: usize,
         planner: FetchPlanner,
     ) -> Self {
         let url = scan.object_store_url.clone();
         let queue = (!url.as_str().starts_with("file:")).then(|| shared.queue(scan));
-        Self { store, url, planner, has_limit: scan.limit.is_some(), queue }
+        Self { store, url, planner, partition, has_limit: scan.limit.is_some(), queue }
     }
 
     /// The store to read this split from.
@@ -140,7 +163,7 @@ impl ReadAhead {
     /// For a split that statistics have ruled out.
     pub fn skip(&self, split: &PartitionedFile) {
         if let Some(queue) = &self.queue {
-            lock(queue).take(split);
+            lock(queue).take(self.partition, split);
         }
     }
 
@@ -148,7 +171,7 @@ impl ReadAhead {
         let mut room = queue.files_ahead;
         queue.files_ahead = (2 * room + 1).min(SMALL_FILES_AHEAD);
 
-        let (own, following) = queue.take(split);
+        let (own, following) = queue.take(self.partition, split);
         let own = own.unwrap_or_else(|| self.start(split));
         own.prefetch.open();
 
