@@ -70,18 +70,10 @@ pub(crate) async fn committed_files_below(
     first: Vec<ObjectMeta>,
 ) -> object_store::Result<Vec<ObjectMeta>> {
     let list = || store.list(Some(directory)).try_collect::<Vec<_>>();
-    let is_quiet = |files: &[ObjectMeta]| !files.iter().any(|file| is_control(file.location.as_ref()));
+    let is_bucket = !is_disk(store.as_ref()) && !is_hdfs(store.as_ref());
 
-    // A commit that has torn the first listing unseen is over before the second, or that one passes its record on the way to the data.
-    // So the journals need no request between the two.
-    let control = directory.clone().join(CONTROL_DIRECTORY);
-    let shows_all_journals = !is_disk(store.as_ref())
-        && !is_hdfs(store.as_ref())
-        && enclosing_tables(directory.as_ref()).count() == 1
-        && first.is_sorted_by_key(|file| &file.location)
-        && first.iter().all(|file| file.location > control || file.location == *directory);
     let mut last = first;
-    if shows_all_journals && is_quiet(&last) {
+    if is_bucket && is_confirmed_by_an_equal_listing(directory, &last) {
         let first = std::mem::replace(&mut last, list().await?);
         if first == last {
             return Ok(last);
@@ -99,6 +91,17 @@ pub(crate) async fn committed_files_below(
         }
     };
     committed_files(store, directory, next).await
+}
+
+/// A commit that has torn a bucket's listing unseen is over before the next listing, or that one passes
+/// its record on the way to the data. So the journals need no request between the two.
+fn is_confirmed_by_an_equal_listing(directory: &Path, listing: &[ObjectMeta]) -> bool {
+    let control = directory.clone().join(CONTROL_DIRECTORY);
+
+    enclosing_tables(directory.as_ref()).count() == 1
+        && listing.is_sorted_by_key(|file| &file.location)
+        && listing.iter().all(|file| file.location > control || file.location == *directory)
+        && !listing.iter().any(|file| is_control(file.location.as_ref()))
 }
 
 /// Whether there is a file or a directory at `path`. A directory that holds nothing but writes that are not committed does not count.
