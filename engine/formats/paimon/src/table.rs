@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use firesteel_lake::avro::Value;
 use firesteel_lake::definition::id_of;
 use firesteel_lake::error::{damaged, invalid, no_snapshot, not_joinable};
+use firesteel_lake::keys::KEYS;
 use firesteel_lake::primary_key::PrimaryKey;
 use firesteel_lake::{
     Attempt, ChangeKind, Datum, Definition, FileCache, FileEncoding, FileIO, FileLayout, FileScanTask,
@@ -21,27 +22,7 @@ use std::sync::Arc;
 
 static MANIFESTS: FileCache<Value> = FileCache::new(100_000);
 
-/// Options with which a table is more than its data files, and the value, if any, with which it is not.
-const UNREADABLE: [(&str, &str); 17] = [
-    ("postpone.merge-on-read", "false"),
-    ("type", "table"),
-    ("data-evolution.enabled", "false"),
-    ("scan.fallback-branch", ""),
-    ("scan.primary-branch", ""),
-    ("chain-table.enabled", "false"),
-    ("scan.snapshot-id", ""),
-    ("scan.tag-name", ""),
-    ("scan.version", ""),
-    ("scan.timestamp", ""),
-    ("scan.watermark", ""),
-    ("scan.creation-time-millis", ""),
-    ("scan.file-creation-time-millis", ""),
-    ("incremental-between", ""),
-    ("incremental-between-timestamp", ""),
-    ("scan.timestamp-millis", ""),
-    ("branch", "main"),
-];
-/// The same for what a writer has to do.
+/// Options that ask more of a writer, and the value, if any, with which they do not.
 const UNWRITABLE: [(&str, &str); 8] = [
     ("primary-key", ""),
     ("deletion-vectors.enabled", "false"),
@@ -188,9 +169,9 @@ impl PaimonTable {
     }
 
     pub fn check_readable(&self, definition: &Definition) -> Result<()> {
-        let mode =
-            definition.property("scan.mode").filter(|mode| mode.eq_ignore_ascii_case("compacted-full"));
-        let option = first_option(definition, &UNREADABLE).or(mode.map(|mode| format!("scan.mode={mode}")));
+        let option = definition.properties.iter().find_map(|(key, value)| {
+            KEYS.find("paimon.scan", key)?.refusal(key, value).map(|_| format!("{key}={value}"))
+        });
         match self.schema.unreadable.clone().or(option) {
             Some(what) => Err(self.unsupported(&what)),
             None => Ok(()),
