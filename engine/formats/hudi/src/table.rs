@@ -126,10 +126,10 @@ impl Snapshot {
         if self.config.get("table.metadata.partitions").is_some_and(|indexes| indexes.contains("files"))
             && let Some((partition, name)) = missing_file(&slices, &self.commits, self.reads_logs)
         {
-            return Err(damaged(
-                format!("{}/{partition}", self.root.address()),
-                format!("the committed file {name} is missing"),
-            ));
+            return Err(storage(format!(
+                "in {}/{partition}, the committed file {name} is missing; put it back, or restore the table to a savepoint with Hudi",
+                self.root.address()
+            )));
         }
         for base in slices.iter().flat_map(|slice| &slice.base) {
             if base.location.extension() != Some("parquet") {
