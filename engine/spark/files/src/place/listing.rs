@@ -113,6 +113,7 @@ pub async fn find(
     Ok(found)
 }
 
+/// As in Spark, a path that is named twice is read twice, except in a recursive lookup.
 fn take_undivided(roots: Vec<Root>, is_recursive: bool, found: &mut Found) {
     let none = Arc::new(Vec::new());
     let mut seen = BTreeSet::new();
@@ -120,7 +121,7 @@ fn take_undivided(roots: Vec<Root>, is_recursive: bool, found: &mut Found) {
         let depth = root.root.parts_count() + 1;
         for file in root.files {
             let is_own = is_recursive || root.is_file || file.location.parts_count() == depth;
-            if is_own && (root.is_file || seen.insert(file.location.clone())) {
+            if is_own && (!is_recursive || seen.insert(file.location.clone())) {
                 found.files.push((file, Arc::clone(&none)));
             }
         }

@@ -1,0 +1,18 @@
+"""How often a file is read that several paths name."""
+
+import sys
+import tempfile
+from pathlib import Path
+
+from pyspark.sql import SparkSession
+
+spark = SparkSession.builder.getOrCreate()
+home = Path(tempfile.mkdtemp(dir=sys.argv[1]))
+for name in ("plain/a.csv", "plain/b.csv", "parted/p=1/a.csv"):
+    (home / name).parent.mkdir(parents=True, exist_ok=True)
+    (home / name).write_text(name)
+
+for names in (["plain"] * 2, ["plain/a.csv"] * 2, ["plain", "plain/a.csv"], ["parted"] * 2, ["pl*", "plain"]):
+    for recursive in (False, True):
+        rows = spark.read.csv([str(home / name) for name in names], "name string", recursiveFileLookup=recursive)
+        print(names, recursive, sorted(row.name for row in rows.collect()))
