@@ -170,7 +170,10 @@ impl PaimonTable {
 
     pub fn check_readable(&self, definition: &Definition) -> Result<()> {
         let option = definition.properties.iter().find_map(|(key, value)| {
-            KEYS.find("paimon.scan", key)?.refusal(key, value).map(|_| format!("{key}={value}"))
+            let is_elsewhere =
+                key == "data-file.path-directory" && (value.starts_with('/') || value.contains(':'));
+            let refusal = KEYS.find("paimon.scan", key).and_then(|rule| rule.refusal(key, value));
+            (is_elsewhere || refusal.is_some()).then(|| format!("{key}={value}"))
         });
         match self.schema.unreadable.clone().or(option) {
             Some(what) => Err(self.unsupported(&what)),
@@ -298,6 +301,9 @@ impl LakeTable for PaimonTable {
     }
 
     async fn as_of(&self, version: &Version) -> Result<Arc<dyn LakeTable>> {
+        // Paimon chooses the rows of an old version by the options of today.
+        self.check_readable(self.definition())?;
+
         let (snapshot, missing) = match version {
             Version::Named(name) => {
                 let tag = format!("{}/tag/tag-{}", self.location(), name.replace('/', ""));

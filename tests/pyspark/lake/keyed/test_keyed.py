@@ -1,5 +1,6 @@
 """Paimon's tables with a primary key and Hudi's tables read as in Spark, which has written them: see `record.py`."""
 
+import json
 import shutil
 import tarfile
 
@@ -76,6 +77,9 @@ def test_hudi_table_is_read_in_sql(tables):
         ("hudi/mor6_types", ".hoodie/*.deltacommit", '.parquet"', '.parquet_1_hudiext"', "XTable"),
         ("paimon/orc", "schema/schema-0", '"bucket"', '"chain-table.enabled": "true", "bucket"', "chain-table"),
         ("paimon/orc", "schema/schema-0", '"bucket"', '"scan.mode": "compacted-full", "bucket"', "scan.mode"),
+        ("paimon/orc", "schema/schema-0", '"bucket"', '"log.scan": "compacted-full", "bucket"', "log.scan"),
+        ("paimon/orc", "schema/schema-0", '"bucket"', '"scan.bucket": "0", "bucket"', "scan.bucket"),
+        ("paimon/orc", "schema/schema-0", '"bucket"', '"data-file.path-directory": "/data", "bucket"', "/data"),
     ],
 )
 def test_table_whose_rows_are_elsewhere_is_refused(tables, tmp_path, table, files, old, new, why):
@@ -85,3 +89,15 @@ def test_table_whose_rows_are_elsewhere_is_refused(tables, tmp_path, table, file
 
     with pytest.raises(PySparkException, match=why):
         answer(spark, table.split("/")[0], copy, {})
+
+
+
+def test_old_version_of_paimon_is_refused_by_the_properties_of_today(tmp_path):
+    spark.range(1).write.format("paimon").save(str(tmp_path / "table"))
+    schema = json.loads((tmp_path / "table/schema/schema-0").read_text())
+    schema["options"]["scan.fallback-branch"] = "other"
+    (tmp_path / "table/schema/schema-1").write_text(json.dumps(schema | {"id": 1}))
+
+    with pytest.raises(PySparkException, match="fallback-branch"):
+        spark.read.format("paimon").option("scan.snapshot-id", 1).load(str(tmp_path / "table")).collect()
+
