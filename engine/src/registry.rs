@@ -59,6 +59,7 @@ pub fn registry(conf: &BTreeMap<String, String>) -> Arc<Registry> {
     registry.add_codec(ArrowFiles);
     registry.add_codec(FILES_CODEC);
     registry.add_codec(PythonCodec);
+    registry.add_codec(firesteel_spark_streaming::StateCodec);
     registry.add_codec(firesteel_spark_graph::GraphCodec);
     registry.add_codec(firesteel_spark_lakes::hudi::LOG_CODEC);
     registry.add_functions(session::with_extensions);
@@ -100,4 +101,5 @@ fn spark_rules(builder: SessionStateBuilder) -> SessionStateBuilder {
         .with_optimizer_rule(Arc::new(PruneNestedFields))
         .with_optimizer_rule(Arc::new(PushDownAggregates))
         .with_distributed_desired_task_count_handler(python_tasks)
+        .with_distributed_desired_task_count_handler(firesteel_spark_streaming::state_tasks)
 }

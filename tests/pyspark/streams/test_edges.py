@@ -238,11 +238,53 @@ def test_an_earlier_releases_state_goes_on(home):
     same(batches(stateful(ticks()), home, "update")[0], [(False, 12, 66, 5.5, "9", 143 / 12, 0, 12, 12)])
 
 
-def test_state_outlasts_its_snapshots(home):
+@pytest.fixture
+def three_batches_retained():
+    spark.conf.set("spark.sql.streaming.minBatchesToRetain", 3)
+    yield
+    spark.conf.unset("spark.sql.streaming.minBatchesToRetain")
+
+
+def test_old_state_is_deleted_and_retained_batches_run_again(home, three_batches_retained):
     frame = ticks(1).agg(F.sum("value"))
-    for number in range(23):
+    for number in range(16):
         same(batches(frame, home, "complete"), [[(number * (number + 1) // 2,)]])
-    same(min(map(int, os.listdir(f"{home}/checkpoint/state/firesteel/0"))), 10)
+    files = Path(home, "checkpoint/state/firesteel-2/0").glob("*-*")
+    assert min(int(file.name.split("-")[0]) for file in files) >= 10
+
+    for name in ("offsets/15", "commits/15", "offsets/14", "commits/14"):
+        Path(home, "checkpoint", name).unlink()
+    same(batches(frame, home, "complete"), [[(105,)]])
+
+
+def test_state_of_format_1_goes_with_its_last_retained_batch(home, three_batches_retained):
+    with tarfile.open(ARCHIVE) as archive:
+        archive.extractall(home)
+    newest = max(Path(home, "checkpoint/commits").iterdir())
+    newest.unlink()
+
+    counts = []
+    while Path(home, "checkpoint/state/firesteel").exists():
+        assert len(counts) < 4
+        counts += [row[1] for batch in batches(stateful(ticks()), home, "update") for row in batch]
+    same(batches(stateful(ticks()), home, "update")[0][0][1], counts[-1] + 4)
+    assert 12 in counts
+
+
+def test_state_stays_in_the_driver_if_executors_see_another_directory(home):
+    def note(batch, _):
+        found.extend(rows(batch))
+
+    found = []
+    os.mkdir(f"{home}/in")
+    lines = spark.readStream.text(f"{home}/in").groupBy("value").count()
+    query = lines.writeStream.foreachBatch(note).start(outputMode="update", checkpointLocation=f"{home}/checkpoint")
+    for number in range(6):
+        Path(home, "new").write_text("a")
+        Path(home, "new").rename(f"{home}/in/{number}")
+        query.processAllAvailable()
+        Path(home, "checkpoint/state/firesteel-2/0/token").write_text("of another driver")
+    same(found, [("a", count) for count in range(1, 7)])
 
 
 def test_many_keys_with_a_python_state(home):
@@ -346,7 +388,8 @@ def test_another_query_or_a_damaged_checkpoint(home):
     ]:
         with refused(words):
             batches(other, home, "update")
-    for name in ("metadata", "offsets/0", "commits/0", "state/firesteel/0/0"):
+    run = next(Path(home).glob("checkpoint/state/firesteel-2/0/0-*"))
+    for name in ("metadata", "offsets/0", "commits/0", run):
         file = Path(home, "checkpoint", name)
         whole = file.read_bytes()
         file.write_bytes(whole[: len(whole) // 2])

@@ -1,9 +1,13 @@
 //! Structured Streaming, by scripts that check themselves. Spark's answers, batch by batch, are in `answers.rs`.
 
-use firesteel_tests::cluster::Cluster;
+use firesteel_tests::cluster::{Cluster, Started};
+use firesteel_tests::minio::{BUCKET, Minio};
+use firesteel_tests::procs::{self, wait_for};
 use firesteel_tests::pyspark::{file, printed, submit, with_workers};
 use firesteel_tests::{Share, pytest, rounds};
+use rustix::process::Signal;
 use std::path::Path;
+use std::time::Duration;
 
 #[test]
 fn sources_sinks_and_checkpoints() {
@@ -41,6 +45,64 @@ fn tables_have_each_row_once_although_the_driver_is_killed() {
         assert_eq!(output.stdout, b"killing\n", "{}", String::from_utf8_lossy(&output.stderr));
     }
     assert_eq!(printed(&mut script()), "each row once\n");
+}
+
+/// With these, a few thousand keys are a large state, and only a batch of a few rows is a small one.
+const SMALL_TASKS: [&str; 4] =
+    ["--conf", "spark.sql.files.openCostInBytes=4k", "--conf", "spark.sql.files.maxPartitionBytes=64k"];
+
+#[test]
+fn random_batches_end_alike_on_executors() {
+    let Some(cluster) = with_workers(Cluster::start(0, 1), 2) else { return };
+    let flags = ["--num-executors", "2", "--conf", "spark.sql.files.openCostInBytes=0"];
+    let mut script = submit(&cluster, &flags, &file("streams/random_batches.py"));
+
+    assert_eq!(
+        printed(script.arg(cluster.dir().join("random")).args(rounds(["1", "4"], ["5", "12"]))),
+        "all alike\n"
+    );
+}
+
+#[test]
+fn large_state_ends_as_the_batch_query_whoever_is_killed() {
+    let Some(mut cluster) = with_workers(Cluster::start(0, 1), 2) else { return };
+    let Some(minio) = Minio::start() else { return };
+    let start = |cluster: &Cluster| {
+        let executors = ["--num-executors", "3", "--executor-memory", "512m"];
+        let flags = [&executors, rounds(&SMALL_TASKS[..], &[])].concat();
+        let mut script = submit(cluster, &flags, &file("streams/large_state.py"));
+        script.arg(cluster.dir().join("large")).arg(format!("s3://{BUCKET}")).arg(rounds("4000", "20000000"));
+        minio.reach(&mut script);
+        Started::of(&mut script)
+    };
+    // Tasks of that batch are at work, or have just been.
+    let wait_for_files = |script: &mut Started, query: &str, batch: u32| {
+        wait_for("a batch's state", Duration::from_secs(rounds(180, 7200)), || {
+            assert_eq!(script.ended(), None);
+            let files = minio.bucket_directory().join(query).join("state/firesteel-2/0").read_dir();
+            let mut names = files.into_iter().flatten().flatten().map(|file| file.file_name());
+            names
+                .find(|name| name.to_string_lossy().starts_with(&format!("{batch}-")))
+                .ok_or(query.to_owned())
+        })
+    };
+
+    let mut script = start(&cluster);
+    for query in ["first", "counts", "pairs"] {
+        wait_for_files(&mut script, query, 1);
+        procs::kill(cluster.engines("executor")[0].pid, Signal::KILL);
+        if query == "counts" {
+            cluster.add_worker();
+        }
+
+        wait_for_files(&mut script, query, 3);
+        procs::children(script.pid()).into_iter().for_each(|driver| procs::kill(driver, Signal::KILL));
+        assert_ne!(script.finish().code, 0);
+        script = start(&cluster);
+    }
+
+    let run = script.finish();
+    assert_eq!(run.stdout, "all alike\n", "{}", run.stderr);
 }
 
 #[test]

@@ -30,6 +30,8 @@ pub use finish::Finish;
 pub use library::library_function;
 pub use resolve::{Observed, Resolved, resolve};
 pub use rows::Rows;
-pub use size::{DATABASE_SCAN, is_small, runs_in_order};
+pub use size::{DATABASE_SCAN, is_small, runs_in_order, small_bytes};
 pub use sql_objects::{Evaluation, ResolveBody, SqlFunction, SqlObjects, Variable, evaluation};
-pub use stream::{BatchTimes, Clock, StateNotes, Stream, StreamContext, filtered_event_times};
+pub use stream::{
+    BatchTimes, Clock, StateInput, StateNotes, Stream, StreamContext, filtered_event_times, scan_of,
+};

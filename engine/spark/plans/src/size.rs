@@ -16,7 +16,7 @@ const LARGE_FACTOR: usize = 8;
 const GUESSED_ROW_BYTES: usize = 32;
 
 /// Spark reads so much in one partition, however many cores it has.
-pub(crate) fn small_bytes(conf: &SqlConf) -> usize {
+pub fn small_bytes(conf: &SqlConf) -> usize {
     let open_cost = conf.bytes("spark.sql.files.openCostInBytes", FEW_BYTES as u64);
     let bytes = open_cost.min(conf.bytes("spark.sql.files.maxPartitionBytes", 128 << 20));
     usize::try_from(bytes).unwrap_or(usize::MAX - 1)

@@ -11,8 +11,9 @@ use datafusion::object_store::path::Path;
 use datafusion::object_store::{Error, ObjectMeta, ObjectStoreExt, PutMode};
 use firesteel_spark_files::Location;
 use firesteel_spark_tree::Condition;
-use futures::TryStreamExt;
+use futures::{StreamExt, TryStreamExt};
 use std::fmt::Display;
+use std::io::Write;
 use std::sync::Arc;
 use tokio::runtime::Handle;
 
@@ -25,7 +26,12 @@ pub struct Directory {
 impl Directory {
     pub fn open(cx: &StatementContext<'_>, path: &str) -> Result<Self, Condition> {
         let path = cx.data_path(path)?;
-        cx.with_files(async |files| Ok(Self { location: files.location(&path)?, runtime: Handle::current() }))
+        cx.with_files(async |files| Ok(Self::at(files.location(&path)?)))
+    }
+
+    /// From within the runtime.
+    pub fn at(location: Location) -> Self {
+        Self { location, runtime: Handle::current() }
     }
 
     /// For a checkpoint that ends with its query.
@@ -55,6 +61,10 @@ impl Directory {
         self.location.url.as_str().starts_with("file:").then(|| format!("/{}", self.location.root).into())
     }
 
+    pub fn is_in_memory(&self) -> bool {
+        self.location.url.as_str().starts_with("memory:")
+    }
+
     pub fn failed(&self, error: impl Display) -> Condition {
         let message = format!("{} cannot be read or written: {error}", self.address());
         Condition::new("STREAMING_LOG_IO_FAILED", "58030", message)
@@ -76,6 +86,23 @@ impl Directory {
             Err(Error::NotFound { .. }) => Ok(None),
             read => read.map(Some).map_err(|error| self.failed(error)),
         }
+    }
+
+    /// Piece by piece. False if there is no such file.
+    pub fn read_into(&self, name: impl Display, target: &mut impl Write) -> Result<bool, Condition> {
+        let mut pieces = match self
+            .runtime
+            .block_on(async { Ok(self.location.store.get(&self.path(name)).await?.into_stream()) })
+        {
+            Err(Error::NotFound { .. }) => return Ok(false),
+            pieces => pieces.map_err(|error| self.failed(error))?,
+        };
+        while let Some(piece) =
+            self.runtime.block_on(pieces.try_next()).map_err(|error| self.failed(error))?
+        {
+            target.write_all(&piece).map_err(|error| self.failed(format!("its local copy: {error}")))?;
+        }
+        Ok(true)
     }
 
     pub fn text(&self, name: impl Display) -> Result<Option<String>, Condition> {
@@ -127,12 +154,13 @@ impl Directory {
     pub fn delete_all(&self) {
         match self.on_disk() {
             Some(path) => drop(std::fs::remove_dir_all(path)),
-            None => {
-                for file in self.files().unwrap_or_default() {
-                    let _ = self.runtime.block_on(self.location.store.delete(&file.location));
-                }
-            }
+            None => self.delete_files(self.files().unwrap_or_default()),
         }
+    }
+
+    pub fn delete_files(&self, files: Vec<ObjectMeta>) {
+        let paths = futures::stream::iter(files).map(|file| Ok(file.location)).boxed();
+        self.runtime.block_on(async { self.location.store.delete_stream(paths).count().await });
     }
 
     pub fn rename(&self, from: &Path, to: &Path) -> Result<(), Condition> {

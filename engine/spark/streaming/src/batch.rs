@@ -2,25 +2,25 @@
 //!
 //! Watermarks and operators are known by the order in which they are resolved. A first pass, in which nothing runs, finds them.
 
-use super::state::OperatorState;
+use super::state::{OperatorSchema, OperatorState};
 use arrow::array::{AsArray, RecordBatch, RecordBatchOptions};
-use arrow::datatypes::{DataType, Field, Float64Type, Int64Type, Schema, SchemaRef};
+use arrow::datatypes::{DataType, Float64Type, Int64Type, SchemaRef};
 use datafusion::error::DataFusionError;
+use datafusion::execution::SessionState;
 use datafusion::functions_aggregate::expr_fn::{avg, max, min};
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, col, union};
 use firesteel_spark_plans::{
-    BatchTimes, Clock, Resolved, Rows, StreamContext, filtered_event_times, is_small,
+    BatchTimes, Clock, Resolved, Rows, StateInput, StreamContext, filtered_event_times, is_small, scan_of,
 };
 use firesteel_spark_session::batches::fit;
 use firesteel_spark_session::connector::{MicroBatch, SourceDefinition};
 use firesteel_spark_session::errors::{internal, invalid_stream, of_engine};
 use firesteel_spark_session::{Query, StatementContext};
 use firesteel_spark_tree::{Condition, Node};
-use firesteel_state::{Epoch, OutputMode, StatefulOperator};
+use firesteel_state::{Epoch, OutputMode, StatefulOperator, schema_of};
 use firesteel_stream::Batch;
 use std::cell::RefCell;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 pub struct BatchContext {
     mode: OutputMode,
@@ -33,11 +33,12 @@ pub struct BatchContext {
 #[derive(Default)]
 pub struct Parts {
     pub sources: Vec<(Arc<SourceDefinition>, Option<Rows>)>,
+    /// What the first pass finds.
+    pub schemas: Vec<OperatorSchema>,
     pub operators: Vec<OperatorState>,
     /// Of each `withWatermark` so far; `None` if it has had no rows.
     pub event_times: Vec<Option<EventTimes>>,
-    /// Of each operator that has run: its late rows, and its time.
-    pub runs: Vec<(u64, Duration)>,
+    pub operators_run: usize,
 }
 
 #[derive(Clone, Copy)]
@@ -85,7 +86,7 @@ pub fn changed_plan() -> Condition {
     invalid_stream("STREAMING_PLAN_CHANGED", message)
 }
 
-fn failed(error: impl Into<DataFusionError>) -> Condition {
+pub(crate) fn failed(error: impl Into<DataFusionError>) -> Condition {
     of_engine(&error.into())
 }
 
@@ -94,18 +95,16 @@ pub(super) fn typed_rows(
     cx: &StatementContext<'_>,
     query: Query,
 ) -> Result<(SchemaRef, impl Iterator<Item = Result<RecordBatch, Condition>>), Condition> {
-    let fields = query.plan.schema().fields().iter().enumerate();
-    let fields = fields.map(|(at, field)| Field::new(format!("c{at}"), field.data_type().clone(), true));
-    let schema = Arc::new(Schema::new(fields.collect::<Vec<_>>()));
-    let wanted = Arc::clone(&schema);
-    let typed = move |rows: RecordBatch| {
-        let columns = rows.columns().iter().zip(wanted.fields());
-        let columns = columns.map(|(column, field)| fit(column, field.data_type()));
-        let options = RecordBatchOptions::new().with_row_count(Some(rows.num_rows()));
-        let columns = columns.collect::<Result<_, _>>().map_err(failed)?;
-        RecordBatch::try_new_with_options(Arc::clone(&wanted), columns, &options).map_err(failed)
-    };
-    Ok((schema, cx.run(query)?.map(move |rows| typed(rows?))))
+    let schema = Arc::new(schema_of(query.plan.schema().fields().iter().map(|field| field.data_type())));
+    Ok((Arc::clone(&schema), cx.run(query)?.map(move |rows| with_schema(&rows?, &schema).map_err(failed))))
+}
+
+/// Planning may have chosen other types, such as views for text.
+pub(crate) fn with_schema(rows: &RecordBatch, schema: &SchemaRef) -> datafusion::error::Result<RecordBatch> {
+    let columns = rows.columns().iter().zip(schema.fields());
+    let columns = columns.map(|(column, field)| fit(column, field.data_type())).collect::<Result<_, _>>()?;
+    let options = RecordBatchOptions::new().with_row_count(Some(rows.num_rows()));
+    Ok(RecordBatch::try_new_with_options(Arc::clone(schema), columns, &options)?)
 }
 
 pub(super) fn all_rows(cx: &StatementContext<'_>, query: Query) -> Result<RecordBatch, Condition> {
@@ -200,40 +199,29 @@ impl StreamContext for ResolvingBatch<'_> {
         watermarks.len() - 1
     }
 
+    fn session_state(&self) -> SessionState {
+        self.cx.engine.context().state()
+    }
+
     fn stateful(
         &self,
         operator: &dyn StatefulOperator,
-        inputs: Vec<LogicalPlan>,
+        inputs: Vec<StateInput>,
         clock: Clock,
-    ) -> Result<RecordBatch, Condition> {
-        let (context, session, began) = (self.context, self.cx.engine.context().state(), Instant::now());
-        let (mut empty, mut parts) = (operator.stores(&session).map_err(failed)?, context.parts.borrow_mut());
-        let epoch = Epoch { batch: 0, mode: context.mode, late: 0, evict: 0, session: &session };
-        let Some(batch) = &context.batch else {
-            let stores = operator.stores(&session).map_err(failed)?;
-            parts.operators.push(OperatorState { name: operator.name(), stores, clock });
-            return Ok(operator.begin(&mut empty, epoch).and_then(|run| run.finish()).map_err(failed)?.rows);
+    ) -> Result<LogicalPlan, Condition> {
+        let parts = &mut *self.context.parts.borrow_mut();
+        let Some(batch) = &self.context.batch else {
+            parts.schemas.push(OperatorSchema { name: operator.name(), clock, stores: operator.stores() });
+            return scan_of(RecordBatch::new_empty(Arc::new(schema_of(&operator.output_types()))))
+                .map_err(failed);
         };
-        let number = parts.runs.len();
-        let is_same = |state: &&mut OperatorState| {
-            state.stores.len() == empty.len()
-                && state.stores.iter().zip(&empty).all(|(one, other)| one.is_like(other))
-        };
-        let state = parts.operators.get_mut(number).filter(is_same).ok_or_else(changed_plan)?;
+        inputs.iter().try_for_each(|input| self.follow_filters(&input.plan))?;
+
         let [late, evict] =
             [batch.late_watermark_ms, batch.entry.watermark_ms].map(|ms| ms.saturating_mul(1000));
-        let mut run = operator
-            .begin(&mut state.stores, Epoch { batch: batch.id, late, evict, ..epoch })
-            .map_err(failed)?;
-        for (input, plan) in inputs.into_iter().enumerate() {
-            self.follow_filters(&plan)?;
-            for rows in typed_rows(self.cx, self.cx.query(plan))?.1 {
-                run.update(input, &rows?).map_err(failed)?;
-            }
-        }
-        let output = run.finish().map_err(failed)?;
-        parts.runs.push((output.late_rows, began.elapsed()));
-        Ok(output.rows)
+        let state = parts.operators.get_mut(parts.operators_run).ok_or_else(changed_plan)?;
+        parts.operators_run += 1;
+        state.run(self.cx, operator, &inputs, Epoch { batch: batch.id, mode: self.context.mode, late, evict })
     }
 
     fn times(&self) -> BatchTimes {

@@ -2,6 +2,7 @@
 
 use firesteel_spark_session::directory::Directory;
 use firesteel_spark_tree::Condition;
+use firesteel_state::Manifest;
 use firesteel_stream::logs::{CommitEntry, OffsetEntry};
 use firesteel_stream::{Batch, CheckpointError, LastBatch, Timeline};
 use serde_json::{Value, json};
@@ -11,13 +12,15 @@ pub struct Checkpoint {
     offsets: Directory,
     commits: Directory,
     /// So many batches stay in the logs.
-    retained: u64,
+    pub retained: u64,
 }
 
 impl Checkpoint {
     pub fn new(directory: Directory, retained: u64) -> Self {
         let (offsets, commits) = (directory.below("offsets"), directory.below("commits"));
-        Self { directory, offsets, commits, retained: retained.max(2) }
+        // Nobody can wind back a checkpoint in memory.
+        let retained = if directory.is_in_memory() { 2 } else { retained.max(2) };
+        Self { directory, offsets, commits, retained }
     }
 
     /// The query's id, which is new if the checkpoint is.
@@ -51,6 +54,15 @@ impl Checkpoint {
         };
         let last: Result<_, Condition> = newest.map(last).transpose();
         Timeline::recover(sources, last?).map_err(|error| self.directory.unusable(error))
+    }
+
+    /// `None` if the commit is missing or names no state.
+    pub fn manifest(&self, id: u64) -> Result<Option<Manifest>, Condition> {
+        let line = entry(&self.commits, id, CommitEntry::parse)?.and_then(|commit| commit.manifest);
+        line.as_deref()
+            .map(Manifest::parse)
+            .transpose()
+            .map_err(|error| self.commits.below(id).unusable(error.message()))
     }
 
     pub fn log(&self, batch: &Batch) -> Result<(), Condition> {

@@ -18,3 +18,5 @@ pub use query::StreamingQuery;
 pub use run::RunSettings;
 pub use sinks::no_script;
 pub use start::{Launch, WriteStream, first_pass, start};
+
+pub use state::{StateCodec, state_tasks};

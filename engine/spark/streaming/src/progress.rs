@@ -6,12 +6,12 @@ use super::query::StreamingQuery;
 use super::run::Run;
 use crate::ListenerEvent;
 use crate::batch::all_rows;
+use crate::state::OperatorMetrics;
 use arrow::datatypes::{Field, Schema};
 use firesteel_spark_plans::Observed;
 use firesteel_spark_session::errors::internal;
 use firesteel_spark_session::{BatchStatus, StatementContext};
 use firesteel_spark_tree::Condition;
-use firesteel_state::Store;
 use firesteel_stream::{Offset, Outcome};
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
@@ -29,7 +29,6 @@ pub struct Report {
     /// `None` if the sink does not count them.
     pub output_rows: Option<u64>,
     pub event_times: Vec<Option<EventTimes>>,
-    pub runs: Vec<(u64, Duration)>,
     pub state_commit: Duration,
     pub bad_rows: u64,
     pub observed: Map<String, Value>,
@@ -52,7 +51,6 @@ impl Report {
     }
 
     pub fn status(&self, run: &Run) -> BatchStatus {
-        let stores = || run.state.operators.iter().flat_map(|operator| &operator.stores);
         BatchStatus {
             id: self.batch_id,
             started_ms: self.began_ms.unsigned_abs(),
@@ -60,8 +58,8 @@ impl Report {
             rows: self.input_rows.iter().sum(),
             lag: 0,
             watermark_ms: self.watermark_ms.max(0).unsigned_abs(),
-            state_rows: stores().map(Store::rows).sum::<usize>() as u64,
-            state_bytes: stores().map(Store::bytes).sum::<usize>() as u64,
+            state_rows: run.state.stores().map(|store| store.rows).sum(),
+            state_bytes: run.state.stores().map(|store| store.bytes).sum(),
         }
     }
 
@@ -134,20 +132,20 @@ impl Reporter {
         let sources: Vec<Value> = (0..run.sources.len()).map(source).collect();
         let mut operators = Vec::new();
         // As in Spark, the one nearest to the sink comes first.
-        for (at, operator) in run.state.operators.iter_mut().enumerate().rev() {
-            let counts: Vec<(u64, u64)> = operator.stores.iter_mut().map(Store::take_counts).collect();
-            let (late_rows, time) = report.runs.get(at).copied().unwrap_or_default();
+        for operator in run.state.operators.iter_mut().rev() {
+            let OperatorMetrics { updated_rows, removed_rows, late_rows, ranges, time } =
+                std::mem::take(&mut operator.metrics);
             operators.push(json!({
                 "operatorName": operator.name,
-                "numRowsTotal": operator.stores.iter().map(Store::rows).sum::<usize>(),
-                "numRowsUpdated": counts.iter().map(|(updated, _)| updated).sum::<u64>(),
-                "numRowsRemoved": counts.iter().map(|(_, removed)| removed).sum::<u64>(),
+                "numRowsTotal": operator.stores.iter().map(|store| store.rows).sum::<u64>(),
+                "numRowsUpdated": updated_rows,
+                "numRowsRemoved": removed_rows,
                 "allUpdatesTimeMs": milliseconds(time),
                 "allRemovalsTimeMs": 0,
                 "commitTimeMs": milliseconds(report.state_commit),
-                "memoryUsedBytes": operator.stores.iter().map(Store::bytes).sum::<usize>(),
+                "memoryUsedBytes": operator.bytes(),
                 "numRowsDroppedByWatermark": late_rows,
-                "numShufflePartitions": 1,
+                "numShufflePartitions": ranges.max(1),
                 "numStateStoreInstances": operator.stores.len(),
             }));
         }

@@ -18,6 +18,7 @@ use firesteel_spark_session::work::{Work, spawn};
 use firesteel_spark_session::{StatementContext, now_ms};
 use firesteel_spark_tree::{Condition, SqlConf};
 use firesteel_state::OutputMode;
+use firesteel_stream::logs::CommitEntry;
 use firesteel_stream::{Batch, Outcome, Timeline, Trigger, WatermarkPolicy};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -39,6 +40,10 @@ pub struct RunSettings {
 }
 
 impl RunSettings {
+    pub fn is_endless(&self) -> bool {
+        matches!(self.trigger, Trigger::ProcessingTime { .. })
+    }
+
     pub fn catching_up(self) -> Self {
         Self { catches_up: true, ..self }
     }
@@ -207,7 +212,7 @@ impl Run {
         let (now_ms, needs_no_data) = (now_ms(), self.settings.runs_without_data);
         let batch = match self.timeline.plan(ends, now_ms, needs_no_data && self.state.evicts()) {
             Some(batch) => batch,
-            None if needs_no_data && self.state.is_due(now_ms) => self.timeline.plan_without_data(now_ms),
+            None if needs_no_data && self.state.is_due(now_ms)? => self.timeline.plan_without_data(now_ms),
             None => return Ok(None),
         };
         let began = Instant::now();
@@ -243,8 +248,8 @@ impl Run {
         parts.operators = std::mem::take(&mut self.state.operators);
         let context = BatchContext::new(self.settings.mode, batch, parts);
         let output = context.resolve(&cx, &self.relation_id)?;
-        let Parts { operators, event_times, runs, .. } = context.parts.into_inner();
-        if runs.len() != operators.len() {
+        let Parts { operators, event_times, operators_run, .. } = context.parts.into_inner();
+        if operators_run != operators.len() {
             return Err(changed_plan());
         }
         self.state.operators = operators;
@@ -259,16 +264,18 @@ impl Run {
         report.took("addBatch", began);
 
         let began = Instant::now();
-        self.state.save(batch.id)?;
+        let manifest = self.state.finish_batch(&cx, batch.id, self.settings.is_endless())?;
         report.state_commit = began.elapsed();
         let seen: Vec<_> = event_times
             .iter()
             .map(|times| times.map(|times| times.max_ms.saturating_sub(times.delay_ms)))
             .collect();
-        self.checkpoint.commit(batch.id, self.timeline.finish(batch, &seen, self.settings.policy))?;
+        let commit = self.timeline.finish(batch, &seen, self.settings.policy);
+        self.checkpoint.commit(batch.id, CommitEntry { manifest, ..commit })?;
+        self.state.collect_garbage(&self.checkpoint, batch.id);
         self.sources.iter_mut().zip(&batch.entry.ends).for_each(|((_, source), end)| source.commit(&cx, end));
         report.took("commitOffsets", began);
-        (report.event_times, report.runs) = (event_times, runs);
+        report.event_times = event_times;
         Ok(())
     }
 }

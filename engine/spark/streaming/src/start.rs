@@ -127,7 +127,7 @@ impl Launch {
             sources.push((definition, source));
         }
         // After the sources, which say better why a type has changed.
-        let state = State::load(&checkpoint.directory, parts.operators, timeline.next_id())?;
+        let state = State::load(cx, &checkpoint, parts.schemas, timeline.next_id())?;
         let sink = open_sink(&id, &checkpoint.directory, &timeline)?;
 
         let run_id = uuid::Uuid::new_v4().to_string();
@@ -139,8 +139,7 @@ impl Launch {
             is_active: true,
             ..StreamStatus::default()
         };
-        let is_endless = matches!(settings.trigger, Trigger::ProcessingTime { .. });
-        let monitor = Monitor::new(Arc::clone(&cx.engine), status, is_endless);
+        let monitor = Monitor::new(Arc::clone(&cx.engine), status, settings.is_endless());
         let status = watch::Sender::new(Status { message: "Initializing sources", ..Status::default() });
         let query = Arc::new(StreamingQuery {
             id,

@@ -58,3 +58,28 @@ pub fn batch_of(columns: Vec<ArrayRef>, rows: usize) -> Result<RecordBatch> {
         &RecordBatchOptions::new().with_row_count(Some(rows)),
     )?)
 }
+
+/// For serde: types as an Arrow IPC schema in Base64. What Arrow prints of a type changes with its releases.
+pub mod stored_types {
+    use arrow::datatypes::DataType;
+    use arrow::ipc::reader::StreamReader;
+    use arrow::ipc::writer::StreamWriter;
+    use base64::prelude::{BASE64_STANDARD, Engine};
+    use serde::{Deserialize, Deserializer, Serializer, de, ser};
+
+    pub fn serialize<S: Serializer>(types: &[DataType], to: S) -> Result<S::Ok, S::Error> {
+        let stream =
+            StreamWriter::try_new(Vec::new(), &super::schema_of(types)).and_then(StreamWriter::into_inner);
+        to.serialize_str(&BASE64_STANDARD.encode(stream.map_err(ser::Error::custom)?))
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<DataType>, D::Error> {
+        let stream = BASE64_STANDARD.decode(String::deserialize(from)?).map_err(de::Error::custom)?;
+        let reader = StreamReader::try_new(stream.as_slice(), None).map_err(de::Error::custom)?;
+        Ok(super::types_of(&reader.schema()))
+    }
+}
+
+pub fn types_of(schema: &Schema) -> Vec<DataType> {
+    schema.fields().iter().map(|field| field.data_type().clone()).collect()
+}

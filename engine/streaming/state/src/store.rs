@@ -1,14 +1,14 @@
-//! Values by key, in memory, with what has changed since the last checkpoint.
+//! What an operator sees of its state: the entries of one slice of the hashes, in memory.
 
-use crate::NEVER;
 use crate::codec::{Bytes, RowCodec};
-use arrow::datatypes::DataType;
+use crate::manifest::Counts;
+use crate::schema::{Record, StoreSchema};
 use datafusion::error::Result;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Bound;
 
-/// What an entry takes beside its bytes.
-const OVERHEAD: usize = size_of::<Bytes>() + size_of::<Entry>();
+/// What an entry takes beside its bytes. It is a part of the sizes in manifests.
+pub(crate) const ENTRY_OVERHEAD: usize = 48;
 
 #[derive(Clone)]
 pub(crate) struct Entry {
@@ -19,52 +19,61 @@ pub(crate) struct Entry {
     pub is_matched: bool,
 }
 
+#[derive(Default)]
+struct Slot {
+    entry: Option<Entry>,
+    /// The length of the value that the runs have.
+    stored_bytes: Option<usize>,
+    is_changed: bool,
+}
+
 pub struct Store {
-    /// Says what the values mean. A checkpoint with another one is of another query.
-    pub(crate) signature: String,
     pub(crate) keys: RowCodec,
     pub(crate) values: RowCodec,
-    pub(crate) entries: BTreeMap<Bytes, Entry>,
-    pub(crate) changed: BTreeSet<Bytes>,
-    /// Nothing expires before this.
-    earliest: i64,
-    bytes: usize,
-    updated: u64,
-    removed: u64,
+    slots: BTreeMap<Bytes, Slot>,
+    /// Of all slices so far.
+    pub(crate) counts: Counts,
 }
 
 impl Store {
-    pub(crate) fn new(meaning: &str, keys: Vec<DataType>, values: Vec<DataType>) -> Result<Self> {
+    pub(crate) fn new(schema: &StoreSchema) -> Result<Self> {
         Ok(Self {
-            signature: meaning.to_owned(),
-            keys: RowCodec::new(keys)?,
-            values: RowCodec::new(values)?,
-            entries: BTreeMap::new(),
-            changed: BTreeSet::new(),
-            earliest: NEVER,
-            bytes: 0,
-            updated: 0,
-            removed: 0,
+            keys: RowCodec::new(schema.keys.clone())?,
+            values: RowCodec::new(schema.values.clone())?,
+            slots: BTreeMap::new(),
+            counts: Counts::default(),
         })
     }
 
-    pub fn rows(&self) -> usize {
-        self.entries.len()
+    /// Begins a slice.
+    pub(crate) fn load(&mut self, records: Vec<Record>) {
+        let slot = |Record { key, entry, .. }| {
+            let stored_bytes = Some(entry.as_ref()?.value.len());
+            Some((key, Slot { entry, stored_bytes, is_changed: false }))
+        };
+        self.slots = records.into_iter().filter_map(slot).collect();
     }
 
-    pub fn bytes(&self) -> usize {
-        self.bytes
+    /// Ends a slice.
+    pub(crate) fn take_changes(&mut self) -> Vec<(Bytes, Option<Entry>)> {
+        let mut changes = Vec::new();
+        for (key, Slot { entry, stored_bytes, is_changed }) in std::mem::take(&mut self.slots) {
+            if !is_changed || (entry.is_none() && stored_bytes.is_none()) {
+                continue;
+            }
+
+            let size =
+                |value: Option<usize>| value.map_or(0, |value| ENTRY_OVERHEAD + key.len() + value) as i64;
+            self.counts.added_rows += i64::from(entry.is_some()) - i64::from(stored_bytes.is_some());
+            self.counts.added_bytes +=
+                size(entry.as_ref().map(|entry| entry.value.len())) - size(stored_bytes);
+            changes.push((key, entry));
+        }
+        changes
     }
 
-    /// Whether it has the types and the meaning of `other`.
-    pub fn is_like(&self, other: &Self) -> bool {
-        (&self.signature, &self.keys.types, &self.values.types)
-            == (&other.signature, &other.keys.types, &other.values.types)
-    }
-
-    /// How many rows were updated and removed since the last call.
-    pub fn take_counts(&mut self) -> (u64, u64) {
-        (std::mem::take(&mut self.updated), std::mem::take(&mut self.removed))
+    pub(crate) fn get(&self, key: &[u8]) -> Option<&Entry> {
+        self.slots.get(key)?.entry.as_ref()
     }
 
     pub(crate) fn put(&mut self, key: Bytes, value: Bytes, expires: i64) {
@@ -72,70 +81,62 @@ impl Store {
     }
 
     pub(crate) fn put_entry(&mut self, key: Bytes, entry: Entry) {
-        self.earliest = self.earliest.min(entry.expires);
-        self.changed.insert(key.clone());
-        self.updated += 1;
-        self.bytes += entry.value.len();
-        let own = key.len() + OVERHEAD;
-        match self.entries.insert(key, entry) {
-            Some(old) => self.bytes -= old.value.len(),
-            None => self.bytes += own,
-        }
+        let slot = self.slots.entry(key).or_default();
+        slot.entry = Some(entry);
+        slot.is_changed = true;
+        self.counts.updated += 1;
     }
 
     pub(crate) fn mark_matched(&mut self, key: &[u8]) {
-        if let Some(entry) = self.entries.get_mut(key).filter(|entry| !entry.is_matched) {
-            entry.is_matched = true;
-            self.changed.insert(key.into());
+        if let Some(Slot { entry: Some(entry), is_changed, .. }) = self.slots.get_mut(key) {
+            *is_changed |= !std::mem::replace(&mut entry.is_matched, true);
         }
     }
 
-    pub(crate) fn remove(&mut self, key: &[u8]) -> Option<(Bytes, Entry)> {
-        let (key, entry) = self.entries.remove_entry(key)?;
-        self.bytes -= key.len() + OVERHEAD + entry.value.len();
-        self.removed += 1;
-        self.changed.insert(key.clone());
-        Some((key, entry))
+    pub(crate) fn remove(&mut self, key: &[u8]) -> Option<Entry> {
+        let slot = self.slots.get_mut(key)?;
+        let entry = slot.entry.take()?;
+        slot.is_changed = true;
+        self.counts.removed += 1;
+        Some(entry)
     }
 
     pub(crate) fn with_prefix<'s>(
         &'s self,
         prefix: &'s [u8],
     ) -> impl Iterator<Item = (&'s Bytes, &'s Entry)> {
-        let from = self.entries.range::<[u8], _>((Bound::Included(prefix), Bound::Unbounded));
-        from.take_while(move |(key, _)| key.starts_with(prefix))
+        self.range(prefix, Bound::Included(prefix))
     }
 
-    /// Whether something expires at or before these microseconds.
-    pub fn is_due(&mut self, now: i64) -> bool {
-        !self.due(now).is_empty()
+    /// Those with the prefix, from `start` on.
+    pub(crate) fn range<'s>(
+        &'s self,
+        prefix: &'s [u8],
+        start: Bound<&[u8]>,
+    ) -> impl Iterator<Item = (&'s Bytes, &'s Entry)> + use<'s> {
+        let slots = self.slots.range::<[u8], _>((start, Bound::Unbounded));
+        slots
+            .take_while(move |(key, _)| key.starts_with(prefix))
+            .filter_map(|(key, slot)| Some((key, slot.entry.as_ref()?)))
     }
 
-    /// The keys that have expired. They stay.
+    /// The keys that have expired. They stay and are written again, because a run names each expiry once.
     pub(crate) fn due(&mut self, now: i64) -> Vec<Bytes> {
-        let keys = self.expired(now);
-        self.earliest = if keys.is_empty() { self.earliest } else { i64::MIN };
+        let mut keys = Vec::new();
+        for (key, slot) in &mut self.slots {
+            if slot.entry.as_ref().is_some_and(|entry| entry.expires <= now) {
+                slot.is_changed = true;
+                keys.push(key.clone());
+            }
+        }
         keys
     }
 
     /// Removes what has expired, and returns it in the order of its keys.
     pub(crate) fn evict(&mut self, watermark: i64) -> Vec<(Bytes, Entry)> {
-        self.expired(watermark).iter().filter_map(|key| self.remove(key)).collect()
-    }
-
-    /// Sets `earliest` as if they were gone.
-    fn expired(&mut self, watermark: i64) -> Vec<Bytes> {
-        if watermark < self.earliest {
-            return Vec::new();
-        }
-        let mut expired = Vec::new();
-        self.earliest = NEVER;
-        for (key, entry) in &self.entries {
-            match entry.expires <= watermark {
-                true => expired.push(key.clone()),
-                false => self.earliest = self.earliest.min(entry.expires),
-            }
-        }
-        expired
+        self.due(watermark)
+            .into_iter()
+            .filter_map(|key| self.remove(&key).map(|entry| (key, entry)))
+            .collect()
     }
 }

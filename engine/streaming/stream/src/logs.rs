@@ -36,19 +36,26 @@ impl OffsetEntry {
 }
 
 /// `commits/N`: the sink has batch N.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CommitEntry {
     pub next_watermark_ms: i64,
+    /// A line of our own, which names the files of the state.
+    pub manifest: Option<String>,
 }
 
 impl CommitEntry {
     pub fn text(&self) -> String {
-        format!("v1\n{}", json!({"nextBatchWatermarkMs": self.next_watermark_ms}))
+        let manifest = self.manifest.as_ref().map(|line| format!("\n{line}")).unwrap_or_default();
+        format!("v1\n{}{manifest}", json!({"nextBatchWatermarkMs": self.next_watermark_ms}))
     }
 
     pub fn parse(text: &str) -> Result<Self, CheckpointError> {
-        let header = value(lines(text, &["v1", "v2"])?.next().unwrap_or_default())?;
-        Ok(Self { next_watermark_ms: number(&header, "nextBatchWatermarkMs")? })
+        let mut lines = lines(text, &["v1", "v2"])?;
+        let header = value(lines.next().unwrap_or_default())?;
+        Ok(Self {
+            next_watermark_ms: number(&header, "nextBatchWatermarkMs")?,
+            manifest: lines.next().map(str::to_owned),
+        })
     }
 }
 

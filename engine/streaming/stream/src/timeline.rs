@@ -130,7 +130,7 @@ impl Timeline {
         self.watermark_ms = self.watermark_ms.max(chosen.copied().unwrap_or(0));
         (self.next_id, self.last_watermark_ms) = (batch.id.saturating_add(1), batch.entry.watermark_ms);
         (self.committed, self.unfinished, self.has_run) = (batch.entry.ends.clone(), None, true);
-        CommitEntry { next_watermark_ms: self.watermark_ms }
+        CommitEntry { next_watermark_ms: self.watermark_ms, manifest: None }
     }
 
     fn batch(&self, entry: OffsetEntry) -> Batch {

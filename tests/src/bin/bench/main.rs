@@ -107,6 +107,7 @@ struct Args {
     #[arg(long, value_delimiter = ',')]
     queries: Vec<u32>,
     /// Only the jobs of `etl`, `store`, `etl-growth` and `heavy`, and the functions of `kernels` whose names match this.
+    /// For `streams`, `kafka` or `state`.
     #[arg(long, value_name = "REGEX")]
     jobs: Option<String>,
     /// Data to use instead of made data (DIR/TABLE/*.parquet).

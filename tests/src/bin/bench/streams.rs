@@ -1,4 +1,4 @@
-//! Micro-batches and a copy from Kafka, beside Spark in local mode. `kafka/speed.py` takes the figures.
+//! Large state, micro-batches and a copy from Kafka, beside Spark in local mode. The scripts take the figures.
 
 use crate::Args;
 use firesteel_tests::cluster::Cluster;
@@ -9,8 +9,72 @@ use std::collections::BTreeMap;
 use std::process::Command;
 
 const SCRIPT: &str = "kafka/speed.py";
+const STATE_SCRIPT: &str = "streams/state_speed.py";
+const FEW_KEYS: u64 = 100_000;
 
 pub fn run(args: &Args) {
+    let is_wanted = |part: &str| args.jobs.as_ref().is_none_or(|jobs| jobs.contains(part));
+    if is_wanted("kafka") {
+        batches_and_kafka(args);
+    }
+    if is_wanted("state") {
+        large_state(args);
+    }
+}
+
+fn figures_of(script: &mut Command) -> BTreeMap<String, f64> {
+    let figure = |line: &str| {
+        let line: Value = serde_json::from_str(line).ok()?;
+        Some((line["name"].as_str()?.to_owned(), line["value"].as_f64()?))
+    };
+    printed(script).lines().filter_map(figure).collect()
+}
+
+fn on_spark(args: &Args, cluster: &Cluster, script: &str, flags: &str) -> Option<Command> {
+    let python = args.spark.as_deref()?;
+    let flags = format!("--master local[{}] --driver-memory 2g {flags} pyspark-shell", args.all_cores());
+
+    let mut spark = Command::new(python);
+    spark.arg(pyspark::file(script)).current_dir(cluster.dir());
+    spark
+        .env("PYSPARK_PYTHON", python)
+        .env("TZ", "UTC")
+        .env("PYSPARK_SUBMIT_ARGS", flags)
+        .env("FIRESTEEL_PYSPARK", "off");
+    Some(spark)
+}
+
+fn large_state(args: &Args) {
+    let Some(cluster) = pyspark::with_workers(Cluster::start_with(0, args.cores, "16g"), args.workers) else {
+        std::process::exit(1)
+    };
+    let many = (args.scale * 2e7) as u64;
+    let measure = |mut script: Command| {
+        script.arg(cluster.dir().join("state")).args([FEW_KEYS, many].map(|keys| keys.to_string()));
+        figures_of(script.env("PYTHONPATH", pyspark::file("checks")).env("PYTHONDONTWRITEBYTECODE", "1"))
+    };
+
+    let flags = ["--num-executors", &args.workers.to_string(), "--executor-memory", "512m"];
+    let ours = measure(pyspark::submit(&cluster, &flags, &pyspark::file(STATE_SCRIPT)));
+    let theirs = on_spark(args, &cluster, STATE_SCRIPT, "").map(measure);
+
+    println!("== streams: CPU time with {FEW_KEYS} keys of state and with {many}; the ratio's bound is 5");
+    println!("  {:<36} {:>9}  {:^24}  {:^24}", "", "loading", "1,000 rows, median ms", "mean ms");
+    for (engine, figures) in
+        [("here", ours)].into_iter().chain(theirs.map(|theirs| ("Spark, RocksDB", theirs)))
+    {
+        for query in ["deduplication", "count", "join"] {
+            let both =
+                |figure: &str| [FEW_KEYS, many].map(|keys| figures[&format!("{query} {keys} {figure}")]);
+            let [median, mean] = ["median", "mean"]
+                .map(both)
+                .map(|[few, many]| format!("{few:8.0}{many:8.0}{:8.1}", many / few));
+            println!("  {engine:<18}{query:<18} {:7.0} s  {median}  {mean}", both("load")[1]);
+        }
+    }
+}
+
+fn batches_and_kafka(args: &Args) {
     if args.spark.is_some() != args.kafka_jars.is_some() {
         eprintln!(
             "beside Spark it needs --spark with a Python that has `pip install pyspark`, and --kafka-jars"
@@ -22,26 +86,14 @@ pub fn run(args: &Args) {
     let (messages, cores) = ((args.scale * 2e6) as u64, args.all_cores());
     let figures = |mut script: Command, format: &str, batches: u32| -> BTreeMap<String, f64> {
         script.arg(cluster.dir().join(format)).args([format, &messages.to_string(), &batches.to_string()]);
-        let figure = |line: &str| {
-            let line: Value = serde_json::from_str(line).ok()?;
-            Some((line["name"].as_str()?.to_owned(), line["value"].as_f64()?))
-        };
-        printed(script.envs(broker.variables())).lines().filter_map(figure).collect()
+        figures_of(script.envs(broker.variables()))
     };
     let flags = ["--num-executors", &args.workers.to_string(), "--executor-cores", &args.cores.to_string()];
     let ours = figures(pyspark::submit(&cluster, &flags, &pyspark::file(SCRIPT)), "delta", args.batches);
-    let theirs = args.spark.as_deref().zip(args.kafka_jars.as_deref()).map(|(python, jars)| {
-        let (mut spark, jars) = (Command::new(python), std::path::absolute(jars).expect("a path"));
-        spark
-            .arg(pyspark::file(SCRIPT))
-            .env("PYSPARK_PYTHON", python)
-            .env("TZ", "UTC")
-            .current_dir(cluster.dir());
-        let flags =
-            format!("--master local[{cores}] --driver-memory 2g --driver-class-path {}/*", jars.display());
-        spark.env("PYSPARK_SUBMIT_ARGS", format!("{flags} pyspark-shell"));
+    let theirs = args.kafka_jars.as_deref().and_then(|jars| {
+        let flags = format!("--driver-class-path {}/*", std::path::absolute(jars).expect("a path").display());
         // No lake format has a connector for Spark 4.3, and plain files cost it less.
-        figures(spark, "parquet", 0)
+        Some(figures(on_spark(args, &cluster, SCRIPT, &flags)?, "parquet", 0))
     });
 
     println!("== streams: {cores} cores; {messages} messages of JSON into Delta here, into Parquet in Spark");

@@ -1,12 +1,12 @@
 //! A join of two streams: its keys, and for how long each side's rows can still be matched.
 
 use super::checks::{check_input, refused, wrong_mode};
-use super::operators::{distinct, event_time, scan_of, types_of};
-use super::{Stream, StreamContext, delay_ms};
+use super::operators::{distinct, event_time, types_of};
+use super::{StateInput, Stream, StreamContext, delay_ms};
 use crate::faults::Result;
 use crate::lower::has_subquery;
 use crate::resolve::Resolver;
-use crate::rows::{Rows, project};
+use crate::rows::{Rows, project, renamed};
 use crate::scope::{Column, Scope, by_id, new_id};
 use datafusion::logical_expr::utils::{conjunction, split_conjunction};
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, JoinType, LogicalPlan, Operator, cast, lit};
@@ -151,11 +151,13 @@ impl Resolver<'_> {
             kind,
             keys: types_of(&inputs[0])[..keys.len()].to_vec(),
             sides: [described.remove(0), described.remove(0)],
-            condition: condition.map(|condition| (condition, schema)),
+            condition: condition
+                .map(|condition| query.session_state().create_physical_expr(condition, &schema))
+                .transpose()?,
         };
         let output = query.stateful(
             &operator,
-            inputs,
+            inputs.into_iter().map(StateInput::unordered).collect(),
             super::Clock::event_time_if(expiry.iter().any(Option::is_some)),
         )?;
         let lags = reach.iter().flatten().any(|reach| *reach > 0);
@@ -163,6 +165,6 @@ impl Resolver<'_> {
             Stream::of_all([sides[0].stream, sides[1].stream, Some(Stream { lags, ..Stream::default() })]);
         let [left, _] = sides;
         let scope = if kind == JoinType::LeftSemi { left.scope } else { both };
-        Ok(Rows { scope, stream, ..Rows::new(scan_of(output, ids.concat())?, Vec::new()) })
+        Ok(Rows { scope, stream, ..Rows::new(renamed(output, ids.concat())?, Vec::new()) })
     }
 }

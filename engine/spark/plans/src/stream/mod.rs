@@ -3,12 +3,15 @@
 //! A stateful operator runs while it is resolved, and its output takes its place. So no rule of the optimizer sees across it.
 
 mod checks;
+mod input;
 mod join;
 mod operators;
 mod python;
 mod time_range;
 mod watermark;
 
+pub use input::StateInput;
+pub use operators::scan_of;
 pub use python::StateNotes;
 pub use watermark::filtered_event_times;
 
@@ -17,6 +20,7 @@ use crate::resolve::Resolver;
 use crate::rows::{Rows, project};
 use crate::scope::by_id;
 use arrow::array::RecordBatch;
+use datafusion::execution::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use firesteel_operators::PlansItself;
 use firesteel_spark_functions::time::interval;
@@ -36,13 +40,16 @@ pub trait StreamContext {
     /// Notes the event times of this batch, which are the plan's one column. Returns the watermark's number.
     fn watermark(&self, times: LogicalPlan, delay_ms: i64) -> usize;
 
-    /// Gives the rows of `inputs` to an operator, and returns its output.
+    /// Plans the expressions of operators.
+    fn session_state(&self) -> SessionState;
+
+    /// Gives the rows of `inputs` to an operator, and returns a scan of its output.
     fn stateful(
         &self,
         operator: &dyn StatefulOperator,
-        inputs: Vec<LogicalPlan>,
+        inputs: Vec<StateInput>,
         clock: Clock,
-    ) -> std::result::Result<RecordBatch, Condition>;
+    ) -> std::result::Result<LogicalPlan, Condition>;
 
     fn times(&self) -> BatchTimes;
 

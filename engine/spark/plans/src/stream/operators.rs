@@ -1,7 +1,7 @@
 //! Aggregation and deduplication of a stream.
 
 use super::checks::{check_input, refused, wrong_mode};
-use super::{Clock, Stream, StreamContext, delay_ms};
+use super::{Clock, StateInput, Stream, StreamContext, delay_ms};
 use crate::expression::Value;
 use crate::faults::{Fault, Result};
 use crate::resolve::Resolver;
@@ -17,10 +17,9 @@ use firesteel_state::{Aggregate, Deduplicate, OutputMode, Retention};
 use std::collections::HashSet;
 use std::sync::Arc;
 
-/// An operator's output, with these ids.
-pub(super) fn scan_of(rows: RecordBatch, ids: impl IntoIterator<Item = String>) -> Result<LogicalPlan> {
+pub fn scan_of(rows: RecordBatch) -> datafusion::error::Result<LogicalPlan> {
     let table = MemTable::try_new(rows.schema(), vec![vec![rows]])?;
-    renamed(LogicalPlanBuilder::scan("state", provider_as_source(Arc::new(table)), None)?.build()?, ids)
+    LogicalPlanBuilder::scan("state", provider_as_source(Arc::new(table)), None)?.build()
 }
 
 pub(super) fn types_of(plan: &LogicalPlan) -> Vec<DataType> {
@@ -90,26 +89,24 @@ impl Resolver<'_> {
             });
             over_columns.push(call?.data);
         }
-        if calls
-            .iter()
-            .any(|call| matches!(call, Expr::AggregateFunction(call) if observes_order(&call.func)))
-        {
-            rows.put_in_order(&self.session.conf)?;
-        }
-        let input = project(std::mem::take(&mut rows.plan), inputs)?;
-        let operator = Aggregate {
-            input: Arc::clone(input.schema()),
-            keys: keys.len(),
-            calls: over_columns,
-            event_time,
-            has_sessions,
+        let is_ordered =
+            |call: &Expr| matches!(call, Expr::AggregateFunction(call) if observes_order(&call.func));
+        let input = match calls.iter().any(is_ordered) {
+            true => StateInput::ordered(rows, inputs)?,
+            false => StateInput::unordered(project(std::mem::take(&mut rows.plan), inputs)?),
         };
+
+        let mut operator =
+            Aggregate::new(input.plan.schema(), keys.len(), &over_columns, &query.session_state())?;
+        operator.event_time = event_time;
+        operator.has_sessions = has_sessions;
+
         let stream = rows.stream.unwrap_or_default();
         let clock = Clock::event_time_if(stream.has_watermark && mode != OutputMode::Complete);
         let output = query.stateful(&operator, vec![input], clock)?;
         let results: Vec<String> = calls.iter().map(|_| new_id("aggregate")).collect();
         let ids = keys.iter().map(|(_, id)| (*id).clone()).chain(results.clone());
-        Ok((scan_of(output, ids)?, results.iter().map(|id| by_id(id)).collect()))
+        Ok((renamed(output, ids)?, results.iter().map(|id| by_id(id)).collect()))
     }
 
     /// The rows of this batch whose keys are new. Without `keys`, all columns are.
@@ -137,11 +134,12 @@ impl Resolver<'_> {
             _ => Retention::Forever,
         };
         check_input(query, rows.stream, time.is_some())?;
-        rows.put_in_order(&self.session.conf)?;
         let inputs = keys.iter().map(|key| equality_key(&key.typed()).alias(new_id("key")));
-        let input =
-            project(rows.plan, inputs.chain(columns.iter().map(|column| by_id(&column.id))).collect())?;
-        let mut key_types = types_of(&input);
+        let input = StateInput::ordered(
+            &rows,
+            inputs.chain(columns.iter().map(|column| by_id(&column.id))).collect(),
+        )?;
+        let mut key_types = types_of(&input.plan);
         let types = key_types.split_off(keys.len());
         let operator = Deduplicate {
             keys: key_types,
@@ -152,7 +150,7 @@ impl Resolver<'_> {
         let stream: Stream = rows.stream.unwrap_or_default();
         let output = query.stateful(&operator, vec![input], Clock::event_time_if(stream.has_watermark))?;
         rows.scope.close();
-        let plan = scan_of(output, columns.iter().map(|column| column.id.clone()))?;
+        let plan = renamed(output, columns.iter().map(|column| column.id.clone()))?;
         Ok(Rows { scope: rows.scope, ..Rows::new(plan, Vec::new()) })
     }
 

@@ -1,18 +1,18 @@
-//! Python functions with state. The driver keeps the states, and sends those of a batch's keys to executors along with the rows.
+//! Python functions with state. The driver looks up the states, and sends those of a batch's keys to executors along with the rows.
 
 use super::checks::{check_input, refused, wrong_mode};
 use super::operators::{event_time, scan_of, types_of};
-use super::{Clock, Stream, StreamContext, delay_ms, with_delay};
+use super::{Clock, StateInput, Stream, StreamContext, delay_ms, with_delay};
 use crate::expression::{Value, null};
 use crate::faults::{Fault, Result, illegal};
 use crate::relation::Calls;
 use crate::resolve::Resolver;
-use crate::rows::{Key, Rows, project};
+use crate::rows::{Key, Rows, project, renamed};
 use crate::scope::{Column, by_id, new_id, same_name};
 use arrow::array::{AsArray, RecordBatch};
+use arrow::compute::{filter_record_batch, is_null};
 use arrow::datatypes::TimestampMicrosecondType;
 use datafusion::error::DataFusionError;
-use datafusion::logical_expr::LogicalPlan;
 use firesteel_spark_functions::arrow_type;
 use firesteel_spark_tree::{Condition, DataType, Expression, Field, PythonFunction};
 use firesteel_state::{FlatMapGroups, OutputMode};
@@ -83,7 +83,7 @@ impl StateNotes {
 /// A stream, or its initial states.
 struct Input {
     /// Has the keys, and then the columns.
-    plan: LogicalPlan,
+    rows: StateInput,
     keys: Vec<Field>,
     columns: Vec<Field>,
 }
@@ -149,14 +149,28 @@ impl Resolver<'_> {
         // The store's errors cannot carry a traceback.
         let failure = RefCell::new(None);
         let call = |rows| {
-            self.call_with_state(query, (rows, &sends), function, how.clone(), &columns).map_err(|fault| {
+            let answer = self
+                .call_with_state(query, (rows, &sends), function, how.clone(), &columns)
+                .and_then(|answer| {
+                    let output = filter_record_batch(&answer, &is_null(answer.column(0))?)?;
+                    let output = output.project(&Vec::from_iter(
+                        answer.num_columns() - columns.len()..answer.num_columns(),
+                    ))?;
+                    check_not_null(&output, &columns, name)?;
+                    if let Some(at) = output_time {
+                        check_not_late(&output, at, batch.late_watermark_ms)?;
+                    }
+                    Ok(answer)
+                });
+            answer.map_err(|fault| {
                 failure.replace(Some(fault));
                 DataFusionError::Execution("the function has failed".to_owned())
             })
         };
-        let mut keys = types_of(&input.plan);
+        let mut keys = types_of(&input.rows.plan);
         let types = keys.split_off(input.keys.len());
-        let initial_types = initial.as_ref().map(|initial| types_of(&initial.plan).split_off(keys.len()));
+        let initial_types =
+            initial.as_ref().map(|initial| types_of(&initial.rows.plan).split_off(keys.len()));
         let operator = FlatMapGroups {
             name: match function.eval_type {
                 211 | 212 => "transformWithStateInPandasExec",
@@ -176,23 +190,10 @@ impl Resolver<'_> {
             parts_max: PARTS_MAX,
             function: &call,
         };
-        let initial = initial.filter(|_| batch.is_first).map(|initial| initial.plan);
-        let output = query.stateful(&operator, [input.plan].into_iter().chain(initial).collect(), clock);
+        let initial = initial.filter(|_| batch.is_first).map(|initial| initial.rows);
+        let output = query.stateful(&operator, [input.rows].into_iter().chain(initial).collect(), clock);
         let output = output.map_err(|error| failure.take().unwrap_or_else(|| error.into()))?;
-        if let Some((column, _)) = columns
-            .iter()
-            .zip(output.columns())
-            .find(|(column, values)| !column.nullable && values.null_count() > 0)
-        {
-            return Err(illegal(format!(
-                "`{}` is NOT NULL in the output of {name}, and the function has given NULL",
-                column.name
-            )));
-        }
-        if let Some(at) = output_time {
-            check_not_late(&output, at, batch.late_watermark_ms)?;
-        }
-        let plan = scan_of(output, columns.iter().map(|column| column.id.clone()))?;
+        let plan = renamed(output, columns.iter().map(|column| column.id.clone()))?;
         let is_aggregated = updates && notes.state_schema.is_some();
         Ok(Rows { stream: Some(Stream { is_aggregated, ..stream }), ..Rows::new(plan, columns) })
     }
@@ -231,10 +232,9 @@ impl Resolver<'_> {
         let (keys, columns) = (self.group_keys(keys, &rows)?, rows.scope.columns.clone());
         let field = |name: &str, data_type: &DataType| Field::new(name, data_type.clone(), true);
         let ids = self.ids(&mut rows, keys.iter().map(|key| key.typed.expr.clone()).collect())?;
-        rows.put_in_order(&self.session.conf)?;
         let ids = ids.iter().chain(columns.iter().map(|column| &column.id));
         Ok(Input {
-            plan: project(rows.plan, ids.map(|id| by_id(id).alias(new_id("input"))).collect())?,
+            rows: StateInput::ordered(&rows, ids.map(|id| by_id(id).alias(new_id("input"))).collect())?,
             keys: keys.iter().map(|key| field(key.name(), &key.typed.data_type)).collect(),
             columns: columns.iter().map(|column| field(&column.name, &column.data_type)).collect(),
         })
@@ -254,7 +254,8 @@ impl Resolver<'_> {
         let places = Arc::new(arrow::array::Int64Array::from_iter_values(0..count)) as _;
         let arrays = rows.columns().iter().cloned().chain([places]).enumerate();
         let rows = RecordBatch::try_from_iter(arrays.map(|(at, array)| (format!("c{at}"), array)))?;
-        let plan = scan_of(rows, columns.iter().map(|column| column.id.clone()).chain([place.clone()]))?;
+        let plan =
+            renamed(scan_of(rows)?, columns.iter().map(|column| column.id.clone()).chain([place.clone()]))?;
         let (part, values) = (columns[0].id.clone(), columns[1..].iter().map(Value::of).collect());
         let rows = Rows { order: vec![Key::ascending(place)], ..Rows::new(plan, columns) };
 
@@ -264,6 +265,20 @@ impl Resolver<'_> {
         let function = PythonFunction { returns, ..function.clone() };
         let answers = self.python_rows(rows, &function, how, values, Calls::Groups(vec![part]))?;
         Ok(query.all_rows_of(answers.output(&[])?)?)
+    }
+}
+
+fn check_not_null(output: &RecordBatch, columns: &[Arc<Column>], name: &str) -> Result<()> {
+    match columns
+        .iter()
+        .zip(output.columns())
+        .find(|(column, values)| !column.nullable && values.null_count() > 0)
+    {
+        Some((column, _)) => Err(illegal(format!(
+            "`{}` is NOT NULL in the output of {name}, and the function has given NULL",
+            column.name
+        ))),
+        None => Ok(()),
     }
 }
 

@@ -1,8 +1,8 @@
 //! Aggregations against one computation over all rows so far.
 
 use crate::query::{
-    Cell, Event, MicroBatch, Query, Row, TIMESTAMP, assert_same_rows, column, event_columns, record_batch,
-    rows_of, streams,
+    Cell, Event, MicroBatch, Query, Row, SESSION, TIMESTAMP, assert_same_rows, column, event_columns,
+    record_batch, rows_of, streams,
 };
 use arrow::array::{RecordBatch, StructArray};
 use datafusion::common::ToDFSchema;
@@ -40,10 +40,9 @@ pub fn input(window: fn(&Event) -> Window) -> impl Fn(&[Event]) -> RecordBatch {
     }
 }
 
-/// By so many of the input's first columns.
-pub fn operator(keys: usize) -> Aggregate {
+pub fn calls() -> Vec<Expr> {
     let value = || col("c2");
-    let calls: Vec<Expr> = vec![
+    vec![
         count(lit(1)),
         count_distinct(value()),
         sum(value()),
@@ -55,17 +54,27 @@ pub fn operator(keys: usize) -> Aggregate {
         last_value(value(), Vec::new()),
         first_value(value(), Vec::new()).null_treatment(NullTreatment::IgnoreNulls).build().unwrap(),
         last_value(value(), Vec::new()).null_treatment(NullTreatment::IgnoreNulls).build().unwrap(),
-    ];
+    ]
+}
+
+/// By so many of the input's first columns.
+pub fn operator(keys: usize) -> Aggregate {
+    with_calls(keys, &calls())
+}
+
+pub fn with_calls(keys: usize, calls: &[Expr]) -> Aggregate {
     let input = input(tumbling)(&[]).schema().to_dfschema_ref().unwrap();
-    Aggregate { input, keys, calls, event_time: (keys == 2).then_some(1), has_sessions: false }
+    let mut operator = Aggregate::new(&input, keys, calls, &SESSION).unwrap();
+    operator.event_time = (keys == 2).then_some(1);
+    operator
 }
 
 /// So many of the calls do not depend on the order of rows.
 const UNORDERED_CALLS: usize = 7;
 
 pub fn session_operator() -> Aggregate {
-    let mut operator = Aggregate { has_sessions: true, ..operator(2) };
-    operator.calls.truncate(UNORDERED_CALLS);
+    let mut operator = with_calls(2, &calls()[..UNORDERED_CALLS]);
+    operator.has_sessions = true;
     operator
 }
 
@@ -118,7 +127,7 @@ fn check_windows(stream: &[MicroBatch], mode: OutputMode) {
         let output = query.run(&operator, batch, input(tumbling));
         assert_same_rows(rows_of(&output.rows), expected.collect());
         assert_eq!(output.late_rows, late.len() as u64);
-        assert_eq!(query.stores[0].rows(), stored.count());
+        assert_eq!(query.rows(), stored.count());
     }
 }
 
@@ -156,7 +165,7 @@ fn check_sessions(stream: &[MicroBatch], mode: OutputMode) {
         sessions.retain(|[.., end], _| is_complete || !batch.evicts(*end));
 
         assert_same_rows(rows_of(&query.run(&operator, batch, input(session)).rows), expected);
-        assert_eq!(query.stores[0].rows(), sessions.len());
+        assert_eq!(query.rows(), sessions.len());
         open = sessions.into_values().flatten().collect();
     }
 }

@@ -1,6 +1,8 @@
 //! Deduplication against a search among all earlier rows.
 
-use crate::query::{EVENT_TYPES, Event, MicroBatch, Query, event_columns, record_batch, rows_of, streams};
+use crate::query::{
+    EVENT_TYPES, Event, MicroBatch, Query, assert_same_rows, event_columns, record_batch, rows_of, streams,
+};
 use arrow::array::RecordBatch;
 use firesteel_state::{Deduplicate, OutputMode, Retention};
 use proptest::prelude::*;
@@ -46,9 +48,12 @@ fn check(stream: &[MicroBatch], keys: usize, retention: Retention) {
         let is_stored = |event: &&Event| retention != Retention::UntilEventTime || !batch.evicts(event.time);
 
         let output = query.run(&operator, batch, input(keys));
-        assert_eq!(rows_of(&output.rows), expected);
+        match batch.ranges {
+            None => assert_eq!(rows_of(&output.rows), expected),
+            Some(_) => assert_same_rows(rows_of(&output.rows), expected),
+        }
         assert_eq!(output.late_rows, late_rows);
-        assert_eq!(query.stores[0].rows(), seen.iter().filter(is_stored).count());
+        assert_eq!(query.rows(), seen.iter().filter(is_stored).count());
     }
 }
 

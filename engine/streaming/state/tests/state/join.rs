@@ -1,8 +1,8 @@
 //! Joins of streams against a nested loop over all rows.
 
 use crate::query::{
-    EVENT_TYPES, Event, MicroBatch, Query, Row, assert_same_rows, batch_of, event_columns, record_batch,
-    rows_of, streams,
+    EVENT_TYPES, Event, MicroBatch, Query, Row, SESSION, assert_same_rows, batch_of, event_columns,
+    record_batch, rows_of, streams,
 };
 use arrow::array::{BooleanArray, RecordBatch};
 use arrow::datatypes::DataType;
@@ -26,7 +26,9 @@ pub fn operator(kind: JoinType) -> Join {
         kind,
         keys: vec![DataType::Utf8],
         sides: REACH.map(side),
-        condition: Some((condition, both.schema().to_dfschema_ref().unwrap())),
+        condition: Some(
+            SESSION.create_physical_expr(condition, &both.schema().to_dfschema().unwrap()).unwrap(),
+        ),
     }
 }
 
@@ -93,7 +95,7 @@ fn check(join: &Join, stream: &[MicroBatch]) {
 
     assert_same_rows(found, nested_loop(join, &sides));
     if has_watermark {
-        assert!(query.stores.iter().all(|store| store.rows() == 0 && store.bytes() == 0));
+        assert!(query.stores.iter().all(|store| store.rows == 0 && store.bytes == 0));
     }
 }
 

@@ -2,7 +2,8 @@
 
 mod aggregate;
 mod deduplicate;
+mod format_1;
 mod join;
 mod query;
-mod segments;
+mod runs;
 mod store;

@@ -1,16 +1,25 @@
 //! A streaming query of one operator with its checkpoint in memory, and random streams for it.
 
 use arrow::array::{ArrayRef, AsArray, Int64Array, RecordBatch};
-use arrow::compute::cast;
-use arrow::datatypes::{DataType, Int64Type, TimeUnit};
+use arrow::compute::{cast, concat_batches};
+use arrow::datatypes::{DataType, Int64Type, TimeUnit, UInt64Type};
+use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::{SessionState, SessionStateBuilder};
-use firesteel_state::{Epoch, Output, OutputMode, Segment, StatefulOperator, Store};
+use firesteel_state::{
+    Changes, EncodedOperator, Epoch, HashRanges, InputColumns, InputLayout, Manifest, OutputMode,
+    PartialAggregate, RangeTask, ReadAt, Sizes, SortedInput, StateFiles, StatefulOperator, StoreManifest,
+    compact, schema_of,
+};
 use proptest::collection::vec;
 use proptest::option::weighted;
 use proptest::prelude::*;
-use std::sync::LazyLock;
+use std::cell::RefCell;
+use std::ops::Range;
+use std::rc::Rc;
+use std::sync::{Arc, LazyLock};
 
-pub static SESSION: LazyLock<SessionState> = LazyLock::new(|| SessionStateBuilder::new().build());
+pub static SESSION: LazyLock<SessionState> =
+    LazyLock::new(|| SessionStateBuilder::new().with_default_features().build());
 
 pub const TIMESTAMP: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);
 
@@ -82,7 +91,11 @@ pub struct MicroBatch {
     /// The watermark of the batch before.
     pub late: i64,
     pub watermark: i64,
-    pub writes_snapshot: bool,
+    /// Without, the rows are not sorted.
+    pub ranges: Option<u16>,
+    pub sizes: Sizes,
+    /// Two runs, modulo their number. They are merged afterwards, with those between them.
+    pub compacts: Option<[usize; 2]>,
     /// Whether the stores are read back from the checkpoint afterwards.
     pub restarts: bool,
 }
@@ -109,14 +122,31 @@ pub fn streams() -> impl Strategy<Value = Vec<MicroBatch>> {
     let event = event.prop_map(|(key, time, value)| Event { key, time, value });
     let chunk = (0..2usize, vec(event, 0..7)).prop_map(|(input, events)| Chunk { input, events });
 
-    vec((vec(chunk, 0..4), 0..5i64, proptest::bool::weighted(0.25), any::<bool>()), 1..8).prop_map(|plans| {
+    // The entries of one key span blocks and files.
+    let sizes = (1..400usize, 1..800usize, 1..1500usize).prop_map(|(block, file, slice)| Sizes {
+        block,
+        file,
+        slice,
+        ..Sizes::default()
+    });
+    let course = (weighted(0.7, 1..5u16), sizes, weighted(0.4, any::<[usize; 2]>()), any::<bool>());
+
+    vec((vec(chunk, 0..4), 0..5i64, course), 1..8).prop_map(|plans| {
         let mut batches = Vec::new();
         let mut late = -6;
-        for (mut chunks, advance, writes_snapshot, restarts) in plans {
+        for (mut chunks, advance, (ranges, sizes, compacts, restarts)) in plans {
             for event in chunks.iter_mut().flat_map(|chunk| &mut chunk.events) {
                 event.time = event.time.map(|offset| late + offset);
             }
-            batches.push(MicroBatch { chunks, late, watermark: late + advance, writes_snapshot, restarts });
+            batches.push(MicroBatch {
+                chunks,
+                late,
+                watermark: late + advance,
+                ranges,
+                sizes,
+                compacts,
+                restarts,
+            });
             late += advance;
         }
 
@@ -125,17 +155,63 @@ pub fn streams() -> impl Strategy<Value = Vec<MicroBatch>> {
     })
 }
 
+/// A file's name is its index.
+#[derive(Default)]
+pub struct Files {
+    pub contents: RefCell<Vec<Vec<u8>>>,
+    pub bytes_read: Rc<std::cell::Cell<u64>>,
+}
+
+struct Counted(Vec<u8>, Rc<std::cell::Cell<u64>>);
+
+impl ReadAt for Counted {
+    fn read_at(&self, range: Range<u64>) -> Result<Vec<u8>> {
+        self.1.update(|bytes| bytes + range.end - range.start);
+        self.0.read_at(range)
+    }
+}
+
+impl StateFiles for Files {
+    fn open(&self, name: &str) -> Result<Box<dyn ReadAt>> {
+        Ok(Box::new(Counted(
+            self.contents.borrow()[name.parse::<usize>().unwrap()].clone(),
+            self.bytes_read.clone(),
+        )))
+    }
+
+    fn create(&self, bytes: Vec<u8>) -> Result<String> {
+        self.contents.borrow_mut().push(bytes);
+        Ok((self.contents.borrow().len() - 1).to_string())
+    }
+
+    fn damaged(&self, name: &str, cause: &str) -> DataFusionError {
+        DataFusionError::Execution(format!("file {name}: {cause}"))
+    }
+}
+
+#[derive(Debug)]
+pub struct Output {
+    pub rows: RecordBatch,
+    pub late_rows: u64,
+    pub updated: u64,
+    pub removed: u64,
+}
+
 pub struct Query {
-    pub stores: Vec<Store>,
-    /// For each batch, a segment of each store.
-    pub checkpoint: Vec<Vec<Vec<u8>>>,
+    pub stores: Vec<StoreManifest>,
+    pub files: Files,
+    pub next_batch: u64,
     mode: OutputMode,
-    snapshot: u64,
 }
 
 impl Query {
     pub fn new(operator: &dyn StatefulOperator, mode: OutputMode) -> Self {
-        Self { stores: operator.stores(&SESSION).unwrap(), checkpoint: Vec::new(), mode, snapshot: 0 }
+        let stores = operator.stores().into_iter().map(StoreManifest::new).collect();
+        Self { stores, files: Files::default(), next_batch: 0, mode }
+    }
+
+    pub fn rows(&self) -> usize {
+        self.stores.iter().map(|store| store.rows as usize).sum()
     }
 
     pub fn run(
@@ -144,50 +220,119 @@ impl Query {
         batch: &MicroBatch,
         input: impl Fn(&[Event]) -> RecordBatch,
     ) -> Output {
-        let number = self.checkpoint.len() as u64;
-        let epoch = Epoch {
-            batch: number,
-            mode: self.mode,
-            late: batch.late,
-            evict: batch.watermark,
-            session: &SESSION,
-        };
-        let mut run = operator.begin(&mut self.stores, epoch).unwrap();
-        for chunk in &batch.chunks {
-            run.update(chunk.input, &input(&chunk.events)).unwrap();
-        }
-        let output = run.finish().unwrap();
-
-        if batch.writes_snapshot {
-            self.snapshot = number;
-        }
-        let segments = self.stores.iter_mut().map(|store| store.encode(number, self.snapshot).unwrap());
-        self.checkpoint.push(segments.collect());
-
-        if batch.restarts {
-            let sizes = |stores: &[Store]| Vec::from_iter(stores.iter().map(|own| [own.rows(), own.bytes()]));
-            let before = sizes(&self.stores);
-            self.restart(operator);
-            assert_eq!(sizes(&self.stores), before);
-        }
-        output
+        self.try_run(operator, batch, input).unwrap()
     }
 
-    /// Reads nothing from before the last snapshot.
-    pub fn restart(&mut self, operator: &dyn StatefulOperator) {
-        self.stores = operator.stores(&SESSION).unwrap();
-        for (index, store) in self.stores.iter_mut().enumerate() {
-            let newest = Segment::decode(&self.checkpoint.last().unwrap()[index]).unwrap();
-            for segments in &self.checkpoint[newest.snapshot as usize..] {
-                let segment = Segment::decode(&segments[index]).unwrap();
-                assert!(store.fits(&segment), "{}", segment.signature());
-                store.restore(&segment).unwrap();
+    pub fn try_run(
+        &mut self,
+        operator: &dyn StatefulOperator,
+        batch: &MicroBatch,
+        input: impl Fn(&[Event]) -> RecordBatch,
+    ) -> Result<Output> {
+        let epoch =
+            Epoch { batch: self.next_batch, mode: self.mode, late: batch.late, evict: batch.watermark };
+        let mut encoded = operator.encode()?;
+        let inputs = if matches!(encoded, None | Some(EncodedOperator::Join(_))) { 2 } else { 1 };
+        let mut chunks =
+            Vec::from_iter(batch.chunks.iter().map(|chunk| (chunk.input % inputs, input(&chunk.events))));
+
+        let mut output = Vec::new();
+        let mut emit = |rows| {
+            output.push(rows);
+            Ok(())
+        };
+        let mut changes = Vec::new();
+        if let Some(ranges) = batch.ranges {
+            let context = SESSION.task_ctx();
+            if ranges % 2 == 0
+                && encoded.as_mut().is_some_and(EncodedOperator::expect_partial_states)
+                && let Some(EncodedOperator::Aggregate(aggregate)) = &encoded
+            {
+                let aggregate = aggregate.decode(&context)?;
+                for (_, rows) in &mut chunks {
+                    let mut partial = PartialAggregate::new(&aggregate)?;
+                    partial.update(rows)?;
+                    *rows = partial.take()?;
+                }
             }
 
-            assert_eq!(store.changes(), 0);
-            assert_eq!(store.take_counts(), (0, 0));
+            let decoded = encoded.map(|encoded| encoded.decode(&context)).transpose()?;
+            let types = chunks
+                .iter()
+                .take(1)
+                .flat_map(|(_, rows)| rows.columns())
+                .map(|column| column.data_type().clone());
+            let inputs = vec![InputColumns { types: types.collect(), order: Vec::new() }; inputs];
+            let layout = InputLayout {
+                ranges: HashRanges(ranges),
+                hashed_keys: self.stores[0].schema.hashed_keys,
+                inputs,
+            };
+            let mut sorted = sorted(&layout, &chunks)?;
+            while let Some(range) = sorted.next_range()? {
+                let task = RangeTask::new(
+                    decoded.as_deref().unwrap_or(operator),
+                    &self.stores,
+                    &self.files,
+                    epoch,
+                    batch.sizes,
+                )?;
+                changes.push(task.run_sorted(layout.ranges.range(range), &mut sorted, &mut emit)?);
+            }
+            assert_eq!(changes.len(), usize::from(ranges));
+        } else {
+            let task = RangeTask::new(
+                operator,
+                &self.stores,
+                &self.files,
+                epoch,
+                Sizes { slice: usize::MAX, ..batch.sizes },
+            )?;
+            changes.push(task.run_unsorted(&chunks, &mut emit)?.unwrap());
         }
+
+        Changes::apply(&changes, &mut self.stores);
+        self.commit(batch)?;
+        Ok(Output {
+            rows: concat_batches(&Arc::new(schema_of(&operator.output_types())), &output)?,
+            late_rows: changes.iter().map(|range| range.late_rows).sum(),
+            updated: changes.iter().map(Changes::updated_rows).sum(),
+            removed: changes.iter().map(Changes::removed_rows).sum(),
+        })
     }
+
+    fn commit(&mut self, batch: &MicroBatch) -> Result<()> {
+        for store in self.stores.iter_mut().filter(|store| !store.runs.is_empty()) {
+            let Some([one, other]) = batch.compacts.map(|runs| runs.map(|run| run % store.runs.len())) else {
+                break;
+            };
+            let runs = one.min(other)..one.max(other) + 1;
+            let merged = (0..3).map(|range| {
+                compact(store, runs.clone(), HashRanges(3).range(range), &self.files, batch.sizes)
+            });
+            let merged = merged.collect::<Result<Vec<_>>>()?;
+            store.replace_runs(runs, merged.concat());
+        }
+
+        self.next_batch += 1;
+        if batch.restarts {
+            let manifest =
+                Manifest { operators: vec![self.stores.clone()], first_open_batch: self.next_batch };
+            self.stores = Manifest::parse(&manifest.text()?)?.operators.remove(0);
+        }
+        Ok(())
+    }
+}
+
+/// In batches of three rows.
+fn sorted<'a>(layout: &'a InputLayout, chunks: &[(usize, RecordBatch)]) -> Result<SortedInput<'a>> {
+    let hashed = chunks.iter().map(|(input, rows)| layout.hashed(*input, rows)).chain([layout.markers()]);
+    let all = concat_batches(&Arc::new(layout.schema()), &hashed.collect::<Result<Vec<_>>>()?)?;
+
+    let mut rows = Vec::from_iter((0..all.num_rows()).map(|row| all.slice(row, 1)));
+    rows.sort_by_key(|row| row.column(layout.sort_keys()[0].0).as_primitive::<UInt64Type>().value(0));
+    let batches = Vec::from_iter(rows.chunks(3).map(|rows| Ok(concat_batches(all.schema_ref(), rows)?)));
+    Ok(SortedInput::new(layout, batches.into_iter()))
 }
 
 /// A batch of one chunk of the first input, at the watermark 0.

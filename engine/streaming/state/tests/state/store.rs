@@ -1,14 +1,14 @@
 //! The store against a map. A user's function with state can read, put and remove any entry.
 
 use crate::query::{
-    Cell, Event, Query, Row, SESSION, TIMESTAMP, assert_same_rows, batch_of, column, event_columns,
-    record_batch, rows_of, streams,
+    Cell, Event, Query, Row, TIMESTAMP, assert_same_rows, batch_of, column, event_columns, record_batch,
+    rows_of, streams,
 };
 use arrow::array::RecordBatch;
 use arrow::compute::cast;
 use arrow::datatypes::DataType;
 use datafusion::error::Result;
-use firesteel_state::{Epoch, FlatMapGroups, OutputMode, Segment, StatefulOperator};
+use firesteel_state::{FlatMapGroups, OutputMode, has_expired};
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -68,16 +68,17 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(128))]
 
     #[test]
-    fn the_store_is_a_map_across_snapshots_and_restarts(stream in streams()) {
+    fn the_store_is_a_map_across_ranges_compactions_and_restarts(stream in streams()) {
         let mut query = Query::new(&operator(0), OutputMode::Update);
         let mut model = BTreeMap::<Cell, Entry>::new();
 
-        for (number, batch) in stream.iter().enumerate() {
+        for batch in &stream {
             let mut called = BTreeMap::<Cell, [Vec<Event>; 2]>::new();
             for (key, _) in model.iter().filter(|(_, entry)| batch.evicts(entry.due)) {
                 called.entry(*key).or_default();
             }
-            assert_eq!(query.stores[0].is_due(batch.watermark * 1000), !called.is_empty());
+            let is_due = has_expired(&query.stores[0], batch.watermark * 1000, &query.files).unwrap();
+            assert_eq!(is_due, !called.is_empty());
 
             for chunk in &batch.chunks {
                 for event in chunk.events.iter().filter(|own| chunk.input == 1 || !batch.is_late(own.time)) {
@@ -107,17 +108,12 @@ proptest! {
                 }
             }
 
-            let mut found = rows_of(&query.run(&operator(batch.watermark), batch, input).rows);
+            let output = query.run(&operator(batch.watermark), batch, input);
+            let mut found = rows_of(&output.rows);
             found.sort_by_key(|row| row[KEY]);
             assert_eq!(Vec::from_iter(found.iter().map(|row| &row[KIND..])), expected);
-            assert_eq!(query.stores[0].rows(), model.len());
-            if !batch.restarts {
-                assert_eq!(query.stores[0].take_counts(), (updated, removed));
-            }
-
-            let segment = Segment::decode(&query.checkpoint[number][0]).unwrap();
-            let is_snapshot = number == 0 || batch.writes_snapshot;
-            assert_eq!(segment.rows(), if is_snapshot { model.len() } else { (updated + removed) as usize });
+            assert_eq!(query.rows(), model.len());
+            assert_eq!((output.updated, output.removed), (updated, removed));
         }
     }
 }
@@ -141,11 +137,9 @@ fn the_state_of_an_unknown_group_is_an_error() {
         let types = [DataType::Int64, DataType::Binary, DataType::Int64];
         let function = |_| Ok(record_batch(types.iter().map(|data_type| column([Some(group)], data_type))));
         let operator = FlatMapGroups { function: &function, output: Vec::new(), ..operator(0) };
-        let mut stores = operator.stores(&SESSION).unwrap();
-        let epoch = Epoch { batch: 0, mode: OutputMode::Update, late: 0, evict: 0, session: &SESSION };
 
-        let mut run = operator.begin(&mut stores, epoch).unwrap();
-        run.update(0, &input(&batch_of([[1, 1, 1]]).chunks[0].events)).unwrap();
-        assert!(run.finish().err().unwrap().to_string().contains("the state of no group"));
+        let outcome =
+            Query::new(&operator, OutputMode::Update).try_run(&operator, &batch_of([[1, 1, 1]]), input);
+        assert!(outcome.unwrap_err().to_string().contains("the state of no group"));
     }
 }

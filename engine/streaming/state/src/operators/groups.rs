@@ -1,8 +1,9 @@
 //! A user's function that has a state for each key: `applyInPandasWithState` and `transformWithState`. The state is bytes that only the
 //! function reads, and a time at which the key is due without rows.
 
+use super::{Emit, EncodedOperator, Epoch, OperatorRun, Scan, StatefulOperator, expiries};
 use crate::codec::{Bytes, batch_of, schema_of};
-use crate::{Epoch, NEVER, OperatorRun, Output, StatefulOperator, Store, expiries};
+use crate::{NEVER, Store, StoreSchema};
 use arrow::array::{
     Array, ArrayRef, AsArray, BinaryArray, BooleanArray, Int8Array, Int64Array, RecordBatch, UInt64Array,
 };
@@ -10,7 +11,6 @@ use arrow::compute::{concat_batches, filter_record_batch, is_null, take};
 use arrow::datatypes::{DataType, Int64Type};
 use datafusion::common::internal_datafusion_err;
 use datafusion::error::Result;
-use datafusion::execution::SessionState;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -53,11 +53,23 @@ impl StatefulOperator for FlatMapGroups<'_> {
         self.name
     }
 
-    fn stores(&self, _: &SessionState) -> Result<Vec<Store>> {
-        Ok(vec![Store::new(&self.signature, self.keys.clone(), vec![DataType::Binary])?])
+    fn stores(&self) -> Vec<StoreSchema> {
+        vec![StoreSchema::new(&self.signature, self.keys.clone(), vec![DataType::Binary])]
     }
 
-    fn begin<'a>(&'a self, stores: &'a mut [Store], epoch: Epoch<'a>) -> Result<Box<dyn OperatorRun + 'a>> {
+    fn output_types(&self) -> Vec<DataType> {
+        self.output.clone()
+    }
+
+    fn scan(&self, _: Epoch) -> Scan {
+        self.now_ms.map_or(Scan::Nothing, |now| Scan::ExpiredBy(now.saturating_mul(1000)))
+    }
+
+    fn encode(&self) -> Result<Option<EncodedOperator>> {
+        Ok(None)
+    }
+
+    fn begin<'a>(&'a self, stores: &'a mut [Store], epoch: Epoch) -> Result<Box<dyn OperatorRun + 'a>> {
         let (store, late) = (&mut stores[0], epoch.late);
         let (groups, rows, counts) = Default::default();
         Ok(Box::new(Run { operator: self, store, late, groups, rows, counts, late_rows: 0 }))
@@ -76,7 +88,7 @@ struct Run<'a> {
 }
 
 impl OperatorRun for Run<'_> {
-    fn update(&mut self, input: usize, rows: &RecordBatch) -> Result<()> {
+    fn update(&mut self, input: usize, rows: &RecordBatch, _: Emit<'_>) -> Result<()> {
         let (keys, columns) = rows.columns().split_at(self.operator.keys.len());
         let keys = self.store.keys.encode(keys, rows.num_rows())?;
         let times = expiries(rows, self.operator.event_time.filter(|_| input == 0))?;
@@ -91,20 +103,20 @@ impl OperatorRun for Run<'_> {
         Ok(())
     }
 
-    fn finish(mut self: Box<Self>) -> Result<Output> {
+    fn finish(mut self: Box<Self>, emit: Emit<'_>) -> Result<u64> {
         let due = self.operator.now_ms.map(|now| self.store.due(now.saturating_mul(1000)));
         for key in due.into_iter().flatten() {
             self.groups.entry(key).or_default();
         }
         if self.groups.is_empty() {
-            let rows = RecordBatch::new_empty(Arc::new(schema_of(&self.operator.output)));
-            return Ok(Output { rows, late_rows: self.late_rows });
+            return Ok(self.late_rows);
         }
         let answer = (self.operator.function)(self.call()?)?;
         let (own, output) = answer.columns().split_at(3);
         self.keep(own)?;
         let rows = filter_record_batch(&batch_of(output.to_vec(), answer.num_rows())?, &is_null(&own[0])?)?;
-        Ok(Output { rows, late_rows: self.late_rows })
+        emit(rows)?;
+        Ok(self.late_rows)
     }
 }
 
@@ -127,7 +139,7 @@ impl Run<'_> {
                 taken[1].push((kind == 2).then_some(at));
             }
         }
-        let entries: Vec<_> = self.groups.keys().map(|key| self.store.entries.get(key)).collect();
+        let entries: Vec<_> = self.groups.keys().map(|key| self.store.get(key)).collect();
         let none = self.store.values.encode(&[Arc::new(BinaryArray::new_null(1))], 1)?.concat();
         let mut states = self
             .store

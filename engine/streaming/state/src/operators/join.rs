@@ -1,18 +1,21 @@
 //! The symmetric hash join of two streams: each new row meets the stored rows of the other side, and is then stored itself.
 
-use crate::codec::{Bytes, RowCodec, batch_of, schema_of};
+use super::encoded::EncodedJoin;
+use super::{Emit, EncodedOperator, Epoch, OperatorRun, StatefulOperator, expiries};
+use crate::codec::{Bytes, RowCodec, batch_of, stored_types};
 use crate::store::Entry;
-use crate::{Epoch, NEVER, OperatorRun, Output, StatefulOperator, Store, expiries};
+use crate::{NEVER, Store, StoreSchema};
 use arrow::array::{
     Array, ArrayRef, AsArray, BooleanArray, RecordBatch, UInt32Array, UInt64Array, new_null_array,
 };
-use arrow::compute::{concat_batches, filter_record_batch, take_arrays};
+use arrow::compute::{filter_record_batch, take_arrays};
 use arrow::datatypes::DataType;
-use datafusion::common::{DFSchemaRef, JoinType};
+use datafusion::common::JoinType;
 use datafusion::error::Result;
-use datafusion::execution::SessionState;
-use datafusion::logical_expr::Expr;
 use datafusion::physical_expr::PhysicalExpr;
+use firesteel_operators::batches::BATCH_BYTES;
+use serde::{Deserialize, Serialize};
+use std::ops::Bound;
 use std::sync::Arc;
 
 /// So many pairs of rows are compared at once.
@@ -24,11 +27,13 @@ pub struct Join {
     pub keys: Vec<DataType>,
     pub sides: [JoinSide; 2],
     /// What rows with equal keys have to meet, over the columns of both sides.
-    pub condition: Option<(Expr, DFSchemaRef)>,
+    pub condition: Option<Arc<dyn PhysicalExpr>>,
 }
 
 /// Its input has the keys, `columns`, and whether the row meets the conditions on this side alone.
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct JoinSide {
+    #[serde(with = "stored_types")]
     pub columns: Vec<DataType>,
     /// The column of the input by which rows are late.
     pub event_time: Option<usize>,
@@ -41,26 +46,38 @@ impl StatefulOperator for Join {
         "symmetricHashJoin"
     }
 
-    fn stores(&self, _: &SessionState) -> Result<Vec<Store>> {
+    fn stores(&self) -> Vec<StoreSchema> {
         // The batch and a number in it tell rows with equal keys apart.
         let keys = [self.keys.clone(), vec![DataType::UInt64; 2]].concat();
         let meaning = format!("{}({})", self.name(), self.kind);
-        self.sides.iter().map(|side| Store::new(&meaning, keys.clone(), side.columns.clone())).collect()
+        let store = |side: &JoinSide| StoreSchema {
+            hashed_keys: self.keys.len(),
+            ..StoreSchema::new(&meaning, keys.clone(), side.columns.clone())
+        };
+        self.sides.iter().map(store).collect()
     }
 
-    fn begin<'a>(&'a self, stores: &'a mut [Store], epoch: Epoch<'a>) -> Result<Box<dyn OperatorRun + 'a>> {
-        let physical = |(condition, schema): &(Expr, DFSchemaRef)| {
-            epoch.session.create_physical_expr(condition.clone(), schema)
-        };
+    fn output_types(&self) -> Vec<DataType> {
+        let shown = if self.kind == JoinType::LeftSemi { 1 } else { 2 };
+        self.sides[..shown].iter().flat_map(|side| side.columns.clone()).collect()
+    }
+
+    fn store_read_by(&self, input: usize) -> usize {
+        1 - input
+    }
+
+    fn encode(&self) -> Result<Option<EncodedOperator>> {
+        Ok(Some(EncodedOperator::Join(EncodedJoin::new(self)?)))
+    }
+
+    fn begin<'a>(&'a self, stores: &'a mut [Store], epoch: Epoch) -> Result<Box<dyn OperatorRun + 'a>> {
         Ok(Box::new(Run {
             join: self,
             stores,
             epoch,
-            condition: self.condition.as_ref().map(physical).transpose()?,
             keys: RowCodec::new(self.keys.clone())?,
             numbers: RowCodec::new(vec![DataType::UInt64; 2])?,
             next_number: 0,
-            output: Vec::new(),
             late_rows: 0,
         }))
     }
@@ -69,17 +86,15 @@ impl StatefulOperator for Join {
 struct Run<'a> {
     join: &'a Join,
     stores: &'a mut [Store],
-    epoch: Epoch<'a>,
-    condition: Option<Arc<dyn PhysicalExpr>>,
+    epoch: Epoch,
     keys: RowCodec,
     numbers: RowCodec,
     next_number: u64,
-    output: Vec<RecordBatch>,
     late_rows: u64,
 }
 
 impl OperatorRun for Run<'_> {
-    fn update(&mut self, side: usize, rows: &RecordBatch) -> Result<()> {
+    fn update(&mut self, side: usize, rows: &RecordBatch, emit: Emit<'_>) -> Result<()> {
         let (own, count) = (&self.join.sides[side], rows.num_rows());
         let (key_columns, rest) = rows.columns().split_at(self.join.keys.len());
         let (columns, qualifies) = rest.split_at(own.columns.len());
@@ -102,17 +117,33 @@ impl OperatorRun for Run<'_> {
             side,
             take_arrays(columns, &UInt32Array::from(rejected.clone()), None)?,
             rejected.len(),
+            emit,
         )?;
 
-        let (mut is_matched, mut pairs) = (vec![false; count], Vec::new());
-        for (row, _) in joining.iter().filter(|(_, can_match)| *can_match) {
-            let others = self.stores[1 - side].with_prefix(&keys[*row as usize]);
-            pairs.extend(others.map(|(key, entry)| (*row, key.clone(), entry.value.clone())));
-            if pairs.len() >= PAIRS_MAX {
-                self.compare(side, columns, &std::mem::take(&mut pairs), &mut is_matched)?;
+        let mut values = self.stores[side].values.encode(columns, count)?;
+        let mut is_matched = vec![false; count];
+        let mut pairs = Vec::new();
+        let mut pair_bytes = 0;
+        for &(row, _) in joining.iter().filter(|(_, can_match)| *can_match) {
+            let prefix = &keys[row as usize];
+            let mut compared: Option<Bytes> = None;
+            loop {
+                let start = compared.as_deref().map_or(Bound::Included(&**prefix), Bound::Excluded);
+                let filled = self.stores[1 - side].range(prefix, start).find_map(|(key, entry)| {
+                    pairs.push((row, key.clone(), entry.value.clone()));
+                    pair_bytes += values[row as usize].len() + entry.value.len();
+                    (pairs.len() >= PAIRS_MAX || pair_bytes >= BATCH_BYTES).then(|| key.clone())
+                });
+                if filled.is_none() {
+                    break;
+                }
+
+                self.compare(side, columns, &std::mem::take(&mut pairs), &mut is_matched, emit)?;
+                pair_bytes = 0;
+                compared = filled;
             }
         }
-        self.compare(side, columns, &pairs, &mut is_matched)?;
+        self.compare(side, columns, &pairs, &mut is_matched, emit)?;
 
         let numbers = self.next_number..self.next_number + count as u64;
         self.next_number = numbers.end;
@@ -120,8 +151,7 @@ impl OperatorRun for Run<'_> {
             Arc::new(UInt64Array::from_value(self.epoch.batch, count)),
             Arc::new(UInt64Array::from_iter_values(numbers)),
         ];
-        let (numbers, mut values) =
-            (self.numbers.encode(&numbers, count)?, self.stores[side].values.encode(columns, count)?);
+        let numbers = self.numbers.encode(&numbers, count)?;
         for row in joining.into_iter().map(|(row, _)| row as usize) {
             // A semi join has given this row, and never does again.
             if is_matched[row] && self.join.kind == JoinType::LeftSemi && side == 0 {
@@ -138,16 +168,14 @@ impl OperatorRun for Run<'_> {
         Ok(())
     }
 
-    fn finish(mut self: Box<Self>) -> Result<Output> {
+    fn finish(self: Box<Self>, emit: Emit<'_>) -> Result<u64> {
         for side in 0..2 {
             let mut evicted = self.stores[side].evict(self.epoch.evict);
             evicted.retain(|(_, entry)| !entry.is_matched && self.keeps_unmatched(side));
             let columns = self.stores[side].values.decode(evicted.iter().map(|(_, entry)| &*entry.value))?;
-            self.give_unmatched(side, columns, evicted.len())?;
+            self.give_unmatched(side, columns, evicted.len(), emit)?;
         }
-        let shown = if self.join.kind == JoinType::LeftSemi { 1 } else { 2 };
-        let schema = schema_of(self.join.sides[..shown].iter().flat_map(|side| &side.columns));
-        Ok(Output { rows: concat_batches(&Arc::new(schema), &self.output)?, late_rows: self.late_rows })
+        Ok(self.late_rows)
     }
 }
 
@@ -156,11 +184,11 @@ impl Run<'_> {
         matches!((self.join.kind, side), (JoinType::Full, _) | (JoinType::Left, 0) | (JoinType::Right, 1))
     }
 
-    fn give_unmatched(&mut self, side: usize, columns: Vec<ArrayRef>, rows: usize) -> Result<()> {
+    fn give_unmatched(&self, side: usize, columns: Vec<ArrayRef>, rows: usize, emit: Emit<'_>) -> Result<()> {
         if self.keeps_unmatched(side) {
             let nulls =
                 self.join.sides[1 - side].columns.iter().map(|data_type| new_null_array(data_type, rows));
-            self.output.push(side_by_side(side, columns, nulls.collect(), rows)?);
+            emit(side_by_side(side, columns, nulls.collect(), rows)?)?;
         }
         Ok(())
     }
@@ -172,10 +200,12 @@ impl Run<'_> {
         columns: &[ArrayRef],
         pairs: &[(u32, Bytes, Bytes)],
         is_matched: &mut [bool],
+        emit: Emit<'_>,
     ) -> Result<()> {
         if pairs.is_empty() {
             return Ok(());
         }
+        let marks_others = self.keeps_unmatched(1 - side);
         let others = &mut self.stores[1 - side];
         let own =
             take_arrays(columns, &UInt32Array::from_iter_values(pairs.iter().map(|(row, ..)| *row)), None)?;
@@ -185,7 +215,7 @@ impl Run<'_> {
             others.values.decode(pairs.iter().map(|(.., value)| &**value))?,
             pairs.len(),
         )?;
-        let meets = match &self.condition {
+        let meets = match &self.join.condition {
             Some(condition) => condition.evaluate(&both)?.into_array(pairs.len())?.as_boolean().clone(),
             None => BooleanArray::from(vec![true; pairs.len()]),
         };
@@ -199,15 +229,16 @@ impl Run<'_> {
                 (true, 0) => !was_matched,
                 (true, _) => others.remove(key).is_some(),
                 (false, _) => {
-                    others.mark_matched(key);
+                    if marks_others {
+                        others.mark_matched(key);
+                    }
                     true
                 }
             }
         };
         let given: Vec<bool> = pairs.iter().zip(&meets).map(&mut gives).collect();
         let shown = if is_semi { self.join.sides[0].columns.len() } else { both.num_columns() };
-        self.output.push(filter_record_batch(&both.project(&Vec::from_iter(0..shown))?, &given.into())?);
-        Ok(())
+        emit(filter_record_batch(&both.project(&Vec::from_iter(0..shown))?, &given.into())?)
     }
 }
 

@@ -1,17 +1,20 @@
 //! `dropDuplicates` and `dropDuplicatesWithinWatermark`: the first row of each key passes, and the key is kept.
 
-use crate::codec::{Bytes, batch_of, schema_of};
-use crate::{Epoch, NEVER, OperatorRun, Output, StatefulOperator, Store, expiries};
+use super::{Emit, EncodedOperator, Epoch, OperatorRun, StatefulOperator, expiries};
+use crate::codec::{Bytes, batch_of, stored_types};
+use crate::{NEVER, Store, StoreSchema};
 use arrow::array::{BooleanArray, RecordBatch};
-use arrow::compute::{concat_batches, filter_record_batch};
+use arrow::compute::filter_record_batch;
 use arrow::datatypes::DataType;
 use datafusion::error::Result;
-use datafusion::execution::SessionState;
-use std::sync::Arc;
+use serde::{Deserialize, Serialize};
 
 /// Its input has `keys`, and then `columns`, which it gives.
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Deduplicate {
+    #[serde(with = "stored_types")]
     pub keys: Vec<DataType>,
+    #[serde(with = "stored_types")]
     pub columns: Vec<DataType>,
     /// A column of the input.
     pub event_time: Option<usize>,
@@ -19,7 +22,7 @@ pub struct Deduplicate {
 }
 
 /// How long a key is kept.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Retention {
     Forever,
     /// The event time is a part of the key.
@@ -33,31 +36,38 @@ impl StatefulOperator for Deduplicate {
         if matches!(self.retention, Retention::Within(_)) { "dedupeWithinWatermark" } else { "dedupe" }
     }
 
-    fn stores(&self, _: &SessionState) -> Result<Vec<Store>> {
-        Ok(vec![Store::new(self.name(), self.keys.clone(), Vec::new())?])
+    fn stores(&self) -> Vec<StoreSchema> {
+        vec![StoreSchema::new(self.name(), self.keys.clone(), Vec::new())]
     }
 
-    fn begin<'a>(&'a self, stores: &'a mut [Store], epoch: Epoch<'a>) -> Result<Box<dyn OperatorRun + 'a>> {
-        Ok(Box::new(Run { operator: self, store: &mut stores[0], epoch, passed: Vec::new(), late_rows: 0 }))
+    fn output_types(&self) -> Vec<DataType> {
+        self.columns.clone()
+    }
+
+    fn encode(&self) -> Result<Option<EncodedOperator>> {
+        Ok(Some(EncodedOperator::Deduplicate(self.clone())))
+    }
+
+    fn begin<'a>(&'a self, stores: &'a mut [Store], epoch: Epoch) -> Result<Box<dyn OperatorRun + 'a>> {
+        Ok(Box::new(Run { operator: self, store: &mut stores[0], epoch, late_rows: 0 }))
     }
 }
 
 struct Run<'a> {
     operator: &'a Deduplicate,
     store: &'a mut Store,
-    epoch: Epoch<'a>,
-    passed: Vec<RecordBatch>,
+    epoch: Epoch,
     late_rows: u64,
 }
 
 impl OperatorRun for Run<'_> {
-    fn update(&mut self, _: usize, rows: &RecordBatch) -> Result<()> {
+    fn update(&mut self, _: usize, rows: &RecordBatch, emit: Emit<'_>) -> Result<()> {
         let (keys, columns) = rows.columns().split_at(self.operator.keys.len());
         let keys = self.store.keys.encode(keys, rows.num_rows())?;
         let mut passes = Vec::with_capacity(keys.len());
         for (key, time) in keys.into_iter().zip(expiries(rows, self.operator.event_time)?) {
             let is_late = time <= self.epoch.late;
-            let is_new = !is_late && !self.store.entries.contains_key(&key);
+            let is_new = !is_late && self.store.get(&key).is_none();
             if is_new {
                 let expires = match self.operator.retention {
                     Retention::Forever => NEVER,
@@ -72,13 +82,11 @@ impl OperatorRun for Run<'_> {
             passes.push(is_new);
         }
         let rows = batch_of(columns.to_vec(), rows.num_rows())?;
-        self.passed.push(filter_record_batch(&rows, &BooleanArray::from(passes))?);
-        Ok(())
+        emit(filter_record_batch(&rows, &BooleanArray::from(passes))?)
     }
 
-    fn finish(self: Box<Self>) -> Result<Output> {
+    fn finish(self: Box<Self>, _: Emit<'_>) -> Result<u64> {
         self.store.evict(self.epoch.evict);
-        let rows = concat_batches(&Arc::new(schema_of(&self.operator.columns)), &self.passed)?;
-        Ok(Output { rows, late_rows: self.late_rows })
+        Ok(self.late_rows)
     }
 }

@@ -1,8 +1,9 @@
 //! Session windows: a batch's windows and the stored sessions of the same keys become one where they meet.
 
-use crate::aggregate::Group;
+use super::aggregate::Group;
+use super::event_times;
 use crate::codec::{Bytes, RowCodec, typed};
-use crate::{NEVER, Store, event_times};
+use crate::{NEVER, Store};
 use arrow::array::{ArrayRef, AsArray, Int64Array, StructArray};
 use arrow::datatypes::DataType;
 use datafusion::common::internal_err;
