@@ -404,7 +404,7 @@ impl TargetFiles for WholeTable {
     }
 
     fn facts(&self) -> Vec<FileStats> {
-        vec![FileStats { rows: None, size: 0, has_deletes: false }]
+        vec![FileStats { deleted_share: 0.0, rows: None, size: 0, has_deletes: false }]
     }
 
     fn partition(&self, _: usize) -> Result<Vec<ScalarValue>, Condition> {

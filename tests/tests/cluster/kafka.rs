@@ -45,11 +45,20 @@ fn scripts_read_and_write_kafka_as_in_spark() {
 
 #[test]
 fn syncs_map_fields_and_merge_changes() {
+    assert_syncs_pass("kafka/test_syncs.py");
+}
+
+#[test]
+fn syncs_compact_and_expire_their_tables() {
+    assert_syncs_pass("kafka/test_upkeep.py");
+}
+
+fn assert_syncs_pass(tests: &str) {
     let Some((cluster, broker)) = start() else { return };
     let warehouse = format!("--conf=spark.sql.warehouse.dir={}/warehouse", cluster.dir().display());
     let mut script = submit(&cluster, &["--master", "local", &warehouse], &pytest::runner());
     script.env("SUBMIT", binary("submit")).env("CLUSTER", &cluster.url).envs(broker.variables());
-    pytest::assert_passes(&mut script, "kafka/test_syncs.py", Share::ALL);
+    pytest::assert_passes(script.env("SYNC_COMMITS", rounds("0", "5000")), tests, Share::ALL);
 }
 
 #[test]

@@ -391,6 +391,21 @@ fn merges_partitions_bounds_and_changed_columns_keep_their_rows(format: Format) 
 }
 
 #[test]
+fn merge_on_read_gives_the_rows_of_copy_on_write() {
+    let Some(lake) = Lake::on_disk(Format::Delta) else { return };
+    let mut command = lake.python(&pytest::runner(), "2");
+    command.env("MERGE_ROWS", rounds("50000", "5000000")).env("MERGE_ROUNDS", rounds("1", "10"));
+
+    pytest::assert_passes(&mut command, "lake/test_merge_on_read.py", Share::ALL);
+}
+
+#[test]
+fn deltas_log_is_cleaned_up() {
+    let Some(lake) = Lake::on_disk(Format::Delta) else { return };
+    pytest::assert_passes(&mut lake.python(&pytest::runner(), "1"), "lake/test_log_cleanup.py", Share::ALL);
+}
+
+#[test]
 fn a_merge_into_a_table_larger_than_memory_rewrites_only_the_files_with_matches() {
     formats_for_shared_code().for_each(merge_into_large_table);
 }

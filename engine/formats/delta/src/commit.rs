@@ -1,6 +1,7 @@
 //! A transaction as the actions of one commit, and the actions of others as what it may conflict with.
 
 use crate::actions::{Action, AddFile, ChangeFile, SetTransaction};
+use crate::deletion_vector::with_deletes;
 use crate::history::{in_commit_timestamp, info_text};
 use crate::schema::DeltaSchema;
 use crate::table::version_after;
@@ -51,6 +52,12 @@ pub async fn try_commit(table: &DeltaTable, commit: &PreparedCommit<'_>) -> Resu
     };
 
     match created {
+        Ok(Created::Yes)
+            if matches!(log.is_cleaned_past(&table.snapshot.metadata, version).await, Ok(true)) =>
+        {
+            table.io().discard(vec![log.address(&log.commit_path(version))]).await;
+            Ok(Attempt::Unclear("the log was cleaned up during the commit".to_owned()))
+        }
         Ok(Created::Yes) => Ok(Attempt::Committed),
         Ok(Created::Exists) => Ok(Attempt::Lost),
         Ok(Created::Unsupported) => {
@@ -138,6 +145,13 @@ fn actions(
     }
     for file in own.added.iter().chain(own.restored.iter().map(|task| task.file.as_ref())) {
         actions.push(Action { add: Some(Arc::new(add_file(file)?)), ..none() });
+    }
+    for deletes in &own.row_deletes {
+        let old = logged(&deletes.of.file)?;
+        let new = with_deletes(old, deletes)
+            .ok_or_else(|| invalid(format!("{} cannot get a deletion vector", old.path)))?;
+        actions.push(Action { remove: Some(Arc::new(old.removal(now, true))), ..none() });
+        actions.push(Action { add: Some(Arc::new(new)), ..none() });
     }
     for file in &own.change_files {
         let AddFile { path, partition_values, size, .. } = add_file(file)?;

@@ -2,8 +2,10 @@
 
 mod actions;
 mod checkpoint;
+mod cleanup;
 pub mod clustering;
 mod commit;
+pub mod deletion_vector;
 mod error;
 mod history;
 mod log;

@@ -47,7 +47,7 @@ pub(crate) struct LogSegment {
 }
 
 impl LogSegment {
-    fn of(objects: Vec<ObjectMeta>) -> Self {
+    pub fn of(objects: Vec<ObjectMeta>) -> Self {
         let (mut segment, mut parts) = (Self::default(), BTreeMap::<(u64, usize), Vec<Path>>::new());
         for object in objects.into_iter().filter(|object| object.size > 0) {
             let words: Vec<&str> = object.location.filename().unwrap_or_default().split('.').collect();
@@ -161,7 +161,9 @@ impl DeltaLog {
                     .ok()
                     .and_then(|id| uuid::Uuid::from_slice(&id).ok())
                     .ok_or_else(invalid)?;
-                self.resolve(format!("{prefix}/deletion_vector_{id}.bin").trim_start_matches('/'))?
+                self.resolve(
+                    format!("{prefix}/{}", crate::deletion_vector::file_name(id)).trim_start_matches('/'),
+                )?
             }
             _ => return Err(invalid()),
         };
@@ -240,6 +242,17 @@ impl DeltaLog {
         Ok(Some(snapshot))
     }
 
+    /// Else a writer that runs for months would keep a tombstone for each file that it has ever removed.
+    pub(crate) fn forget_tombstones(&self, before_ms: i64) {
+        let table = format!("{}{}", self.url, self.root);
+        let mut cache = CACHE.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(cached) = cache.iter_mut().find(|cached| cached.table == table) {
+            Arc::make_mut(&mut cached.snapshot)
+                .tombstones
+                .retain(|_, file| file.deletion_timestamp > Some(before_ms));
+        }
+    }
+
     pub async fn at_version(&self, version: u64) -> Result<Arc<Snapshot>> {
         let segment = self.list(0).await?;
         let (Some(earliest), Some(latest)) = (segment.earliest(), segment.latest()) else {
@@ -312,7 +325,7 @@ impl DeltaLog {
         Ok(snapshot)
     }
 
-    /// Of the newest version.
+    /// Of the newest version. Then the log is cleaned up.
     pub(crate) async fn write_checkpoint(&self) -> Result<()> {
         let snapshot = self.latest().await?.ok_or_else(|| self.no_table())?;
         let expired_ms = crate::now_ms().saturating_sub(properties::retention_ms(&snapshot.metadata));
@@ -328,6 +341,9 @@ impl DeltaLog {
                 .await?;
         }
         let hint = serde_json::json!({ "version": version, "size": size }).to_string();
-        Ok(storage.write(self.directory().join(LAST_CHECKPOINT).as_ref(), hint.into()).await?)
+        storage.write(self.directory().join(LAST_CHECKPOINT).as_ref(), hint.into()).await?;
+
+        self.forget_tombstones(expired_ms.saturating_sub(crate::vacuum::UNCOMMITTED_MS));
+        self.clean_up(&snapshot.metadata).await
     }
 }

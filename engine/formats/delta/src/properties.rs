@@ -17,9 +17,11 @@ pub(crate) const MIN_WRITER: &str = "delta.minWriterVersion";
 pub const FEATURE: &str = "delta.feature.";
 const CHECKPOINT_INTERVAL: &str = "delta.checkpointInterval";
 const INDEXED_COLUMNS: &str = "delta.dataSkippingNumIndexedCols";
-const RETENTION: &str = "delta.deletedFileRetentionDuration";
+pub(crate) const LOG_RETENTION: &str = "delta.logRetentionDuration";
+const LOG_CLEANUP: &str = "delta.enableExpiredLogCleanup";
+pub(crate) const RETENTION: &str = "delta.deletedFileRetentionDuration";
 
-const DAY_MS: i64 = 86_400_000;
+pub(crate) const DAY_MS: i64 = 86_400_000;
 
 #[derive(Clone, Copy)]
 enum Kind {
@@ -30,7 +32,7 @@ enum Kind {
     Text,
 }
 
-/// Those that can be set. From `DELETION_VECTORS` on they tune other writers, and are only kept.
+/// Those that can be set. Those without a constant tune other writers, and are only kept.
 const SETTABLE: [(&str, Kind); 22] = [
     (APPEND_ONLY, Kind::Flag),
     (CHANGE_DATA_FEED, Kind::Flag),
@@ -42,14 +44,14 @@ const SETTABLE: [(&str, Kind); 22] = [
     (MIN_READER, Kind::OneOf(&["1", "2", "3"])),
     (MIN_WRITER, Kind::OneOf(&["1", "2", "3", "4", "5", "6", "7"])),
     (DELETION_VECTORS, Kind::Flag),
+    (LOG_CLEANUP, Kind::Flag),
+    (LOG_RETENTION, Kind::Interval),
     ("delta.autoOptimize.autoCompact", Kind::Text),
     ("delta.autoOptimize.optimizeWrite", Kind::Flag),
     ("delta.checkpoint.writeStatsAsJson", Kind::Flag),
     ("delta.checkpoint.writeStatsAsStruct", Kind::Flag),
     ("delta.dataSkippingStatsColumns", Kind::Text),
-    ("delta.enableExpiredLogCleanup", Kind::Flag),
     ("delta.isolationLevel", Kind::OneOf(&["Serializable", "WriteSerializable"])),
-    ("delta.logRetentionDuration", Kind::Interval),
     ("delta.randomPrefixLength", Kind::Number { least: 1 }),
     ("delta.randomizeFilePrefixes", Kind::Flag),
     ("delta.setTransactionRetentionDuration", Kind::Interval),
@@ -142,6 +144,12 @@ pub fn indexed_columns(metadata: &Metadata) -> usize {
 /// How long removed files are kept. A value that cannot be read keeps them for good.
 pub fn retention_ms(metadata: &Metadata) -> i64 {
     get(metadata, RETENTION).map_or(7 * DAY_MS, |text| interval_ms(text).unwrap_or(i64::MAX))
+}
+
+/// `None` keeps the log for good, as does a value that cannot be read.
+pub(crate) fn log_retention_ms(metadata: &Metadata) -> Option<i64> {
+    let is_enabled = get(metadata, LOG_CLEANUP).is_none() || is_on(metadata, LOG_CLEANUP);
+    get(metadata, LOG_RETENTION).map_or(Some(30 * DAY_MS), interval_ms).filter(|_| is_enabled)
 }
 
 /// `interval 1 week 2 days`

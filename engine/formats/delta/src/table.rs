@@ -9,6 +9,7 @@ use crate::{
 use async_trait::async_trait;
 use firesteel_lake::definition::with_positions;
 use firesteel_lake::error::{invalid, not_joinable};
+use firesteel_lake::row_deletes::DeleteEncoding;
 use firesteel_lake::{
     Attempt, ChangeKind, DataFile, Datum, Definition, FileEncoding, FileIO, FileLayout, FileScanTask,
     FormatRules, LakeCatalog, LakeError, LakeFormat, LakeTable, Maintenance, MetadataRows, PartitionField,
@@ -67,6 +68,17 @@ impl LakeFormat for Delta {
 
     fn stored_columns(&self, columns: Vec<Field>) -> Vec<Field> {
         columns
+    }
+
+    fn retention_properties(&self, retention_ms: i64) -> Properties {
+        let interval = format!("interval {} seconds", retention_ms.unsigned_abs().div_ceil(1000));
+        [properties::RETENTION, properties::LOG_RETENTION]
+            .map(|key| (key.to_owned(), interval.clone()))
+            .into()
+    }
+
+    fn merge_on_read_properties(&self) -> Properties {
+        [(properties::DELETION_VECTORS.to_owned(), "true".to_owned())].into()
     }
 
     fn change_directory(&self, definition: &Definition) -> Option<&'static str> {
@@ -301,6 +313,13 @@ impl LakeTable for DeltaTable {
         Err(Condition::new("DELTA_CANNOT_MODIFY_APPEND_ONLY", "42809", message))
     }
 
+    fn delete_encoding(&self, operation: &str) -> Option<DeleteEncoding> {
+        let has_vectors = self.definition.is_on(properties::DELETION_VECTORS)
+            && self.snapshot.protocol.features().contains("deletionVectors");
+        (has_vectors && ["DELETE", "UPDATE", "MERGE"].contains(&operation))
+            .then_some(DeleteEncoding::DeletionVectors)
+    }
+
     fn layout(&self, definition: &Definition) -> Result<FileLayout> {
         self.check_change(definition, false)?;
         let indexed_columns = properties::indexed_columns(&self.metadata_for(definition));
@@ -353,6 +372,14 @@ impl LakeTable for DeltaTable {
         if version > 0 && version.cast_unsigned().is_multiple_of(interval) {
             self.log.write_checkpoint().await?;
         }
+        Ok(())
+    }
+
+    async fn expire(&self) -> Result<()> {
+        let retention_ms = properties::retention_ms(&self.snapshot.metadata);
+        let cutoff_ms = crate::now_ms().saturating_sub(retention_ms);
+        self.log.delete(self.log.unreferenced(retention_ms).await?).await?;
+        self.log.forget_tombstones(cutoff_ms);
         Ok(())
     }
 

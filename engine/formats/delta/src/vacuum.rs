@@ -11,7 +11,7 @@ use object_store::path::Path;
 use std::collections::HashSet;
 
 /// A data file that the log has never named may belong to a write that still runs. It stays so long, whatever the retention.
-const UNCOMMITTED_MS: i64 = 86_400_000;
+pub(crate) const UNCOMMITTED_MS: i64 = 86_400_000;
 
 impl DeltaLog {
     pub(crate) fn deletion_vector_path(

@@ -35,6 +35,21 @@ impl LakeFormat for Iceberg {
         FORMAT
     }
 
+    fn retention_properties(&self, retention_ms: i64) -> Properties {
+        let properties = [
+            ("history.expire.max-snapshot-age-ms", retention_ms.to_string()),
+            // Else a query would lose its snapshot to the first commit after a quiet time.
+            ("history.expire.min-snapshots-to-keep", "10".to_owned()),
+            ("write.metadata.delete-after-commit.enabled", "true".to_owned()),
+            ("write.metadata.previous-versions-max", "10".to_owned()),
+        ];
+        properties.map(|(key, value)| (key.to_owned(), value)).into()
+    }
+
+    fn merge_on_read_properties(&self) -> Properties {
+        [("write.merge.mode".to_owned(), "merge-on-read".to_owned())].into()
+    }
+
     fn rules(&self) -> FormatRules {
         FormatRules { has_absolute_paths: true, ignores_empty_overwrite: true, ..FormatRules::default() }
     }

@@ -3,6 +3,7 @@
 use crate::metadata::{PartitionSpec, Snapshot, TableMetadata};
 use crate::schema::{self, int};
 use firesteel_lake::avro::{self, Value};
+use firesteel_lake::row_deletes::{DELETED_PATH_ID, RowDeletes};
 use firesteel_lake::{ColumnStatistics, DataFile, Datum, DeleteKind, PartitionField, Transform, definition};
 use firesteel_types::DataType;
 use serde_json::{Value as Json, json};
@@ -12,8 +13,6 @@ use std::sync::Arc;
 pub const EXISTING: i64 = 0;
 pub const ADDED: i64 = 1;
 pub const DELETED: i64 = 2;
-/// The field `file_path` of position delete files.
-const DELETED_PATH_ID: i32 = 2_147_483_546;
 
 type Result<T> = std::result::Result<T, String>;
 
@@ -227,6 +226,23 @@ impl<'a> ManifestCodec<'a> {
             ("snapshot_id", snapshot_id.into()),
             ("data_file", data_file),
         ])
+    }
+
+    /// The same for a position delete file. Older readers know its data file by the bounds.
+    pub fn added_deletes(&self, deletes: &RowDeletes, snapshot_id: i64) -> Value {
+        let data_path = deletes.of.file.path.as_str();
+        let bound =
+            Value::record([("key", DELETED_PATH_ID.into()), ("value", Value::Bytes(data_path.into()))]);
+
+        let mut entry = self.added(&deletes.file, snapshot_id, &HashMap::new());
+        let mut file = entry.get("data_file").clone();
+        file.set("content", 1.into());
+        file.set("partition", self.partition_record(&deletes.of.file.partition));
+        file.set("lower_bounds", Value::List(vec![bound.clone()]));
+        file.set("upper_bounds", Value::List(vec![bound]));
+        file.set("referenced_data_file", data_path.into());
+        entry.set("data_file", file);
+        entry
     }
 
     fn result_type(&self, field: &PartitionField) -> DataType {

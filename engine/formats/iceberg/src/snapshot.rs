@@ -6,6 +6,7 @@ use crate::schema::primitive_types;
 use crate::table::IcebergTable;
 use firesteel_lake::avro::Value;
 use firesteel_lake::error::damaged;
+use firesteel_lake::row_deletes::RowDeletes;
 use firesteel_lake::{
     DataFile, Definition, DeleteFile, DeleteKind, LakeTable, PreparedCommit, Properties, Result, now_ms,
 };
@@ -64,6 +65,7 @@ pub async fn produce(
         files: Vec::new(),
     };
     let mut manifests = Vec::from_iter(producer.of_added(&transaction.added, transaction.definition())?);
+    manifests.extend(producer.of_row_deletes(&transaction.row_deletes).await?);
     manifests.extend(producer.of_parent().await?);
     let SnapshotProducer { snapshot, mut files, .. } = producer;
     let list = encode_list(&snapshot, manifests).map_err(|why| damaged(&snapshot.manifest_list, why))?;
@@ -74,18 +76,26 @@ pub async fn produce(
     Ok(snapshot)
 }
 
-/// The delete files that apply only to data files which go.
+/// The delete files that apply only to data files which go, or whose positions are in new ones.
 async fn dangling_deletes(table: &IcebergTable, commit: &PreparedCommit<'_>) -> Result<Vec<Arc<DeleteFile>>> {
+    let rewritten = || commit.transaction.row_deletes.iter().map(|deletes| &deletes.of);
     let mut deletes: HashMap<&str, &Arc<DeleteFile>> = commit
         .removed
         .iter()
+        .chain(rewritten())
         .flat_map(|task| &task.deletes)
         .map(|delete| (delete.file.path.as_str(), delete))
         .collect();
     if !deletes.is_empty() {
         let removed: HashSet<&str> = commit.removed.iter().map(|task| task.file.path.as_str()).collect();
+        let rewritten: HashSet<&str> = rewritten().map(|task| task.file.path.as_str()).collect();
         for task in table.files().await?.iter().filter(|task| !removed.contains(task.file.path.as_str())) {
-            for delete in &task.deletes {
+            let is_rewritten = rewritten.contains(task.file.path.as_str());
+            for delete in task
+                .deletes
+                .iter()
+                .filter(|delete| !is_rewritten || matches!(delete.kind, DeleteKind::Equality(_)))
+            {
                 deletes.remove(delete.file.path.as_str());
             }
         }
@@ -130,6 +140,29 @@ impl SnapshotProducer<'_> {
         let (codec, modes) = (self.codec(spec_id)?, self.types.keys().filter_map(mode).collect());
         let entries = files.iter().map(|file| codec.added(file, self.snapshot.snapshot_id, &modes)).collect();
         self.manifest(spec_id, false, entries).map(Some)
+    }
+
+    /// A delete file has the spec of its data file, which only that one's manifest names.
+    async fn of_row_deletes(&mut self, all: &[RowDeletes]) -> Result<Vec<ManifestFile>> {
+        if all.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut by_path: HashMap<&str, _> =
+            all.iter().map(|deletes| (deletes.of.file.path.as_str(), deletes)).collect();
+        let manifests = self.table.manifests(self.table.current()).await?;
+
+        let mut by_spec = BTreeMap::<i32, Vec<Value>>::new();
+        for (manifest, entries) in manifests.iter().zip(self.table.entries(&manifests).await?) {
+            for deletes in entries.iter().filter_map(|entry| by_path.remove(entry.file.path.as_str())) {
+                let entry = self.codec(manifest.spec_id)?.added_deletes(deletes, self.snapshot.snapshot_id);
+                by_spec.entry(manifest.spec_id).or_default().push(entry);
+            }
+        }
+        if let Some(path) = by_path.keys().next() {
+            return Err(damaged(&self.table.name, format!("no manifest has {path}")));
+        }
+
+        by_spec.into_iter().map(|(spec_id, entries)| self.manifest(spec_id, true, entries)).collect()
     }
 
     /// The parent's manifests without the removed files. Many small ones are merged, so that planning stays fast.
@@ -204,7 +237,8 @@ fn summary(
     parent: Option<&Snapshot>,
 ) -> Properties {
     let transaction = commit.transaction;
-    let operation = match (transaction.added.is_empty(), commit.removed.is_empty()) {
+    let positions = Vec::from_iter(transaction.row_deletes.iter().map(|deletes| &deletes.file));
+    let operation = match (transaction.added.is_empty(), commit.removed.is_empty() && positions.is_empty()) {
         _ if transaction.is_compaction() => "replace",
         (false, true) if transaction.overwrite.is_none() => "append",
         (true, true) => "append",
@@ -230,11 +264,11 @@ fn summary(
         (
             "files-size",
             "removed",
-            sum(&added, size),
+            sum(&added, size) + sum(&positions, size),
             sum(&[removed.clone(), deletes(true), deletes(false)].concat(), size),
         ),
-        ("delete-files", "removed", 0, dangling.len() as u64),
-        ("position-deletes", "removed", 0, sum(&deletes(false), rows)),
+        ("delete-files", "removed", positions.len() as u64, dangling.len() as u64),
+        ("position-deletes", "removed", sum(&positions, rows), sum(&deletes(false), rows)),
         ("equality-deletes", "removed", 0, sum(&deletes(true), rows)),
     ];
     let mut summary = transaction.info.summary.clone();
@@ -250,7 +284,9 @@ fn summary(
         ];
         summary.extend(own.into_iter().filter_map(|(key, count)| Some((key, count?.to_string()))));
     }
-    let partitions: HashSet<_> = added.iter().chain(&removed).map(|file| file.partition_key()).collect();
+    let with_deletes = transaction.row_deletes.iter().map(|deletes| deletes.of.file.as_ref());
+    let partitions: HashSet<_> =
+        added.into_iter().chain(removed).chain(with_deletes).map(|file| file.partition_key()).collect();
     let own = [
         ("operation", operation.to_owned()),
         ("changed-partition-count", partitions.len().to_string()),

@@ -9,6 +9,7 @@ use crate::{Iceberg, snapshot};
 use async_trait::async_trait;
 use firesteel_lake::definition::id_of;
 use firesteel_lake::error::{damaged, invalid, no_snapshot};
+use firesteel_lake::row_deletes::DeleteEncoding;
 use firesteel_lake::{
     Attempt, ChangeKind, Definition, FileEncoding, FileIO, FileLayout, FileScanTask, FileSpec, LakeCatalog,
     LakeFormat, LakeTable, Location, Maintenance, MetadataRows, PathStyle, PreparedCommit, Result,
@@ -367,6 +368,11 @@ impl LakeTable for IcebergTable {
         Ok(())
     }
 
+    fn delete_encoding(&self, operation: &str) -> Option<DeleteEncoding> {
+        let mode = self.definition.property(&format!("write.{}.mode", operation.to_lowercase()))?;
+        mode.eq_ignore_ascii_case("merge-on-read").then_some(DeleteEncoding::PositionDeletes)
+    }
+
     fn layout(&self, definition: &Definition) -> Result<FileLayout> {
         self.check_change(definition, true)?;
         if let Some(format) = definition
@@ -450,6 +456,12 @@ impl LakeTable for IcebergTable {
             prepared.push(TableCommit::prepare(table, commit, written).await?);
         }
         publish(&prepared, written).await
+    }
+
+    async fn expire(&self) -> Result<()> {
+        self.maintain(&Maintenance::ExpireSnapshots { older_than_ms: None, retain_last: None })
+            .await
+            .map(drop)
     }
 
     async fn maintain(&self, task: &Maintenance) -> Result<MetadataRows> {

@@ -54,10 +54,11 @@ impl<'a> PreparedCommit<'a> {
             Some(_) => transaction.overwritten(&table.files().await?)?,
             None => transaction.removed.clone(),
         };
-        if !(removed.is_empty() && transaction.added.is_empty() && transaction.restored.is_empty()) {
+        let removes_rows = !removed.is_empty() || !transaction.row_deletes.is_empty();
+        if removes_rows || !transaction.added.is_empty() || !transaction.restored.is_empty() {
             crate::keys::check_properties(table.as_ref(), &definition)?;
         }
-        if !removed.is_empty() && !transaction.is_compaction() {
+        if removes_rows && !transaction.is_compaction() {
             table.check_removal()?;
         }
         Ok(Self { transaction, table, definition, removed })

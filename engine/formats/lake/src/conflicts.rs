@@ -71,7 +71,7 @@ impl WinningCommit {
         } else if reads_removed && (is_serializable || own.overwrite.is_some()) {
             // An overwrite would bring their rows back.
             Some((LakeError::ConcurrentDeleteRead, "has removed files that this statement has read"))
-        } else if own.removed.iter().any(|task| removed.contains(path(task))) {
+        } else if own.changed_files().any(|task| removed.contains(path(task))) {
             Some((LakeError::ConcurrentDeleteDelete, "has removed files that this statement removes, too"))
         } else {
             None
@@ -104,7 +104,7 @@ pub(crate) async fn check_conflicts(
     checked: Option<i64>,
 ) -> Result<()> {
     let can_conflict =
-        now.format().rules().is_serializable || !own.reads.is_empty() || !own.removed.is_empty();
+        now.format().rules().is_serializable || !own.reads.is_empty() || own.changed_files().next().is_some();
     if !can_conflict || now.snapshot_id() == checked {
         return Ok(());
     }

@@ -61,6 +61,11 @@ impl DataFile {
         self.entry.as_ref().map_or(Some(self.rows), |entry| entry.live_rows())
     }
 
+    /// With the deleted ones; `None` if its writer has not said.
+    pub fn stored_rows(&self) -> Option<u64> {
+        self.entry.as_ref().map_or(Some(self.rows), |entry| entry.statistics().rows())
+    }
+
     /// The value that this column has in all its rows, if the file is partitioned by it.
     pub fn identity(&self, id: i32) -> Option<&Datum> {
         let is_it = |field: &PartitionField| field.source_id == id && field.transform == Transform::Identity;
@@ -83,10 +88,10 @@ pub struct DeleteFile {
     pub kind: DeleteKind,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DeleteKind {
     Positions,
-    /// A deletion vector in a Puffin file.
+    /// A deletion vector, with its length and checksum.
     Vector {
         offset: u64,
         size: u64,
@@ -124,6 +129,14 @@ impl FileScanTask {
     /// `None` if they have to be counted.
     pub fn rows(&self) -> Option<u64> {
         self.file.live_rows().filter(|_| self.deletes.is_empty())
+    }
+
+    /// At most this share of the file's rows is deleted: a delete file may be of others, too.
+    pub fn deleted_share(&self) -> f64 {
+        let Some(stored) = self.has_deletes().then(|| self.file.stored_rows()).flatten() else { return 0.0 };
+        let masked = stored.saturating_sub(self.file.live_rows().unwrap_or(0));
+        let deleted = self.deletes.iter().map(|delete| delete.file.rows).fold(masked, u64::saturating_add);
+        deleted as f64 / stored.max(1) as f64
     }
 
     pub fn has_deletes(&self) -> bool {

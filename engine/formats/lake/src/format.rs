@@ -69,6 +69,14 @@ pub trait LakeFormat: Debug + Send + Sync {
 
     fn rules(&self) -> FormatRules;
 
+    /// The table properties with which old versions stay so long, and no longer.
+    fn retention_properties(&self, retention_ms: i64) -> Properties;
+
+    /// Those that ask for merge-on-read in a `MERGE`.
+    fn merge_on_read_properties(&self) -> Properties {
+        Properties::new()
+    }
+
     /// The directory below a table with the files of its change feed; `None` if it records none.
     fn change_directory(&self, _definition: &Definition) -> Option<&'static str> {
         None

@@ -18,6 +18,7 @@ pub mod keys;
 mod layout;
 pub mod orphans;
 pub mod primary_key;
+pub mod row_deletes;
 pub mod statistics;
 mod table;
 mod transaction;
@@ -44,6 +45,9 @@ pub type Result<T, E = firesteel_types::Condition> = std::result::Result<T, E>;
 pub type Properties = std::collections::BTreeMap<String, String>;
 
 pub const REQUESTS_AT_ONCE: usize = 48;
+
+/// Below a table, it has the checkpoints of the syncs that write it.
+pub const SYNC_DIRECTORY: &str = "_sync";
 
 /// Since 1970.
 pub fn now_ms() -> i64 {

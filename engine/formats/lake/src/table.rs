@@ -1,6 +1,7 @@
 //! One version of a table, whatever its format.
 
 use crate::primary_key::PrimaryKey;
+use crate::row_deletes::DeleteEncoding;
 use crate::{
     Definition, FileIO, FileLayout, FileScanTask, LakeFormat, PreparedCommit, Properties, Result,
     TableColumns, Transaction, WinningCommit,
@@ -149,6 +150,11 @@ pub trait LakeTable: Any + Debug + Send + Sync {
         Ok(())
     }
 
+    /// `None` unless the table asks for merge-on-read in this operation: `DELETE`, `UPDATE` or `MERGE`.
+    fn delete_encoding(&self, _operation: &str) -> Option<DeleteEncoding> {
+        None
+    }
+
     /// Fails if no rows can be written for this definition.
     fn layout(&self, definition: &Definition) -> Result<FileLayout>;
 
@@ -185,6 +191,11 @@ pub trait LakeTable: Any + Debug + Send + Sync {
 
     /// Work that follows a commit, and whose failure does not undo it.
     async fn after_commit(&self, _definition: &Definition, _snapshot_id: i64) -> Result<()> {
+        Ok(())
+    }
+
+    /// Deletes the versions and files that are past the table's own retention, unless commits do that.
+    async fn expire(&self) -> Result<()> {
         Ok(())
     }
 

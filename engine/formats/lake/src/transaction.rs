@@ -1,6 +1,7 @@
 //! A change of one table, until it is committed.
 
 use crate::definition::id_of;
+use crate::row_deletes::RowDeletes;
 use crate::{DataFile, Datum, Definition, FileScanTask, LakeTable, Properties, Result};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -49,6 +50,7 @@ pub struct Transaction {
     /// Files of an earlier version that come back, in a format that cannot roll back.
     pub restored: Vec<FileScanTask>,
     pub removed: Vec<FileScanTask>,
+    pub row_deletes: Vec<RowDeletes>,
     pub reads: Vec<ReadSet>,
     /// `txnAppId` and `txnVersion`.
     pub write_id: Option<(String, i64)>,
@@ -71,6 +73,7 @@ impl Transaction {
             change_files: Vec::new(),
             restored: Vec::new(),
             removed: Vec::new(),
+            row_deletes: Vec::new(),
             reads: Vec::new(),
             write_id: None,
             cluster_by: None,
@@ -122,9 +125,14 @@ impl Transaction {
         Ok(table.write_version(app_id).await? >= Some(*version))
     }
 
+    /// The files that it removes, or deletes rows of.
+    pub(crate) fn changed_files(&self) -> impl Iterator<Item = &FileScanTask> {
+        self.removed.iter().chain(self.row_deletes.iter().map(|deletes| &deletes.of))
+    }
+
     /// Whether it depends on no row of the table.
     pub fn is_blind_append(&self) -> bool {
-        self.removed.is_empty() && self.reads.is_empty() && self.overwrite.is_none()
+        self.changed_files().next().is_none() && self.reads.is_empty() && self.overwrite.is_none()
     }
 
     /// Enters the metrics of a write, once its files are added.
@@ -137,7 +145,10 @@ impl Transaction {
     }
 
     pub(crate) fn written(&self) -> impl Iterator<Item = &DataFile> {
-        self.added.iter().chain(&self.change_files)
+        self.added
+            .iter()
+            .chain(&self.change_files)
+            .chain(self.row_deletes.iter().map(|deletes| &deletes.file))
     }
 
     /// Deletes the files that were written for it.

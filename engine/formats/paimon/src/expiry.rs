@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 const MIN: &str = "snapshot.num-retained.min";
 const MAX: &str = "snapshot.num-retained.max";
-const TIME: &str = "snapshot.time-retained";
+pub const TIME: &str = "snapshot.time-retained";
 
 pub struct Retention {
     min: i64,

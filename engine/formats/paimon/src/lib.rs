@@ -31,6 +31,10 @@ impl LakeFormat for Paimon {
         FORMAT
     }
 
+    fn retention_properties(&self, retention_ms: i64) -> Properties {
+        [(expiry::TIME.to_owned(), format!("{retention_ms} ms"))].into()
+    }
+
     fn rules(&self) -> FormatRules {
         FormatRules { default_namespace: "default", ..FormatRules::default() }
     }

@@ -160,8 +160,12 @@ impl FileFormat for ParquetFileFormat {
     ) -> Result<FileMeta> {
         let file = load(&self.loader(session)?, store, object).await?;
         let known = FileStatistics::new(&file, table.fields(), self.options.case_sensitive);
-        let statistics =
+        let mut statistics =
             known.statistics().map_err(|error| named(&format!("/{}", object.location), error))?;
+        // Other columns that a file lacks are NULL.
+        if let Some((index, _)) = table.column_with_name(crate::ROW_INDEX) {
+            statistics.column_statistics[index] = Default::default();
+        }
         Ok(FileMeta::new(statistics).with_ordering(known.ordering()))
     }
 

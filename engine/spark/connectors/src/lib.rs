@@ -20,7 +20,7 @@ pub use files::FileConnector;
 pub use hudi::HudiConnector;
 pub use jdbc::JdbcConnector;
 pub use kafka::KafkaConnector;
-pub use lake::{ICEBERG, LakeSink, PAIMON};
+pub use lake::{ICEBERG, LakeSink, PAIMON, Upkeep};
 pub use rate::RateConnector;
 pub use socket::SocketConnector;
 pub use vended::renew_keys;

@@ -8,6 +8,7 @@ mod replication;
 mod sink;
 mod sql;
 mod table;
+mod upkeep;
 
 pub use replication::ReplicationConnector;
 
@@ -143,7 +144,7 @@ pub fn run(
         None => (firesteel_kafka::FORMAT, prepare_topic(cx, &sync, &mut options)?),
     };
     let table = table::open(cx, id, &sync, &mapping)?;
-    let checkpoint = Directory::open(cx, &table.location)?.below("_sync").below(id);
+    let checkpoint = Directory::open(cx, &table.location)?.below(firesteel_lake::SYNC_DIRECTORY).below(id);
     let read = Node::Read { format: Some(format.to_owned()), schema: None, options, paths: Vec::new() };
     session.keep(id, CachedRelation::DataFrame(cx.bind(Node::Stream(Box::new(read)).into())?.query));
     let trigger = Trigger::ProcessingTime { interval_ms: sync.every_ms.cast_signed() };

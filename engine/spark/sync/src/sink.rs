@@ -3,6 +3,7 @@
 use super::postgres::Database;
 use super::sql::{self, MESSAGES, Truncation, table_name};
 use super::table::SyncedTable;
+use super::upkeep::Schedule;
 use super::{execute, fresh};
 use datafusion::logical_expr::{Expr, LogicalPlanBuilder};
 use firesteel_common::sync::{
@@ -11,17 +12,15 @@ use firesteel_common::sync::{
 use firesteel_spark_connectors::LakeSink;
 use firesteel_spark_functions::{MessageLayout, Typed, message_columns};
 use firesteel_spark_plans::{Resolved, Rows};
+use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::connector::{InputCounts, Sink, as_relation};
 use firesteel_spark_session::directory::Directory;
 use firesteel_spark_session::errors::{internal, of_engine};
-use firesteel_spark_session::{StatementContext, now_ms};
 use firesteel_spark_tree::{Condition, DataType, Field};
 
 /// The file of the checkpoint that has the mapping, with the columns that were added.
 const MAPPING: &str = "columns";
-/// The one with the time of the last compaction, so that a sync which restarts often is compacted, too.
-const COMPACTED: &str = "compacted";
-const COMPACTION_INTERVAL_MS: i64 = 3_600_000;
+
 /// Of so many messages or more, at most a tenth may be bad.
 const JUDGED_MESSAGES_MIN: u64 = 1000;
 
@@ -34,7 +33,7 @@ pub struct SyncSink {
     checkpoint: Directory,
     query_id: String,
     counts: InputCounts,
-    compacted_ms: i64,
+    upkeep: Schedule,
 }
 
 impl SyncSink {
@@ -54,10 +53,9 @@ impl SyncSink {
         let stored = stored.transpose().map_err(|error| checkpoint.unusable(error))?;
         let known = stored.as_ref().map_or(sync.columns.len(), Vec::len);
         let (sync, mapping) = (SyncDefinition { using: table.format, ..sync }, stored.unwrap_or(first));
-        let compacted_ms =
-            checkpoint.pinned(COMPACTED, || Ok(now_ms().to_string()))?.trim().parse().unwrap_or(0);
+        let upkeep = Schedule::load(checkpoint.clone())?;
         let (query_id, counts) = (query_id.to_owned(), InputCounts::default());
-        let mut sink = Self { sync, database, table, mapping, checkpoint, query_id, counts, compacted_ms };
+        let mut sink = Self { sync, database, table, mapping, checkpoint, query_id, counts, upkeep };
         sink.extend_table(cx, known).map(|()| sink)
     }
 
@@ -186,20 +184,6 @@ impl SyncSink {
         });
         Ok(Survey { counts: InputCounts { rows, bad_rows }, new_fields, truncation })
     }
-
-    /// A failure costs only speed.
-    fn compact(&mut self, cx: &StatementContext<'_>) {
-        self.compacted_ms = now_ms();
-        // Noted first: one that kills the driver is not tried again at once.
-        let noted = self.checkpoint.overwrite(COMPACTED, self.compacted_ms.to_string().into_bytes());
-        let optimize = format!("OPTIMIZE {}", table_name(&self.table.name));
-        if let Err(error) = noted.and_then(|()| execute(cx, &optimize)) {
-            cx.engine.notify(format!(
-                "the small files of {} were not compacted: {}",
-                self.sync.table, error.message
-            ));
-        }
-    }
 }
 
 struct Survey {
@@ -248,9 +232,7 @@ impl Sink for SyncSink {
                 }
             }
         })?;
-        if now_ms().saturating_sub(self.compacted_ms) >= COMPACTION_INTERVAL_MS {
-            self.compact(cx);
-        }
+        self.upkeep.after_batch(cx, &self.table);
         Ok(Some(counts.rows - counts.bad_rows))
     }
 }

@@ -1,8 +1,10 @@
 //! The table of a sync: made once, and known again by a property.
 
 use super::sql::{self, table_name};
+use super::upkeep::{DEFAULT_RETENTION, DEFAULT_RETENTION_MS, RETENTION};
 use super::{execute, fresh};
-use firesteel_common::sync::{ColumnMapping, SyncDefinition, TableFormat, quoted_text};
+use firesteel_common::sync::{ColumnMapping, MessageFormat, SyncDefinition, TableFormat, quoted_text};
+use firesteel_lake::Properties;
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::Table;
 use firesteel_spark_session::directory::Directory;
@@ -11,6 +13,7 @@ use firesteel_spark_tree::Condition;
 
 /// Its value is the id of the sync that has made the table.
 const PROPERTY: &str = "firesteel.sync";
+const ERRORS_SUFFIX: &str = "__errors";
 
 pub struct SyncedTable {
     pub name: Vec<String>,
@@ -86,14 +89,34 @@ fn create(
         return execute(cx, &format!("CREATE TABLE {table} USING {format}{location}")).map(drop);
     }
     let (columns, partitions) = (sql::declared(&sql::columns(sync, mapping, "m")), sql::partitioned_by(sync));
-    let property = format!("'{PROPERTY}' = {}", quoted_text(id));
+    let properties = properties(id, sync)
+        .into_iter()
+        .map(|(key, value)| format!("{} = {}", quoted_text(&key), quoted_text(&value)));
+    let properties = Vec::from_iter(properties).join(", ");
     execute(
         cx,
         &format!(
-            "CREATE TABLE {table} ({columns}) USING {format}{partitions}{location} TBLPROPERTIES ({property})"
+            "CREATE TABLE {table} ({columns}) USING {format}{partitions}{location} TBLPROPERTIES ({properties})"
         ),
     )
     .map(drop)
+}
+
+/// Of a new table.
+fn properties(id: &str, sync: &SyncDefinition) -> Properties {
+    let mut properties = Properties::from(
+        [(PROPERTY, id), (RETENTION, DEFAULT_RETENTION)]
+            .map(|(key, value)| (key.to_owned(), value.to_owned())),
+    );
+    if let Some(format) =
+        firesteel_spark_lakes::FORMATS.into_iter().find(|format| format.name() == sync.using.as_str())
+    {
+        properties.extend(format.retention_properties(DEFAULT_RETENTION_MS));
+        if sync.format == MessageFormat::Debezium {
+            properties.extend(format.merge_on_read_properties());
+        }
+    }
+    properties
 }
 
 fn location(sync: &SyncDefinition, suffix: &str) -> String {
@@ -104,12 +127,17 @@ fn location(sync: &SyncDefinition, suffix: &str) -> String {
 }
 
 impl SyncedTable {
+    pub fn errors_name(&self) -> Vec<String> {
+        let mut name = self.name.clone();
+        name.last_mut().into_iter().for_each(|last| last.push_str(ERRORS_SUFFIX));
+        name
+    }
+
     /// The name of the table of bad messages, which is made if it is not there.
     pub fn errors(&self, cx: &StatementContext<'_>, sync: &SyncDefinition) -> Result<Vec<String>, Condition> {
-        const SUFFIX: &str = "__errors";
-        let mut name = self.name.clone();
-        name.last_mut().into_iter().for_each(|last| last.push_str(SUFFIX));
-        let (table, format, location) = (table_name(&name), self.format.as_str(), location(sync, SUFFIX));
+        let name = self.errors_name();
+        let (table, format, location) =
+            (table_name(&name), self.format.as_str(), location(sync, ERRORS_SUFFIX));
         execute(
             cx,
             &format!("CREATE TABLE IF NOT EXISTS {table} ({}) USING {format}{location}", sql::ERROR_COLUMNS),

@@ -30,6 +30,11 @@ impl Selection {
         self.len() == 0
     }
 
+    /// Those that are left, counted from the row group's first.
+    pub fn positions(&self) -> impl Iterator<Item = usize> {
+        (0..self.len()).map(|at| self.window.start + if self.is_all { at } else { self.rows[at] as usize })
+    }
+
     /// Those among `rows`; `None` for all of them.
     pub(super) fn within(&self, rows: &Range<usize>) -> Option<&[u32]> {
         let before = |end: usize| self.rows.partition_point(|row| (*row as usize) < end);

@@ -11,11 +11,13 @@ mod lossy;
 mod open;
 mod prune;
 mod read;
+mod row_index;
 mod variant;
 
 pub use adopt::AdoptLibraryScans;
 pub use codec::ParquetCodec;
 pub use filters::RowTest;
+pub use row_index::ROW_INDEX;
 pub use variant::is_shredded;
 
 use crate::file::ReadOptions;

@@ -4,8 +4,8 @@ use super::ParquetFileSource;
 use super::adapt::Conversions;
 use super::filters::{Filter, RowTest};
 use super::prune::{Input, Pruner, with_types_of};
-use super::read::{FileColumn, Reader};
-use super::{int96, lossy};
+use super::read::{FileColumn, Positions, Reader};
+use super::{int96, lossy, row_index};
 use crate::decode::Column;
 use crate::file::{FileLoader, ParquetFile, named};
 use arrow::array::RecordBatch;
@@ -54,6 +54,7 @@ struct Scan {
     read_ahead: ReadAhead,
     loader: FileLoader,
     tests: Option<Vec<Arc<dyn RowTest>>>,
+    row_index: Option<usize>,
     batch_rows: usize,
     partition: usize,
 }
@@ -76,7 +77,18 @@ impl Opener {
         config.file_groups = Vec::new();
         let (tests, source) =
             (source.tests.clone(), source.library.clone().with_table_parquet_options(options));
-        Ok(Self(Arc::new(Scan { source, config, store, read_ahead, loader, tests, batch_rows, partition })))
+        let row_index = row_index::column_of(&source)?;
+        Ok(Self(Arc::new(Scan {
+            source,
+            config,
+            row_index,
+            store,
+            read_ahead,
+            loader,
+            tests,
+            batch_rows,
+            partition,
+        })))
     }
 }
 
@@ -184,14 +196,16 @@ impl Scan {
         };
         let (conversions, readers) = prepare(&loaded);
         let mask = options.row_masks.get(file.path().as_ref());
+        let mut positions = Positions { column: self.row_index, live: None };
         if let Some(mask) = mask {
             let rows = loaded.footer.row_groups().iter().map(|group| group.num_rows().unsigned_abs()).sum();
-            file = file.with_extension(ParquetRowSelection::new(mask.selection(store.as_ref(), rows).await?));
+            let selection = mask.selection(store.as_ref(), rows).await?;
+            positions.keep_only(&selection);
+            file = file.with_extension(ParquetRowSelection::new(selection));
         }
         if !is_lossy
-            && mask.is_none()
             && let Some(reader) =
-                self.selective(&file, &loaded, conversions.as_ref(), &readers, predicate).await?
+                self.selective(&file, &loaded, conversions.as_ref(), &readers, predicate, positions).await?
         {
             return Ok(reader.into_stream());
         }
@@ -233,6 +247,7 @@ impl Scan {
         conversions: Option<&Conversions>,
         readers: &Readers,
         predicate: Option<Arc<dyn PhysicalExpr>>,
+        positions: Positions,
     ) -> Result<Option<Reader>> {
         let Some(tests) = &self.tests else { return Ok(None) };
         let table = self.source.table_schema().file_schema();
@@ -242,6 +257,7 @@ impl Scan {
         let projection = projection.clone().try_map_exprs(constant)?;
         let mut wanted = BTreeSet::from_iter(projection.column_indices());
         wanted.extend(predicate.iter().flat_map(collect_columns).map(|column| column.index()));
+        wanted.retain(|column| Some(*column) != self.row_index);
 
         let footer = loaded.reader_metadata()?;
         let schema = with_types_of(table, footer.schema());
@@ -263,7 +279,7 @@ impl Scan {
         filters.extend(tests.iter().filter(known).map(|test| Filter::of_test(Arc::clone(test), table)));
         let metadata = Arc::clone(footer.metadata());
         let rows = (projection, output, self.batch_rows_of(&loaded.footer));
-        Reader::new((bytes, metadata, groups), columns, filters, pruner, rows, metrics).map(Some)
+        Reader::new((bytes, metadata, groups), columns, positions, filters, pruner, rows, metrics).map(Some)
     }
 
     async fn by_library(
@@ -286,7 +302,11 @@ impl Scan {
         } else if loaded.has_own_schema {
             file.arrow_schema = Some(Arc::clone(&loaded.schema));
         }
-        let source = self.source.clone().with_parquet_file_reader_factory(Arc::new(readers));
+        let source = match self.row_index {
+            Some(index) => row_index::for_library(&self.source, index)?,
+            None => self.source.clone(),
+        };
+        let source = source.with_parquet_file_reader_factory(Arc::new(readers));
         let source = source.with_batch_size(self.batch_rows_of(&loaded.footer));
         let first =
             source.create_morselizer(Arc::clone(&self.store), &config, self.partition)?.plan_file(file)?;

@@ -3,9 +3,10 @@
 use super::filters::{Filter, over};
 use super::prune::{Input, Pruner};
 use crate::decode::{Column, Selection};
-use arrow::array::{RecordBatch, RecordBatchOptions};
+use arrow::array::{BooleanBufferBuilder, Int64Array, RecordBatch, RecordBatchOptions};
+use arrow::buffer::BooleanBuffer;
 use arrow::compute::BatchCoalescer;
-use arrow::datatypes::{FieldRef, Schema, SchemaRef};
+use arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
 use datafusion::common::internal_datafusion_err;
 use datafusion::datasource::physical_plan::ParquetFileMetrics;
 use datafusion::error::Result;
@@ -15,6 +16,7 @@ use datafusion::physical_expr::projection::ProjectionExprs;
 use firesteel_operators::batches::{SlicedProjection, has_variable_width};
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
+use parquet::arrow::arrow_reader::RowSelection;
 use parquet::file::metadata::ParquetMetaData;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -26,10 +28,28 @@ pub struct FileColumn {
     pub field: FieldRef,
 }
 
+/// What depends on a row's position in the file.
+pub struct Positions {
+    /// The table's column that has it.
+    pub column: Option<usize>,
+    /// A bit for each row, if some are deleted.
+    pub live: Option<BooleanBuffer>,
+}
+
+impl Positions {
+    pub fn keep_only(&mut self, selection: &RowSelection) {
+        let mut live = BooleanBufferBuilder::new(0);
+        selection.iter().for_each(|run| live.append_n(run.row_count, !run.skip));
+        self.live = Some(live.finish());
+    }
+}
+
 /// The row group that is being read.
 #[derive(Default)]
 struct Group {
     index: usize,
+    /// In the file.
+    first_row: usize,
     rows: usize,
     position: usize,
     /// Those that have been fetched, by the table's numbers.
@@ -43,6 +63,7 @@ pub struct Reader {
     groups: VecDeque<usize>,
     group: Group,
     columns: BTreeMap<usize, FileColumn>,
+    positions: Positions,
     filters: Vec<Filter>,
     pruner: Pruner,
     selection: Selection,
@@ -63,6 +84,7 @@ impl Reader {
     pub fn new(
         (input, metadata, groups): (Input, Arc<ParquetMetaData>, VecDeque<usize>),
         columns: Vec<FileColumn>,
+        positions: Positions,
         filters: Vec<Filter>,
         pruner: Pruner,
         (projection, output, batch_rows): (ProjectionExprs, SchemaRef, usize),
@@ -70,7 +92,11 @@ impl Reader {
     ) -> Result<Self> {
         let columns: BTreeMap<_, _> = columns.into_iter().map(|column| (column.of_table, column)).collect();
         let projected = projection.column_indices();
-        let fields: Vec<_> = projected.iter().map(|column| Arc::clone(&columns[column].field)).collect();
+        let field = |column: &usize| match positions.column == Some(*column) {
+            true => Arc::new(Field::new(super::ROW_INDEX, DataType::Int64, true)),
+            false => Arc::clone(&columns[column].field),
+        };
+        let fields = Vec::from_iter(projected.iter().map(field));
         let narrow = Arc::new(Schema::new(fields));
         let mut results = projection.expr_iter().zip(output.fields());
         let computes_large =
@@ -88,6 +114,7 @@ impl Reader {
             metadata,
             groups,
             columns,
+            positions,
             filters,
             pruner,
             projected,
@@ -131,7 +158,11 @@ impl Reader {
         self.pruner.again(&mut self.groups, &self.metrics);
         let Some(index) = self.groups.pop_front() else { return Ok(false) };
         let rows = usize::try_from(self.metadata.row_group(index).num_rows()).unwrap_or(0);
-        self.group = Group { index, rows, has_no_rows_yet: true, ..Group::default() };
+        let first_row = self.metadata.row_groups()[..index]
+            .iter()
+            .map(|group| group.num_rows().unsigned_abs() as usize)
+            .sum();
+        self.group = Group { index, rows, first_row, has_no_rows_yet: true, ..Group::default() };
         self.filters.iter_mut().for_each(Filter::begin_group);
         // One request for all is best where rows are found; where the last row group had none, columns are fetched when they are needed.
         if !had_no_rows && rows > 0 {
@@ -170,10 +201,13 @@ impl Reader {
     }
 
     async fn read_window(&mut self) -> Result<()> {
-        let Group { position, rows, index, .. } = self.group;
+        let Group { position, rows, index, first_row, .. } = self.group;
         let window = position..rows.min(position + self.batch_rows);
         self.group.position = window.end;
         self.selection.reset(window.clone());
+        if let Some(live) = &self.positions.live {
+            self.selection.keep(&live.slice(first_row + position, window.len()));
+        }
         self.filters.iter_mut().try_for_each(Filter::refresh)?;
         let group = self.metadata.row_group(index);
         let bytes =
@@ -193,8 +227,16 @@ impl Reader {
         self.metrics.pushdown_rows_pruned.add(window.len() - left);
         if left > 0 {
             self.group.has_no_rows_yet = false;
-            self.load(&self.projected.clone()).await?;
-            let arrays = self.projected.iter().map(|column| self.group.chunks[column].array(&self.selection));
+            let stored = Vec::from_iter(
+                self.projected.iter().copied().filter(|column| self.positions.column != Some(*column)),
+            );
+            self.load(&stored).await?;
+            let arrays = self.projected.iter().map(|column| match self.group.chunks.get(column) {
+                Some(chunk) => chunk.array(&self.selection),
+                None => Ok(Arc::new(Int64Array::from_iter_values(
+                    self.selection.positions().map(|row| (first_row + row) as i64),
+                )) as _),
+            });
             let batch = RecordBatch::try_new(Arc::clone(&self.narrow), arrays.collect::<Result<_, _>>()?)?;
             self.batches.push_batch(batch)?;
         }

@@ -69,7 +69,21 @@ impl RowMask {
     }
 }
 
+/// Of a stored vector, so much is its length and its checksum.
+pub const FRAME_BYTES: u64 = 8;
+
 impl DeletionVector {
+    /// What stands at the offset of a [stored](Self::Stored) one.
+    pub fn encode(mut deleted: RoaringTreemap) -> Result<Vec<u8>> {
+        let mut bitmap = MAGIC.to_vec();
+        deleted.optimize();
+        deleted.serialize_into(&mut bitmap)?;
+
+        let size = i32::try_from(bitmap.len())
+            .map_err(|_| SourceError::new("54000", "a deletion vector would exceed 2 GiB"))?;
+        Ok([&size.to_be_bytes(), bitmap.as_slice(), &crc32fast::hash(&bitmap).to_be_bytes()].concat())
+    }
+
     pub async fn load(&self, store: &dyn ObjectStore) -> Result<RoaringTreemap> {
         let stored;
         let bytes = match self {
@@ -86,7 +100,7 @@ impl DeletionVector {
                 return Ok(deleted);
             }
             Self::Stored { path, offset, size } => {
-                let range = *offset..offset.saturating_add(*size).saturating_add(8);
+                let range = *offset..offset.saturating_add(*size).saturating_add(FRAME_BYTES);
                 stored = store.get_range(&Path::parse(path)?, range).await?;
                 // For a bitmap of 64 bits, Paimon's size counts the two numbers around it.
                 let framed = stored

@@ -14,10 +14,12 @@ pub mod read;
 pub mod stream_sink;
 mod stream_source;
 mod transactions;
+mod upkeep;
 pub mod write;
 
 pub use connector::{ICEBERG, PAIMON};
 pub use stream_sink::LakeSink;
+pub use upkeep::Upkeep;
 
 use crate::row_level::trees;
 use firesteel_lake::catalog::full_name;

@@ -15,20 +15,24 @@ use datafusion::common::ScalarValue;
 use datafusion::logical_expr::LogicalPlan;
 use firesteel_lake::definition::index_of;
 use firesteel_lake::evolution::{OtherTypes, merged};
+use firesteel_lake::row_deletes::{DeleteEncoding, RowDeletes};
 use firesteel_lake::{
-    DataFile, Definition, FileScanTask, LakeError, LakeTable, Overwrite, Transaction, keys,
+    DataFile, Definition, FileScanTask, LakeError, LakeTable, Location, Overwrite, Transaction, keys,
 };
 use firesteel_operators::Arrangement;
 use firesteel_spark_files::Scan;
 use firesteel_spark_lakes::lake::{
-    CHANGE_TYPE, FileKind, LakeScanner, OpenTable, RowCheck, lake_write_plan, set_overwrite,
+    CHANGE_TYPE, FileKind, LakeScanner, OpenTable, RowCheck, WrittenDeletes, delete_write_plan,
+    lake_write_plan, set_overwrite,
 };
 use firesteel_spark_plans::Resolved;
 use firesteel_spark_session::catalog::{Names, Table};
 use firesteel_spark_session::connector::{WriteMode, WriteRequest};
+use firesteel_spark_session::errors::internal;
 use firesteel_spark_session::{Output, Query, StatementContext};
 use firesteel_spark_settings::{Direction, check_overwrite_options};
 use firesteel_spark_tree::{Condition, Expression, Field, Options};
+use std::collections::HashSet;
 use std::sync::Arc;
 
 /// Begins the error that a task raises for a row which fails a check. The check's index follows.
@@ -67,8 +71,13 @@ impl TargetFiles for LakeFiles {
                 rows: task.rows(),
                 size: task.file.size,
                 has_deletes: task.has_deletes(),
+                deleted_share: task.deleted_share(),
             })
             .collect()
+    }
+
+    fn merges_on_read(&self) -> bool {
+        self.scanner.has_row_index
     }
 
     fn partition(&self, file: usize) -> Result<Vec<ScalarValue>, Condition> {
@@ -185,6 +194,19 @@ impl LakeWrite {
         self.write(cx, cx.resolve(&trees::project(rows, columns))?, FileKind::Changes).map(drop)
     }
 
+    /// `None` for copy-on-write. That also serves files without a count of their rows, and those in another
+    /// store than new files, for which no deletes could be read.
+    fn delete_encoding(&self) -> Result<Option<DeleteEncoding>, Condition> {
+        let table = &self.open.table;
+        let Some(encoding) = table.delete_encoding(self.transaction.operation) else { return Ok(None) };
+
+        let store_of = |address: &str| Location::parse(address).ok().map(|location| location.store);
+        let store = store_of(&table.layout(self.transaction.definition())?.directory);
+        let takes_deletes =
+            |task: &FileScanTask| task.file.stored_rows().is_some() && store_of(&task.file.path) == store;
+        Ok(self.files.iter().all(takes_deletes).then_some(encoding))
+    }
+
     /// For files of the version that was read, with the columns that will be committed.
     fn scanner(&self, cx: &StatementContext<'_>) -> Result<LakeScanner, Condition> {
         cx.with_files(async |files| {
@@ -250,7 +272,12 @@ impl LakeWrite {
         let files = written.take();
         let stats = files
             .iter()
-            .map(|file| FileStats { rows: Some(file.rows), size: file.size, has_deletes: false })
+            .map(|file| FileStats {
+                rows: Some(file.rows),
+                size: file.size,
+                has_deletes: false,
+                deleted_share: 0.0,
+            })
             .collect();
         match kind {
             FileKind::Data => self.transaction.add(files),
@@ -273,7 +300,8 @@ impl RowLevelWrite for LakeWrite {
             self.files = with_moved_partitions(table.as_ref(), definition, &self.files)?;
         }
 
-        let scanner = self.scanner(cx)?;
+        let mut scanner = self.scanner(cx)?;
+        scanner.has_row_index = self.delete_encoding()?.is_some();
         Ok(Box::new(LakeFiles {
             definition: Arc::clone(definition),
             open: self.open.clone(),
@@ -308,6 +336,53 @@ impl RowLevelWrite for LakeWrite {
 
     fn remove(&mut self, files: &[usize]) {
         self.transaction.removed.extend(files.iter().map(|at| self.files[*at].clone()));
+    }
+
+    fn mark_deleted(
+        &mut self,
+        cx: &StatementContext<'_>,
+        files: &[usize],
+        positions: Resolved,
+    ) -> Result<u64, Condition> {
+        let encoding = self
+            .open
+            .table
+            .delete_encoding(self.transaction.operation)
+            .ok_or_else(|| internal("the table takes no deletes"))?;
+        let plan = positions.plan()?;
+        let in_order = firesteel_spark_plans::is_small(&plan, &cx.functions.conf);
+        let (plan, written) = delete_write_plan(
+            &self.transaction,
+            encoding,
+            files.iter().map(|at| (*at, &self.files[*at])),
+            plan,
+        )?;
+        cx.run(Query { plan, in_order })?.try_for_each(|batch| batch.map(drop))?;
+
+        let mut deleted = 0;
+        let mut seen = HashSet::new();
+        for WrittenDeletes { number, rows, file } in written.take() {
+            if !seen.insert(number) {
+                return Err(internal("two tasks have deleted rows of one file"));
+            }
+            match file {
+                Some((file, kind)) => self.transaction.row_deletes.push(RowDeletes {
+                    of: self.files[number].clone(),
+                    file,
+                    kind,
+                }),
+                None => self.remove(&[number]),
+            }
+            deleted += rows;
+        }
+
+        let metric = if self.transaction.operation == "MERGE" {
+            "numTargetDeletionVectorsAdded"
+        } else {
+            "numDeletionVectorsAdded"
+        };
+        self.record(&[(metric, self.transaction.row_deletes.len() as u64)]);
+        Ok(deleted)
     }
 
     fn write(&mut self, cx: &StatementContext<'_>, rows: Resolved, kind: FileKind) -> Result<u64, Condition> {

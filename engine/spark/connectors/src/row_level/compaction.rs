@@ -25,7 +25,20 @@ pub struct Compaction {
     pub target_bytes: Option<u64>,
     /// Fewer files are left as they are, unless they have deleted rows.
     pub least_files: usize,
+    pub strategy: CompactionStrategy,
 }
+
+#[derive(Default, Clone, Copy, PartialEq, Eq)]
+pub enum CompactionStrategy {
+    /// As few files as can be, without deleted rows.
+    #[default]
+    BinPack,
+    /// For one that runs again and again: it rewrites a row only a few times in all.
+    SizeTiered,
+}
+
+/// A size-tiered compaction leaves a file with fewer deleted rows alone.
+const DELETED_SHARE_MAX: f64 = 0.2;
 
 pub struct Compacted {
     pub considered: usize,
@@ -47,7 +60,7 @@ pub fn optimize(
         filter: partitions,
         least_files: if order_by.is_empty() { 2 } else { 1 },
         order_by,
-        target_bytes: None,
+        ..Compaction::default()
     };
     let Compacted { considered, removed, added } = compact(cx, table, &how)?;
     let metrics = json!({
@@ -82,6 +95,9 @@ pub fn compact(cx: &StatementContext<'_>, table: Target, how: &Compaction) -> Re
         considered = rewrite.numbers::<1>(&files)?.into_iter().map(|[file]| file as usize).collect();
     }
     let bytes_max = how.target_bytes.map_or_else(|| transaction.target_file_bytes(cx), Ok)?;
+    if how.strategy == CompactionStrategy::SizeTiered {
+        considered = worth_rewriting(&rewrite, &considered, bytes_max)?;
+    }
     let bins = bins(&rewrite, &considered, bytes_max, how.least_files)?;
     let compacted = bins.concat();
     let numbered = bins.iter().enumerate().flat_map(|(bin, files)| files.iter().map(move |at| (bin, *at)));
@@ -117,6 +133,31 @@ pub fn compact(cx: &StatementContext<'_>, table: Target, how: &Compaction) -> Re
         removed: compacted.iter().map(|at| rewrite.files[*at]).collect(),
         added,
     })
+}
+
+/// Those with many deleted rows, and the smallest of each partition, as far as merging them doubles the largest.
+fn worth_rewriting(
+    rewrite: &Rewrite<'_>,
+    considered: &[usize],
+    bytes_max: u64,
+) -> Result<Vec<usize>, Condition> {
+    let files = &rewrite.files;
+    let (mut chosen, mut others): (Vec<usize>, Vec<usize>) =
+        considered.iter().partition(|at| files[**at].deleted_share >= DELETED_SHARE_MAX);
+    others.retain(|at| files[*at].size < bytes_max / 2);
+    others.sort_by_key(|at| files[*at].size);
+
+    #[allow(clippy::mutable_key_type)]
+    let mut partitions = HashMap::<_, (u64, Vec<usize>)>::new();
+    for at in others {
+        let (smaller_bytes, waiting) = partitions.entry(rewrite.target_files.partition(at)?).or_default();
+        waiting.push(at);
+        if files[at].size <= *smaller_bytes {
+            chosen.append(waiting);
+        }
+        *smaller_bytes += files[at].size;
+    }
+    Ok(chosen)
 }
 
 /// The groups of files that each become one. A group has one partition, and about `bytes_max` at most.

@@ -249,10 +249,9 @@ impl Merging<'_> {
             let target = if self.matched.is_empty() { rewrite.all()? } else { target };
             branches.push(self.of_source_alone(target));
         }
-        let (written, kept) = (
-            rewrite.write(transaction, &touched, &branches)?,
-            rewrite.rows_in(&touched)?.saturating_sub(changed.deleted),
-        );
+        let changed_rows = changed.updated + changed.deleted;
+        let written = rewrite.write(transaction, &touched, changed_rows, &branches)?;
+        let kept = rewrite.copied_rows(&touched, changed_rows)? + changed.updated;
         changed.inserted =
             if self.not_matched.is_empty() { 0 } else { written.saturating_sub(kept).min(source_rows) };
         check_written(written, kept + changed.inserted)?;
@@ -265,7 +264,7 @@ impl Merging<'_> {
             ("numTargetRowsInserted", changed.inserted),
             ("numTargetRowsCopied", kept.saturating_sub(changed.updated)),
             ("numTargetFilesAdded", transaction.file_counts().0),
-            ("numTargetFilesRemoved", touched.len() as u64),
+            ("numTargetFilesRemoved", transaction.file_counts().1),
         ]);
         Ok(changed)
     }

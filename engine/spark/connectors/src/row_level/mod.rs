@@ -1,4 +1,4 @@
-//! `DELETE`, `UPDATE`, `MERGE` and compaction of any lake table, by copy on write. They are queries in Spark's tree.
+//! `DELETE`, `UPDATE`, `MERGE` and compaction of any lake table, by copy-on-write or merge-on-read. They are queries in Spark's tree.
 
 mod compaction;
 mod errors;
@@ -9,7 +9,7 @@ pub mod rewrite;
 mod row_changes;
 pub mod trees;
 
-pub use compaction::{Compacted, Compaction, compact, optimize};
+pub use compaction::{Compacted, Compaction, CompactionStrategy, compact, optimize};
 pub use errors::RowLevelError;
 pub use rewrite::Rewrite;
 pub use row_changes::{change_rows, delete_rows, truncate};
@@ -30,6 +30,7 @@ pub struct FileStats {
     pub rows: Option<u64>,
     pub size: u64,
     pub has_deletes: bool,
+    pub deleted_share: f64,
 }
 
 /// The files of the version that a statement changes. Their indexes are their numbers.
@@ -43,6 +44,11 @@ pub trait TargetFiles {
     }
 
     fn facts(&self) -> Vec<FileStats>;
+
+    /// Whether changed rows are marked as deleted and the others stay where they are. Scans then have `ROW_INDEX`.
+    fn merges_on_read(&self) -> bool {
+        false
+    }
 
     /// Equal for the files of one partition.
     fn partition(&self, file: usize) -> Result<Vec<ScalarValue>, Condition>;
@@ -83,6 +89,16 @@ pub trait RowLevelWrite {
     }
 
     fn remove(&mut self, files: &[usize]);
+
+    /// `positions` has the number of one of these files, and a row's index. Returns how many rows it has deleted.
+    fn mark_deleted(
+        &mut self,
+        cx: &StatementContext<'_>,
+        files: &[usize],
+        positions: Resolved,
+    ) -> Result<u64, Condition> {
+        Err(Condition::unsupported("merge-on-read in this table"))
+    }
 
     /// Checks rows that have the table's columns, and writes them. Returns how many there were.
     fn write(&mut self, cx: &StatementContext<'_>, rows: Resolved, kind: FileKind) -> Result<u64, Condition>;

@@ -1,12 +1,13 @@
-//! Copy on write: a statement finds the files that have rows to change, and writes these files anew.
+//! A statement finds the files that have rows to change. Copy-on-write writes these files anew. Merge-on-read
+//! marks the changed rows as deleted, and writes only their new versions.
 
 use super::trees::{self, TRUE, call, case, conformed, filter, named, number, project, text};
 use super::{FileStats, RowLevelError, RowLevelWrite, TargetFiles};
 use arrow::array::AsArray;
 use arrow::datatypes::{DataType as Arrow, Int64Type};
 use firesteel_lake::definition::index_of;
-use firesteel_spark_files::Scan;
-use firesteel_spark_lakes::lake::{CHANGE_TYPE, FileKind};
+use firesteel_spark_files::{FILE_NUMBER, Scan};
+use firesteel_spark_lakes::lake::{CHANGE_TYPE, FileKind, ROW_INDEX};
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::CachedRelation;
@@ -65,6 +66,7 @@ impl Branch {
         columns: &[Field],
         old: impl Fn(&Field) -> Expression,
         has_feed: bool,
+        copies: bool,
     ) -> Vec<Relation> {
         let is = |at: i64| call("==", [Expression::column(CLAUSE), number(at)]);
         let of_clauses = |kind: fn(&Effect) -> Option<&'static str>,
@@ -102,7 +104,8 @@ impl Branch {
             Effect::Update(_) => Some("update_preimage"),
             Effect::Insert(_) => None,
         };
-        let after = of_clauses(after, self.has_target, columns.iter().enumerate().map(new).collect());
+        let after =
+            of_clauses(after, self.has_target && copies, columns.iter().enumerate().map(new).collect());
         let before =
             has_feed.then(|| of_clauses(before, false, columns.iter().map(&old).collect())).flatten();
         after.into_iter().chain(before).collect()
@@ -248,6 +251,15 @@ impl<'p> Rewrite<'p> {
         known.map_or_else(|| self.count(self.only(numbers)?), Ok)
     }
 
+    /// How many rows of these files are written again as they are, if so many others change.
+    pub fn copied_rows(&self, touched: &[usize], changed: u64) -> Result<u64, Condition> {
+        if self.target_files.merges_on_read() {
+            Ok(0)
+        } else {
+            Ok(self.rows_in(touched)?.saturating_sub(changed))
+        }
+    }
+
     /// For each column the value that the assignments give it, in its type. `input` has what the values may name.
     pub fn values(
         &self,
@@ -297,19 +309,47 @@ impl<'p> Rewrite<'p> {
             .with("objectName", format!("`{}`", column.join("`.`")))
     }
 
-    /// Replaces the touched files by the rows of the branches. Returns how many rows the new files have.
+    /// The positions of the target's rows on which a clause acts.
+    fn changed_positions(&self, branches: &[Branch]) -> Option<Relation> {
+        let positions = |branch: &Branch| {
+            let changed = filter(
+                branch.with_clause_column(),
+                call(">", [Expression::column(CLAUSE), number(NO_CLAUSE)]),
+            );
+            project(changed, [FILE_NUMBER, ROW_INDEX].map(Expression::column).to_vec())
+        };
+        trees::union_all(
+            branches
+                .iter()
+                .filter(|branch| branch.has_target && !branch.clauses.is_empty())
+                .map(positions)
+                .collect(),
+        )
+    }
+
+    /// Applies the branches to the touched files, of which so many rows change. Returns how many rows the new files have.
     pub fn write(
         &self,
         transaction: &mut dyn RowLevelWrite,
         touched: &[usize],
+        changed: u64,
         branches: &[Branch],
     ) -> Result<u64, Condition> {
-        transaction.remove(touched);
+        let copies = !self.target_files.merges_on_read();
+        if copies {
+            transaction.remove(touched);
+        } else if let Some(positions) = self.changed_positions(branches) {
+            check_written(
+                transaction.mark_deleted(self.cx, touched, self.cx.resolve(&positions)?)?,
+                changed,
+            )?;
+        }
+
         // Readers of the feed take the files of a commit that only adds some for inserts.
         let has_feed = transaction.has_change_feed() && !touched.is_empty();
-        let outputs = branches
-            .iter()
-            .flat_map(|branch| branch.outputs(&self.columns, |field| self.old(&field.name), has_feed));
+        let outputs = branches.iter().flat_map(|branch| {
+            branch.outputs(&self.columns, |field| self.old(&field.name), has_feed, copies)
+        });
         let Some(mut rows) = trees::union_all(outputs.collect()) else { return Ok(0) };
         let cx = self.cx;
         if has_feed {

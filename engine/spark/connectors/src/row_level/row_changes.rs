@@ -7,7 +7,7 @@ use firesteel_spark_files::FILE_NUMBER;
 use firesteel_spark_session::{Output, StatementContext};
 use firesteel_spark_tree::{ColumnAssignment, Condition, Expression, Relation, RowChange};
 
-/// Runs the statement by copy on write, and commits.
+/// Runs the statement and commits.
 pub fn change_rows(cx: &StatementContext<'_>, table: Target, change: RowChange) -> Result<Output, Condition> {
     match change {
         RowChange::Delete { target, condition } => delete(cx, table, &target, condition),
@@ -54,9 +54,10 @@ fn update_rows(
         let matches = matches(&rewrite, &holds)?;
         let (touched, updated): (Vec<_>, u64) =
             (matches.iter().map(|(at, _)| *at).collect(), matches.iter().map(|(_, rows)| rows).sum());
-        let rows = change(&rewrite, transaction, &touched, &holds, effect)?;
-        check_written(rows, rewrite.rows_in(&touched)?)?;
-        record(transaction, ("numUpdatedRows", updated), rows.saturating_sub(updated));
+        let rows = change(&rewrite, transaction, &touched, updated, &holds, effect)?;
+        let copied = rewrite.copied_rows(&touched, updated)?;
+        check_written(rows, copied + updated)?;
+        record(transaction, ("numUpdatedRows", updated), copied);
         Ok(updated)
     })?;
     transaction.output(&[("num_affected_rows", updated)])
@@ -81,6 +82,7 @@ fn change(
     rewrite: &Rewrite<'_>,
     transaction: &mut dyn RowLevelWrite,
     touched: &[usize],
+    changed_rows: u64,
     holds: &Expression,
     effect: Effect,
 ) -> Result<u64, Condition> {
@@ -94,7 +96,7 @@ fn change(
         has_target: true,
     };
     let others = Branch::copies(filter(rows, is_not_true(holds.clone())));
-    rewrite.write(transaction, touched, &[others, changed])
+    rewrite.write(transaction, touched, changed_rows, &[others, changed])
 }
 
 /// Returns how many there were.
@@ -112,8 +114,9 @@ pub fn delete_rows(
     }
     transaction.remove(&Vec::from_iter(whole.iter().map(|(at, _)| *at)));
     let (touched, counts): (Vec<usize>, Vec<u64>) = partial.into_iter().unzip();
-    let copied = change(rewrite, transaction, &touched, &holds, Effect::Delete)?;
-    check_written(copied, rewrite.rows_in(&touched)?.saturating_sub(counts.iter().sum()))?;
+    let changed_rows = counts.iter().sum();
+    let copied = change(rewrite, transaction, &touched, changed_rows, &holds, Effect::Delete)?;
+    check_written(copied, rewrite.copied_rows(&touched, changed_rows)?)?;
     let deleted = matches.iter().map(|(_, rows)| rows).sum();
     record(transaction, ("numDeletedRows", deleted), copied);
     Ok(deleted)

@@ -1,6 +1,7 @@
 //! The rows of lake tables of any format. Their files are scanned and written as Parquet.
 
 mod catalogs;
+mod delete_writer;
 mod format;
 mod functions;
 mod merge;
@@ -12,6 +13,8 @@ mod writer;
 pub use catalogs::{
     CATALOG, catalog, catalog_format, catalog_properties, catalogs, default_namespace, open_catalog,
 };
+pub use delete_writer::{WrittenDeletes, delete_write_plan};
+pub use firesteel_parquet::ROW_INDEX;
 pub(crate) use format::instant_ms;
 pub use format::{RowCheck, SparkFormat};
 pub use functions::functions;

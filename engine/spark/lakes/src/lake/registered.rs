@@ -1,7 +1,8 @@
 //! Lake tables in the registry, through which the default dialect and programs read and write them.
 
+use super::delete_writer::DeleteWriter;
 use super::write::{self, FileKind, WrittenFiles, is_mapped, set_overwrite};
-use super::writer::LakeWriter;
+use super::writer::{EncodedWriter, LakeWriter};
 use super::{OpenTable, SparkFormat, catalog, lake_io, location, no_table};
 use arrow::datatypes::Schema;
 use async_trait::async_trait;
@@ -159,7 +160,10 @@ impl TableFormat for RegisteredFormat {
     }
 
     fn decode_writer(&self, bytes: &[u8]) -> Result<Arc<dyn DataWriter>> {
-        Ok(Arc::new(from_json::<LakeWriter>(bytes)?))
+        Ok(match from_json::<EncodedWriter<LakeWriter, DeleteWriter>>(bytes)? {
+            EncodedWriter::Rows(writer) => Arc::new(writer),
+            EncodedWriter::Deletes(writer) => Arc::new(writer),
+        })
     }
 }
 

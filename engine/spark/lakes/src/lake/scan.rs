@@ -17,8 +17,8 @@ use firesteel_lake::{
     DataFile, Datum, Definition, DeleteKind, FileFormat, FileScanTask, LakeError, LakeTable, Location,
     MappedField, ReadSet, TableColumns, Transform,
 };
-use firesteel_parquet::{FieldIds, TableField};
-use firesteel_sources::files::deletion_vector::{DeletionVector, RowMask};
+use firesteel_parquet::{FieldIds, ROW_INDEX, TableField};
+use firesteel_sources::files::deletion_vector::{DeletionVector, FRAME_BYTES, RowMask};
 use firesteel_sources::files::version;
 use firesteel_spark_files::place::{self, Found};
 use firesteel_spark_files::scan::{
@@ -37,8 +37,6 @@ const SEQUENCE: &str = "sequence number of the file";
 const PARTITION: &str = "partition of the file";
 /// The partition of a delete file that applies to all.
 const GLOBAL: i64 = -1;
-/// Of a deletion vector's size in a manifest, so much is its length and its checksum.
-const VECTOR_FRAME_BYTES: u64 = 8;
 
 /// A file, with its values of the columns that are constant for each.
 pub type ScanFile = (FileScanTask, Vec<ScalarValue>);
@@ -82,6 +80,8 @@ pub struct LakeScanner {
     session: Session,
     /// Of partition values that name none.
     zone: Zone,
+    /// Whether [numbered](Self::numbered) rows have [`ROW_INDEX`].
+    pub has_row_index: bool,
 }
 
 impl LakeScanner {
@@ -123,6 +123,7 @@ impl LakeScanner {
             options,
             session: files.session.clone(),
             zone,
+            has_row_index: false,
         })
     }
 
@@ -191,7 +192,8 @@ impl LakeScanner {
         };
         let scans = table.map(|table| Arc::clone(&table.scans)).unwrap_or_default();
         let constants = vec![Field::new(FILE_NUMBER, DataType::Integer, true)];
-        strict.scan(listed.collect(), ExtraColumns { stored: Vec::new(), constants }, &scans)
+        let stored = Vec::from_iter(self.has_row_index.then(|| Field::new(ROW_INDEX, DataType::Long, true)));
+        strict.scan(listed.collect(), ExtraColumns { stored, constants }, &scans)
     }
 
     pub(super) fn read_set(self, scans: Vec<Vec<Expr>>, state: SessionState) -> ReadSet {
@@ -487,7 +489,7 @@ fn mapped_fields(fields: &[MappedField]) -> Vec<TableField> {
 }
 
 /// The rows that position deletes and deletion vectors take away.
-fn row_mask(task: &FileScanTask) -> Result<Option<RowMask>, Condition> {
+pub(super) fn row_mask(task: &FileScanTask) -> Result<Option<RowMask>, Condition> {
     if let Some(mask) = &task.mask {
         return Ok(Some(RowMask::clone(mask)));
     }
@@ -506,7 +508,7 @@ fn row_mask(task: &FileScanTask) -> Result<Option<RowMask>, Condition> {
                 vector = Some(DeletionVector::Stored {
                     path: own.path.into(),
                     offset,
-                    size: size.saturating_sub(VECTOR_FRAME_BYTES),
+                    size: size.saturating_sub(FRAME_BYTES),
                 })
             }
             _ => paths.push(own.path.into()),

@@ -24,6 +24,7 @@ use firesteel_spark_files::write::parquet::Layout;
 use firesteel_spark_files::write::{Codec, OldValues, with_names};
 use firesteel_spark_functions::arrow_type;
 use firesteel_spark_tree::{Condition, DataType, Field, Options};
+use serde::de::DeserializeOwned;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// The column that says what has happened to a row of a change feed.
@@ -56,25 +57,25 @@ pub fn set_overwrite(
 
 /// Keeps the files of a write for its transaction.
 #[derive(Debug)]
-pub struct WrittenFiles {
+pub struct WrittenFiles<F = DataFile> {
     io: FileIO,
     directory: String,
-    files: Mutex<Vec<DataFile>>,
+    files: Mutex<Vec<F>>,
 }
 
-impl WrittenFiles {
+impl<F> WrittenFiles<F> {
     pub(super) fn of(transaction: &Transaction) -> Result<Self, Condition> {
         let directory = transaction.base().layout(transaction.definition())?.directory;
         Ok(Self { io: transaction.base().io().clone(), directory, files: Mutex::default() })
     }
 
-    pub fn take(&self) -> Vec<DataFile> {
+    pub fn take(&self) -> Vec<F> {
         std::mem::take(&mut self.files.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
 #[async_trait]
-impl Committer for WrittenFiles {
+impl<F: Clone + std::fmt::Debug + DeserializeOwned + Send + 'static> Committer for WrittenFiles<F> {
     async fn begin(&self, _: &WriteRun, _: &RuntimeEnv) -> Result<()> {
         Ok(())
     }
@@ -82,7 +83,7 @@ impl Committer for WrittenFiles {
     async fn commit(&self, _: &WriteRun, messages: &[CommitMessage], _: &RuntimeEnv) -> Result<()> {
         let files = messages
             .iter()
-            .map(|message| from_json::<Vec<DataFile>>(&message.payload))
+            .map(|message| from_json::<Vec<F>>(&message.payload))
             .collect::<Result<Vec<_>>>()?;
         *self.files.lock().unwrap_or_else(PoisonError::into_inner) = files.concat();
         Ok(())

@@ -50,6 +50,13 @@ pub struct LakeWriter {
     pub rows_max: u64,
 }
 
+/// A lake format's two writers on their way to tasks.
+#[derive(Serialize, Deserialize)]
+pub(super) enum EncodedWriter<R, D> {
+    Rows(R),
+    Deletes(D),
+}
+
 /// A [`firesteel_lake::FileEncoding`], with what the session and the options say of it.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum FileEncoder {
@@ -100,7 +107,7 @@ impl DataWriter for LakeWriter {
     }
 
     fn encode(&self) -> Result<Vec<u8>> {
-        to_json(self)
+        to_json(&EncodedWriter::<_, ()>::Rows(self))
     }
 
     async fn write(

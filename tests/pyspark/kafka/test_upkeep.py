@@ -1,0 +1,86 @@
+"""A sync's table does not grow with its number of commits. With SYNC_COMMITS, it prints what each thousand costs."""
+
+import os
+import time
+from pathlib import Path
+
+import pytest
+from broker import SERVERS, create, producer, send
+from managed import home, rows, spark, sql, submit, until
+
+COMMITS = int(os.environ["SYNC_COMMITS"])
+KEYS = 500
+# Of the first files: that of most rows and its manifest, hints and schemas.
+STAYING = {"delta": 1, "iceberg": 3, "paimon": 4}
+
+
+class Sync:
+    def __init__(self, name, lake, alteration):
+        self.name = name
+        self.directory = Path(home, name)
+        self.producer = producer()
+        self.batches = 0
+        self.expected = {}
+
+        create(name)
+        submit("source", "create", name, "--servers", SERVERS, "--topic", name)
+        self.send(range(KEYS))
+        clauses = f"USING {lake} LOCATION '{self.directory}' FORMAT debezium KEYS (id) EVERY '1 ms'"
+        sql(f"CREATE SYNC {name} FROM {name} INTO db.{name} {clauses}; START SYNC {name}")
+        self.wait()
+        spark.sql(f"ALTER TABLE db.{name} {alteration}")
+
+    def send(self, keys):
+        self.expected |= dict.fromkeys(keys, self.batches)
+        events = [{"op": "u", "before": None, "after": {"id": key, "n": self.batches}} for key in keys]
+        send(self.name, *events, through=self.producer)
+
+    def wait(self):
+        deadline = time.monotonic() + 180
+        while not any(self.directory.glob(f"_sync/*/commits/{self.batches}")):
+            assert time.monotonic() < deadline, until(self.name)
+            time.sleep(0.005)
+        self.batches += 1
+
+    def commit(self):
+        self.send([self.batches * 7 % KEYS])
+        self.wait()
+
+    def files(self):
+        return [file for file in self.directory.rglob("*") if file.is_file() and "_sync" not in file.parts]
+
+    def finish(self):
+        sql(f"DROP SYNC {self.name}")
+        assert dict(rows(f"SELECT id, n FROM db.{self.name}")) == self.expected
+
+
+@pytest.mark.parametrize("lake", ["delta", "iceberg", "paimon"])
+def test_old_files_go(lake):
+    sync = Sync(f"short_{lake}", lake, "SET TBLPROPERTIES ('firesteel.sync.retention' = '1 second')")
+    sync.commit()
+    first = set(sync.files())
+    assert any("delet" in file.name for file in first) == (lake != "paimon")
+
+    while sum(file.exists() for file in first) > STAYING[lake]:
+        assert sync.batches < 1000
+        sync.commit()
+
+    for _ in range(COMMITS // 1000):
+        began = time.monotonic()
+        for _ in range(1000):
+            sync.commit()
+        files = sync.files()
+        print(f"{lake}: {time.monotonic() - began:.1f} s, {len(files)} files, {sum(map(os.path.getsize, files))} bytes")
+        assert len(files) < 1000
+    sync.finish()
+
+
+def test_versions_stay_without_a_retention():
+    sync = Sync("kept", "iceberg", "UNSET TBLPROPERTIES ('firesteel.sync.retention')")
+    spark.sql("ALTER TABLE db.kept SET TBLPROPERTIES ('history.expire.max-snapshot-age-ms' = '1')")
+    for _ in range(20):
+        sync.commit()
+    sync.finish()
+
+    operations = [operation for (operation,) in rows("SELECT operation FROM db.kept.snapshots")]
+    assert (len(operations), operations.count("replace")) == (22, 1)

@@ -1,0 +1,108 @@
+"""Deletion vectors of Delta and position deletes of Iceberg. `with-spark.sh` has Spark read and change such tables."""
+
+import os
+import random
+from pathlib import Path
+
+import pytest
+from pyspark.errors import PySparkException
+from pyspark.sql import SparkSession
+
+spark = SparkSession.builder.getOrCreate()
+ROWS = int(os.environ["MERGE_ROWS"])
+MERGE_ON_READ = {
+    "delta": "'delta.enableDeletionVectors' = 'true'",
+    "iceberg": ", ".join(f"'write.{verb}.mode' = 'merge-on-read'" for verb in ("delete", "update", "merge")),
+}
+STATEMENTS = [
+    "DELETE FROM {t} WHERE id % 17 = {n}",
+    "DELETE FROM {t} WHERE id BETWEEN {n}000 AND {n}900 AND v IS NOT NULL",
+    "UPDATE {t} SET v = v + {n}, p = 'moved' WHERE id % 13 = {n}",
+    # A nested column takes another reader.
+    "UPDATE {t} SET s.x = -1 WHERE s.x % 11 = {n} AND id > 3000",
+    "DELETE FROM {t} WHERE p = 'moved' AND id IN (SELECT id FROM range({n}000, 9000))",
+    "UPDATE {t} SET v = 0 WHERE p IS NULL",
+    "UPDATE {t} SET v = 0 WHERE id < 0",
+    """MERGE INTO {t} t USING (SELECT id * 97 + {n} AS id FROM range(120)) u ON t.id = u.id
+        WHEN MATCHED AND t.v % 3 = 0 THEN DELETE WHEN MATCHED AND t.v % 3 = 1 THEN UPDATE SET v = u.id
+        WHEN NOT MATCHED THEN INSERT (id, v, s, p) VALUES (u.id, 1, NULL, 'new')
+        WHEN NOT MATCHED BY SOURCE AND t.id % 101 = {n} THEN UPDATE SET v = NULL""",
+]
+
+
+@pytest.fixture(params=MERGE_ON_READ)
+def lake(request):
+    return request.param
+
+
+def create(lake, directory, rows, properties, partitions=(), **options):
+    rows.write.save(str(directory), lake, partitionBy=list(partitions), **options)
+    spark.sql(f"ALTER TABLE {lake}.`{directory}` SET TBLPROPERTIES ({properties})")
+    return f"{lake}.`{directory}`"
+
+
+def digest(rows):
+    return rows.selectExpr("count(*)", "sum(hash(*))").first()
+
+
+def size(directory):
+    return sum(file.stat().st_size for file in Path(directory).rglob("*") if file.is_file())
+
+
+def test_random_statements(lake, tmp_path):
+    columns = ["id", "nullif(id % 50, 7) AS v", "named_struct('x', id) AS s", "nullif(string(id % 3), '2') AS p"]
+    rows = spark.range(9000).selectExpr(*columns)
+    small_row_groups = {"parquet.block.size": 4096}
+    marked = create(lake, tmp_path / "marked", rows, MERGE_ON_READ[lake], ["p"], **small_row_groups)
+    copied = create(lake, tmp_path / "copied", rows, "'a' = 'b'", ["p"])
+
+    chance = random.Random(lake)
+    for _ in range(int(os.environ["MERGE_ROUNDS"])):
+        for statement in [*chance.sample(STATEMENTS, len(STATEMENTS)), "OPTIMIZE {t}"]:
+            spark.conf.set("spark.sql.files.openCostInBytes", chance.choice(["0", "4m"]))
+            number = chance.randrange(1, 9)
+            counts = [spark.sql(statement.format(t=table, n=number)).collect() for table in (marked, copied)]
+
+            assert counts[0] == counts[1] or "OPTIMIZE" in statement
+            assert digest(spark.table(marked)) == digest(spark.table(copied)), statement
+    spark.conf.unset("spark.sql.files.openCostInBytes")
+    assert list(tmp_path.glob("marked/**/*delet*"))
+
+
+def test_scattered_updates_write_little(lake, tmp_path):
+    rows = spark.range(0, ROWS, 1, 4).selectExpr("id", "md5(string(id)) AS text")
+    table = create(lake, tmp_path, rows, MERGE_ON_READ[lake])
+    before = size(tmp_path)
+
+    step = ROWS // 100
+    spark.sql(f"MERGE INTO {table} t USING range(0, {ROWS}, {step}) u ON t.id = u.id WHEN MATCHED THEN UPDATE SET text = ''")
+
+    assert size(tmp_path) - before < 50_000
+    assert digest(spark.table(table)) == digest(rows.selectExpr("id", f"if(id % {step} = 0, '', text) AS text"))
+
+
+def test_change_feed_and_restore(tmp_path):
+    properties = MERGE_ON_READ["delta"] + ", 'delta.enableChangeDataFeed' = 'true'"
+    table = create("delta", tmp_path, spark.range(0, 4, 1, 1), properties)
+    spark.sql(f"DELETE FROM {table} WHERE id = 0")
+    spark.sql(f"UPDATE {table} SET id = 9 WHERE id = 1")
+
+    changes = spark.read.load(str(tmp_path), "delta", readChangeFeed=True, startingVersion=2)
+    assert sorted(row[:2] for row in changes.collect()) == [(0, "delete"), (1, "update_preimage"), (9, "update_postimage")]
+    assert spark.sql(f"SELECT min(id), count(*) FROM {table}").first() == (2, 3)
+
+    spark.sql(f"RESTORE {table} TO VERSION AS OF 2")
+    assert sorted(row.id for row in spark.table(table).collect()) == [1, 2, 3]
+
+
+@pytest.mark.parametrize("other", ["DELETE FROM {} WHERE id = 2", "OPTIMIZE {}"])
+def test_deletes_conflict_with_a_change_of_their_file(tmp_path, other):
+    table = create("iceberg", tmp_path, spark.range(0, 4, 1, 1), MERGE_ON_READ["iceberg"])
+    spark.sql(f"DELETE FROM {table} WHERE id = 0")
+
+    spark.sql("START TRANSACTION")
+    spark.sql(f"DELETE FROM {table} WHERE id = 1")
+    spark.newSession().sql(other.format(table))
+    with pytest.raises(PySparkException, match="was faster"):
+        spark.sql("COMMIT")
+    assert spark.table(table).where("id < 2").collect() == [(1,)]
