@@ -16,3 +16,13 @@ for names in (["plain"] * 2, ["plain/a.csv"] * 2, ["plain", "plain/a.csv"], ["pa
     for recursive in (False, True):
         rows = spark.read.csv([str(home / name) for name in names], "name string", recursiveFileLookup=recursive)
         print(names, recursive, sorted(row.name for row in rows.collect()))
+
+
+for pattern in ("{p*n,pl*}", "{plain,gone}", "plain/{a*,*.csv}", "{plain/,plain/}", "{plain,x}/{a.csv,b.csv}"):
+    print(pattern, spark.read.csv(f"{home}/{pattern}", "name string").count())
+print(spark.read.csv(f"{home}/plain", "name string", pathGlobFilter="*.{json,csv}").count())
+print(spark.read.csv([f"{home}/parted", f"{home}/parted/p=1"]).columns)
+try:
+    spark.read.csv([f"{home}/plain", f"{home}/parted"]).count()
+except Exception as error:  # noqa: BLE001
+    print("CONFLICTING_DIRECTORY_STRUCTURES" in str(error))

@@ -5,21 +5,25 @@ pub fn is_pattern(name: &str) -> bool {
     name.contains(['*', '?', '[', '{', '\\'])
 }
 
-/// All that a path means with its braces: `{a,b}/c` is `a/c` and `b/c`.
+/// Only braces with a slash in them make several paths: `{a/b,c}` is `a/b` and `c`. Others are one pattern, which matches a name once.
 pub fn expand(path: &str) -> Vec<String> {
-    let Some((open, close, commas)) = braces(path) else { return vec![path.to_owned()] };
+    alternatives(path, |group| group.contains('/'))
+}
+
+fn alternatives(path: &str, is_expanded: fn(&str) -> bool) -> Vec<String> {
+    let Some((open, close, commas)) = braces(path, is_expanded) else { return vec![path.to_owned()] };
     let mut from = open + 1;
     let mut all = Vec::new();
     for to in commas.into_iter().chain([close]) {
         let one = format!("{}{}{}", &path[..open], &path[from..to], &path[close + 1..]);
-        all.extend(expand(&one));
+        all.extend(alternatives(&one, is_expanded));
         from = to + 1;
     }
     all
 }
 
-/// The first pair of braces, and the commas between its choices.
-fn braces(path: &str) -> Option<(usize, usize, Vec<usize>)> {
+/// The first pair of braces that is expanded, and the commas between its choices.
+fn braces(path: &str, is_expanded: fn(&str) -> bool) -> Option<(usize, usize, Vec<usize>)> {
     let (mut open, mut depth, mut commas, mut escaped) = (None, 0, Vec::new(), false);
     for (at, c) in path.char_indices() {
         match c {
@@ -30,7 +34,14 @@ fn braces(path: &str) -> Option<(usize, usize, Vec<usize>)> {
                 depth += 1;
             }
             ',' if depth == 1 => commas.push(at),
-            '}' if depth == 1 => return open.map(|open| (open, at, commas)),
+            '}' if depth == 1 => {
+                let open = open.take()?;
+                if is_expanded(&path[open..at]) {
+                    return Some((open, at, commas));
+                }
+                depth = 0;
+                commas.clear();
+            }
             '}' if depth > 1 => depth -= 1,
             _ => {}
         }
@@ -39,6 +50,10 @@ fn braces(path: &str) -> Option<(usize, usize, Vec<usize>)> {
 }
 
 pub fn matches(pattern: &str, name: &str) -> bool {
+    alternatives(pattern, |_| true).iter().any(|pattern| matches_without_braces(pattern, name))
+}
+
+fn matches_without_braces(pattern: &str, name: &str) -> bool {
     let pattern: Vec<char> = pattern.chars().collect();
     let name: Vec<char> = name.chars().collect();
     // The last star, and where the name goes on if that takes one more character.

@@ -307,23 +307,24 @@ fn divide(listing: &Listing<'_>, roots: &[Root], found: &mut Found) -> Result<bo
     // The columns of each directory, and the files there.
     let mut directories: BTreeMap<Path, Directory<'_>> = BTreeMap::new();
     let mut seen = BTreeSet::new();
-    for root in roots {
-        let top = match (&base, root.is_file) {
-            (Some(base), _) => base.clone(),
-            (None, true) => parent(&root.root),
-            (None, false) => root.root.clone(),
-        };
-        for file in &root.files {
-            let directory = parent(&file.location);
-            let entry = directories.entry(directory.clone()).or_insert_with(|| {
-                let below = directory.prefix_match(&top).into_iter().flatten();
-                (below.filter_map(|name| Partition::parse(name.as_ref())).collect(), Vec::new())
-            });
-            if seen.insert(&file.location) {
-                entry.1.push(file);
-            }
+    let named = BTreeSet::from_iter(
+        roots.iter().map(|root| if root.is_file { parent(&root.root) } else { root.root.clone() }),
+    );
+    for file in roots.iter().flat_map(|root| &root.files) {
+        let entry = directories.entry(parent(&file.location)).or_insert_with_key(|directory| {
+            let nearest = || {
+                std::iter::successors(Some(directory.clone()), Path::parent)
+                    .find(|above| named.contains(above))
+            };
+            let top = base.clone().or_else(nearest).unwrap_or_default();
+            let below = directory.prefix_match(&top).into_iter().flatten();
+            (below.filter_map(|name| Partition::parse(name.as_ref())).collect(), Vec::new())
+        });
+        if seen.insert(&file.location) {
+            entry.1.push(file);
         }
     }
+    check_one_structure(&named, &directories)?;
     directories.retain(|_, (columns, _)| !columns.is_empty());
     let Some((first, (columns, _))) = directories.first_key_value() else { return Ok(false) };
     let names: Vec<String> = columns.iter().map(|found| found.column.clone()).collect();
@@ -370,6 +371,22 @@ fn divide(listing: &Listing<'_>, roots: &[Root], found: &mut Found) -> Result<bo
         found.files.extend(files.iter().map(|file| ((*file).clone(), Arc::clone(&values))));
     }
     Ok(true)
+}
+
+/// Beside partitions, the files of a plain directory would be left out.
+fn check_one_structure(
+    named: &BTreeSet<Path>,
+    directories: &BTreeMap<Path, Directory<'_>>,
+) -> Result<(), Condition> {
+    let (plain, partitions): (Vec<&Path>, Vec<&Path>) =
+        directories.keys().partition(|directory| directories[*directory].0.is_empty());
+    let Some(partition) = partitions.first() else { return Ok(()) };
+    let is_apart =
+        |plain: &&Path| named.contains(*plain) && !partitions.iter().any(|own| own.prefix_matches(plain));
+    plain.into_iter().find(is_apart).map_or(Ok(()), |plain| {
+  let message = format!("{partition} is a partition, and {plain} is none; set basePath to the table's root, or read them apart and union() them");
+  Err(Condition::new("CONFLICTING_DIRECTORY_STRUCTURES", "KD009", message))
+ })
 }
 
 fn parent(path: &Path) -> Path {
