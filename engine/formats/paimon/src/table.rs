@@ -322,11 +322,9 @@ impl LakeTable for PaimonTable {
             .ok_or_else(|| invalid(format!("{} has {missing}; DESCRIBE HISTORY lists them", self.name)))?;
 
         let mut schema = load_schema(&self.directory, snapshot.schema_id).await?;
-        if self.has_primary_key() {
-            // Paimon merges an old version by the options of today.
-            let file = SchemaFile { options: self.schema.file.options.clone(), ..schema.file.clone() };
-            schema = Schema::of(file).map_or(schema, Arc::new);
-        }
+        // Paimon reads an old version by the options of today.
+        let file = SchemaFile { options: self.schema.file.options.clone(), ..schema.file.clone() };
+        schema = Schema::of(file).map_or(schema, Arc::new);
 
         let name = self.name.clone();
         let directory = self.directory.clone();

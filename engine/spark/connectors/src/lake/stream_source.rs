@@ -65,6 +65,9 @@ pub fn define(
     parse: StreamParser,
 ) -> Result<SourceDefinition, Condition> {
     let format = table.table.format().name();
+    if table.format.takes_settings_as_options() {
+        add_defaults(cx, &table, &mut options);
+    }
     let mut stream = parse(table, &mut options)?;
     stream.options = options.0;
     cx.check_files(Direction::Read, Some(format), &stream.options)?;
@@ -74,6 +77,29 @@ pub fn define(
     }
     let scan = cx.with_files(async |files| stream.table.read_files(&files, &stream.options, &[]))?;
     Ok(SourceDefinition::like_scan(scan, stream))
+}
+
+/// Of a Paimon stream: the session's settings, and then the table's properties.
+fn add_defaults(cx: &StatementContext<'_>, open: &OpenTable, options: &mut StreamOptions) {
+    const NAMES: [&str; 7] = [
+        "scan.mode",
+        "scan.snapshot-id",
+        "scan.timestamp-millis",
+        "log.scan",
+        "log.scan.timestamp-millis",
+        "consumer-id",
+        READ_OVERWRITES,
+    ];
+
+    let settings = firesteel_lake::keys::settings_of(open.table.as_ref(), cx.functions.conf.all());
+    let settings = settings.iter().map(|setting| (setting.name, setting.value));
+    let properties =
+        open.table.definition().properties.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+    for (name, value) in settings.chain(properties) {
+        if NAMES.contains(&name) || name.starts_with("read.stream.") {
+            options.0.entry(name.to_lowercase()).or_insert_with(|| value.to_owned());
+        }
+    }
 }
 
 fn limit(options: &mut StreamOptions, name: &str) -> Result<Option<u64>, Condition> {
@@ -95,14 +121,8 @@ impl LakeStream {
     }
 
     pub fn of_paimon(table: OpenTable, options: &mut StreamOptions) -> Result<Self, Condition> {
-        // A table's properties are the defaults of its readers.
-        for (name, value) in &table.table.definition().properties {
-            let is_start =
-                ["scan.mode", "scan.snapshot-id", "scan.timestamp-millis"].contains(&name.as_str());
-            if is_start || name == READ_OVERWRITES || name.starts_with("read.stream.") {
-                options.0.entry(name.to_lowercase()).or_insert_with(|| value.clone());
-            }
-        }
+        let old_mode = options.text("log.scan");
+        let old_time = options.number("log.scan.timestamp-millis", 0)?;
         let missing = ["consumer-id", "read.stream.minRowsPerTrigger", "read.stream.maxTriggerDelayMs"];
         let missing = missing.into_iter().find(|name| options.text(name).is_some());
         if let Some(name) = missing.or(options.flag("read.changelog", false)?.then_some("read.changelog")) {
@@ -114,8 +134,12 @@ impl LakeStream {
             bytes_max: options.bytes("read.stream.maxBytesPerTrigger")?,
             ..Budget::default()
         };
-        let (id, ms) = (options.number("scan.snapshot-id", 1)?, options.number("scan.timestamp-millis", 0)?);
-        let mode = options.text("scan.mode").map_or("default".to_owned(), |mode| mode.to_lowercase());
+        let (id, ms) = (
+            options.number("scan.snapshot-id", 1)?,
+            options.number("scan.timestamp-millis", 0)?.or(old_time),
+        );
+        let mode =
+            options.text("scan.mode").or(old_mode).map_or("default".to_owned(), |mode| mode.to_lowercase());
         let start = match (mode.as_str(), id, ms) {
             ("default" | "latest-full" | "full", None, None) => Start::Newest,
             ("latest", None, None) => Start::Latest,
