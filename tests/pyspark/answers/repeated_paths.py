@@ -26,3 +26,8 @@ try:
     spark.read.csv([f"{home}/plain", f"{home}/parted"]).count()
 except Exception as error:  # noqa: BLE001
     print("CONFLICTING_DIRECTORY_STRUCTURES" in str(error))
+
+
+(home / "parted/_spark_metadata").mkdir()
+(home / "parted/_spark_metadata/0").write_text("v1")
+print(spark.read.text(f"{home}/parted/*").count(), spark.read.text(f"{home}/{{plain/a.csv,gone/a.csv}}").count())

@@ -1,5 +1,7 @@
 //! Patterns in paths, as Hadoop reads them: `*`, `?`, `[a-c]`, `[^a]`, `{one,two}`, and `\` before what stands for itself.
 
+use std::collections::HashSet;
+
 /// Whether a name has anything of a pattern in it.
 pub fn is_pattern(name: &str) -> bool {
     name.contains(['*', '?', '[', '{', '\\'])
@@ -49,8 +51,23 @@ fn braces(path: &str, is_expanded: fn(&str) -> bool) -> Option<(usize, usize, Ve
     None
 }
 
-pub fn matches(pattern: &str, name: &str) -> bool {
-    alternatives(pattern, |_| true).iter().any(|pattern| matches_without_braces(pattern, name))
+/// A pattern for one name. Its braces may list thousands of names.
+pub struct Pattern {
+    literals: HashSet<String>,
+    others: Vec<String>,
+}
+
+impl Pattern {
+    pub fn new(pattern: &str) -> Self {
+        let (others, literals): (Vec<_>, Vec<_>) =
+            alternatives(pattern, |_| true).into_iter().partition(|one| is_pattern(one));
+        Self { literals: HashSet::from_iter(literals), others }
+    }
+
+    pub fn matches(&self, name: &str) -> bool {
+        self.literals.contains(name)
+            || self.others.iter().any(|pattern| matches_without_braces(pattern, name))
+    }
 }
 
 fn matches_without_braces(pattern: &str, name: &str) -> bool {

@@ -66,19 +66,39 @@ pub async fn find(
     let (before, after) = (listing.instant("modifiedbefore")?, listing.instant("modifiedafter")?);
     let mut lists = Vec::new();
     let mut addresses = Vec::new();
-    for written in listing.paths.iter().flat_map(|path| glob::expand(path)) {
+    let alternatives = listing
+        .paths
+        .iter()
+        .enumerate()
+        .flat_map(|(number, path)| std::iter::repeat(number).zip(glob::expand(path)));
+    let (numbers, alternatives): (Vec<usize>, Vec<String>) = alternatives.unzip();
+    for written in alternatives {
         let address = Address::parse(&written)?;
         let store = store(state, &address.store)?;
         let warm_up = warm_up.filter(|_| addresses.is_empty());
         addresses.push(address.clone());
         lists.push(async move { roots_of(&store, &address, written.ends_with('/'), warm_up).await }.boxed());
     }
-    let mut roots: Vec<Root> = stream::iter(lists).buffered(LISTED_AT_ONCE).boxed().try_concat().await?;
+    let lists: Vec<Vec<Root>> = stream::iter(lists).buffered(LISTED_AT_ONCE).boxed().try_collect().await?;
+
+    // A path exists if one of its alternatives does.
+    let existing = BTreeSet::from_iter(
+        numbers.iter().zip(&lists).filter(|(_, roots)| !roots.is_empty()).map(|(number, _)| *number),
+    );
+    if let Some(at) = numbers.iter().position(|number| !existing.contains(number)) {
+        let path = addresses[at].shown();
+        return Err(Condition::new("PATH_NOT_FOUND", "42K03", format!("Path does not exist: {path}"))
+            .with("path", path));
+    }
+
+    // A pattern may match the log of a streaming sink.
+    let is_data = |root: &Root| !root.root.parts().any(|name| name.as_ref() == "_spark_metadata");
+    let mut roots: Vec<Root> = lists.into_iter().flatten().filter(is_data).collect();
     let Some(first) = addresses.first() else { return Err(no_path()) };
     if addresses.iter().any(|address| address.store != first.store) {
         return Err(Condition::unsupported("reading several stores at once (union() of two DataFrames is)"));
     }
-    let wanted = listing.options.get("pathglobfilter");
+    let wanted = listing.options.get("pathglobfilter").map(|pattern| glob::Pattern::new(pattern));
     let listed = roots.clone();
     for root in &mut roots {
         let Root { root: path, files, is_file, .. } = root;
@@ -98,7 +118,7 @@ pub async fn find(
             !below.iter().any(|name| is_hidden(name))
                 && before.is_none_or(|before| modified < before)
                 && after.is_none_or(|after| modified > after)
-                && wanted.is_none_or(|wanted| glob::matches(wanted, name))
+                && wanted.as_ref().is_none_or(|wanted| wanted.matches(name))
         });
     }
     let mut found = Found { store: first.store.clone(), files: Vec::new(), partition_columns: Vec::new() };
@@ -172,11 +192,6 @@ async fn roots_of(
             Vec::from_iter(root)
         }
     };
-    if roots.is_empty() {
-        let path = address.shown();
-        return Err(Condition::new("PATH_NOT_FOUND", "42K03", format!("Path does not exist: {path}"))
-            .with("path", path));
-    }
     Ok(roots)
 }
 
@@ -246,12 +261,13 @@ fn expand<'a>(
         let prefix = address::path(&above)?;
         let listed = store.list_with_delimiter(Some(&prefix)).await.map_err(failed)?;
         let files = listed.objects.iter().map(|object| &object.location);
+        let pattern = glob::Pattern::new(&names[at]);
         let mut matching: Vec<String> = listed
             .common_prefixes
             .iter()
             .chain(files.filter(|_| at + 1 == names.len()))
             .filter_map(|path| path.filename().map(str::to_owned))
-            .filter(|name| name != CONTROL_DIRECTORY && glob::matches(&names[at], name))
+            .filter(|name| name != CONTROL_DIRECTORY && pattern.matches(name))
             .collect();
         matching.sort();
 
@@ -312,11 +328,7 @@ fn divide(listing: &Listing<'_>, roots: &[Root], found: &mut Found) -> Result<bo
     );
     for file in roots.iter().flat_map(|root| &root.files) {
         let entry = directories.entry(parent(&file.location)).or_insert_with_key(|directory| {
-            let nearest = || {
-                std::iter::successors(Some(directory.clone()), Path::parent)
-                    .find(|above| named.contains(above))
-            };
-            let top = base.clone().or_else(nearest).unwrap_or_default();
+            let top = base.clone().unwrap_or_else(|| nearest_named(&named, directory));
             let below = directory.prefix_match(&top).into_iter().flatten();
             (below.filter_map(|name| Partition::parse(name.as_ref())).collect(), Vec::new())
         });
@@ -373,6 +385,12 @@ fn divide(listing: &Listing<'_>, roots: &[Root], found: &mut Found) -> Result<bo
     Ok(true)
 }
 
+fn nearest_named(named: &BTreeSet<Path>, directory: &Path) -> Path {
+    std::iter::successors(Some(directory.clone()), Path::parent)
+        .find(|above| named.contains(above))
+        .unwrap_or_default()
+}
+
 /// Beside partitions, the files of a plain directory would be left out.
 fn check_one_structure(
     named: &BTreeSet<Path>,
@@ -381,12 +399,15 @@ fn check_one_structure(
     let (plain, partitions): (Vec<&Path>, Vec<&Path>) =
         directories.keys().partition(|directory| directories[*directory].0.is_empty());
     let Some(partition) = partitions.first() else { return Ok(()) };
-    let is_apart =
-        |plain: &&Path| named.contains(*plain) && !partitions.iter().any(|own| own.prefix_matches(plain));
-    plain.into_iter().find(is_apart).map_or(Ok(()), |plain| {
-  let message = format!("{partition} is a partition, and {plain} is none; set basePath to the table's root, or read them apart and union() them");
-  Err(Condition::new("CONFLICTING_DIRECTORY_STRUCTURES", "KD009", message))
- })
+    let mut tops = plain.into_iter().map(|plain| nearest_named(named, plain));
+    let Some(plain) = tops.find(|top| !partitions.iter().any(|own| own.prefix_matches(top))) else {
+        return Ok(());
+    };
+
+    let message = format!(
+        "{partition} is a partition, and {plain} is none; set basePath to the table's root, or read them apart and union() them"
+    );
+    Err(Condition::new("CONFLICTING_DIRECTORY_STRUCTURES", "KD009", message))
 }
 
 fn parent(path: &Path) -> Path {
