@@ -66,7 +66,7 @@ pub fn define(
 ) -> Result<SourceDefinition, Condition> {
     let format = table.table.format().name();
     if table.format.takes_settings_as_options() {
-        add_defaults(cx, &table, &mut options);
+        add_defaults(cx, &table, &mut options)?;
     }
     let mut stream = parse(table, &mut options)?;
     stream.options = options.0;
@@ -80,7 +80,11 @@ pub fn define(
 }
 
 /// Of a Paimon stream: the session's settings, and then the table's properties.
-fn add_defaults(cx: &StatementContext<'_>, open: &OpenTable, options: &mut StreamOptions) {
+fn add_defaults(
+    cx: &StatementContext<'_>,
+    open: &OpenTable,
+    options: &mut StreamOptions,
+) -> Result<(), Condition> {
     const NAMES: [&str; 7] = [
         "scan.mode",
         "scan.snapshot-id",
@@ -92,14 +96,25 @@ fn add_defaults(cx: &StatementContext<'_>, open: &OpenTable, options: &mut Strea
     ];
 
     let settings = firesteel_lake::keys::settings_of(open.table.as_ref(), cx.functions.conf.all());
+    let is_of_streams = |name: &str| NAMES.contains(&name) || name.starts_with("read.stream.");
+    // Whether Spark applies one for some tables depends on how the table is opened.
+    if let Some(scoped) = settings
+        .iter()
+        .find(|own| is_of_streams(own.name) && own.key.strip_prefix("spark.paimon.") != Some(own.name))
+    {
+        return Err(Condition::unsupported(format!("the setting {} for a stream", scoped.key))
+            .instead("an option of readStream"));
+    }
+
     let settings = settings.iter().map(|setting| (setting.name, setting.value));
     let properties =
         open.table.definition().properties.iter().map(|(name, value)| (name.as_str(), value.as_str()));
     for (name, value) in settings.chain(properties) {
-        if NAMES.contains(&name) || name.starts_with("read.stream.") {
+        if is_of_streams(name) {
             options.0.entry(name.to_lowercase()).or_insert_with(|| value.to_owned());
         }
     }
+    Ok(())
 }
 
 fn limit(options: &mut StreamOptions, name: &str) -> Result<Option<u64>, Condition> {
