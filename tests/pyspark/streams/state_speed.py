@@ -42,23 +42,29 @@ def measure(name: str, keys: int) -> dict[str, float]:
     mode, query = QUERIES[name]
     (HOME / "in").mkdir(parents=True)
     rows = spark.readStream.schema("id long").parquet(f"{HOME}/in").selectExpr("id", "md5(string(abs(id))) AS key")
-    running = query(rows).writeStream.start(format="noop", outputMode=mode, checkpointLocation=f"{HOME}/checkpoint")
+    options = {"format": "noop", "outputMode": mode, "checkpointLocation": f"{HOME}/checkpoint"}
 
-    def cpu_seconds(ids: range | list[int]) -> float:
+    def cpu_seconds(ids: range | list[int], process: Callable[[], object]) -> float:
         def batch() -> None:
             (HOME / "new").rename(HOME / f"in/{len(os.listdir(HOME / 'in'))}.parquet")
-            running.processAllAvailable()
+            process()
 
         pq.write_table(pa.table({"id": pa.array(ids, pa.int64())}), HOME / "new")
         before = drivers_cpu_seconds()
         return timed(batch)[1]["engine"] + drivers_cpu_seconds() - before
 
-    load = sum(cpu_seconds(range(keys)[first : first + LOADED_AT_ONCE]) for first in range(0, keys, LOADED_AT_ONCE))
+    # A query that ends waits for its compaction, which so counts as loading.
+    loader = query(rows).writeStream.trigger(availableNow=True)
+    parts = [range(keys)[first : first + LOADED_AT_ONCE] for first in range(0, keys, LOADED_AT_ONCE)]
+    load = sum(cpu_seconds(part, lambda: loader.start(**options).awaitTermination()) for part in parts)
+    running = query(rows).writeStream.start(**options)
 
     # A tenth of the keys are new.
     chance = random.Random(0)
     ids = range(-keys * 11 // 10, keys * 11 // 10)
-    times = [cpu_seconds(chance.sample(ids, 1000)) for _ in range(WARM_UP_BATCHES + BATCHES)]
+    times = [
+        cpu_seconds(chance.sample(ids, 1000), running.processAllAvailable) for _ in range(WARM_UP_BATCHES + BATCHES)
+    ]
 
     running.stop()
     shutil.rmtree(HOME)

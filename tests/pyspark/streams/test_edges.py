@@ -1,7 +1,6 @@
 """What Spark's recorded answers do not cover.
 
-With RECORD_CHECKPOINT=1, it makes checkpoint.tar.gz anew. Do that only for a new version of the state's format, and
-keep the old one.
+With RECORD_CHECKPOINT=1, it records an archive that is missing. Add one for each new version of the state's format.
 """
 
 import contextlib
@@ -153,6 +152,10 @@ def test_paimon_source(home):
     same(batches(stream(**{"scan.mode": "latest"}), f"{home}/latest"), [])
     append(6)
     same(batches(stream(**{"scan.mode": "latest"}), f"{home}/latest"), [[(6,)]])
+    same(batches(stream(**{"log.scan": "latest"}), f"{home}/old_name"), [])
+    spark.sql(f"ALTER TABLE paimon.`{home}/t` SET TBLPROPERTIES ('consumer-id' = 'x')")
+    with refused("consumer-id"):
+        batches(stream(), f"{home}/consumer")
     shutil.rmtree(f"{home}/t")
     create()
     append(1)
@@ -227,13 +230,14 @@ def stateful(frame):
     return marked.groupBy(F.col("value") < 0).agg(*map(F.expr, calls.split(", ")), F.size(F.collect_set("value")))
 
 
-def test_an_earlier_releases_state_goes_on(home):
-    if os.environ.get("RECORD_CHECKPOINT") == "1":
+@pytest.mark.parametrize("path", [ARCHIVE, ARCHIVE.with_name("checkpoint-2.tar.gz")])
+def test_an_earlier_releases_state_goes_on(home, path):
+    if os.environ.get("RECORD_CHECKPOINT") == "1" and not path.exists():
         for _ in range(2):
             batches(stateful(ticks()), f"{home}/new", "update")
-        with tarfile.open(ARCHIVE, "w:gz") as archive:
+        with tarfile.open(path, "w:gz") as archive:
             archive.add(f"{home}/new/checkpoint", "checkpoint")
-    with tarfile.open(ARCHIVE) as archive:
+    with tarfile.open(path) as archive:
         archive.extractall(home)
     same(batches(stateful(ticks()), home, "update")[0], [(False, 12, 66, 5.5, "9", 143 / 12, 0, 12, 12)])
 
@@ -555,3 +559,20 @@ def test_a_thread_works_for_its_query_after_its_end_until_another_feeds_it(home)
     has_ended.set()
     orders.put("late")
     assert [found.get(timeout=100), found.get(timeout=100)] == [True, False]
+
+
+def test_rows_keep_their_order_through_deduplication(home):
+    prices = spark.range(0, 200_000, 1, 1).selectExpr(
+        "pmod(hash(id), 1000) price", "id", "id % 4 k", "md5(string(id)) pad"
+    )
+    prices.write.parquet(f"{home}/in")
+    stream = spark.readStream.schema(prices.schema).parquet(f"{home}/in")
+    last = stream.dropDuplicates(["pad"]).groupBy("k").agg({"price": "last"})
+    same(batches(last, home, "update"), [rows(prices.where("id >= 199996").select("k", "price"))])
+
+
+def test_coalesce_in_the_condition_of_a_join(home):
+    spark.range(4).write.parquet(f"{home}/in")
+    stream = spark.readStream.schema("id long").parquet(f"{home}/in")
+    left, right = stream.selectExpr("id a", "nullif(id, 3) v"), stream.selectExpr("id b", "id w")
+    same(batches(left.join(right, F.expr("a = b AND coalesce(v, w) > 2")).select("a"), home), [[(3,)]])

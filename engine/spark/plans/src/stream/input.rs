@@ -49,11 +49,7 @@ impl StateInput {
             return Ok((self.plan.clone(), InputColumns { types: types_of(&self.plan), order: Vec::new() }));
         };
 
-        rows.fix_order(conf)?;
-        let mut keys = std::mem::take(&mut rows.order);
-        if keys.is_empty() {
-            keys.push(Key::ascending(rows.number()?));
-        }
+        let keys = sort_keys(&mut rows, conf)?;
         columns.extend(keys.iter().map(|key| by_id(&key.id).alias(new_id("order"))));
 
         let plan = project(rows.plan, columns)?;
@@ -61,4 +57,13 @@ impl StateInput {
         let columns = InputColumns { types: types_of(&plan), order };
         Ok((plan, columns))
     }
+}
+
+/// Gives the rows columns that say what their order is.
+pub(super) fn sort_keys(rows: &mut Rows, conf: &SqlConf) -> Result<Vec<Key>> {
+    rows.fix_order(conf)?;
+    if rows.order.is_empty() {
+        rows.order = vec![Key::ascending(rows.number()?)];
+    }
+    Ok(rows.order.clone())
 }

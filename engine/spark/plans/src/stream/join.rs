@@ -10,6 +10,7 @@ use crate::rows::{Rows, project, renamed};
 use crate::scope::{Column, Scope, by_id, new_id};
 use datafusion::logical_expr::utils::{conjunction, split_conjunction};
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, JoinType, LogicalPlan, Operator, cast, lit};
+use datafusion::optimizer::simplify_expressions::{ExprSimplifier, SimplifyContext};
 use firesteel_spark_tree::JoinCondition;
 use firesteel_state::{Join, JoinSide, OutputMode};
 use std::collections::BTreeSet;
@@ -147,6 +148,12 @@ impl Resolver<'_> {
             project(inputs[side].clone(), ids[side].iter().map(|id| by_id(id)).collect())
         };
         let schema = Arc::new(stored(0)?.schema().join(stored(1)?.schema())?);
+        // Some of DataFusion's functions, such as coalesce, exist only until they are simplified.
+        let simplifier =
+            ExprSimplifier::new(SimplifyContext::builder().with_schema(Arc::clone(&schema)).build());
+        let condition = condition
+            .map(|condition| simplifier.simplify(simplifier.coerce(condition, &schema)?))
+            .transpose()?;
         let operator = Join {
             kind,
             keys: types_of(&inputs[0])[..keys.len()].to_vec(),

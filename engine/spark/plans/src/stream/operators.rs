@@ -1,6 +1,7 @@
 //! Aggregation and deduplication of a stream.
 
 use super::checks::{check_input, refused, wrong_mode};
+use super::input::sort_keys;
 use super::{Clock, StateInput, Stream, StreamContext, delay_ms};
 use crate::expression::Value;
 use crate::faults::{Fault, Result};
@@ -134,11 +135,18 @@ impl Resolver<'_> {
             _ => Retention::Forever,
         };
         check_input(query, rows.stream, time.is_some())?;
+
+        // Tasks give the rows by their hashes. `last` and a Kafka sink need them as they came.
+        let order = sort_keys(&mut rows, &self.session.conf)?;
+        let mut ids: Vec<String> = columns.iter().map(|column| column.id.clone()).collect();
+        for key in &order {
+            if !ids.contains(&key.id) {
+                ids.push(key.id.clone());
+            }
+        }
+
         let inputs = keys.iter().map(|key| equality_key(&key.typed()).alias(new_id("key")));
-        let input = StateInput::ordered(
-            &rows,
-            inputs.chain(columns.iter().map(|column| by_id(&column.id))).collect(),
-        )?;
+        let input = StateInput::ordered(&rows, inputs.chain(ids.iter().map(|id| by_id(id))).collect())?;
         let mut key_types = types_of(&input.plan);
         let types = key_types.split_off(keys.len());
         let operator = Deduplicate {
@@ -150,8 +158,8 @@ impl Resolver<'_> {
         let stream: Stream = rows.stream.unwrap_or_default();
         let output = query.stateful(&operator, vec![input], Clock::event_time_if(stream.has_watermark))?;
         rows.scope.close();
-        let plan = renamed(output, columns.iter().map(|column| column.id.clone()))?;
-        Ok(Rows { scope: rows.scope, ..Rows::new(plan, Vec::new()) })
+        let plan = renamed(output, ids)?;
+        Ok(Rows { scope: rows.scope, order, is_sorted_within: true, ..Rows::new(plan, Vec::new()) })
     }
 
     pub(crate) fn check_within_watermark(rows: &Rows) -> Result<()> {

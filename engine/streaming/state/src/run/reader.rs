@@ -105,7 +105,7 @@ impl<'a> StoreReader<'a> {
             run.read(hash, |block, rows| {
                 if self.found.bytes > limit {
                     return resources_err!(
-                        "the state of one key takes more than {}: raise --executor-memory, or use more keys or a shorter watermark",
+                        "the state of one key takes more than {}: raise --executor-memory (in local mode --driver-memory), or use more keys or a shorter watermark",
                         human_readable_size(self.sizes.key_max)
                     );
                 }

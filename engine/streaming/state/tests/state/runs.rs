@@ -30,7 +30,7 @@ fn the_hash_is_a_stored_format() {
     let sliced: Vec<ArrayRef> = columns.iter().map(|column| column.slice(1, 2)).collect();
 
     assert_eq!(hash_keys(&sliced, 2).unwrap(), hash_keys(&columns, 3).unwrap()[1..]);
-    assert_eq!(hash_keys(&sliced, 2).unwrap(), [111, 222]);
+    assert_eq!(hash_keys(&sliced, 2).unwrap(), [12_947_647_098_448_825_363, 2_967_514_259_942_960_035]);
 }
 
 #[test]
