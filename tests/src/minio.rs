@@ -86,6 +86,21 @@ impl Minio {
 
     /// As [`Self::reach`], through a proxy at this endpoint.
     pub fn reach_at(endpoint: &str, submit: &mut Command) {
+        let has_script =
+            submit.get_args().any(|argument| Path::new(argument).extension().is_some_and(|own| own == "py"));
+        assert!(
+            !has_script,
+            "behind a script the settings would be its arguments; pass Minio::flags before it"
+        );
+        submit.args(Self::flags_at(endpoint));
+    }
+
+    /// What [`Self::reach`] adds.
+    pub fn flags(&self) -> Vec<String> {
+        Self::flags_at(&format!("http://127.0.0.1:{}", self.port()))
+    }
+
+    fn flags_at(endpoint: &str) -> Vec<String> {
         let options = [
             ("aws_endpoint", endpoint),
             ("aws_metadata_endpoint", endpoint),
@@ -94,9 +109,7 @@ impl Minio {
             ("aws_access_key_id", KEY),
             ("aws_secret_access_key", KEY),
         ];
-        for (name, value) in options {
-            submit.arg("--conf").arg(format!("firesteel.store.{name}={value}"));
-        }
+        options.map(|(name, value)| format!("--conf=firesteel.store.{name}={value}")).to_vec()
     }
 }
 

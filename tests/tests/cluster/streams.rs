@@ -69,10 +69,11 @@ fn large_state_ends_as_the_batch_query_whoever_is_killed() {
     let Some(minio) = Minio::start() else { return };
     let start = |cluster: &Cluster| {
         let executors = ["--num-executors", "3", "--executor-memory", "512m"];
-        let flags = [&executors, rounds(&SMALL_TASKS[..], &[])].concat();
+        let store = minio.flags();
+        let mut flags = [&executors[..], rounds(&SMALL_TASKS[..], &[])].concat();
+        flags.extend(store.iter().map(String::as_str));
         let mut script = submit(cluster, &flags, &file("streams/large_state.py"));
         script.arg(cluster.dir().join("large")).arg(format!("s3://{BUCKET}")).arg(rounds("4000", "20000000"));
-        minio.reach(&mut script);
         Started::of(&mut script)
     };
     // Tasks of that batch are at work, or have just been.
