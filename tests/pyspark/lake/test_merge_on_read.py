@@ -75,10 +75,23 @@ def test_scattered_updates_write_little(lake, tmp_path):
     before = size(tmp_path)
 
     step = ROWS // 100
-    spark.sql(f"MERGE INTO {table} t USING range(0, {ROWS}, {step}) u ON t.id = u.id WHEN MATCHED THEN UPDATE SET text = ''")
+    spark.sql(
+        f"MERGE INTO {table} t USING range(0, {ROWS}, {step}) u ON t.id = u.id WHEN MATCHED THEN UPDATE SET text = ''"
+    )
 
     assert size(tmp_path) - before < 50_000
     assert digest(spark.table(table)) == digest(rows.selectExpr("id", f"if(id % {step} = 0, '', text) AS text"))
+
+
+@pytest.mark.parametrize("marks", [False, True])
+def test_a_star_has_only_the_tables_columns(lake, tmp_path, marks):
+    rows = spark.range(3).selectExpr("id", "'' AS n")
+    table = create(lake, tmp_path, rows, MERGE_ON_READ[lake] if marks else "'a' = 'b'")
+    source = "(SELECT id, '' AS n FROM range(2)) s"
+    spark.sql(f"MERGE INTO {table} t USING {source} ON t.id = s.id WHEN MATCHED AND hash(t.*) <> hash(s.*) THEN DELETE")
+    spark.sql(f"UPDATE {table} SET n = to_json(struct(*)) WHERE id = 2")
+
+    assert sorted(spark.table(table).collect()) == [(0, ""), (1, ""), (2, '{"id":2,"n":""}')]
 
 
 def test_change_feed_and_restore(tmp_path):
@@ -88,7 +101,11 @@ def test_change_feed_and_restore(tmp_path):
     spark.sql(f"UPDATE {table} SET id = 9 WHERE id = 1")
 
     changes = spark.read.load(str(tmp_path), "delta", readChangeFeed=True, startingVersion=2)
-    assert sorted(row[:2] for row in changes.collect()) == [(0, "delete"), (1, "update_preimage"), (9, "update_postimage")]
+    assert sorted(row[:2] for row in changes.collect()) == [
+        (0, "delete"),
+        (1, "update_preimage"),
+        (9, "update_postimage"),
+    ]
     assert spark.sql(f"SELECT min(id), count(*) FROM {table}").first() == (2, 3)
 
     spark.sql(f"RESTORE {table} TO VERSION AS OF 2")

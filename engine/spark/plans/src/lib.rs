@@ -35,3 +35,6 @@ pub use sql_objects::{Evaluation, ResolveBody, SqlFunction, SqlObjects, Variable
 pub use stream::{
     BatchTimes, Clock, StateInput, StateNotes, Stream, StreamContext, filtered_event_times, scan_of,
 };
+
+/// The metadata of a column that a statement has added for its own work. `hash(*)` and `struct(*)` leave it out.
+pub const INTERNAL_COLUMN: &str = r#"{"firesteel.internal":true}"#;

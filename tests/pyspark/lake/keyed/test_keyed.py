@@ -91,7 +91,6 @@ def test_table_whose_rows_are_elsewhere_is_refused(tables, tmp_path, table, file
         answer(spark, table.split("/")[0], copy, {})
 
 
-
 def test_old_version_of_paimon_is_refused_by_the_properties_of_today(tmp_path):
     spark.range(1).write.format("paimon").save(str(tmp_path / "table"))
     schema = json.loads((tmp_path / "table/schema/schema-0").read_text())
@@ -100,4 +99,3 @@ def test_old_version_of_paimon_is_refused_by_the_properties_of_today(tmp_path):
 
     with pytest.raises(PySparkException, match="fallback-branch"):
         spark.read.format("paimon").option("scan.snapshot-id", 1).load(str(tmp_path / "table")).collect()
-

@@ -315,8 +315,11 @@ impl Merging<'_> {
         if self.matched.is_empty() {
             return Ok(());
         }
-        let matches =
-            self.with_match(trees::with_column(target, ROW_ID, call("monotonically_increasing_id", [])));
+        let matches = self.with_match(trees::with_internal_column(
+            target,
+            ROW_ID,
+            call("monotonically_increasing_id", []),
+        ));
         let of_row =
             vec![named(call("min", [Expression::column(CLAUSE)]), CLAUSE), named(count(), "matches")];
         let rows = grouped(matches.with_clause_column(), &[ROW_ID], of_row);

@@ -8,7 +8,7 @@ use arrow::datatypes::{DataType as Arrow, Int64Type};
 use firesteel_lake::definition::index_of;
 use firesteel_spark_files::{FILE_NUMBER, Scan};
 use firesteel_spark_lakes::lake::{CHANGE_TYPE, FileKind, ROW_INDEX};
-use firesteel_spark_plans::Rows;
+use firesteel_spark_plans::{INTERNAL_COLUMN, Rows};
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::CachedRelation;
 use firesteel_spark_session::errors::internal;
@@ -57,7 +57,7 @@ impl Branch {
         let cases = (0..)
             .zip(&self.clauses)
             .map(|(at, (condition, _))| (condition.clone().unwrap_or(TRUE), number(at)));
-        trees::with_column(self.input.clone(), CLAUSE, case(cases, number(NO_CLAUSE)))
+        trees::with_internal_column(self.input.clone(), CLAUSE, case(cases, number(NO_CLAUSE)))
     }
 
     /// The new rows, and with `has_feed` also the old ones that have changed. Behind the columns stands what has happened to each.
@@ -176,7 +176,7 @@ impl<'p> Rewrite<'p> {
     }
 
     /// The target with these rows.
-    pub fn over(&self, scan: Scan) -> Result<Relation, Condition> {
+    pub fn over(&self, mut scan: Scan) -> Result<Relation, Condition> {
         fn above(target: &Relation, rows: Relation) -> Relation {
             let node = match &target.node {
                 Node::Alias { input, name, .. } => Node::Alias {
@@ -187,6 +187,12 @@ impl<'p> Rewrite<'p> {
                 _ => rows.node,
             };
             Relation { plan_id: target.plan_id, node }
+        }
+
+        for field in
+            scan.schema.iter_mut().filter(|field| [FILE_NUMBER, ROW_INDEX].contains(&field.name.as_str()))
+        {
+            field.metadata = Some(INTERNAL_COLUMN.to_owned());
         }
         let id = uuid::Uuid::new_v4().to_string();
         self.cx

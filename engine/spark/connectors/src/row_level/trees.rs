@@ -65,6 +65,12 @@ pub fn with_column(input: Relation, name: &str, value: Expression) -> Relation {
     Node::WithColumns { input: Box::new(input), columns: vec![named(value, name)] }.into()
 }
 
+pub fn with_internal_column(input: Relation, name: &str, value: Expression) -> Relation {
+    let metadata = Some(firesteel_spark_plans::INTERNAL_COLUMN.to_owned());
+    let column = Expression::Alias { child: Box::new(value), names: vec![name.to_owned()], metadata };
+    Node::WithColumns { input: Box::new(input), columns: vec![column] }.into()
+}
+
 pub fn join(left: Relation, right: Relation, kind: JoinKind, on: &Expression) -> Relation {
     let (left, right) = (Box::new(left), Box::new(right));
     Node::Join { left, right, kind, condition: JoinCondition::On(on.clone()), lateral: false }.into()

@@ -129,7 +129,11 @@ impl Resolver<'_> {
         for argument in arguments {
             match argument {
                 Expression::Star { .. } | Expression::Regex { .. } => {
-                    values.extend(self.values(std::slice::from_ref(argument), names)?)
+                    let all = self.values(std::slice::from_ref(argument), names)?;
+                    values.extend(
+                        all.into_iter()
+                            .filter(|value| value.metadata.as_deref() != Some(crate::INTERNAL_COLUMN)),
+                    );
                 }
                 _ if super::is_pattern(argument) => {
                     values.extend(self.values(std::slice::from_ref(argument), names)?)
