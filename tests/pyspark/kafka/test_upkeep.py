@@ -10,8 +10,14 @@ from managed import home, rows, spark, sql, submit, until
 
 COMMITS = int(os.environ["SYNC_COMMITS"])
 KEYS = 500
-# Of the first files: that of most rows and its manifest, hints and schemas.
-STAYING = {"delta": 1, "iceberg": 3, "paimon": 4}
+# Of the first files: that of most rows, manifests until they are merged, hints and schemas.
+STAYING = {"delta": 2, "iceberg": 3, "paimon": 6}
+# So that a few commits are enough.
+EAGER = {
+    "delta": "'delta.checkpointInterval' = '2'",
+    "iceberg": "'history.expire.min-snapshots-to-keep' = '1', 'write.metadata.previous-versions-max' = '1'",
+    "paimon": "'snapshot.num-retained.min' = '1'",
+}
 
 
 class Sync:
@@ -46,6 +52,13 @@ class Sync:
         self.send([self.batches * 7 % KEYS])
         self.wait()
 
+    def commit_after_an_hour(self):
+        sql(f"STOP SYNC {self.name}")
+        for name in ("compacted", "expired"):
+            next(self.directory.glob(f"_sync/*/{name}")).write_text("0")
+        sql(f"START SYNC {self.name}")
+        self.commit()
+
     def files(self):
         return [file for file in self.directory.rglob("*") if file.is_file() and "_sync" not in file.parts]
 
@@ -56,14 +69,14 @@ class Sync:
 
 @pytest.mark.parametrize("lake", ["delta", "iceberg", "paimon"])
 def test_old_files_go(lake):
-    sync = Sync(f"short_{lake}", lake, "SET TBLPROPERTIES ('firesteel.sync.retention' = '1 second')")
+    sync = Sync(f"short_{lake}", lake, f"SET TBLPROPERTIES ('firesteel.sync.retention' = '1 second', {EAGER[lake]})")
     sync.commit()
     first = set(sync.files())
     assert any("delet" in file.name for file in first) == (lake != "paimon")
 
     while sum(file.exists() for file in first) > STAYING[lake]:
-        assert sync.batches < 1000
-        sync.commit()
+        assert sync.batches < 30, [file for file in first if file.exists()]
+        sync.commit_after_an_hour()
 
     for _ in range(COMMITS // 1000):
         began = time.monotonic()
@@ -77,10 +90,11 @@ def test_old_files_go(lake):
 
 def test_versions_stay_without_a_retention():
     sync = Sync("kept", "iceberg", "UNSET TBLPROPERTIES ('firesteel.sync.retention')")
-    spark.sql("ALTER TABLE db.kept SET TBLPROPERTIES ('history.expire.max-snapshot-age-ms' = '1')")
-    for _ in range(20):
-        sync.commit()
+    spark.sql(f"ALTER TABLE db.kept SET TBLPROPERTIES ('history.expire.max-snapshot-age-ms' = '1', {EAGER['iceberg']})")
+    sync.commit()
+    sync.commit()
+    sync.commit_after_an_hour()
     sync.finish()
 
     operations = [operation for (operation,) in rows("SELECT operation FROM db.kept.snapshots")]
-    assert (len(operations), operations.count("replace")) == (22, 1)
+    assert (len(operations), operations.count("replace")) == (5, 1)

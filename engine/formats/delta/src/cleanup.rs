@@ -62,8 +62,9 @@ impl DeltaLog {
     /// Release 0.3 has promised that a sync's versions stay until its owner says otherwise.
     async fn is_kept_for_sync(&self, metadata: &Metadata) -> Result<bool> {
         let checkpoints = self.root.clone().join(firesteel_lake::SYNC_DIRECTORY);
+        let has_bad_messages = self.root.as_ref().ends_with(firesteel_lake::SYNC_ERRORS_SUFFIX);
         Ok(properties::get(metadata, LOG_RETENTION).is_none()
-            && !self.storage().children(checkpoints.as_ref()).await?.is_empty())
+            && (has_bad_messages || !self.storage().children(checkpoints.as_ref()).await?.is_empty()))
     }
 
     /// A writer that has stalled for longer than the retention may take a number that a cleanup has freed. No

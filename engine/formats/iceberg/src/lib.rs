@@ -36,8 +36,11 @@ impl LakeFormat for Iceberg {
     }
 
     fn retention_properties(&self, retention_ms: i64) -> Properties {
+        [("history.expire.max-snapshot-age-ms".to_owned(), retention_ms.to_string())].into()
+    }
+
+    fn retention_defaults(&self) -> Properties {
         let properties = [
-            ("history.expire.max-snapshot-age-ms", retention_ms.to_string()),
             // Else a query would lose its snapshot to the first commit after a quiet time.
             ("history.expire.min-snapshots-to-keep", "10".to_owned()),
             ("write.metadata.delete-after-commit.enabled", "true".to_owned()),

@@ -72,6 +72,11 @@ pub trait LakeFormat: Debug + Send + Sync {
     /// The table properties with which old versions stay so long, and no longer.
     fn retention_properties(&self, retention_ms: i64) -> Properties;
 
+    /// What a table with a retention gets beside them, unless it has a value of its own.
+    fn retention_defaults(&self) -> Properties {
+        Properties::new()
+    }
+
     /// Those that ask for merge-on-read in a `MERGE`.
     fn merge_on_read_properties(&self) -> Properties {
         Properties::new()

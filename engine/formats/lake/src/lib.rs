@@ -48,6 +48,8 @@ pub const REQUESTS_AT_ONCE: usize = 48;
 
 /// Below a table, it has the checkpoints of the syncs that write it.
 pub const SYNC_DIRECTORY: &str = "_sync";
+/// With it, the name of a sync's table is that of its bad messages.
+pub const SYNC_ERRORS_SUFFIX: &str = "__errors";
 
 /// Since 1970.
 pub fn now_ms() -> i64 {

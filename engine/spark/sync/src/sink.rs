@@ -53,7 +53,7 @@ impl SyncSink {
         let stored = stored.transpose().map_err(|error| checkpoint.unusable(error))?;
         let known = stored.as_ref().map_or(sync.columns.len(), Vec::len);
         let (sync, mapping) = (SyncDefinition { using: table.format, ..sync }, stored.unwrap_or(first));
-        let upkeep = Schedule::load(checkpoint.clone())?;
+        let upkeep = Schedule::load(cx, &table, checkpoint.clone())?;
         let (query_id, counts) = (query_id.to_owned(), InputCounts::default());
         let mut sink = Self { sync, database, table, mapping, checkpoint, query_id, counts, upkeep };
         sink.extend_table(cx, known).map(|()| sink)

@@ -4,7 +4,7 @@ use super::sql::{self, table_name};
 use super::upkeep::{DEFAULT_RETENTION, DEFAULT_RETENTION_MS, RETENTION};
 use super::{execute, fresh};
 use firesteel_common::sync::{ColumnMapping, MessageFormat, SyncDefinition, TableFormat, quoted_text};
-use firesteel_lake::Properties;
+use firesteel_lake::{Properties, SYNC_ERRORS_SUFFIX};
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::Table;
 use firesteel_spark_session::directory::Directory;
@@ -13,7 +13,6 @@ use firesteel_spark_tree::Condition;
 
 /// Its value is the id of the sync that has made the table.
 const PROPERTY: &str = "firesteel.sync";
-const ERRORS_SUFFIX: &str = "__errors";
 
 pub struct SyncedTable {
     pub name: Vec<String>,
@@ -112,6 +111,7 @@ fn properties(id: &str, sync: &SyncDefinition) -> Properties {
         firesteel_spark_lakes::FORMATS.into_iter().find(|format| format.name() == sync.using.as_str())
     {
         properties.extend(format.retention_properties(DEFAULT_RETENTION_MS));
+        properties.extend(format.retention_defaults());
         if sync.format == MessageFormat::Debezium {
             properties.extend(format.merge_on_read_properties());
         }
@@ -129,7 +129,7 @@ fn location(sync: &SyncDefinition, suffix: &str) -> String {
 impl SyncedTable {
     pub fn errors_name(&self) -> Vec<String> {
         let mut name = self.name.clone();
-        name.last_mut().into_iter().for_each(|last| last.push_str(ERRORS_SUFFIX));
+        name.last_mut().into_iter().for_each(|last| last.push_str(SYNC_ERRORS_SUFFIX));
         name
     }
 
@@ -137,7 +137,7 @@ impl SyncedTable {
     pub fn errors(&self, cx: &StatementContext<'_>, sync: &SyncDefinition) -> Result<Vec<String>, Condition> {
         let name = self.errors_name();
         let (table, format, location) =
-            (table_name(&name), self.format.as_str(), location(sync, ERRORS_SUFFIX));
+            (table_name(&name), self.format.as_str(), location(sync, SYNC_ERRORS_SUFFIX));
         execute(
             cx,
             &format!("CREATE TABLE IF NOT EXISTS {table} ({}) USING {format}{location}", sql::ERROR_COLUMNS),

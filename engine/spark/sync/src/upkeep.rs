@@ -53,7 +53,14 @@ pub struct Schedule {
 }
 
 impl Schedule {
-    pub fn load(checkpoint: Directory) -> Result<Self, Condition> {
+    pub fn load(
+        cx: &StatementContext<'_>,
+        table: &SyncedTable,
+        checkpoint: Directory,
+    ) -> Result<Self, Condition> {
+        // Commits expire versions, too, and the retention may have been raised while the sync was stopped.
+        copy_retention(cx, table)?;
+
         let compacted = LastTime::load(&checkpoint, "compacted")?;
         let expired = LastTime::load(&checkpoint, "expired")?;
         Ok(Self { checkpoint, batches: 0, compacted, expired })
@@ -79,22 +86,28 @@ impl Schedule {
     }
 
     fn expire(&mut self, cx: &StatementContext<'_>, table: &SyncedTable) -> Result<(), Condition> {
-        let upkeep = Upkeep::of(fresh(cx), &table.name)?;
-        let Some(text) = upkeep.as_ref().and_then(|upkeep| upkeep.property(RETENTION)) else { return Ok(()) };
-        let retention_ms = interval::milliseconds(text).filter(|ms| *ms > 0).ok_or_else(|| {
-            invalid_stream(
-                "INVALID_SYNC_TABLE",
-                format!("{RETENTION} is '{text}', and has to be a time such as '{DEFAULT_RETENTION}'"),
-            )
-        })?;
-
-        for_both(cx, table, |upkeep| upkeep.set_retention(retention_ms))?;
+        let Some(retention_ms) = copy_retention(cx, table)? else { return Ok(()) };
         if self.expired.age_ms() < retention_ms / EXPIRIES_PER_RETENTION {
             return Ok(());
         }
         self.expired.renew(&self.checkpoint)?;
         for_both(cx, table, Upkeep::expire)
     }
+}
+
+/// Into the format's own properties.
+fn copy_retention(cx: &StatementContext<'_>, table: &SyncedTable) -> Result<Option<i64>, Condition> {
+    let upkeep = Upkeep::of(fresh(cx), &table.name)?;
+    let Some(text) = upkeep.as_ref().and_then(|upkeep| upkeep.property(RETENTION)) else { return Ok(None) };
+    let retention_ms = interval::milliseconds(text).filter(|ms| *ms > 0).ok_or_else(|| {
+        invalid_stream(
+            "INVALID_SYNC_TABLE",
+            format!("{RETENTION} is '{text}', and has to be a time such as '{DEFAULT_RETENTION}'"),
+        )
+    })?;
+
+    for_both(cx, table, |upkeep| upkeep.set_retention(retention_ms))?;
+    Ok(Some(retention_ms))
 }
 
 /// The table, and that of its bad messages.

@@ -49,6 +49,9 @@ impl<'a> Upkeep<'a> {
     pub fn set_retention(self, retention_ms: i64) -> Result<(), Condition> {
         let mut definition = Definition::clone(self.open.table.definition());
         definition.properties.extend(self.open.format.retention_properties(retention_ms));
+        for (key, value) in self.open.format.retention_defaults() {
+            definition.properties.entry(key).or_insert(value);
+        }
         if definition == **self.open.table.definition() {
             return Ok(());
         }
