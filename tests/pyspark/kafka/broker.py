@@ -30,6 +30,11 @@ def create(topic, partitions=1):
     _wait_for_leaders(topic, partitions)
 
 
+def recreate(topic):
+    _done(admin.delete_topics([topic]))
+    create(topic)
+
+
 def grow(topic, partitions):
     _done(admin.create_partitions([NewPartitions(topic, partitions)]))
     _wait_for_leaders(topic, partitions)

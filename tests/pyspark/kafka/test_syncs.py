@@ -6,7 +6,7 @@ from decimal import Decimal
 from pathlib import Path
 
 import pytest
-from broker import SERVERS, create, expire, grow, send
+from broker import SERVERS, create, expire, grow, recreate, send
 from managed import home, rows, same, sql, start, submit, until
 
 NOON = 1_700_000_000_000
@@ -85,6 +85,27 @@ def test_expired(name):
     expire(name, 4)
     submit("sync", "start", name)
     assert "offsets 3 to 3" in until(name, "failed")["problem"]
+
+
+def test_recreated(name):
+    send(name, *({"n": n} for n in range(5)))
+    start(name)
+    sql(f"CREATE SYNC strict FROM {name} INTO db.strict ON LOSS STOP EVERY '100 ms'; START SYNC strict")
+    until("strict", messages=5)
+    until(name, messages=5)
+    sql("STOP SYNC strict")
+
+    for shorter_or_longer in [range(5, 7), range(7, 20)]:
+        sql(f"STOP SYNC {name}")
+        recreate(name)
+        send(name, *({"n": n} for n in shorter_or_longer))
+        sql(f"START SYNC {name}")
+        until(name, messages=len(shorter_or_longer))
+    same(rows(f"SELECT n FROM db.{name} ORDER BY n"), [(n,) for n in range(20)])
+
+    sql("START SYNC strict")
+    assert "created again" in until("strict", "failed")["problem"]
+    sql("DROP SYNC strict")
 
 
 def test_compacted(name):

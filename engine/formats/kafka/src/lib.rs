@@ -7,6 +7,7 @@ mod format;
 pub mod offsets;
 mod options;
 mod read;
+mod topic_id;
 mod topics;
 mod write;
 

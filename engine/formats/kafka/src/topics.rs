@@ -118,6 +118,15 @@ impl KafkaReadOptions {
         Ok(offsets)
     }
 
+    /// `None` unless the subscription is of one topic that has an id.
+    pub fn topic_id(&self) -> Result<Option<String>> {
+        let Subscription::Topics(topics) = &self.subscription else { return Ok(None) };
+        let [topic] = Vec::from_iter(topics)[..] else { return Ok(None) };
+        self.with_consumer(|consumer| {
+            ask(&self.client, consumer, |timeout| crate::topic_id::describe(consumer, topic, timeout))
+        })
+    }
+
     /// Where the first batch of a stream begins.
     pub fn starting_offsets(&self) -> Result<Offsets> {
         let partitions = self.partitions()?;

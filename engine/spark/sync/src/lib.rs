@@ -18,7 +18,7 @@ use firesteel_common::sync::{
     ColumnMapping, ColumnType, DriverTask, JsonPath, LEVELS_MAX, MessageFormat, SyncDefinition, add_columns,
     quoted_text,
 };
-use firesteel_spark_connectors::kafka::{Topics, ask_kafka};
+use firesteel_spark_connectors::kafka::{CHECKS_TOPIC_ID, Topics, ask_kafka};
 use firesteel_spark_functions::message_fields;
 use firesteel_spark_session::catalog::{CachedRelation, Locals};
 use firesteel_spark_session::constants::text_of;
@@ -166,7 +166,7 @@ pub fn run(
 fn read_options(
     cx: &StatementContext<'_>,
     sync: &SyncDefinition,
-) -> Result<[(&'static str, String); 4], Condition> {
+) -> Result<[(&'static str, String); 5], Condition> {
     let start = match sync.start_at.as_str() {
         end @ ("earliest" | "latest") => ("startingoffsets", end.to_owned()),
         time => {
@@ -180,6 +180,7 @@ fn read_options(
     Ok([
         start,
         ("startingoffsetsbytimestampstrategy", "latest".to_owned()),
+        (CHECKS_TOPIC_ID, "true".to_owned()),
         ("failondataloss", sync.stops_on_loss.to_string()),
         ("maxoffsetspertrigger", (BATCH_MESSAGES_PER_CORE * u64::from(sync.cores)).to_string()),
     ])

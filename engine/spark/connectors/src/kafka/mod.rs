@@ -4,6 +4,8 @@ mod message_fields;
 mod stream_sink;
 mod stream_source;
 
+pub use stream_source::CHECKS_TOPIC_ID;
+
 pub use message_fields::SampledFields;
 
 use datafusion::datasource::provider_as_source;

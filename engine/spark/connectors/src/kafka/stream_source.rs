@@ -19,8 +19,14 @@ use std::time::{Duration, Instant};
 /// The file with the types that were inferred for fields of the messages' JSON.
 const FIELD_TYPES: &str = "field-types";
 
+/// The file with the id of the topic that the offsets are of.
+const TOPIC_ID: &str = "topic-id";
+/// The option of a sync. Other queries know a topic by its name, as in Spark, so they can move to a mirror of it.
+pub const CHECKS_TOPIC_ID: &str = "firesteel.checktopicid";
+
 struct Kafka {
     topics: Topics,
+    checks_topic_id: bool,
     /// How long `minOffsetsPerTrigger` may hold a batch back.
     trigger_delay_max: Duration,
 }
@@ -31,11 +37,12 @@ pub fn define(
     mut options: StreamOptions,
 ) -> Result<SourceDefinition, Condition> {
     let delay_ms = options.milliseconds("maxTriggerDelay")?.map_or(15 * 60_000, i64::unsigned_abs);
+    let checks_topic_id = options.flag(CHECKS_TOPIC_ID, false)?;
     let topics = Topics::new(cx, schema, options.0, true)?;
     let (rows, fields) = (topics.rows(cx, Some(Vec::new()))?, Arc::clone(&topics.fields));
     let definition = SourceDefinition::like_rows(
         rows,
-        Kafka { topics, trigger_delay_max: Duration::from_millis(delay_ms) },
+        Kafka { topics, checks_topic_id, trigger_delay_max: Duration::from_millis(delay_ms) },
     )?;
     Ok(definition.with_message_fields(fields))
 }
@@ -87,6 +94,7 @@ impl SourceFormat for Kafka {
             topics,
             first,
             pinned: None,
+            id_directory: self.checks_topic_id.then_some(directory),
             trigger_delay_max,
             last_batch: None,
             is_behind: false,
@@ -99,12 +107,36 @@ struct KafkaSource {
     /// Where batch 0 begins.
     first: Offsets,
     pinned: Option<Offsets>,
+    /// That of [`TOPIC_ID`], if the id is checked.
+    id_directory: Option<Directory>,
     trigger_delay_max: Duration,
     last_batch: Option<Instant>,
     is_behind: bool,
 }
 
 impl KafkaSource {
+    /// Whether these offsets are of an earlier topic of the name. Without offsets, the new topic is taken.
+    fn is_recreated(&self, cx: &StatementContext<'_>, start: &Offsets) -> Result<bool, Condition> {
+        let Some(directory) = &self.id_directory else { return Ok(false) };
+        let Some(id) = self.ask(cx, KafkaReadOptions::topic_id)? else { return Ok(false) };
+        if directory.pinned(TOPIC_ID, || Ok(id.clone()))? == id {
+            return Ok(false);
+        }
+
+        let what = "the topic was deleted and created again, so its unread messages are lost";
+        if self.topics.options.fails_on_data_loss {
+            let message =
+                format!("{what}; to read the new topic, drop the sync and create another INTO EXISTING");
+            return Err(Condition::new("KAFKA_DATA_LOSS", "22000", message));
+        }
+        if !start.0.is_empty() {
+            return Ok(true);
+        }
+
+        cx.engine.notify(format!("{what}; the new topic is read from its beginning"));
+        directory.overwrite(TOPIC_ID, id.into_bytes()).map(|()| false)
+    }
+
     fn offsets(&self, offset: &Offset) -> Result<Offsets, Condition> {
         Ok(part_of(offset, Offsets::from_json)?.unwrap_or_else(|| self.first.clone()))
     }
@@ -138,6 +170,11 @@ impl Source for KafkaSource {
             Some(pinned) => pinned.clone(),
             None => self.ask(cx, move |options| options.latest_offsets(&known))?,
         };
+        if self.is_recreated(cx, &start)? {
+            // A batch without partitions ends the old topic. To the next one, all partitions are new.
+            self.is_behind = true;
+            return Ok(Some(Offsets::default().to_json()));
+        }
         let backlog = start.distance(&latest);
         let last_batch = *self.last_batch.get_or_insert_with(Instant::now);
         if waits
@@ -169,6 +206,9 @@ impl Source for KafkaSource {
         end: &Offset,
     ) -> Result<(Rows, Option<u64>), Condition> {
         let (start, end) = (self.offsets(start)?, self.offsets(end)?);
+        if self.is_recreated(cx, &start)? {
+            return Ok((self.topics.rows(cx, Some(Vec::new()))?, Some(0)));
+        }
         let planned = self.ask(cx, move |options| options.plan(&start, &end))?;
         planned.notices.into_iter().for_each(|notice| cx.engine.notify(notice));
         // Not every offset has a message, so rows have to be counted.
