@@ -184,6 +184,15 @@ impl Database {
         }
     }
 
+    /// Replaces one of its directories by another, as a disk snapshot does. The server's own is `data`.
+    pub fn restart_after_copy(&mut self, from: &str, to: &str) {
+        self.kill();
+        let _ = std::fs::remove_dir_all(self.file(to));
+        let copied = Command::new("cp").arg("-a").args([self.file(from), self.file(to)]).status();
+        assert!(copied.is_ok_and(|status| status.success()), "{from} cannot be copied");
+        self.restart();
+    }
+
     /// What the server has logged.
     pub fn log(&self) -> String {
         String::from_utf8_lossy(&fs::read(self.file("log")).unwrap_or_default()).into_owned()

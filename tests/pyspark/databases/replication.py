@@ -1,4 +1,4 @@
-"""replication.py DIRECTORY KILLS: syncs from PostgreSQL. Each function has a table, a source and a sync of its name."""
+"""replication.py DIRECTORY KILLS CHECK…: syncs from PostgreSQL. Each function has a table, a source and a sync of its name."""
 
 import datetime
 import os
@@ -125,6 +125,76 @@ def latest(name):
     assert "are lost" in until(name, "failed")["problem"]
 
 
+def while_stopped(name, *steps):
+    sql(f"STOP SYNC {name}")
+    eventually(lambda: run("SELECT pid FROM pg_stat_activity WHERE application_name = 'firesteel'"), [])
+    for step in steps:
+        step() if callable(step) else run(step)
+    sql(f"START SYNC {name}")
+
+
+def altered(name):
+    def after(*steps):
+        if any(map(callable, steps)):
+            while_stopped(name, *steps)
+        else:
+            run("; ".join(steps))
+        follows(name, ["id", "n", "mood"])
+
+    run("ALTER SYSTEM SET wal_level = logical")
+    kill("database")
+    run(f"""CREATE TYPE mood AS ENUM ('sad');
+            CREATE TABLE {name} (id int NOT NULL UNIQUE, n bigint, mood mood DEFAULT 'sad', card text DEFAULT 'private')
+            PARTITION BY RANGE (id); CREATE TABLE low PARTITION OF {name} FOR VALUES FROM (0) TO (10);
+            ALTER TABLE {name} REPLICA IDENTITY USING INDEX {name}_id_key; INSERT INTO {name} VALUES (1, 1), (2, 2)""")
+    fails(name, "ALTER TABLE low REPLICA IDENTITY")
+    run(f"""UPDATE {name} SET n = n + 1; ALTER TABLE {name} ADD PRIMARY KEY (id), REPLICA IDENTITY DEFAULT;
+            CREATE PUBLICATION own FOR TABLE {name} WITH (publish_via_partition_root)""")
+    sql(f"ALTER SOURCE {name} OPTIONS (publication 'own')")
+    start(name, "USING delta EXCEPT (card)")
+    follows(name, ["id", "n"])
+
+    # None of these is a reason to copy.
+    first_row = f"SELECT __offset__ FROM db.{name} WHERE id = 1"
+    copied = rows(first_row)
+    after(
+        f"ALTER TABLE {name} ADD note text, ALTER n SET NOT NULL; ALTER TYPE mood ADD VALUE 'glad'",
+        f"CREATE TABLE high PARTITION OF {name} FOR VALUES FROM (10) TO (20); INSERT INTO {name} VALUES (3, 3)",
+        lambda: kill("database"),
+    )
+    after(f"INSERT INTO {name} VALUES (11, 1)")
+    same(rows(first_row), copied)
+
+    after(f"ALTER TABLE {name} ALTER n TYPE bigint USING n * 100")
+    after("ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'")
+    after("TRUNCATE high")
+    after(
+        f"ALTER TABLE {name} DETACH PARTITION high",
+        "INSERT INTO high VALUES (12, 1)",
+        f"ALTER TABLE {name} ATTACH PARTITION high FOR VALUES FROM (10) TO (20)",
+    )
+    after(
+        f"CREATE TABLE brief PARTITION OF {name} DEFAULT",
+        f"INSERT INTO {name} VALUES (4, 4), (99, 1)",
+        "DROP TABLE brief",
+    )
+    after(f"ALTER TABLE {name} RENAME n TO m", f"UPDATE {name} SET m = m + 1", f"ALTER TABLE {name} RENAME m TO n")
+    after(f"ALTER PUBLICATION own DROP TABLE {name}", "DELETE FROM high", f"ALTER PUBLICATION own ADD TABLE {name}")
+    after(f"ALTER TABLE {name} RENAME card TO card_number", f"INSERT INTO {name} VALUES (5, 5)")
+    assert "private" not in str(rows(f"SELECT * FROM db.{name}"))
+
+    # The restored server has written past the sync's position when the sync comes back.
+    kill("database, backed up")
+    after(f"INSERT INTO {name} VALUES (6, 6)")
+    after(
+        lambda: kill("database, restored"),
+        f"INSERT INTO {name} VALUES (7, 7)",
+        "CREATE TABLE filler AS SELECT generate_series(1, 50000)",
+    )
+    sql(f"STOP SYNC {name}")
+    run("DROP PUBLICATION own")
+
+
 def killed(name):
     def change():
         some, number = f"id % 50 = {chance.randrange(50)}", next(numbers)
@@ -136,7 +206,18 @@ def killed(name):
         ]
         run(f"BEGIN; {'; '.join(chance.sample(statements, 3))}; {chance.choice(['COMMIT', 'COMMIT', 'ROLLBACK'])}")
 
-    chance, numbers = random.Random(1), iter(range(10_000, 10**6))
+    def alter():
+        number = next(numbers)
+        statements = [
+            f"ALTER TABLE {name} ALTER n TYPE bigint USING n + 1",
+            f"ALTER TABLE {name} ADD c{number} int DEFAULT {chance.choice(['NULL', 7])}",
+            f"ALTER TABLE {name} RENAME n TO m; UPDATE {name} SET m = 5 WHERE id < 9; ALTER TABLE {name} RENAME m TO n",
+            f"ALTER TABLE {name} DETACH PARTITION rest; UPDATE rest SET n = -n; ALTER TABLE {name} ATTACH PARTITION rest DEFAULT",
+            f"CREATE TEMP TABLE kept AS SELECT * FROM zero OFFSET 1; TRUNCATE zero; INSERT INTO {name} TABLE kept",
+        ]
+        run(chance.choice(statements))
+
+    chance, numbers = random.Random(int(os.environ.get("SEED", "1"))), iter(range(10_000, 10**6))
     # Its snapshot is too large for one task.
     run(f"""CREATE TABLE {name} (id int, part int, n int, note text, PRIMARY KEY (id, part)) PARTITION BY LIST (part);
             CREATE TABLE zero PARTITION OF {name} FOR VALUES IN (0); CREATE TABLE rest PARTITION OF {name} DEFAULT;
@@ -145,6 +226,8 @@ def killed(name):
     for turn in range(int(sys.argv[2])):
         for _ in range(chance.randrange(5, 15)):
             change()
+        if chance.random() < 0.5:
+            alter()
         kill(["executor", "database", "driver"][turn % 3])
         change()
         follows(name, ["id", "part", "n", "note"])
@@ -152,10 +235,13 @@ def killed(name):
 
 options = Path(home, "login.conf")
 options.write_text("".join(f"{option}={value}\n" for option, value in LOGIN.items()))
-page("/sources/new", type="postgresql", name="typed", servers=SERVER, database="test", table="public.typed", **LOGIN)
-for check in [mistakes, typed, latest, killed]:
-    name = check.__name__
-    if check is not typed:
+for name in sys.argv[3:]:
+    check = globals()[name]
+    if check is typed:
+        page(
+            "/sources/new", type="postgresql", name=name, servers=SERVER, database="test", table="public.typed", **LOGIN
+        )
+    else:
         submit("source", "create", name, "--servers", SERVER, "--database=test", "--table", name, "--options", options)
     check(name)
     sql(f"DROP SYNC IF EXISTS {name}; DROP SOURCE {name}")

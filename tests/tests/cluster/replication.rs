@@ -10,6 +10,15 @@ use std::process::Stdio;
 
 #[test]
 fn a_lake_table_follows_a_table_of_postgresql() {
+    assert_checks_pass(&["mistakes", "typed", "latest", "killed"]);
+}
+
+#[test]
+fn changes_that_the_log_lacks_are_copied() {
+    assert_checks_pass(&["altered"]);
+}
+
+fn assert_checks_pass(checks: &[&str]) {
     let Some(mut database) = Database::start(Kind::Postgres) else { return };
     let Some(cluster) = with_workers(Cluster::start_with(0, 8, "16g"), 1) else { return };
     let warehouse = format!("--conf=spark.sql.warehouse.dir={}/warehouse", cluster.dir().display());
@@ -17,11 +26,14 @@ fn a_lake_table_follows_a_table_of_postgresql() {
         submit(&cluster, &["--quiet", "--master", "local", &warehouse], &file("databases/replication.py"));
     script.env("SUBMIT", binary("submit")).env("CLUSTER", &cluster.url).env("WEB_UI", cluster.ui());
     script.env("PYTHONPATH", file("checks")).env("PYTHONDONTWRITEBYTECODE", "1").envs(database.variables());
-    let mut script = Started::of(script.arg(cluster.dir()).arg(rounds("3", "30")).stdin(Stdio::piped()));
+    let mut script =
+        Started::of(script.arg(cluster.dir()).arg(rounds("3", "200")).args(checks).stdin(Stdio::piped()));
     let mut answers = script.stdin();
     for victim in BufReader::new(script.stdout()).lines().map_while(Result::ok) {
         match victim.as_str() {
             "database" => database.restart(),
+            "database, backed up" => database.restart_after_copy("data", "backup"),
+            "database, restored" => database.restart_after_copy("backup", "data"),
             kind => {
                 let of_sync =
                     cluster.engines(kind).into_iter().filter(|process| process.cwd != cluster.dir());

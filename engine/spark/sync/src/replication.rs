@@ -4,8 +4,10 @@
 //! has the same rows, also that of a snapshot.
 
 use firesteel_common::sync::{DriverTask, SyncDefinition};
-use firesteel_jdbc::error::{Result as JdbcResult, condition};
-use firesteel_jdbc::replication::{EventWriter, NUMBER_DIGITS, Replication, ReplicationOptions};
+use firesteel_jdbc::error::{CONFLICT, NO_COLUMN, Result as JdbcResult, condition};
+use firesteel_jdbc::replication::{
+    CommitMark, EventWriter, Identity, NUMBER_DIGITS, ReplicatedTable, Replication, ReplicationOptions,
+};
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::connector::stream_options::StreamOptions;
 use firesteel_spark_session::connector::{
@@ -24,6 +26,7 @@ pub const FORMAT: &str = "postgresql changes";
 pub const TASK: &str = "task";
 /// The file with the offset after which changes were lost. It outlives a run that ends between a new slot and its snapshot.
 const LOST: &str = "lost";
+const LOG_IS_LOST: &str = "has lost its replication slot or its publication, or was restored";
 /// A batch's files are in `events/NUMBER/ID`, by the number of its first event.
 const EVENTS: &str = "events";
 const EVENTS_VIEW: &str = "__events__";
@@ -45,6 +48,9 @@ struct Position {
     fingerprint: String,
     /// That of the batch's events.
     directory: String,
+    /// Release 0.3 has written neither of these.
+    identity: Option<Identity>,
+    last_commit: Option<CommitMark>,
 }
 
 impl Position {
@@ -56,12 +62,22 @@ impl Position {
                 events: json["events"].as_u64()?,
                 fingerprint: text("fingerprint")?,
                 directory: text("directory")?,
+                identity: serde_json::from_value(json["identity"].clone()).ok()?,
+                last_commit: serde_json::from_value(json["lastCommit"].clone()).ok()?,
             })
         })
     }
 
     fn to_json(&self) -> Value {
-        json!({"version": 1, "lsn": self.lsn, "events": self.events, "fingerprint": self.fingerprint, "directory": self.directory})
+        json!({
+            "version": 1,
+            "lsn": self.lsn,
+            "events": self.events,
+            "fingerprint": self.fingerprint,
+            "directory": self.directory,
+            "identity": self.identity,
+            "lastCommit": self.last_commit,
+        })
     }
 }
 
@@ -160,8 +176,8 @@ impl PostgresSource {
         let Postgres { options, sync } = &self.format;
         if sync.stops_on_loss {
             let message = format!(
-                "changes of {options} are lost: the replication slot {} or its publication is gone or invalid; drop the sync and its table, and create \
-                 the sync again",
+                "changes of {options} are lost: the replication slot {} or its publication is gone or invalid, or the server \
+                 was restored or replaced; drop the sync and its table, and create the sync again",
                 options.slot
             );
             return Err(invalid_stream("SYNC_CHANGES_LOST", message));
@@ -169,14 +185,79 @@ impl PostgresSource {
         self.directory.overwrite(LOST, start.directory.clone().into_bytes())
     }
 
-    /// Why the lake table may have rows that the database does not have any more.
-    fn staleness(&self, start: &Position, fingerprint: &str) -> Result<Option<&'static str>, Condition> {
-        Ok(if self.directory.text(LOST)?.as_ref() == Some(&start.directory) {
-            Some("has lost its replication slot or its publication")
-        } else {
-            (start.fingerprint != fingerprint).then_some("has other columns now")
-        })
+    /// Subscribes anew unless the slot has all changes since `start`. Returns the catalog after that.
+    fn stay_subscribed(
+        &self,
+        cx: &StatementContext<'_>,
+        table: &ReplicatedTable,
+        start: Option<&mut Position>,
+    ) -> Result<Identity, Condition> {
+        let before = start.as_ref().and_then(|start| start.identity.clone());
+        let identify = || {
+            self.ask(cx, async |server| {
+                server.identify(table, &self.format.sync.except, before.as_ref()).await
+            })
+        };
+        let identity = identify()?;
+        let mut is_intact = self.ask(cx, async |server| server.is_intact(table).await)?
+            && before.as_ref().is_none_or(|before| before.log == identity.log);
+
+        if let Some(start) = start {
+            is_intact = is_intact
+                && self.ask(cx, async |server| {
+                    if before.is_none() {
+                        start.last_commit = server.last_commit_before(table, start.lsn).await?;
+                    }
+                    server.continues(table, start.lsn, start.last_commit).await
+                })?;
+            if !is_intact {
+                self.note_loss(start)?;
+            }
+        }
+        if is_intact {
+            return Ok(identity);
+        }
+        self.ask(cx, async |server| server.subscribe(table).await)?;
+        identify()
     }
+
+    /// Why the lake table may have other rows than the database, whatever the slot holds.
+    fn staleness(
+        &self,
+        cx: &StatementContext<'_>,
+        table: &ReplicatedTable,
+        start: &Position,
+        now: &Identity,
+    ) -> Result<Option<&'static str>, Condition> {
+        if self.directory.text(LOST)?.as_ref() == Some(&start.directory) {
+            return Ok(Some(LOG_IS_LOST));
+        }
+        match &start.identity {
+            Some(before) => self.ask(cx, async |server| server.silent_change(table, before, now).await),
+            None => Ok((start.fingerprint != table.fingerprint).then_some("has other columns now")),
+        }
+    }
+}
+
+/// A column has gone since the table was described. The next run describes it again.
+fn retry_after_ddl(error: Condition) -> Condition {
+    if error.state == NO_COLUMN {
+        Condition::new("SYNC_COLUMNS_CHANGED", CONFLICT, error.message)
+    } else {
+        error
+    }
+}
+
+/// Events may name a column that is left out otherwise than the catalog does now. So only known names are kept.
+fn kept_columns(table: &ReplicatedTable, identities: [&Identity; 2]) -> Vec<String> {
+    let excluded: Vec<&String> = identities.into_iter().flat_map(Identity::excluded_names).collect();
+    table
+        .fields
+        .iter()
+        .flat_map(|(path, _)| &path.0)
+        .filter(|name| !excluded.contains(name))
+        .cloned()
+        .collect()
 }
 
 impl Source for PostgresSource {
@@ -190,7 +271,8 @@ impl Source for PostgresSource {
         offset: &Offset,
         _: bool,
     ) -> Result<Offset, Condition> {
-        let (start, table) = (Position::of(offset)?, self.ask(cx, async |server| server.describe().await)?);
+        let (mut start, table) =
+            (Position::of(offset)?, self.ask(cx, async |server| server.describe().await)?);
         let Postgres { options, sync } = &self.format;
         if *self.keys.get_or_insert_with(|| table.keys.clone()) != table.keys {
             return Err(Condition::new(
@@ -199,12 +281,9 @@ impl Source for PostgresSource {
                 format!("{options} has another key now, which the next run takes"),
             ));
         }
-        if !self.ask(cx, async |server| server.is_intact(&table).await)? {
-            start.iter().try_for_each(|start| self.note_loss(start))?;
-            self.ask(cx, async |server| server.subscribe(&table).await)?;
-        }
+        let mut identity = self.stay_subscribed(cx, &table, start.as_mut())?;
         let staleness =
-            start.as_ref().map(|start| self.staleness(start, &table.fingerprint)).transpose()?.flatten();
+            start.as_ref().map(|start| self.staleness(cx, &table, start, &identity)).transpose()?.flatten();
         let begins = start.is_none() || staleness.is_some();
         let (copies, start) = (begins && sync.start_at == "earliest", start.unwrap_or_default());
         if let Some(why) = staleness {
@@ -214,26 +293,42 @@ impl Source for PostgresSource {
         // A driver that is cut off and still runs must not write into the next one's batch.
         let directory = uuid::Uuid::new_v4().to_string();
         let location = self.directory.below(EVENTS).below(start.events).below(&directory).location;
-        let mut writer = EventWriter::new(location.store, location.root, start.events, sync.except.clone());
-        let (lsn, events, is_behind) = self.ask(cx, async |server| {
-            // After a crash of either side the slot may be behind. A new one may be of another server, with other positions.
-            if !begins {
-                server.confirm(start.lsn).await?;
-            }
-            let (lsn, is_behind) =
-                server.changes(&table, (!copies).then_some(BATCH_MESSAGES), &mut writer).await?;
-            if copies {
-                server.snapshot(&table, staleness.is_some() && !sync.into_existing, &mut writer).await?;
-            }
-            Ok((lsn, writer.finish().await?, is_behind))
-        })?;
+        let known = start.identity.as_ref().unwrap_or(&identity);
+        let kept = (!sync.except.is_empty()).then(|| kept_columns(&table, [known, &identity]));
+        let mut writer = EventWriter::new(location.store, location.root, start.events, kept);
+        let (changes, events) = self
+            .ask(cx, async |server| {
+                // After a crash of either side the slot may be behind. A new one may be of another server, with other positions.
+                if staleness != Some(LOG_IS_LOST) {
+                    server.confirm(start.lsn).await?;
+                }
+                let changes =
+                    server.changes(&table, known, (!copies).then_some(BATCH_MESSAGES), &mut writer).await?;
+                if copies {
+                    server.snapshot(&table, staleness.is_some() && !sync.into_existing, &mut writer).await?;
+                }
+                Ok((changes, writer.finish().await?))
+            })
+            .map_err(retry_after_ddl)?;
+        if changes.are_unexplained && !begins {
+            identity.mark_unexplained();
+        }
+
+        let lsn = changes.end;
+        let identity = Some(identity);
         // A snapshot may have changes that the slot still holds.
-        self.is_behind = is_behind || copies;
-        if events == start.events && !begins {
+        self.is_behind = changes.has_more || changes.are_unexplained || copies;
+        if events == start.events && !begins && identity == start.identity {
             // Other tables' log must not pile up behind one that is quiet.
             return self.ask(cx, async |server| server.confirm(lsn).await).map(|()| None);
         }
-        Ok(Some(Position { lsn, events, fingerprint: table.fingerprint, directory }.to_json()))
+        // The commits of a lost log say nothing of the new one.
+        let earlier = start.last_commit.filter(|_| staleness != Some(LOG_IS_LOST));
+        let last_commit = changes.last_commit.or(earlier);
+        Ok(Some(
+            Position { lsn, events, fingerprint: table.fingerprint, directory, identity, last_commit }
+                .to_json(),
+        ))
     }
 
     fn read(

@@ -4,7 +4,7 @@ use super::pgoutput::{Attribute, Cell};
 use crate::error::{Result, other};
 use datafusion::object_store::path::Path;
 use datafusion::object_store::{ObjectStore, ObjectStoreExt};
-use firesteel_common::sync::{JsonPath, UNAVAILABLE};
+use firesteel_common::sync::UNAVAILABLE;
 use std::io::Write;
 use std::sync::Arc;
 use tokio_postgres::types::Type;
@@ -23,20 +23,20 @@ pub(super) struct Origin {
 pub struct EventWriter {
     store: Arc<dyn ObjectStore>,
     directory: Path,
-    except: Vec<JsonPath>,
+    kept: Option<Vec<String>>,
     next_number: u64,
     lines: Vec<u8>,
 }
 
 impl EventWriter {
-    /// The columns in `except` are not written.
+    /// With `kept`, only columns of these names are written.
     pub fn new(
         store: Arc<dyn ObjectStore>,
         directory: Path,
         first_number: u64,
-        except: Vec<JsonPath>,
+        kept: Option<Vec<String>>,
     ) -> Self {
-        Self { store, directory, except, next_number: first_number, lines: Vec::new() }
+        Self { store, directory, kept, next_number: first_number, lines: Vec::new() }
     }
 
     /// Returns the number of the next event.
@@ -70,7 +70,7 @@ impl EventWriter {
             write!(out, r#","source":{{"lsn":{lsn}}}"#)?;
         }
         let is_kept = |(column, _): &(&Attribute, &Cell<'_>)| {
-            !self.except.iter().any(|path| path.0.iter().eq([&column.name]))
+            self.kept.as_ref().is_none_or(|kept| kept.contains(&column.name))
         };
         for (image, row) in ["before", "after"].into_iter().zip(rows) {
             let Some(row) = row else { continue };

@@ -4,11 +4,14 @@
 //! moves only when a batch has been committed.
 
 mod events;
+mod identity;
 mod pgoutput;
 mod read;
 mod table;
 
 pub use events::{EventWriter, NUMBER_DIGITS};
+pub use identity::Identity;
+pub use read::{Changes, CommitMark};
 pub use table::ReplicatedTable;
 
 use crate::client::Client;
@@ -71,7 +74,7 @@ impl ReplicationOptions {
         postgres.use_session().await?;
         // Row security would leave rows out of a snapshot; this makes it an error.
         postgres.execute("SET row_security = off; SET extra_float_digits = 3; SET bytea_output = hex; SET statement_timeout = 0").await?;
-        let mut replication = Replication { options: self.clone(), postgres };
+        let mut replication = Replication { options: self.clone(), postgres, known_lsn: None };
         if replication.client().number("SHOW server_version_num").await? < VERSION_MIN {
             return Err(refused(format!(
                 "{} is too old; a sync needs PostgreSQL 13 or later",
@@ -85,6 +88,8 @@ impl ReplicationOptions {
 pub struct Replication {
     options: ReplicationOptions,
     postgres: Postgres,
+    /// Up to here the server of this connection has the log that the sync has read.
+    known_lsn: Option<u64>,
 }
 
 impl Replication {
@@ -161,8 +166,13 @@ impl Replication {
             .map(drop)
     }
 
-    /// Lets the server free its log up to here.
+    /// Lets the server free its log up to here. A new connection does nothing: its server may have been restored,
+    /// and have other changes before this position.
     pub async fn confirm(&mut self, lsn: u64) -> Result<()> {
+        if self.known_lsn < Some(lsn) {
+            return Ok(());
+        }
+
         let (lsn, slot) = (PgLsn::from(lsn), self.own_slot());
         let advance = format!(
             "SELECT pg_replication_slot_advance(slot_name, '{lsn}') FROM {slot} AND confirmed_flush_lsn < '{lsn}'"

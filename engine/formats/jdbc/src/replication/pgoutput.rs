@@ -11,7 +11,7 @@ pub enum Cell<'a> {
     Text(&'a str),
 }
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attribute {
     pub name: String,
     pub type_oid: u32,

@@ -2,16 +2,43 @@
 
 use super::events::{EventWriter, Origin};
 use super::pgoutput::{self, Attribute, Cell, Message};
-use super::{POLL_INTERVAL, ReplicatedTable, Replication, text};
+use super::{Identity, POLL_INTERVAL, ReplicatedTable, Replication, text};
 use crate::Dialect;
 use crate::error::{Result, other};
 use futures::TryStreamExt;
+use serde::{Deserialize, Serialize};
 use std::pin::pin;
 use tokio_postgres::types::PgLsn;
 use tokio_postgres::{SimpleQueryMessage, SimpleQueryRow};
 
 /// A backlog is counted up to about this.
 const COUNTED_MAX: u32 = 1_000_000;
+
+/// A transaction that has changed the table. A log that was written again has another at its position.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CommitMark {
+    lsn: u64,
+    micros: i64,
+}
+
+/// What a read of the slot has found.
+#[derive(Default)]
+pub struct Changes {
+    /// The position behind the transactions.
+    pub end: u64,
+    pub has_more: bool,
+    pub last_commit: Option<CommitMark>,
+    /// Some were of columns or partitions that the catalog has not shown.
+    pub are_unexplained: bool,
+}
+
+fn changes_table(message: &Message<'_>, table: &ReplicatedTable) -> bool {
+    match message {
+        Message::Change { oid, .. } => *oid == table.oid,
+        Message::Truncate { oids } => oids.contains(&table.oid),
+        _ => false,
+    }
+}
 
 fn cells(row: &SimpleQueryRow) -> Vec<Cell<'_>> {
     (0..row.len()).map(|at| row.get(at).map_or(Cell::Null, Cell::Text)).collect()
@@ -56,27 +83,91 @@ impl Replication {
             .collect())
     }
 
-    /// Writes whole transactions that are not confirmed yet. Returns the position behind them, and whether `messages_max` was reached.
+    async fn flushed_lsn(&mut self) -> Result<u64> {
+        Ok(self.client().number("SELECT pg_current_wal_flush_lsn() - '0/0'").await?.unsigned_abs())
+    }
+
+    /// Whether the server still has the log that was read up to `lsn`. The slot goes back after a crash as after a
+    /// restore, but only after a crash does it come to the same last commit again.
+    pub async fn continues(
+        &mut self,
+        table: &ReplicatedTable,
+        lsn: u64,
+        last_commit: Option<CommitMark>,
+    ) -> Result<bool> {
+        if self.known_lsn >= Some(lsn) {
+            return Ok(true);
+        }
+        if self.flushed_lsn().await? < lsn {
+            return Ok(false);
+        }
+
+        let confirmed = format!("SELECT confirmed_flush_lsn - '0/0' FROM {}", self.own_slot());
+        let confirmed = self.client().number(&confirmed).await?.unsigned_abs();
+        let expected = last_commit.filter(|commit| commit.lsn >= confirmed);
+        let continues = confirmed >= lsn || self.last_commit_before(table, lsn).await? == expected;
+        self.known_lsn = continues.then_some(lsn);
+        Ok(continues)
+    }
+
+    /// Of those that are not confirmed.
+    pub async fn last_commit_before(&self, table: &ReplicatedTable, lsn: u64) -> Result<Option<CommitMark>> {
+        let query = format!("SELECT data FROM {}", self.peek(&format!("'{}'", PgLsn::from(lsn)), None));
+        let mut rows =
+            pin!(self.postgres.client.query_raw(&query, [0i32; 0]).await.map_err(self.postgres.lost())?);
+        let mut current = None;
+        let mut last = None;
+        while let Some(row) = rows.try_next().await.map_err(self.postgres.lost())? {
+            match parsed(row.try_get(0).map_err(other)?)? {
+                Message::Begin { commit_lsn, micros } if commit_lsn < lsn => {
+                    current = Some(CommitMark { lsn: commit_lsn, micros })
+                }
+                Message::Begin { .. } => current = last,
+                message if changes_table(&message, table) => last = current,
+                _ => {}
+            }
+        }
+        Ok(last)
+    }
+
+    /// Writes whole transactions that are not confirmed yet. `known` is the catalog of the last batch.
     pub async fn changes(
         &mut self,
         table: &ReplicatedTable,
+        known: &Identity,
         messages_max: Option<u32>,
         events: &mut EventWriter,
-    ) -> Result<(u64, bool)> {
-        let flushed = self.client().number("SELECT pg_current_wal_flush_lsn() - '0/0'").await?.unsigned_abs();
+    ) -> Result<Changes> {
+        let flushed = self.flushed_lsn().await?;
         let query =
             format!("SELECT data FROM {}", self.peek(&format!("'{}'", PgLsn::from(flushed)), messages_max));
         let mut rows =
             pin!(self.postgres.client.query_raw(&query, [0i32; 0]).await.map_err(self.postgres.lost())?);
-        let (mut end, mut count, mut origin) = (flushed, 0u64, Origin::default());
+        let mut changes = Changes { end: flushed, ..Changes::default() };
+        let mut count = 0u64;
+        let mut origin = Origin::default();
+        let mut follows_root = false;
         // This connection is busy with the peek.
         let (mut columns, mut second) = (Vec::new(), None);
         while let Some(row) = rows.try_next().await.map_err(self.postgres.lost())? {
             count += 1;
-            match parsed(row.try_get(0).map_err(other)?)? {
+            let message = parsed(row.try_get(0).map_err(other)?)?;
+            if changes_table(&message, table) {
+                changes.last_commit = origin.lsn.map(|lsn| CommitMark { lsn, micros: origin.micros });
+                follows_root = false;
+            }
+            match message {
                 Message::Begin { commit_lsn, micros } => origin = Origin { lsn: Some(commit_lsn), micros },
-                Message::Commit { end_lsn } => end = end_lsn,
-                Message::Relation { oid, attributes } if oid == table.oid => columns = attributes,
+                Message::Commit { end_lsn } => changes.end = end_lsn,
+                Message::Relation { oid, attributes } if oid == table.oid => {
+                    changes.are_unexplained |= !table.attributes.starts_with(&attributes);
+                    follows_root = table.is_partitioned;
+                    columns = attributes;
+                }
+                // The partition of the next change.
+                Message::Relation { oid, .. } if follows_root => {
+                    changes.are_unexplained |= !known.has_relation(oid)
+                }
                 Message::Truncate { oids } if oids.contains(&table.oid) => {
                     events.push('t', origin, &[], [None, None]).await?
                 }
@@ -103,7 +194,9 @@ impl Replication {
                 _ => {}
             }
         }
-        Ok((end, messages_max.is_some_and(|most| count >= most.into())))
+        changes.has_more = messages_max.is_some_and(|most| count >= most.into());
+        self.known_lsn = Some(changes.end);
+        Ok(changes)
     }
 
     /// Writes all rows, after a truncation if it `replaces` the old ones. They include all changes that were read before.

@@ -9,17 +9,25 @@ use firesteel_common::sync::{ColumnType, JsonPath};
 use sha2::{Digest, Sha256};
 use tokio_postgres::types::Type;
 
+pub(super) struct CatalogColumn {
+    pub number: String,
+    pub name: String,
+    pub version: String,
+}
+
 pub struct ReplicatedTable {
     pub(super) oid: u32,
     /// For a `FROM`: with its partitions, and without the tables that inherit from it.
     pub(super) relation: String,
     pub(super) attributes: Vec<Attribute>,
+    pub(super) catalog_columns: Vec<CatalogColumn>,
+    pub(super) is_partitioned: bool,
     pub fields: Vec<(JsonPath, ColumnType)>,
     /// The columns of its replica identity.
     pub keys: Vec<String>,
     /// PostgreSQL does not replicate these.
     pub generated: Vec<String>,
-    /// Differs after DDL that may have changed rows, which no event tells.
+    /// Of its columns. Offsets of release 0.3 have only this, and no `Identity`.
     pub fingerprint: String,
 }
 
@@ -39,17 +47,25 @@ impl ReplicatedTable {
             oid: 0,
             relation: String::new(),
             attributes: Vec::new(),
+            catalog_columns: Vec::new(),
+            is_partitioned: false,
             fields: Vec::new(),
             keys: Vec::new(),
             generated: Vec::new(),
             fingerprint: firesteel_common::hex(&Sha256::digest(rows.concat().join("\0"))[..8]),
         };
         for row in &rows {
-            let [oid, kind, _, column, type_oid, modifier, generated, is_key] = row.as_slice() else {
+            let [oid, kind, number, column, type_oid, modifier, generated, is_key] = row.as_slice() else {
                 continue;
             };
             table.oid = oid.parse().map_err(other)?;
-            table.relation = if kind == "p" { quoted.clone() } else { format!("ONLY {quoted}") };
+            table.is_partitioned = kind == "p";
+            table.catalog_columns.push(CatalogColumn {
+                number: number.clone(),
+                name: column.clone(),
+                version: row.join(" "),
+            });
+            table.relation = if table.is_partitioned { quoted.clone() } else { format!("ONLY {quoted}") };
             table.keys.extend((is_key == "t").then(|| column.clone()));
             if !generated.is_empty() {
                 table.generated.push(column.clone());
@@ -69,7 +85,26 @@ impl ReplicatedTable {
                  or REPLICA IDENTITY USING INDEX"
             )));
         }
+        if table.is_partitioned {
+            table.check_partitions(client).await?;
+        }
         Ok(table)
+    }
+
+    /// A partition logs its own replica identity, and does not inherit `USING INDEX`.
+    async fn check_partitions(&self, client: &mut (dyn Client + 'static)) -> Result<()> {
+        let keys = Vec::from_iter(self.keys.iter().map(|key| text(key))).join(", ");
+        let query = format!(
+            "SELECT c.oid::regclass FROM pg_class c WHERE c.oid IN ({}) AND relreplident <> 'f' AND NOT ARRAY[{keys}] <@ ARRAY(
+               SELECT attname::text FROM pg_index JOIN pg_attribute ON attrelid = indrelid AND attnum = ANY (indkey)
+               WHERE indrelid = c.oid AND CASE relreplident WHEN 'i' THEN indisreplident WHEN 'd' THEN indisprimary END) LIMIT 1",
+   super::identity::leaves(self.oid));
+        match client.query(&query).await?.concat().pop() {
+            Some(partition) => Err(refused(format!(
+                "the partition {partition} lacks its table's replica identity; run ALTER TABLE {partition} REPLICA IDENTITY FULL, or USING INDEX"
+            ))),
+            None => Ok(()),
+        }
     }
 
     pub(super) fn select_all(&self) -> String {
