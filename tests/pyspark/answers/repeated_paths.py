@@ -31,3 +31,8 @@ except Exception as error:  # noqa: BLE001
 (home / "parted/_spark_metadata").mkdir()
 (home / "parted/_spark_metadata/0").write_text("v1")
 print(spark.read.text(f"{home}/parted/*").count(), spark.read.text(f"{home}/{{plain/a.csv,gone/a.csv}}").count())
+
+
+(home / "parted/_temporary/0").mkdir(parents=True)
+(home / "parted/_temporary/0/a.csv").write_text("staged")
+print(spark.read.option("basePath", f"{home}/parted").text(f"{home}/parted/*").count())

@@ -399,7 +399,9 @@ fn check_one_structure(
     let (plain, partitions): (Vec<&Path>, Vec<&Path>) =
         directories.keys().partition(|directory| directories[*directory].0.is_empty());
     let Some(partition) = partitions.first() else { return Ok(()) };
-    let mut tops = plain.into_iter().map(|plain| nearest_named(named, plain));
+    // Hadoop's committer stages its files there.
+    let is_data = |plain: &&Path| plain.parts().all(|name| name.as_ref() != "_temporary");
+    let mut tops = plain.into_iter().filter(is_data).map(|plain| nearest_named(named, plain));
     let Some(plain) = tops.find(|top| !partitions.iter().any(|own| own.prefix_matches(top))) else {
         return Ok(());
     };
