@@ -153,6 +153,8 @@ def test_paimon_source(home):
     append(6)
     same(batches(stream(**{"scan.mode": "latest"}), f"{home}/latest"), [[(6,)]])
     same(batches(stream(**{"log.scan": "latest"}), f"{home}/old_name"), [])
+    with refused("stream-scan-mode"):
+        batches(stream(**{"stream-scan-mode": "file-monitor"}), f"{home}/monitor")
     spark.sql(f"ALTER TABLE paimon.`{home}/t` SET TBLPROPERTIES ('consumer-id' = 'x')")
     with refused("consumer-id"):
         batches(stream(), f"{home}/consumer")

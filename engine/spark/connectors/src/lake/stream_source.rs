@@ -85,12 +85,13 @@ fn add_defaults(
     open: &OpenTable,
     options: &mut StreamOptions,
 ) -> Result<(), Condition> {
-    const NAMES: [&str; 7] = [
+    const NAMES: [&str; 8] = [
         "scan.mode",
         "scan.snapshot-id",
         "scan.timestamp-millis",
         "log.scan",
         "log.scan.timestamp-millis",
+        "stream-scan-mode",
         "consumer-id",
         READ_OVERWRITES,
     ];
@@ -136,6 +137,10 @@ impl LakeStream {
     }
 
     pub fn of_paimon(table: OpenTable, options: &mut StreamOptions) -> Result<Self, Condition> {
+        if options.text("stream-scan-mode").is_some_and(|mode| !mode.trim().eq_ignore_ascii_case("none")) {
+            return Err(Condition::unsupported("the option stream-scan-mode of a Paimon stream"));
+        }
+
         let old_mode = options.text("log.scan");
         let old_time = options.number("log.scan.timestamp-millis", 0)?;
         let missing = ["consumer-id", "read.stream.minRowsPerTrigger", "read.stream.maxTriggerDelayMs"];
