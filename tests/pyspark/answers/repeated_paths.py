@@ -36,3 +36,8 @@ print(spark.read.text(f"{home}/parted/*").count(), spark.read.text(f"{home}/{{pl
 (home / "parted/_temporary/0").mkdir(parents=True)
 (home / "parted/_temporary/0/a.csv").write_text("staged")
 print(spark.read.option("basePath", f"{home}/parted").text(f"{home}/parted/*").count())
+
+
+(home / "parted/p=1/_temporary").mkdir()
+(home / "parted/p=1/_temporary/a.csv").write_text("staged")
+print(spark.read.option("basePath", f"{home}/parted").text(f"{home}/parted/p=1/*").count())

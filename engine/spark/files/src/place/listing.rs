@@ -270,6 +270,8 @@ fn expand<'a>(
             .filter(|name| name != CONTROL_DIRECTORY && pattern.matches(name))
             .collect();
         matching.sort();
+        // In an object store, a directory and its marker have one name.
+        matching.dedup();
 
         let files = listed.objects.iter().filter(|file| file.size > 0 && at + 1 == names.len());
         let files = BTreeMap::from_iter(files.filter_map(|file| Some((file.location.filename()?, file))));
@@ -336,6 +338,12 @@ fn divide(listing: &Listing<'_>, roots: &[Root], found: &mut Found) -> Result<bo
             entry.1.push(file);
         }
     }
+    if let Some(base) = &base {
+        // A pattern may have matched it, although it is hidden.
+        directories.retain(|directory, _| {
+            !directory.prefix_match(base).into_iter().flatten().any(|name| is_staging(name.as_ref()))
+        });
+    }
     check_one_structure(&named, &directories)?;
     directories.retain(|_, (columns, _)| !columns.is_empty());
     let Some((first, (columns, _))) = directories.first_key_value() else { return Ok(false) };
@@ -385,6 +393,11 @@ fn divide(listing: &Listing<'_>, roots: &[Root], found: &mut Found) -> Result<bo
     Ok(true)
 }
 
+/// Hadoop's committer keeps uncommitted files there.
+fn is_staging(name: &str) -> bool {
+    name.eq_ignore_ascii_case("_temporary")
+}
+
 fn nearest_named(named: &BTreeSet<Path>, directory: &Path) -> Path {
     std::iter::successors(Some(directory.clone()), Path::parent)
         .find(|above| named.contains(above))
@@ -399,9 +412,10 @@ fn check_one_structure(
     let (plain, partitions): (Vec<&Path>, Vec<&Path>) =
         directories.keys().partition(|directory| directories[*directory].0.is_empty());
     let Some(partition) = partitions.first() else { return Ok(()) };
-    // Hadoop's committer stages its files there.
-    let is_data = |plain: &&Path| plain.parts().all(|name| name.as_ref() != "_temporary");
-    let mut tops = plain.into_iter().filter(is_data).map(|plain| nearest_named(named, plain));
+    let mut tops = plain
+        .into_iter()
+        .map(|plain| nearest_named(named, plain))
+        .filter(|top| !top.filename().is_some_and(is_staging));
     let Some(plain) = tops.find(|top| !partitions.iter().any(|own| own.prefix_matches(top))) else {
         return Ok(());
     };
