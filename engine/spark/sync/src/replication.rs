@@ -310,14 +310,19 @@ impl Source for PostgresSource {
                 Ok((changes, writer.finish().await?))
             })
             .map_err(retry_after_ddl)?;
-        if changes.are_unexplained && !begins {
+        // A snapshot waits for writers, which may add and fill a column that it does not select.
+        let is_unexplained = match copies {
+            true => self.ask(cx, async |server| server.describe().await)?.fingerprint != table.fingerprint,
+            false => changes.are_unexplained && !begins,
+        };
+        if is_unexplained {
             identity.mark_unexplained();
         }
 
         let lsn = changes.end;
         let identity = Some(identity);
         // A snapshot may have changes that the slot still holds.
-        self.is_behind = changes.has_more || changes.are_unexplained || copies;
+        self.is_behind = changes.has_more || is_unexplained || copies;
         if events == start.events && !begins && identity == start.identity {
             // Other tables' log must not pile up behind one that is quiet.
             return self.ask(cx, async |server| server.confirm(lsn).await).map(|()| None);

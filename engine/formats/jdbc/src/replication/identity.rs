@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 /// The catalog as a batch has seen it. It is stored in the batch's offset.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
-    /// The server, its timeline, and the table's entry in the publication. With another, changes are lost.
+    /// The publication, and the table's entry in it. With another, changes are lost.
     pub log: String,
     /// The version of each `KIND ID`. When one changes or goes, rows may have changed.
     objects: BTreeMap<String, String>,
@@ -35,7 +35,8 @@ impl Identity {
 /// What is said of a table when an object of this kind has changed.
 fn reason(object: &str) -> &'static str {
     match object.split(' ').next() {
-        Some("column") => "has other columns now",
+        Some("server") => "is on another server now",
+        Some("column" | "dropped") => "has other columns now",
         Some("relation") => "was rewritten or truncated, or has other partitions",
         Some("label") => "has an enum whose labels have changed",
         Some("publication") => "has an altered publication",
@@ -61,7 +62,7 @@ impl Replication {
         let oid = table.oid;
         let publication = text(&self.options.publication);
         let log = format!(
-            "SELECT concat_ws(' ', (pg_control_system()).system_identifier, (pg_control_checkpoint()).timeline_id, (
+            "SELECT concat((
                SELECT concat_ws(' ', p.oid, (SELECT min(d.objid) FROM pg_depend d JOIN pg_depend e USING (classid, objid)
                  WHERE d.refclassid = p.tableoid AND d.refobjid = p.oid AND e.refobjid IN (c.oid, c.relnamespace)
                  AND e.refclassid IN ('pg_class'::regclass, 'pg_namespace'::regclass)))
@@ -75,6 +76,8 @@ impl Replication {
              SELECT 'relation ' || oid, concat_ws(' ', relfilenode, ARRAY(
                  SELECT i.xmin::text FROM pg_partition_ancestors(c.oid) JOIN pg_inherits i ON inhrelid = relid ORDER BY 1))
                FROM pg_class c WHERE oid IN ({})
+             UNION ALL SELECT 'server ' || (pg_control_system()).system_identifier, (pg_control_checkpoint()).timeline_id::text
+             UNION ALL SELECT 'dropped columns', count(*)::text FROM pg_attribute WHERE attrelid = {oid} AND attisdropped
              UNION ALL SELECT 'label ' || oid, md5(enumlabel) FROM pg_enum JOIN types ON enumtypid = id
              UNION ALL SELECT 'publication ' || oid, xmin::text FROM pg_publication WHERE pubname = {publication}",
             leaves(oid)

@@ -160,7 +160,10 @@ impl Replication {
                 Message::Begin { commit_lsn, micros } => origin = Origin { lsn: Some(commit_lsn), micros },
                 Message::Commit { end_lsn } => changes.end = end_lsn,
                 Message::Relation { oid, attributes } if oid == table.oid => {
-                    changes.are_unexplained |= !table.attributes.starts_with(&attributes);
+                    // From version 18 on, a publication may have generated columns.
+                    let stored = attributes.iter().filter(|own| !table.generated.contains(&own.name));
+                    changes.are_unexplained |=
+                        !table.attributes.starts_with(&Vec::from_iter(stored.cloned()));
                     follows_root = table.is_partitioned;
                     columns = attributes;
                 }
