@@ -41,3 +41,8 @@ print(spark.read.option("basePath", f"{home}/parted").text(f"{home}/parted/*").c
 (home / "parted/p=1/_temporary").mkdir()
 (home / "parted/p=1/_temporary/a.csv").write_text("staged")
 print(spark.read.option("basePath", f"{home}/parted").text(f"{home}/parted/p=1/*").count())
+
+
+(home / "parted/_temporary/1/p=2").mkdir(parents=True)
+(home / "parted/_temporary/1/p=2/a.csv").write_text("salvaged")
+print(spark.read.option("basePath", f"{home}/parted").text(f"{home}/parted/_temporary/1").collect())

@@ -339,10 +339,14 @@ fn divide(listing: &Listing<'_>, roots: &[Root], found: &mut Found) -> Result<bo
         }
     }
     if let Some(base) = &base {
-        // A pattern may have matched it, although it is hidden.
-        directories.retain(|directory, _| {
-            !directory.prefix_match(base).into_iter().flatten().any(|name| is_staging(name.as_ref()))
-        });
+        // A pattern may match staged files beside committed ones. Whoever names only staged ones wants them.
+        let is_staged = |directory: &Path| {
+            directory.prefix_match(base).into_iter().flatten().any(|name| is_staging(name.as_ref()))
+        };
+        let is_named = listing.paths.iter().any(|path| path.split('/').any(is_staging));
+        if !(is_named && directories.keys().all(is_staged)) {
+            directories.retain(|directory, _| !is_staged(directory));
+        }
     }
     check_one_structure(&named, &directories)?;
     directories.retain(|_, (columns, _)| !columns.is_empty());
