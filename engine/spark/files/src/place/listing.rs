@@ -328,9 +328,10 @@ fn divide(listing: &Listing<'_>, roots: &[Root], found: &mut Found) -> Result<bo
     let named = BTreeSet::from_iter(
         roots.iter().map(|root| if root.is_file { parent(&root.root) } else { root.root.clone() }),
     );
+    let top_of = |directory: &Path| base.clone().unwrap_or_else(|| nearest_named(&named, directory));
     for file in roots.iter().flat_map(|root| &root.files) {
         let entry = directories.entry(parent(&file.location)).or_insert_with_key(|directory| {
-            let top = base.clone().unwrap_or_else(|| nearest_named(&named, directory));
+            let top = top_of(directory);
             let below = directory.prefix_match(&top).into_iter().flatten();
             (below.filter_map(|name| Partition::parse(name.as_ref())).collect(), Vec::new())
         });
@@ -338,15 +339,17 @@ fn divide(listing: &Listing<'_>, roots: &[Root], found: &mut Found) -> Result<bo
             entry.1.push(file);
         }
     }
-    if let Some(base) = &base {
-        // A pattern may match staged files beside committed ones. Whoever names only staged ones wants them.
-        let is_staged = |directory: &Path| {
-            directory.prefix_match(base).into_iter().flatten().any(|name| is_staging(name.as_ref()))
-        };
-        let is_named = listing.paths.iter().any(|path| path.split('/').any(is_staging));
-        if !(is_named && directories.keys().all(is_staged)) {
-            directories.retain(|directory, _| !is_staged(directory));
-        }
+    directories.retain(|directory, _| !is_staged(directory, &top_of(directory)));
+
+    // The partitions of a task's attempt can be read, but not as a part of the table.
+    let is_of_attempt = |directory: &&Path| {
+        directory.prefix_match(&top_of(directory)).into_iter().flatten().any(|name| is_staging(name.as_ref()))
+    };
+    if let Some(attempt) = directories.keys().find(is_of_attempt)
+        && !directories.keys().all(|own| is_of_attempt(&own))
+    {
+        let message = format!("{attempt} is not committed; read the table's root without a pattern");
+        return Err(Condition::new("CONFLICTING_DIRECTORY_STRUCTURES", "KD009", message));
     }
     check_one_structure(&named, &directories)?;
     directories.retain(|_, (columns, _)| !columns.is_empty());
@@ -402,6 +405,24 @@ fn is_staging(name: &str) -> bool {
     name.eq_ignore_ascii_case("_temporary")
 }
 
+/// Spark walks up from a directory to `top`, or to the first name above its partitions. If it meets the staging
+/// directory, this is no partition.
+fn is_staged(directory: &Path, top: &Path) -> bool {
+    let mut has_columns = false;
+    for above in std::iter::successors(Some(directory.clone()), Path::parent) {
+        let name = above.filename().unwrap_or_default();
+        let is_column = Partition::parse(name).is_some();
+        if is_staging(name) {
+            return true;
+        }
+        if above == *top || (has_columns && !is_column) {
+            break;
+        }
+        has_columns |= is_column;
+    }
+    false
+}
+
 fn nearest_named(named: &BTreeSet<Path>, directory: &Path) -> Path {
     std::iter::successors(Some(directory.clone()), Path::parent)
         .find(|above| named.contains(above))
@@ -416,10 +437,7 @@ fn check_one_structure(
     let (plain, partitions): (Vec<&Path>, Vec<&Path>) =
         directories.keys().partition(|directory| directories[*directory].0.is_empty());
     let Some(partition) = partitions.first() else { return Ok(()) };
-    let mut tops = plain
-        .into_iter()
-        .map(|plain| nearest_named(named, plain))
-        .filter(|top| !top.filename().is_some_and(is_staging));
+    let mut tops = plain.into_iter().map(|plain| nearest_named(named, plain));
     let Some(plain) = tops.find(|top| !partitions.iter().any(|own| own.prefix_matches(top))) else {
         return Ok(());
     };
