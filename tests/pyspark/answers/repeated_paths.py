@@ -46,3 +46,8 @@ print(spark.read.option("basePath", f"{home}/parted").text(f"{home}/parted/p=1/*
 (home / "parted/_temporary/1/p=2").mkdir(parents=True)
 (home / "parted/_temporary/1/p=2/a.csv").write_text("salvaged")
 print(spark.read.option("basePath", f"{home}/parted").text(f"{home}/parted/_temporary/1").collect())
+
+try:
+    spark.read.text([f"{home}/parted", f"{home}/parted/_temporary/1"]).count()
+except Exception as error:  # noqa: BLE001
+    print("CONFLICTING_DIRECTORY_STRUCTURES" in str(error))

@@ -339,14 +339,15 @@ fn divide(listing: &Listing<'_>, roots: &[Root], found: &mut Found) -> Result<bo
             entry.1.push(file);
         }
     }
-    directories.retain(|directory, _| !is_staged(directory, &top_of(directory)));
+    directories.retain(|directory, _| base_path_of(directory, &top_of(directory)).is_some());
 
     // The partitions of a task's attempt can be read, but not as a part of the table.
-    let is_of_attempt = |directory: &&Path| {
-        directory.prefix_match(&top_of(directory)).into_iter().flatten().any(|name| is_staging(name.as_ref()))
-    };
-    if let Some(attempt) = directories.keys().find(is_of_attempt)
-        && !directories.keys().all(|own| is_of_attempt(&own))
+    let partitions = directories.iter().filter(|(_, (columns, _))| !columns.is_empty());
+    let bases = BTreeSet::from_iter(
+        partitions.filter_map(|(directory, _)| base_path_of(directory, &top_of(directory))),
+    );
+    if let Some(attempt) = bases.iter().find(|base| base.parts().any(|name| is_staging(name.as_ref())))
+        && bases.len() > 1
     {
         let message = format!("{attempt} is not committed; read the table's root without a pattern");
         return Err(Condition::new("CONFLICTING_DIRECTORY_STRUCTURES", "KD009", message));
@@ -407,20 +408,20 @@ fn is_staging(name: &str) -> bool {
 
 /// Spark walks up from a directory to `top`, or to the first name above its partitions. If it meets the staging
 /// directory, this is no partition.
-fn is_staged(directory: &Path, top: &Path) -> bool {
+fn base_path_of(directory: &Path, top: &Path) -> Option<Path> {
     let mut has_columns = false;
     for above in std::iter::successors(Some(directory.clone()), Path::parent) {
         let name = above.filename().unwrap_or_default();
         let is_column = Partition::parse(name).is_some();
         if is_staging(name) {
-            return true;
+            return None;
         }
         if above == *top || (has_columns && !is_column) {
-            break;
+            return Some(above);
         }
         has_columns |= is_column;
     }
-    false
+    Some(Path::default())
 }
 
 fn nearest_named(named: &BTreeSet<Path>, directory: &Path) -> Path {
