@@ -47,7 +47,8 @@ print(spark.read.option("basePath", f"{home}/parted").text(f"{home}/parted/p=1/*
 (home / "parted/_temporary/1/p=2/a.csv").write_text("salvaged")
 print(spark.read.option("basePath", f"{home}/parted").text(f"{home}/parted/_temporary/1").collect())
 
+(home / "parted/top.csv").write_text("committed")
 try:
-    spark.read.text([f"{home}/parted", f"{home}/parted/_temporary/1"]).count()
+    spark.read.text([f"{home}/parted/top.csv", f"{home}/parted/_temporary/1"]).count()
 except Exception as error:  # noqa: BLE001
     print("CONFLICTING_DIRECTORY_STRUCTURES" in str(error))

@@ -342,11 +342,12 @@ fn divide(listing: &Listing<'_>, roots: &[Root], found: &mut Found) -> Result<bo
     directories.retain(|directory, _| base_path_of(directory, &top_of(directory)).is_some());
 
     // The partitions of a task's attempt can be read, but not as a part of the table.
-    let partitions = directories.iter().filter(|(_, (columns, _))| !columns.is_empty());
+    let has_partitions = directories.values().any(|(columns, _)| !columns.is_empty());
     let bases = BTreeSet::from_iter(
-        partitions.filter_map(|(directory, _)| base_path_of(directory, &top_of(directory))),
+        directories.keys().filter_map(|directory| base_path_of(directory, &top_of(directory))),
     );
-    if let Some(attempt) = bases.iter().find(|base| base.parts().any(|name| is_staging(name.as_ref())))
+    if has_partitions
+        && let Some(attempt) = bases.iter().find(|base| base.parts().any(|name| is_staging(name.as_ref())))
         && bases.len() > 1
     {
         let message = format!("{attempt} is not committed; read the table's root without a pattern");
