@@ -4,6 +4,7 @@ import os
 import random
 from pathlib import Path
 
+import pyarrow.parquet as pq
 import pytest
 from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
@@ -123,3 +124,29 @@ def test_deletes_conflict_with_a_change_of_their_file(tmp_path, other):
     with pytest.raises(PySparkException, match="was faster"):
         spark.sql("COMMIT")
     assert spark.table(table).where("id < 2").collect() == [(1,)]
+
+
+def test_rewritten_rows_keep_their_lineage(lake, tmp_path):
+    """`row_lineage.py` has Spark judge the metadata."""
+
+    def written_by(statement):
+        before = set(tmp_path.rglob("*.parquet"))
+        spark.sql(statement)
+        files = map(pq.read_table, set(tmp_path.rglob("*.parquet")) - before)
+        return sorted(tuple(row.values()) for file in files for row in file.to_pylist())
+
+    turns_on = {"delta": "delta.enableRowTracking = true", "iceberg": "'format-version' = 3"}[lake]
+    table = create(lake, tmp_path, spark.range(10, 13, 1, 1), turns_on)
+    assert written_by(f"INSERT INTO {table} VALUES 20") == [(20,)]
+
+    # Iceberg numbers the old rows with the next commit, after the new one.
+    first = int(lake == "iceberg")
+    copied = written_by(f"UPDATE {table} SET id = 13 WHERE id = 11")
+    assert copied == [(10, first, 1), (12, first + 2, 1), (13, first + 1, None)]
+
+    spark.sql(f"ALTER TABLE {table} SET TBLPROPERTIES ({MERGE_ON_READ[lake]})")
+    assert written_by(f"UPDATE {table} SET id = 14 WHERE id = 12") == [(14, first + 2, None)]
+    assert written_by(f"UPDATE {table} SET id = 21 WHERE id IN (10, 20)") == sorted(
+        [(21, first, None), (21, 3 - 3 * first, None)]
+    )
+    assert sorted(row.id for row in spark.table(table).collect()) == [13, 14, 21, 21]

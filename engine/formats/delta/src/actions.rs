@@ -113,6 +113,10 @@ pub struct AddFile {
     pub deletion_vector: Option<DeletionVectorDescriptor>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clustering_provider: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub base_row_id: Option<i64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub default_row_commit_version: Option<i64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -129,6 +133,10 @@ pub struct RemoveFile {
     pub partition_values: Option<PartitionValues>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub size: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub base_row_id: Option<i64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub default_row_commit_version: Option<i64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deletion_vector: Option<DeletionVectorDescriptor>,
 }
@@ -192,6 +200,8 @@ impl AddFile {
             extended_file_metadata: Some(true),
             partition_values: Some(self.partition_values.clone()),
             size: Some(self.size),
+            base_row_id: self.base_row_id,
+            default_row_commit_version: self.default_row_commit_version,
             deletion_vector: self.deletion_vector.clone(),
         }
     }

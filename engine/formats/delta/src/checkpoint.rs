@@ -138,7 +138,15 @@ fn schema() -> Schema {
             long("cardinality"),
         ],
     );
-    let file = [text("path"), map("partitionValues"), long("size"), flag("dataChange"), vector];
+    let file = [
+        text("path"),
+        map("partitionValues"),
+        long("size"),
+        flag("dataChange"),
+        vector,
+        long("baseRowId"),
+        long("defaultRowCommitVersion"),
+    ];
     let add = [long("modificationTime"), text("stats"), map("tags"), text("clusteringProvider")];
     let remove = [long("deletionTimestamp"), flag("extendedFileMetadata")];
     let metadata = vec![

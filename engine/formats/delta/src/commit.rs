@@ -5,7 +5,7 @@ use crate::deletion_vector::with_deletes;
 use crate::history::{in_commit_timestamp, info_text};
 use crate::schema::DeltaSchema;
 use crate::table::version_after;
-use crate::{DeltaError, DeltaTable, clustering, encode_path, now_ms, properties, statistics};
+use crate::{DeltaError, DeltaTable, clustering, encode_path, now_ms, properties, row_tracking, statistics};
 use firesteel_lake::error::invalid;
 use firesteel_lake::{
     Attempt, DataFile, Datum, LakeError, LakeTable, PreparedCommit, Result, Transaction, WinningCommit,
@@ -158,6 +158,8 @@ fn actions(
         let file = ChangeFile { path, partition_values, size, data_change: false };
         actions.push(Action { cdc: Some(file), ..none() });
     }
+
+    row_tracking::assign_ids(&table.snapshot, version_after(table.snapshot_id()), &mut actions)?;
     Ok(actions)
 }
 
@@ -184,6 +186,7 @@ fn commit_info(own: &Transaction, now: i64, own_timestamp: Option<i64>) -> Map<S
         "userMetadata": own.info.user_metadata,
         "engineInfo": concat!("Firesteel/", env!("CARGO_PKG_VERSION")),
         "txnId": own.id.to_string(),
+        "tags": own.base().lineage_columns().map(|_| json!({"delta.rowTracking.preserved": "true"})),
     });
 
     let mut info = info.as_object_mut().map(std::mem::take).unwrap_or_default();

@@ -11,6 +11,7 @@ pub const CONSTRAINTS: &str = "delta.constraints.";
 pub const TARGET_FILE_SIZE: &str = "delta.targetFileSize";
 pub(crate) const DELETION_VECTORS: &str = "delta.enableDeletionVectors";
 pub(crate) const IN_COMMIT_TIMESTAMPS: &str = "delta.enableInCommitTimestamps";
+pub(crate) const ROW_TRACKING: &str = "delta.enableRowTracking";
 pub(crate) const MIN_READER: &str = "delta.minReaderVersion";
 pub(crate) const MIN_WRITER: &str = "delta.minWriterVersion";
 /// Before the name of a table feature.
@@ -33,7 +34,8 @@ enum Kind {
 }
 
 /// Those that can be set. Those without a constant tune other writers, and are only kept.
-const SETTABLE: [(&str, Kind); 22] = [
+const SETTABLE: [(&str, Kind); 23] = [
+    (ROW_TRACKING, Kind::Flag),
     (APPEND_ONLY, Kind::Flag),
     (CHANGE_DATA_FEED, Kind::Flag),
     (COLUMN_MAPPING, Kind::OneOf(&["none", "name", "id"])),

@@ -35,7 +35,8 @@ const READABLE: [&str; 11] = [
 ];
 
 /// Supported for writing, beside the readable and the legacy ones.
-const WRITABLE: [&str; 4] = ["allowColumnDefaults", "clustering", "domainMetadata", "inCommitTimestamp"];
+const WRITABLE: [&str; 5] =
+    ["allowColumnDefaults", "clustering", "domainMetadata", "inCommitTimestamp", "rowTracking"];
 
 impl Protocol {
     pub fn features(&self) -> BTreeSet<&str> {
@@ -89,6 +90,7 @@ fn required(metadata: &Metadata) -> BTreeSet<&'static str> {
         ("changeDataFeed", properties::is_on(metadata, properties::CHANGE_DATA_FEED)),
         ("checkConstraints", properties::constraints(metadata).next().is_some()),
         ("columnMapping", properties::column_mapping(metadata).is_some()),
+        ("rowTracking", properties::is_on(metadata, properties::ROW_TRACKING)),
         ("deletionVectors", properties::is_on(metadata, properties::DELETION_VECTORS)),
     ];
     let mut features =
@@ -145,6 +147,9 @@ pub(crate) fn upgraded(old: Option<&Protocol>, metadata: &mut Metadata) -> Proto
             LEGACY.iter().find(|(name, ..)| *name == feature).map(|(_, reader, writer)| (*reader, *writer));
         let needs = legacy.unwrap_or((if READABLE.contains(&feature) { LISTING.0 } else { 1 }, LISTING.1));
         (reader, writer) = (reader.max(needs.0), writer.max(needs.1));
+    }
+    if features.contains("rowTracking") {
+        features.insert("domainMetadata");
     }
     if reader >= LISTING.0 {
         writer = writer.max(LISTING.1);

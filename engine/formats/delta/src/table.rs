@@ -1,6 +1,7 @@
 //! One version of a Delta table. A snapshot's id is the number of its version.
 
 use crate::history::info_text;
+use crate::row_tracking;
 use crate::schema::DeltaSchema;
 use crate::{
     Action, AddFile, CHANGE_DIRECTORY, Commit, DeltaError, DeltaLog, FORMAT, Metadata, Protocol, Snapshot,
@@ -138,6 +139,8 @@ impl DeltaTable {
         let file = DataFile {
             path: self.log.address(&self.log.resolve(&add.path)?),
             size: add.size,
+            first_row_id: add.base_row_id,
+            sequence_number: add.default_row_commit_version.unwrap_or(0),
             partitioning: Arc::clone(&self.partitioning),
             partition: self.partition_keys.as_ref().map_err(Clone::clone)?.iter().map(value).collect(),
             entry: Some(Arc::clone(add) as _),
@@ -296,7 +299,9 @@ impl LakeTable for DeltaTable {
     }
 
     fn normalized(&self, definition: Definition) -> Result<Definition> {
-        self.metadata_for(&definition).definition()
+        let mut metadata = self.metadata_for(&definition);
+        row_tracking::name_columns(&self.snapshot.metadata, &mut metadata);
+        metadata.definition()
     }
 
     fn check_change(&self, definition: &Definition, _: bool) -> Result<()> {
@@ -311,6 +316,10 @@ impl LakeTable for DeltaTable {
         }
         let message = format!("{} takes only appends; set delta.appendOnly to false first", self.name);
         Err(Condition::new("DELTA_CANNOT_MODIFY_APPEND_ONLY", "42809", message))
+    }
+
+    fn lineage_columns(&self) -> Option<[firesteel_types::Field; 2]> {
+        row_tracking::columns(&self.snapshot.metadata)
     }
 
     fn delete_encoding(&self, operation: &str) -> Option<DeleteEncoding> {

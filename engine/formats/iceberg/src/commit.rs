@@ -118,8 +118,9 @@ pub fn definition_updates(
     replaces_table: bool,
 ) -> Result<Vec<TableUpdate>> {
     let (old, mut updates) = (metadata.definition(metadata.current_schema_id).0, Vec::new());
-    if metadata.format_version == 1 {
-        updates.push(TableUpdate::UpgradeFormatVersion { format_version: 2 });
+    let format_version = if new.property(FORMAT_VERSION) == Some("3") { 3 } else { 2 };
+    if metadata.format_version < format_version {
+        updates.push(TableUpdate::UpgradeFormatVersion { format_version });
     }
     if new.columns != old.columns {
         let mut schema = schema::json(&new.columns)?;

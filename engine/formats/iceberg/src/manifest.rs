@@ -1,4 +1,4 @@
-//! Manifests and manifest lists, in format 2. Pure.
+//! Manifests and manifest lists, in the formats 2 and 3. Pure.
 
 use crate::metadata::{PartitionSpec, Snapshot, TableMetadata};
 use crate::schema::{self, int};
@@ -13,6 +13,8 @@ use std::sync::Arc;
 pub const EXISTING: i64 = 0;
 pub const ADDED: i64 = 1;
 pub const DELETED: i64 = 2;
+
+const FIRST_ROW_ID: &str = "first_row_id";
 
 type Result<T> = std::result::Result<T, String>;
 
@@ -54,6 +56,10 @@ impl ManifestFile {
         all().ok_or_else(|| "a manifest lacks its path, length or spec".to_owned())
     }
 
+    pub fn first_row_id(&self) -> Option<i64> {
+        self.record.get(FIRST_ROW_ID).long()
+    }
+
     pub fn may_have_live_files(&self) -> bool {
         ["added_files_count", "existing_files_count"]
             .iter()
@@ -63,7 +69,17 @@ impl ManifestFile {
     /// The entries of live files among its records, with what they inherit from it.
     pub fn live(&self, mut entries: Vec<Value>) -> Vec<Value> {
         entries.retain(|entry| entry.get("status").long() != Some(DELETED));
+        let mut next_row_id = self.first_row_id();
         for entry in &mut entries {
+            if let Some(next) = &mut next_row_id
+                && *entry.get("data_file").get(FIRST_ROW_ID) == Value::Null
+            {
+                let mut file = entry.get("data_file").clone();
+                file.set(FIRST_ROW_ID, (*next).into());
+                *next = next.saturating_add(file.get("record_count").long().unwrap_or(0));
+                entry.set("data_file", file);
+            }
+
             let is_added = entry.get("status").long() == Some(ADDED) || self.sequence_number == 0;
             for name in ["sequence_number", "file_sequence_number"] {
                 if is_added && *entry.get(name) == Value::Null {
@@ -178,6 +194,7 @@ impl<'a> ManifestCodec<'a> {
             rows: count("record_count")?,
             partitioning: Arc::clone(&self.partitioning),
             partition: self.partition(file)?,
+            first_row_id: file.get(FIRST_ROW_ID).long(),
             statistics: self.types.iter().filter_map(of_column).collect(),
             sequence_number: entry.get("sequence_number").long().ok_or_else(|| missing("sequence_number"))?,
             ..DataFile::default()
@@ -191,9 +208,11 @@ impl<'a> ManifestCodec<'a> {
     pub fn added(&self, file: &DataFile, snapshot_id: i64, metrics_modes: &HashMap<i32, String>) -> Value {
         let by_id = |is_bound: bool, value: &dyn Fn(&ColumnStatistics) -> Option<Value>| {
             let is_wanted = |column: &&ColumnStatistics| {
-                metrics_modes
-                    .get(&column.id)
-                    .is_none_or(|mode| mode != "none" && !(is_bound && mode == "counts"))
+                // Not the columns of row lineage, whose NULLs stand for inherited values.
+                column.id <= self.metadata.last_column_id
+                    && metrics_modes
+                        .get(&column.id)
+                        .is_none_or(|mode| mode != "none" && !(is_bound && mode == "counts"))
             };
             Value::List(
                 file.statistics
@@ -238,8 +257,14 @@ impl<'a> ManifestCodec<'a> {
         let mut file = entry.get("data_file").clone();
         file.set("content", 1.into());
         file.set("partition", self.partition_record(&deletes.of.file.partition));
-        file.set("lower_bounds", Value::List(vec![bound.clone()]));
-        file.set("upper_bounds", Value::List(vec![bound]));
+        if let DeleteKind::Vector { offset, size } = deletes.kind {
+            file.set("file_format", "PUFFIN".into());
+            file.set("content_offset", offset.into());
+            file.set("content_size_in_bytes", size.into());
+        } else {
+            file.set("lower_bounds", Value::List(vec![bound.clone()]));
+            file.set("upper_bounds", Value::List(vec![bound]));
+        }
         file.set("referenced_data_file", data_path.into());
         entry.set("data_file", file);
         entry
@@ -350,7 +375,7 @@ impl<'a> ManifestCodec<'a> {
             ("schema-id", int(&schema["schema-id"]).to_string()),
             ("partition-spec", json!(self.spec.fields).to_string()),
             ("partition-spec-id", self.spec.spec_id.to_string()),
-            ("format-version", "2".to_owned()),
+            ("format-version", self.metadata.format_version.to_string()),
             ("content", if has_deletes { "deletes" } else { "data" }.to_owned()),
         ]
     }
@@ -369,7 +394,7 @@ impl<'a> ManifestCodec<'a> {
             );
             optional(name, id, json!({ "type": "array", "logicalType": "map", "items": pair }))
         };
-        let file = vec![
+        let mut file = vec![
             required("content", 134, "int"),
             required("file_path", 100, "string"),
             required("file_format", 101, "string"),
@@ -388,6 +413,13 @@ impl<'a> ManifestCodec<'a> {
             optional("sort_order_id", 140, "int"),
             optional("referenced_data_file", 143, "string"),
         ];
+        if self.metadata.has_row_lineage() {
+            file.extend([
+                optional(FIRST_ROW_ID, 142, "long"),
+                optional("content_offset", 144, "long"),
+                optional("content_size_in_bytes", 145, "long"),
+            ]);
+        }
         Ok(record(
             "manifest_entry",
             vec![
@@ -401,6 +433,20 @@ impl<'a> ManifestCodec<'a> {
     }
 }
 
+/// Gives each manifest of data files a range of row ids, unless it has one. Returns how many ids that takes.
+pub fn assign_row_ids(manifests: &mut [ManifestFile], first: i64) -> i64 {
+    let mut next = first;
+    for manifest in
+        manifests.iter_mut().filter(|manifest| !manifest.has_deletes && manifest.first_row_id().is_none())
+    {
+        manifest.record.set(FIRST_ROW_ID, next.into());
+        let counts = ["added_rows_count", "existing_rows_count"]
+            .map(|name| manifest.record.get(name).long().unwrap_or(0));
+        next = counts.into_iter().fold(next, i64::saturating_add);
+    }
+    next.saturating_sub(first)
+}
+
 pub fn encode_list(snapshot: &Snapshot, manifests: Vec<ManifestFile>) -> Result<Vec<u8>> {
     let summary = vec![
         required("contains_null", 509, "boolean"),
@@ -408,7 +454,7 @@ pub fn encode_list(snapshot: &Snapshot, manifests: Vec<ManifestFile>) -> Result<
         optional("lower_bound", 510, "bytes"),
         optional("upper_bound", 511, "bytes"),
     ];
-    let fields = vec![
+    let mut fields = vec![
         required("manifest_path", 500, "string"),
         required("manifest_length", 501, "long"),
         required("partition_spec_id", 502, "int"),
@@ -425,12 +471,16 @@ pub fn encode_list(snapshot: &Snapshot, manifests: Vec<ManifestFile>) -> Result<
         optional("partitions", 507, list(508, record("r508", summary))),
         optional("key_metadata", 519, "bytes"),
     ];
-    let header = [
+    let mut header = vec![
         ("snapshot-id", snapshot.snapshot_id.to_string()),
         ("parent-snapshot-id", json!(snapshot.parent_snapshot_id).to_string()),
         ("sequence-number", snapshot.sequence_number.to_string()),
-        ("format-version", "2".to_owned()),
+        ("format-version", snapshot.first_row_id.map_or("2", |_| "3").to_owned()),
     ];
+    if let Some(first) = snapshot.first_row_id {
+        fields.push(optional(FIRST_ROW_ID, 520, "long"));
+        header.push(("first-row-id", first.to_string()));
+    }
     avro::write(
         &record("manifest_file", fields),
         &header,

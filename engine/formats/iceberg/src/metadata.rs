@@ -22,6 +22,8 @@ pub struct TableMetadata {
     pub table_uuid: String,
     pub location: String,
     pub last_sequence_number: i64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub next_row_id: Option<i64>,
     pub last_updated_ms: i64,
     pub last_column_id: i32,
     pub current_schema_id: i32,
@@ -72,6 +74,11 @@ pub struct Snapshot {
     #[serde(default)]
     pub summary: Properties,
     pub manifest_list: String,
+    /// The range of row ids that it has assigned.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub first_row_id: Option<i64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub added_rows: Option<i64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub schema_id: Option<i32>,
     #[serde(flatten)]
@@ -191,6 +198,10 @@ impl Snapshot {
 }
 
 impl TableMetadata {
+    pub fn has_row_lineage(&self) -> bool {
+        self.format_version >= 3
+    }
+
     pub fn empty(location: &str) -> Self {
         let (table_uuid, location) = (uuid::Uuid::new_v4().to_string(), location.to_owned());
         Self {
@@ -311,7 +322,10 @@ impl TableMetadata {
         self.last_updated_ms = self.last_updated_ms.max(now_ms);
         match update {
             TableUpdate::AssignUuid { uuid } => self.table_uuid = uuid,
-            TableUpdate::UpgradeFormatVersion { format_version } => self.format_version = format_version,
+            TableUpdate::UpgradeFormatVersion { format_version } => {
+                self.format_version = format_version;
+                self.next_row_id = self.next_row_id.or(self.has_row_lineage().then_some(0));
+            }
             TableUpdate::SetLocation { location } => self.location = location,
             TableUpdate::AddSchema { schema, last_column_id } => {
                 self.schemas.push(schema);
@@ -340,6 +354,9 @@ impl TableMetadata {
             }
             TableUpdate::AddSnapshot { snapshot } => {
                 self.last_sequence_number = snapshot.sequence_number;
+                if let Some((first, rows)) = snapshot.first_row_id.zip(snapshot.added_rows) {
+                    self.next_row_id = Some(first.saturating_add(rows));
+                }
                 self.snapshots.push(snapshot);
             }
             TableUpdate::SetSnapshotRef { ref_name, reference } => {

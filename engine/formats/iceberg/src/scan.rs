@@ -42,8 +42,16 @@ impl IcebergTable {
                 if manifest.may_have_live_files() { self.read_manifest(manifest).await? } else { Vec::new() };
             manifest.live(records).iter().map(|entry| codec.decode(entry).map_err(damaged)).collect()
         };
+        // A manifest from before version 3 gets its row ids from a later list.
+        let keys = Vec::from_iter(
+            manifests.iter().map(|manifest| format!("{} {:?}", manifest.path, manifest.first_row_id())),
+        );
         firesteel_lake::all(
-            manifests.iter().map(|manifest| MANIFESTS.get(&manifest.path, load(manifest)).boxed()).collect(),
+            manifests
+                .iter()
+                .zip(&keys)
+                .map(|(manifest, key)| MANIFESTS.get(key, load(manifest)).boxed())
+                .collect(),
         )
         .await
     }

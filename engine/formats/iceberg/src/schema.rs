@@ -43,6 +43,9 @@ pub fn columns(schema: &Value) -> (Vec<Field>, Limits) {
 fn struct_fields(json: &Value, is_top: bool, limits: &mut Limits) -> Vec<Field> {
     let field = |json: &Value| {
         let (name, mut nested) = (json["name"].as_str().unwrap_or_default(), Vec::new());
+        if !json["write-default"].is_null() {
+            limits.unwritable = Some(format!("the default value of `{name}`"));
+        }
         if !json["initial-default"].is_null() {
             limits.unreadable = Some(format!("the default value of `{name}`"));
         }

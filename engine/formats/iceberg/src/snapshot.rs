@@ -1,6 +1,6 @@
 //! A new snapshot: its manifests, its manifest list and its summary.
 
-use crate::manifest::{DELETED, EXISTING, ManifestCodec, ManifestFile, encode_list};
+use crate::manifest::{DELETED, EXISTING, ManifestCodec, ManifestFile, assign_row_ids, encode_list};
 use crate::metadata::{Snapshot, TableMetadata};
 use crate::schema::primitive_types;
 use crate::table::IcebergTable;
@@ -20,14 +20,24 @@ pub fn snapshot_id(commit_id: uuid::Uuid) -> i64 {
     (high ^ low).cast_signed() & i64::MAX
 }
 
+/// A file's path, and the offset of a deletion vector: one Puffin file may have those of several data files.
+type EntryKey<'a> = (&'a str, Option<u64>);
+
+fn entry_key<'a>(file: &'a DataFile, kind: Option<&DeleteKind>) -> EntryKey<'a> {
+    (&file.path, if let Some(DeleteKind::Vector { offset, .. }) = kind { Some(*offset) } else { None })
+}
+
+fn delete_key(delete: &DeleteFile) -> EntryKey<'_> {
+    entry_key(&delete.file, Some(&delete.kind))
+}
+
 struct SnapshotProducer<'a> {
     table: &'a IcebergTable,
     /// With the schema and spec that the commit brings.
     metadata: &'a TableMetadata,
     types: HashMap<i32, DataType>,
     snapshot: Snapshot,
-    /// The paths of data and delete files.
-    removed: HashSet<&'a str>,
+    removed: HashSet<EntryKey<'a>>,
     /// To be written, by their addresses.
     files: Vec<(String, Vec<u8>)>,
 }
@@ -40,6 +50,15 @@ pub async fn produce(
     written: &mut Vec<String>,
 ) -> Result<Snapshot> {
     let (transaction, parent) = (commit.transaction, table.current());
+    if IcebergTable::of(transaction.base().as_ref())
+        .is_some_and(|base| base.metadata.has_row_lineage() != table.metadata.has_row_lineage())
+        && !transaction.is_blind_append()
+    {
+        let message =
+            format!("{} has got the format version 3 meanwhile; run the statement again", table.name);
+        return Err(table.format().condition(firesteel_lake::LakeError::MetadataChanged, message));
+    }
+
     let (id, dangling) = (snapshot_id(transaction.id), dangling_deletes(table, commit).await?);
     let snapshot = Snapshot {
         sequence_number: metadata.last_sequence_number.saturating_add(1),
@@ -51,11 +70,16 @@ pub async fn produce(
         summary: summary(commit, &dangling, parent),
         manifest_list: metadata.metadata_file(&format!("snap-{id}-1-{}.avro", uuid::Uuid::new_v4())),
         schema_id: Some(metadata.current_schema_id),
+        first_row_id: metadata.has_row_lineage().then(|| metadata.next_row_id.unwrap_or(0)),
+        added_rows: None,
         other: Default::default(),
     };
-    let removed =
-        commit.removed.iter().map(|task| &task.file).chain(dangling.iter().map(|delete| &delete.file));
-    let removed = removed.map(|file| file.path.as_str()).collect();
+    let removed = commit
+        .removed
+        .iter()
+        .map(|task| entry_key(&task.file, None))
+        .chain(dangling.iter().map(|delete| delete_key(delete)))
+        .collect();
     let mut producer = SnapshotProducer {
         table,
         metadata,
@@ -67,7 +91,8 @@ pub async fn produce(
     let mut manifests = Vec::from_iter(producer.of_added(&transaction.added, transaction.definition())?);
     manifests.extend(producer.of_row_deletes(&transaction.row_deletes).await?);
     manifests.extend(producer.of_parent().await?);
-    let SnapshotProducer { snapshot, mut files, .. } = producer;
+    let SnapshotProducer { mut snapshot, mut files, .. } = producer;
+    snapshot.added_rows = snapshot.first_row_id.map(|first| assign_row_ids(&mut manifests, first));
     let list = encode_list(&snapshot, manifests).map_err(|why| damaged(&snapshot.manifest_list, why))?;
     files.push((snapshot.manifest_list.clone(), list));
     written.extend(files.iter().map(|(path, _)| path.clone()));
@@ -79,24 +104,26 @@ pub async fn produce(
 /// The delete files that apply only to data files which go, or whose positions are in new ones.
 async fn dangling_deletes(table: &IcebergTable, commit: &PreparedCommit<'_>) -> Result<Vec<Arc<DeleteFile>>> {
     let rewritten = || commit.transaction.row_deletes.iter().map(|deletes| &deletes.of);
-    let mut deletes: HashMap<&str, &Arc<DeleteFile>> = commit
+    let live;
+    let mut deletes: HashMap<EntryKey<'_>, &Arc<DeleteFile>> = commit
         .removed
         .iter()
         .chain(rewritten())
         .flat_map(|task| &task.deletes)
-        .map(|delete| (delete.file.path.as_str(), delete))
+        .map(|delete| (delete_key(delete), delete))
         .collect();
     if !deletes.is_empty() {
         let removed: HashSet<&str> = commit.removed.iter().map(|task| task.file.path.as_str()).collect();
         let rewritten: HashSet<&str> = rewritten().map(|task| task.file.path.as_str()).collect();
-        for task in table.files().await?.iter().filter(|task| !removed.contains(task.file.path.as_str())) {
+        live = table.files().await?;
+        for task in live.iter().filter(|task| !removed.contains(task.file.path.as_str())) {
             let is_rewritten = rewritten.contains(task.file.path.as_str());
             for delete in task
                 .deletes
                 .iter()
                 .filter(|delete| !is_rewritten || matches!(delete.kind, DeleteKind::Equality(_)))
             {
-                deletes.remove(delete.file.path.as_str());
+                deletes.remove(&delete_key(delete));
             }
         }
     }
@@ -175,7 +202,11 @@ impl SnapshotProducer<'_> {
             let entries = self.table.entries(&all).await?;
             is_touched = entries
                 .iter()
-                .map(|entries| entries.iter().any(|entry| self.removed.contains(entry.file.path.as_str())))
+                .map(|entries| {
+                    entries
+                        .iter()
+                        .any(|entry| self.removed.contains(&entry_key(&entry.file, entry.deletes.as_ref())))
+                })
                 .collect();
         }
         let merges = self.metadata.flag("commit.manifest-merge.enabled", true)
@@ -217,11 +248,9 @@ impl SnapshotProducer<'_> {
         let mut entries: Vec<Value> =
             manifests.iter().zip(records).flat_map(|(manifest, records)| manifest.live(records)).collect();
         for entry in &mut entries {
-            let is_removed = entry
-                .get("data_file")
-                .get("file_path")
-                .text()
-                .is_some_and(|path| self.removed.contains(path));
+            let is_removed = entry.get("data_file").get("file_path").text().is_some_and(|path| {
+                self.removed.contains(&(path, entry.get("data_file").get("content_offset").count()))
+            });
             entry.set("status", if is_removed { DELETED } else { EXISTING }.into());
             if is_removed {
                 entry.set("snapshot_id", self.snapshot.snapshot_id.into());
@@ -229,6 +258,10 @@ impl SnapshotProducer<'_> {
         }
         self.manifest(manifests[0].spec_id, manifests[0].has_deletes, entries)
     }
+}
+
+fn content_bytes(file: &DataFile, kind: &DeleteKind) -> u64 {
+    if let DeleteKind::Vector { size, .. } = kind { *size } else { file.size }
 }
 
 fn summary(
@@ -264,8 +297,12 @@ fn summary(
         (
             "files-size",
             "removed",
-            sum(&added, size) + sum(&positions, size),
-            sum(&[removed.clone(), deletes(true), deletes(false)].concat(), size),
+            sum(&added, size)
+                + transaction.row_deletes.iter().map(|own| content_bytes(&own.file, &own.kind)).sum::<u64>(),
+            dangling
+                .iter()
+                .map(|own| content_bytes(&own.file, &own.kind))
+                .fold(sum(&removed, size), u64::saturating_add),
         ),
         ("delete-files", "removed", positions.len() as u64, dangling.len() as u64),
         ("position-deletes", "removed", sum(&positions, rows), sum(&deletes(false), rows)),

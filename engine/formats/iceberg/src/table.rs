@@ -7,7 +7,7 @@ use crate::name_mapping::{self, NAME_MAPPING};
 use crate::schema::{self, Limits, int};
 use crate::{Iceberg, snapshot};
 use async_trait::async_trait;
-use firesteel_lake::definition::id_of;
+use firesteel_lake::definition::{id_of, with_ids};
 use firesteel_lake::error::{damaged, invalid, no_snapshot};
 use firesteel_lake::row_deletes::DeleteEncoding;
 use firesteel_lake::{
@@ -324,13 +324,15 @@ impl LakeTable for IcebergTable {
     fn check_change(&self, definition: &Definition, replaces_table: bool) -> Result<()> {
         match (self.metadata.format_version, definition.property(FORMAT_VERSION).unwrap_or("2")) {
             _ if matches!(self.operations, TableOperations::ReadOnly) => return Err(self.read_only()),
-            (1 | 2, "2") => {}
+            (1 | 2, "2") | (1..=3, "3") => {}
+            (3, _) if definition.property(FORMAT_VERSION).is_none() => {}
+            (3, "1" | "2") => return Err(invalid("the format version of a table cannot be lowered")),
             (1, "1") => {
                 return Err(self
                     .unwritable("the format version 1")
                     .instead("ALTER TABLE … SET TBLPROPERTIES ('format-version' = '2') first"));
             }
-            (own @ 3.., _) => return Err(self.unwritable(&format!("the format version {own}"))),
+            (own @ 4.., _) => return Err(self.unwritable(&format!("the format version {own}"))),
             (_, other) => {
                 return Err(Condition::unsupported(format!("writing Iceberg's format version {other}"))
                     .instead("'format-version' = '2'"));
@@ -370,7 +372,19 @@ impl LakeTable for IcebergTable {
 
     fn delete_encoding(&self, operation: &str) -> Option<DeleteEncoding> {
         let mode = self.definition.property(&format!("write.{}.mode", operation.to_lowercase()))?;
-        mode.eq_ignore_ascii_case("merge-on-read").then_some(DeleteEncoding::PositionDeletes)
+        let encoding = if self.metadata.has_row_lineage() {
+            DeleteEncoding::Puffin
+        } else {
+            DeleteEncoding::PositionDeletes
+        };
+        mode.eq_ignore_ascii_case("merge-on-read").then_some(encoding)
+    }
+
+    fn lineage_columns(&self) -> Option<[Field; 2]> {
+        let reserved = [("_row_id", 2_147_483_540), ("_last_updated_sequence_number", 2_147_483_539)];
+        self.metadata.has_row_lineage().then(|| {
+            reserved.map(|(name, id)| with_ids(Field::new(name, DataType::Long, true), id, Vec::new()))
+        })
     }
 
     fn layout(&self, definition: &Definition) -> Result<FileLayout> {

@@ -45,6 +45,9 @@ pub struct DataFile {
     /// Of the commit whose rows it has. Equality deletes apply to files with a lower one.
     #[serde(skip)]
     pub sequence_number: i64,
+    /// With row lineage, its rows count up from this id, and have its `sequence_number` as their version.
+    #[serde(skip)]
+    pub first_row_id: Option<i64>,
     #[serde(skip)]
     pub format: FileFormat,
     /// Its rows are merged by the [primary key](crate::primary_key) with those of this bucket of its partition.

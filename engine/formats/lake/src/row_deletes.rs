@@ -21,6 +21,8 @@ pub enum DeleteEncoding {
     DeletionVectors,
     /// Iceberg's, a file for each data file.
     PositionDeletes,
+    /// Of Iceberg 3: Delta's vector, in a file for each data file.
+    Puffin,
 }
 
 /// All deleted positions of a data file, with those of earlier commits.
@@ -59,4 +61,26 @@ pub fn position_deletes(data_file: &str, mut positions: impl Iterator<Item = u64
         writer
             .write(&RecordBatch::try_new(Arc::clone(&schema), vec![Arc::new(paths), Arc::new(positions)])?)?;
     }
+}
+
+/// A Puffin file whose only blob is this deletion vector.
+pub fn puffin(data_file: &str, cardinality: u64, vector: &[u8]) -> (Vec<u8>, DeleteKind) {
+    const MAGIC: &[u8] = b"PFA1";
+    const ROW_POSITION_ID: i32 = 2_147_483_645;
+    const NO_FLAGS: [u8; 4] = [0; 4];
+
+    let blob = serde_json::json!({
+        "type": "deletion-vector-v1",
+        "fields": [ROW_POSITION_ID],
+        "snapshot-id": -1,
+        "sequence-number": -1,
+        "offset": MAGIC.len(),
+        "length": vector.len(),
+        "properties": {"referenced-data-file": data_file, "cardinality": cardinality.to_string()},
+    });
+    let footer = serde_json::json!({"blobs": [blob]}).to_string();
+    let content =
+        [MAGIC, vector, MAGIC, footer.as_bytes(), &(footer.len() as u32).to_le_bytes(), &NO_FLAGS, MAGIC]
+            .concat();
+    (content, DeleteKind::Vector { offset: MAGIC.len() as u64, size: vector.len() as u64 })
 }

@@ -155,6 +155,12 @@ pub trait LakeTable: Any + Debug + Send + Sync {
         None
     }
 
+    /// Iceberg's row lineage, Delta's row tracking: the columns in which a rewritten row keeps its id, and the version
+    /// of its last change. Where they are NULL, those of its file count.
+    fn lineage_columns(&self) -> Option<[Field; 2]> {
+        None
+    }
+
     /// Fails if no rows can be written for this definition.
     fn layout(&self, definition: &Definition) -> Result<FileLayout>;
 

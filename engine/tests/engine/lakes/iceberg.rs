@@ -247,7 +247,6 @@ async fn a_table_with_an_unsupported_feature_opens_and_names_it() {
         json!({ "id": 2, "name": "n", "required": false, "type": "long", "initial-default": 1 });
     for (pointer, value, named, is_readable) in [
         ("/format-version", json!(1), "format version 1", true),
-        ("/format-version", json!(3), "format version 3", true),
         ("/format-version", json!(4), "format version 4", false),
         ("/schemas/0/fields/1/type", json!("uuid"), "uuid", true),
         ("/schemas/0/fields/1/type", json!("fixed[4]"), "fixed[4]", true),

@@ -76,6 +76,10 @@ impl TargetFiles for LakeFiles {
             .collect()
     }
 
+    fn has_row_lineage(&self) -> bool {
+        self.open.table.lineage_columns().is_some()
+    }
+
     fn merges_on_read(&self) -> bool {
         self.scanner.has_row_index
     }
@@ -225,7 +229,7 @@ impl LakeWrite {
     ) -> Result<Vec<FileStats>, Condition> {
         let format = self.open.format;
         let mut columns = self.open.table.columns(self.transaction.definition())?.declared;
-        columns.extend(kind.extra_column());
+        columns.extend(kind.extra_columns(self.open.table.as_ref()));
         let mut rows = with_checked_nulls(cx, rows, self.open.table.name(), &columns)?;
 
         for RowCheck { holds, error } in format.row_checks(self.transaction.definition())? {
@@ -280,7 +284,7 @@ impl LakeWrite {
             })
             .collect();
         match kind {
-            FileKind::Data => self.transaction.add(files),
+            FileKind::Data | FileKind::Rewritten => self.transaction.add(files),
             FileKind::Changes => self.transaction.change_files.extend(files),
         }
         Ok(stats)
@@ -412,7 +416,7 @@ impl RowLevelWrite for LakeWrite {
         plan: LogicalPlan,
         arrangement: Arrangement,
     ) -> Result<Vec<FileStats>, Condition> {
-        self.write_plan(cx, plan, arrangement, FileKind::Data, &Options::new())
+        self.write_plan(cx, plan, arrangement, FileKind::Rewritten, &Options::new())
     }
 
     fn file_counts(&self) -> (u64, u64) {

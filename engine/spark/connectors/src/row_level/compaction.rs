@@ -110,7 +110,7 @@ pub fn compact(cx: &StatementContext<'_>, table: Target, how: &Compaction) -> Re
     })?;
     let mut added = Vec::new();
     if !bins.is_empty() {
-        let bin = rewrite.columns.len();
+        let bin = scan.schema.len() - 1;
         let order = (bin + 1..=bin + how.order_by.len()).map(|at| (at, SortOptions::default())).collect();
         let arrangement = Arrangement { spread: Spread::By(vec![bin]), order, file: Some(bin) };
         added = commit_after(cx, transaction.as_mut(), |transaction| {

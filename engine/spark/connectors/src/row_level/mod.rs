@@ -50,6 +50,11 @@ pub trait TargetFiles {
         false
     }
 
+    /// Whether scans have `ROW_LINEAGE` behind the table's columns.
+    fn has_row_lineage(&self) -> bool {
+        false
+    }
+
     /// Equal for the files of one partition.
     fn partition(&self, file: usize) -> Result<Vec<ScalarValue>, Condition>;
 

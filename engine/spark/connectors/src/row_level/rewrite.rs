@@ -7,7 +7,7 @@ use arrow::array::AsArray;
 use arrow::datatypes::{DataType as Arrow, Int64Type};
 use firesteel_lake::definition::index_of;
 use firesteel_spark_files::{FILE_NUMBER, Scan};
-use firesteel_spark_lakes::lake::{CHANGE_TYPE, FileKind, ROW_INDEX};
+use firesteel_spark_lakes::lake::{CHANGE_TYPE, FileKind, ROW_INDEX, ROW_LINEAGE};
 use firesteel_spark_plans::{INTERNAL_COLUMN, Rows};
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::CachedRelation;
@@ -87,7 +87,13 @@ impl Branch {
         };
         let new = |(column, field): (usize, &Field)| {
             let value = |(at, (_, effect)): (i64, &(_, Effect))| match effect {
-                Effect::Update(values) | Effect::Insert(values) => Some((is(at), values[column].clone()?)),
+                // An updated row keeps its id, and gets the version of its new file.
+                Effect::Update(_) if field.name == ROW_LINEAGE[1] => {
+                    Some((is(at), trees::null(&field.data_type)))
+                }
+                Effect::Update(values) | Effect::Insert(values) => {
+                    Some((is(at), values.get(column)?.clone()?))
+                }
                 Effect::Delete => None,
             };
             let otherwise =
@@ -189,9 +195,9 @@ impl<'p> Rewrite<'p> {
             Relation { plan_id: target.plan_id, node }
         }
 
-        for field in
-            scan.schema.iter_mut().filter(|field| [FILE_NUMBER, ROW_INDEX].contains(&field.name.as_str()))
-        {
+        for field in scan.schema.iter_mut().filter(|field| {
+            [[FILE_NUMBER, ROW_INDEX], ROW_LINEAGE].as_flattened().contains(&field.name.as_str())
+        }) {
             field.metadata = Some(INTERNAL_COLUMN.to_owned());
         }
         let id = uuid::Uuid::new_v4().to_string();
@@ -351,24 +357,31 @@ impl<'p> Rewrite<'p> {
             )?;
         }
 
+        let mut columns = self.columns.clone();
+        if self.target_files.has_row_lineage() {
+            columns.extend(ROW_LINEAGE.map(|name| Field::new(name, DataType::Long, true)));
+        }
+
         // Readers of the feed take the files of a commit that only adds some for inserts.
         let has_feed = transaction.has_change_feed() && !touched.is_empty();
-        let outputs = branches.iter().flat_map(|branch| {
-            branch.outputs(&self.columns, |field| self.old(&field.name), has_feed, copies)
-        });
+        let outputs = branches
+            .iter()
+            .flat_map(|branch| branch.outputs(&columns, |field| self.old(&field.name), has_feed, copies));
         let Some(mut rows) = trees::union_all(outputs.collect()) else { return Ok(0) };
         let cx = self.cx;
         if has_feed {
             let (all, kind) = (self.computed_once(rows), || Expression::column(CHANGE_TYPE));
-            let changes = cx.resolve(&filter(all.clone(), call("isnotnull", [kind()])))?;
+            let of_feed =
+                self.columns.iter().map(|field| Expression::column(&field.name)).chain([kind()]).collect();
+            let changes = cx.resolve(&project(filter(all.clone(), call("isnotnull", [kind()])), of_feed))?;
             transaction.write(cx, changes, FileKind::Changes)?;
             let is_new = trees::is_not_true(call("in", [kind(), text("delete"), text("update_preimage")]));
             rows = project(
                 filter(all, is_new),
-                self.columns.iter().map(|field| Expression::column(&field.name)).collect(),
+                columns.iter().map(|field| Expression::column(&field.name)).collect(),
             );
         }
-        transaction.write(cx, cx.resolve(&rows)?, FileKind::Data)
+        transaction.write(cx, cx.resolve(&rows)?, FileKind::Rewritten)
     }
 }
 

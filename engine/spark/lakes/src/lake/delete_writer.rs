@@ -12,7 +12,7 @@ use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::logical_expr::LogicalPlan;
 use firesteel_delta::deletion_vector::{FILE_VERSION, file_name};
-use firesteel_lake::row_deletes::{DeleteEncoding, position_deletes};
+use firesteel_lake::row_deletes::{DeleteEncoding, position_deletes, puffin};
 use firesteel_lake::{DataFile, DeleteKind, FileIO, FileScanTask, Location, Transaction};
 use firesteel_operators::{Arrangement, Spread};
 use firesteel_sources::codec::to_json;
@@ -175,24 +175,32 @@ impl TaskOutput<'_> {
         let file = match self.plan.encoding {
             _ if deleted.len() == target.stored_rows => None,
             DeleteEncoding::DeletionVectors => Some(self.write_vector(deleted).await?),
-            DeleteEncoding::PositionDeletes => Some(self.write_positions(target, deleted).await?),
+            DeleteEncoding::PositionDeletes | DeleteEncoding::Puffin => {
+                Some(self.write_own_file(target, deleted).await?)
+            }
         };
         self.written.push(WrittenDeletes { number: number as usize, rows, file });
         Ok(())
     }
 
-    async fn write_positions(
+    async fn write_own_file(
         &self,
         target: &TargetFile,
         deleted: RoaringTreemap,
     ) -> Result<(DataFile, DeleteKind)> {
-        let content = position_deletes(&target.path, deleted.iter())?;
+        let rows = deleted.len();
+        let ((content, kind), ending) = match self.plan.encoding {
+            DeleteEncoding::Puffin => {
+                (puffin(&target.path, rows, &DeletionVector::encode(deleted)?), "puffin")
+            }
+            _ => ((position_deletes(&target.path, deleted.iter())?, DeleteKind::Positions), "parquet"),
+        };
         let path =
-            format!("{}/{}-{}-deletes.parquet", self.plan.directory, self.run_id, Uuid::new_v4().simple());
-        let file = DataFile { path, size: content.len() as u64, rows: deleted.len(), ..DataFile::default() };
+            format!("{}/{}-{}-deletes.{ending}", self.plan.directory, self.run_id, Uuid::new_v4().simple());
+        let file = DataFile { path, size: content.len() as u64, rows, ..DataFile::default() };
 
         self.io.create(&file.path, content).await.map_err(raised)?;
-        Ok((file, DeleteKind::Positions))
+        Ok((file, kind))
     }
 
     async fn write_vector(&mut self, deleted: RoaringTreemap) -> Result<(DataFile, DeleteKind)> {

@@ -1,6 +1,6 @@
 //! The files of a snapshot as ordinary scans of Parquet, without deleted rows, pruned by their metadata.
 
-use super::{OpenTable, functions};
+use super::{OpenTable, functions, lineage};
 use ::arrow::datatypes::{DataType as Arrow, Schema};
 use datafusion::common::{Column, JoinType, NullEquality, ScalarValue};
 use datafusion::datasource::listing::PartitionedFile;
@@ -193,7 +193,15 @@ impl LakeScanner {
         let scans = table.map(|table| Arc::clone(&table.scans)).unwrap_or_default();
         let constants = vec![Field::new(FILE_NUMBER, DataType::Integer, true)];
         let stored = Vec::from_iter(self.has_row_index.then(|| Field::new(ROW_INDEX, DataType::Long, true)));
-        strict.scan(listed.collect(), ExtraColumns { stored, constants }, &scans)
+        let extras = ExtraColumns { stored, constants };
+        let mut listed = Vec::from_iter(listed);
+        let Some(materialized) = self.table.lineage_columns() else {
+            return strict.scan(listed, extras, &scans);
+        };
+
+        let mut inputs = extras.clone();
+        lineage::add_inputs(&materialized, &mut listed, &mut inputs);
+        lineage::resolved(strict.scan(listed, inputs, &scans)?, &materialized, self.columns(), extras)
     }
 
     pub(super) fn read_set(self, scans: Vec<Vec<Expr>>, state: SessionState) -> ReadSet {

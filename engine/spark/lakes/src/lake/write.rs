@@ -12,7 +12,8 @@ use datafusion::logical_expr::{Expr, LogicalPlan, Projection};
 use firesteel_lake::definition::{id_of, without_positions};
 use firesteel_lake::statistics::FooterIds;
 use firesteel_lake::{
-    DataFile, Definition, FileEncoding, FileIO, FileSpec, Location, Overwrite, Transaction, Transform,
+    DataFile, Definition, FileEncoding, FileIO, FileSpec, LakeTable, Location, Overwrite, Transaction,
+    Transform,
 };
 use firesteel_operators::{Arrangement, Spread};
 use firesteel_sources::codec::from_json;
@@ -33,13 +34,19 @@ pub const CHANGE_TYPE: &str = "_change_type";
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FileKind {
     Data,
+    /// Data whose rows have their [lineage](LakeTable::lineage_columns) behind the table's columns, if it keeps one.
+    Rewritten,
     /// Of the change feed: the rows have [`CHANGE_TYPE`] behind the table's columns.
     Changes,
 }
 
 impl FileKind {
-    pub fn extra_column(self) -> Option<Field> {
-        (self == Self::Changes).then(|| Field::new(CHANGE_TYPE, DataType::String, true))
+    pub fn extra_columns(self, table: &dyn LakeTable) -> Vec<Field> {
+        match self {
+            Self::Data => Vec::new(),
+            Self::Rewritten => table.lineage_columns().map(Vec::from).unwrap_or_default(),
+            Self::Changes => vec![Field::new(CHANGE_TYPE, DataType::String, true)],
+        }
     }
 }
 
@@ -149,7 +156,7 @@ pub(super) fn plan(
     let physical = table.columns(definition)?.physical;
 
     let mut columns = without_positions(&physical);
-    columns.extend(kind.extra_column());
+    columns.extend(kind.extra_columns(table.as_ref()));
     let mut stored = Vec::from_iter(0..columns.len());
     let mut partitioning =
         Vec::from_iter(definition.partitioning.iter().cloned().zip(partition_columns.clone()));
@@ -165,7 +172,7 @@ pub(super) fn plan(
 
             let ids =
                 physical.iter().filter_map(|column| Some((column.name.clone(), id_of(column)?))).collect();
-            let leaves_max = if kind == FileKind::Data { indexed_columns } else { 0 };
+            let leaves_max = if kind == FileKind::Changes { 0 } else { indexed_columns };
             let encoder = FileEncoder::Plain(OldValues::of(Kind::Parquet, files));
             let codec = Codec::of(Kind::Parquet, options, files)?;
             (encoder, codec, Layout::of(options, files)?, FooterIds::Named { ids, leaves_max })

@@ -36,7 +36,7 @@ async fn an_unknown_reader_feature_is_refused_from_its_version_on() {
 async fn an_unknown_writer_feature_is_refused_only_for_writes() {
     for (protocol, named) in [
         (legacy_protocol(1, 8), "writer version 8"),
-        (with_features(&[], &["rowTracking"]), "rowTracking"),
+        (with_features(&[], &["icebergCompatV2"]), "icebergCompatV2"),
         (with_features(&[], &["icebergCompatV2"]), "icebergCompatV2"),
     ] {
         let table = table_with(&[protocol, metadata()]).await;
