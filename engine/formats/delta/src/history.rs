@@ -36,10 +36,18 @@ impl DeltaLog {
     /// The time of each commit that the log still has. As in Spark it is that of the file, unless the table has in-commit timestamps,
     /// and each is later than the one before.
     pub async fn timestamps(&self, latest: &Snapshot) -> Result<BTreeMap<u64, i64>> {
+        self.timestamps_of(latest, 0..=latest.version).await
+    }
+
+    pub async fn timestamps_of(
+        &self,
+        latest: &Snapshot,
+        versions: RangeInclusive<u64>,
+    ) -> Result<BTreeMap<u64, i64>> {
         let mut times = BTreeMap::new();
         let has_own_times = properties::is_on(&latest.metadata, properties::IN_COMMIT_TIMESTAMPS);
         let mut last = i64::MIN;
-        for (version, file) in self.list(0).await?.commits.range(..=latest.version) {
+        for (version, file) in self.list(*versions.start()).await?.commits.range(versions) {
             let own = if has_own_times { in_commit_timestamp(&self.commit(*version).await?) } else { None };
             // In an object store the fraction of the second stands for the ETag.
             let modified = match self.is_local() {

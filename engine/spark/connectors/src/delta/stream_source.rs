@@ -10,7 +10,7 @@ use crate::row_level::generated::keep_high_water_marks;
 use firesteel_delta::schema::DeltaSchema;
 use firesteel_delta::{Action, Delta, DeltaTable, FORMAT, Metadata};
 use firesteel_lake::{ChangeKind, FileScanTask, LakeTable};
-use firesteel_spark_lakes::delta::starting_version;
+use firesteel_spark_lakes::delta::{ChangeBatch, read_change_batch, starting_version};
 use firesteel_spark_lakes::lake::OpenTable;
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::StatementContext;
@@ -33,6 +33,7 @@ struct DeltaFormat {
     path: String,
     options: Options,
     budget: Budget,
+    reads_change_feed: bool,
     /// What happens to a commit that removes rows.
     skips_changes: bool,
     ignores_changes: bool,
@@ -46,10 +47,7 @@ pub fn define(
 ) -> Result<SourceDefinition, Condition> {
     let mut budget = Budget::of(&mut options)?;
     budget.files_max = budget.files_max.or(budget.bytes_max.is_none().then_some(FILES_MAX));
-    if options.flag("readChangeFeed", false)? || options.flag("readChangeData", false)? {
-        return Err(Condition::unsupported("a stream of the change data feed")
-            .instead("spark.read with readChangeFeed"));
-    }
+    let reads_change_feed = options.flag("readChangeFeed", false)? | options.flag("readChangeData", false)?;
     let refused = [
         "versionAsOf",
         "timestampAsOf",
@@ -67,12 +65,21 @@ pub fn define(
     let format = DeltaFormat {
         path,
         budget,
+        reads_change_feed,
         skips_changes: options.flag("skipChangeCommits", false)?,
         ignores_changes: options.flag("ignoreChanges", false)?,
         ignores_deletes: options.flag("ignoreDeletes", false)?,
         options: options.0,
     };
     cx.check_files(Direction::Read, Some(FORMAT), &format.options)?;
+    if reads_change_feed {
+        let table = open_delta(cx, &format.path)?;
+        let scan = cx.with_files(async |files| {
+            read_change_batch(&table, &files, &format.options, ChangeBatch::default()).await
+        })?;
+        return Ok(SourceDefinition::like_scan(scan, format));
+    }
+
     let table = open_by_path(cx, &Delta, &format.path)?;
     Ok(SourceDefinition::like_scan(
         cx.with_files(async |files| table.read_files(&files, &format.options, &[]))?,
@@ -200,6 +207,7 @@ impl DeltaSource {
         let (kind, added) = self.table.change_in(actions)?;
         let (name, verb, option) = match kind {
             ChangeKind::Append | ChangeKind::Compaction => return Ok(added),
+            _ if format.reads_change_feed => return Ok(added),
             _ if format.skips_changes => return Ok(Vec::new()),
             _ if format.ignores_changes => return Ok(added),
             ChangeKind::Delete if format.ignores_deletes => return Ok(added),
@@ -234,7 +242,8 @@ impl Source for DeltaSource {
         while end.version <= latest && budget.has_room(0) {
             let files = self.files_at(cx, end)?;
             end.files += files.iter().skip(end.files).take_while(|task| budget.take(task.file.size)).count();
-            if end.files < files.len() {
+            // The changes of a commit stay together.
+            if end.files < files.len() && (end.is_snapshot || !self.format.reads_change_feed) {
                 break;
             }
             end = Position::commit(end.version + 1);
@@ -257,16 +266,34 @@ impl Source for DeltaSource {
         end: &Offset,
     ) -> Result<(Rows, Option<u64>), Condition> {
         let mut added = Vec::new();
+        let mut changes = ChangeBatch::default();
         if let Some(end) = self.position(end)? {
             let first = if end.is_snapshot { end.version } else { end.version.saturating_sub(1) };
             let mut at = self.position(start)?.unwrap_or(self.origin(first));
             while (at.version, at.files) < (end.version, end.files) {
                 let until = if at.version == end.version { end.files } else { usize::MAX };
                 added.extend(self.files_at(cx, at)?.iter().take(until).skip(at.files).cloned());
+                changes.versions =
+                    Some(changes.versions.map_or(at.version, |earlier| *earlier.start())..=at.version);
+                if self.format.reads_change_feed && at.is_snapshot {
+                    changes.initial = Some(std::mem::take(&mut added));
+                } else if self.format.reads_change_feed && (at.files > 0 || at.version == end.version) {
+                    return Err(Condition::unsupported(
+                        "a change feed's checkpoint that stands inside a commit",
+                    )
+                    .instead("a new one, with startingVersion"));
+                }
                 at = Position::commit(at.version + 1);
             }
             self.files = self.files.split_off(&end.version);
         }
+        if self.format.reads_change_feed {
+            let scan = cx.with_files(async |files| {
+                read_change_batch(&self.table, &files, &self.format.options, changes).await
+            })?;
+            return Ok((Rows::of(scan.with_files, &scan.schema)?, None));
+        }
+
         let mut paths = std::collections::HashSet::new();
         if !added.iter().all(|task| paths.insert(&task.file.path)) {
             let what = "a batch with two versions of one file, as ignoreChanges gives with deletion vectors,";

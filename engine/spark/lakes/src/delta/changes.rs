@@ -5,7 +5,7 @@ use super::{instant_ms, version};
 use crate::lake::{ExtraColumns, LakeScanner, ScanFile};
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::LogicalPlanBuilder;
-use firesteel_delta::{Action, AddFile, Commit, DeltaTable, Snapshot, properties};
+use firesteel_delta::{Action, AddFile, Commit, DeltaLog, DeltaTable, Snapshot, properties};
 use firesteel_lake::{FileScanTask, LakeTable};
 use firesteel_sources::files::deletion_vector::RowMask;
 use firesteel_spark_files::scan::{Scan, failed};
@@ -24,8 +24,46 @@ pub async fn read(table: &DeltaTable, files: &Files<'_>, options: &Options) -> R
     let log = &table.log;
     let times = log.timestamps(&table.snapshot).await?;
     let versions = versions(files, options, &times, table.snapshot.version)?;
+    let (commits, last) = commits_with_feed(log, &times, versions).await?;
+    scan(&DeltaTable::new(table.io(), log, Arc::new(last)), files, options, &commits, Vec::new())
+}
+
+/// What one batch of a stream reads.
+#[derive(Default)]
+pub struct ChangeBatch {
+    pub versions: Option<RangeInclusive<u64>>,
+    /// Files that the first version has. They are inserts, in the place of its own changes.
+    pub initial: Option<Vec<FileScanTask>>,
+}
+
+/// With the columns of `table`.
+pub async fn read_change_batch(
+    table: &Arc<DeltaTable>,
+    files: &Files<'_>,
+    options: &Options,
+    batch: ChangeBatch,
+) -> Result<Scan, Condition> {
+    let mut commits = Vec::new();
+    let mut inserts = Vec::new();
+    if let Some(versions) = batch.versions {
+        let times = table.log.timestamps_of(&table.snapshot, versions.clone()).await?;
+        commits = commits_with_feed(&table.log, &times, versions).await?.0;
+        if let Some(tasks) = batch.initial {
+            let constants = [vec!["insert".into()], version_and_time(&commits.remove(0))].concat();
+            inserts.extend(tasks.into_iter().map(|task| (task, constants.clone())));
+        }
+    }
+    scan(table, files, options, &commits, inserts)
+}
+
+/// Also gives the metadata of the last.
+async fn commits_with_feed(
+    log: &DeltaLog,
+    times: &BTreeMap<u64, i64>,
+    versions: RangeInclusive<u64>,
+) -> Result<(Vec<Commit>, Snapshot), Condition> {
     let mut snapshot = Snapshot::clone(&*log.at_version(*versions.start()).await?);
-    let commits = log.commits(&times, versions.clone(), |_| true).await?;
+    let commits = log.commits(times, versions.clone(), |_| true).await?;
     for commit in &commits {
         if let Some(metadata) = commit.actions.iter().find_map(|action| action.meta_data.clone()) {
             snapshot.metadata = metadata;
@@ -41,12 +79,21 @@ pub async fn read(table: &DeltaTable, files: &Files<'_>, options: &Options) -> R
         }
     }
 
-    let last = DeltaTable::new(table.io(), log, Arc::new(snapshot));
-    let scanner = LakeScanner::new(files, &(Arc::clone(&last) as _), last.definition(), options)?;
-    let (mut recorded, mut derived) = (Vec::new(), Vec::new());
-    for commit in &commits {
-        match recorded_changes(&last, commit)? {
-            none if none.is_empty() => derived.extend(derived_changes(&last, commit)?),
+    Ok((commits, snapshot))
+}
+
+fn scan(
+    last: &Arc<DeltaTable>,
+    files: &Files<'_>,
+    options: &Options,
+    commits: &[Commit],
+    mut derived: Vec<ScanFile>,
+) -> Result<Scan, Condition> {
+    let scanner = LakeScanner::new(files, &(Arc::clone(last) as _), last.definition(), options)?;
+    let mut recorded = Vec::new();
+    for commit in commits {
+        match recorded_changes(last, commit)? {
+            none if none.is_empty() => derived.extend(derived_changes(last, commit)?),
             files => recorded.extend(files),
         }
     }

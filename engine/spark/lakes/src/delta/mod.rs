@@ -3,6 +3,8 @@
 mod changes;
 pub mod schema;
 
+pub use changes::{ChangeBatch, read_change_batch};
+
 use crate::lake::{self, RowCheck, SparkFormat};
 use async_trait::async_trait;
 use firesteel_delta::schema::DeltaSchema;

@@ -1,0 +1,27 @@
+"""The change data feed as a stream."""
+
+import sys
+
+from pyspark.sql import SparkSession
+
+spark = SparkSession.builder.getOrCreate()
+
+
+def drain(name, **options):
+    def show(batch, _):
+        print(name, sorted(map(tuple, batch.drop("_commit_timestamp").collect())))
+
+    writer = spark.readStream.options(readChangeFeed=True, **options).table("t").writeStream.foreachBatch(show)
+    writer.trigger(availableNow=True).start(checkpointLocation=f"{sys.argv[1]}/{name}").awaitTermination()
+
+
+properties = "delta.enableChangeDataFeed = true, delta.enableDeletionVectors = true"
+spark.sql(f"CREATE TABLE t (id INT, p INT) USING delta PARTITIONED BY (p) TBLPROPERTIES ({properties})")
+spark.sql("INSERT INTO t SELECT id, id % 2 FROM range(0, 6, 1, 1)")
+spark.sql("DELETE FROM t WHERE id = 0")
+drain("snapshot")
+
+spark.sql("UPDATE t SET id = 7 WHERE id = 1")
+spark.sql("DELETE FROM t WHERE p = 0")
+drain("snapshot")
+drain("history", startingVersion=2)
