@@ -52,3 +52,11 @@ try:
     spark.read.text([f"{home}/parted/top.csv", f"{home}/parted/_temporary/1"]).count()
 except Exception as error:  # noqa: BLE001
     print("CONFLICTING_DIRECTORY_STRUCTURES" in str(error))
+
+for name in ("p=1/a.csv", "_temporary/1/p=2/a.csv"):
+    (home / "own" / name).parent.mkdir(parents=True)
+    (home / "own" / name).write_text(name)
+try:
+    print(spark.read.text([f"{home}/own", f"{home}/own/_temporary/1"]).count())
+except Exception as error:  # noqa: BLE001
+    print("CONFLICTING_DIRECTORY_STRUCTURES" in str(error))
