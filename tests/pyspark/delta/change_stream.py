@@ -2,6 +2,7 @@
 
 import sys
 
+from pyspark.errors import StreamingQueryException
 from pyspark.sql import SparkSession
 
 spark = SparkSession.builder.getOrCreate()
@@ -25,3 +26,16 @@ spark.sql("UPDATE t SET id = 7 WHERE id = 1")
 spark.sql("DELETE FROM t WHERE p = 0")
 drain("snapshot")
 drain("history", startingVersion=2)
+
+spark.sql("ALTER TABLE t SET TBLPROPERTIES (delta.enableDeletionVectors = false)")
+spark.sql("""MERGE INTO t USING (SELECT 3 id, 1 p) s ON t.id = s.id
+             WHEN MATCHED AND t.p <> s.p THEN UPDATE SET * WHEN NOT MATCHED THEN INSERT *""")
+spark.sql("INSERT INTO t VALUES (8, 0)")
+drain("history", startingVersion=2)
+
+location = spark.sql("DESCRIBE DETAIL t").first().location
+spark.sql("SELECT 1 id, 1 q").write.save(location, "delta", "overwrite", overwriteSchema=True)
+try:
+    drain("replaced", startingVersion=0)
+except StreamingQueryException as error:
+    print("DELTA_SCHEMA_CHANGED" in str(error))

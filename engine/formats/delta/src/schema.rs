@@ -6,6 +6,7 @@ use firesteel_lake::evolution::without_table_metadata;
 use firesteel_lake::{Definition, PartitionField, Transform};
 use firesteel_types::{Condition, DataType, Field};
 use serde_json::{Map, Value};
+use std::collections::BTreeSet;
 
 pub const ID: &str = "delta.columnMapping.id";
 pub const PHYSICAL_NAME: &str = "delta.columnMapping.physicalName";
@@ -68,6 +69,20 @@ impl DeltaSchema {
     pub(crate) fn partition_keys(&self) -> Vec<String> {
         let physical = self.physical();
         self.partition_by.iter().map(|index| physical[*index].name.clone()).collect()
+    }
+
+    /// Whether columns were only added or only dropped since. Otherwise values of older files would read as NULL.
+    pub fn reads_files_of(&self, older: &Self) -> bool {
+        let [own_names, older_names] = [self, older].map(|schema| {
+            let mut names = BTreeSet::new();
+            map_fields(&schema.physical(), &mut |field| {
+                names.insert(field.name.to_lowercase());
+                field
+            });
+            names
+        });
+        self.partition_keys() == older.partition_keys()
+            && (own_names.is_subset(&older_names) || own_names.is_superset(&older_names))
     }
 
     /// The conditions that older writers keep in the metadata of columns.

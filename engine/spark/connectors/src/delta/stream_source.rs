@@ -106,6 +106,7 @@ impl SourceFormat for DeltaFormat {
             table,
             first_commit,
             pinned: None,
+            checked_version: None,
             files: BTreeMap::new(),
         }))
     }
@@ -132,6 +133,8 @@ struct DeltaSource {
     table: Arc<DeltaTable>,
     first_commit: Option<u64>,
     pinned: Option<u64>,
+    /// The last one whose columns are known to be readable.
+    checked_version: Option<u64>,
     files: BTreeMap<u64, Arc<[FileScanTask]>>,
 }
 
@@ -182,11 +185,47 @@ impl DeltaSource {
             return Ok(Arc::clone(known));
         }
         let files = if at.is_snapshot {
+            self.check_older_columns(cx, at.version)?;
             cx.wait(self.table.files_at(at.version.cast_signed()))??
         } else {
-            self.added(at.version, &cx.wait(self.table.log.commit(at.version))??)?.into()
+            let actions = cx.wait(self.table.log.commit(at.version))??;
+            let added = self.added(at.version, &actions)?;
+
+            let reads_removed =
+                self.format.reads_change_feed && actions.iter().any(|action| action.remove.is_some());
+            let has_metadata = actions.iter().any(|action| action.meta_data.is_some());
+            if reads_removed && has_metadata {
+                self.check_older_columns(cx, at.version.saturating_sub(1))?;
+            }
+            if !has_metadata {
+                self.checked_version =
+                    self.checked_version.map(|last| last + 1).filter(|next| *next == at.version);
+            }
+            if reads_removed || !added.is_empty() {
+                self.check_older_columns(cx, at.version)?;
+            }
+            added.into()
         };
         Ok(Arc::clone(self.files.entry(at.version).or_insert(files)))
+    }
+
+    fn check_older_columns(&mut self, cx: &StatementContext<'_>, version: u64) -> Result<(), Condition> {
+        let known = &self.table.snapshot;
+        if version >= known.version || self.checked_version == Some(version) {
+            return Ok(());
+        }
+
+        let older = cx.wait(self.table.log.at_version(version))??;
+        if !DeltaSchema::of(&known.metadata)?.reads_files_of(&DeltaSchema::of(&older.metadata)?) {
+            let message = format!(
+                "version {version} of {} has other columns or partitions than the table has now; \
+                 start anew with another checkpointLocation, and a later startingVersion or none",
+                self.format.path
+            );
+            return Err(invalid_stream("DELTA_SCHEMA_CHANGED_WITH_STARTING_OPTIONS", message));
+        }
+        self.checked_version = Some(version);
+        Ok(())
     }
 
     /// The files with a commit's new rows.

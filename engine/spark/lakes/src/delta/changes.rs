@@ -91,7 +91,7 @@ fn scan(
 ) -> Result<Scan, Condition> {
     let scanner = LakeScanner::new(files, &(Arc::clone(last) as _), last.definition(), options)?;
     let mut recorded = Vec::new();
-    for commit in commits {
+    for commit in commits.iter().filter(|commit| !is_empty_merge(commit)) {
         match recorded_changes(last, commit)? {
             none if none.is_empty() => derived.extend(derived_changes(last, commit)?),
             files => recorded.extend(files),
@@ -154,6 +154,14 @@ fn version_and_time(commit: &Commit) -> Vec<ScalarValue> {
     let time =
         ScalarValue::TimestampMicrosecond(Some(commit.timestamp_ms.saturating_mul(1000)), Some("UTC".into()));
     vec![commit.version.cast_signed().into(), time]
+}
+
+/// It may have rewritten files, and has no change files to say that their rows are the same.
+fn is_empty_merge(commit: &Commit) -> bool {
+    let field = |name: &str| commit.info()?.get(name);
+    let counts = ["numTargetRowsInserted", "numTargetRowsUpdated", "numTargetRowsDeleted"];
+    field("operation").is_some_and(|operation| operation == "MERGE")
+        && field("operationMetrics").is_some_and(|metrics| counts.iter().all(|count| metrics[count] == "0"))
 }
 
 /// A commit that has change files has all its changes in them.
