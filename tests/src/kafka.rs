@@ -62,7 +62,7 @@ impl Broker {
         format!("127.0.0.1:{}", self.plain.number())
     }
 
-    /// Takes SCRAM-SHA-512 and PLAIN, over TLS.
+    /// Takes SCRAM-SHA-512, PLAIN and unsigned tokens, over TLS. A client certificate has to be of its authority.
     pub fn secured_servers(&self) -> String {
         format!("127.0.0.1:{}", self.secured.number())
     }
@@ -162,7 +162,11 @@ impl Broker {
              transaction.state.log.min.isr=1
              ssl.keystore.type=PEM
              ssl.keystore.location=server.pem
-             sasl.enabled.mechanisms=SCRAM-SHA-512,PLAIN
+             sasl.enabled.mechanisms=SCRAM-SHA-512,PLAIN,OAUTHBEARER
+             listener.name.sasl_ssl.ssl.client.auth=requested
+             ssl.truststore.type=PEM
+             ssl.truststore.location=ca.pem
+             listener.name.sasl_ssl.oauthbearer.sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required;
              listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
              listener.name.sasl_ssl.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_{USER}=\"{password}\";
             "

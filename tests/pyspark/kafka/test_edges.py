@@ -1,13 +1,18 @@
 """What Spark's recorded answers do not cover. Each case has a topic of its name."""
 
+import base64
 import contextlib
 import io
+import json
 import os
 import socket
+import subprocess
+import time
 from pathlib import Path
 
 import pytest
 from broker import SERVERS, create, producer, send
+from mock_server import serving
 from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
 
@@ -137,13 +142,82 @@ def test_logins_and_tls(topic, tmp_path):
     for words, options in [
         ("refuses the login", secured(password="wrong")),
         ("kafka.ssl.truststore.location", secured(truststore=None)),
-        ("keytool", secured(truststore=f"{tmp_path}/store.jks")),
+        ("is damaged", secured(truststore=f"{tmp_path}/store.jks")),
         ("GSSAPI", secured(mechanism="GSSAPI")),
     ]:
         with refused(words):
             read(topic, **options).count()
     with refused("refuses the login"):
         spark.sql("SELECT 'c' AS value").write.save(format="kafka", topic=topic, **secured(password="wrong"))
+
+
+def with_token(login='unsecuredLoginStringClaim_sub="ana"', **options):
+    options = {
+        "bootstrap.servers": os.environ["KAFKA_SECURED_SERVERS"],
+        "security.protocol": "SASL_SSL",
+        "ssl.truststore.location": os.environ["KAFKA_CA_FILE"],
+        "sasl.mechanism": "OAUTHBEARER",
+        "sasl.jaas.config": f"some.LoginModule required {login};",
+    } | options
+    return {f"kafka.{name}": value for name, value in options.items()}
+
+
+def test_tokens(topic):
+    parts = [{"alg": "none"}, {"sub": "ana", "exp": int(time.time()) + 3600}]
+    token = "".join(base64.urlsafe_b64encode(json.dumps(part).encode()).decode().rstrip("=") + "." for part in parts)
+    spark.sql("SELECT 'a' AS value").write.save(format="kafka", topic=topic, **with_token())
+
+    with serving("ana:right", {"/token": {"access_token": token}}) as url:
+        options = {
+            "sasl.oauthbearer.token.endpoint.url": f"{url}/token",
+            "sasl.login.callback.handler.class": "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler",
+        }
+        same(read(topic, **with_token('clientId="ana" clientSecret="right"', **options)).count(), 1)
+        with refused("401"):
+            read(topic, **with_token('clientId="ana" clientSecret="wrong"', **options)).count()
+
+
+def test_key_stores(topic, tmp_path):
+    def count(kind, password):
+        options = {f"ssl.{store}.location": f"{tmp_path}/{store}.{kind}" for store in ("truststore", "keystore")}
+        options |= {f"ssl.{store}.password": password for store in ("truststore", "keystore")}
+        return read(topic, **with_token(**options)).count()
+
+    def run(command):
+        subprocess.run(command.split(), cwd=tmp_path, check=True, capture_output=True)
+
+    send(topic, "a")
+    authority = Path(os.environ["KAFKA_CA_FILE"])
+    run(f"openssl pkcs12 -export -in {authority.with_name('server.pem')} -out own.p12 -passout pass:secret")
+    for kind in ("jks", "pkcs12"):
+        keytool = "keytool -J-Dkeystore.pkcs12.legacy -noprompt"
+        new = f"-storetype {kind} -storepass secret -keystore"
+        run(f"{keytool} -importcert -file {authority} {new} truststore.{kind}")
+        run(f"{keytool} -importkeystore -srckeystore own.p12 -srcstorepass secret {new} keystore.{kind}")
+        same(count(kind, "secret"), 1)
+        with refused("password is wrong"):
+            count(kind, "other")
+
+
+def test_progress_and_two_branches(topic, tmp_path):
+    def run():
+        writer = both.writeStream.format("noop").trigger(availableNow=True)
+        query = writer.start(checkpointLocation=str(tmp_path))
+        query.awaitTermination()
+        return json.loads(query.recentProgress[0].json)["sources"][0]
+
+    send(topic, *"abcd")
+    source = read(topic, spark.readStream, maxOffsetsPerTrigger=2)
+    both = source.where("offset < 1").union(source.where("offset >= 1"))
+    progress = run()
+    same((progress["latestOffset"], progress["metrics"]["maxOffsetsBehindLatest"]), ({topic: {"0": 4}}, "2"))
+
+    # Spark logs the source for each branch, and release 0.3 once.
+    *head, one, other = Path(tmp_path, "offsets/1").read_text().splitlines()
+    same((len(head), one), (2, other))
+    Path(tmp_path, "offsets/1").write_text("\n".join([*head, one]))
+    send(topic, "e")
+    same(run()["startOffset"], {topic: {"0": 4}})
 
 
 def test_mistakes(topic, tmp_path):

@@ -2,8 +2,10 @@
 
 use crate::config::ClientConfig;
 use crate::error::{Result, invalid, other, permanent, unreachable};
+use crate::oauth::TokenSource;
 use firesteel_types::Condition;
 use rdkafka::ClientContext;
+use rdkafka::client::OAuthToken;
 use rdkafka::config::{FromClientConfigAndContext, RDKafkaLogLevel};
 use rdkafka::consumer::{BaseConsumer, Consumer as _, ConsumerContext};
 use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode as Code};
@@ -37,7 +39,11 @@ impl<C: FromClientConfigAndContext<Errors> + Send + 'static> Pool<C> {
         let mut native: rdkafka::ClientConfig = config.properties.clone().into_iter().collect();
         // Otherwise it writes to standard error what its errors say too.
         native.set_log_level(RDKafkaLogLevel::Emerg).set("log_level", "0");
-        let errors = Errors { servers: config.servers().to_owned(), seen: Mutex::default() };
+        let errors = Errors {
+            servers: config.servers().to_owned(),
+            tokens: config.tokens.clone(),
+            seen: Mutex::default(),
+        };
         native.create_with_context(errors).map_err(|error| match error {
             // Its text would have the value, which may be a secret.
             KafkaError::ClientConfig(_, why, name, _) => {
@@ -61,6 +67,7 @@ impl<C: FromClientConfigAndContext<Errors> + Send + 'static> Pool<C> {
 /// What has gone wrong in a client. A refused login fails a call as a mere timeout: only here is the cause told.
 pub struct Errors {
     servers: String,
+    tokens: Option<TokenSource>,
     seen: Mutex<Seen>,
 }
 
@@ -82,6 +89,12 @@ impl Errors {
 }
 
 impl ClientContext for Errors {
+    const ENABLE_REFRESH_OAUTH_TOKEN: bool = true;
+
+    fn generate_oauth_token(&self, _: Option<&str>) -> Result<OAuthToken, Box<dyn std::error::Error>> {
+        Ok(self.tokens.as_ref().ok_or("no token is configured")?.token()?)
+    }
+
     fn error(&self, error: KafkaError, reason: &str) {
         let (code, mut seen) = (error.rdkafka_error_code().unwrap_or(Code::Unknown), lock(&self.seen));
         match code {
@@ -121,6 +134,11 @@ fn repeat<T>(
     events: impl Fn(),
     question: impl Fn(Duration) -> KafkaResult<T>,
 ) -> Result<T> {
+    // A client asks for its token by an event.
+    if config.tokens.is_some() {
+        events();
+    }
+
     let (began, mut patience) = (Instant::now(), Duration::from_secs(1));
     loop {
         let answer = question(patience);

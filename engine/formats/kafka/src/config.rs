@@ -3,6 +3,8 @@
 //! They are translated by a list, because librdkafka has properties that load libraries and run commands.
 
 use crate::error::{Result, invalid};
+use crate::key_store::{self, StorePasswords};
+use crate::oauth::{self, TokenSource};
 use firesteel_common::key_table::KeyTable;
 use firesteel_types::{Condition, Options};
 use regex::{Captures, Regex};
@@ -93,6 +95,8 @@ pub struct ClientConfig {
     pub(crate) properties: BTreeMap<String, String>,
     /// How long a question about topics or offsets is repeated.
     pub(crate) api_timeout: Duration,
+    #[serde(default)]
+    pub(crate) tokens: Option<TokenSource>,
 }
 
 /// It has secrets.
@@ -116,6 +120,7 @@ impl ClientConfig {
         if given.get("bootstrap.servers").is_none_or(|servers| servers.trim().is_empty()) {
             return Err(invalid("Kafka needs the option kafka.bootstrap.servers, such as broker:9092"));
         }
+        oauth::accept_handler(&mut given);
         let refusal = given.iter().find_map(|(name, value)| {
             KEYS.find("kafka", name)?.refusal(&format!("the option kafka.{name}"), value)
         });
@@ -137,11 +142,19 @@ impl ClientConfig {
         }
         let protocol =
             properties.get("security.protocol").map(|name| name.to_ascii_uppercase()).unwrap_or_default();
+        let mut tokens = None;
         if protocol.starts_with("SASL_") {
-            properties.extend(login(&mut given)?);
+            let mechanism =
+                given.remove("sasl.mechanism").map_or("GSSAPI".to_owned(), |name| name.to_ascii_uppercase());
+            match mechanism.as_str() {
+                "OAUTHBEARER" => tokens = Some(TokenSource::take(&mut given)?),
+                other => properties.extend(login(other, &mut given)?),
+            }
+            properties.insert("sasl.mechanism".to_owned(), mechanism);
         }
         if protocol.ends_with("SSL") {
-            properties.extend(tls(&mut given, read_file)?);
+            let key_password = properties.get("ssl.key.password").cloned();
+            properties.extend(tls(&mut given, key_password.as_deref(), read_file)?);
             if !properties.contains_key("ssl.ca.pem") {
                 // The OpenSSL that is built in does not know where this machine has its authorities.
                 properties.insert("ssl.ca.location".to_owned(), "probe".to_owned());
@@ -163,7 +176,7 @@ impl ClientConfig {
                 format!("the option kafka.{name} is ignored: Firesteel's client of Kafka has no such setting")
             }
         }));
-        Ok(Self { properties, api_timeout })
+        Ok(Self { properties, api_timeout, tokens })
     }
 
     pub fn servers(&self) -> &str {
@@ -184,12 +197,10 @@ fn allows_idempotence(given: &Options) -> bool {
         && number("max.in.flight.requests.per.connection").is_none_or(|count| count <= 5)
 }
 
-fn login(given: &mut Options) -> Result<[(String, String); 3]> {
-    let mechanism =
-        given.remove("sasl.mechanism").map_or("GSSAPI".to_owned(), |name| name.to_ascii_uppercase());
-    if !["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"].contains(&mechanism.as_str()) {
+fn login(mechanism: &str, given: &mut Options) -> Result<[(String, String); 2]> {
+    if !["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"].contains(&mechanism) {
         return Err(Condition::unsupported(format!("the SASL mechanism {mechanism}"))
-            .instead("kafka.sasl.mechanism PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512, or a client certificate"));
+            .instead("kafka.sasl.mechanism PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER"));
     }
     let jaas = given.remove("sasl.jaas.config").unwrap_or_default();
     let Some((user, password)) = jaas_option(&jaas, "username").zip(jaas_option(&jaas, "password")) else {
@@ -197,12 +208,11 @@ fn login(given: &mut Options) -> Result<[(String, String); 3]> {
             "kafka.sasl.jaas.config has to name a login module with its username and its password, each in double quotes",
         ));
     };
-    Ok([("sasl.mechanism", mechanism), ("sasl.username", user), ("sasl.password", password)]
-        .map(|(name, value)| (name.to_owned(), value)))
+    Ok([("sasl.username", user), ("sasl.password", password)].map(|(name, value)| (name.to_owned(), value)))
 }
 
 /// Of `LoginModule required name="value" other='value' third=word;`
-fn jaas_option(jaas: &str, wanted: &str) -> Option<String> {
+pub(crate) fn jaas_option(jaas: &str, wanted: &str) -> Option<String> {
     static PATTERNS: LazyLock<[Regex; 2]> = LazyLock::new(|| {
         [
             r#"//.*|/\*(?s:.*?)\*/|([\w.$-]+)\s*=\s*(?:"((?:\\.|[^"\\])*)"|'((?:\\.|[^'\\])*)'|([^\s;"']+))"#,
@@ -220,6 +230,7 @@ fn jaas_option(jaas: &str, wanted: &str) -> Option<String> {
 
 fn tls(
     given: &mut Options,
+    key_password: Option<&str>,
     read_file: &dyn Fn(&str) -> std::io::Result<Vec<u8>>,
 ) -> Result<Vec<(String, String)>> {
     let mut properties = Vec::new();
@@ -234,31 +245,23 @@ fn tls(
         let bytes = read_file(&path).map_err(|error| {
             invalid(format!("the driver cannot read kafka.ssl.{store}.location, {path}: {error}"))
         })?;
-        let pem = String::from_utf8_lossy(&bytes);
-        let certificates = pem_blocks(&pem, "CERTIFICATE");
-        if certificates.is_empty() {
-            return Err(invalid(format!(
-                "the {store} {path} has no certificate in PEM; convert PKCS#12 with `openssl pkcs12 -in STORE.p12 -out STORE.pem`, and JKS \
-                 first with `keytool -importkeystore -srckeystore STORE.jks -destkeystore STORE.p12 -deststoretype PKCS12`"
-            )));
+
+        let password = given.remove(&format!("ssl.{store}.password"));
+        let key = (store == "keystore").then(|| key_password.or(password.as_deref()).unwrap_or_default());
+        let unusable = |why| invalid(format!("the {store} {path} cannot be used: {why}"));
+        let content =
+            key_store::read(&bytes, &StorePasswords { store: password.as_deref(), key }).map_err(unusable)?;
+        if content.trusted.is_empty() {
+            return Err(unusable("it has no certificate in JKS, PKCS#12 or PEM"));
         }
         match store {
-            "truststore" => properties.push(("ssl.ca.pem".to_owned(), certificates)),
+            "truststore" => properties.push(("ssl.ca.pem".to_owned(), content.trusted)),
+            _ if content.key.is_empty() => return Err(unusable("it has no private key")),
             _ => properties.extend([
-                ("ssl.certificate.pem".to_owned(), certificates),
-                ("ssl.key.pem".to_owned(), pem_blocks(&pem, "PRIVATE KEY")),
+                ("ssl.certificate.pem".to_owned(), content.chain),
+                ("ssl.key.pem".to_owned(), content.key),
             ]),
         }
     }
     Ok(properties)
-}
-
-/// The blocks whose label ends so.
-fn pem_blocks(pem: &str, label: &str) -> String {
-    let block = |rest: &str| {
-        let own = rest.split_once("-----")?.0;
-        let (inside, _) = rest.split_once("-----END ").filter(|_| own.ends_with(label))?;
-        Some(format!("-----BEGIN {inside}-----END {own}-----\n"))
-    };
-    pem.split("-----BEGIN ").skip(1).filter_map(block).collect()
 }

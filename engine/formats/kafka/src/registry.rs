@@ -1,0 +1,90 @@
+//! A schema registry with Confluent's REST API.
+
+use crate::error::{Result, failure, invalid};
+use crate::http_client::{self, BasicLogin, encoded, is_url};
+use firesteel_common::redacted;
+use firesteel_common::sync::REGISTRY_OPTIONS;
+use firesteel_types::{Condition, Options};
+use http::StatusCode;
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+const SCHEMA_NOT_FOUND: u64 = 40403;
+const REFERENCES_MAX: usize = 1000;
+
+pub struct SchemaRegistry {
+    url: String,
+    login: Option<BasicLogin>,
+    /// An id never gets another schema.
+    cached: BTreeMap<u32, Vec<String>>,
+}
+
+impl SchemaRegistry {
+    /// Takes its own out of a source's options.
+    pub fn take(options: &mut Options) -> Option<Self> {
+        let [url, user, password] = REGISTRY_OPTIONS.map(|name| options.remove(name));
+        let login = user.map(|user| BasicLogin { user, password: password.unwrap_or_default() });
+        Some(Self { url: url?.trim().trim_end_matches('/').to_owned(), login, cached: BTreeMap::new() })
+    }
+
+    /// Those that it has. Each comes after the schemas that it refers to.
+    pub async fn schemas(&mut self, ids: BTreeSet<u32>) -> Result<BTreeMap<u32, Vec<String>>> {
+        if !is_url(&self.url) {
+            return Err(invalid("schema.registry.url has to be one URL, such as https://registry:8081"));
+        }
+
+        for id in &ids {
+            if !self.cached.contains_key(id)
+                && let Some(texts) = self.fetch(*id).await?
+            {
+                self.cached.insert(*id, texts);
+            }
+        }
+        Ok(ids.into_iter().filter_map(|id| Some((id, self.cached.get(&id)?.clone()))).collect())
+    }
+
+    /// JSON needs no schema, so it has no texts.
+    async fn fetch(&self, id: u32) -> Result<Option<Vec<String>>> {
+        let mut paths = VecDeque::from([format!("schemas/ids/{id}")]);
+        let mut texts = Vec::new();
+        while let Some(path) = paths.pop_front().filter(|_| texts.len() < REFERENCES_MAX) {
+            let Some(found) = self.get(&path).await? else { return Ok(None) };
+            match found["schemaType"].as_str().unwrap_or("AVRO") {
+                "AVRO" => texts.insert(0, found["schema"].as_str().unwrap_or_default().to_owned()),
+                "JSON" => break,
+                other => {
+                    return Err(Condition::unsupported(format!("a sync of {other}, as the schema {id} is,"))
+                        .instead("a query with from_protobuf"));
+                }
+            }
+
+            paths.extend(found["references"].as_array().into_iter().flatten().filter_map(|reference| {
+                Some(format!(
+                    "subjects/{}/versions/{}?deleted=true",
+                    encoded(reference["subject"].as_str()?),
+                    reference["version"].as_i64()?
+                ))
+            }));
+        }
+        Ok(Some(texts))
+    }
+
+    async fn get(&self, path: &str) -> Result<Option<Value>> {
+        let failed = |state, what: String| {
+            failure(
+                "SCHEMA_REGISTRY_FAILED",
+                state,
+                redacted(&format!("the schema registry at {} {what}", self.url)),
+            )
+        };
+        match http_client::call(&format!("{}/{path}", self.url), self.login.as_ref(), None).await {
+            Ok((StatusCode::OK, found)) if found["schema"].is_string() => Ok(Some(found)),
+            Ok((StatusCode::NOT_FOUND, error)) if error["error_code"] == SCHEMA_NOT_FOUND => Ok(None),
+            Ok((status, _)) => Err(failed(
+                "28000",
+                format!("gives no schema ({status}); check {}", REGISTRY_OPTIONS.join(", ")),
+            )),
+            Err(error) => Err(failed("08001", format!("does not answer: {error}"))),
+        }
+    }
+}
