@@ -2,6 +2,7 @@
 //!
 //! Manifests need metadata in the header, a schema that keeps its `field-id`s, and records without fields. `arrow-avro` writes none of these.
 
+use firesteel_sources::avro_encoding::{Input, put_bytes, put_long};
 use serde_json::Value as Json;
 use std::collections::HashMap;
 use std::io::{Read, Write};
@@ -218,115 +219,37 @@ impl Schema {
     }
 }
 
-fn put_long(number: i64, out: &mut Vec<u8>) {
-    let mut rest = ((number << 1) ^ (number >> 63)).cast_unsigned();
-    while rest >= 0x80 {
-        out.push(rest as u8 | 0x80);
-        rest >>= 7;
-    }
-    out.push(rest as u8);
-}
-
-fn put_bytes(bytes: &[u8], out: &mut Vec<u8>) {
-    put_long(bytes.len() as i64, out);
-    out.extend(bytes);
-}
-
-struct Input<'a>(&'a [u8]);
-
-impl<'a> Input<'a> {
-    fn take(&mut self, count: usize) -> Result<&'a [u8]> {
-        self.0.split_off(..count).ok_or_else(|| "it ends too early".to_owned())
-    }
-
-    fn array<const N: usize>(&mut self) -> Result<[u8; N]> {
-        self.take(N).map(|bytes| std::array::from_fn(|at| bytes[at]))
-    }
-
-    fn long(&mut self) -> Result<i64> {
-        let mut number = 0u64;
-        for shift in (0..64).step_by(7) {
-            let [byte] = self.array()?;
-            number |= u64::from(byte & 0x7f) << shift;
-            if byte < 0x80 {
-                return Ok((number >> 1).cast_signed() ^ -(number & 1).cast_signed());
-            }
+fn decode(input: &mut Input<'_>, schema: &Schema) -> Result<Value> {
+    Ok(match schema {
+        Schema::Null => Value::Null,
+        Schema::Boolean => Value::Boolean(input.array()? != [0]),
+        Schema::Long => Value::Long(input.long()?),
+        Schema::Float => Value::Double(f32::from_le_bytes(input.array()?).into()),
+        Schema::Double => Value::Double(f64::from_le_bytes(input.array()?)),
+        Schema::Bytes => Value::Bytes(input.bytes()?.to_vec()),
+        Schema::Text => input.text()?.into(),
+        Schema::Fixed(size) => Value::Bytes(input.take(*size)?.to_vec()),
+        Schema::Array(item) => Value::List(input.blocks(|input| decode(input, item))?),
+        Schema::Map(item) => {
+            Value::Record(input.blocks(|input| Ok((input.text()?.into(), decode(input, item)?)))?)
         }
-        Err("a number is too long".to_owned())
-    }
-
-    fn bytes(&mut self) -> Result<&'a [u8]> {
-        let length = self.long()?;
-        self.take(usize::try_from(length).unwrap_or(usize::MAX))
-    }
-
-    fn text(&mut self) -> Result<&'a str> {
-        std::str::from_utf8(self.bytes()?).map_err(|error| error.to_string())
-    }
-
-    /// No item of a manifest is empty, so there are no more of them than bytes.
-    fn repeat<T>(
-        &mut self,
-        count: u64,
-        items: &mut Vec<T>,
-        item: &impl Fn(&mut Self) -> Result<T>,
-    ) -> Result<()> {
-        for _ in 0..count {
-            let left = self.0.len();
-            items.push(item(self)?);
-            if self.0.len() == left {
-                return Err("it counts more items than it has".to_owned());
-            }
+        Schema::Union(branches) => {
+            let branch = usize::try_from(input.long()?).ok().and_then(|at| branches.get(at));
+            decode(input, branch.ok_or("a union has no such branch")?)?
         }
-        Ok(())
-    }
-
-    fn blocks<T>(&mut self, item: impl Fn(&mut Self) -> Result<T>) -> Result<Vec<T>> {
-        let mut items = Vec::new();
-        loop {
-            let count = self.long()?;
-            match count {
-                0 => return Ok(items),
-                // The block's size in bytes follows.
-                ..0 => drop(self.long()?),
-                _ => {}
-            }
-            self.repeat(count.unsigned_abs(), &mut items, &item)?;
+        Schema::Record(fields) => {
+            let field =
+                |(name, schema): &(Arc<str>, Arc<Schema>)| Ok((Arc::clone(name), decode(input, schema)?));
+            Value::Record(fields.iter().map(field).collect::<Result<_>>()?)
         }
-    }
-
-    fn value(&mut self, schema: &Schema) -> Result<Value> {
-        Ok(match schema {
-            Schema::Null => Value::Null,
-            Schema::Boolean => Value::Boolean(self.array()? != [0]),
-            Schema::Long => Value::Long(self.long()?),
-            Schema::Float => Value::Double(f32::from_le_bytes(self.array()?).into()),
-            Schema::Double => Value::Double(f64::from_le_bytes(self.array()?)),
-            Schema::Bytes => Value::Bytes(self.bytes()?.to_vec()),
-            Schema::Text => self.text()?.into(),
-            Schema::Fixed(size) => Value::Bytes(self.take(*size)?.to_vec()),
-            Schema::Array(item) => Value::List(self.blocks(|input| input.value(item))?),
-            Schema::Map(item) => {
-                Value::Record(self.blocks(|input| Ok((input.text()?.into(), input.value(item)?)))?)
-            }
-            Schema::Union(branches) => {
-                let branch = usize::try_from(self.long()?).ok().and_then(|at| branches.get(at));
-                self.value(branch.ok_or("a union has no such branch")?)?
-            }
-            Schema::Record(fields) => {
-                let field =
-                    |(name, schema): &(Arc<str>, Arc<Schema>)| Ok((Arc::clone(name), self.value(schema)?));
-                Value::Record(fields.iter().map(field).collect::<Result<_>>()?)
-            }
-        })
-    }
+    })
 }
 
 /// One value, without a container around it.
 pub fn read_datum(schema: &Json, bytes: &[u8]) -> Result<Value> {
     let schema = Schema::parse(schema, &mut HashMap::new())?;
     let mut input = Input(bytes);
-    let value = input.value(&schema)?;
+    let value = decode(&mut input, &schema)?;
     input.0.is_empty().then_some(value).ok_or_else(|| "a value is longer than its schema says".to_owned())
 }
 
@@ -346,7 +269,7 @@ pub fn read(file: &[u8]) -> Result<Vec<Value>> {
         }
 
         let mut block = Input(&block);
-        block.repeat(count.unsigned_abs(), &mut records, &|input| input.value(&schema))?;
+        block.repeat(count.unsigned_abs(), &mut records, &|input| decode(input, &schema))?;
         if !block.0.is_empty() {
             return Err("a block has more records than it counts".to_owned());
         }

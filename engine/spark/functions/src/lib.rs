@@ -3,6 +3,7 @@
 //! Every entry takes values with their types ([`Typed`]) and gives one; what does not fit is a [`Condition`] as Spark names it.
 
 mod aggregates;
+mod binary;
 mod build;
 mod call;
 mod cast;

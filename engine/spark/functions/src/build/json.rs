@@ -19,7 +19,7 @@ fn invalid_options(kind: &str, message: &str) -> Condition {
 }
 
 /// The entries of a constant map, by names in lower case.
-fn given_options(value: &Typed) -> Result<Options, Condition> {
+pub(crate) fn given_options(value: &Typed) -> Result<Options, Condition> {
     let Some(ScalarValue::Map(map)) = super::known_value(value).filter(|map| !map.is_null()) else {
         return Err(invalid_options("NON_MAP_FUNCTION", "options have to be a constant map"));
     };
@@ -150,7 +150,7 @@ fn check_schema(name: &str, data_type: &DataType, options: &Options) -> Result<(
 }
 
 /// Whatever a text says may be missing.
-fn nullable_inside(data_type: DataType) -> DataType {
+pub(crate) fn nullable_inside(data_type: DataType) -> DataType {
     match data_type {
         DataType::Char(_) | DataType::VarChar(_) => DataType::String,
         DataType::Array { element, .. } => {

@@ -49,7 +49,7 @@ pub(crate) fn constant<T: Literal>(value: T) -> Built {
 }
 
 /// An option of a function of ours.
-fn option(value: &str) -> Typed {
+pub(crate) fn option(value: &str) -> Typed {
     Typed { expr: lit(value), data_type: DataType::String, nullable: false }
 }
 
@@ -86,7 +86,7 @@ pub(crate) fn as_type(arguments: Vec<Typed>, data_type: DataType, session: &Sess
     crate::written_cast(value, &data_type, CastMode::Session, session)
 }
 
-fn to(value: Typed, data_type: &DataType, session: &Session) -> Built {
+pub(crate) fn to(value: Typed, data_type: &DataType, session: &Session) -> Built {
     cast(value, data_type, CastMode::Session, session)
 }
 
