@@ -425,12 +425,29 @@ def test_a_file_sink_loses_no_rows(home):
         finish(ticks().writeStream, f"{home}/third", path=f"{home}/plain")
 
 
+@pytest.mark.parametrize("mode", ["delete", "archive"])
+def test_clean_source(home, mode):
+    reader = spark.readStream.options(cleanSource=mode, sourceArchiveDir=f"{home}/archive")
+    incoming = Path(home, "in")
+    incoming.mkdir()
+    for name in ("a b", "changed", "last"):
+        Path(incoming, name).write_text(name)
+        same(batches(reader.text(str(incoming)), home), [[(name,)]])
+        if name == "changed":
+            os.utime(incoming / name, (1, 1))
+
+    same(sorted(os.listdir(incoming)), ["changed", "last"])
+    same(Path(f"{home}/archive{incoming}/a b").exists(), mode == "archive")
+    with refused("outside of its path"):
+        reader.option("cleanSource", "archive").text(f"{home}/*")
+
+
 def test_what_is_missing_is_named(home):
     frame = ticks()
     for words, attempt in [
         ("format kinesis", lambda: spark.readStream.format("kinesis").load()),
         ("format kinesis", lambda: frame.writeStream.format("kinesis").start()),
-        ("cleanSource", lambda: spark.readStream.option("cleanSource", "delete").text(home)),
+        ("cleanSource", lambda: spark.readStream.option("cleanSource", "remove").text(home)),
         ("rowsPerSecond", lambda: spark.readStream.format("rate").load(rowsPerSecond="many")),
         ("no delay", lambda: frame.withWatermark("timestamp", "soon")),
         ("no interval", lambda: frame.writeStream.format("noop").trigger(processingTime="often").start()),

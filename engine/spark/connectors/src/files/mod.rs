@@ -1,5 +1,6 @@
 //! Plain files in a directory, and the formats of the registry that have no connector of their own.
 
+mod clean_source;
 mod create;
 mod file_log;
 mod metastore;

@@ -1,5 +1,6 @@
 //! Files that appear in a directory. An offset is an entry of the source's log, which lists the files of one batch.
 
+use super::clean_source::SourceCleaner;
 use super::file_log::{FileLog, path_of, uri};
 use crate::budget::Budget;
 use datafusion::object_store::ObjectMeta;
@@ -30,6 +31,7 @@ struct FileFormat {
     by_name_only: bool,
     /// A file that is so much older than the newest is forgotten, and ignored.
     age_max_ms: i64,
+    cleaner: Option<SourceCleaner>,
 }
 
 /// The directory of a table (`is_table`) is not there before its first rows.
@@ -43,10 +45,7 @@ pub fn define(
     let (budget, latest_first) = (Budget::of(&mut options)?, options.flag("latestFirst", false)?);
     let (by_name_only, age_max_ms) =
         (options.flag("fileNameOnly", false)?, options.milliseconds("maxFileAge")?);
-    if options.text("cleanSource").is_some_and(|mode| !mode.eq_ignore_ascii_case("off")) {
-        return Err(Condition::unsupported("cleanSource")
-            .instead("maxFileAge, after which a job of yours can remove the files"));
-    }
+    let cleaner = SourceCleaner::of(cx, &path, &mut options)?;
     if schema.is_none()
         && format != "text"
         && !cx.functions.conf.flag("spark.sql.streaming.schemaInference", false)
@@ -73,7 +72,8 @@ pub fn define(
     // The newest files come first, and the others would all be too old by then.
     let is_backwards = latest_first && (budget.files_max.is_some() || budget.bytes_max.is_some());
     let age_max_ms = if is_backwards { i64::MAX } else { age_max_ms.unwrap_or(WEEK_MS) };
-    let format = FileFormat { format, path, schema, options, budget, latest_first, by_name_only, age_max_ms };
+    let format =
+        FileFormat { format, path, schema, options, budget, latest_first, by_name_only, age_max_ms, cleaner };
     Ok(SourceDefinition::like_scan(format.scan(cx, format.list(cx)?.only(|_| false))?, format))
 }
 
@@ -129,8 +129,8 @@ struct FileSource {
     /// With the times of their last change.
     seen: HashMap<String, i64>,
     newest_ms: i64,
-    /// The paths in the log's entries that may still be read.
-    unread: BTreeMap<u64, Vec<String>>,
+    /// The paths in the log's entries that may still be read, with their times.
+    unread: BTreeMap<u64, HashMap<String, i64>>,
     /// The last one.
     listing: Option<FileListing>,
     is_pinned: bool,
@@ -148,7 +148,19 @@ impl FileSource {
     fn note(&mut self, number: u64, path: String, modified_ms: i64) {
         self.seen.insert(self.format.identity(&path).to_owned(), modified_ms);
         self.newest_ms = self.newest_ms.max(modified_ms);
-        self.unread.entry(number).or_default().push(path);
+        self.unread.entry(number).or_default().insert(path, modified_ms);
+    }
+
+    /// As in Spark, the files of a batch go when the next one begins. One that has changed since was not read.
+    fn clean(&self, cx: &StatementContext<'_>, committed: Option<u64>) -> Result<(), Condition> {
+        let Some((cleaner, read)) =
+            self.format.cleaner.as_ref().zip(committed.and_then(|number| self.unread.get(&number)))
+        else {
+            return Ok(());
+        };
+
+        let is_read = |file: &&ObjectMeta| read.get(file.location.as_ref()) == Some(&modified_ms(file));
+        cleaner.clean(self.format.list(cx)?.files().filter(is_read).cloned().collect())
     }
 
     fn oldest_ms(&self) -> i64 {
@@ -214,9 +226,12 @@ impl Source for FileSource {
         end: &Offset,
     ) -> Result<(Rows, Option<u64>), Condition> {
         let (start, end) = (number_of(start)?, number_of(end)?);
+        if let Err(error) = self.clean(cx, start) {
+            cx.record_event(format!("cleanSource has left files: {}", error.message));
+        }
         self.unread.retain(|number, _| Some(*number) > start);
         let entries = self.unread.iter().filter(|(number, _)| Some(**number) <= end);
-        let wanted: HashSet<&str> = entries.flat_map(|(_, paths)| paths).map(String::as_str).collect();
+        let wanted: HashSet<&str> = entries.flat_map(|(_, paths)| paths.keys()).map(String::as_str).collect();
         if wanted.is_empty() && start != end {
             return Err(invalid_stream(
                 "INVALID_STREAMING_CHECKPOINT",
