@@ -141,3 +141,10 @@ run(
     ),
     (EVENTS, CLICKS),
 )
+
+run(
+    "windows after a join",
+    "append",
+    lambda a, b: joined("left")(a.dropna(subset="t"), b).select("t").groupBy(F.window("t", "10 seconds")).count(),
+    (EVENTS, CLICKS),
+)

@@ -33,6 +33,8 @@ pub struct BatchContext {
 #[derive(Default)]
 pub struct Parts {
     pub sources: Vec<(Arc<SourceDefinition>, Option<Rows>)>,
+    /// The index of each scan's source. Several branches may scan one.
+    pub scans: Vec<usize>,
     /// What the first pass finds.
     pub schemas: Vec<OperatorSchema>,
     pub operators: Vec<OperatorState>,
@@ -179,12 +181,13 @@ impl MicroBatch for ResolvingBatch<'_> {
     }
 
     fn rows_of(&self, source: &Arc<SourceDefinition>) -> Option<Rows> {
-        let sources = &mut self.context.parts.borrow_mut().sources;
-        if let Some((_, rows)) = sources.iter().find(|(known, _)| Arc::ptr_eq(known, source)) {
-            return rows.clone();
-        }
-        sources.push((Arc::clone(source), None));
-        None
+        let Parts { sources, scans, .. } = &mut *self.context.parts.borrow_mut();
+        let index = sources.iter().position(|(known, _)| Arc::ptr_eq(known, source)).unwrap_or_else(|| {
+            sources.push((Arc::clone(source), None));
+            sources.len() - 1
+        });
+        scans.push(index);
+        sources[index].1.clone()
     }
 }
 
@@ -208,6 +211,7 @@ impl StreamContext for ResolvingBatch<'_> {
         operator: &dyn StatefulOperator,
         inputs: Vec<StateInput>,
         clock: Clock,
+        lag_micros: i64,
     ) -> Result<LogicalPlan, Condition> {
         let parts = &mut *self.context.parts.borrow_mut();
         let Some(batch) = &self.context.batch else {
@@ -217,8 +221,8 @@ impl StreamContext for ResolvingBatch<'_> {
         };
         inputs.iter().try_for_each(|input| self.follow_filters(&input.plan))?;
 
-        let [late, evict] =
-            [batch.late_watermark_ms, batch.entry.watermark_ms].map(|ms| ms.saturating_mul(1000));
+        let [late, evict] = [batch.late_watermark_ms, batch.entry.watermark_ms]
+            .map(|ms| ms.saturating_mul(1000).saturating_sub(lag_micros).max(0));
         let state = parts.operators.get_mut(parts.operators_run).ok_or_else(changed_plan)?;
         parts.operators_run += 1;
         state.run(self.cx, operator, &inputs, Epoch { batch: batch.id, mode: self.context.mode, late, evict })

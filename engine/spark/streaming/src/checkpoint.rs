@@ -4,7 +4,7 @@ use firesteel_spark_session::directory::Directory;
 use firesteel_spark_tree::Condition;
 use firesteel_state::Manifest;
 use firesteel_stream::logs::{CommitEntry, OffsetEntry};
-use firesteel_stream::{Batch, CheckpointError, LastBatch, Timeline};
+use firesteel_stream::{Batch, CheckpointError, LastBatch, Offset, Timeline};
 use serde_json::{Value, json};
 
 pub struct Checkpoint {
@@ -13,14 +13,16 @@ pub struct Checkpoint {
     commits: Directory,
     /// So many batches stay in the logs.
     pub retained: u64,
+    /// As in Spark, the log has a line for each scan. These are the indexes of their sources.
+    scans: Vec<usize>,
 }
 
 impl Checkpoint {
-    pub fn new(directory: Directory, retained: u64) -> Self {
+    pub fn new(directory: Directory, retained: u64, scans: Vec<usize>) -> Self {
         let (offsets, commits) = (directory.below("offsets"), directory.below("commits"));
         // Nobody can wind back a checkpoint in memory.
         let retained = if directory.is_in_memory() { 2 } else { retained.max(2) };
-        Self { directory, offsets, commits, retained }
+        Self { directory, offsets, commits, retained, scans }
     }
 
     /// The query's id, which is new if the checkpoint is.
@@ -42,7 +44,9 @@ impl Checkpoint {
         {
             return Err(self.directory.unusable(CheckpointError::MissingBatch(*committed)));
         }
-        let offsets = |id| entry(&self.offsets, id, OffsetEntry::parse);
+        let offsets = |id| {
+            entry(&self.offsets, id, OffsetEntry::parse).map(|entry| entry.map(|entry| self.by_source(entry)))
+        };
         let last = |id: u64| {
             Ok(LastBatch {
                 id,
@@ -66,7 +70,23 @@ impl Checkpoint {
     }
 
     pub fn log(&self, batch: &Batch) -> Result<(), Condition> {
-        self.offsets.create(batch.id, batch.entry.text())
+        self.offsets
+            .create(batch.id, OffsetEntry { ends: self.by_scan(&batch.entry.ends), ..batch.entry }.text())
+    }
+
+    fn by_scan(&self, of_sources: &[Offset]) -> Vec<Offset> {
+        self.scans.iter().filter_map(|source| of_sources.get(*source).cloned()).collect()
+    }
+
+    /// An entry of release 0.3 has each source once, and stays as it is.
+    fn by_source(&self, entry: OffsetEntry) -> OffsetEntry {
+        let first_scans = (0..).map_while(|source| self.scans.iter().position(|own| *own == source));
+        let ends = Vec::from_iter(first_scans.filter_map(|scan| entry.ends.get(scan).cloned()));
+        if entry.ends.len() == self.scans.len() && self.by_scan(&ends) == entry.ends {
+            OffsetEntry { ends, ..entry }
+        } else {
+            entry
+        }
     }
 
     pub fn commit(&self, id: u64, entry: CommitEntry) -> Result<(), Condition> {
@@ -77,6 +97,14 @@ impl Checkpoint {
         }
         Ok(())
     }
+}
+
+/// Where the last committed batch has ended; empty without one. The query may be running.
+pub fn committed_offsets(checkpoint: &Directory) -> Result<Vec<Offset>, Condition> {
+    let Some(last) = checkpoint.below("commits").numbers()?.pop() else { return Ok(Vec::new()) };
+    Ok(entry(&checkpoint.below("offsets"), last, OffsetEntry::parse)?
+        .map(|entry| entry.ends)
+        .unwrap_or_default())
 }
 
 fn entry<T>(

@@ -13,6 +13,7 @@ mod start;
 mod state;
 
 pub use callbacks::next_request;
+pub use checkpoint::committed_offsets;
 pub use manager::{ListenerEvent, Streams};
 pub use query::StreamingQuery;
 pub use run::RunSettings;

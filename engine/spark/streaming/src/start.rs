@@ -117,7 +117,7 @@ impl Launch {
     ) -> Result<Arc<StreamingQuery>, Condition> {
         let Self { relation_id, name, settings, parts, directory, callbacks } = self;
         let retained = cx.functions.conf.number("spark.sql.streaming.minBatchesToRetain", 100);
-        let checkpoint = Checkpoint::new(directory, retained.unsigned_abs());
+        let checkpoint = Checkpoint::new(directory, retained.unsigned_abs(), parts.scans);
         let id = checkpoint.query_id()?;
         stop_earlier_run(cx, &id)?;
         let timeline = checkpoint.recover(parts.sources.len())?;

@@ -22,16 +22,12 @@ pub(super) fn wrong_mode(mode: OutputMode, what: &str, way_out: &str) -> Fault {
 
 pub(super) const PER_BATCH: &str = "foreachBatch can do it for each batch";
 
-/// Before an operator with state. It `uses_time` if it drops late rows.
-pub(super) fn check_input(query: &dyn StreamContext, input: Option<Stream>, uses_time: bool) -> Result<()> {
+/// Before an operator with state.
+pub(super) fn check_input(query: &dyn StreamContext, input: Option<Stream>) -> Result<()> {
     let (mode, input) = (query.output_mode(), input.unwrap_or_default());
     if input.is_aggregated && mode != OutputMode::Append {
         let way_out = "it would count each update of a group anew. Use append mode with a watermark";
         return Err(wrong_mode(mode, "an operator with state after an aggregation", way_out));
-    }
-    if input.lags && uses_time {
-        let what = "an operator on event time after a join of streams over a range of time";
-        return Err(refused(what, "write the join to a table, and read that in a second query"));
     }
     Ok(())
 }

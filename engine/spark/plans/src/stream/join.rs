@@ -123,7 +123,7 @@ impl Resolver<'_> {
         let condition = conjunction(of_both);
         let (mut inputs, mut described, mut ids) = (Vec::new(), Vec::new(), Vec::new());
         for (side, own) in of_side.into_iter().enumerate() {
-            check_input(query, sides[side].stream, times[side].is_some())?;
+            check_input(query, sides[side].stream)?;
             let mut stored: Vec<String> = columns[side].iter().map(|column| column.id.clone()).collect();
             // Results of Python functions in the condition.
             let read = condition.iter().flat_map(Expr::column_refs);
@@ -162,16 +162,16 @@ impl Resolver<'_> {
                 .map(|condition| query.session_state().create_physical_expr(condition, &schema))
                 .transpose()?,
         };
+        let mut stream = Stream::of_all([sides[0].stream, sides[1].stream]).unwrap_or_default();
         let output = query.stateful(
             &operator,
             inputs.into_iter().map(StateInput::unordered).collect(),
             super::Clock::event_time_if(expiry.iter().any(Option::is_some)),
+            stream.lag_micros,
         )?;
-        let lags = reach.iter().flatten().any(|reach| *reach > 0);
-        let stream =
-            Stream::of_all([sides[0].stream, sides[1].stream, Some(Stream { lags, ..Stream::default() })]);
+        stream.lag_micros = stream.lag_micros.saturating_add(reach.into_iter().flatten().fold(0, i64::max));
         let [left, _] = sides;
         let scope = if kind == JoinType::LeftSemi { left.scope } else { both };
-        Ok(Rows { scope, stream, ..Rows::new(renamed(output, ids.concat())?, Vec::new()) })
+        Ok(Rows { scope, stream: Some(stream), ..Rows::new(renamed(output, ids.concat())?, Vec::new()) })
     }
 }

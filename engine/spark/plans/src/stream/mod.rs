@@ -43,12 +43,13 @@ pub trait StreamContext {
     /// Plans the expressions of operators.
     fn session_state(&self) -> SessionState;
 
-    /// Gives the rows of `inputs` to an operator, and returns a scan of its output.
+    /// Gives the rows of `inputs` to an operator, and returns a scan of its output. `lag_micros` is that of [`Stream`].
     fn stateful(
         &self,
         operator: &dyn StatefulOperator,
         inputs: Vec<StateInput>,
         clock: Clock,
+        lag_micros: i64,
     ) -> std::result::Result<LogicalPlan, Condition>;
 
     fn times(&self) -> BatchTimes;
@@ -85,8 +86,8 @@ pub struct BatchTimes {
 pub struct Stream {
     pub is_aggregated: bool,
     pub has_watermark: bool,
-    /// A join of streams gives rows that are behind the watermark.
-    pub lags: bool,
+    /// Joins over a range of time give rows so far behind the watermark. That of later operators is held back as much.
+    pub lag_micros: i64,
 }
 
 impl Stream {
@@ -94,7 +95,7 @@ impl Stream {
         streams.into_iter().flatten().reduce(|one, other| Self {
             is_aggregated: one.is_aggregated || other.is_aggregated,
             has_watermark: one.has_watermark || other.has_watermark,
-            lags: one.lags || other.lags,
+            lag_micros: one.lag_micros.max(other.lag_micros),
         })
     }
 }

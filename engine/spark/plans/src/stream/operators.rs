@@ -71,7 +71,7 @@ impl Resolver<'_> {
         if has_sessions && event_time.is_some_and(|at| at + 1 != keys.len()) {
             return Err(refused("the event time as a key beside a session window", "leave that key out"));
         }
-        check_input(query, rows.stream, event_time.is_some())?;
+        check_input(query, rows.stream)?;
 
         // Executors compute the arguments. Functions need to see which of them are constants.
         let mut inputs: Vec<Expr> = keys.iter().map(|(_, id)| by_id(id)).collect();
@@ -104,7 +104,7 @@ impl Resolver<'_> {
 
         let stream = rows.stream.unwrap_or_default();
         let clock = Clock::event_time_if(stream.has_watermark && mode != OutputMode::Complete);
-        let output = query.stateful(&operator, vec![input], clock)?;
+        let output = query.stateful(&operator, vec![input], clock, stream.lag_micros)?;
         let results: Vec<String> = calls.iter().map(|_| new_id("aggregate")).collect();
         let ids = keys.iter().map(|(_, id)| (*id).clone()).chain(results.clone());
         Ok((renamed(output, ids)?, results.iter().map(|id| by_id(id)).collect()))
@@ -134,7 +134,7 @@ impl Resolver<'_> {
             }
             _ => Retention::Forever,
         };
-        check_input(query, rows.stream, time.is_some())?;
+        check_input(query, rows.stream)?;
 
         // Tasks give the rows by their hashes. `last` and a Kafka sink need them as they came.
         let order = sort_keys(&mut rows, &self.session.conf)?;
@@ -156,7 +156,12 @@ impl Resolver<'_> {
             retention,
         };
         let stream: Stream = rows.stream.unwrap_or_default();
-        let output = query.stateful(&operator, vec![input], Clock::event_time_if(stream.has_watermark))?;
+        let output = query.stateful(
+            &operator,
+            vec![input],
+            Clock::event_time_if(stream.has_watermark),
+            stream.lag_micros,
+        )?;
         rows.scope.close();
         let plan = renamed(output, ids)?;
         Ok(Rows { scope: rows.scope, order, is_sorted_within: true, ..Rows::new(plan, Vec::new()) })

@@ -122,7 +122,14 @@ impl Resolver<'_> {
                 return Err(wrong_mode(query.output_mode(), &format!("{name} in update mode"), "use update"));
             }
         }
-        check_input(query, Some(stream), clock == Clock::EventTime)?;
+        check_input(query, Some(stream))?;
+        if stream.lag_micros > 0 && clock == Clock::EventTime {
+            let what = "a Python function on event time after a join of streams over a range of time";
+            return Err(super::checks::refused(
+                what,
+                "write the join to a table, and read that in a second query",
+            ));
+        }
         if initial.as_ref().is_some_and(|(rows, _)| rows.stream.is_some()) {
             return Err(refused("a stream as the initial state", "read that with spark.read"));
         }
@@ -191,7 +198,7 @@ impl Resolver<'_> {
             function: &call,
         };
         let initial = initial.filter(|_| batch.is_first).map(|initial| initial.rows);
-        let output = query.stateful(&operator, [input.rows].into_iter().chain(initial).collect(), clock);
+        let output = query.stateful(&operator, [input.rows].into_iter().chain(initial).collect(), clock, 0);
         let output = output.map_err(|error| failure.take().unwrap_or_else(|| error.into()))?;
         let plan = renamed(output, columns.iter().map(|column| column.id.clone()))?;
         let is_aggregated = updates && notes.state_schema.is_some();
