@@ -12,14 +12,16 @@ use datafusion::execution::{SendableRecordBatchStream, SessionStateBuilder};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::prelude::SessionContext;
 use firesteel_common::settings::{self, Property, Reader};
-use firesteel_common::{Program, ProgramLaunch, local, pyspark};
+use firesteel_common::{Program, ProgramLaunch, PythonLaunch, local, pyspark};
 use firesteel_runtime::notices::{self, Notices};
 use firesteel_runtime::panics::lock;
 use firesteel_runtime::plans::optimized::SplitsHotKeys;
 use firesteel_sources::file_counts::CommittedFiles;
 use firesteel_spark_python::Environment;
 use firesteel_spark_session::client::JobProgress;
-use firesteel_spark_session::{Artifact, Cache, Engine, EngineSession, Explained, InDriver, Query};
+use firesteel_spark_session::{
+    Artifact, Cache, Engine, EngineSession, Explained, InDriver, Query, StreamFunction,
+};
 use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt, stream};
 use std::collections::BTreeMap;
@@ -41,17 +43,23 @@ pub struct Executors {
     /// Begins with the first client's session, whose settings shape the application.
     first: OnceCell<client::Session>,
     surroundings: Arc<Surroundings>,
+    python: Option<Arc<PythonLaunch>>,
 }
 
 impl Executors {
     pub fn new(launch: ProgramLaunch, attached: Attached, initial: Settings) -> Self {
         let surroundings = Arc::new(Surroundings::new(&launch, None));
-        Self { launch, attached, initial, first: OnceCell::new(), surroundings }
+        Self { launch, attached, initial, first: OnceCell::new(), surroundings, python: None }
     }
 
     /// Functions find the files that were sent along with the script.
     pub fn with_files_of(self, program: &Program) -> Self {
         Self { surroundings: Arc::new(Surroundings::new(&self.launch, Some(program))), ..self }
+    }
+
+    /// How the driver starts a Python for a client's `foreachBatch`.
+    pub fn with_python(self, launch: PythonLaunch) -> Self {
+        Self { python: Some(Arc::new(launch)), ..self }
     }
 
     /// Removes what cancelled writes have left.
@@ -166,6 +174,7 @@ impl Engine for Executors {
                 attached: self.attached.clone(),
                 private: self.launch.scratch_dir.clone(),
                 surroundings: Arc::clone(&self.surroundings),
+                python: self.python.clone(),
                 has_python: Arc::default(),
                 last_job: Arc::default(),
                 looping: Arc::default(),
@@ -206,6 +215,7 @@ struct OnExecutors {
     /// The driver's own directory, which executors do not see.
     private: PathBuf,
     surroundings: Arc<Surroundings>,
+    python: Option<Arc<PythonLaunch>>,
     /// Whether a function may have printed something.
     has_python: Arc<AtomicBool>,
     /// Of the operation that this is for, since its last commit.
@@ -252,6 +262,17 @@ impl EngineSession for OnExecutors {
 
     fn stream_changed(&self, status: &firesteel_spark_session::StreamStatus) {
         self.attached.board.stream_changed(super::streams::progress(status));
+    }
+
+    fn serve_callbacks(&self, function: StreamFunction) -> BoxFuture<'static, String> {
+        let launch = self.python.as_deref().cloned();
+        Box::pin(async move {
+            let Some(launch) = launch else { return "this application has no Python".to_owned() };
+            match super::stream_function::run(launch, function).await {
+                Ok(status) => format!("its Python has ended ({status}); the driver's log says why"),
+                Err(error) => error.to_string(),
+            }
+        })
     }
 
     fn result_max(&self) -> Option<u64> {

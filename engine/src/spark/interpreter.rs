@@ -11,7 +11,8 @@ use tokio::process::Command;
 pub fn command(launch: &PythonLaunch, own: &Path) -> io::Result<Command> {
     let (conf, scratch) = (&launch.application.conf, &launch.application.scratch_dir);
     let site = own.join("site");
-    for (name, text) in super::PACKAGE {
+    // Another Python of this driver may be reading them.
+    for (name, text) in super::PACKAGE.iter().filter(|(name, _)| !site.join(name).exists()) {
         let path = site.join(name);
         path.parent().map_or(Ok(()), fs::create_dir_all)?;
         fs::write(path, text)?;

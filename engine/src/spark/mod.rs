@@ -10,6 +10,7 @@ pub mod python;
 mod server;
 mod session;
 pub mod sql;
+mod stream_function;
 mod streams;
 
 use datafusion::execution::SessionStateBuilder;

@@ -45,7 +45,7 @@ pub async fn run(launch: PythonLaunch) -> Result<u8, Box<dyn Error>> {
     Ok(status.code().unwrap_or_else(|| 128 + status.signal().unwrap_or(0)) as u8)
 }
 
-fn start(mut command: Command, is_shell: bool) -> Result<Child, String> {
+pub(super) fn start(mut command: Command, is_shell: bool) -> Result<Child, String> {
     let parent = process::getpid();
     // SAFETY: between fork and exec only async-signal-safe system calls are made, and nothing is allocated.
     unsafe {

@@ -48,9 +48,9 @@ impl Server {
     pub fn start(launch: PythonLaunch, listener: UnixListener) -> Result<Self, Box<dyn Error>> {
         let attached = Attached::to_master(&launch.application, None)?;
         let mut settings = super::initial_settings(&launch.application);
-        settings.extend(launch.submitted);
-        let executors = Executors::new(launch.application, attached.clone(), settings.clone());
-        let executors = Arc::new(executors.with_files_of(&launch.program));
+        settings.extend(launch.submitted.clone());
+        let executors = Executors::new(launch.application.clone(), attached.clone(), settings.clone());
+        let executors = Arc::new(executors.with_files_of(&launch.program).with_python(launch));
         let (stop, stopped) = oneshot::channel::<()>();
         tokio::spawn(firesteel_spark_connect::serve(
             Box::pin(UnixListenerStream::new(listener)),

@@ -25,9 +25,11 @@ pub async fn run(launch: PythonLaunch) -> Result<u8, Box<dyn Error>> {
     let limits = Limits { idle: SESSION_TIMEOUT.read(conf)?, wait: SESSION_WAIT.read(conf)? };
     let connections = UnixListenerStream::new(Socket::bind(&launch.application.scratch_dir)?.listener);
     let attached = Attached::to_master(&launch.application, None)?;
-    let mut settings = launch.submitted;
+    let mut settings = launch.submitted.clone();
     settings.extend(super::initial_settings(&launch.application));
-    let executors = Arc::new(Executors::new(launch.application, attached.clone(), settings.clone()));
+    let executors = Arc::new(
+        Executors::new(launch.application.clone(), attached.clone(), settings.clone()).with_python(launch),
+    );
     let sessions = Arc::new(Sessions::new(settings, CONNECTORS).naming_clones(clone_id));
     let (stop, stopped) = tokio::sync::oneshot::channel::<()>();
     let serving = tokio::spawn(firesteel_spark_connect::serve(

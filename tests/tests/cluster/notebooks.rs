@@ -308,3 +308,18 @@ fn the_shell_starts_the_program_that_sparks_variables_name() {
     let remote = Run::of(shell(&cluster, &["--deploy-mode=cluster"]).output().unwrap());
     assert!(remote.code == 2 && remote.stderr.contains("sc://MASTER:15002"), "{remote:?}");
 }
+
+#[test]
+fn functions_of_streams_run_beside_the_driver() {
+    let Some(cluster) = with_workers(Cluster::start(0, 1), 1) else { return };
+    let mut kernel = Kernel::start(&cluster, Some("operate"));
+    assert_eq!(kernel.run(&connect(&cluster, 0, "name=streams", "")), "");
+
+    let script = std::fs::read_to_string(firesteel_tests::pyspark::file("streams/notebook.py")).unwrap();
+    assert_eq!(
+        kernel.run(&format!("{script}\ncheck(spark, '{}')", cluster.dir().display())),
+        "",
+        "{}",
+        cluster.logs()
+    );
+}

@@ -2,13 +2,13 @@
 
 use crate::Sessions;
 use crate::client_session::ClientSession;
-use crate::convert::{Reader, invalid, write_stream};
+use crate::convert::{Reader, invalid, pickled_function, write_stream};
 use crate::operation::Answering;
 use crate::protocol::command::CommandType;
 use crate::protocol::execute_plan_response::ResponseType;
 use crate::protocol::{self as wire, StreamingQueryInstanceId, StreamingQueryListenerEventsResult};
 use firesteel_spark_session::errors::of_engine;
-use firesteel_spark_session::{StatementContext, now_ms};
+use firesteel_spark_session::{StatementContext, StreamFunction, now_ms};
 use firesteel_spark_streaming::{ListenerEvent, StreamingQuery, Streams, next_request};
 use firesteel_spark_tree::Condition;
 use std::sync::Arc;
@@ -33,6 +33,7 @@ pub fn execute(
 ) -> Result<(), Condition> {
     answers.send(match command {
         CommandType::WriteStreamOperationStart(start) => {
+            let function = pickled_function(&start).cloned();
             let query = firesteel_spark_streaming::start(
                 cx,
                 session,
@@ -41,6 +42,9 @@ pub fn execute(
             )?;
             if query.callbacks.is_some() {
                 session.begin_callbacks(&query.run_id, cx.session);
+            }
+            if let Some(function) = function {
+                start_python(cx, session, Arc::clone(&query), function)?;
             }
             ResponseType::WriteStreamOperationStartResult(wire::WriteStreamOperationStartResult {
                 query_id: Some(instance_id(&query)),
@@ -61,6 +65,37 @@ pub fn execute(
         }
         _ => return Err(invalid("this is no command of a stream")),
     })
+}
+
+fn start_python(
+    cx: &StatementContext<'_>,
+    session: &ClientSession,
+    query: Arc<StreamingQuery>,
+    function: wire::PythonUdf,
+) -> Result<(), Condition> {
+    /// For a function that is still running when its query ends.
+    const GRACE: Duration = Duration::from_secs(2);
+
+    let python = cx.engine.serve_callbacks(StreamFunction {
+        session_id: session.id.clone(),
+        run_id: query.run_id.clone(),
+        python_version: function.python_ver,
+        command: function.command.into(),
+        artifacts: session.artifacts.all(),
+    });
+    let watching = async move {
+        let ended = async {
+            query.ended().await;
+            tokio::time::sleep(GRACE).await;
+        };
+        let why = tokio::select! {
+            why = python => why,
+            () = ended => return,
+        };
+        // Nobody else would answer the query.
+        while next_request(&query, Some(&why)).await.is_ok_and(|request| request != "null") {}
+    };
+    cx.wait(async { drop(tokio::spawn(watching)) })
 }
 
 fn instance_id(query: &StreamingQuery) -> StreamingQueryInstanceId {

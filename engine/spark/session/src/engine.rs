@@ -33,6 +33,18 @@ pub struct Query {
     pub in_order: bool,
 }
 
+/// The pickled function of `foreachBatch` or `foreach`, from a client that cannot be called back.
+#[derive(serde::Serialize)]
+pub struct StreamFunction {
+    pub session_id: String,
+    pub run_id: String,
+    pub python_version: String,
+    #[serde(skip)]
+    pub command: Vec<u8>,
+    #[serde(skip)]
+    pub artifacts: Vec<crate::Artifact>,
+}
+
 /// One client's session on the engine. Dropped when the client has gone.
 pub trait EngineSession: Send + Sync {
     /// The same session for one operation of its client, whose commits are shown with that operation's jobs.
@@ -46,6 +58,11 @@ pub trait EngineSession: Send + Sync {
 
     /// Shows how a streaming query is doing.
     fn stream_changed(&self, status: &crate::StreamStatus);
+
+    /// Runs a Python that takes a query's callbacks, and says why it has ended. Dropped, it is killed.
+    fn serve_callbacks(&self, _function: StreamFunction) -> BoxFuture<'static, String> {
+        Box::pin(std::future::ready("this driver starts no Python".to_owned()))
+    }
 
     /// The most bytes that a client may collect.
     fn result_max(&self) -> Option<u64>;

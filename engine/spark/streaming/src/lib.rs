@@ -17,7 +17,6 @@ pub use checkpoint::committed_offsets;
 pub use manager::{ListenerEvent, Streams};
 pub use query::StreamingQuery;
 pub use run::RunSettings;
-pub use sinks::no_script;
 pub use start::{Launch, WriteStream, first_pass, start};
 
 pub use state::{StateCodec, state_tasks};

@@ -36,6 +36,8 @@ pub struct WriteStream {
     pub partition_by: Vec<String>,
     pub options: StreamOptions,
     pub has_foreach_batch: bool,
+    /// The driver starts a Python that takes the callbacks.
+    pub has_pickled_function: bool,
 }
 
 pub fn start(
@@ -64,7 +66,9 @@ fn start_bound(
 
     let name = start.query_name.clone();
     let options = &mut start.options;
-    let (script, callbacks) = options.flag(TAKES_CALLBACKS, false)?.then(callbacks::channel).unzip();
+    let (script, callbacks) = (options.flag(TAKES_CALLBACKS, false)? || start.has_pickled_function)
+        .then(callbacks::channel)
+        .unzip();
     let location = options.text("checkpointLocation").or_else(|| {
         let root = cx.setting("spark.sql.streaming.checkpointLocation")?.trim_end_matches('/');
         Some(format!("{root}/{}", name.as_deref().unwrap_or(relation_id)))

@@ -22,7 +22,7 @@ pub use firesteel_spark_session::errors::invalid_plan as invalid;
 pub use ml::ml_literal;
 pub use python::{python_data_source, python_function, python_table_function};
 pub use relation::{plan_id, relation_id};
-pub use stream::write_stream;
+pub use stream::{pickled_function, write_stream};
 
 use crate::protocol as wire;
 use firesteel_spark_session::errors::{DEPTH_MAX, too_deep};

@@ -1,5 +1,6 @@
 //! `writeStream.start()`
 
+use crate::protocol::PythonUdf;
 use crate::protocol::WriteStreamOperationStart;
 use crate::protocol::write_stream_operation_start::{SinkDestination, Trigger as WireTrigger};
 use firesteel_spark_functions::time::interval;
@@ -7,12 +8,16 @@ use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::connector::stream_options::StreamOptions;
 use firesteel_spark_session::errors::invalid_stream;
 use firesteel_spark_sql::parse_name;
-use firesteel_spark_streaming::{WriteStream, no_script};
+use firesteel_spark_streaming::WriteStream;
 use firesteel_spark_tree::Condition;
 use firesteel_state::OutputMode;
 use firesteel_stream::Trigger;
 
 const ILLEGAL: &str = "java.lang.IllegalArgumentException";
+
+pub fn pickled_function(start: &WriteStreamOperationStart) -> Option<&PythonUdf> {
+    start.foreach_batch.as_ref().or(start.foreach_writer.as_ref())?.python_function.as_ref()
+}
 
 pub fn write_stream(
     cx: &StatementContext<'_>,
@@ -22,9 +27,7 @@ pub fn write_stream(
         return Err(Condition::unsupported("clusterBy for a stream")
             .instead("toTable into a table that was created with CLUSTER BY"));
     }
-    if start.foreach_writer.is_some() {
-        return Err(no_script());
-    }
+    let has_pickled_function = pickled_function(&start).is_some();
 
     let (path, table) = match start.sink_destination {
         Some(SinkDestination::Path(path)) => (Some(path), None),
@@ -40,7 +43,8 @@ pub fn write_stream(
         table,
         partition_by: start.partitioning_column_names,
         options: StreamOptions(super::options(&start.options)),
-        has_foreach_batch: start.foreach_batch.is_some(),
+        has_foreach_batch: start.foreach_batch.is_some() || start.foreach_writer.is_some(),
+        has_pickled_function,
     })
 }
 

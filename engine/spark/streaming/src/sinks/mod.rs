@@ -143,9 +143,8 @@ fn sink_format(cx: &StatementContext<'_>, write: &WriteStream) -> Result<String,
     Ok(own)
 }
 
-pub fn no_script() -> Condition {
-    let nearest = "submit, `python job.py` and `submit shell`, whose own process calls the function";
-    Condition::unsupported("foreach or foreachBatch from a client at sc://").instead(nearest)
+fn no_script() -> Condition {
+    Condition::unsupported("foreach or foreachBatch in another language than Python")
 }
 
 struct NoopSink;
