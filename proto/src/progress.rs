@@ -78,6 +78,15 @@ impl JobProgress {
 }
 
 impl StreamProgress {
+    pub fn last_commit_ms(&self) -> Option<u64> {
+        self.recent.last().map(|batch| batch.started_ms.saturating_add(batch.duration_ms))
+    }
+
+    /// The age of the oldest message that waits.
+    pub fn lag_ms(&self) -> u64 {
+        self.lag.iter().map(|partition| partition.ms).max().unwrap_or(0)
+    }
+
     pub fn lag_messages(&self) -> u64 {
         self.lag.iter().map(|partition| partition.messages).fold(0, u64::saturating_add)
     }

@@ -6,7 +6,9 @@ use firesteel_common::{DriverLaunch, redacted, with_hint};
 use firesteel_proto::v1;
 use firesteel_session::driver::progress::ProgressBoard;
 use firesteel_spark_session::errors::is_retryable;
-use firesteel_spark_session::{BatchStatus, PartitionLag, ScriptSession, StreamStatus};
+use firesteel_spark_session::{
+    BatchStatus, PartitionLag, ScriptSession, StreamEvent, StreamHistory, StreamStatus,
+};
 use firesteel_spark_streaming::Streams;
 use firesteel_spark_sync::{self as sync, Sample, SampledField};
 
@@ -20,11 +22,17 @@ pub async fn run(
         .map_err(|error| DriverError::Dialect(with_hint(error, NOT_RETRYABLE)))?;
     let options = SourceDefinition::options_in(&launch.conf);
     match task {
-        DriverTask::Sync { id, definition } => {
-            let running = session.on_executors(format!("sync {}", definition.name), move |cx, session| {
-                sync::run(cx, session, &id, *definition, options)
-                    .inspect_err(|_| Streams::of(session).cancel_all())
-            });
+        DriverTask::Verify(task) => session
+            .on_executors(format!("verify {}", task.definition.name), move |cx, _| {
+                sync::verify(cx, &task, options)
+            })
+            .await
+            .map_err(|error| DriverError::Dialect(redacted(&error.message).into_owned())),
+        DriverTask::Sync(task) => {
+            let running =
+                session.on_executors(format!("sync {}", task.definition.name), move |cx, session| {
+                    sync::run(cx, session, &task, options).inspect_err(|_| Streams::of(session).cancel_all())
+                });
             running.await.map_err(|error| {
                 let message = redacted(&error.message);
                 DriverError::Dialect(if is_retryable(&error) {
@@ -71,7 +79,7 @@ pub fn progress(status: &StreamStatus) -> v1::StreamProgress {
         batches,
         rows,
         bad_rows,
-        recent,
+        history: StreamHistory { totals, recent, events },
         lag,
     } = status.clone();
     let batch =
@@ -89,6 +97,16 @@ pub fn progress(status: &StreamStatus) -> v1::StreamProgress {
         batches,
         rows,
         bad_rows,
+        totals: Some(v1::StreamTotals {
+            batches: totals.batches,
+            rows: totals.rows,
+            bad_rows: totals.bad_rows,
+            rescued_rows: totals.rescued_rows,
+        }),
+        events: events
+            .into_iter()
+            .map(|StreamEvent { at_ms, text }| v1::StreamEvent { at_ms, text })
+            .collect(),
         recent: recent.into_iter().map(batch).collect(),
         lag: lag
             .into_iter()

@@ -158,6 +158,8 @@ fn everything() -> ApplicationStatus {
             streams: vec![firesteel_proto::v1::StreamProgress {
                 sources: vec!["a".into()],
                 recent: vec![Default::default()],
+                totals: Some(Default::default()),
+                events: vec![Default::default()],
                 lag: vec![Default::default()],
                 ..Default::default()
             }],

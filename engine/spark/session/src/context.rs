@@ -63,6 +63,8 @@ pub struct StatementContext<'a> {
     pub extensions: Arc<Extensions>,
     /// There while a batch of a streaming query is resolved.
     pub batch: Option<&'a dyn MicroBatch>,
+    /// There in the thread of a streaming query.
+    pub stream_events: Option<std::sync::mpsc::Sender<String>>,
 }
 
 impl<'a> StatementContext<'a> {
@@ -91,6 +93,7 @@ impl<'a> StatementContext<'a> {
             locals: Locals::default(),
             extensions: Arc::default(),
             batch: None,
+            stream_events: None,
         }
     }
 
@@ -129,9 +132,18 @@ impl<'a> StatementContext<'a> {
             source_line: self.source_line.clone(),
             properties: self.properties.clone(),
             client_binds: self.client_binds,
+            stream_events: self.stream_events.clone(),
             locals,
             ..new
         }
+    }
+
+    /// A notice that a streaming query also logs, and keeps across its runs.
+    pub fn record_event(&self, notice: String) {
+        if let Some(events) = &self.stream_events {
+            let _ = events.send(notice.clone());
+        }
+        self.engine.notify(notice);
     }
 
     /// Waits, unless the plan is cancelled.

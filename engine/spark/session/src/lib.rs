@@ -49,5 +49,5 @@ pub use in_driver::InDriver;
 pub use script::{Batches, ScriptFault, ScriptSession};
 pub use session::{Registered, Session};
 pub use statements::Output;
-pub use stream_status::{BatchStatus, PartitionLag, StreamStatus};
+pub use stream_status::{BatchStatus, PartitionLag, StreamEvent, StreamHistory, StreamStatus, StreamTotals};
 pub use tables::stored as stored_schema;

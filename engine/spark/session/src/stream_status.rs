@@ -1,5 +1,6 @@
 //! What the web UI and the terminal show of a streaming query.
 
+use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 
 #[derive(Debug, Clone, Default)]
@@ -14,11 +15,35 @@ pub struct StreamStatus {
     pub batches: u64,
     pub rows: u64,
     pub bad_rows: u64,
-    pub recent: VecDeque<BatchStatus>,
+    pub history: StreamHistory,
     pub lag: Vec<PartitionLag>,
 }
 
-#[derive(Debug, Clone, Copy)]
+/// Of all runs from one checkpoint, where it is stored.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct StreamHistory {
+    pub totals: StreamTotals,
+    pub recent: VecDeque<BatchStatus>,
+    pub events: VecDeque<StreamEvent>,
+}
+
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+pub struct StreamTotals {
+    pub batches: u64,
+    pub rows: u64,
+    pub bad_rows: u64,
+    pub rescued_rows: u64,
+}
+
+/// A notice or a failure.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct StreamEvent {
+    pub at_ms: u64,
+    pub text: String,
+}
+
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct BatchStatus {
     pub id: u64,
     pub started_ms: u64,

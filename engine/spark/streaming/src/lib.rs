@@ -3,6 +3,7 @@
 mod batch;
 mod callbacks;
 mod checkpoint;
+mod history;
 mod manager;
 mod monitor;
 pub mod progress;

@@ -30,7 +30,7 @@ pub struct Report {
     pub output_rows: Option<u64>,
     pub event_times: Vec<Option<EventTimes>>,
     pub state_commit: Duration,
-    pub bad_rows: u64,
+
     pub observed: Map<String, Value>,
     durations: Map<String, Value>,
 }
@@ -123,7 +123,8 @@ impl Reporter {
                 "description": run.sources[at].0.name(),
                 "startOffset": report.starts[at],
                 "endOffset": report.ends[at],
-                "latestOffset": null,
+                "latestOffset": run.sources[at].1.latest_offset(),
+                "metrics": run.sources[at].1.metrics(&report.ends[at]),
                 "numInputRows": rows,
                 "inputRowsPerSecond": rate(rows, since_last_ms),
                 "processedRowsPerSecond": rate(rows, Some(duration_ms)),

@@ -101,12 +101,14 @@ impl Run {
         let thread = move |work: &Work| {
             let (query, relation_id) = (Arc::clone(&self.query), self.relation_id.clone());
             let name = self.monitor.status.name.clone();
+            let events = self.monitor.event_sender.clone();
             let cx = || {
                 let label = format!("stream {name}");
                 let mut cx =
                     StatementContext::new(&session, Arc::clone(&engine).for_operation(), work, label)
                         .with_conf(&conf);
                 (cx.source_line, cx.properties) = (source_line.clone(), properties.clone());
+                cx.stream_events = Some(events.clone());
                 cx
             };
             let outcome = catch_unwind(AssertUnwindSafe(|| self.triggers(&cx)));
@@ -143,7 +145,7 @@ impl Run {
                     self.run_batch(cx.clone(), &batch, &mut report)?;
                     let status = report.status(self);
                     self.measure_lag(&cx);
-                    self.monitor.batch_ended(status, report.bad_rows);
+                    self.monitor.batch_ended(status, self.sink.input_counts());
                     idle_times = 0;
                     Outcome::Ran
                 }
@@ -259,7 +261,6 @@ impl Run {
         report.output_rows = self.sink.add_batch(&cx, batch.id, output.rows.into_batch())?;
         if let Some(counts) = self.sink.input_counts() {
             report.input_rows.fill(counts.rows);
-            report.bad_rows = counts.bad_rows;
         }
         report.took("addBatch", began);
 

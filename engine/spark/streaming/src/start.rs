@@ -143,7 +143,8 @@ impl Launch {
             is_active: true,
             ..StreamStatus::default()
         };
-        let monitor = Monitor::new(Arc::clone(&cx.engine), status, settings.is_endless());
+        let monitor =
+            Monitor::new(Arc::clone(&cx.engine), status, checkpoint.directory.clone(), settings.is_endless());
         let status = watch::Sender::new(Status { message: "Initializing sources", ..Status::default() });
         let query = Arc::new(StreamingQuery {
             id,

@@ -2,7 +2,7 @@
 
 use firesteel_proto::v1::{
     AttemptProgress, CommitPhase, FileCounts, Forecast, JobProgress, OperatorWork, PartitionLag, Progress,
-    Scanned, StageProgress, StageWork, StreamBatch, StreamProgress, TaskProgress,
+    Scanned, StageProgress, StageWork, StreamBatch, StreamProgress, StreamTotals, TaskProgress,
 };
 
 /// Clocks differ, but not by more.
@@ -86,7 +86,14 @@ fn bound_stream(stream: &mut StreamProgress, latest_ms: u64) {
         bad_rows,
         recent,
         lag,
+        totals,
+        events,
     } = stream;
+    if let Some(StreamTotals { batches, rows, bad_rows, rescued_rows }) = totals {
+        cut(COUNT_MAX, [batches, rows, bad_rows, rescued_rows]);
+    }
+    events.truncate(NOTICES_MAX);
+    cut(latest_ms, events.iter_mut().map(|event| &mut event.at_ms));
     cut(COUNT_MAX, [batches, rows, bad_rows]);
     recent.truncate(TABLES_MAX);
     for StreamBatch { id, started_ms, duration_ms, rows, lag, watermark_ms, state_rows, state_bytes } in

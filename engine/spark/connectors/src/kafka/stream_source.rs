@@ -10,7 +10,7 @@ use firesteel_spark_session::connector::{Source, SourceDefinition, SourceFormat,
 use firesteel_spark_session::directory::Directory;
 use firesteel_spark_session::errors::invalid_stream;
 use firesteel_spark_session::{PartitionLag, StatementContext};
-use firesteel_spark_tree::{Condition, DataType};
+use firesteel_spark_tree::{Condition, DataType, Options};
 use firesteel_stream::Offset;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -74,6 +74,14 @@ impl Kafka {
     }
 }
 
+/// Where batch 0 begins, by the source's directory in a checkpoint.
+pub fn first_offsets(directory: &Directory) -> Result<Offsets, Condition> {
+    let text = directory.text("0")?.unwrap_or_default();
+    let first =
+        text.strip_prefix("\0v1\n").and_then(|json| Offsets::from_json(&serde_json::from_str(json).ok()?));
+    first.ok_or_else(|| directory.unusable("it is not of a Kafka source"))
+}
+
 impl SourceFormat for Kafka {
     fn name(&self) -> String {
         format!("KafkaV2[{}]", self.topics.options.subscription)
@@ -83,17 +91,15 @@ impl SourceFormat for Kafka {
         let options = Arc::clone(&self.topics.options);
         // Spark's file begins with a zero byte.
         let new = || Ok(format!("\0v1\n{}", ask_kafka(cx, move || options.starting_offsets())?.to_json()));
-        let text = directory.pinned("0", new)?;
-        let first = text
-            .strip_prefix("\0v1\n")
-            .and_then(|json| Offsets::from_json(&serde_json::from_str(json).ok()?));
-        let first = first.ok_or_else(|| directory.unusable("it is not of a Kafka source"))?;
+        directory.pinned("0", new)?;
+        let first = first_offsets(&directory)?;
         self.pin_field_types(&directory)?;
         let (topics, trigger_delay_max) = (self.topics.clone(), self.trigger_delay_max);
         Ok(Box::new(KafkaSource {
             topics,
             first,
             pinned: None,
+            latest: None,
             id_directory: self.checks_topic_id.then_some(directory),
             trigger_delay_max,
             last_batch: None,
@@ -107,6 +113,7 @@ struct KafkaSource {
     /// Where batch 0 begins.
     first: Offsets,
     pinned: Option<Offsets>,
+    latest: Option<Offsets>,
     /// That of [`TOPIC_ID`], if the id is checked.
     id_directory: Option<Directory>,
     trigger_delay_max: Duration,
@@ -125,15 +132,14 @@ impl KafkaSource {
 
         let what = "the topic was deleted and created again, so its unread messages are lost";
         if self.topics.options.fails_on_data_loss {
-            let message =
-                format!("{what}; to read the new topic, drop the sync and create another INTO EXISTING");
+            let message = format!("{what}; ALTER SYNC … ON LOSS CONTINUE reads the new topic");
             return Err(Condition::new("KAFKA_DATA_LOSS", "22000", message));
         }
         if !start.0.is_empty() {
             return Ok(true);
         }
 
-        cx.engine.notify(format!("{what}; the new topic is read from its beginning"));
+        cx.record_event(format!("{what}; the new topic is read from its beginning"));
         directory.overwrite(TOPIC_ID, id.into_bytes()).map(|()| false)
     }
 
@@ -175,6 +181,7 @@ impl Source for KafkaSource {
             self.is_behind = true;
             return Ok(Some(Offsets::default().to_json()));
         }
+        self.latest = Some(latest.clone());
         let backlog = start.distance(&latest);
         let last_batch = *self.last_batch.get_or_insert_with(Instant::now);
         if waits
@@ -210,10 +217,28 @@ impl Source for KafkaSource {
             return Ok((self.topics.rows(cx, Some(Vec::new()))?, Some(0)));
         }
         let planned = self.ask(cx, move |options| options.plan(&start, &end))?;
-        planned.notices.into_iter().for_each(|notice| cx.engine.notify(notice));
+        planned.notices.into_iter().for_each(|notice| cx.record_event(notice));
         // Not every offset has a message, so rows have to be counted.
         let count = planned.ranges.is_empty().then_some(0);
         Ok((self.topics.rows(cx, Some(planned.ranges))?, count))
+    }
+
+    fn latest_offset(&self) -> Offset {
+        self.latest.as_ref().map(Offsets::to_json)
+    }
+
+    fn metrics(&self, end: &Offset) -> Options {
+        let (Some(latest), Ok(end)) = (&self.latest, self.offsets(end)) else { return Options::new() };
+        let behind = Vec::from_iter(
+            latest.0.iter().map(|(partition, offset)| offset - end.0.get(partition).unwrap_or(&0)),
+        );
+        let (Some(min), Some(max)) = (behind.iter().min(), behind.iter().max()) else {
+            return Options::new();
+        };
+
+        let mean = behind.iter().sum::<i64>() as f64 / behind.len() as f64;
+        let values = [("min", min.to_string()), ("max", max.to_string()), ("avg", format!("{mean:?}"))];
+        values.map(|(kind, value)| (format!("{kind}OffsetsBehindLatest"), value)).into()
     }
 
     fn is_behind(&self) -> bool {

@@ -27,6 +27,7 @@ pub trait Sink: Send {
 pub struct InputCounts {
     pub rows: u64,
     pub bad_rows: u64,
+    pub rescued_rows: u64,
 }
 
 #[derive(Clone, Copy)]

@@ -16,7 +16,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use firesteel_macros::outline_futures;
 use firesteel_spark_files::{Scan, format_name};
 use firesteel_spark_plans::{MessageFields, Resolved, Rows, StreamContext};
-use firesteel_spark_tree::{Condition, DataType, Field, Node};
+use firesteel_spark_tree::{Condition, DataType, Field, Node, Options};
 use firesteel_stream::Offset;
 use std::sync::Arc;
 
@@ -85,6 +85,16 @@ pub trait Source: Send {
 
     /// The batch that ends here is committed, and is never read again.
     fn commit(&mut self, _planner: &StatementContext<'_>, _end: &Offset) {}
+
+    /// For a query's progress: the newest offset that it has seen.
+    fn latest_offset(&self) -> Offset {
+        None
+    }
+
+    /// For a query's progress, after the batch that ends here.
+    fn metrics(&self, _end: &Offset) -> Options {
+        Options::new()
+    }
 
     /// Whether the last batch was capped, and has left data.
     fn is_behind(&self) -> bool {
