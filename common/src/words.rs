@@ -1,5 +1,18 @@
 //! Numbers as people read them, the same in the terminal and on the pages.
 
+/// A span of time in its two largest units: `240 ms`, `12 s`, `3 min 5 s`, `2 h 10 min`, `4 d 3 h`.
+pub fn duration(ms: u64) -> String {
+    let seconds = ms / 1000;
+    match ms {
+        0..1000 => format!("{ms} ms"),
+        1000..10_000 => format!("{}.{} s", seconds, ms % 1000 / 100),
+        10_000..60_000 => format!("{seconds} s"),
+        60_000..3_600_000 => format!("{} min {} s", seconds / 60, seconds % 60),
+        3_600_000..86_400_000 => format!("{} h {} min", seconds / 3600, seconds / 60 % 60),
+        _ => format!("{} d {} h", seconds / 86_400, seconds / 3600 % 24),
+    }
+}
+
 /// `1.2 M`; in full below a million.
 pub fn rounded(number: u64) -> String {
     match number {

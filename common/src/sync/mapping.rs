@@ -13,6 +13,41 @@ pub struct ColumnMapping {
     #[serde(rename = "type")]
     pub data_type: ColumnType,
     pub path: JsonPath,
+    /// Other spellings of the field.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_paths: Vec<JsonPath>,
+}
+
+impl ColumnMapping {
+    pub fn new(name: String, data_type: ColumnType, path: JsonPath) -> Self {
+        Self { name, data_type, path, other_paths: Vec::new() }
+    }
+
+    pub fn paths(&self) -> impl Iterator<Item = &JsonPath> {
+        [&self.path].into_iter().chain(&self.other_paths)
+    }
+
+    pub fn is_named(&self, name: &str) -> bool {
+        self.name.to_lowercase() == name.to_lowercase()
+    }
+
+    /// Takes the place of the column of its name, and of those that have its paths. Without a `PATH` it keeps the old one.
+    pub fn put_into(mut self, columns: &mut Vec<Self>) {
+        if let Some(old) = columns.iter().find(|old| old.is_named(&self.name)) {
+            if self.other_paths.is_empty() && self.path.0.iter().eq([&self.name]) {
+                self = Self { data_type: self.data_type, ..old.clone() };
+            }
+            self.name.clone_from(&old.name);
+        }
+
+        columns.retain(|old| {
+            old.name == self.name || !old.paths().any(|path| self.paths().any(|own| own == path))
+        });
+        match columns.iter_mut().find(|old| old.name == self.name) {
+            Some(old) => *old = self,
+            None => columns.push(self),
+        }
+    }
 }
 
 /// The keys that lead to a field: `$.device.os`, `$['a key']`. It has one at least.
@@ -92,11 +127,34 @@ impl ColumnType {
         matches!(self, Self::Date | Self::Timestamp | Self::TimestampNtz)
     }
 
-    /// The type that takes the values of both.
+    pub const fn is_number(self) -> bool {
+        matches!(self, Self::Int | Self::BigInt | Self::Double | Self::Decimal(..))
+    }
+
+    /// Before and behind the point, of an exact number.
+    fn digits(self) -> Option<(u8, u8)> {
+        match self {
+            Self::Int => Some((10, 0)),
+            Self::BigInt => Some((19, 0)),
+            Self::Decimal(precision, scale) => Some((precision - scale, scale)),
+            _ => None,
+        }
+    }
+
+    /// The type that takes the values of both. Only a `BIGINT` beyond 2^53 may not fit it.
     pub fn merged(self, other: Self) -> Self {
+        let is_in_double = |own| matches!(own, Self::Int | Self::BigInt | Self::Decimal(..=15, _));
         match (self, other) {
             _ if self == other => self,
-            (Self::BigInt | Self::Double, Self::BigInt | Self::Double) => Self::Double,
+            (Self::Int | Self::BigInt, Self::Int | Self::BigInt) => Self::BigInt,
+            (Self::Double, own) | (own, Self::Double) if is_in_double(own) => Self::Double,
+            (Self::Timestamp, own) | (own, Self::Timestamp) if own.is_time() => Self::Timestamp,
+            _ if self.is_time() && other.is_time() => Self::TimestampNtz,
+            _ if let Some((one, other)) = self.digits().zip(other.digits()) => {
+                let scale = one.1.max(other.1);
+                let precision = one.0.max(other.0) + scale;
+                if precision <= 38 { Self::Decimal(precision, scale) } else { Self::String }
+            }
             _ => Self::String,
         }
     }
@@ -169,7 +227,7 @@ pub fn add_columns(
     let known = columns.len();
     let mut taken: BTreeSet<String> = columns.iter().map(|column| column.name.to_lowercase()).collect();
     for (path, data_type) in fields {
-        match columns.iter().position(|column| column.path == path) {
+        match columns.iter().position(|column| column.paths().any(|own| *own == path)) {
             Some(at) if at >= known => columns[at].data_type = columns[at].data_type.merged(data_type),
             None if columns.len() < COLUMNS_MAX && path.to_string().len() <= TEXT_BYTES_MAX => {
                 let plain = path.0.join("_").replace(|c| !is_word(c), "_");
@@ -178,7 +236,7 @@ pub fn add_columns(
                 let numbered = (2..).map(|number| format!("{plain}_{number}"));
                 let mut names = [plain.to_owned()].into_iter().chain(numbered);
                 let name = names.find(|name| !is_reserved(name) && taken.insert(name.to_lowercase()));
-                columns.extend(name.map(|name| ColumnMapping { name, data_type, path }));
+                columns.extend(name.map(|name| ColumnMapping::new(name, data_type, path)));
             }
             _ => {}
         }

@@ -1,14 +1,18 @@
 //! Syncs: tables that follow a Kafka topic or a PostgreSQL table. Masters keep their definitions, and a driver runs each.
 
+mod alter;
 mod mapping;
 mod parse;
 mod source;
 mod statement;
+mod task;
 
+pub use alter::SyncChange;
 pub use mapping::{ColumnMapping, ColumnType, JsonPath, add_columns};
 pub use parse::{parse_columns, parse_interval_ms, parse_partition_keys, parse_script, parse_statement};
-pub use source::{SourceChange, SourceDefinition, slot_name};
+pub use source::{REGISTRY_OPTIONS, SourceChange, SourceDefinition, listed_tables, slot_name};
 pub use statement::{SyncStatement, quoted_name, quoted_text};
+pub use task::{DriverTask, SyncTask};
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -23,6 +27,8 @@ pub const RESCUED_COLUMN: &str = "__rescued__";
 pub const VALUE_COLUMN: &str = "__value__";
 /// For change data: the place of a row's last change in the database's log.
 pub const POSITION_COLUMN: &str = "__position__";
+/// The new values of a column, while it gets another type.
+pub const RETYPED_COLUMN: &str = "__retyped__";
 /// In change data: a large value that an update has not changed.
 pub const UNAVAILABLE: &str = "__debezium_unavailable_value";
 
@@ -98,7 +104,7 @@ pub struct PartitionKey {
 pub struct SyncDefinition {
     pub name: String,
     pub source: String,
-    /// With dots between catalog, database and table.
+    /// With dots between catalog, database and table. `DATABASE.*` has a table for each of the source's.
     pub table: String,
     pub into_existing: bool,
     pub using: TableFormat,
@@ -147,10 +153,27 @@ impl Default for SyncDefinition {
 }
 
 impl SyncDefinition {
+    /// Of `INTO DATABASE.*`.
+    pub fn database(&self) -> Option<&str> {
+        self.table.strip_suffix(".*")
+    }
+
+    /// What it does for one of its source's tables.
+    pub fn for_table(&self, name: &str) -> Self {
+        let Some(database) = self.database() else { return self.clone() };
+        let table = name.to_lowercase().replace(|c: char| !c.is_alphanumeric(), "_");
+        let except =
+            self.except.iter().filter(|path| path.0[0] == name).map(|path| JsonPath(path.0[1..].to_vec()));
+        Self { table: format!("{database}.{table}"), except: except.collect(), ..self.clone() }
+    }
+
     pub fn validate(&self) -> Result<()> {
         check_name("sync", &self.name, "_-")?;
         check(self.table.split('.').count() <= 3, || "a table's name has at most three parts".to_owned())?;
-        self.table.split('.').try_for_each(|part| check_name("table or a database", part, "_"))?;
+        self.database()
+            .unwrap_or(&self.table)
+            .split('.')
+            .try_for_each(|part| check_name("table or a database", part, "_"))?;
         let is_plain = !self.location.split('/').any(|part| part == "." || part == "..");
         check(
             self.location.is_empty() || (crate::warehouse::is_location(&self.location) && is_plain),
@@ -170,12 +193,21 @@ impl SyncDefinition {
             "FORMAT debezium and KEYS (…) go together".to_owned()
         })?;
         check(!is_change_data || self.levels > 0, || "change data needs level 1 at least".to_owned())?;
-        self.validate_columns()
+        if self.database().is_some() { self.validate_for_database() } else { self.validate_columns() }
+    }
+
+    fn validate_for_database(&self) -> Result<()> {
+        check(self.columns.is_empty() && self.partitioned_by.is_empty() && self.location.is_empty(), || {
+            "a sync of several tables takes no column list, PARTITIONED BY or LOCATION".to_owned()
+        })?;
+        check(self.except.len() <= COLUMNS_MAX && self.except.iter().all(|path| path.0.len() == 2), || {
+            "a sync of several tables leaves columns out as EXCEPT (table.column, …)".to_owned()
+        })
     }
 
     /// The columns that it begins with: its own, those of a sample's fields, and those that its keys name.
     pub fn mapping(&self, sampled: impl IntoIterator<Item = (JsonPath, ColumnType)>) -> Vec<ColumnMapping> {
-        let said = || self.columns.iter().map(|column| &column.path).chain(&self.except);
+        let said = || self.columns.iter().flat_map(ColumnMapping::paths).chain(&self.except);
         let mut columns = self.columns.clone();
         add_columns(
             &mut columns,
@@ -189,11 +221,9 @@ impl SyncDefinition {
             match columns.iter_mut().find(|column| column.name.eq_ignore_ascii_case(name)) {
                 Some(column) if is_time && !column.data_type.is_time() => column.data_type = data_type,
                 Some(_) => {}
-                None => columns.push(ColumnMapping {
-                    name: name.clone(),
-                    data_type,
-                    path: JsonPath(vec![name.clone()]),
-                }),
+                None => {
+                    columns.push(ColumnMapping::new(name.clone(), data_type, JsonPath(vec![name.clone()])))
+                }
             }
         }
         columns
@@ -205,13 +235,15 @@ impl SyncDefinition {
             format!("a sync has at most {COLUMNS_MAX} columns")
         })?;
         let (mut names, mut paths) = (BTreeSet::new(), BTreeSet::new());
-        for ColumnMapping { name, path, .. } in &self.columns {
+        for column @ ColumnMapping { name, .. } in &self.columns {
             check_name("column", name, "_")?;
             check(!mapping::is_reserved(name), || {
                 format!("{name} is a name of the sync's own; choose another")
             })?;
             check(names.insert(name.to_lowercase()), || format!("two columns are named {name}"))?;
-            check(paths.insert(path), || format!("two columns have the path {path}"))?;
+            for path in column.paths() {
+                check(paths.insert(path), || format!("two columns have the path {path}"))?;
+            }
         }
         // At level 0 or below a column of JSON text, the field would be stored all the same.
         for path in &self.except {
@@ -255,47 +287,6 @@ pub fn locations_overlap(one: &str, other: &str) -> bool {
         [scheme].into_iter().chain(rest.split('/').filter(|segment| !segment.is_empty()))
     }
     segments(one).zip(segments(other)).all(|(one, other)| one == other)
-}
-
-/// What the masters have a driver do for a source.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum DriverTask {
-    /// The id tells this sync's table and checkpoint from those of an earlier one of its name.
-    Sync {
-        id: String,
-        definition: Box<SyncDefinition>,
-    },
-    Sample,
-    /// Drops the replication slot of a sync that is gone.
-    Release {
-        id: String,
-    },
-}
-
-impl DriverTask {
-    const SAMPLE: &str = "SAMPLE SOURCE source";
-
-    pub fn script(&self) -> String {
-        match self {
-            Self::Sync { id, definition } => format!("-- {id}\n{definition}"),
-            Self::Release { id } => format!("-- {id}\nDROP SYNC sync"),
-            Self::Sample => Self::SAMPLE.to_owned(),
-        }
-    }
-
-    pub fn of_script(script: &str) -> Result<Self> {
-        let id = script.strip_prefix("-- ").and_then(|rest| rest.lines().next()).unwrap_or_default();
-        match parse_statement(script)? {
-            SyncStatement::CreateSync(definition) => {
-                check_name("sync's id", id, "-").map(|()| Self::Sync { id: id.to_owned(), definition })
-            }
-            SyncStatement::DropSync { .. } => {
-                check_name("sync's id", id, "-").map(|()| Self::Release { id: id.to_owned() })
-            }
-            _ => check(script == Self::SAMPLE, || "this is no script of a sync".to_owned())
-                .map(|()| Self::Sample),
-        }
-    }
 }
 
 #[cfg(test)]

@@ -2,12 +2,12 @@
 
 use super::{
     ColumnMapping, InvalidSync, JsonPath, LEVELS_MAX, MessageFormat, PartitionKey, Result, SourceChange,
-    SourceDefinition, SyncDefinition, SyncStatement, Transform, check,
+    SourceDefinition, SyncChange, SyncDefinition, SyncStatement, Transform, check,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
-const BEGINNINGS: [(&str, &[&str]); 8] = [
+const BEGINNINGS: [(&str, &[&str]); 9] = [
     ("CREATE", &["SOURCE", "SYNC"]),
     ("ALTER", &["SOURCE", "SYNC"]),
     ("DROP", &["SOURCE", "SYNC"]),
@@ -15,6 +15,7 @@ const BEGINNINGS: [(&str, &[&str]); 8] = [
     ("SAMPLE", &["SOURCE"]),
     ("START", &["SYNC"]),
     ("STOP", &["SYNC"]),
+    ("VERIFY", &["SYNC"]),
     ("DESCRIBE", &["SYNC"]),
 ];
 const SYNC_CLAUSES: [&str; 12] = [
@@ -204,6 +205,9 @@ impl Parser<'_> {
     fn dotted(&mut self) -> Result<String> {
         let mut name = self.name()?;
         while self.take(".") {
+            if self.take("*") {
+                return Ok(name + ".*");
+            }
             name = format!("{name}.{}", self.name()?);
         }
         Ok(name)
@@ -263,10 +267,10 @@ impl Parser<'_> {
             }
             () if self.take("SHOW SYNCS") => SyncStatement::ShowSyncs,
             () if self.take("DESCRIBE SYNC") => SyncStatement::DescribeSync(self.name()?),
+            () if self.take("VERIFY SYNC") => SyncStatement::VerifySync(self.name()?),
             () => {
-                return Err(InvalidSync(
-                    "a sync cannot be altered; drop it, and create another INTO EXISTING".to_owned(),
-                ));
+                self.expect("ALTER SYNC")?;
+                SyncStatement::AlterSync { name: self.name()?, change: self.sync_change()? }
             }
         };
         self.clauses(&[], |_, _| Ok(())).map(|()| statement)
@@ -303,15 +307,42 @@ impl Parser<'_> {
 
     fn change(&mut self) -> Result<SourceChange> {
         let mut change = SourceChange::default();
-        self.clauses(&["RENAME TO", "COMMENT", "OPTIONS"], |parser, clause| {
+        self.clauses(&["RENAME TO", "COMMENT", "SERVERS", "OPTIONS"], |parser, clause| {
             match clause {
                 "RENAME TO" => change.name = Some(parser.name()?),
+                "SERVERS" => change.servers = Some(parser.text()?),
                 "COMMENT" => change.comment = Some(parser.text()?),
                 _ => change.options = parser.options()?,
             }
             Ok(())
         })?;
         Ok(change)
+    }
+
+    fn sync_change(&mut self) -> Result<SyncChange> {
+        let mut change = SyncChange::default();
+        if self.rest.is_empty() {
+            return Err(self.expected("a column list, EVERY, QUEUE, CORES, ON LOSS or COPY AGAIN"));
+        }
+        if self.is_at("(") {
+            change.columns = self.list(Self::column)?;
+        }
+
+        self.clauses(&["EVERY", "QUEUE", "CORES", "ON LOSS", "COPY AGAIN"], |parser, clause| {
+            match clause {
+                "EVERY" => change.every_ms = Some(parse_interval_ms(&parser.text()?)?),
+                "QUEUE" => change.queue = Some(parser.text_or_dotted()?),
+                "CORES" => change.cores = Some(parser.number()?),
+                "ON LOSS" => change.stops_on_loss = Some(parser.stops()?),
+                _ => change.copies_again = true,
+            }
+            Ok(())
+        })?;
+        Ok(change)
+    }
+
+    fn stops(&mut self) -> Result<bool> {
+        if self.take("CONTINUE") { Ok(false) } else { self.expect("STOP").map(|()| true) }
     }
 
     fn sample(&mut self) -> Result<SyncStatement> {
@@ -349,8 +380,7 @@ impl Parser<'_> {
                 "EVERY" => sync.every_ms = parse_interval_ms(&parser.text()?)?,
                 "QUEUE" => sync.queue = parser.text_or_dotted()?,
                 "CORES" => sync.cores = parser.number()?,
-                _ if parser.take("CONTINUE") => sync.stops_on_loss = false,
-                _ => sync.stops_on_loss = parser.expect("STOP").map(|()| true)?,
+                _ => sync.stops_on_loss = parser.stops()?,
             }
             Ok(())
         })?;
@@ -364,7 +394,12 @@ impl Parser<'_> {
             data_type = format!("{data_type}({})", self.list(Self::name)?.join(","));
         }
         let path = if self.take("PATH") { self.text()?.parse()? } else { JsonPath(vec![name.clone()]) };
-        Ok(ColumnMapping { name, data_type: data_type.parse()?, path })
+
+        let mut column = ColumnMapping::new(name, data_type.parse()?, path);
+        while self.take("OR") {
+            column.other_paths.push(self.text()?.parse()?);
+        }
+        Ok(column)
     }
 
     fn partition_key(&mut self) -> Result<PartitionKey> {

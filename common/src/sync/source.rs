@@ -9,6 +9,19 @@ const OPTIONS_BYTES_MAX: usize = 32 << 10;
 const DATABASE_OPTIONS: [&str; 8] =
     ["user", "password", "publication", "sslmode", "sslrootcert", "sslcert", "sslkey", "connecttimeout"];
 
+pub const REGISTRY_OPTIONS: [&str; 3] =
+    ["schema.registry.url", "schema.registry.user", "schema.registry.password"];
+
+/// The names in `TABLE 'a, public."b,c"'`.
+pub fn listed_tables(list: &str) -> Vec<&str> {
+    let mut is_quoted = false;
+    let is_separator = |c| {
+        is_quoted ^= c == '"';
+        c == ',' && !is_quoted
+    };
+    list.split(is_separator).map(str::trim).collect()
+}
+
 /// Of the replication slot that a sync has in PostgreSQL, and of its own publication.
 pub fn slot_name(sync_id: &str) -> String {
     format!("firesteel_{}", sync_id.replace('-', ""))
@@ -64,10 +77,15 @@ impl SourceDefinition {
         check((1..=249).contains(&self.topic.len()) && self.topic.bytes().all(is_allowed), || {
             "a topic's name has 1 to 249 letters, digits, dots, dashes and underscores".to_owned()
         })?;
-        let is_option = |name: &String| name.starts_with("kafka.") && name != "kafka.bootstrap.servers";
+        let is_option = |name: &String| {
+            (name.starts_with("kafka.") && name != "kafka.bootstrap.servers")
+                || REGISTRY_OPTIONS.contains(&name.as_str())
+        };
         check(self.options.keys().all(is_option), || {
-            "a source's options begin with kafka., such as kafka.security.protocol, and name no servers"
-                .to_owned()
+            format!(
+                "a source's options begin with kafka. and name no servers, or are {}",
+                REGISTRY_OPTIONS.join(", ")
+            )
         })
     }
 
@@ -86,8 +104,13 @@ impl SourceDefinition {
     /// Fails for clauses that mean nothing for this source.
     pub fn check_sync(&self, sync: &SyncDefinition) -> Result<()> {
         if self.source_type == SourceType::Kafka {
-            return Ok(());
+            return check(sync.database().is_none(), || {
+                "a topic is synced into one table; name it".to_owned()
+            });
         }
+        check(sync.database().is_some() || listed_tables(&self.table).len() == 1, || {
+            format!("the source {} has several tables; sync them INTO DATABASE.*", self.name)
+        })?;
         check(sync.format == MessageFormat::default() && sync.levels == 1, || {
             "a sync from PostgreSQL has the columns and the key of its table; leave out FORMAT, KEYS and LEVELS".to_owned()
         })?;
@@ -126,12 +149,14 @@ impl SourceDefinition {
     }
 }
 
-/// What can be changed of a source. Its servers and what it reads cannot: syncs have offsets of them.
+/// What can be changed of a source. What it reads cannot: syncs have offsets of that.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct SourceChange {
     pub name: Option<String>,
     pub comment: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub servers: Option<String>,
     /// An empty value removes the option.
     pub options: BTreeMap<String, String>,
 }
@@ -143,12 +168,31 @@ impl std::fmt::Debug for SourceChange {
 }
 
 impl SourceChange {
+    /// A stored secret is never sent to a new address: that would show it to whoever has changed the source.
+    pub fn check_secrets(&self, source: &SourceDefinition) -> Result<()> {
+        let is_changed =
+            |name: &String| self.options.get(name).is_some_and(|new| *new != source.options[name]);
+        let is_url = |name: &&String| name.to_lowercase().ends_with(".url");
+        let moves = self.servers.as_ref().is_some_and(|servers| *servers != source.servers)
+            || source.options.keys().filter(is_url).any(is_changed);
+
+        let is_secret =
+            |name: &&String| crate::redacted_value(name, &source.options[*name]) != source.options[*name];
+        let mut secrets = source.options.keys().filter(|name| !is_url(name)).filter(is_secret);
+        secrets.try_for_each(|name| {
+            check(!moves || self.options.contains_key(name), || {
+                format!("with a new address, give the option {name} again")
+            })
+        })
+    }
+
     pub fn applied_to(self, mut source: SourceDefinition) -> SourceDefinition {
         source.options.extend(self.options);
         source.options.retain(|_, value| !value.is_empty());
         SourceDefinition {
             name: self.name.unwrap_or(source.name),
             comment: self.comment.unwrap_or(source.comment),
+            servers: self.servers.unwrap_or(source.servers),
             ..source
         }
     }

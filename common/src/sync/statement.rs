@@ -1,6 +1,8 @@
 //! The statements about sources and syncs, and their texts.
 
-use super::{MessageFormat, PartitionKey, SourceChange, SourceDefinition, SyncDefinition, Transform};
+use super::{
+    MessageFormat, PartitionKey, SourceChange, SourceDefinition, SyncChange, SyncDefinition, Transform,
+};
 use std::fmt;
 
 /// The masters run these themselves.
@@ -12,6 +14,8 @@ pub enum SyncStatement {
     ShowSources,
     SampleSource { name: String, levels: u8, format: MessageFormat },
     CreateSync(Box<SyncDefinition>),
+    AlterSync { name: String, change: SyncChange },
+    VerifySync(String),
     StartSync(String),
     StopSync(String),
     DropSync { name: String, if_exists: bool },
@@ -51,12 +55,16 @@ impl SyncDefinition {
 /// Its `CREATE SYNC`.
 impl fmt::Display for SyncDefinition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let table: Vec<_> = self.table.split('.').map(quoted_name).collect();
+        let table: Vec<_> = self
+            .table
+            .split('.')
+            .map(|part| if part == "*" { part.to_owned() } else { quoted_name(part) })
+            .collect();
         let (name, source) = (quoted_name(&self.name), quoted_name(&self.source));
         let existing = if self.into_existing { "EXISTING " } else { "" };
         write!(f, "CREATE SYNC {name} FROM {source} INTO {existing}{}", table.join("."))?;
         let columns = self.columns.iter().map(|column| {
-            let path = quoted_text(&column.path.to_string());
+            let path = Vec::from_iter(column.paths().map(|path| quoted_text(&path.to_string()))).join(" OR ");
             format!("\n  {} {} PATH {path}", quoted_name(&column.name), column.data_type)
         });
         if !self.columns.is_empty() {

@@ -20,11 +20,18 @@ fn a_syncs_text_reads_back_as_the_same_sync() {
         (full.every_ms, full.partitioned_by[0].transform, full.into_existing),
         (90_000, Transform::Day, true)
     );
-    for definition in
-        [full, sync("t").unwrap(), sync("existing.t").unwrap(), sync("`existing` using paimon").unwrap()]
-    {
-        let task = DriverTask::Sync { id: "a-1".to_owned(), definition: Box::new(definition) };
-        assert_eq!(DriverTask::of_script(&task.script()), Ok(task));
+    for definition in [
+        full,
+        sync("t").unwrap(),
+        sync("db.* except (a.b)").unwrap(),
+        sync("t (a int path 'a' or 'A')").unwrap(),
+        sync("existing.t").unwrap(),
+        sync("`existing` using paimon").unwrap(),
+    ] {
+        let task = SyncTask { id: "a-1".to_owned(), definition: Box::new(definition), copies: 2 };
+        for task in [DriverTask::Sync(task.clone()), DriverTask::Verify(task)] {
+            assert_eq!(DriverTask::of_script(&task.script()), Ok(task));
+        }
     }
 }
 
@@ -34,6 +41,8 @@ fn mistakes_are_named_with_their_line() {
         ("t\nUSNIG delta", "line 2: expected USING, LOCATION"),
         ("t USING hudi", "none of iceberg, paimon, delta"),
         ("t LEVELS 5", "0 to 4"),
+        ("db.* EXCEPT (card)", "table.column"),
+        ("db.* (a INT)", "no column list"),
         ("t LEVELS 1 LEVELS 2", "twice"),
         ("t (a INT, A INT PATH 'b')", "two columns are named"),
         ("t (a ARRAY)", "no type ARRAY"),
@@ -78,4 +87,40 @@ fn names_that_collide_get_a_number() {
 fn locations_overlap_by_whole_segments() {
     assert!(locations_overlap("/a/b", "file:///a//b/c/") && locations_overlap("s3a://b/x", "s3://b"));
     assert!(!locations_overlap("/a/b", "/a/bc") && !locations_overlap("s3://a/b", "/a/b"));
+}
+
+#[test]
+fn a_merged_type_takes_both() {
+    for [one, other, both] in [
+        ["INT", "BIGINT", "BIGINT"],
+        ["BIGINT", "DECIMAL(4,2)", "DECIMAL(21,2)"],
+        ["DECIMAL(8,2)", "DECIMAL(4,4)", "DECIMAL(10,4)"],
+        ["DECIMAL(38,0)", "DECIMAL(2,1)", "STRING"],
+        ["DECIMAL(15,2)", "DOUBLE", "DOUBLE"],
+        ["DECIMAL(16,2)", "DOUBLE", "STRING"],
+        ["DATE", "TIMESTAMP_NTZ", "TIMESTAMP_NTZ"],
+        ["BOOLEAN", "INT", "STRING"],
+    ] {
+        let [one, other, both] = [one, other, both].map(|name| name.parse::<ColumnType>().unwrap());
+        assert_eq!([one.merged(other), other.merged(one)], [both; 2]);
+    }
+}
+
+#[test]
+fn an_altered_column_keeps_its_path_unless_it_gets_others() {
+    let columns = parse_columns("PRICE DOUBLE, a INT PATH 'a' OR 'A'").unwrap();
+    let altered = SyncChange { columns, ..SyncChange::default() }
+        .applied_to(sync("t (price INT PATH 'p', a INT, a_2 INT PATH 'A')").unwrap());
+    assert_eq!(altered, sync("t (price DOUBLE PATH 'p', a INT PATH 'a' OR 'A')").unwrap());
+}
+
+#[test]
+fn a_password_does_not_follow_to_other_servers() {
+    let options = [("password".to_owned(), "old".to_owned())].into();
+    let source = SourceDefinition { options, ..SourceDefinition::default() };
+    let mut change = SourceChange { servers: Some("other".to_owned()), ..SourceChange::default() };
+    assert!(change.check_secrets(&source).is_err());
+
+    change.options.clone_from(&source.options);
+    assert_eq!(change.check_secrets(&source), Ok(()));
 }

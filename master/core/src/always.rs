@@ -3,7 +3,7 @@
 use crate::apply::{kill, submit};
 use crate::command::{Outcome, Rejection};
 use crate::standing::{MAX_STANDING, StandingRefusal};
-use crate::state::{Application, ClusterState};
+use crate::state::{ALTER_SYNC_LEVEL, Application, ClusterState};
 use crate::syncs::{self, ManagedSync};
 use firesteel_common::sync::NOT_RETRYABLE;
 use firesteel_common::{ApplicationId, ApplicationSpec, ApplicationState, Secret, split_hint};
@@ -13,8 +13,14 @@ use std::sync::Arc;
 /// A run that lasts so long has worked.
 const STEADY_MS: u64 = 60_000;
 const PAUSE_MAX_MS: u64 = 60_000;
-/// A script that fails at once so often in a row is given up. That takes about four minutes.
+/// A script that has never worked is given up after so many quick failures. That takes about four minutes.
 const QUICK_FAILURES_MAX: u32 = 10;
+const PAST_FAILURES_MAX: usize = 10;
+
+/// Fields of a later feature level are left out of the state until they are used.
+pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
 
 /// It is known by the name in its specification.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,6 +36,18 @@ pub struct AlwaysOn {
     pub changed_ms: u64,
     /// Why the run before the newest has ended, or was refused. Of one that is not started: why it has failed.
     pub failure: String,
+    /// A run has lasted or committed a batch, so later failures are taken for an outage.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub has_worked: bool,
+    /// The oldest first. One that repeats stands once, with its last time.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub past_failures: Vec<PastFailure>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PastFailure {
+    pub at_ms: u64,
+    pub message: String,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,6 +75,12 @@ pub enum AlwaysChange {
     Put {
         spec: Arc<ApplicationSpec>,
         sync: Option<Box<ManagedSync>>,
+    },
+    /// Of [`ALTER_SYNC_LEVEL`]. Unless the sync is no longer as `replaces`. One that is started gets a new run.
+    Alter {
+        spec: Arc<ApplicationSpec>,
+        sync: Box<ManagedSync>,
+        replaces: Box<ManagedSync>,
     },
     Start,
     /// Kills its run, as `Put` and `Remove` do.
@@ -96,6 +120,18 @@ impl AlwaysOn {
     /// The newest run, unless it is from before the last start.
     fn own_run<'a>(&self, state: &'a ClusterState) -> Option<&'a Arc<Application>> {
         self.last_run(state).filter(|run| run.submitted_ms == self.changed_ms)
+    }
+
+    fn remember(&mut self, run: &Application) {
+        self.has_worked |= self.quick_ends == 0;
+        if run.state != ApplicationState::Failed {
+            return;
+        }
+
+        let message = split_hint(&run.message).0.to_owned();
+        self.past_failures.retain(|failure| failure.message != message);
+        self.past_failures.push(PastFailure { at_ms: run.ended_ms.unwrap_or(0), message });
+        self.past_failures.drain(..self.past_failures.len().saturating_sub(PAST_FAILURES_MAX));
     }
 
     fn quick_ends_with(&self, run: &Application, has_progressed: bool) -> u32 {
@@ -143,6 +179,20 @@ pub(crate) fn change(
     let found = || old.as_deref().cloned().ok_or_else(|| state.no_standing(&name));
     let new = match change {
         AlwaysChange::Put { spec, sync } => Some(put(state, spec, sync.map(|sync| *sync), at_ms)?),
+        AlwaysChange::Alter { spec, sync, replaces } => {
+            let one = found()?;
+            if one.sync != Some(*replaces) {
+                return Err(Rejection::Outdated);
+            }
+            spec.validate().map_err(|error| Rejection::InvalidSpec(error.to_string()))?;
+            crate::queues::admit(state, &spec)?;
+
+            let one = AlwaysOn { spec, sync: Some(*sync), quick_ends: 0, changed_ms: at_ms, ..one };
+            if one.is_started {
+                syncs::check_room(state, &one)?;
+            }
+            Some(one)
+        }
         AlwaysChange::Start if found()?.is_started => return Ok(()),
         AlwaysChange::Start => {
             let one = found()?;
@@ -205,6 +255,8 @@ fn put(
         run: None,
         quick_ends: 0,
         changed_ms: at_ms,
+        has_worked: false,
+        past_failures: Vec::new(),
         failure: String::new(),
     };
     syncs::check_new(state, &one)?;
@@ -222,8 +274,13 @@ fn restart(
     if let Some(run) = one.own_run(state) {
         one.quick_ends = one.quick_ends_with(run, has_progressed);
         one.failure.clone_from(&run.message);
+        if state.feature_level() >= ALTER_SYNC_LEVEL {
+            one.remember(run);
+        }
+
         // A sync says itself what will not pass.
         let fails_alone = one.sync.is_none()
+            && !one.has_worked
             && run.state == ApplicationState::Failed
             && one.quick_ends >= QUICK_FAILURES_MAX;
         if is_hopeless(run) || fails_alone {

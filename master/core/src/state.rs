@@ -21,7 +21,7 @@ use std::sync::Arc;
 /// During a rolling upgrade masters of two builds run side by side, and each must be able to apply whatever is committed.
 /// So a command of a newer level may only be proposed once [`ClusterState::feature_level`] says so, and the state says so
 /// once every member's build knows that level ([`crate::feature_level_to_set`]).
-pub const FEATURE_LEVEL: u32 = 12;
+pub const FEATURE_LEVEL: u32 = 13;
 /// What 0.1.0 knows, the oldest build whose data are read and which may run beside this one. A cluster is below it only until its first
 /// masters have said what they know; what a log has from that moment must come out the same again.
 pub const BASE_LEVEL: u32 = 4;
@@ -42,6 +42,9 @@ pub const WAREHOUSE_LEVEL: u32 = 10;
 pub const OWNERS_LEVEL: u32 = 11;
 /// From this level on there are sources, syncs and applications that always run.
 pub const SYNCS_LEVEL: u32 = 12;
+/// From this level on syncs can be altered and have several tables, sources can move and have a schema registry, and
+/// applications that always run remember their failures.
+pub const ALTER_SYNC_LEVEL: u32 = 13;
 
 /// The replicated state. Cloning copies pointers; it serialises the same on every master.
 ///

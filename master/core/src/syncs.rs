@@ -6,7 +6,7 @@ use crate::queues::admit;
 use crate::state::ClusterState;
 use firesteel_common::nearest;
 use firesteel_common::queues::lineage;
-use firesteel_common::sync::{SourceChange, SourceDefinition, SyncDefinition, locations_overlap};
+use firesteel_common::sync::{SourceChange, SourceDefinition, SyncDefinition, SyncTask, locations_overlap};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -27,6 +27,15 @@ pub struct ManagedSync {
     pub definition: SyncDefinition,
     /// Of its table; empty where only a catalog knows it.
     pub location: String,
+    /// How often `COPY AGAIN` was asked for.
+    #[serde(default, skip_serializing_if = "crate::always::is_default")]
+    pub copies: u32,
+}
+
+impl ManagedSync {
+    pub fn task(&self) -> SyncTask {
+        SyncTask { id: self.id.clone(), definition: Box::new(self.definition.clone()), copies: self.copies }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -150,7 +159,9 @@ pub(crate) fn check_room(state: &ClusterState, one: &AlwaysOn) -> Result<(), Rej
         let is_within = |other: &AlwaysOn| {
             admit(state, &other.spec).is_ok_and(|own| lineage(&own).any(|own| own == queue))
         };
-        let started = state.syncs().filter(|(other, _)| other.is_started && is_within(other));
+        let started = state
+            .syncs()
+            .filter(|(other, _)| other.spec.name != one.spec.name && other.is_started && is_within(other));
         let (used, need) =
             (started.map(|(_, sync)| sync.definition.cores).sum::<u32>(), new.definition.cores);
         if used + need > max {

@@ -20,17 +20,20 @@ pub enum SourceCommand {
         /// Of PostgreSQL
         #[arg(long, requires = "table")]
         database: Option<String>,
-        /// Of PostgreSQL
-        #[arg(long, value_name = "SCHEMA.TABLE", requires = "database")]
+        /// Of PostgreSQL; several share one replication slot
+        #[arg(long, value_name = "SCHEMA.TABLE,…", requires = "database")]
         table: Option<String>,
         #[command(flatten)]
         details: SourceDetails,
     },
-    /// Change its name, its description or its login
+    /// Change its name, its description, its servers or its login
     Edit {
         name: String,
         #[arg(long, value_name = "NAME")]
         rename: Option<String>,
+        /// Passwords have to be given again with them
+        #[arg(long, value_name = "HOST:PORT,…")]
+        servers: Option<String>,
         #[command(flatten)]
         details: SourceDetails,
     },
@@ -68,6 +71,14 @@ pub struct Messages {
 pub enum SyncCommand {
     /// Make a sync, which is stopped
     Create(Box<NewSync>),
+    /// Change its columns, its interval or its size, or have it copy again
+    Edit {
+        name: String,
+        #[command(flatten)]
+        change: SyncEdit,
+    },
+    /// Compare its table with its source; fails if they differ
+    Verify { name: String },
     /// Start it, or go on where it has stopped
     Start { name: String },
     /// End its run; what it has committed stays
@@ -130,6 +141,44 @@ pub struct NewSync {
     pub dry_run: bool,
 }
 
+#[derive(Debug, Clone, Args)]
+#[group(required = true)]
+pub struct SyncEdit {
+    /// Other types or paths: "price DECIMAL(12,4), amount DOUBLE PATH '$.amount' OR '$.Amount'"
+    #[arg(long, value_name = "LIST")]
+    columns: Option<String>,
+    /// How often it commits
+    #[arg(long, value_name = "TIME")]
+    every: Option<String>,
+    #[arg(long, value_name = "NAME")]
+    queue: Option<String>,
+    #[arg(long, value_name = "N")]
+    cores: Option<u32>,
+    /// What it does when messages or changes are lost
+    #[arg(long, value_name = "WHAT", value_parser = ["stop", "continue"])]
+    on_loss: Option<String>,
+    /// Copy the tables of PostgreSQL again
+    #[arg(long)]
+    copy_again: bool,
+}
+
+impl SyncEdit {
+    fn clauses(&self) -> Result<String, Failure> {
+        // The list must not close its bracket.
+        sync::parse_columns(self.columns.as_deref().unwrap_or_default()).map_err(Failure::usage)?;
+
+        let clauses = [
+            self.columns.as_ref().map(|columns| format!(" ({columns})")),
+            self.every.as_ref().map(|every| format!(" EVERY {}", quoted_text(every))),
+            self.queue.as_ref().map(|queue| format!(" QUEUE {}", quoted_text(queue))),
+            self.cores.map(|cores| format!(" CORES {cores}")),
+            self.on_loss.as_ref().map(|what| format!(" ON LOSS {what}")),
+            self.copy_again.then(|| " COPY AGAIN".to_owned()),
+        ];
+        Ok(clauses.into_iter().flatten().collect())
+    }
+}
+
 impl SourceDetails {
     fn clauses(&self) -> Result<String, Failure> {
         let options = self.options.as_deref().map(options).transpose()?.filter(|options| !options.is_empty());
@@ -161,10 +210,12 @@ impl SourceCommand {
                     details.clauses()?
                 )
             }
-            Self::Edit { name, rename, details } => {
+            Self::Edit { name, rename, servers, details } => {
+                let servers: String =
+                    servers.iter().map(|new| format!(" SERVERS {}", quoted_text(new))).collect();
                 let rename: String =
                     rename.iter().map(|new| format!(" RENAME TO {}", quoted_name(new))).collect();
-                format!("ALTER SOURCE {}{rename}{}", quoted_name(name), details.clauses()?)
+                format!("ALTER SOURCE {}{rename}{servers}{}", quoted_name(name), details.clauses()?)
             }
             Self::Sample { name, messages: Messages { levels, format } } => {
                 format!("SAMPLE SOURCE {} LEVELS {levels} FORMAT {}", quoted_name(name), format.as_str())
@@ -180,6 +231,10 @@ impl SyncCommand {
             Self::Create(new) => {
                 return NewSync::clone(new).definition().map(|sync| sync.to_string()).map_err(Failure::usage);
             }
+            Self::Edit { name, change } => {
+                return Ok(format!("ALTER SYNC {}{}", quoted_name(name), change.clauses()?));
+            }
+            Self::Verify { name } => ("VERIFY", name),
             Self::Start { name } => ("START", name),
             Self::Stop { name } => ("STOP", name),
             Self::Status { name } => ("DESCRIBE", name),

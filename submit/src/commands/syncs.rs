@@ -117,7 +117,7 @@ fn shown(answer: &SyncAnswer, format: ListFormat) -> String {
             message
                 + &table(
                     &header.iter().map(String::as_str).collect::<Vec<_>>(),
-                    &["MESSAGES", "LAG"],
+                    &["MESSAGES", "LAG", "BAD", "RESCUED"],
                     rows.iter().map(cells).collect(),
                 )
         }

@@ -7,6 +7,8 @@ import json
 import os
 import subprocess
 import time
+from urllib.parse import urlencode
+from urllib.request import urlopen
 
 from pyspark.sql import SparkSession
 
@@ -38,6 +40,11 @@ def until(name, state="running", **wanted):
         assert status["state"] != "failed", status
         time.sleep(0.1)
     raise AssertionError((state, wanted, status))
+
+
+def page(path, **form):
+    with urlopen(os.environ["WEB_UI"] + path, urlencode(form).encode() if form else None) as answer:
+        return answer.read().decode()
 
 
 def rows(query):

@@ -7,11 +7,10 @@ import sys
 import time
 from decimal import Decimal
 from pathlib import Path
-from urllib.parse import urlencode, urlsplit
-from urllib.request import urlopen
+from urllib.parse import urlsplit
 
 import database
-from managed import home, rows, same, spark, sql, start, submit, until
+from managed import home, page, rows, same, spark, sql, start, submit, until
 
 SERVER, LOGIN = urlsplit(database.URL.removeprefix("jdbc:")).netloc, database.credentials()
 # Too long and too random to stay in its row.
@@ -26,11 +25,6 @@ def run(statements):
 def kill(victim):
     print(victim, flush=True)
     sys.stdin.readline()
-
-
-def page(path, **form):
-    with urlopen(os.environ["WEB_UI"] + path, urlencode(form).encode() if form else None) as answer:
-        return answer.read().decode()
 
 
 def eventually(look, expected):
@@ -200,6 +194,61 @@ def altered(name):
     run("DROP PUBLICATION own")
 
 
+def several(name):
+    def all_follow():
+        follows("prices", ["id", "a", "b"])
+        follows("people", ["id", "n"])
+
+    run("ALTER SYSTEM SET wal_level = logical")
+    kill("database")
+    run("""CREATE TABLE prices (id int PRIMARY KEY, a numeric(8, 2), b int); INSERT INTO prices VALUES (1, 1.5, 1);
+           CREATE TABLE people (id int PRIMARY KEY, n int, card text DEFAULT 'private');
+           INSERT INTO people VALUES (1, 1), (2, 2), (3, 3)""")
+    assert "INTO DATABASE.*" in sql(f"CREATE SYNC s FROM {name} INTO t", fails=True)
+    start(name, "USING delta EXCEPT (people.card)", into="db.*")
+    all_follow()
+    same(run("SELECT count(*) FROM pg_replication_slots"), [(1,)])
+    assert "card" not in spark.table("db.people").columns
+
+    run("""ALTER TABLE prices ALTER a TYPE numeric(12, 4), ALTER b TYPE float8; INSERT INTO prices VALUES (2, 0.0049, 2.5);
+           ALTER TABLE people ALTER id TYPE text USING 'C-' || id""")
+    all_follow()
+    while_stopped(name, lambda: spark.sql("DROP TABLE db.people"))
+    all_follow()
+
+    def verify():
+        assert "db.people: 3 rows compared" in submit("sync", "verify", name)
+        spark.sql("UPDATE db.people SET n = 9 WHERE id = 'C-1'")
+        spark.sql("UPDATE db.people SET id = 'other' WHERE id = 'C-2'")
+        said = submit("sync", "verify", name, fails=True)
+        for verdict, key in [("different", "C-1"), ("missing", "C-2"), ("extra", "other")]:
+            assert f'1 {verdict} (such as {{"id":"{key}"}})' in said, said
+
+    # Changes that wait in the slot are no differences.
+    while_stopped(name, "DELETE FROM people WHERE n = 3; UPDATE prices SET id = 7 WHERE id = 1", verify)
+    submit("sync", "edit", name, "--copy-again")
+    all_follow()
+
+
+def rekeyed(name):
+    run(f"""CREATE TABLE {name} (id int, n int, at timestamptz DEFAULT '2020-01-01Z', price text, note text,
+            PRIMARY KEY (id, at)); INSERT INTO {name} (id, n, price) VALUES (1, 5, 'none'), (2, 5, '1200'), (3, 6, '1')""")
+    start(name, "(price DECIMAL(12,2)) USING delta")
+    follows(name, ["id", "n"])
+    same(rows(f"SELECT price FROM db.{name} ORDER BY id"), [(None,), (1200,), (1,)])
+
+    sql(f"ALTER SYNC {name} (at STRING)")
+    run(f"UPDATE {name} SET note = '{TOASTED}' WHERE id = 3")
+    follows(name, ["id", "n", "note"])
+    run(f"UPDATE {name} SET id = id + 1 WHERE n = 6;" * 105)
+    follows(name, ["id", "n", "note"])
+
+    # The delete lacks the new key, which the lake table has twice.
+    new_key = f"ALTER TABLE {name} DROP CONSTRAINT {name}_pkey, ADD PRIMARY KEY (n)"
+    while_stopped(name, f"DELETE FROM {name} WHERE id = 2", new_key)
+    follows(name, ["id", "n"])
+
+
 def killed(name):
     def change():
         some, number = f"id % 50 = {chance.randrange(50)}", next(numbers)
@@ -247,7 +296,10 @@ for name in sys.argv[3:]:
             "/sources/new", type="postgresql", name=name, servers=SERVER, database="test", table="public.typed", **LOGIN
         )
     else:
-        submit("source", "create", name, "--servers", SERVER, "--database=test", "--table", name, "--options", options)
+        tables = "prices, public.people" if check is several else name
+        submit(
+            "source", "create", name, "--servers", SERVER, "--database=test", "--table", tables, "--options", options
+        )
     check(name)
     sql(f"DROP SYNC IF EXISTS {name}; DROP SOURCE {name}")
     same(run("SELECT slot_name FROM pg_replication_slots UNION ALL SELECT pubname FROM pg_publication"), [])

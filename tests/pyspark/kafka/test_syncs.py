@@ -5,20 +5,10 @@ import datetime
 from decimal import Decimal
 from pathlib import Path
 
-import pytest
 from broker import SERVERS, create, expire, grow, recreate, send
 from managed import home, rows, same, sql, start, submit, until
 
 NOON = 1_700_000_000_000
-
-
-@pytest.fixture
-def name(request):
-    name = request.node.name.removeprefix("test_")
-    create(name)
-    submit("source", "create", name, "--servers", SERVERS, "--topic", name)
-    yield name
-    sql(f"DROP SYNC IF EXISTS {name}; DROP SOURCE {name}")
 
 
 def test_mapped(name):
@@ -40,7 +30,7 @@ def test_mapped(name):
         [
             (1, None, Decimal("1.50"), "a", '{"x": 1}', None, "2026-12-01", None),
             (2, "b", None, None, None, "[1]", "2023-11-14", '{"$.amount":"much"}'),
-            (None,) * 8,
+            (None,) * 7 + ('{"$":null}',),
         ],
     )
     errors = rows("SELECT offset, hex(value), reason FROM db.mapped__errors ORDER BY offset")
@@ -52,7 +42,7 @@ def test_mapped(name):
     send(name, {"id": 2.5, "os": {"new": True}, "card": {"no": "4111"}}, partition=1)
     submit("sync", "start", name)
     until(name, messages=1, lag=0)
-    same(rows("SELECT id, os_new, __rescued__ FROM db.mapped WHERE __partition__ = 1"), [(None, True, '{"$.id":2.5}')])
+    same(rows("SELECT id, os_new, __rescued__ FROM db.mapped WHERE __partition__ = 1"), [(2.5, True, None)])
     assert "4111" not in str(rows("SELECT * FROM db.mapped"))
 
     sql(f"DROP SYNC {name}")
@@ -105,6 +95,8 @@ def test_recreated(name):
 
     sql("START SYNC strict")
     assert "created again" in until("strict", "failed")["problem"]
+    sql("ALTER SYNC strict ON LOSS CONTINUE; START SYNC strict")
+    until("strict", total=18)
     sql("DROP SYNC strict")
 
 
@@ -137,6 +129,12 @@ def test_mostly_bad(name):
     send(name, *["a,b"] * 1000)
     start(name, "USING paimon")
     assert "1000 of 1000 messages are bad" in until(name, "failed")["problem"]
+
+    send(name, {"n": 1})
+    submit("sync", "start", name)
+    assert "1000 of 1000" in str(until(name, total=1001, bad=1000)["events"])
+    same(rows("SELECT n FROM db.mostly_bad"), [(1,)])
+    same(rows("SELECT count(*) FROM db.mostly_bad__errors"), [(1000,)])
 
 
 def test_changes(name):

@@ -20,6 +20,13 @@ EAGER = {
 }
 
 
+def size_of(file):
+    try:
+        return file.stat().st_size
+    except FileNotFoundError:
+        return 0
+
+
 class Sync:
     def __init__(self, name, lake, alteration):
         self.name = name
@@ -68,7 +75,7 @@ class Sync:
 
 
 @pytest.mark.parametrize("lake", ["delta", "iceberg", "paimon"])
-def test_old_files_go(lake):
+def test_old_files_go(lake, capsys):
     sync = Sync(f"short_{lake}", lake, f"SET TBLPROPERTIES ('firesteel.sync.retention' = '1 second', {EAGER[lake]})")
     sync.commit()
     first = set(sync.files())
@@ -83,7 +90,9 @@ def test_old_files_go(lake):
         for _ in range(1000):
             sync.commit()
         files = sync.files()
-        print(f"{lake}: {time.monotonic() - began:.1f} s, {len(files)} files, {sum(map(os.path.getsize, files))} bytes")
+        size = sum(map(size_of, files))
+        with capsys.disabled():
+            print(f"{lake}: {time.monotonic() - began:.1f} s, {len(files)} files, {size} bytes", flush=True)
         assert len(files) < 1000
     sync.finish()
 

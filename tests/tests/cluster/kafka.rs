@@ -53,11 +53,22 @@ fn syncs_compact_and_expire_their_tables() {
     assert_syncs_pass("kafka/test_upkeep.py");
 }
 
+#[test]
+fn syncs_widen_their_columns_and_tell_what_they_do() {
+    assert_syncs_pass("kafka/test_sync_columns.py");
+}
+
+#[test]
+fn syncs_follow_debezium() {
+    assert_syncs_pass("kafka/test_debezium.py");
+}
+
 fn assert_syncs_pass(tests: &str) {
     let Some((cluster, broker)) = start() else { return };
     let warehouse = format!("--conf=spark.sql.warehouse.dir={}/warehouse", cluster.dir().display());
     let mut script = submit(&cluster, &["--master", "local", &warehouse], &pytest::runner());
     script.env("SUBMIT", binary("submit")).env("CLUSTER", &cluster.url).envs(broker.variables());
+    script.env("WEB_UI", cluster.ui());
     pytest::assert_passes(script.env("SYNC_COMMITS", rounds("0", "5000")), tests, Share::ALL);
 }
 

@@ -18,6 +18,11 @@ fn changes_that_the_log_lacks_are_copied() {
     assert_checks_pass(&["altered"]);
 }
 
+#[test]
+fn tables_share_a_slot_and_are_widened_and_verified() {
+    assert_checks_pass(&["several", "rekeyed"]);
+}
+
 fn assert_checks_pass(checks: &[&str]) {
     let Some(mut database) = Database::start(Kind::Postgres) else { return };
     let Some(cluster) = with_workers(Cluster::start_with(0, 8, "16g"), 1) else { return };

@@ -42,7 +42,10 @@ pub use cast::{cast, written_cast};
 pub use coerce::{common_type, common_type_by_position, is_floating, is_integral, is_number};
 pub use conform::conform;
 pub use documents::infer::json_fields;
-pub use documents::messages::{MessageLayout, message_columns, message_fields};
+pub use documents::messages::{
+    Encoding, Hint, MessageDecoder, MessageLayout, RegistrySchemas, SEVERAL_DOCUMENTS, message_columns,
+    message_documents, message_fields, schema_id,
+};
 pub use documents::records::{RecordCodec, RecordFormat, XmlSchema};
 pub use keys::{equality_key, needs_equality_key, sort_key};
 pub use lambdas::captures::with_list_views;

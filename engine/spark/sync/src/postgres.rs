@@ -1,7 +1,8 @@
 //! What a sync from PostgreSQL asks of the database, beside its changes. Columns and keys come from its catalog.
 
-use super::{MESSAGES_SHOWN, Sample, SampledField, beginning};
-use firesteel_common::sync::{ColumnMapping, MessageFormat, SyncDefinition};
+use super::Target;
+use super::sample::{MESSAGES_SHOWN, Sample, SampledField, beginning};
+use firesteel_common::sync::{MessageFormat, SyncDefinition};
 use firesteel_jdbc::error::{Result as JdbcResult, condition};
 use firesteel_jdbc::replication::{ReplicatedTable, Replication, ReplicationOptions};
 use firesteel_spark_session::StatementContext;
@@ -9,7 +10,7 @@ use firesteel_spark_session::errors::invalid_stream;
 use firesteel_spark_tree::{Condition, Options};
 use serde_json::Value;
 
-pub struct Database(ReplicationOptions);
+pub struct Database(pub ReplicationOptions);
 
 impl Database {
     /// `None` for a source of another type.
@@ -25,7 +26,7 @@ impl Database {
         cx.wait(async { question(self.0.connect().await?).await })?.map_err(condition)
     }
 
-    pub fn describe(&self, cx: &StatementContext<'_>) -> Result<ReplicatedTable, Condition> {
+    pub fn describe(&self, cx: &StatementContext<'_>) -> Result<Vec<ReplicatedTable>, Condition> {
         self.ask(cx, async |mut server| {
             server.check_server().await?;
             server.describe().await
@@ -36,8 +37,9 @@ impl Database {
         self.ask(cx, async |mut server| server.release().await)
     }
 
+    /// Of the first table.
     pub fn sample(&self, cx: &StatementContext<'_>) -> Result<Sample, Condition> {
-        let table = self.describe(cx)?;
+        let table = self.describe(cx)?.swap_remove(0);
         let rows = self.ask(cx, async |mut server| server.sample(&table, MESSAGES_SHOWN).await)?;
         let objects: Vec<Value> = rows.iter().filter_map(|row| serde_json::from_str(row).ok()).collect();
         let fields = table.fields.into_iter().map(|(path, data_type)| {
@@ -59,17 +61,43 @@ impl Database {
         })
     }
 
-    /// Makes the sync one of change data by the table's key, and returns its first mapping.
-    pub fn prepare(
+    pub fn targets(
         &self,
         cx: &StatementContext<'_>,
-        sync: &mut SyncDefinition,
-    ) -> Result<Vec<ColumnMapping>, Condition> {
-        let table = self.describe(cx)?;
+        sync: &SyncDefinition,
+    ) -> Result<Vec<Target>, Condition> {
+        let tables = self.describe(cx)?;
+        let mut qualifiers = sync.except.iter().map(|path| &path.0[0]).filter(|_| sync.database().is_some());
+        if let Some(name) = qualifiers.find(|name| tables.iter().all(|table| table.name.name != **name)) {
+            return Err(invalid_stream(
+                "INVALID_SYNC_COLUMN",
+                format!("EXCEPT names {name}, which is none of {}", self.0),
+            ));
+        }
+
+        let mut targets: Vec<Target> = Vec::new();
+        for table in &tables {
+            let own = sync.for_table(&table.name.name);
+            if targets.iter().any(|other| other.sync.table == own.table) {
+                let message =
+                    format!("two tables would be {}; give {} a source of its own", own.table, table.name);
+                return Err(invalid_stream("INVALID_SYNC_TABLE", message));
+            }
+            targets.push(Self::target(cx, own, table)?);
+        }
+        Ok(targets)
+    }
+
+    /// Makes the sync one of change data by the table's key.
+    fn target(
+        cx: &StatementContext<'_>,
+        mut sync: SyncDefinition,
+        table: &ReplicatedTable,
+    ) -> Result<Target, Condition> {
         let mapping = sync.mapping(table.fields.iter().cloned());
         let mut named = mapping.iter().map(|column| &column.path).chain(&sync.except);
         if let Some(path) = named.find(|path| !table.fields.iter().any(|(own, _)| own == *path)) {
-            let missing = format!("{} has no column {}", self.0, path.0.join("."));
+            let missing = format!("{} has no column {}", table.name, path.0.join("."));
             // At first that is a typo; later the column may have been dropped.
             if !matches!(cx.find(&Vec::from_iter(sync.table.split('.').map(str::to_owned))), Ok(Some(_))) {
                 return Err(invalid_stream(
@@ -93,6 +121,6 @@ impl Database {
         if !table.generated.is_empty() {
             cx.engine.notify(format!("generated columns are not synced: {}", table.generated.join(", ")));
         }
-        Ok(mapping)
+        Ok(Target { sync, mapping, is_of_database: true })
     }
 }

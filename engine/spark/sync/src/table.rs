@@ -19,32 +19,56 @@ pub struct SyncedTable {
     pub location: String,
     /// That of a table that was there before may be another than the sync names.
     pub format: TableFormat,
+    /// Only then are its columns widened unasked.
+    pub is_made_by_a_sync: bool,
 }
 
 fn is_made_by(table: &Table, id: &str) -> bool {
     table.metadata().is_some_and(|metadata| metadata.properties.get(PROPERTY).is_some_and(|own| own == id))
 }
 
+fn name_of(sync: &SyncDefinition) -> Vec<String> {
+    sync.table.split('.').map(str::to_owned).collect()
+}
+
+fn refused(sync: &SyncDefinition, why: &str) -> Condition {
+    invalid_stream("INVALID_SYNC_TABLE", format!("the table {} {why}", sync.table))
+}
+
+pub fn find(cx: &StatementContext<'_>, sync: &SyncDefinition) -> Result<SyncedTable, Condition> {
+    let name = name_of(sync);
+    let table = cx.table(&name)?;
+    let no_lake = || refused(sync, "is no Iceberg, Paimon or Delta table; sync into another");
+    let files = table.files().ok_or_else(no_lake)?;
+    let format = files.format.parse().map_err(|_| no_lake())?;
+
+    // A table whose metadata cannot be read has no properties, and its error may pass.
+    cx.open(&table).metadata(cx)?;
+    let is_made_by_a_sync =
+        table.metadata().is_some_and(|metadata| metadata.properties.contains_key(PROPERTY));
+    Ok(SyncedTable { name, location: files.location.clone(), format, is_made_by_a_sync })
+}
+
+/// Creates it if it is not there.
 pub fn open(
     cx: &StatementContext<'_>,
     id: &str,
     sync: &SyncDefinition,
     mapping: &[ColumnMapping],
 ) -> Result<SyncedTable, Condition> {
-    let name: Vec<String> = sync.table.split('.').map(str::to_owned).collect();
-    let refused = |why: &str| invalid_stream("INVALID_SYNC_TABLE", format!("the table {} {why}", sync.table));
+    let name = name_of(sync);
+    let refused = |why| refused(sync, why);
     if let Some((_, database @ [_, ..])) = name.split_last() {
         execute(cx, &format!("CREATE DATABASE IF NOT EXISTS {}", table_name(database)))?;
     }
     if fresh(cx).find(&name)?.is_none() {
         create(cx, id, sync, &name, mapping)?;
     }
-    let (cx, lake) = (fresh(cx), || refused("is no Iceberg, Paimon or Delta table; sync into another"));
+
+    let cx = fresh(cx);
+    let synced = find(&cx, sync)?;
     let table = cx.table(&name)?;
-    let files = table.files().ok_or_else(lake)?;
-    let format: TableFormat = files.format.parse().map_err(|_| lake())?;
-    // A table whose metadata cannot be read has no properties, and its error may pass.
-    cx.open(&table).metadata(&cx)?;
+    let format = synced.format;
     if !is_made_by(&table, id) {
         let normalized = firesteel_sources::warehouse::normalized;
         if !sync.into_existing {
@@ -53,7 +77,7 @@ pub fn open(
             ));
         }
         if !sync.location.is_empty()
-            && normalized(&cx.location(&sync.location)?) != normalized(&files.location)
+            && normalized(&cx.location(&sync.location)?) != normalized(&synced.location)
         {
             return Err(refused("lies in another location than the sync names; leave LOCATION out"));
         }
@@ -65,7 +89,7 @@ pub fn open(
             ));
         }
     }
-    Ok(SyncedTable { name, location: files.location.clone(), format })
+    Ok(synced)
 }
 
 fn create(
@@ -127,6 +151,11 @@ fn location(sync: &SyncDefinition, suffix: &str) -> String {
 }
 
 impl SyncedTable {
+    /// The sync's own, inside the table's.
+    pub fn directory(&self, cx: &StatementContext<'_>, id: &str) -> Result<Directory, Condition> {
+        Ok(Directory::open(cx, &self.location)?.below(firesteel_lake::SYNC_DIRECTORY).below(id))
+    }
+
     pub fn errors_name(&self) -> Vec<String> {
         let mut name = self.name.clone();
         name.last_mut().into_iter().for_each(|last| last.push_str(SYNC_ERRORS_SUFFIX));

@@ -78,10 +78,10 @@ impl Schedule {
         if let Err(error) =
             self.compacted.renew(&self.checkpoint).and_then(|()| for_both(cx, table, Upkeep::compact))
         {
-            cx.engine.notify(format!("the small files of {name} were not compacted: {}", error.message));
+            cx.record_event(format!("the small files of {name} were not compacted: {}", error.message));
         }
         if let Err(error) = self.expire(cx, table) {
-            cx.engine.notify(format!("the old versions of {name} were not expired: {}", error.message));
+            cx.record_event(format!("the old versions of {name} were not expired: {}", error.message));
         }
     }
 

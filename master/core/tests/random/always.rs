@@ -104,7 +104,7 @@ fn started_syncs_have_to_fit_into_their_queue() {
             &mut lab,
             name,
             "etl",
-            Some(ManagedSync { id: name.to_owned(), definition, location: String::new() }),
+            Some(ManagedSync { id: name.to_owned(), definition, location: String::new(), copies: 0 }),
         )
         .unwrap();
     }
@@ -113,4 +113,33 @@ fn started_syncs_have_to_fit_into_their_queue() {
     assert!(refusal.contains("at most 4 cores: its started syncs have 3, and this one needs 3"), "{refusal}");
     change(&mut lab, "a", AlwaysChange::Remove).unwrap();
     change(&mut lab, "b", AlwaysChange::Start).unwrap();
+}
+
+#[test]
+fn a_script_that_has_worked_outlasts_an_outage() {
+    let mut lab = Lab::new(1, &[]);
+    put(&mut lab, "a", "", None).unwrap();
+    restart(&mut lab);
+    fail(&mut lab, "connection lost");
+    let changed_ms = found(&lab).changed_ms;
+    change(
+        &mut lab,
+        "a",
+        AlwaysChange::Restart { changed_ms, has_progressed: true, token: Secret::new("t") },
+    )
+    .unwrap();
+
+    for _ in 0..20 {
+        fail(&mut lab, "connection refused");
+        restart(&mut lab);
+    }
+
+    let one = found(&lab);
+    assert!(one.is_started);
+    assert!(
+        one.past_failures
+            .iter()
+            .map(|failure| &failure.message)
+            .eq(["connection lost", "connection refused"])
+    );
 }

@@ -1,24 +1,29 @@
 //! What people do to sources and syncs, by whichever way they ask. Masters never talk to a source: drivers do.
 
+mod alter;
 pub mod json;
 mod sample;
 mod spec;
 mod statements;
 mod task;
+mod verify;
 
+pub use alter::alter_sync;
 pub use sample::{columns, earlier_sample, sample};
 pub use spec::is_sample;
 pub use statements::run_statements;
+pub use verify::start_verification;
 
 use crate::audit::By;
 use crate::cluster::{Cluster, now_ms, rejected, status};
 use crate::owners::Owned;
-use crate::{actions, always};
+use crate::{actions, always, level};
 use firesteel_common::sync::{
-    DriverTask, InvalidSync, SourceChange, SourceDefinition, SourceType, SyncDefinition, slot_name,
+    DriverTask, InvalidSync, REGISTRY_OPTIONS, SourceChange, SourceDefinition, SourceType, SyncDefinition,
+    slot_name,
 };
 use firesteel_master_core::{
-    AlwaysChange, ClusterState, Command, ManagedSync, Source, SourceCommand, SyncRefusal,
+    ALTER_SYNC_LEVEL, AlwaysChange, ClusterState, Command, ManagedSync, Source, SourceCommand, SyncRefusal,
 };
 use std::collections::BTreeMap;
 use tonic::{Code, Status};
@@ -43,6 +48,16 @@ pub fn invalid(error: InvalidSync) -> Status {
 }
 
 async fn propose(cluster: &Cluster, command: SourceCommand) -> Result<(), Status> {
+    let has_registry = |options: &Conf| REGISTRY_OPTIONS.iter().any(|name| options.contains_key(*name));
+    let is_of_later_level = match &command {
+        SourceCommand::Create(source) => has_registry(&source.definition.options),
+        SourceCommand::Alter { change, .. } => change.servers.is_some() || has_registry(&change.options),
+        SourceCommand::Drop { .. } => false,
+    };
+    if is_of_later_level {
+        level::require(cluster, ALTER_SYNC_LEVEL, "schema registries and new servers for a source").await?;
+    }
+
     cluster.change(Command::ChangeSource(command)).await?.map(drop).map_err(|why| rejected(&why))
 }
 
@@ -80,6 +95,7 @@ pub async fn change_source(
         let name = name.to_owned();
         match change {
             Some(change) => {
+                change.check_secrets(&source.definition).map_err(invalid)?;
                 change.clone().applied_to(source.definition.clone()).validate().map_err(invalid)?;
                 propose(cluster, SourceCommand::Alter { name, change }).await
             }
@@ -100,6 +116,12 @@ pub async fn create_sync(
     let creating = async {
         definition.validate().map_err(invalid)?;
         always::require_level(cluster).await?;
+        if definition.database().is_some()
+            || definition.columns.iter().any(|column| !column.other_paths.is_empty())
+        {
+            level::require(cluster, ALTER_SYNC_LEVEL, "syncs of several tables or paths").await?;
+        }
+
         let state = cluster.state();
         state
             .find_source(&definition.source)
@@ -118,9 +140,9 @@ pub async fn create_sync(
         }
         let location = spec::location(&definition, &spec.conf, state.warehouse().location())?;
         let id = uuid::Uuid::new_v4().to_string();
-        let task = DriverTask::Sync { id: id.clone(), definition: Box::new(definition.clone()) };
-        spec.artifact = actions::store(cluster, task.script().as_bytes()).await?;
-        always::put(cluster, by, spec, Some(ManagedSync { id, definition, location })).await
+        let sync = ManagedSync { id, definition, location, copies: 0 };
+        spec.artifact = actions::store(cluster, DriverTask::Sync(sync.task()).script().as_bytes()).await?;
+        always::put(cluster, by, spec, Some(sync)).await
     };
     by.does(cluster.audit(), "create sync", &name, creating).await
 }

@@ -49,6 +49,21 @@ pub fn of_sync(sync: &SyncDefinition, user: &str, conf: &Conf) -> Result<Applica
     resolved(user, &own, conf)
 }
 
+/// Of `conf`, only memory counts: other settings may decide where its table is.
+pub fn altered(old: &ApplicationSpec, sync: &SyncDefinition, conf: &Conf) -> Result<ApplicationSpec, Status> {
+    let mut all = old.conf.clone();
+    for (name, resources) in [
+        (settings::DRIVER_MEMORY.about.name, old.driver),
+        (settings::EXECUTOR_MEMORY.about.name, old.executor),
+    ] {
+        all.insert(name.to_owned(), conf.get(name).cloned().unwrap_or(format!("{}m", resources.memory_mib)));
+    }
+
+    let mut spec = of_sync(sync, &old.user, &all)?;
+    spec.driver.cores = old.driver.cores;
+    Ok(spec)
+}
+
 /// Its driver does all the work.
 pub fn of_task(
     name: &str,
@@ -101,6 +116,7 @@ pub fn location(sync: &SyncDefinition, conf: &Conf, warehouse: Option<&str>) -> 
     };
     Ok(match parts[..] {
         _ if !sync.location.is_empty() => sync.location.clone(),
+        [.., database, "*"] => format!("{warehouse}/{database}.db"),
         [table] | [.., "default", table] => format!("{warehouse}/{table}"),
         [.., database, table] => format!("{warehouse}/{database}.db/{table}"),
         [] => String::new(),

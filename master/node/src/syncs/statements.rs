@@ -12,7 +12,19 @@ use serde_json::Value;
 use tonic::{Code, Status};
 
 const SOURCE_COLUMNS: [&str; 7] = ["name", "type", "servers", "reads", "user", "syncs", "comment"];
-const SYNC_COLUMNS: [&str; 8] = ["name", "state", "source", "table", "messages", "lag", "run", "problem"];
+const SYNC_COLUMNS: [&str; 11] = [
+    "name",
+    "state",
+    "source",
+    "table",
+    "messages",
+    "lag",
+    "bad",
+    "rescued",
+    "last_commit",
+    "run",
+    "problem",
+];
 
 /// Fails as a whole if the script cannot be read, or should be sent again.
 pub async fn run_statements(
@@ -65,20 +77,25 @@ async fn run(
             ));
         }
         S::ShowSyncs => {
-            let all = state.syncs().map(|(one, sync)| json::sync(cluster, &state, (one, sync)));
-            return Ok(rows(String::new(), &SYNC_COLUMNS, all.collect()));
+            return Ok(rows(String::new(), &SYNC_COLUMNS, json::syncs(cluster, &state).await));
         }
         S::DescribeSync(name) => {
             let (one, sync) = state.find_sync(&name).map_err(refused)?;
-            return Ok(rows(
-                format!("{};\n", sync.definition),
-                &SYNC_COLUMNS,
-                vec![json::sync(cluster, &state, (one, sync))],
-            ));
+            let stream = json::last_stream(cluster, &state, one).await;
+            let events = json::events(one, stream.as_ref())
+                .into_iter()
+                .map(|event| format!("-- {} {}\n", json::age(event.at_ms), event.text.replace('\n', " ")));
+            let message = format!("{};\n{}", sync.definition, events.collect::<String>());
+            return Ok(rows(message, &SYNC_COLUMNS, vec![json::sync(cluster, &state, (one, sync)).await]));
         }
         S::SampleSource { name, levels, format } => {
             let (_, sample) = sample(cluster, by, &name, conf).await?;
             let message = match sample.messages.first() {
+                Some(first) if sample.fields.is_empty() => {
+                    format!(
+                        "No message is a JSON object with fields; LEVELS 0 keeps text whole. One is {first}\n"
+                    )
+                }
                 Some(first) => {
                     format!("Of {}, such as {first}\n", plural(sample.count, "message"))
                 }
@@ -88,7 +105,7 @@ async fn run(
                 json::fields(&sample, &SyncDefinition { levels, format, ..SyncDefinition::default() });
             return Ok(rows(message, &["path", "name", "type", "example"], fields));
         }
-        S::CreateSync(sync) if is_dry_run => {
+        S::CreateSync(sync) if is_dry_run && sync.database().is_none() => {
             let columns = super::columns(&sample(cluster, by, &sync.source, conf).await?.1, &sync);
             format!(
                 "{};",
@@ -114,6 +131,14 @@ async fn run(
             let message = format!("The sync {0} is there. START SYNC {0} starts it.", sync.name);
             create_sync(cluster, by, *sync, conf).await.map(|()| message)?
         }
+        S::AlterSync { name, change } => {
+            super::alter_sync(cluster, by, &name, change, conf).await?;
+            let is_started = state.find_sync(&name).is_ok_and(|(one, _)| one.is_started);
+            let next =
+                if is_started { "It starts again now." } else { "It follows that once it is started." };
+            format!("The sync {name} is changed. {next}")
+        }
+        S::VerifySync(name) => super::verify::verify_sync(cluster, by, &name).await?,
         S::StartSync(name) => {
             change_sync(cluster, by, &name, SyncAction::Start).await?;
             format!("The sync {name} is started. DESCRIBE SYNC {name} shows how it is doing.")

@@ -25,8 +25,9 @@ pub fn routes() -> Router<WebContext> {
         .route("/syncs", get(list).post(create))
         .route(
             "/syncs/{name}",
-            get(sync).delete(|context, by, name| change(context, by, name, SyncAction::Drop)),
+            get(sync).patch(alter).delete(|context, by, name| change(context, by, name, SyncAction::Drop)),
         )
+        .route("/syncs/{name}/verify", post(verify))
         .route("/syncs/{name}/start", post(|context, by, name| change(context, by, name, SyncAction::Start)))
         .route("/syncs/{name}/stop", post(|context, by, name| change(context, by, name, SyncAction::Stop)))
 }
@@ -42,7 +43,7 @@ fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
     serde_json::from_slice(if body.is_empty() { b"{}" } else { body }).map_err(unreadable)
 }
 
-fn definition_and_conf(body: &[u8]) -> Result<(SyncDefinition, Conf), ApiError> {
+fn definition_and_conf<T: DeserializeOwned>(body: &[u8]) -> Result<(T, Conf), ApiError> {
     let mut fields: Map<String, Value> = read(body)?;
     let conf = fields.remove("conf").map(serde_json::from_value).transpose().map_err(unreadable)?;
     Ok((serde_json::from_value(fields.into()).map_err(unreadable)?, conf.unwrap_or_default()))
@@ -106,19 +107,19 @@ async fn sample(
 async fn list(State(context): State<WebContext>) -> Answer {
     let cluster = cluster(&context)?;
     let state = cluster.state();
-    Ok(Json(state.syncs().map(|(one, sync)| shape::sync(cluster, &state, (one, sync))).collect()))
+    Ok(Json(shape::syncs(cluster, &state).await.into()))
 }
 
 async fn sync(State(context): State<WebContext>, Path(name): Path<String>) -> Answer {
     let cluster = cluster(&context)?;
     let state = cluster.state();
     let (one, sync) = state.find_sync(&name).map_err(syncs::refused)?;
-    Ok(Json(shape::sync(cluster, &state, (one, sync))))
+    Ok(Json(shape::sync(cluster, &state, (one, sync)).await))
 }
 
 async fn create(context: State<WebContext>, Extension(by): Extension<By>, body: Bytes) -> Created {
     may(&by, Access::Operate)?;
-    let (definition, conf) = definition_and_conf(&body)?;
+    let (definition, conf) = definition_and_conf::<SyncDefinition>(&body)?;
     let name = definition.name.clone();
     syncs::create_sync(cluster(&context)?, &by, definition, &conf).await?;
     Ok((StatusCode::CREATED, sync(context, Path(name)).await?))
@@ -133,4 +134,26 @@ async fn change(
     may(&by, Access::Operate)?;
     syncs::change_sync(cluster(&context)?, &by, &name, action).await?;
     Ok(Json(json!({"name": name})))
+}
+
+async fn alter(
+    context: State<WebContext>,
+    Extension(by): Extension<By>,
+    Path(name): Path<String>,
+    body: Bytes,
+) -> Answer {
+    may(&by, Access::Operate)?;
+    let (change, conf) = definition_and_conf(&body)?;
+    syncs::alter_sync(cluster(&context)?, &by, &name, change, &conf).await?;
+    sync(context, Path(name)).await
+}
+
+async fn verify(
+    context: State<WebContext>,
+    Extension(by): Extension<By>,
+    Path(name): Path<String>,
+) -> Answer {
+    may(&by, Access::Operate)?;
+    let id = syncs::start_verification(cluster(&context)?, &by, &name).await?;
+    Ok(Json(json!({"name": name, "application": id.as_str()})))
 }

@@ -200,8 +200,12 @@ pub async fn edit(view: View, Path(name): Path<String>, body: Bytes) -> Answer {
     let editing = async {
         let removed = other_options(&source.definition).map(|(name, _)| (name.clone(), String::new()));
         let [new_name, comment] = ["name", "comment"].map(|name| Some(fields.get(name).to_owned()));
-        let change =
-            SourceChange { name: new_name, comment, options: removed.chain(options(&fields)?).collect() };
+        let change = SourceChange {
+            name: new_name,
+            comment,
+            servers: None,
+            options: removed.chain(options(&fields)?).collect(),
+        };
         syncs::change_source(cluster, &view.by, &name, Some(change)).await
     };
     let done = editing.await;

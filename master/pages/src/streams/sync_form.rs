@@ -99,11 +99,16 @@ impl Form {
             let path: JsonPath = row.path.parse()?;
             if row.is_kept {
                 let name = if row.name.is_empty() { path.0.join("_") } else { row.name.clone() };
-                columns.push(ColumnMapping { name, data_type: row.data_type.parse()?, path });
+                columns.push(ColumnMapping::new(name, row.data_type.parse()?, path));
             } else if path.0.len() <= layout.levels.into() {
                 except.push(path);
             }
         }
+        // The sample is of the first table only.
+        if get("table").ends_with(".*") {
+            columns.clear();
+        }
+
         let definition = SyncDefinition {
             name: get("name").to_owned(),
             source: get("source").to_owned(),

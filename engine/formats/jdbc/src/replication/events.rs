@@ -11,7 +11,8 @@ use tokio_postgres::types::Type;
 
 /// A line begins with the event's number and its time in microseconds, each of this width.
 pub const NUMBER_DIGITS: usize = 20;
-const FILE_BYTES: usize = 16 << 20;
+/// Each table of a sync buffers one file.
+const FILE_BYTES: usize = 4 << 20;
 
 #[derive(Clone, Copy, Default)]
 pub(super) struct Origin {
@@ -67,7 +68,7 @@ impl EventWriter {
         let (out, number, micros) = (&mut self.lines, self.next_number, origin.micros);
         write!(out, r#"{number:0NUMBER_DIGITS$}{micros:0NUMBER_DIGITS$}{{"op":"{op}""#)?;
         if let Some(lsn) = origin.lsn {
-            write!(out, r#","source":{{"lsn":{lsn}}}"#)?;
+            write!(out, r#","source":{{"lsn":{lsn},"ts_ms":{}}}"#, micros / 1000)?;
         }
         let is_kept = |(column, _): &(&Attribute, &Cell<'_>)| {
             self.kept.as_ref().is_none_or(|kept| kept.contains(&column.name))

@@ -1,4 +1,4 @@
-//! PostgreSQL's logical replication, for syncs: a publication, a slot, and the changes of one table.
+//! PostgreSQL's logical replication, for syncs: a publication, a slot, and the changes of its tables.
 //!
 //! The slot is read with SQL functions over an ordinary connection. A sync polls anyway, and a peek consumes nothing, so the slot
 //! moves only when a batch has been committed.
@@ -11,7 +11,7 @@ mod table;
 
 pub use events::{EventWriter, NUMBER_DIGITS};
 pub use identity::Identity;
-pub use read::{Changes, CommitMark};
+pub use read::{Changes, CommitMark, TableReader};
 pub use table::ReplicatedTable;
 
 use crate::client::Client;
@@ -41,7 +41,7 @@ fn refused(message: String) -> SourceError {
 #[derive(Debug, Clone)]
 pub struct ReplicationOptions {
     endpoint: Endpoint,
-    table: TableName,
+    tables: Vec<TableName>,
     pub slot: String,
     /// Named like the slot if it is the sync's own.
     publication: String,
@@ -49,7 +49,12 @@ pub struct ReplicationOptions {
 
 impl std::fmt::Display for ReplicationOptions {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{} of {}", self.table, self.endpoint)
+        write!(
+            f,
+            "{} of {}",
+            Vec::from_iter(self.tables.iter().map(ToString::to_string)).join(", "),
+            self.endpoint
+        )
     }
 }
 
@@ -64,8 +69,14 @@ impl ReplicationOptions {
         let publication = options.remove("publication").unwrap_or_else(|| slot.clone());
         let database = utf8_percent_encode(&database, NON_ALPHANUMERIC);
         options.insert("url".to_owned(), format!("jdbc:postgresql://{server}/{database}"));
+
+        let list = options.remove("dbtable").unwrap_or_default();
+        let names = firesteel_common::sync::listed_tables(&list);
+        let tables =
+            names.iter().map(|name| TableName::parse(name, Dialect::Postgres)).collect::<Result<_>>()?;
+        options.insert("dbtable".to_owned(), names[0].to_owned());
         let parsed = JdbcOptions::parse(&options, &BTreeMap::new())?;
-        Ok(Some(Self { table: parsed.table()?.clone(), endpoint: parsed.endpoint, slot, publication }))
+        Ok(Some(Self { tables, endpoint: parsed.endpoint, slot, publication }))
     }
 
     pub async fn connect(&self) -> Result<Replication> {
@@ -105,8 +116,12 @@ impl Replication {
         format!("pg_replication_slots WHERE slot_name = {}", text(&self.options.slot))
     }
 
-    pub async fn describe(&mut self) -> Result<ReplicatedTable> {
-        ReplicatedTable::describe(&mut self.postgres, &self.options.table).await
+    pub async fn describe(&mut self) -> Result<Vec<ReplicatedTable>> {
+        let mut tables = Vec::new();
+        for name in &self.options.tables {
+            tables.push(ReplicatedTable::describe(&mut self.postgres, name).await?);
+        }
+        Ok(tables)
     }
 
     /// Fails unless the server decodes its log.
@@ -132,21 +147,30 @@ impl Replication {
         .await
     }
 
+    async fn unpublished<'t>(&mut self, tables: &'t [ReplicatedTable]) -> Result<Option<&'t TableName>> {
+        for table in tables {
+            if !self.is_published(table).await? {
+                return Ok(Some(&table.name));
+            }
+        }
+        Ok(None)
+    }
+
     /// False at first, and when the server has given up the slot's log, or somebody has dropped the slot, the publication or the table.
-    pub async fn is_intact(&mut self, table: &ReplicatedTable) -> Result<bool> {
+    pub async fn is_intact(&mut self, tables: &[ReplicatedTable]) -> Result<bool> {
         Ok(self.has_rows(&format!("{} AND wal_status <> 'lost'", self.own_slot())).await?
-            && self.is_published(table).await?)
+            && self.unpublished(tables).await?.is_none())
     }
 
     /// From now on the server keeps the table's changes. The publication has to be older than the slot.
-    pub async fn subscribe(&mut self, table: &ReplicatedTable) -> Result<()> {
+    pub async fn subscribe(&mut self, tables: &[ReplicatedTable]) -> Result<()> {
         self.release().await?;
-        let ReplicationOptions { slot, publication, table: name, .. } = self.options.clone();
+        let ReplicationOptions { slot, publication, .. } = self.options.clone();
         if publication == slot {
             let create = format!(
                 "CREATE PUBLICATION {} FOR TABLE {} WITH (publish_via_partition_root)",
                 Dialect::Postgres.quote(&slot),
-                table.relation
+                Vec::from_iter(tables.iter().map(|table| table.relation.as_str())).join(", ")
             );
             self.client().execute(&create).await.map_err(|mut error| {
                 if error.sqlstate == NO_RIGHT {
@@ -155,7 +179,7 @@ impl Replication {
                 }
                 error
             })?;
-        } else if !self.is_published(table).await? {
+        } else if let Some(name) = self.unpublished(tables).await? {
             return Err(refused(format!(
                 "the publication {publication} does not have all changes, rows and columns of {name}; add the table to it, or name another"
             )));
@@ -164,6 +188,28 @@ impl Replication {
             .execute(&format!("SELECT pg_create_logical_replication_slot({}, 'pgoutput')", text(&slot)))
             .await
             .map(drop)
+    }
+
+    /// From now on this connection reads a copy of the slot, which the sync does not move and which ends with it.
+    pub async fn use_copy_of_slot(&mut self) -> Result<()> {
+        let copy = format!("firesteel_verify_{}", self.client().number("SELECT pg_backend_pid()").await?);
+        let query = format!(
+            "SELECT pg_copy_logical_replication_slot({}, {}, true)",
+            text(&self.options.slot),
+            text(&copy)
+        );
+        self.client().execute(&query).await?;
+        self.options.slot = copy;
+        Ok(())
+    }
+
+    /// How much log a read of the slot decodes.
+    pub async fn retained_bytes(&mut self) -> Result<u64> {
+        let query = format!(
+            "SELECT coalesce(max(pg_current_wal_flush_lsn() - confirmed_flush_lsn), 0) FROM {}",
+            self.own_slot()
+        );
+        Ok(self.client().number(&query).await?.unsigned_abs())
     }
 
     /// Lets the server free its log up to here. A new connection does nothing: its server may have been restored,

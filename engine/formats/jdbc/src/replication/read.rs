@@ -7,6 +7,7 @@ use crate::Dialect;
 use crate::error::{Result, other};
 use futures::TryStreamExt;
 use serde::{Deserialize, Serialize};
+use std::collections::HashMap;
 use std::pin::pin;
 use tokio_postgres::types::PgLsn;
 use tokio_postgres::{SimpleQueryMessage, SimpleQueryRow};
@@ -28,8 +29,16 @@ pub struct Changes {
     pub end: u64,
     pub has_more: bool,
     pub last_commit: Option<CommitMark>,
+}
+
+/// One table's part in a read of the slot.
+pub struct TableReader<'a> {
+    pub table: &'a ReplicatedTable,
+    /// The catalog of the last batch.
+    pub known: &'a Identity,
+    pub events: EventWriter,
     /// Some were of columns or partitions that the catalog has not shown.
-    pub are_unexplained: bool,
+    pub has_unexplained_events: bool,
 }
 
 fn changes_table(message: &Message<'_>, table: &ReplicatedTable) -> bool {
@@ -91,7 +100,7 @@ impl Replication {
     /// restore, but only after a crash does it come to the same last commit again.
     pub async fn continues(
         &mut self,
-        table: &ReplicatedTable,
+        tables: &[ReplicatedTable],
         lsn: u64,
         last_commit: Option<CommitMark>,
     ) -> Result<bool> {
@@ -105,13 +114,17 @@ impl Replication {
         let confirmed = format!("SELECT confirmed_flush_lsn - '0/0' FROM {}", self.own_slot());
         let confirmed = self.client().number(&confirmed).await?.unsigned_abs();
         let expected = last_commit.filter(|commit| commit.lsn >= confirmed);
-        let continues = confirmed >= lsn || self.last_commit_before(table, lsn).await? == expected;
+        let continues = confirmed >= lsn || self.last_commit_before(tables, lsn).await? == expected;
         self.known_lsn = continues.then_some(lsn);
         Ok(continues)
     }
 
     /// Of those that are not confirmed.
-    pub async fn last_commit_before(&self, table: &ReplicatedTable, lsn: u64) -> Result<Option<CommitMark>> {
+    pub async fn last_commit_before(
+        &self,
+        tables: &[ReplicatedTable],
+        lsn: u64,
+    ) -> Result<Option<CommitMark>> {
         let query = format!("SELECT data FROM {}", self.peek(&format!("'{}'", PgLsn::from(lsn)), None));
         let mut rows =
             pin!(self.postgres.client.query_raw(&query, [0i32; 0]).await.map_err(self.postgres.lost())?);
@@ -123,20 +136,18 @@ impl Replication {
                     current = Some(CommitMark { lsn: commit_lsn, micros })
                 }
                 Message::Begin { .. } => current = last,
-                message if changes_table(&message, table) => last = current,
+                message if tables.iter().any(|table| changes_table(&message, table)) => last = current,
                 _ => {}
             }
         }
         Ok(last)
     }
 
-    /// Writes whole transactions that are not confirmed yet. `known` is the catalog of the last batch.
+    /// Writes whole transactions that are not confirmed yet.
     pub async fn changes(
         &mut self,
-        table: &ReplicatedTable,
-        known: &Identity,
+        readers: &mut [TableReader<'_>],
         messages_max: Option<u32>,
-        events: &mut EventWriter,
     ) -> Result<Changes> {
         let flushed = self.flushed_lsn().await?;
         let query =
@@ -146,41 +157,49 @@ impl Replication {
         let mut changes = Changes { end: flushed, ..Changes::default() };
         let mut count = 0u64;
         let mut origin = Origin::default();
-        let mut follows_root = false;
+        let indexes: HashMap<u32, usize> = readers.iter().map(|reader| reader.table.oid).zip(0..).collect();
+        let mut columns = vec![Vec::new(); readers.len()];
+        // The partitioned table that the last message has described.
+        let mut root: Option<usize> = None;
         // This connection is busy with the peek.
-        let (mut columns, mut second) = (Vec::new(), None);
+        let mut second = None;
         while let Some(row) = rows.try_next().await.map_err(self.postgres.lost())? {
             count += 1;
             let message = parsed(row.try_get(0).map_err(other)?)?;
-            if changes_table(&message, table) {
+            if readers.iter().any(|reader| changes_table(&message, reader.table)) {
                 changes.last_commit = origin.lsn.map(|lsn| CommitMark { lsn, micros: origin.micros });
-                follows_root = false;
+                root = None;
             }
             match message {
                 Message::Begin { commit_lsn, micros } => origin = Origin { lsn: Some(commit_lsn), micros },
                 Message::Commit { end_lsn } => changes.end = end_lsn,
-                Message::Relation { oid, attributes } if oid == table.oid => {
+                Message::Relation { oid, attributes } if let Some(&at) = indexes.get(&oid) => {
+                    let table = readers[at].table;
                     // From version 18 on, a publication may have generated columns.
                     let stored = attributes.iter().filter(|own| !table.generated.contains(&own.name));
-                    changes.are_unexplained |=
+                    readers[at].has_unexplained_events |=
                         !table.attributes.starts_with(&Vec::from_iter(stored.cloned()));
-                    follows_root = table.is_partitioned;
-                    columns = attributes;
+                    root = table.is_partitioned.then_some(at);
+                    columns[at] = attributes;
                 }
                 // The partition of the next change.
-                Message::Relation { oid, .. } if follows_root => {
-                    changes.are_unexplained |= !known.has_relation(oid)
+                Message::Relation { oid, .. } if let Some(at) = root => {
+                    readers[at].has_unexplained_events |= !readers[at].known.has_relation(oid)
                 }
-                Message::Truncate { oids } if oids.contains(&table.oid) => {
-                    events.push('t', origin, &[], [None, None]).await?
+                Message::Truncate { oids } => {
+                    for reader in readers.iter_mut().filter(|reader| oids.contains(&reader.table.oid)) {
+                        reader.events.push('t', origin, &[], [None, None]).await?;
+                    }
                 }
-                Message::Change { oid, op, before, after } if oid == table.oid => {
+                Message::Change { oid, op, before, after } if let Some(&at) = indexes.get(&oid) => {
+                    let TableReader { table, events, .. } = &mut readers[at];
+                    let columns = &columns[at];
                     let current;
                     let mut after: Option<Vec<Cell<'_>>> = after;
                     if let (Some(before), Some(after)) = (&before, &mut after) {
                         fill_unchanged(after, |at| before.get(at).copied());
                         // The lake table has no row of the new key to keep them from. If they have changed since, that event follows.
-                        if let Some(condition) = moved_row(&table.keys, &columns, after) {
+                        if let Some(condition) = moved_row(&table.keys, columns, after) {
                             let second = match &mut second {
                                 Some(second) => second,
                                 none => none.insert(self.options.connect().await?),
@@ -192,7 +211,7 @@ impl Replication {
                             });
                         }
                     }
-                    events.push(op, origin, &columns, [before.as_deref(), after.as_deref()]).await?;
+                    events.push(op, origin, columns, [before.as_deref(), after.as_deref()]).await?;
                 }
                 _ => {}
             }
@@ -233,13 +252,13 @@ impl Replication {
     }
 
     /// How many changes are not confirmed, and the microseconds of the oldest one's commit.
-    pub async fn backlog(&mut self, table: &ReplicatedTable) -> Result<(u64, Option<i64>)> {
+    pub async fn backlog(&mut self, tables: &[ReplicatedTable]) -> Result<(u64, Option<i64>)> {
         let query = format!(
             "WITH m AS (SELECT n, substr(data, 1, 21) AS head FROM {} WITH ORDINALITY AS p (lsn, xid, data, n)),
-             own AS (SELECT n FROM m WHERE substr(head, 1, 1) IN ('I', 'U', 'D') AND substr(head, 2, 4) = oidsend({}))
+             own AS (SELECT n FROM m WHERE substr(head, 1, 1) IN ('I', 'U', 'D') AND substr(head, 2, 4) IN ({}))
              SELECT (SELECT count(*) FROM own), (SELECT head FROM m WHERE substr(head, 1, 1) = 'B' AND n < (SELECT min(n) FROM own) ORDER BY n DESC LIMIT 1)",
             self.peek("NULL", Some(COUNTED_MAX)),
-            table.oid
+            Vec::from_iter(tables.iter().map(|table| format!("oidsend({})", table.oid))).join(", ")
         );
         let row = self.postgres.client.query_one(&query, &[]).await.map_err(self.postgres.lost())?;
         let (count, begin): (i64, Option<&[u8]>) =

@@ -16,6 +16,7 @@ pub(super) struct CatalogColumn {
 }
 
 pub struct ReplicatedTable {
+    pub name: TableName,
     pub(super) oid: u32,
     /// For a `FROM`: with its partitions, and without the tables that inherit from it.
     pub(super) relation: String,
@@ -44,6 +45,7 @@ impl ReplicatedTable {
         );
         let rows = client.query(&query).await?;
         let mut table = Self {
+            name: name.clone(),
             oid: 0,
             relation: String::new(),
             attributes: Vec::new(),

@@ -5,16 +5,40 @@ use crate::formats::numbers::Decimal;
 use crate::formats::tape::{Kind, Tape};
 use data_encoding::BASE64;
 use firesteel_common::sync::{JsonPath, UNAVAILABLE};
+use num_bigint::{BigInt, Sign};
 use std::borrow::Cow;
 
 const UNAVAILABLE_BYTES: &str = "X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==";
 
+/// The UUID that Java makes of the placeholder's bytes.
+const UNAVAILABLE_UUID: &str = "b68a35a7-17ad-35b3-af2a-ae46edb4545a";
+
+/// The placeholder has a form for each type of column: bytes, `hstore`, and arrays of texts, bytes, UUIDs and integers.
+fn is_placeholder(value: &Value<'_>) -> bool {
+    const BYTES_MAX: usize = 400;
+    let text: &str = match value {
+        Value::Text(text) if !text.starts_with('{') => return text == UNAVAILABLE_BYTES,
+        Value::Text(text) => text,
+        Value::Json(text) => text,
+        _ => return false,
+    };
+    if text.len() > BYTES_MAX {
+        return false;
+    }
+
+    let items =
+        || text.split(|c: char| "[]{}\",:".contains(c) || c.is_whitespace()).filter(|item| !item.is_empty());
+    items().eq([UNAVAILABLE; 2])
+        || [UNAVAILABLE, UNAVAILABLE_BYTES, UNAVAILABLE_UUID].into_iter().any(|form| items().eq([form]))
+        || items().map(|item| item.parse().ok()).eq(UNAVAILABLE.bytes().map(Some))
+}
+
 pub struct Change {
-    /// `c`, `u`, `r` (of a snapshot), `d` or `t` (a truncation).
+    /// `c`, `u`, `r` (of a snapshot), `d`, `t` (a truncation) or `k` (only a key).
     pub op: &'static str,
     /// On the tape: the row after it, or of a delete the one before. A truncation has none.
     pub row: Option<usize>,
-    /// `ORIGIN/PLACE`. Of one origin, a later change has a greater text.
+    /// `ORIGIN/PLACE`, and `@MILLISECONDS` if the source tells its time. Of one origin, a later change has a greater text.
     pub position: Option<String>,
     logical_types: Vec<(String, LogicalType)>,
 }
@@ -30,6 +54,7 @@ enum LogicalType {
         precision: u8,
     },
     VariableDecimal,
+    Text,
 }
 
 #[derive(Clone, Copy)]
@@ -100,18 +125,33 @@ impl Change {
         Ok(Some(Self { op, row, position, logical_types }))
     }
 
+    /// Of a message's key.
+    pub fn of_key(tape: &Tape, text: &str) -> Option<Self> {
+        let root = Node { tape, text, at: 0 };
+        let (schema, row) = root.member("schema").zip(root.get("payload")).unzip();
+        let row = Some(row.unwrap_or(root)).filter(|row| row.kind() == Kind::Object)?;
+
+        let fields = schema.and_then(|schema| schema.get("fields"));
+        let logical_types = fields.into_iter().flat_map(Node::children).filter_map(logical_type).collect();
+        Some(Self { op: "k", row: Some(row.at), position: None, logical_types })
+    }
+
     pub fn has_logical_type(&self, column: &str) -> bool {
         self.logical_types.iter().any(|(name, _)| name == column)
     }
 
+    fn logical_type(&self, path: &JsonPath) -> Option<LogicalType> {
+        self.logical_types.iter().find(|(name, _)| path.0.iter().eq([name])).map(|(_, logical)| *logical)
+    }
+
+    pub fn is_text(&self, path: &JsonPath) -> bool {
+        matches!(self.logical_type(path), Some(LogicalType::Text))
+    }
+
     pub fn typed<'a>(&self, path: &JsonPath, value: Value<'a>) -> Value<'a> {
-        let logical =
-            self.logical_types.iter().find(|(name, _)| path.0.iter().eq([name])).map(|(_, logical)| *logical);
+        let logical = self.logical_type(path);
         let typed = || match (logical, &value) {
-            (_, Value::Text(text)) if text == UNAVAILABLE_BYTES => Some(Value::Text(UNAVAILABLE.into())),
-            (_, Value::Json(list)) if list.trim_matches(['[', ']', '"', ' ']) == UNAVAILABLE => {
-                Some(Value::Text(UNAVAILABLE.into()))
-            }
+            _ if is_placeholder(&value) => Some(Value::Text(UNAVAILABLE.into())),
             (Some(LogicalType::Date), Value::Number(days)) => days.parse().ok().map(Value::Days),
             (Some(LogicalType::Timestamp(unit)), Value::Number(count)) => {
                 let nanos = i128::from(count.parse::<i64>().ok()?) * i128::from(unit);
@@ -119,7 +159,7 @@ impl Change {
             }
             (Some(LogicalType::Zoned), Value::Text(text)) => Some(Value::Instant(text.clone())),
             (Some(LogicalType::Decimal { scale, precision }), Value::Text(text)) => {
-                Some(Value::Decimal(from_base64(text, scale)?, Some(precision)))
+                decimal(text, scale, Some(precision))
             }
             (Some(LogicalType::Decimal { scale, precision }), Value::Number(digits)) => {
                 let unscaled = Decimal::read(digits)?.fit(38, scale.try_into().ok()?)?;
@@ -127,10 +167,7 @@ impl Change {
             }
             (Some(LogicalType::VariableDecimal), Value::Json(object)) => {
                 let object: serde_json::Value = serde_json::from_str(object).ok()?;
-                Some(Value::Decimal(
-                    from_base64(object["value"].as_str()?, object["scale"].as_i64()?.try_into().ok()?)?,
-                    None,
-                ))
+                decimal(object["value"].as_str()?, object["scale"].as_i64()?.try_into().ok()?, None)
             }
             _ => None,
         };
@@ -139,7 +176,9 @@ impl Change {
 }
 
 fn logical_type(field: Node<'_>) -> Option<(String, LogicalType)> {
-    let logical = match field.get("name")?.text().rsplit('.').next()? {
+    let name = field.get("name").map(Node::text).unwrap_or_default();
+    let logical = match name.rsplit('.').next()? {
+        "" if field.get("type")?.text() == "string" => LogicalType::Text,
         "Date" => LogicalType::Date,
         "Timestamp" => LogicalType::Timestamp(1_000_000),
         "MicroTimestamp" => LogicalType::Timestamp(1000),
@@ -167,17 +206,32 @@ fn position(source: Node<'_>) -> Option<String> {
         Some(format!("{name}_{}/{number:0>10}:{place:020}:{row:010}", plain("server_id").unwrap_or_default()))
     };
     let of_sql_server = || Some(format!("lsn/{}:{}", plain("commit_lsn")?, plain("change_lsn")?));
-    of_postgres().or_else(of_mysql).or_else(of_sql_server)
+
+    let time = source.number::<u64>("ts_ms").map(|ms| format!("@{ms:013}"));
+    Some(of_postgres().or_else(of_mysql).or_else(of_sql_server)? + &time.unwrap_or_default())
 }
 
-/// Two's complement, with the highest byte first.
-fn from_base64(text: &str, scale: i32) -> Option<Decimal> {
-    let bytes = BASE64.decode(text.as_bytes()).ok().filter(|bytes| bytes.len() <= 16)?;
-    let sign = if bytes.first()?.cast_signed() < 0 { -1 } else { 0 };
-    Some(Decimal { unscaled: bytes.iter().fold(sign, |number, byte| number << 8 | i128::from(*byte)), scale })
+fn decimal(base64: &str, scale: i32, precision: Option<u8>) -> Option<Value<'static>> {
+    /// Of PostgreSQL's largest `numeric`.
+    const BYTES_MAX: usize = 64 << 10;
+    if let Some(number) = from_base64(base64, scale).filter(|number| crate::cast::fits(number.unscaled, 38)) {
+        return Some(Value::Decimal(number, precision));
+    }
+
+    let bytes =
+        BASE64.decode(base64.as_bytes()).ok().filter(|bytes| (1..BYTES_MAX).contains(&bytes.len()))?;
+    let unscaled = BigInt::from_signed_bytes_be(&bytes);
+    let scale = usize::try_from(i16::try_from(scale).ok()?).ok()?;
+    let mut digits = format!("{:01$}", unscaled.magnitude(), scale + 1);
+    if scale > 0 {
+        digits.insert(digits.len() - scale, '.');
+    }
+    if unscaled.sign() == Sign::Minus {
+        digits.insert(0, '-');
+    }
+    Some(Value::BigDecimal(digits))
 }
 
-/// It is in base64 or in digits, as the connector is set. `None` if it could be both.
-pub fn decimal_without_schema(text: &str, scale: u8) -> Option<Decimal> {
-    from_base64(text, scale.into()).xor(Decimal::read(text))
+pub fn from_base64(text: &str, scale: i32) -> Option<Decimal> {
+    Some(Decimal { unscaled: crate::binary::avro::unscaled(&BASE64.decode(text.as_bytes()).ok()?)?, scale })
 }

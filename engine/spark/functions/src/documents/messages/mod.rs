@@ -1,27 +1,51 @@
 //! The messages of a sync as columns. One pass gives the values, what does not fit, and the fields that have no column yet.
 
 mod debezium;
+pub(crate) mod decode;
+mod hints;
 mod values;
+
+pub use decode::{MessageDecoder, RegistrySchemas, message_documents, schema_id};
+pub use hints::{Encoding, Hint};
 
 use crate::call::Call;
 use crate::error::{Result, engine};
 use crate::formats::tape::{Grammar, Kind, Tape};
-use crate::time::zone::Zone;
 use crate::{Session, Typed};
 use arrow::array::{ArrayRef, StringBuilder, StructArray};
 use datafusion::logical_expr::lit;
 use debezium::Change;
-use firesteel_common::sync::{ColumnMapping, ColumnType, JsonPath, MessageFormat};
+use firesteel_common::sync::{ColumnMapping, ColumnType, JsonPath, MessageFormat, UNAVAILABLE};
 use firesteel_spark_tree::{Condition, DataType, Field};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use values::{ColumnBuilder, Value};
+use values::{ColumnBuilder, ColumnRules, Value};
 
 /// JSON itself, and the `NaN` that Python writes.
 const GRAMMAR: Grammar = Grammar { single_quotes: false, ..Grammar::DEFAULT };
-/// The fields behind the columns `c0`, `c1`, …: why the message is bad; JSON of what has no column or does not fit its own; JSON of the
-/// paths and types of the first; the message's text at level 0; of change data, the operation and its position.
-const OTHERS: [&str; 6] = ["error", "rescued", "unknown", "text", "op", "position"];
+/// The fields behind the columns `c0`, `c1`, …
+const OTHERS: [&str; 9] = [
+    // Why the message is bad.
+    "error",
+    // JSON of the values that have no column, or do not fit theirs.
+    "rescued",
+    // JSON of the paths and types of the fields without a column.
+    "unknown",
+    // JSON of columns' indexes, each with a `Hint`.
+    "hints",
+    // The message's key as text, and at level 0 its value.
+    "key",
+    "text",
+    // Of change data. The last is a column whose value is unavailable.
+    "op",
+    "position",
+    "placeholder",
+];
+/// The error of a message that [`message_documents`] splits.
+pub const SEVERAL_DOCUMENTS: &str = "it has several JSON objects";
+/// What is rescued of a message without a value.
+const TOMBSTONE: &str = r#"{"$":null}"#;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct MessageLayout {
@@ -31,15 +55,20 @@ pub struct MessageLayout {
     pub except: Vec<JsonPath>,
     /// The indexes of the columns that no change may lack.
     pub keys: Vec<usize>,
-    /// Of an update, the row as it was before.
+    /// By the columns' names.
+    pub encodings: BTreeMap<String, Encoding>,
+    /// No text is base64, or a placeholder in another form than [`UNAVAILABLE`].
+    pub has_plain_texts: bool,
+    /// Of an update, the row as it was before. A key that is given is the row's old one.
     pub reads_before: bool,
-    /// Leaves all columns but the keys NULL.
+    /// Gives hints, and may leave columns of text NULL.
     pub is_survey: bool,
 }
 
 /// A struct for each of the messages, which are bytes.
 pub fn message_columns(
     messages: Typed,
+    keys: Typed,
     layout: &MessageLayout,
     session: &Session,
 ) -> std::result::Result<Typed, Condition> {
@@ -56,7 +85,13 @@ pub fn message_columns(
         data_type: DataType::String,
         nullable: false,
     };
-    crate::udf::call(crate::lookup::own("message_columns")?, vec![messages, layout], data_type, true, session)
+    crate::udf::call(
+        crate::lookup::own("message_columns")?,
+        vec![messages, keys, layout],
+        data_type,
+        true,
+        session,
+    )
 }
 
 /// The fields of one message that would be columns, each with its value as text.
@@ -67,7 +102,7 @@ pub fn message_fields(
 ) -> Vec<(JsonPath, ColumnType, String)> {
     let layout = MessageLayout { format, levels, ..MessageLayout::default() };
     let (mut reader, root) = (Reader::new(&layout), Branch::default());
-    let Ok(Some(message)) = reader.read(Some(message), &root) else { return Vec::new() };
+    let Ok(Some(message)) = reader.read(Some(message), None, &root) else { return Vec::new() };
     let field = |(path, at): &(JsonPath, usize)| {
         let value = message.value(&reader.tape, path, *at);
         (path.clone(), value.column_type(), value.text().into_owned())
@@ -89,7 +124,9 @@ impl Branch {
     fn of(layout: &MessageLayout) -> Self {
         let mut root = Self::default();
         for (at, column) in layout.columns.iter().enumerate() {
-            column.path.0.iter().fold(&mut root, |branch, key| branch.grown(key)).column = Some(at);
+            for path in column.paths() {
+                path.0.iter().fold(&mut root, |branch, key| branch.grown(key)).column = Some(at);
+            }
         }
         for path in &layout.except {
             let end = path.0.iter().fold(&mut root, |branch, key| {
@@ -107,6 +144,26 @@ impl Branch {
             self.children.len() - 1
         });
         &mut self.children[at].1
+    }
+
+    /// The JSON of a value without the fields that are left out, also in the items of arrays.
+    fn stripped(&self, tape: &Tape, text: &str, at: usize) -> String {
+        let member = |name: usize| {
+            let value = match self.find(&tape.text(text.as_bytes(), name), &mut 0) {
+                Some(own) if own.is_left_out => return None,
+                Some(own) => own.stripped(tape, text, name + 1),
+                None => values::json(tape, text, name + 1).to_owned(),
+            };
+            Some(format!("{}:{value}", values::json(tape, text, name)))
+        };
+        let item = |at| self.stripped(tape, text, at);
+        match tape.nodes[at].kind {
+            Kind::Array => format!("[{}]", Vec::from_iter(tape.inside(at).map(item)).join(",")),
+            Kind::Object => {
+                format!("{{{}}}", Vec::from_iter(tape.inside(at).step_by(2).filter_map(member)).join(","))
+            }
+            _ => values::json(tape, text, at).to_owned(),
+        }
     }
 
     /// Messages mostly have their keys in one order, so the search begins behind the last find.
@@ -138,6 +195,8 @@ struct Reader<'a> {
     /// Of the last message: where each column's value is on the tape, and the fields without a column.
     slots: Vec<Option<usize>>,
     unknown: Vec<(JsonPath, usize)>,
+    /// The arrays with fields that are left out, by their places on the tape.
+    stripped: BTreeMap<usize, String>,
     /// The keys that lead to the object that is being walked.
     trail: Vec<usize>,
 }
@@ -149,19 +208,48 @@ impl<'a> Reader<'a> {
             tape: Tape::default(),
             slots: vec![None; layout.columns.len()],
             unknown: Vec::new(),
+            stripped: BTreeMap::new(),
             trail: Vec::new(),
         }
     }
 
-    /// `None` for a tombstone.
+    /// Only a key with just the sync's keys names a row.
+    fn read_key<'m>(&mut self, key: &'m [u8], root: &Branch) -> Option<Message<'m>> {
+        let text = str::from_utf8(decode::without_header(key)).ok()?;
+        self.tape.read(text.as_bytes(), 0, GRAMMAR)?;
+        let change = Change::of_key(&self.tape, text)?;
+        let row = change.row?;
+        if self.tape.inside(row).count() != 2 * self.layout.keys.len() {
+            return None;
+        }
+
+        let message = Message { text, change: Some(change) };
+        self.walk(&message, row, Some(root), true);
+        Some(message)
+    }
+
+    /// `None` if it has no row.
     fn read<'m>(
         &mut self,
         bytes: Option<&'m [u8]>,
+        key: Option<&'m [u8]>,
         root: &Branch,
     ) -> std::result::Result<Option<Message<'m>>, String> {
         self.slots.fill(None);
         self.unknown.clear();
-        let Some(bytes) = bytes else { return Ok(None) };
+        self.stripped.clear();
+        if self.layout.format == MessageFormat::Debezium
+            && let Some(key) = key.filter(|_| bytes.is_none() || self.layout.reads_before)
+        {
+            return Ok(self.read_key(key, root));
+        }
+
+        let Some(bytes) = bytes.map(decode::without_header) else { return Ok(None) };
+        if let Some(id) = schema_id(bytes).filter(|_| self.layout.levels > 0) {
+            return Err(format!(
+                "it names the schema {id}, which no schema.registry.url has given as Avro that reads it"
+            ));
+        }
         let text = str::from_utf8(bytes).map_err(|_| "it is not UTF-8")?.trim_start_matches('\u{feff}');
         let end = self
             .tape
@@ -170,6 +258,7 @@ impl<'a> Reader<'a> {
         match end.map(|_| self.tape.nodes[0].kind) {
             Some(Kind::Object) => {}
             _ if self.layout.levels == 0 => return Ok(Some(Message { text, change: None })),
+            _ if decode::objects(text.as_bytes()).is_some() => return Err(SEVERAL_DOCUMENTS.to_owned()),
             Some(_) => return Err("it is no JSON object".to_owned()),
             None => return Err("it is no JSON".to_owned()),
         }
@@ -201,11 +290,20 @@ impl<'a> Reader<'a> {
             let is_object = node.kind == Kind::Object && !is_scalar();
             let is_spread = is_object && self.trail.len() < self.layout.levels.into();
             let column = own.filter(|own| !(is_object && own.leaves_out)).and_then(|own| own.column);
+            if let Some(own) = own.filter(|own| own.leaves_out && node.kind == Kind::Array) {
+                self.stripped.insert(at, own.stripped(&self.tape, message.text, at));
+            }
             if !own.is_some_and(|own| own.is_left_out) {
                 match column {
-                    Some(column) => self.slots[column] = (node.kind != Kind::Null).then_some(at),
-                    None if is_kept || is_spread || node.kind == Kind::Null => {}
-                    None => {
+                    // Of two spellings in one message, the second is rescued.
+                    Some(column)
+                        if self.slots[column].is_none()
+                            || self.layout.columns[column].other_paths.is_empty() =>
+                    {
+                        self.slots[column] = (node.kind != Kind::Null).then_some(at)
+                    }
+                    _ if is_kept || is_spread || node.kind == Kind::Null => {}
+                    _ => {
                         let path = self.trail.iter().map(|name| self.tape.text(text, *name).into_owned());
                         self.unknown.push((JsonPath(path.collect()), at));
                     }
@@ -221,18 +319,27 @@ impl<'a> Reader<'a> {
 }
 
 pub(crate) fn run(call: &Call<'_>) -> Result<ArrayRef> {
-    let (messages, zone) = (call.bytes(0)?, call.zone()?);
-    let layout: MessageLayout = serde_json::from_str(call.text(1)?.get(0).unwrap_or_default())
+    let messages = call.bytes(0)?;
+    let keys = call.bytes(1)?;
+    let zone = call.zone()?;
+    let layout: MessageLayout = serde_json::from_str(call.text(2)?.get(0).unwrap_or_default())
         .map_err(|error| engine(error.to_string()))?;
     let (mut reader, root) = (Reader::new(&layout), Branch::of(&layout));
     let mut columns: Vec<_> =
         layout.columns.iter().map(|column| ColumnBuilder::new(column.data_type)).collect();
+    let rules = Vec::from_iter(layout.columns.iter().map(|column| ColumnRules {
+        data_type: column.data_type,
+        format: layout.format,
+        encoding: layout.encodings.get(&column.name).copied(),
+        zone: &zone,
+    }));
     let mut others = OTHERS.map(|_| StringBuilder::new());
     for row in 0..call.rows {
-        let read = reader.read(messages.get(row), &root);
+        let read = reader.read(messages.get(row), keys.get(row), &root);
         let message = read.as_ref().ok().and_then(Option::as_ref);
-        let (rescued, lacking) = fill(&reader, message, &mut columns, &zone);
+        let Filled { rescued, lacking, hints, placeholder } = fill(&reader, message, &mut columns, &rules);
         let change = message.and_then(|message| message.change.as_ref());
+        let change = change.filter(|change| change.op != "k" || lacking.is_none());
         let lacking = lacking.filter(|_| change.is_some_and(|change| change.row.is_some()));
         let error =
             read.as_ref().err().cloned().or(lacking.map(|key| format!("it has no value for the key {key}")));
@@ -244,13 +351,19 @@ pub(crate) fn run(call: &Call<'_>) -> Result<ArrayRef> {
             serde_json::json!(typed.collect::<Vec<_>>()).to_string()
         });
         let change = change.filter(|_| error.is_none());
+        let is_tombstone = messages.get(row).is_none();
+        let hints = (!hints.is_empty() && !is_tombstone).then(|| serde_json::json!(hints).to_string());
+        let key = keys.get(row).filter(|_| !layout.is_survey).map(key_text);
         let values = [
             error.as_deref(),
-            rescued.as_deref(),
+            if is_tombstone { Some(TOMBSTONE) } else { rescued.as_deref() },
             unknown.as_deref(),
+            hints.as_deref(),
+            key.as_deref(),
             message.filter(|_| layout.levels == 0 && !layout.is_survey).map(|message| message.text),
             change.map(|change| change.op),
             change.and_then(|change| change.position.as_deref()),
+            placeholder,
         ];
         others.iter_mut().zip(values).for_each(|(column, value)| column.append_option(value));
     }
@@ -263,29 +376,79 @@ pub(crate) fn run(call: &Call<'_>) -> Result<ArrayRef> {
     Ok(Arc::new(StructArray::try_new(fields.clone(), arrays.collect::<Result<_>>()?, None)?))
 }
 
-/// Gives each column a value. Returns the JSON of what has none or does not fit, and a key that is NULL.
+fn key_text(key: &[u8]) -> std::borrow::Cow<'_, str> {
+    str::from_utf8(key)
+        .map_or_else(|_| format!("0x{}", data_encoding::HEXUPPER.encode(key)).into(), Into::into)
+}
+
+#[derive(Default)]
+struct Filled<'a> {
+    rescued: Option<String>,
+    /// A key that is NULL.
+    lacking: Option<&'a str>,
+    hints: Vec<(usize, Hint)>,
+    placeholder: Option<&'a str>,
+}
+
+/// Gives each column a value.
 fn fill<'a>(
     reader: &Reader<'a>,
     message: Option<&Message<'_>>,
     columns: &mut [ColumnBuilder],
-    zone: &Zone,
-) -> (Option<String>, Option<&'a str>) {
-    let (layout, mut rescued, mut lacking) = (reader.layout, String::new(), None);
+    rules: &[ColumnRules<'_>],
+) -> Filled<'a> {
+    let layout = reader.layout;
+    let mut filled = Filled::default();
+    let mut rescued = String::new();
     let mut rescue = |path: &JsonPath, at: usize| {
         rescued.push(if rescued.is_empty() { '{' } else { ',' });
         crate::json::quote(&path.to_string(), &mut rescued);
         rescued.push(':');
-        rescued.push_str(message.map_or("null", |message| values::json(&reader.tape, message.text, at)));
+        let written = message.map_or("null", |message| values::json(&reader.tape, message.text, at));
+        rescued.push_str(reader.stripped.get(&at).map_or(written, String::as_str));
     };
+
     for (number, (column, mapping)) in columns.iter_mut().zip(&layout.columns).enumerate() {
         let is_key = layout.keys.contains(&number);
-        let found = message.zip(reader.slots[number]).filter(|_| is_key || !layout.is_survey);
-        let value = found.map(|(message, at)| message.value(&reader.tape, &mapping.path, at));
-        if !column.push(value, layout.format, zone) {
+        let is_skipped = layout.reads_before
+            || (layout.is_survey && layout.keys.is_empty() && mapping.data_type == ColumnType::String);
+        let found = message.zip(reader.slots[number]).filter(|_| is_key || !is_skipped);
+        let value = found.map(|(message, at)| match reader.stripped.get(&at) {
+            Some(json) => Value::Json(json),
+            None if layout.has_plain_texts => Value::of(&reader.tape, message.text, at),
+            None => message.value(&reader.tape, &mapping.path, at),
+        });
+
+        let is_text_in_source = mapping.data_type != ColumnType::String
+            && found
+                .and_then(|(message, _)| message.change.as_ref())
+                .is_some_and(|change| change.is_text(&mapping.path));
+        let mut rules = rules[number];
+        if matches!(mapping.data_type, ColumnType::Decimal(..))
+            && (is_text_in_source || layout.has_plain_texts)
+        {
+            rules.encoding = Some(Encoding::Digits);
+        }
+        if is_text_in_source && layout.is_survey {
+            filled.hints.push((number, Hint::Declares(ColumnType::String)));
+        }
+
+        let fits = column.push(value.as_ref(), &rules);
+        if !fits {
             found.into_iter().for_each(|(_, at)| rescue(&mapping.path, at));
-            lacking = lacking.or(is_key.then_some(mapping.name.as_str()));
+            filled.lacking = filled.lacking.or(is_key.then_some(&mapping.name));
+        }
+        match value {
+            Some(Value::Text(text)) if fits && text == UNAVAILABLE => {
+                filled.placeholder = Some(&mapping.name)
+            }
+            Some(value) if layout.is_survey => {
+                filled.hints.extend(value.hint(&rules, fits).map(|hint| (number, hint)))
+            }
+            _ => {}
         }
     }
-    reader.unknown.iter().filter(|_| !layout.is_survey).for_each(|(path, at)| rescue(path, *at));
-    ((!rescued.is_empty()).then(|| rescued + "}"), lacking)
+
+    reader.unknown.iter().for_each(|(path, at)| rescue(path, *at));
+    Filled { rescued: (!rescued.is_empty()).then(|| rescued + "}"), ..filled }
 }

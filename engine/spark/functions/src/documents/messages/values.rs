@@ -1,6 +1,7 @@
 //! A field's value, and whether it fits a column.
 
 use super::debezium;
+use super::hints::{Encoding, MICROS, unit_of_sentinel};
 use crate::error::Result;
 use crate::formats::numbers::{self, Decimal};
 use crate::formats::tape::{Kind, Tape};
@@ -31,6 +32,40 @@ pub enum Value<'a> {
     Instant(Cow<'a, str>),
     /// With the precision that its column has, if all of its values have one scale.
     Decimal(Decimal, Option<u8>),
+    /// The digits of one that has more than 38.
+    BigDecimal(String),
+}
+
+/// How values are read for one column.
+#[derive(Clone, Copy)]
+pub struct ColumnRules<'a> {
+    pub data_type: ColumnType,
+    pub format: MessageFormat,
+    pub encoding: Option<Encoding>,
+    pub zone: &'a Zone,
+}
+
+pub fn without_trailing_zeros(mut number: Decimal) -> Decimal {
+    if number.unscaled == 0 {
+        number.scale = 0;
+    }
+    while number.scale > 0 && number.unscaled % 10 == 0 {
+        number = Decimal { unscaled: number.unscaled / 10, scale: number.scale - 1 };
+    }
+    number
+}
+
+/// Unscaled, unless that would round it.
+fn exactly(number: Decimal, precision: u8, scale: u8) -> Option<i128> {
+    let is_exact = number.scale <= scale.into() || without_trailing_zeros(number).scale <= scale.into();
+    number.fit(precision, scale.cast_signed()).filter(|_| is_exact)
+}
+
+/// Without the zeros at both ends.
+fn significant_digits(number: &str) -> String {
+    let digits: String =
+        number.chars().take_while(|c| !matches!(c, 'e' | 'E')).filter(char::is_ascii_digit).collect();
+    digits.trim_matches('0').to_owned()
 }
 
 pub fn data_type(column_type: ColumnType) -> DataType {
@@ -79,7 +114,11 @@ impl<'a> Value<'a> {
             Self::Decimal(Decimal { scale, .. }, Some(precision)) => {
                 format!("DECIMAL({precision},{scale})").parse().unwrap_or(ColumnType::String)
             }
-            Self::Number(_) | Self::Text(_) | Self::Json(_) | Self::Decimal(_, None) => ColumnType::String,
+            Self::Number(_)
+            | Self::Text(_)
+            | Self::Json(_)
+            | Self::Decimal(_, None)
+            | Self::BigDecimal(_) => ColumnType::String,
         }
     }
 
@@ -91,6 +130,7 @@ impl<'a> Value<'a> {
         match self {
             Self::Text(text) | Self::Instant(text) => Cow::Borrowed(text),
             Self::Number(text) | Self::Json(text) => Cow::Borrowed(text),
+            Self::BigDecimal(digits) => Cow::Borrowed(digits),
             Self::Boolean(truth) => Cow::Borrowed(if *truth { "true" } else { "false" }),
             Self::Days(days) => time(*days, DAY_MICROS, "%Y-%m-%d"),
             Self::LocalMicros(micros) => time(*micros, 1, "%Y-%m-%d %H:%M:%S%.f"),
@@ -102,59 +142,97 @@ impl<'a> Value<'a> {
     }
 
     /// Nothing is cut off: `1.0` is whole, and `1.5` is not.
-    fn whole(&self) -> Option<i64> {
+    pub(super) fn whole(&self) -> Option<i64> {
         let text = self.text();
-        text.parse().ok().or_else(|| {
-            let number = Decimal::read(&text)?;
-            let is_exact =
-                number.scale <= 0 || number.unscaled % 10i128.checked_pow(number.scale.unsigned_abs())? == 0;
-            number.fit(19, 0).filter(|_| is_exact)?.try_into().ok()
-        })
+        text.parse().ok().or_else(|| exactly(Decimal::read(&text)?, 19, 0)?.try_into().ok())
     }
 
-    fn double(&self) -> Option<f64> {
+    /// If a double has all of its digits.
+    pub(super) fn double(&self) -> Option<f64> {
         let text = self.text();
-        let number = text.parse().ok().or_else(|| numbers::double(&text))?;
-        // A long id would lose its last digits.
-        (text.len() < 16 || !is_whole(&text) || format!("{number:.0}") == text).then_some(number)
+        let number: f64 = text.parse().ok().or_else(|| numbers::double(&text))?;
+        if text.len() < 16 && number.is_normal() {
+            return Some(number);
+        }
+        if is_whole(&text) {
+            return (text.len() < 16 || format!("{number:.0}") == text).then_some(number);
+        }
+
+        let digits = significant_digits(&text);
+        let is_same = |printed: String| significant_digits(&printed) == digits;
+        // C prints 17 digits, where others print the fewest that tell the double.
+        let places = digits.len().saturating_sub(1).min(800);
+        (is_same(format!("{number:e}")) || is_same(format!("{number:.places$e}"))).then_some(number)
     }
 
-    fn micros(&self, is_local: bool, format: MessageFormat, zone: &Zone) -> Option<i64> {
+    pub(super) fn decimal(&self, column: &ColumnRules<'_>) -> Option<Decimal> {
+        match (self, column.data_type, column.format) {
+            (Self::Text(text), ColumnType::Decimal(_, scale), MessageFormat::Debezium)
+                if column.encoding != Some(Encoding::Digits) =>
+            {
+                match self.encoding(column.data_type).or(column.encoding)? {
+                    Encoding::Base64 => debezium::from_base64(text, scale.into()),
+                    _ => Decimal::read(text),
+                }
+            }
+            (Self::BigDecimal(digits), ..) => {
+                let (whole, fraction) = digits.split_once('.')?;
+                let fraction = fraction.trim_end_matches('0');
+                Decimal::read(&format!("{whole}.{fraction}0")).filter(|_| whole.len() + fraction.len() < 38)
+            }
+            _ => Decimal::read(&self.text()),
+        }
+    }
+
+    fn micros(&self, column: &ColumnRules<'_>) -> Option<i64> {
         match self {
             Self::Days(days) => days.checked_mul(DAY_MICROS),
             Self::LocalMicros(micros) => Some(*micros),
-            _ if is_whole(&self.text()) => since_epoch(self.whole()?, format),
+            _ if is_whole(&self.text()) => match (self.whole()?, column.format) {
+                (0, _) => Some(0),
+                (number, MessageFormat::Json) => since_epoch(number),
+                (number, MessageFormat::Debezium) => {
+                    in_unit(number, column.encoding.or_else(|| self.encoding(column.data_type))?)
+                }
+            },
             Self::Number(seconds) => {
                 Decimal::read(seconds)?.fit(16, 6).filter(|micros| *micros >= 10i128.pow(14))?.try_into().ok()
             }
             _ => {
                 let moment = parse::timestamp(&self.text()).filter(|moment| !moment.only_time)?;
-                Some(if is_local { moment.local } else { moment.instant(zone) })
+                Some(if column.data_type == ColumnType::TimestampNtz {
+                    moment.local
+                } else {
+                    moment.instant(column.zone)
+                })
             }
         }
     }
 
     /// Of all types but text and doubles.
-    fn number(&self, to: ColumnType, format: MessageFormat, zone: &Zone) -> Option<i128> {
-        let is_change_data = format == MessageFormat::Debezium;
-        Some(match (to, self) {
+    fn number(&self, column: &ColumnRules<'_>) -> Option<i128> {
+        Some(match (column.data_type, self) {
             (ColumnType::Boolean, _) => self.text().to_ascii_lowercase().parse::<bool>().ok()?.into(),
             (ColumnType::Int, _) => i32::try_from(self.whole()?).ok()?.into(),
-            (ColumnType::Decimal(precision, scale), _) => match self {
-                Self::Text(text) if is_change_data => debezium::decimal_without_schema(text, scale),
-                _ => Decimal::read(&self.text()),
-            }?
-            .fit(precision, scale.cast_signed())?,
-            (ColumnType::Date, Self::Number(_)) if is_change_data => {
+            (ColumnType::Decimal(precision, scale), _) => exactly(self.decimal(column)?, precision, scale)?,
+            (ColumnType::Date, Self::Number(_)) if column.format == MessageFormat::Debezium => {
                 i32::try_from(self.whole()?).ok()?.into()
             }
             (ColumnType::Date, _) => parse::date(&self.text()).filter(|_| !is_whole(&self.text()))?.into(),
-            (ColumnType::Timestamp | ColumnType::TimestampNtz, _) => {
-                self.micros(to == ColumnType::TimestampNtz, format, zone)?.into()
-            }
+            (ColumnType::Timestamp | ColumnType::TimestampNtz, _) => self.micros(column)?.into(),
             _ => self.whole()?.into(),
         })
     }
+}
+
+fn in_unit(number: i64, unit: Encoding) -> Option<i64> {
+    let micros = match unit {
+        Encoding::Millis => number.checked_mul(1000)?,
+        Encoding::Micros => number,
+        Encoding::Nanos => number.div_euclid(1000),
+        Encoding::Digits | Encoding::Base64 => return None,
+    };
+    MICROS.contains(&micros).then_some(micros)
 }
 
 fn is_whole(text: &str) -> bool {
@@ -162,21 +240,21 @@ fn is_whole(text: &str) -> bool {
 }
 
 /// A number's unit is told by its size, for the years 1973 to 2261. Any other could mean several times.
-fn since_epoch(number: i64, format: MessageFormat) -> Option<i64> {
+fn since_epoch(number: i64) -> Option<i64> {
     match number.checked_ilog10() {
-        None => (number == 0).then_some(0),
-        Some(8 | 9) if format == MessageFormat::Json => Some(number * 1_000_000),
+        _ if let Some(unit) = unit_of_sentinel(number) => in_unit(number, unit),
+        Some(8 | 9) => Some(number * 1_000_000),
         Some(11 | 12) => Some(number * 1000),
         Some(14 | 15) => Some(number),
         Some(17 | 18) => Some(number / 1000),
-        Some(_) => None,
+        _ => None,
     }
 }
 
 pub enum ColumnBuilder {
     Texts(StringBuilder),
     Doubles(Float64Builder),
-    Numbers(ColumnType, Vec<Option<i128>>),
+    Numbers(Vec<Option<i128>>),
 }
 
 impl ColumnBuilder {
@@ -184,15 +262,15 @@ impl ColumnBuilder {
         match column_type {
             ColumnType::String => Self::Texts(StringBuilder::new()),
             ColumnType::Double => Self::Doubles(Float64Builder::new()),
-            other => Self::Numbers(other, Vec::new()),
+            _ => Self::Numbers(Vec::new()),
         }
     }
 
     /// False if that is a NULL.
-    pub fn push(&mut self, value: Option<Value<'_>>, format: MessageFormat, zone: &Zone) -> bool {
+    pub fn push(&mut self, value: Option<&Value<'_>>, column: &ColumnRules<'_>) -> bool {
         match self {
             Self::Texts(texts) => {
-                texts.append_option(value.as_ref().map(Value::text));
+                texts.append_option(value.map(Value::text));
                 value.is_some()
             }
             Self::Doubles(doubles) => {
@@ -200,8 +278,8 @@ impl ColumnBuilder {
                 doubles.append_option(double);
                 double.is_some()
             }
-            Self::Numbers(to, numbers) => {
-                let number = value.and_then(|value| value.number(*to, format, zone));
+            Self::Numbers(numbers) => {
+                let number = value.and_then(|value| value.number(column));
                 numbers.push(number);
                 number.is_some()
             }
@@ -212,7 +290,7 @@ impl ColumnBuilder {
         let numbers = match self {
             Self::Texts(mut texts) => return Ok(Arc::new(texts.finish())),
             Self::Doubles(mut doubles) => return Ok(Arc::new(doubles.finish())),
-            Self::Numbers(_, numbers) => numbers.into_iter(),
+            Self::Numbers(numbers) => numbers.into_iter(),
         };
         // Each has been found to fit.
         let data = match data_type {

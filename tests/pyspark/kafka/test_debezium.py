@@ -1,0 +1,93 @@
+"""Syncs of change data. `debezium/record.py` has recorded the real connector's messages, and PostgreSQL's rows."""
+
+import base64
+import json
+import lzma
+from pathlib import Path
+
+import pytest
+from broker import grow, producer, send
+from managed import rows, same, spark, start, submit, until
+
+RECORDED = json.loads(lzma.decompress(Path(__file__).with_name("debezium").joinpath("recorded.json.xz").read_bytes()))
+COLUMNS = """id, n, double(price), string(at), md5(note), json_array_length(ints), json_array_length(uuids),
+    length(get_json_object(tags, '$.k')), length(unbase64(blob))"""
+
+
+@pytest.mark.parametrize("kind", RECORDED)
+def test_recorded(name, kind):
+    total = 0
+    for step in RECORDED[kind]:
+        # So that a step is one batch.
+        atomic = producer(**{"transactional.id": name})
+        atomic.init_transactions()
+        atomic.begin_transaction()
+        for message in step["messages"]:
+            atomic.produce(name, **message)
+        atomic.commit_transaction()
+
+        if not total:
+            declared = "" if kind == "with_schemas" else "(price DECIMAL(9,2), at TIMESTAMP_NTZ) USING delta"
+            start(name, f"{declared} FORMAT debezium KEYS (id)")
+        total += len(step["messages"])
+        until(name, total=total)
+        same(rows(f"SELECT {COLUMNS} FROM db.{name} ORDER BY id"), list(map(tuple, step["rows"])))
+
+    until(name, bad=0, rescued=0)
+    spark.sql(f"UPDATE db.{name} SET n = 0 WHERE id = 1")
+    assert 'source: 1 different (such as {"id":1});' in submit("sync", "verify", name, fails=True)
+
+
+def change(op, lsn, ms, **row):
+    return {"op": op, "source": {"lsn": lsn, "ts_ms": ms}, "before" if op == "d" else "after": row}
+
+
+def test_tombstones_and_a_new_server(name):
+
+    send(name, *(change("c", 9000, 1, id=n, yen=yen) for n, yen in enumerate(["999", "1200", "1", "1", "1"])))
+    start(name, "(yen DECIMAL(9,0)) USING paimon FORMAT debezium KEYS (id)")
+    until(name, total=5)
+
+    send(name, None, key='{"id":4}')
+    send(name, None, key='{"id":0,"region":"other"}')
+    send(name, change("u", 30, 60_000, id=2, yen="2"), change("d", 31, 60_000, id=3), change("d", 32, 1, id=1))
+    until(name, total=10, bad=0)
+    same(rows(f"SELECT id, yen FROM db.{name} ORDER BY id"), [(0, 999), (1, 1200), (2, 2)])
+
+
+def test_order_across_partitions(name):
+    grow(name, 2)
+    send(name, change("t", 900, 1))
+    send(name, change("c", 901, 1, id="old", s=0), partition=1)
+    send(name, change("t", 5, 60_000))
+    send(name, *(change("r", 6, 60_000, id=key, s=0) for key in ["", "gone", "kept"]), partition=1)
+    send(name, change("u", 7, 60_000, id="", s=1), change("d", 8, 60_000, id="gone"))
+    start(name, "USING delta FORMAT debezium KEYS (id) PARTITIONED BY (id)")
+    until(name, total=8)
+    same(rows(f"SELECT id, s FROM db.{name} ORDER BY id"), [(None, 1), ("kept", 0)])
+
+    send(name, change("d", 9, 60_000, id=""))
+    until(name, total=9)
+    submit("sync", "verify", name)
+    same(rows(f"SELECT id FROM db.{name}"), [("kept",)])
+
+
+def test_decimals_become_text(name):
+    def event(key, big, price, price_type):
+        fields = [{"field": "big", **decimal}, {"field": "price", **price_type}]
+        row = change("c", key, 1, id=key, big=big, price=price, users=[{"card": "private", "n": key}])
+        return {"schema": {"fields": [{"field": "after", "fields": fields}]}, "payload": row}
+
+    def encoded(number):
+        return base64.b64encode((number * 10**30).to_bytes(20, "big", signed=True)).decode()
+
+    decimal = {"name": "Decimal", "parameters": {"scale": "30", "connect.decimal.precision": "65"}}
+    send(name, event(1, encoded(1), None, decimal), event(2, None, encoded(1), decimal))
+    start(name, "FORMAT debezium KEYS (id) LEVELS 2 EXCEPT (users.card)")
+    until(name, total=2)
+    send(name, event(3, encoded(-500_000_000), "free", {"type": "string"}))
+    until(name, total=3, rescued=0)
+
+    zeros = "0" * 30
+    expected = [(f"1.{zeros}", None, '[{"n":1}]'), (f"-500000000.{zeros}", "free", '[{"n":3}]')]
+    same(rows(f"SELECT big, price, users FROM db.{name} WHERE id <> 2 ORDER BY id"), expected)
