@@ -19,3 +19,34 @@ groups:
         expr: max by (queue) (firesteel_queue_wait_seconds) > 900
         annotations:
           summary: An application that is due has waited for 15 minutes in queue {{ $labels.queue }}; submit why says why.
+
+      - alert: FiresteelStreamFailed
+        expr: max by (application) (firesteel_sync_state{state="failed"} or firesteel_always_state{state="failed"}) == 1
+        annotations:
+          summary: The sync or application {{ $labels.application }} has failed, and waits to be started.
+      - alert: FiresteelStreamKeepsStarting
+        expr: max by (application) (avg_over_time(firesteel_sync_state{state="starting"}[15m]) or avg_over_time(firesteel_always_state{state="starting"}[15m])) > 0.5
+        for: 5m
+        annotations:
+          summary: The sync or application {{ $labels.application }} gets no place, or ends again and again.
+      - alert: FiresteelStreamWaits
+        expr: firesteel_stream_waiting == 1
+        for: 5m
+        annotations:
+          summary: The source of {{ $labels.query }} does not answer.
+      # Both times have to be longer than the interval of your slowest sync.
+      - alert: FiresteelStreamLags
+        expr: firesteel_stream_lag_seconds > 1800
+        for: 10m
+        annotations:
+          summary: The query {{ $labels.query }} is more than half an hour behind.
+      - alert: FiresteelStreamDoesNotCommit
+        expr: firesteel_stream_last_commit_age_seconds > 1800 and firesteel_stream_lag_messages > 0
+        for: 10m
+        annotations:
+          summary: Messages wait for {{ $labels.query }}, which has not committed for half an hour.
+      - alert: FiresteelSyncHasBadRows
+        expr: increase(firesteel_stream_bad_rows_total[1h]) + increase(firesteel_stream_rescued_rows_total[1h]) > 0
+        annotations:
+          summary: The sync {{ $labels.query }} has new bad messages or rescued values.
+

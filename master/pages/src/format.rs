@@ -1,6 +1,6 @@
 //! Numbers and times as people and as machines read them.
 
-pub use firesteel_common::words::{bytes, count, plural, utc_time};
+pub use firesteel_common::words::{bytes, count, duration, plural, utc_time};
 use maud::{Markup, html};
 
 const MONTHS: [&str; 12] =
@@ -44,19 +44,6 @@ pub fn java_date(ms: u64) -> String {
 pub fn gmt_time(ms: u64) -> String {
     let Utc { year, month, day, hour, minute, second, .. } = utc(ms);
     format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{:03}GMT", ms % 1000)
-}
-
-/// A span of time in its two largest units: `240 ms`, `12 s`, `3 min 5 s`, `2 h 10 min`, `4 d 3 h`.
-pub fn duration(ms: u64) -> String {
-    let seconds = ms / 1000;
-    match ms {
-        0..1000 => format!("{ms} ms"),
-        1000..10_000 => format!("{}.{} s", seconds, ms % 1000 / 100),
-        10_000..60_000 => format!("{seconds} s"),
-        60_000..3_600_000 => format!("{} min {} s", seconds / 60, seconds % 60),
-        3_600_000..86_400_000 => format!("{} h {} min", seconds / 3600, seconds / 60 % 60),
-        _ => format!("{} d {} h", seconds / 86_400, seconds / 3600 % 24),
-    }
 }
 
 /// `just now`, `12 s ago`, `3 min ago`, `2 h ago`, `4 d ago`.

@@ -100,6 +100,7 @@ fn trend(view: &View) -> Markup {
 fn needs_attention(view: &View) -> Markup {
     let mut items = attention(&view.published.state, view.why(), &view.members, view.now, view.now_ms);
     items.extend(renewal(view));
+    items.extend(super::streams::attention::items(view));
     html! {
         @if !items.is_empty() {
             section.card.attention {

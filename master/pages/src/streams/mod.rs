@@ -1,5 +1,6 @@
 //! What never ends: syncs and their sources, applications that always run, and streaming queries.
 
+pub mod attention;
 pub mod query;
 pub mod source;
 pub mod sync;
@@ -13,7 +14,7 @@ use axum::body::Bytes;
 use axum::extract::Query;
 use axum::response::{IntoResponse, Redirect, Response};
 use firesteel_common::split_hint;
-use firesteel_master_core::{AlwaysOn, AlwaysState, ManagedSync};
+use firesteel_master_core::{AlwaysOn, AlwaysState, Application, ManagedSync};
 use firesteel_master_node::access::Access;
 use firesteel_master_node::owners::Owned;
 use firesteel_master_node::standing;
@@ -115,6 +116,18 @@ fn running_stream(view: &View, one: &AlwaysOn) -> Option<StreamProgress> {
     view.progress(&run.id)?.streams.last().cloned()
 }
 
+/// The queries that run, with their applications. Only the leader knows them.
+pub fn active_streams(view: &View) -> Vec<(&Application, StreamProgress)> {
+    let mut all = Vec::new();
+    for app in view.published.state.active() {
+        let progress = view.progress(&app.id).unwrap_or_default();
+        all.extend(
+            progress.streams.iter().filter(|stream| stream.is_active).map(|stream| (&**app, stream.clone())),
+        );
+    }
+    all
+}
+
 fn state_with_problem(view: &View, one: &AlwaysOn, stream: Option<&StreamProgress>) -> Markup {
     let state = &view.published.state;
     let problem = stream.map(|stream| stream.problem.as_str()).filter(|problem| !problem.is_empty());
@@ -202,11 +215,11 @@ pub async fn page(view: View, Query(Search { q }): Query<Search>) -> Response {
             } } }
         } }
     } };
-    let scripts = state.active().filter(|app| app.spec.kind.is_pyspark());
-    let told: Vec<_> = scripts.filter_map(|app| Some((&**app, view.progress(&app.id)?))).collect();
-    let queries = told.iter().flat_map(|(app, told)| told.streams.iter().map(move |stream| (*app, stream)));
-    let queries: Vec<_> = queries
-        .filter(|(app, stream)| stream.is_active && matches(&[&stream.name, &app.spec.name]))
+    let active = active_streams(&view);
+    let queries: Vec<_> = active
+        .iter()
+        .map(|(app, stream)| (*app, stream))
+        .filter(|(app, stream)| app.spec.kind.is_pyspark() && matches(&[&stream.name, &app.spec.name]))
         .collect();
     let page = Page::new("Streams", Section::Streams, Live::Seldom)
         .part("head", &html! { h1 { "Streams" } (view.role_notice()) })

@@ -6,7 +6,7 @@ use crate::layout::{Live, Page, Section, cell, fact, head, mark, number_cell, pa
 use crate::{Answer, View, application_path};
 use axum::extract::Path;
 use firesteel_master_core::Application;
-use firesteel_proto::v1::{StreamBatch, StreamProgress};
+use firesteel_proto::v1::{StreamBatch, StreamEvent, StreamProgress, StreamTotals};
 use maud::{Markup, html};
 
 const DAY_MS: u64 = 86_400_000;
@@ -56,16 +56,26 @@ pub async fn page(view: View, Path((id, run)): Path<(String, String)>) -> Answer
     };
     let live = if app.state.is_final() { Live::Settled } else { Live::Often };
     let page = Page::new(&stream.name, Section::Streams, live).part("head", &heading);
-    Ok(view.page(page.part("figures", &figures(&view, stream))))
+    Ok(view
+        .page(page.part("figures", &figures(&view, stream)).part("events", &events(&view, &stream.events))))
 }
 
 pub fn figures(view: &View, stream: &StreamProgress) -> Markup {
     let last = stream.recent.last();
+    // A driver of release 0.3 counts only its own run.
+    let of_run = StreamTotals {
+        batches: stream.batches,
+        rows: stream.rows,
+        bad_rows: stream.bad_rows,
+        rescued_rows: 0,
+    };
+    let totals = stream.totals.unwrap_or(of_run);
     html! {
         dl.facts #figures {
-            (fact("Batches in this run", count(stream.batches)))
-            (fact("Input rows", count(stream.rows)))
-            @if stream.bad_rows > 0 { (fact("Bad messages", count(stream.bad_rows))) }
+            (fact("Batches", count(totals.batches)))
+            (fact("Input rows", count(totals.rows)))
+            @if totals.bad_rows > 0 { (fact("Bad messages", count(totals.bad_rows))) }
+            @if totals.rescued_rows > 0 { (fact("Rows with rescued values", count(totals.rescued_rows))) }
             @if let Some(last) = last {
                 (fact("Last batch", html! { (moment(last.started_ms, view.now_ms)) ", took " (duration(last.duration_ms)) }))
                 @if last.watermark_ms > 0 { (fact("Watermark", utc_time(last.watermark_ms))) }
@@ -87,6 +97,19 @@ pub fn figures(view: &View, stream: &StreamProgress) -> Markup {
             }
         } }
     }
+}
+
+pub fn events(view: &View, events: &[StreamEvent]) -> Markup {
+    html! { @if !events.is_empty() { section #notices {
+        h2 { "Notices and failures" }
+        table {
+            (head("Notices and failures", &["When", "What"]))
+            tbody { @for event in events.iter().rev() { tr {
+                (cell("When", moment(event.at_ms, view.now_ms)))
+                (cell("What", &event.text))
+            } } }
+        }
+    } } }
 }
 
 fn charts(stream: &StreamProgress) -> Markup {

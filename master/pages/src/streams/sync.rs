@@ -9,6 +9,7 @@ use axum::response::{IntoResponse, Redirect};
 use firesteel_master_node::access::Access;
 use firesteel_master_node::owners::Owned;
 use firesteel_master_node::syncs::{self, SyncAction};
+use firesteel_proto::v1::StreamProgress;
 use maud::html;
 use tonic::Status;
 use url::form_urlencoded::Serializer;
@@ -20,6 +21,15 @@ pub async fn page(view: View, Path(name): Path<String>) -> Answer {
     let (own, stream, run) = (&sync.definition, running_stream(&view, one), one.last_run(state));
     let live_run = run.filter(|run| !run.state.is_final());
     let told = live_run.and_then(|run| view.progress(&run.id)).unwrap_or_default();
+    let last_stream = match &view.cluster {
+        Some(cluster) if live_run.is_none() => {
+            let ended = syncs::json::last_stream(cluster, state, one).await;
+            ended.map(|ended| StreamProgress { lag: Vec::new(), ..ended })
+        }
+        _ => stream.clone(),
+    };
+    let events = syncs::json::events(one, last_stream.as_ref());
+    let notices = told.notices.iter().filter(|notice| events.iter().all(|event| event.text != **notice));
     let problems = [one.problem(state), stream.as_ref().map_or("", |stream| &stream.problem)];
     let (database, table) = own.table.split_once('.').unwrap_or(("default", &own.table));
     let console =
@@ -41,7 +51,7 @@ pub async fn page(view: View, Path(name): Path<String>) -> Answer {
         }
         @if let Some(why) = live_run.and_then(|run| view.why().explain(&run.id)) { p.notice { (why.text) } }
         @if one.run.is_some() && live_run.is_none() && syncs::database_of(state, sync).is_some() { p.notice { (syncs::SLOT_WARNING) } }
-        @for notice in &told.notices { p.notice { (notice) } }
+        @for notice in notices { p.notice { (notice) } }
     };
     let facts = html! { dl.facts {
         (fact("Source", html! { a href=(path_of("source", &own.source)) { (own.source) } }))
@@ -54,7 +64,8 @@ pub async fn page(view: View, Path(name): Path<String>) -> Answer {
     let page = Page::new(&name, Section::Streams, if one.is_started { Live::Often } else { Live::Seldom })
         .part("head", &heading)
         .part("facts", &facts)
-        .part("figures", &html! { @if let Some(stream) = &stream { (query::figures(&view, stream)) } })
+        .part("figures", &html! { @if let Some(stream) = &last_stream { (query::figures(&view, stream)) } })
+        .part("events", &query::events(&view, &events))
         .part(
             "statement",
             &html! { section { h2 { "Statement" } pre.sql tabindex="0" { (own.to_string()) } } },
