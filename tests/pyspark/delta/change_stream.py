@@ -2,7 +2,7 @@
 
 import sys
 
-from pyspark.errors import StreamingQueryException
+from pyspark.errors import PySparkException, StreamingQueryException
 from pyspark.sql import SparkSession
 
 spark = SparkSession.builder.getOrCreate()
@@ -39,3 +39,18 @@ try:
     drain("replaced", startingVersion=0)
 except StreamingQueryException as error:
     print("DELTA_SCHEMA_CHANGED" in str(error))
+
+spark.sql("DROP TABLE t")
+properties += ", delta.columnMapping.mode = 'name'"
+spark.sql(f"CREATE TABLE t (id INT, n INT) USING delta TBLPROPERTIES ({properties})")
+spark.sql("INSERT INTO t VALUES (1, 1)")
+spark.sql("SELECT 2 id, 2 n").write.save(location, "delta", "overwrite", overwriteSchema=True)
+feed = spark.read.options(readChangeFeed=True, startingVersion=0)
+print(sorted(map(tuple, feed.table("t").select("id", "n", "_change_type").collect())))
+
+spark.sql("ALTER TABLE t DROP COLUMN id")
+spark.sql("ALTER TABLE t ADD COLUMN id INT")
+try:
+    feed.table("t").collect()
+except PySparkException as error:
+    print("DELTA_CHANGE_DATA_FEED_INCOMPATIBLE" in str(error))

@@ -217,6 +217,10 @@ pub(super) fn define(
         [] if write.operation == "CREATE TABLE" => {
             metadata.schema_string = DataType::Struct(Vec::new()).json()
         }
+        _ if has_mapping && properties::column_mapping(old) == properties::column_mapping(&metadata) => {
+            let columns = schema::with_mapping_of(&DeltaSchema::of(old)?.stored, columns);
+            schema::set_columns(&mut metadata, &columns, PhysicalNames::Random)?
+        }
         _ => schema::set_columns(&mut metadata, columns, PhysicalNames::Random)?,
     }
     check_constraints_resolve(cx, &metadata)?;

@@ -168,7 +168,7 @@ fn fit_metadata(
             ));
         }
         metadata.partition_columns = write.partition_by.to_vec();
-        of_query(given)
+        schema::with_mapping_of(&old.stored, &of_query(given))
     } else {
         let partition_by = old.partition_names().join(", ");
         if !write.partition_by.is_empty()

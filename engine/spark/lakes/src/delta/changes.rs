@@ -5,6 +5,7 @@ use super::{instant_ms, version};
 use crate::lake::{ExtraColumns, LakeScanner, ScanFile};
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::LogicalPlanBuilder;
+use firesteel_delta::schema::DeltaSchema;
 use firesteel_delta::{Action, AddFile, Commit, DeltaLog, DeltaTable, Snapshot, properties};
 use firesteel_lake::{FileScanTask, LakeTable};
 use firesteel_sources::files::deletion_vector::RowMask;
@@ -25,7 +26,33 @@ pub async fn read(table: &DeltaTable, files: &Files<'_>, options: &Options) -> R
     let times = log.timestamps(&table.snapshot).await?;
     let versions = versions(files, options, &times, table.snapshot.version)?;
     let (commits, last) = commits_with_feed(log, &times, versions).await?;
+    check_older_columns(log, &commits, &last).await?;
     scan(&DeltaTable::new(table.io(), log, Arc::new(last)), files, options, &commits, Vec::new())
+}
+
+/// Only under column mapping, as in Spark. Without it, a column's name is all that it is known by.
+async fn check_older_columns(log: &DeltaLog, commits: &[Commit], last: &Snapshot) -> Result<(), Condition> {
+    if properties::column_mapping(&last.metadata).is_none() {
+        return Ok(());
+    }
+
+    let schema = DeltaSchema::of(&last.metadata)?;
+    for (index, Commit { version, actions, .. }) in commits.iter().enumerate() {
+        let follows_files = index > 0 || actions.iter().any(|action| action.remove.is_some());
+        if !follows_files || actions.iter().all(|action| action.meta_data.is_none()) {
+            continue;
+        }
+
+        let before = log.at_version(version.saturating_sub(1)).await?;
+        if !schema.reads_files_of(&DeltaSchema::of(&before.metadata)?) {
+            let message = format!(
+                "version {version} of {} has replaced columns; read the changes before it and after it separately",
+                log.shown()
+            );
+            return Err(Condition::new("DELTA_CHANGE_DATA_FEED_INCOMPATIBLE_DATA_SCHEMA", "0AKDC", message));
+        }
+    }
+    Ok(())
 }
 
 /// What one batch of a stream reads.

@@ -55,6 +55,29 @@ pub fn set_columns(metadata: &mut Metadata, fields: &[Field], names: PhysicalNam
     Ok(())
 }
 
+/// For a schema that replaces another: a column of the same name and type keeps its physical names, so streams and
+/// the change data feed still read older files.
+pub fn with_mapping_of(old: &[Field], fields: &[Field]) -> Vec<Field> {
+    let mapped = |field: &Field| {
+        let is_same = |own: &&Field| {
+            own.name == field.name && own.data_type.simple_string() == field.data_type.simple_string()
+        };
+        let mut mappings = Vec::new();
+        map_fields(old.iter().find(is_same).cloned().as_slice(), &mut |own| {
+            mappings.push(entries(&own).into_iter().filter(|(key, _)| key == ID || key == PHYSICAL_NAME));
+            own
+        });
+
+        let mut mappings = mappings.into_iter();
+        map_fields(std::slice::from_ref(field), &mut |own| {
+            let mut all = entries(&own);
+            all.extend(mappings.next().into_iter().flatten());
+            with_entries(own, all)
+        })
+    };
+    fields.iter().flat_map(mapped).collect()
+}
+
 fn check_columns(fields: &[Field], has_mapping: bool) -> Result<(), Condition> {
     if fields.is_empty() {
         return Err(Condition::new(
