@@ -67,7 +67,8 @@ def test_order_across_partitions(name):
     same(rows(f"SELECT id, s FROM db.{name} ORDER BY id"), [(None, 1), ("kept", 0)])
 
     send(name, change("d", 9, 60_000, id=""))
-    until(name, total=9)
+    send(name, change("c", 4, 60_000, id="late", s=0), partition=1)
+    until(name, total=10)
     submit("sync", "verify", name)
     same(rows(f"SELECT id FROM db.{name}"), [("kept",)])
 

@@ -250,3 +250,15 @@ def test_a_copy_keeps_order_and_bytes(topic, tmp_path):
     copy = read("copy", minPartitions=3).selectExpr("hex(key) AS key", "offset", "string(value) AS value")
     same(rows(copy.selectExpr("max(key)", "count_if(offset = value)", "last(value)")), [("00C8", 30000, "29999")])
     same(batches(frame.selectExpr("first(value)", "last(value)"), tmp_path / "ends", "update"), [(0, [("0", "29999")])])
+
+
+def test_a_backlog_of_change_data_is_cut_by_time(topic, tmp_path):
+    topic += "_grown"
+    create(topic, 2)
+    began = int(time.time() * 1000)
+    for number, partition in enumerate([1, 1, 1, 0, 0]):
+        send(topic, str(number), partition=partition, timestamp=began + number)
+
+    source = read(topic, spark.readStream, maxOffsetsPerTrigger=2, **{"firesteel.capByTime": True})
+    found = batches(source.selectExpr("int(string(value))"), tmp_path)
+    same(found, [(0, [(0,), (1,)]), (1, [(2,), (3,)]), (2, [(4,)])])

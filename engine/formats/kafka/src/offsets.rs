@@ -99,6 +99,40 @@ impl Offsets {
         Self(end.0.iter().map(capped).collect())
     }
 
+    /// About `limit` offsets further, and at one time in all partitions. `offsets_at` gives the first offsets from a
+    /// time in milliseconds on, and a negative one where there is none.
+    pub fn capped_by_time<E>(
+        &self,
+        end: &Self,
+        limit: u64,
+        offsets_at: impl Fn(i64) -> Result<Self, E>,
+    ) -> Result<Self, E> {
+        /// In the year 2248.
+        const MS_MAX: i64 = 1 << 43;
+        let mut times = 0..MS_MAX;
+        let mut within = self.clone();
+        let mut beyond = end.clone();
+        while end.0.len() > 1 && !times.is_empty() {
+            let middle = times.start.midpoint(times.end);
+            let found = offsets_at(middle)?;
+            let mut cut = end.clone();
+            for (partition, until) in &mut cut.0 {
+                if let Some(offset @ 0..) = found.0.get(partition) {
+                    *until = self.of(partition).max(*offset).min(*until);
+                }
+            }
+
+            if self.distance(&cut) < limit {
+                times.start = middle + 1;
+                within = cut;
+            } else {
+                times.end = middle;
+                beyond = cut;
+            }
+        }
+        Ok(within.capped(&beyond, limit - self.distance(&within)))
+    }
+
     /// What can be read between these and `end` when partitions begin at `earliest`, and in words what cannot.
     pub fn ranges(&self, end: &Self, earliest: &Self) -> (Vec<OffsetRange>, Vec<String>) {
         let gone = self.0.keys().filter(|partition| !end.0.contains_key(partition));

@@ -154,6 +154,11 @@ impl KafkaReadOptions {
         self.settled(EARLIEST, |earliest| known.0.keys().any(|partition| !earliest.0.contains_key(partition)))
     }
 
+    pub fn capped_by_time(&self, start: &Offsets, end: &Offsets, limit: u64) -> Result<Offsets> {
+        let partitions = end.0.keys().cloned().collect();
+        start.capped_by_time(end, limit, |ms| self.ends(&partitions, ms))
+    }
+
     /// Fails for messages that are gone, unless `failOnDataLoss` says otherwise.
     pub fn plan(&self, start: &Offsets, end: &Offsets) -> Result<Planned> {
         let (ranges, lost) = start.ranges(end, &self.earliest_offsets(end)?);

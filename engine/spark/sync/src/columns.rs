@@ -329,6 +329,7 @@ impl TableColumns {
             truncation: survey.truncation.as_ref(),
             has_moves: survey.has_moves,
             replaces_duplicates: false,
+            earlier_truncation: None,
         }
     }
 }

@@ -26,7 +26,7 @@ use firesteel_common::sync::{
     ColumnMapping, DriverTask, MessageFormat, SyncDefinition, SyncTask, quoted_text,
 };
 use firesteel_kafka::SchemaRegistry;
-use firesteel_spark_connectors::kafka::CHECKS_TOPIC_ID;
+use firesteel_spark_connectors::kafka::{CAPS_BY_TIME, CHECKS_TOPIC_ID};
 use firesteel_spark_session::catalog::CachedRelation;
 use firesteel_spark_session::constants::text_of;
 use firesteel_spark_session::{Session, StatementContext};
@@ -124,7 +124,7 @@ pub fn run(
 fn read_options(
     cx: &StatementContext<'_>,
     sync: &SyncDefinition,
-) -> Result<[(&'static str, String); 5], Condition> {
+) -> Result<[(&'static str, String); 6], Condition> {
     let start = match sync.start_at.as_str() {
         end @ ("earliest" | "latest") => ("startingoffsets", end.to_owned()),
         time => {
@@ -139,6 +139,7 @@ fn read_options(
         start,
         ("startingoffsetsbytimestampstrategy", "latest".to_owned()),
         (CHECKS_TOPIC_ID, "true".to_owned()),
+        (CAPS_BY_TIME, (sync.format == MessageFormat::Debezium).to_string()),
         ("failondataloss", sync.stops_on_loss.to_string()),
         ("maxoffsetspertrigger", (BATCH_MESSAGES_PER_CORE * u64::from(sync.cores)).to_string()),
     ])

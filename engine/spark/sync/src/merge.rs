@@ -52,6 +52,8 @@ pub struct ChangeBatch<'a> {
     pub mapping: &'a [ColumnMapping],
     pub keys: Vec<usize>,
     pub truncation: Option<&'a Truncation>,
+    /// The position of an earlier batch's. A slow partition may still bring changes from before it.
+    pub earlier_truncation: Option<&'a str>,
     pub has_moves: bool,
     /// The batch replaces a table that has a key twice, as after a change of the primary key.
     pub replaces_duplicates: bool,
@@ -100,13 +102,17 @@ impl ChangeBatch<'_> {
 
     /// An update that changes the key also deletes the row of the old one.
     pub fn changes(&self) -> String {
-        let counts = self.truncation.map_or("true".to_owned(), |Truncation { partition, offset, sent_ms, .. }| {
+        let mut counts = self.truncation.map_or("true".to_owned(), |Truncation { partition, offset, sent_ms, .. }| {
  format!(
                 "CASE WHEN `partition` = {partition} THEN `offset` > {offset} WHEN {} THEN false WHEN {} THEN true \
                  ELSE unix_millis(`timestamp`) >= {sent_ms} END",
  is_before("m.position", &self.truncated_at(), "`timestamp`"),
  is_before(&self.truncated_at(), "m.position", "`timestamp`"))
  });
+
+        if let Some(position) = self.earlier_truncation {
+            counts += &format!(" AND NOT {}", is_before("m.position", &quoted_text(position), "`timestamp`"));
+        }
 
         let mut columns = sql::columns(self.sync, self.mapping, "m");
         let mut from = MESSAGES.to_owned();
@@ -251,9 +257,14 @@ impl ChangeBatch<'_> {
                 listed(&columns, |column| value(column, "NULL"))
             ),
         ];
-        if self.truncation.is_some() {
-            clauses
-                .push(format!("NOT MATCHED BY SOURCE AND NOT {} THEN DELETE", is_past(&self.truncated_at())));
+        if let Some(Truncation { partition, sent_ms, .. }) = self.truncation {
+            let is_later = format!(
+                "t.__position__ IS NULL AND t.__partition__ <> {partition} AND unix_millis(t.__timestamp__) >= {sent_ms}"
+            );
+            clauses.push(format!(
+                "NOT MATCHED BY SOURCE AND NOT {} AND ({is_later}) IS NOT TRUE THEN DELETE",
+                is_past(&self.truncated_at())
+            ));
         }
 
         let source = self.last_changes(&self.changes());

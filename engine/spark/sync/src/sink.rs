@@ -23,6 +23,9 @@ const JUDGED_MESSAGES_MIN: u64 = 1000;
 /// of copies follows.
 const BAD_BATCH: &str = "bad-batch";
 
+/// The file with the position of the last truncation in a topic.
+const TRUNCATED: &str = "truncated";
+
 pub struct SyncSink {
     tables: Vec<TableSink>,
     database: Option<Database>,
@@ -42,7 +45,13 @@ impl SyncSink {
         let open = |mut columns: TableColumns| {
             let upkeep = Schedule::load(cx, &columns.table, columns.directory.clone())?;
             columns.follow_definition(cx)?;
-            Ok(TableSink { columns, upkeep, query_id: query_id.to_owned(), copies })
+            Ok(TableSink {
+                truncated_at: columns.directory.text(TRUNCATED)?,
+                columns,
+                upkeep,
+                query_id: query_id.to_owned(),
+                copies,
+            })
         };
         let tables = tables.into_iter().map(open).collect::<Result<_, Condition>>()?;
         Ok(Self { tables, database, registry, counts: InputCounts::default() })
@@ -94,6 +103,7 @@ impl Sink for SyncSink {
 struct TableSink {
     columns: TableColumns,
     upkeep: Schedule,
+    truncated_at: Option<String>,
     query_id: String,
     /// How often `COPY AGAIN` was asked for.
     copies: u32,
@@ -131,6 +141,7 @@ impl TableSink {
 
         messages.define_view(cx, self.columns.layout())?;
         self.write(cx, id, &survey)?;
+        self.note_truncation(&survey)?;
         self.upkeep.after_batch(cx, &self.columns.table);
         Ok(InputCounts { rows, ..survey.counts })
     }
@@ -138,6 +149,16 @@ impl TableSink {
     fn survey(&self, cx: &StatementContext<'_>, messages: &Messages) -> Result<Survey, Condition> {
         messages.define_view(cx, MessageLayout { is_survey: true, ..self.columns.layout() })?;
         Survey::take(cx, &self.columns.keys())
+    }
+
+    fn note_truncation(&mut self, survey: &Survey) -> Result<(), Condition> {
+        let position = survey.truncation.as_ref().and_then(|truncation| truncation.position.clone());
+        // Without its time, it would hide all changes of a new server.
+        if let Some(position) = position.filter(|own| own.contains('@') && !self.columns.is_of_database) {
+            self.columns.directory.overwrite(TRUNCATED, position.clone().into_bytes())?;
+            self.truncated_at = Some(position);
+        }
+        Ok(())
     }
 
     /// A batch fails for them once. Only a person starts the sync again, and has then read why.
@@ -196,6 +217,7 @@ impl TableSink {
         }
 
         let mut changes = self.columns.change_batch(survey);
+        changes.earlier_truncation = self.truncated_at.as_deref();
         if self.columns.is_of_database && survey.truncation.is_some() {
             changes.replaces_duplicates = !execute(cx, &changes.duplicates())?.is_empty();
         }

@@ -4,7 +4,7 @@ mod message_fields;
 mod stream_sink;
 mod stream_source;
 
-pub use stream_source::{CHECKS_TOPIC_ID, first_offsets};
+pub use stream_source::{CAPS_BY_TIME, CHECKS_TOPIC_ID, first_offsets};
 
 pub use message_fields::SampledFields;
 

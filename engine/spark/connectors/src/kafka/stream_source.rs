@@ -23,10 +23,13 @@ const FIELD_TYPES: &str = "field-types";
 const TOPIC_ID: &str = "topic-id";
 /// The option of a sync. Other queries know a topic by its name, as in Spark, so they can move to a mirror of it.
 pub const CHECKS_TOPIC_ID: &str = "firesteel.checktopicid";
+/// For change data, where a key may have moved to another partition, and a truncation is only in one.
+pub const CAPS_BY_TIME: &str = "firesteel.capbytime";
 
 struct Kafka {
     topics: Topics,
     checks_topic_id: bool,
+    caps_by_time: bool,
     /// How long `minOffsetsPerTrigger` may hold a batch back.
     trigger_delay_max: Duration,
 }
@@ -38,11 +41,12 @@ pub fn define(
 ) -> Result<SourceDefinition, Condition> {
     let delay_ms = options.milliseconds("maxTriggerDelay")?.map_or(15 * 60_000, i64::unsigned_abs);
     let checks_topic_id = options.flag(CHECKS_TOPIC_ID, false)?;
+    let caps_by_time = options.flag(CAPS_BY_TIME, false)?;
     let topics = Topics::new(cx, schema, options.0, true)?;
     let (rows, fields) = (topics.rows(cx, Some(Vec::new()))?, Arc::clone(&topics.fields));
     let definition = SourceDefinition::like_rows(
         rows,
-        Kafka { topics, checks_topic_id, trigger_delay_max: Duration::from_millis(delay_ms) },
+        Kafka { topics, checks_topic_id, caps_by_time, trigger_delay_max: Duration::from_millis(delay_ms) },
     )?;
     Ok(definition.with_message_fields(fields))
 }
@@ -102,6 +106,7 @@ impl SourceFormat for Kafka {
             latest: None,
             id_directory: self.checks_topic_id.then_some(directory),
             trigger_delay_max,
+            caps_by_time: self.caps_by_time,
             last_batch: None,
             is_behind: false,
         }))
@@ -117,6 +122,7 @@ struct KafkaSource {
     /// That of [`TOPIC_ID`], if the id is checked.
     id_directory: Option<Directory>,
     trigger_delay_max: Duration,
+    caps_by_time: bool,
     last_batch: Option<Instant>,
     is_behind: bool,
 }
@@ -197,9 +203,12 @@ impl Source for KafkaSource {
             // Offsets that have expired count for nothing.
             Some(most) => {
                 let known = latest.clone();
-                start
-                    .at_least(&self.ask(cx, move |options| options.earliest_offsets(&known))?)
-                    .capped(&latest, most)
+                let start = start.at_least(&self.ask(cx, move |options| options.earliest_offsets(&known))?);
+                if self.caps_by_time {
+                    self.ask(cx, move |options| options.capped_by_time(&start, &latest, most))?
+                } else {
+                    start.capped(&latest, most)
+                }
             }
             None => latest,
         };
