@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 from broker import grow, producer, send
-from managed import rows, same, spark, start, submit, until
+from managed import rows, same, spark, sql, start, submit, until
+from mock_server import serving
 
 RECORDED = json.loads(lzma.decompress(Path(__file__).with_name("debezium").joinpath("recorded.json.xz").read_bytes()))
 COLUMNS = """id, n, double(price), string(at), md5(note), json_array_length(ints), json_array_length(uuids),
@@ -92,3 +93,21 @@ def test_decimals_become_text(name):
     zeros = "0" * 30
     expected = [(f"1.{zeros}", None, '[{"n":1}]'), (f"-500000000.{zeros}", "free", '[{"n":3}]')]
     same(rows(f"SELECT big, price, users FROM db.{name} WHERE id <> 2 ORDER BY id"), expected)
+
+
+def test_avro_values_that_fit_no_column(name):
+    def record(name, **fields):
+        return {"type": "record", "name": name, "fields": [{"name": key, "type": own} for key, own in fields.items()]}
+
+    big = {"type": "bytes", "logicalType": "decimal", "precision": 65, "scale": 30}
+    at = {"type": "long", "connect.name": "io.debezium.time.Timestamp"}
+    schema = record("event", op="string", after=record("row", id="int", yen="string", big=big, at=at))
+    infinity = b"\xfe" + b"\xff" * 8 + b"\x01"
+    send(name, b"\0\0\0\0\x01\x02c\x02\x081200\x28" + (5 * 10**38 + 1).to_bytes(20, "big") + infinity)
+
+    with serving("lake:key", {"/schemas/ids/1": {"schema": json.dumps(schema)}}) as url:
+        login = "schema.registry.user 'lake', schema.registry.password 'key'"
+        sql(f"ALTER SOURCE {name} OPTIONS (schema.registry.url '{url}', {login})")
+        start(name, "(yen DECIMAL(9,0)) FORMAT debezium KEYS (id)")
+        until(name, total=1, rescued=1)
+    same(rows(f"SELECT yen, big, at FROM db.{name}"), [(1200, f"500000000.{1:030}", None)])

@@ -128,9 +128,9 @@ impl TableColumns {
                     column.path, other.name
                 )));
             }
-            if at.is_some_and(|at| self.changes_scale_of_bytes(at, column.data_type)) {
+            if at.is_some_and(|at| self.would_misread(at, column.data_type)) {
                 return Err(failed(format!(
-                    "{} has to keep its scale, which messages without schemas do not tell; another needs a new sync",
+                    "{} comes without a schema, so its type says how it is decoded; another needs a new sync",
                     column.name
                 )));
             }
@@ -152,12 +152,17 @@ impl TableColumns {
         write(&self.directory, DECLARED, &self.sync.columns)
     }
 
-    fn changes_scale_of_bytes(&self, at: usize, to: ColumnType) -> bool {
-        let ColumnMapping { name, data_type: ColumnType::Decimal(_, scale), .. } = &self.mapping[at] else {
-            return false;
+    fn would_misread(&self, at: usize, to: ColumnType) -> bool {
+        use ColumnType::{Decimal, Timestamp, TimestampNtz};
+        let ColumnMapping { name, data_type, .. } = &self.mapping[at];
+        let is_decoded_alike = match (*data_type, to) {
+            (Decimal(_, before), Decimal(_, after)) => before == after,
+            (Timestamp | TimestampNtz, Timestamp | TimestampNtz) => true,
+            (before, after) => before == after,
         };
-        self.encodings.get(name) == Some(&Encoding::Base64)
-            && !matches!(to, ColumnType::Decimal(_, own) if own == *scale)
+        !is_decoded_alike
+            && !self.is_of_database
+            && self.encodings.get(name).is_some_and(|own| *own != Encoding::Digits)
     }
 
     /// Returns why it cannot be done.
@@ -217,6 +222,13 @@ impl TableColumns {
         cx: &StatementContext<'_>,
         mut fields: Vec<(JsonPath, ColumnType)>,
     ) -> Result<(), Condition> {
+        let is_text = |own: &ColumnMapping| {
+            matches!(own.data_type, ColumnType::Decimal(..))
+                && fields.contains(&(own.path.clone(), ColumnType::String))
+        };
+        let texts = (0..self.mapping.len()).filter(|at| is_text(&self.mapping[*at]));
+        self.follow_hints(cx, &Vec::from_iter(texts.map(|at| (at, Hint::Encoded(Encoding::Digits)))))?;
+
         let said = || self.sync.columns.iter().flat_map(ColumnMapping::paths).chain(&self.sync.except);
         fields.retain(|(path, _)| !said().any(|own| path.0.starts_with(&own.0)));
 

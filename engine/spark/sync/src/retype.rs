@@ -43,7 +43,12 @@ pub fn retype(
     };
     let misfits = format!("SELECT count({name}) FROM {VIEW} WHERE __new__.c0 IS NULL OR {is_cut}");
     if let [count @ (1..)] = counts(&execute(cx, &misfits)?.concat()) {
-        return Ok(Some(format!("{count} of its values do not fit that")));
+        let may_be_bytes = columns.sync.format == MessageFormat::Debezium
+            && !columns.is_of_database
+            && matches!((column.data_type, to), (ColumnType::String, ColumnType::Decimal(..)));
+        let remark =
+            if may_be_bytes { " (base64 is decoded only if CREATE SYNC declares the column)" } else { "" };
+        return Ok(Some(format!("{count} of its values do not fit that{remark}")));
     }
 
     let table = cx.table(&columns.table.name)?;

@@ -1,6 +1,6 @@
 //! Reads a value that was written with one schema as one of another: Avro's schema resolution.
 
-use super::schema::{AvroField, AvroKind, AvroType};
+use super::schema::{AvroField, AvroKind, AvroType, Dialect};
 use crate::binary::datum::Datum;
 use firesteel_sources::avro_encoding::Input;
 use firesteel_spark_tree::DataType;
@@ -50,6 +50,9 @@ fn of_number(number: i64, reader: &AvroType) -> Result<Datum> {
         AvroKind::Float => Datum::Double((number as f32).into()),
         AvroKind::Double => Datum::Double(number as f64),
         _ if reader.unit_nanos == 1 => Datum::Long(number.div_euclid(1000)),
+        _ if reader.dialect == Dialect::Connect => {
+            Datum::Long(number.saturating_mul(reader.unit_nanos / 1000))
+        }
         _ => Datum::Long(number.checked_mul(reader.unit_nanos / 1000).ok_or("a timestamp is too large")?),
     })
 }
@@ -57,7 +60,7 @@ fn of_number(number: i64, reader: &AvroType) -> Result<Datum> {
 fn of_bytes(bytes: &[u8], reader: &AvroType) -> Result<Datum> {
     Ok(match (&reader.kind, &reader.logical) {
         (AvroKind::String, _) => Datum::Text(crate::formats::bytes::lossy(bytes).to_string()),
-        (_, Some(DataType::Decimal { precision, .. })) => Datum::Decimal(
+        (_, Some(DataType::Decimal { precision, .. })) if reader.dialect == Dialect::Spark => Datum::Decimal(
             unscaled(bytes)
                 .filter(|number| crate::cast::fits(*number, *precision))
                 .ok_or("a decimal has too many digits")?,

@@ -1,15 +1,15 @@
 //! Avro for a sync: a record as JSON, and the columns of its schema.
 
-use super::decode::{decode, unscaled};
+use super::decode::decode;
 use super::schema::{AvroKind, AvroType};
 use super::types::spark_type;
 use crate::binary::datum::Datum;
 use crate::json::quote;
-use arrow::datatypes::{Decimal128Type, DecimalType};
 use chrono::DateTime;
 use firesteel_common::sync::{ColumnType, JsonPath};
 use firesteel_sources::avro_encoding::Input;
 use firesteel_spark_tree::DataType;
+use num_bigint::{BigInt, Sign};
 
 /// Debezium's record of a scale and a value.
 const VARIABLE_DECIMAL: &str = "io.debezium.data.VariableScaleDecimal";
@@ -44,9 +44,26 @@ pub fn json_of(schema: &AvroType, bytes: &[u8]) -> Option<String> {
     print(&value, schema, &mut out).map(|()| out)
 }
 
+/// Of an unscaled value in two's complement, with any number of digits.
+pub fn decimal_text(bytes: &[u8], scale: i32) -> Option<String> {
+    /// Of PostgreSQL's largest `numeric`.
+    const BYTES_MAX: usize = 64 << 10;
+    let unscaled = (1..BYTES_MAX).contains(&bytes.len()).then(|| BigInt::from_signed_bytes_be(bytes))?;
+    let scale = usize::try_from(i16::try_from(scale).ok()?).ok()?;
+
+    let mut digits = format!("{:01$}", unscaled.magnitude(), scale + 1);
+    if scale > 0 {
+        digits.insert(digits.len() - scale, '.');
+    }
+    if unscaled.sign() == Sign::Minus {
+        digits.insert(0, '-');
+    }
+    Some(digits)
+}
+
 fn time_text(number: i64, logical: &DataType) -> Option<String> {
     let (micros, pattern) = match logical {
-        DataType::Date => (number.checked_mul(crate::time::DAY)?, "%Y-%m-%d"),
+        DataType::Date => (number.saturating_mul(crate::time::DAY), "%Y-%m-%d"),
         DataType::Timestamp => (number, "%Y-%m-%dT%H:%M:%S%.fZ"),
         DataType::TimestampNtz => (number, "%Y-%m-%dT%H:%M:%S%.f"),
         _ => return None,
@@ -76,16 +93,18 @@ fn print(value: &Datum, schema: &AvroType, out: &mut String) -> Option<()> {
         }
         (Datum::Double(number), AvroKind::Float, _) => out.push_str(&format!("{:?}", *number as f32)),
         (Datum::Double(number), ..) => out.push_str(&format!("{number:?}")),
-        (Datum::Decimal(number), _, Some(DataType::Decimal { scale, .. })) => {
-            out.push_str(&Decimal128Type::format_decimal(*number, u8::MAX, *scale))
+        (Datum::Bytes(bytes), ..)
+            if let Some(digits) = schema.scale.and_then(|scale| decimal_text(bytes, scale)) =>
+        {
+            out.push_str(&digits)
         }
         (Datum::Bytes(bytes), ..) => quote(&data_encoding::BASE64.encode(bytes), out),
         (Datum::Text(text), ..) => quote(text, out),
         _ if schema.full_name == VARIABLE_DECIMAL
-            && let [Datum::Long(scale @ 0..=38), Datum::Bytes(bytes)] = value.parts()
-            && let Some(number) = unscaled(bytes) =>
+            && let [Datum::Long(scale), Datum::Bytes(bytes)] = value.parts()
+            && let Some(digits) = decimal_text(bytes, (*scale).try_into().ok()?) =>
         {
-            out.push_str(&Decimal128Type::format_decimal(number, u8::MAX, *scale as i8))
+            out.push_str(&digits)
         }
         (_, kind, _) => print_parts(value.parts(), kind, out)?,
     }

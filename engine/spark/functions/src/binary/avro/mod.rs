@@ -10,7 +10,7 @@ mod schema;
 mod types;
 
 pub use decode::unscaled;
-pub use json::{json_of, sync_columns};
+pub use json::{decimal_text, json_of, sync_columns};
 pub use schema::{AvroType, Dialect, parse};
 
 use super::datum::{Datum, from_array, to_array};

@@ -25,6 +25,9 @@ pub struct AvroType {
     pub unit_nanos: i64,
     /// Of a time in a unit that Spark does not write.
     pub has_other_unit: bool,
+    pub dialect: Dialect,
+    /// Of a decimal, also one that Spark has no type for.
+    pub scale: Option<i32>,
 }
 
 #[derive(Clone)]
@@ -194,6 +197,10 @@ impl<'a> Parser<'a> {
             kind,
             logical,
             unit_nanos,
+            dialect: self.dialect,
+            scale: i32::try_from(json["scale"].as_i64().unwrap_or(0))
+                .ok()
+                .filter(|_| json["logicalType"] == "decimal"),
             has_other_unit: matches!(
                 json["logicalType"].as_str(),
                 Some("timestamp-nanos" | "local-timestamp-nanos" | "time-micros")
@@ -226,10 +233,10 @@ impl<'a> Parser<'a> {
             // Kafka Connect says 64 digits where it knows nothing.
             (Bytes | Fixed(_), "decimal", _) => {
                 match (json["precision"].as_u64(), json["scale"].as_u64().unwrap_or(0)) {
-                    (Some(39..), scale) if !is_connect || scale > 38 => {
+                    (Some(39..), _) if !is_connect => {
                         return Err("a decimal has more than 38 digits".to_owned());
                     }
-                    (Some(precision @ 1..), scale) if scale <= precision => {
+                    (Some(precision @ 1..), scale) if scale <= precision.min(38) => {
                         Some(DataType::Decimal { precision: precision.min(38) as u8, scale: scale as i8 })
                     }
                     _ => None,

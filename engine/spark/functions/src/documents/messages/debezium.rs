@@ -1,11 +1,11 @@
 //! Debezium's change events, with or without Kafka Connect's envelope of `schema` and `payload`.
 
 use super::values::Value;
+use crate::binary::avro::decimal_text;
 use crate::formats::numbers::Decimal;
 use crate::formats::tape::{Kind, Tape};
 use data_encoding::BASE64;
 use firesteel_common::sync::{JsonPath, UNAVAILABLE};
-use num_bigint::{BigInt, Sign};
 use std::borrow::Cow;
 
 const UNAVAILABLE_BYTES: &str = "X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==";
@@ -212,24 +212,11 @@ fn position(source: Node<'_>) -> Option<String> {
 }
 
 fn decimal(base64: &str, scale: i32, precision: Option<u8>) -> Option<Value<'static>> {
-    /// Of PostgreSQL's largest `numeric`.
-    const BYTES_MAX: usize = 64 << 10;
     if let Some(number) = from_base64(base64, scale).filter(|number| crate::cast::fits(number.unscaled, 38)) {
         return Some(Value::Decimal(number, precision));
     }
 
-    let bytes =
-        BASE64.decode(base64.as_bytes()).ok().filter(|bytes| (1..BYTES_MAX).contains(&bytes.len()))?;
-    let unscaled = BigInt::from_signed_bytes_be(&bytes);
-    let scale = usize::try_from(i16::try_from(scale).ok()?).ok()?;
-    let mut digits = format!("{:01$}", unscaled.magnitude(), scale + 1);
-    if scale > 0 {
-        digits.insert(digits.len() - scale, '.');
-    }
-    if unscaled.sign() == Sign::Minus {
-        digits.insert(0, '-');
-    }
-    Some(Value::BigDecimal(digits))
+    decimal_text(&BASE64.decode(base64.as_bytes()).ok()?, scale).map(Value::BigDecimal)
 }
 
 pub fn from_base64(text: &str, scale: i32) -> Option<Decimal> {

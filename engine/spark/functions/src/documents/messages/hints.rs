@@ -13,6 +13,7 @@ pub const MICROS: RangeInclusive<i64> = -62_135_769_600_000_000..=253_402_387_19
 /// Of a column of change data without a schema.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Encoding {
+    Days,
     Millis,
     Micros,
     Nanos,
@@ -65,6 +66,7 @@ impl Value<'_> {
             (ColumnType::Timestamp | ColumnType::TimestampNtz, Self::Number(_) | Self::Text(_)) => {
                 unit_of(self.text().parse().ok()?)
             }
+            (ColumnType::Date, Self::Number(_)) => Some(Encoding::Days),
             (ColumnType::Decimal(..), Self::Text(text)) => from_base64(text, 0)
                 .map(|_| Encoding::Base64)
                 .xor(Decimal::read(text).map(|_| Encoding::Digits)),
@@ -97,6 +99,11 @@ impl Value<'_> {
             (to, _) if to.is_time() => None,
             (_, Self::Decimal(_, Some(_))) => Some(self.column_type()),
             (_, Self::BigDecimal(_)) => Some(self.decimal(column).map_or(T::String, decimal_type)),
+            (T::Decimal(..), Self::Number(digits))
+                if digits.ends_with(|last: char| last.is_ascii_digit()) =>
+            {
+                Some(self.decimal(column).map_or(T::String, decimal_type))
+            }
             (T::Decimal(..), _) => self.decimal(column).map(decimal_type),
             (T::Int, _) if self.whole().is_some() => Some(T::BigInt),
             (T::Int | T::BigInt, _) if self.double().is_some() => Some(T::Double),

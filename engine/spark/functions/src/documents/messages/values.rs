@@ -68,6 +68,18 @@ fn significant_digits(number: &str) -> String {
     digits.trim_matches('0').to_owned()
 }
 
+/// `None` if digits would be dropped.
+fn exact_decimal(text: &str) -> Option<Decimal> {
+    const DIGITS_MAX: usize = 38;
+    if text.len() <= DIGITS_MAX {
+        return Decimal::read(text);
+    }
+
+    let has_fraction = text.contains('.') && !text.contains(['e', 'E']);
+    let short = if has_fraction { text.trim_end_matches('0').trim_end_matches('.') } else { text };
+    Decimal::read(short).filter(|_| significant_digits(text).len() <= DIGITS_MAX)
+}
+
 pub fn data_type(column_type: ColumnType) -> DataType {
     match column_type {
         ColumnType::String => DataType::String,
@@ -172,15 +184,10 @@ impl<'a> Value<'a> {
             {
                 match self.encoding(column.data_type).or(column.encoding)? {
                     Encoding::Base64 => debezium::from_base64(text, scale.into()),
-                    _ => Decimal::read(text),
+                    _ => exact_decimal(text),
                 }
             }
-            (Self::BigDecimal(digits), ..) => {
-                let (whole, fraction) = digits.split_once('.')?;
-                let fraction = fraction.trim_end_matches('0');
-                Decimal::read(&format!("{whole}.{fraction}0")).filter(|_| whole.len() + fraction.len() < 38)
-            }
-            _ => Decimal::read(&self.text()),
+            _ => exact_decimal(&self.text()),
         }
     }
 
@@ -230,7 +237,7 @@ fn in_unit(number: i64, unit: Encoding) -> Option<i64> {
         Encoding::Millis => number.checked_mul(1000)?,
         Encoding::Micros => number,
         Encoding::Nanos => number.div_euclid(1000),
-        Encoding::Digits | Encoding::Base64 => return None,
+        Encoding::Days | Encoding::Digits | Encoding::Base64 => return None,
     };
     MICROS.contains(&micros).then_some(micros)
 }
