@@ -408,6 +408,12 @@ async fn every_answer_is_as_the_document_says() {
     assert_eq!(ask("GET", "/syncs/s", "/syncs/{name}", 200).await["state"], "starting");
     ask("POST", "/syncs/s/stop", "/syncs/{name}/stop", 200).await;
     assert_eq!(ask("GET", "/syncs", "/syncs", 200).await[0]["source"], "b");
+    let altered = ask("PATCH", r#"/syncs/s {"cores":2}"#, "/syncs/{name}", 200).await;
+    assert_eq!(altered["definition"]["cores"], 2);
+    ask("PATCH", r#"/syncs/s {"copies_again":true}"#, "/syncs/{name}", 400).await;
+    let verifying = ask("POST", "/syncs/s/verify", "/syncs/{name}/verify", 200).await;
+    let kill = format!("/applications/{}/kill", verifying["application"].as_str().unwrap());
+    ask("POST", &kill, "/applications/{id}/kill", 200).await;
     ask("DELETE", "/syncs/s", "/syncs/{name}", 200).await;
     ask("DELETE", "/sources/b", "/sources/{name}", 200).await;
     let demand = ask("GET", "/demand", "/demand", 200).await;

@@ -132,7 +132,7 @@ fn no_error_notice_or_debug_text_has_a_secret() {
         ("security.protocol", "PLAINTEXT", "kafka.sasl.jaas.config is ignored"),
         ("sasl.mechanism", "GSSAPI", "the SASL mechanism GSSAPI"),
         ("sasl.jaas.config", &jaas.replace("username", "user"), "has to name a login module"),
-        ("ssl.keystore.location", "store.pem", "has no certificate in PEM"),
+        ("ssl.keystore.location", "store.pem", "has no certificate in JKS, PKCS#12 or PEM"),
         ("ssl.truststore.location", "missing.pem", "cannot read"),
         ("default.api.timeout.ms", "-1", "has to be a whole number"),
     ] {
