@@ -159,8 +159,8 @@ fn what_is_not_supported_is_refused_by_name_and_changes_nothing() {
         (Format::Iceberg, "ALTER TABLE lake.db.t ALTER COLUMN n TYPE STRING", "widened"),
         (
             Format::Iceberg,
-            "ALTER TABLE lake.db.t SET TBLPROPERTIES ('format-version' = 3)",
-            "format version 3",
+            "ALTER TABLE lake.db.t SET TBLPROPERTIES ('format-version' = 4)",
+            "format version 4",
         ),
         (Format::Iceberg, "ALTER TABLE lake.db.t ADD PARTITION FIELD days(n)", "days(n)"),
         (
