@@ -101,13 +101,14 @@ def test_avro_values_that_fit_no_column(name):
 
     big = {"type": "bytes", "logicalType": "decimal", "precision": 65, "scale": 30}
     at = {"type": "long", "connect.name": "io.debezium.time.Timestamp"}
-    schema = record("event", op="string", after=record("row", id="int", yen="string", big=big, at=at))
+    row = record("row", id=big | {"scale": -2}, yen="string", big=big, at=at)
+    schema = record("event", op="string", after=row)
     infinity = b"\xfe" + b"\xff" * 8 + b"\x01"
-    send(name, b"\0\0\0\0\x01\x02c\x02\x081200\x28" + (5 * 10**38 + 1).to_bytes(20, "big") + infinity)
+    send(name, b"\0\0\0\0\x01\x02c\x02\x03\x081200\x28" + (5 * 10**38 + 1).to_bytes(20, "big") + infinity)
 
     with serving("lake:key", {"/schemas/ids/1": {"schema": json.dumps(schema)}}) as url:
         login = "schema.registry.user 'lake', schema.registry.password 'key'"
         sql(f"ALTER SOURCE {name} OPTIONS (schema.registry.url '{url}', {login})")
         start(name, "(yen DECIMAL(9,0)) FORMAT debezium KEYS (id)")
         until(name, total=1, rescued=1)
-    same(rows(f"SELECT yen, big, at FROM db.{name}"), [(1200, f"500000000.{1:030}", None)])
+    same(rows(f"SELECT id, yen, big, at FROM db.{name}"), [(300, 1200, f"500000000.{1:030}", None)])

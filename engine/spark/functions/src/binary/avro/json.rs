@@ -49,7 +49,9 @@ pub fn decimal_text(bytes: &[u8], scale: i32) -> Option<String> {
     /// Of PostgreSQL's largest `numeric`.
     const BYTES_MAX: usize = 64 << 10;
     let unscaled = (1..BYTES_MAX).contains(&bytes.len()).then(|| BigInt::from_signed_bytes_be(bytes))?;
-    let scale = usize::try_from(i16::try_from(scale).ok()?).ok()?;
+    let scale = i16::try_from(scale).ok()?;
+    let unscaled = unscaled * BigInt::from(10).pow(scale.min(0).unsigned_abs().into());
+    let scale = usize::try_from(scale).unwrap_or(0);
 
     let mut digits = format!("{:01$}", unscaled.magnitude(), scale + 1);
     if scale > 0 {
