@@ -412,6 +412,7 @@ async fn every_answer_is_as_the_document_says() {
     assert_eq!(altered["definition"]["cores"], 2);
     ask("PATCH", r#"/syncs/s {"copies_again":true}"#, "/syncs/{name}", 400).await;
     let verifying = ask("POST", "/syncs/s/verify", "/syncs/{name}/verify", 200).await;
+    ask("POST", "/syncs/s/verify", "/syncs/{name}/verify", 409).await;
     let kill = format!("/applications/{}/kill", verifying["application"].as_str().unwrap());
     ask("POST", &kill, "/applications/{id}/kill", 200).await;
     ask("DELETE", "/syncs/s", "/syncs/{name}", 200).await;

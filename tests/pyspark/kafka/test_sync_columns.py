@@ -40,6 +40,7 @@ def test_altered(name):
     sql(f"ALTER SYNC {name} (at INT) CORES 2")
     assert "1 of its values do not fit" in until(name, "failed")["problem"]
     submit("sync", "edit", name, "--columns", "at TIMESTAMP, code STRING, amount BIGINT PATH 'amount' OR 'Amount'")
+    assert "has a PATH" in sql(f"ALTER SYNC {name} (amount BIGINT PATH 'amount')", fails=True)
     send(name, {"Amount": 3})
     submit("sync", "start", name)
     same(until(name, total=3, messages=1)["definition"]["cores"], 2)

@@ -5,7 +5,7 @@ use crate::audit::By;
 use crate::cluster::{Cluster, status};
 use crate::owners::Owned;
 use crate::{actions, always, level};
-use firesteel_common::sync::{DriverTask, SyncChange};
+use firesteel_common::sync::{ColumnMapping, DriverTask, SyncChange};
 use firesteel_master_core::{ALTER_SYNC_LEVEL, AlwaysChange, ManagedSync};
 use tonic::{Code, Status};
 
@@ -26,6 +26,21 @@ pub async fn alter_sync(
         if change.copies_again && database_of(&state, old).is_none() {
             let hint = "to read a topic again, stop the sync, drop its table, and start it";
             return Err(status(Code::InvalidArgument, "only a sync from PostgreSQL copies", hint));
+        }
+
+        // A column without a `PATH` has that of its name, too, so it cannot be told which is meant.
+        let has_plain_path =
+            |column: &&ColumnMapping| column.paths().flat_map(|path| &path.0).eq([&column.name]);
+        let mut with_paths = old.definition.columns.iter().filter(|own| !has_plain_path(own));
+        if let Some(own) = with_paths
+            .find(|own| change.columns.iter().filter(has_plain_path).any(|new| new.is_named(&own.name)))
+        {
+            let message = format!("the column {} has a PATH, which cannot become only its name", own.name);
+            return Err(status(
+                Code::InvalidArgument,
+                message,
+                "give its PATH again, or add another with OR",
+            ));
         }
 
         let sync = ManagedSync {

@@ -3,11 +3,11 @@
 use super::{refused, task};
 use crate::always;
 use crate::audit::By;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, status};
 use crate::owners::Owned;
 use firesteel_common::sync::DriverTask;
 use firesteel_common::{ApplicationId, ApplicationSpec};
-use tonic::Status;
+use tonic::{Code, Status};
 
 pub async fn start_verification(cluster: &Cluster, by: &By, name: &str) -> Result<ApplicationId, Status> {
     always::require_level(cluster).await?;
@@ -19,6 +19,12 @@ pub async fn start_verification(cluster: &Cluster, by: &By, name: &str) -> Resul
 
     let mut spec =
         ApplicationSpec { name: format!("verification of {name}"), ..ApplicationSpec::clone(&one.spec) };
+    // Two would delete each other's files.
+    if let Some(running) = state.active().find(|app| app.spec.name == spec.name) {
+        let message = format!("{} is verifying {name} already", running.id);
+        return Err(status(Code::FailedPrecondition, message, "wait for it, or kill it"));
+    }
+
     state.find_source(&sync.definition.source).map_err(refused)?.definition.add_to_conf(&mut spec.conf);
     task::start(cluster, by, spec, &DriverTask::Verify(sync.task())).await
 }
