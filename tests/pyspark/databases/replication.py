@@ -248,6 +248,21 @@ def rekeyed(name):
     while_stopped(name, f"DELETE FROM {name} WHERE id = 2", new_key)
     follows(name, ["id", "n"])
 
+    run(f'ALTER TABLE {name} RENAME n TO "N"; UPDATE {name} SET id = -id')
+    follows(name, ["id", "note"])
+
+    sql(f"DROP SYNC {name}")
+    run(f"DROP TABLE {name}; CREATE TABLE {name} (id int PRIMARY KEY); INSERT INTO {name} VALUES (1)")
+    spark.sql(f"DELETE FROM db.{name}")
+    start(name, into=f"EXISTING db.{name}")
+    until(name, messages=1)
+    run(f"ALTER TABLE {name} DROP CONSTRAINT {name}_pkey, ADD tenant int DEFAULT 7, ADD PRIMARY KEY (tenant, id)")
+    assert "lack or share" in until(name, "failed")["problem"]
+    spark.sql(f"UPDATE db.{name} SET tenant = 7")
+    run(f"INSERT INTO {name} VALUES (2)")
+    sql(f"START SYNC {name}")
+    follows(name, ["id", "tenant"])
+
 
 def killed(name):
     def change():

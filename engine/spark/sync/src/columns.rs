@@ -26,6 +26,8 @@ use std::collections::BTreeMap;
 const MAPPING: &str = "columns";
 const DECLARED: &str = "declared";
 const ENCODINGS: &str = "encodings";
+/// The file with the key of a database's table, unless copies replace all rows.
+const KEY: &str = "key";
 
 /// Takes any `BIGINT`, and most fractions.
 const WIDE_DECIMAL: ColumnType = ColumnType::Decimal(38, 18);
@@ -46,6 +48,8 @@ pub struct TableColumns {
     pub directory: Directory,
     pub mapping: Vec<ColumnMapping>,
     pub is_of_database: bool,
+    /// Of a database. A column that is renamed only by case gets another name in the lake table.
+    key_paths: Vec<JsonPath>,
     declared: Vec<ColumnMapping>,
     encodings: BTreeMap<String, Encoding>,
     /// Columns' indexes, with the types that they could not get in this run.
@@ -61,6 +65,8 @@ impl TableColumns {
         target: Target,
     ) -> Result<Self, Condition> {
         let directory = table.directory(cx, id)?;
+        let keys = target.mapping.iter().filter(|column| target.sync.keys.contains(&column.name));
+        let key_paths = keys.map(|column| column.path.clone()).collect();
         let mapping = read(&directory, MAPPING)?.unwrap_or(target.mapping);
         let mut columns = Self {
             sync: SyncDefinition { using: table.format, ..target.sync },
@@ -68,6 +74,7 @@ impl TableColumns {
             declared: read(&directory, DECLARED)?.unwrap_or_else(|| mapping.clone()),
             encodings: read(&directory, ENCODINGS)?.unwrap_or_default(),
             refused: Vec::new(),
+            key_paths,
             is_of_database: target.is_of_database,
             table,
             directory,
@@ -143,8 +150,9 @@ impl TableColumns {
                 )));
             }
 
+            let key_count = self.keys().len();
             column.put_into(&mut self.mapping);
-            if self.keys().len() < self.sync.keys.len() {
+            if self.keys().len() < key_count {
                 return Err(failed("the path of a key is given to another column".to_owned()));
             }
             self.extend_table(cx)?;
@@ -311,7 +319,45 @@ impl TableColumns {
         Ok(false)
     }
 
+    /// Whether a copy follows changes of the source's columns, and leaves no other rows.
+    pub fn is_replaced_by_copies(&self) -> bool {
+        self.is_of_database && self.sync.start_at == "earliest" && !self.sync.into_existing
+    }
+
+    /// Rows that stay in the table would stand twice unless a new key finds them.
+    pub fn check_new_key(&self, cx: &StatementContext<'_>) -> Result<(), Condition> {
+        if !self.is_of_database || self.is_replaced_by_copies() {
+            return Ok(());
+        }
+        let before: Option<Vec<JsonPath>> = read(&self.directory, KEY)?;
+        if before.as_ref() == Some(&self.key_paths) {
+            return Ok(());
+        }
+
+        let names = Vec::from_iter(self.keys().into_iter().map(|at| sql::quoted(&self.mapping[at].name)));
+        let key = names.join(", ");
+        let misfits = format!(
+            "SELECT 1 FROM {} GROUP BY {key} HAVING count(*) > 1 OR {} IS NULL LIMIT 1",
+            table_name(&self.table.name),
+            names.join(" IS NULL OR ")
+        );
+        if before.is_some() && !execute(cx, &misfits)?.is_empty() {
+            let message = format!(
+                "the source's key is ({key}) now, which rows of {} lack or share; update or delete those, and start the sync",
+                self.sync.table
+            );
+            return Err(invalid_stream("INVALID_SYNC_COLUMN", message));
+        }
+        write(&self.directory, KEY, &self.key_paths)
+    }
+
     pub fn keys(&self) -> Vec<usize> {
+        if self.is_of_database {
+            let has_path =
+                |path| self.mapping.iter().position(|column| column.paths().any(|own| own == path));
+            return self.key_paths.iter().filter_map(has_path).collect();
+        }
+
         self.sync
             .keys
             .iter()

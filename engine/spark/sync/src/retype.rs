@@ -25,13 +25,15 @@ pub fn retype(
         Upkeep::of(cx.clone(), &columns.table.name)?.filter(|table| !table.is_partitioned_by(&column.name));
     let Some(upkeep) = upkeep else { return Ok(Some("the table is partitioned by it".to_owned())) };
 
-    let is_copied_again =
-        columns.is_of_database && columns.sync.start_at == "earliest" && !columns.sync.into_existing;
     let has_one_text = matches!(
         column.data_type,
         ColumnType::Int | ColumnType::BigInt | ColumnType::Decimal(_, 0) | ColumnType::Boolean
     );
-    if to == ColumnType::String && columns.keys().contains(&at) && !has_one_text && !is_copied_again {
+    if to == ColumnType::String
+        && columns.keys().contains(&at)
+        && !has_one_text
+        && !columns.is_replaced_by_copies()
+    {
         return Ok(Some("it is a key, whose text the source may write in another way".to_owned()));
     }
 

@@ -81,6 +81,7 @@ impl Sink for SyncSink {
             let mut messages = match &described {
                 Some(described) => {
                     columns.follow_source(cx, described[index].fields.clone())?;
+                    columns.check_new_key(cx)?;
                     Messages::of(cx, rows.clone(), &format!("table_index = {index}"))?
                 }
                 None => Messages::of(cx, rows.clone(), "true")?,
@@ -209,7 +210,11 @@ impl TableSink {
         if rescued_rows > 0 {
             cx.record_event(format!("values that do not fit their columns are in __rescued__ of {name}"));
         }
-        if rows == bad_rows {
+        // Only `COPY AGAIN` gets such a copy this far, so another follows.
+        let is_broken_copy = self.columns.is_of_database
+            && bad_rows > 0
+            && survey.truncation.as_ref().is_some_and(|truncation| truncation.position.is_none());
+        if rows == bad_rows || is_broken_copy {
             return Ok(());
         }
         if sync.format == MessageFormat::Json {

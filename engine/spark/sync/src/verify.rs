@@ -177,6 +177,10 @@ fn compare_changes(
     let Expectation { end, allows_missing, allows_extra } = expected;
     messages.define_view(cx, columns.layout())?;
     let survey = Survey { has_moves: false, ..Survey::take(cx, &columns.keys())? };
+    if columns.is_of_database && survey.counts.bad_rows > 0 {
+        let message = format!("a row of the source does not fit {}: {}", columns.sync.table, survey.reason);
+        return Err(invalid_stream("SYNC_NOT_VERIFIABLE", message));
+    }
     if let Some(truncation) = &survey.truncation {
         let is_pending = format!(
             "SELECT int({} >= {end}) FROM (SELECT {} AS __partition__)",
