@@ -144,14 +144,16 @@ def altered(name):
     fails(name, "ALTER TABLE low REPLICA IDENTITY")
     run(f"""UPDATE {name} SET n = n + 1; ALTER TABLE {name} ADD PRIMARY KEY (id), REPLICA IDENTITY DEFAULT;
             CREATE PUBLICATION own FOR TABLE {name} WITH (publish_via_partition_root)""")
+    run(f"ALTER TABLE {name} ADD code int DEFAULT 1")
     sql(f"ALTER SOURCE {name} OPTIONS (publication 'own')")
     with database.connect() as migration:
         # The slot waits for this transaction, after the table was described.
         database.execute(migration, "BEGIN; SELECT txid_current()")
         start(name, "USING delta EXCEPT (card)")
         eventually(lambda: run("SELECT count(*) FROM pg_replication_slots"), [(1,)])
+        database.execute(migration, f"ALTER TABLE {name} ALTER code TYPE text USING 'C-' || id")
         database.execute(migration, f"ALTER TABLE {name} ADD filled int; UPDATE {name} SET filled = id; COMMIT")
-    follows(name, ["id", "n", "filled"])
+    follows(name, ["id", "n", "filled", "code"])
 
     # None of these is a reason to copy.
     first_row = f"SELECT __offset__ FROM db.{name} WHERE id = 1"

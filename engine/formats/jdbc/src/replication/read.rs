@@ -222,12 +222,14 @@ impl Replication {
     }
 
     /// Writes all rows, after a truncation if it `replaces` the old ones. They include all changes that were read before.
+    ///
+    /// Returns the table as it was then: a migration may have ended since it was described.
     pub async fn snapshot(
         &mut self,
         table: &ReplicatedTable,
         replaces: bool,
         events: &mut EventWriter,
-    ) -> Result<()> {
+    ) -> Result<ReplicatedTable> {
         // A commit is in the log before queries see it; with a synchronous standby, long before.
         let newest = self.client().number("SELECT txid_current()").await?;
         while self.client().number("SELECT txid_snapshot_xmin(txid_current_snapshot())").await? < newest {
@@ -240,15 +242,26 @@ impl Replication {
         if replaces {
             events.push('t', origin, &[], [None, None]).await?;
         }
+
+        // The query's lock keeps the columns' types until the commit.
+        self.client()
+            .execute(&format!("BEGIN ISOLATION LEVEL READ COMMITTED; {} LIMIT 0", table.select_all()))
+            .await?;
+        let locked = ReplicatedTable::describe(self.client(), &table.name).await?;
+        let attributes = Vec::from_iter(table.attributes.iter().map(|described| {
+            locked.attributes.iter().find(|own| own.name == described.name).unwrap_or(described).clone()
+        }));
+
         let mut rows = pin!(
             self.postgres.client.simple_query_raw(&table.select_all()).await.map_err(self.postgres.lost())?
         );
         while let Some(message) = rows.try_next().await.map_err(self.postgres.lost())? {
             if let SimpleQueryMessage::Row(row) = message {
-                events.push('r', origin, &table.attributes, [None, Some(&cells(&row))]).await?;
+                events.push('r', origin, &attributes, [None, Some(&cells(&row))]).await?;
             }
         }
-        Ok(())
+        self.client().execute("COMMIT").await?;
+        Ok(locked)
     }
 
     /// How many changes are not confirmed, and the microseconds of the oldest one's commit.

@@ -138,6 +138,19 @@ impl PostgresSource {
         cx.wait(asking)?.map_err(condition)
     }
 
+    fn describe_with_same_keys(
+        &mut self,
+        cx: &StatementContext<'_>,
+    ) -> Result<Vec<ReplicatedTable>, Condition> {
+        let tables = self.ask(cx, async |server| server.describe().await)?;
+        let keys = Vec::from_iter(tables.iter().map(|table| table.keys.clone()));
+        if *self.keys.get_or_insert_with(|| keys.clone()) != keys {
+            let message = format!("{} has another key now, which the next run takes", self.format.options);
+            return Err(Condition::new("SYNC_KEY_CHANGED", CONFLICT, message));
+        }
+        Ok(tables)
+    }
+
     fn note_loss(&self, start: &Position) -> Result<(), Condition> {
         let Postgres { options, task, .. } = &self.format;
         if task.definition.stops_on_loss && start.copies == task.copies {
@@ -280,9 +293,9 @@ impl PostgresSource {
         for (index, (plan, mut reader)) in plans.iter().zip(readers).enumerate() {
             let mut is_unexplained = reader.has_unexplained_events && !plan.begins;
             if plan.copies {
-                server.snapshot(&plan.table, plan.replaces, &mut reader.events).await?;
+                let copied = server.snapshot(&plan.table, plan.replaces, &mut reader.events).await?;
                 // A snapshot waits for writers, which may add and fill a column that it does not select.
-                is_unexplained = server.describe().await?[index].fingerprint != plan.table.fingerprint;
+                is_unexplained = copied.fingerprint != plan.table.fingerprint;
             }
 
             let mut identity = plan.identity.clone();
@@ -336,12 +349,7 @@ impl Source for PostgresSource {
     ) -> Result<Offset, Condition> {
         self.backlog.set(None);
         let mut start = Position::of(offset)?;
-        let tables = self.ask(cx, async |server| server.describe().await)?;
-        let keys = Vec::from_iter(tables.iter().map(|table| table.keys.clone()));
-        if *self.keys.get_or_insert_with(|| keys.clone()) != keys {
-            let message = format!("{} has another key now, which the next run takes", self.format.options);
-            return Err(Condition::new("SYNC_KEY_CHANGED", "40001", message));
-        }
+        let tables = self.describe_with_same_keys(cx)?;
 
         let identities = self.stay_subscribed(cx, &tables, start.as_mut())?;
         let plans = tables
@@ -368,6 +376,9 @@ impl Source for PostgresSource {
             // Other tables' log must not pile up behind one that is quiet.
             return self.ask(cx, async |server| server.confirm(end.lsn).await).map(|()| None);
         }
+
+        // Events of a key that has changed meanwhile would not fit this run.
+        self.describe_with_same_keys(cx)?;
         Ok(Some(json!(end)))
     }
 
