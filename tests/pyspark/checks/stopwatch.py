@@ -43,6 +43,11 @@ def drivers_cpu_seconds():
     return time.clock_gettime(~os.getppid() << 3 | 2) if "FIRESTEEL_APPLICATION_ID" in os.environ else 0
 
 
+def applications_cpu_seconds(application: str) -> float:
+    """Of the driver and the executors of an application in cluster mode."""
+    return sum(seconds for command, _, seconds in _processes().values() if application.encode() in command)
+
+
 def timed(work):
     """What `work` returns; its `seconds`; and those of processors: `engine` for executors or the JVM, `python` below them."""
     before, begin = _now(), time.perf_counter()

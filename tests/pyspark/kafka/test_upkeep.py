@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from broker import SERVERS, create, producer, send
 from managed import home, rows, spark, sql, submit, until
+from stopwatch import applications_cpu_seconds
 
 COMMITS = int(os.environ["SYNC_COMMITS"])
 KEYS = 500
@@ -86,13 +87,15 @@ def test_old_files_go(lake, capsys):
         sync.commit_after_an_hour()
 
     for _ in range(COMMITS // 1000):
-        began = time.monotonic()
+        application = until(sync.name)["run"]
+        before = applications_cpu_seconds(application)
         for _ in range(1000):
             sync.commit()
+        seconds = applications_cpu_seconds(application) - before
         files = sync.files()
         size = sum(map(size_of, files))
         with capsys.disabled():
-            print(f"{lake}: {time.monotonic() - began:.1f} s, {len(files)} files, {size} bytes", flush=True)
+            print(f"{lake}: {seconds:.1f} s of CPU, {len(files)} files, {size} bytes", flush=True)
         assert len(files) < 1000
     sync.finish()
 

@@ -386,6 +386,8 @@ impl TableColumns {
             keys: self.keys(),
             truncation: survey.truncation.as_ref(),
             has_moves: survey.has_moves,
+            has_new_keys: survey.has_new_keys,
+            has_unique_keys: survey.has_unique_keys,
             replaces_duplicates: false,
             earlier_truncation: None,
         }

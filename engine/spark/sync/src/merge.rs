@@ -21,13 +21,9 @@ pub struct Truncation {
     pub position: Option<String>,
 }
 
-fn has_new_key(keys: &[usize]) -> String {
+pub fn has_new_key(keys: &[usize]) -> String {
     let is_same = Vec::from_iter(keys.iter().map(|at| format!("m.c{at} = b.c{at}"))).join(" AND ");
     format!("m.op IN ('c', 'u') AND b.op IS NOT NULL AND NOT ({is_same})")
-}
-
-pub fn moves_placeholder(keys: &[usize]) -> String {
-    format!("m.placeholder IS NOT NULL AND {}", has_new_key(keys))
 }
 
 /// The milliseconds of a position.
@@ -55,6 +51,8 @@ pub struct ChangeBatch<'a> {
     /// The position of an earlier batch's. A slow partition may still bring changes from before it.
     pub earlier_truncation: Option<&'a str>,
     pub has_moves: bool,
+    pub has_new_keys: bool,
+    pub has_unique_keys: bool,
     /// The batch replaces a table that has a key twice, as after a change of the primary key.
     pub replaces_duplicates: bool,
 }
@@ -124,10 +122,15 @@ impl ChangeBatch<'_> {
             }
         }
 
+        let new_rows = format!(
+            "SELECT {}, m.op AS __op__ FROM {from} WHERE m.op <> 't' AND {counts}",
+            select_list(&columns)
+        );
+        if !self.has_new_keys {
+            return new_rows;
+        }
         format!(
-            "SELECT {}, m.op AS __op__ FROM {from} WHERE m.op <> 't' AND {counts} UNION ALL \
-             SELECT {}, 'd' AS __op__ FROM {MESSAGES} WHERE m.op = 'u' AND {} AND {counts}",
-            select_list(&columns),
+            "{new_rows} UNION ALL SELECT {}, 'd' AS __op__ FROM {MESSAGES} WHERE m.op = 'u' AND {} AND {counts}",
             select_list(&sql::columns(self.sync, self.mapping, "b")),
             has_new_key(&self.keys),
         )
@@ -228,7 +231,17 @@ impl ChangeBatch<'_> {
         )
     }
 
-    pub fn merge(&self) -> String {
+    /// One row for each key. A copy and most small batches have no more, and need no sorting.
+    pub fn source(&self) -> String {
+        if self.has_unique_keys && !self.has_new_keys {
+            self.changes()
+        } else {
+            self.last_changes(&self.changes())
+        }
+    }
+
+    /// `source` is a view of [`Self::source`].
+    pub fn merge(&self, source: &str) -> String {
         let columns = self.value_columns();
         let value = |Column { name, data_type, .. }: &Column, before: &str| match data_type {
             ColumnType::String => format!("if(s.{name} <=> '{UNAVAILABLE}', {before}, s.{name})"),
@@ -267,9 +280,8 @@ impl ChangeBatch<'_> {
             ));
         }
 
-        let source = self.last_changes(&self.changes());
         format!(
-            "MERGE INTO {} t USING ({source}) s ON {} WHEN {}",
+            "MERGE INTO {} t USING {source} s ON {} WHEN {}",
             self.table,
             self.keys_match(),
             clauses.join(" WHEN ")

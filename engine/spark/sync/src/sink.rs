@@ -4,7 +4,7 @@ use super::columns::TableColumns;
 use super::messages::Messages;
 use super::postgres::Database;
 use super::sql;
-use super::statements::{counts, execute, fresh, select};
+use super::statements::{counts, define_view, execute, fresh, select};
 use super::survey::Survey;
 use super::upkeep::Schedule;
 use firesteel_common::sync::MessageFormat;
@@ -25,6 +25,8 @@ const BAD_BATCH: &str = "bad-batch";
 
 /// The file with the position of the last truncation in a topic.
 const TRUNCATED: &str = "truncated";
+
+const CHANGES: &str = "__changes__";
 
 pub struct SyncSink {
     tables: Vec<TableSink>,
@@ -234,7 +236,10 @@ impl TableSink {
                  REPLICA IDENTITY FULL prevents that"
             ));
         }
-        execute(cx, &changes.merge()).map(drop)
+
+        // A `MERGE` names its source in many queries, each of which would resolve it again.
+        define_view(cx, CHANGES, select(&fresh(cx), &changes.source())?)?;
+        execute(cx, &changes.merge(CHANGES)).map(drop)
     }
 
     fn append(

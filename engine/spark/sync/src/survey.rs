@@ -1,7 +1,7 @@
 //! What a batch's messages are like, before any is written.
 
-use super::merge::{CLOCK_SKEW_MS, Truncation, moves_placeholder, time};
-use super::sql::MESSAGES;
+use super::merge::{CLOCK_SKEW_MS, Truncation, has_new_key, time};
+use super::sql::{MESSAGES, listed};
 use super::statements::{counts, execute};
 use firesteel_common::sync::{ColumnType, JsonPath};
 use firesteel_spark_functions::{Hint, SEVERAL_DOCUMENTS};
@@ -17,6 +17,9 @@ pub struct Survey {
     pub has_several_documents: bool,
     /// A row has got another key, and its event lacks a value.
     pub has_moves: bool,
+    pub has_new_keys: bool,
+    /// No key has two events.
+    pub has_unique_keys: bool,
     pub new_fields: Vec<(JsonPath, ColumnType)>,
     /// With their columns' indexes. The most frequent come first.
     pub hints: Vec<(usize, Hint)>,
@@ -25,21 +28,34 @@ pub struct Survey {
 
 impl Survey {
     pub fn take(cx: &StatementContext<'_>, keys: &[usize]) -> Result<Self, Condition> {
-        let is_move = if keys.is_empty() { "false".to_owned() } else { moves_placeholder(keys) };
+        let (is_move, repeats) = if keys.is_empty() {
+            ("false".to_owned(), "0".to_owned())
+        } else {
+            // Keys of one hash only take the slower way.
+            let hash = format!("xxhash64({})", listed(keys, |at| format!("m.c{at}")));
+            (
+                has_new_key(keys),
+                format!("count_if(m.op <> 't') - count(DISTINCT if(m.op <> 't', {hash}, NULL))"),
+            )
+        };
         let query = format!(
             "SELECT count_if(document = 0), count(m.error), \
              count_if(m.rescued IS NOT NULL AND m.error IS NULL AND `value` IS NOT NULL), \
-             count_if(m.error = '{SEVERAL_DOCUMENTS}'), count_if({is_move}), count(m.unknown), count(m.hints), \
+             count_if(m.error = '{SEVERAL_DOCUMENTS}'), count_if(m.placeholder IS NOT NULL AND {is_move}), \
+             count_if({is_move}), {repeats}, count(m.unknown), count(m.hints), \
              count_if(m.op = 't'), min(m.error) FROM {MESSAGES}"
         );
         let mut totals = execute(cx, &query)?.pop().unwrap_or_default();
-        let [rows, bad_rows, rescued_rows, several, moves, unknown, hints, truncations] = counts(&totals);
+        let [rows, bad_rows, rescued_rows, several, moves, new_keys, repeats, unknown, hints, truncations] =
+            counts(&totals);
 
         Ok(Self {
             counts: InputCounts { rows, bad_rows, rescued_rows },
             reason: totals.pop().flatten().unwrap_or_default(),
             has_several_documents: several > 0,
             has_moves: moves > 0,
+            has_new_keys: new_keys > 0,
+            has_unique_keys: repeats == 0,
             new_fields: if unknown > 0 { items(cx, "m.unknown", "min(`offset`)")? } else { Vec::new() },
             hints: if hints > 0 { items(cx, "m.hints", "count(*) DESC")? } else { Vec::new() },
             truncation: if truncations > 0 { last_truncation(cx)? } else { None },
