@@ -13,6 +13,7 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::prelude::SessionContext;
 use firesteel_common::settings::{self, Property, Reader};
 use firesteel_common::{Program, ProgramLaunch, PythonLaunch, local, pyspark};
+use firesteel_operators::UpdateOwner;
 use firesteel_runtime::notices::{self, Notices};
 use firesteel_runtime::panics::lock;
 use firesteel_runtime::plans::optimized::SplitsHotKeys;
@@ -22,6 +23,7 @@ use firesteel_spark_session::client::JobProgress;
 use firesteel_spark_session::{
     Artifact, Cache, Engine, EngineSession, Explained, InDriver, Query, StreamFunction,
 };
+use firesteel_spark_streaming::with_metrics;
 use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt, stream};
 use std::collections::BTreeMap;
@@ -299,7 +301,7 @@ impl EngineSession for OnExecutors {
             }
         };
         Box::pin(async move {
-            let plan = private_files::carried(query.plan, &private)?;
+            let plan = private_files::carried(with_metrics(query.plan)?, &private)?;
             let (job, rows) = match loop_job {
                 Some(job) => (job, session.query_in(job, plan)),
                 None => session.query_from(plan, &label, &source_line),
@@ -349,9 +351,9 @@ impl EngineSession for OnExecutors {
         Ok(self.surroundings.environment(&self.spread, artifacts)?)
     }
 
-    fn accumulator_updates(&self) -> BoxFuture<'_, Vec<Vec<u8>>> {
-        match self.has_python.load(Ordering::Relaxed) {
-            true => self.spread.accumulator_updates(),
+    fn accumulator_updates(&self, owner: UpdateOwner) -> BoxFuture<'_, Vec<Vec<u8>>> {
+        match matches!(owner, UpdateOwner::Metrics(_)) || self.has_python.load(Ordering::Relaxed) {
+            true => self.spread.accumulator_updates(owner),
             false => Box::pin(ready(Vec::new())),
         }
     }
@@ -371,7 +373,7 @@ impl EngineSession for OnExecutors {
         let maker = self.session(&query).context();
         Ok(Arc::new(Cached(CachedTable::of(
             name,
-            private_files::carried(query.plan, &self.private)?,
+            private_files::carried(with_metrics(query.plan)?, &self.private)?,
             maker,
         )?)))
     }

@@ -70,6 +70,36 @@ def refused(words):
         raise AssertionError(f"not refused: {words}")
 
 
+@pytest.mark.parametrize("count", [7, 200_000])
+def test_a_batch_is_read_once(home, count):
+    def passed(ids):
+        calls.add(len(ids))
+        return ids
+
+    def consume(batch, _):
+        batch.head()
+        batch.collect()
+        batch.count()
+        shutil.rmtree(f"{home}/in")
+        os.mkdir(f"{home}/in")
+
+    calls = spark.sparkContext.accumulator(0)
+    spark.range(count).selectExpr("id", "md5(string(id)) AS filler").write.json(f"{home}/in")
+    stream = spark.readStream.json(f"{home}/in", "id long")
+
+    timed = stream.select(F.timestamp_millis(F.pandas_udf(passed, "long")("id") % 7).alias("at"))
+    counts = timed.withWatermark("at", "0 seconds").groupBy(F.window("at", "1 hour")).count()
+    progress = finish(counts.writeStream, f"{home}/a", format="noop", outputMode="update").recentProgress[0]
+    spark.range(1).collect()
+    assert (calls.value, progress["numInputRows"]) == (count, count)
+    assert progress["eventTime"]["max"] == "1970-01-01T00:00:00.006Z"
+
+    for name, frame in {"none": stream.where("false"), "join": stream.join(spark.range(0), "id")}.items():
+        assert finish(frame.writeStream, f"{home}/{name}", format="noop").recentProgress[0]["numInputRows"] == count
+    query = finish(stream.where("id < 3").writeStream.foreachBatch(consume), home)
+    assert query.recentProgress[0]["numInputRows"] == count
+
+
 def test_delta_source(home):
     def stream(**options):
         return spark.readStream.format("delta").options(**options).load(f"{home}/t")

@@ -1,4 +1,4 @@
-//! What users' functions have added to accumulators. It travels with a task's result, so the driver counts one attempt of each task.
+//! What users' functions and the metrics of streams have added to accumulators. It travels with a task's result, so the driver counts one attempt of each task.
 
 use datafusion::common::exec_err;
 use datafusion::error::Result;
@@ -7,7 +7,29 @@ use std::sync::{Mutex, PoisonError};
 /// A task's result is one message.
 const BYTES_MAX: usize = 16 << 20;
 
-/// Those of one attempt. Only the script knows what the bytes say.
+/// Begins the updates that are the engine's own. Their id follows.
+const METRICS: &str = "firesteel metrics ";
+
+/// Who asks for updates, and knows what their bytes say.
+#[derive(Debug)]
+pub enum UpdateOwner {
+    Script,
+    /// With their id. Only stages that have finished count.
+    Metrics(String),
+}
+
+impl UpdateOwner {
+    /// `None` if the update is another's.
+    pub fn payload<'u>(&self, update: &'u [u8]) -> Option<&'u [u8]> {
+        let metrics = update.strip_prefix(METRICS.as_bytes());
+        match self {
+            Self::Script => metrics.is_none().then_some(update),
+            Self::Metrics(id) => metrics?.strip_prefix(id.as_bytes()),
+        }
+    }
+}
+
+/// Those of one attempt.
 #[derive(Debug, Default)]
 pub struct AccumulatorUpdates(Mutex<(Vec<Vec<u8>>, usize)>);
 
@@ -23,6 +45,10 @@ impl AccumulatorUpdates {
         }
         updates.push(update);
         Ok(())
+    }
+
+    pub fn add_metrics(&self, id: &str, payload: &[u8]) -> Result<()> {
+        self.add([METRICS.as_bytes(), id.as_bytes(), payload].concat())
     }
 
     pub fn take(&self) -> Vec<Vec<u8>> {

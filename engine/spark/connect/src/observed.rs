@@ -10,6 +10,7 @@ use crate::protocol::expression::literal::{Array, Decimal, LiteralType, Map, Str
 use arrow::array::{ArrayRef, AsArray};
 use datafusion::common::ScalarValue;
 use firesteel_spark_session::StatementContext;
+use firesteel_spark_session::UpdateOwner;
 use firesteel_spark_session::client::{Client, JobProgress, MetricsRow, StageProgress};
 use firesteel_spark_session::errors::of_engine;
 use firesteel_spark_tree::{Condition, DataType};
@@ -53,7 +54,7 @@ impl Client for Answering<'_> {
 }
 
 pub fn report_accumulators(cx: &StatementContext<'_>, answers: &Answering<'_>) -> Result<(), Condition> {
-    for update in cx.wait(cx.engine.accumulator_updates())? {
+    for update in cx.wait(cx.engine.accumulator_updates(UpdateOwner::Script))? {
         let value = Literal { literal_type: Some(LiteralType::Binary(update.into())), data_type: None };
         let metrics =
             ObservedMetrics { name: ACCUMULATORS.to_owned(), values: vec![value], ..Default::default() };

@@ -6,6 +6,7 @@ use datafusion::error::DataFusionError;
 use datafusion::execution::SendableRecordBatchStream;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::SessionContext;
+use firesteel_operators::UpdateOwner;
 use firesteel_sources::file_counts::CommittedFiles;
 use firesteel_spark_python::Environment;
 use futures::future::BoxFuture;
@@ -90,8 +91,8 @@ pub trait EngineSession: Send + Sync {
     /// What Python functions find in executors, with these files of the client among it. It may write them to disk.
     fn environment(&self, artifacts: &[crate::Artifact]) -> Result<Environment, DataFusionError>;
 
-    /// What Python functions have added to accumulators, in the queries that have ended since the last call.
-    fn accumulator_updates(&self) -> BoxFuture<'_, Vec<Vec<u8>>>;
+    /// What tasks have added to accumulators, in the queries that have ended since the last call.
+    fn accumulator_updates(&self, owner: UpdateOwner) -> BoxFuture<'_, Vec<Vec<u8>>>;
 
     /// How far the running jobs with this label are.
     fn progress(&self, label: &str) -> JobProgress;

@@ -6,6 +6,7 @@ use datafusion::common::not_impl_err;
 use datafusion::error::Result;
 use datafusion::execution::SendableRecordBatchStream;
 use datafusion::prelude::SessionContext;
+use firesteel_operators::UpdateOwner;
 use firesteel_sources::file_counts::CommittedFiles;
 use firesteel_spark_python::Environment;
 use futures::future::BoxFuture;
@@ -59,7 +60,7 @@ impl EngineSession for InDriver {
         not_impl_err!("Python functions need executors")
     }
 
-    fn accumulator_updates(&self) -> BoxFuture<'_, Vec<Vec<u8>>> {
+    fn accumulator_updates(&self, _: UpdateOwner) -> BoxFuture<'_, Vec<Vec<u8>>> {
         Box::pin(async { Vec::new() })
     }
 

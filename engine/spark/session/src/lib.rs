@@ -45,6 +45,7 @@ pub use column_defaults::literal_default;
 pub use context::{StatementContext, now_ms};
 pub use embedded::plan_table;
 pub use engine::{Cache, Engine, EngineSession, Explained, Query, StreamFunction};
+pub use firesteel_operators::UpdateOwner;
 pub use in_driver::InDriver;
 pub use script::{Batches, ScriptFault, ScriptSession};
 pub use session::{Registered, Session};

@@ -2,6 +2,7 @@
 //!
 //! Watermarks and operators are known by the order in which they are resolved. A first pass, in which nothing runs, finds them.
 
+use super::metrics::{Metrics, PendingMetrics};
 use super::state::{OperatorSchema, OperatorState};
 use arrow::array::{AsArray, RecordBatch, RecordBatchOptions};
 use arrow::datatypes::{DataType, Float64Type, Int64Type, SchemaRef};
@@ -10,7 +11,8 @@ use datafusion::execution::SessionState;
 use datafusion::functions_aggregate::expr_fn::{avg, max, min};
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, col, union};
 use firesteel_spark_plans::{
-    BatchTimes, Clock, Resolved, Rows, StateInput, StreamContext, filtered_event_times, is_small, scan_of,
+    BatchTimes, Clock, MetricsId, Resolved, Rows, StateInput, StreamContext, filtered_event_times, is_small,
+    scan_of,
 };
 use firesteel_spark_session::batches::fit;
 use firesteel_spark_session::connector::{MicroBatch, SourceDefinition};
@@ -51,6 +53,17 @@ pub struct EventTimes {
     pub delay_ms: i64,
 }
 
+impl EventTimes {
+    fn of(metrics: Metrics, delay_ms: i64) -> Option<Self> {
+        Some(Self {
+            min_ms: metrics.min_time?.div_euclid(1000),
+            max_ms: metrics.max_time?.div_euclid(1000),
+            avg_ms: (metrics.time_sum.checked_div(metrics.rows.into())? / 1000) as i64,
+            delay_ms,
+        })
+    }
+}
+
 impl BatchContext {
     pub fn first_pass(mode: OutputMode) -> Self {
         Self { mode, batch: None, salt: 0, parts: RefCell::default() }
@@ -72,8 +85,9 @@ impl BatchContext {
         }
 
         batch.follow_filters(&output.plan()?)?;
-        for Watermark { all, filtered, delay_ms } in batch.watermarks.take() {
+        for Watermark { all, filtered, delay_ms, metrics } in batch.watermarks.take() {
             let times = match self.batch {
+                Some(_) if let Some(metrics) = metrics.take(cx)? => EventTimes::of(metrics, delay_ms),
                 Some(_) => event_times(cx, filtered.unwrap_or(all), delay_ms)?,
                 None => None,
             };
@@ -157,6 +171,7 @@ struct Watermark {
     all: LogicalPlan,
     /// After the filters above it.
     filtered: Option<LogicalPlan>,
+    metrics: PendingMetrics,
     delay_ms: i64,
 }
 
@@ -196,10 +211,13 @@ impl StreamContext for ResolvingBatch<'_> {
         self.context.mode
     }
 
-    fn watermark(&self, times: LogicalPlan, delay_ms: i64) -> usize {
+    fn watermark(&self, times: LogicalPlan, delay_ms: i64) -> (usize, MetricsId) {
+        let metrics = PendingMetrics::new();
+        let id = metrics.id();
+
         let mut watermarks = self.watermarks.borrow_mut();
-        watermarks.push(Watermark { all: times, filtered: None, delay_ms });
-        watermarks.len() - 1
+        watermarks.push(Watermark { all: times, filtered: None, metrics, delay_ms });
+        (watermarks.len() - 1, id)
     }
 
     fn session_state(&self) -> SessionState {

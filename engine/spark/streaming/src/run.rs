@@ -2,16 +2,17 @@
 
 use super::batch::{BatchContext, Parts, changed_plan};
 use super::checkpoint::Checkpoint;
+use super::metrics::PendingMetrics;
 use super::monitor::Monitor;
 use super::progress::{self, Report, Reporter};
 use super::query::StreamingQuery;
 use super::state::State;
 use crate::Streams;
-use crate::batch::totals;
+use crate::batch::{failed, totals};
 use arrow::array::AsArray;
 use arrow::datatypes::Int64Type;
 use datafusion::functions_aggregate::count::count_all;
-use firesteel_spark_plans::Resolved;
+use firesteel_spark_plans::{MicroBatchScan, Resolved};
 use firesteel_spark_session::connector::{Sink, Source, SourceDefinition, stream_options};
 use firesteel_spark_session::errors::internal;
 use firesteel_spark_session::work::{Work, spawn};
@@ -232,16 +233,21 @@ impl Run {
         cx.label = format!("{}, batch {}", cx.label, batch.id);
         cx.functions.now = batch.entry.timestamp_ms.saturating_mul(1000);
         let (began, mut parts) = (Instant::now(), Parts::default());
+        let mut uncounted = Vec::new();
         report.ends.clone_from(&batch.entry.ends);
         for (at, (definition, source)) in self.sources.iter_mut().enumerate() {
             let read = || source.read(&cx, &batch.starts[at], &batch.entry.ends[at]);
-            let (rows, count) = self.monitor.retry(&cx, read)?;
-            report.input_rows[at] = match count {
-                None if self.sink.input_counts().is_none() => {
-                    self.monitor.retry(&cx, || counted(&cx, &rows.clone().into()))?
-                }
-                count => count.unwrap_or(0),
-            };
+            let (mut rows, count) = self.monitor.retry(&cx, read)?;
+            if count.is_some() || self.sink.input_counts().is_some() {
+                report.input_rows[at] = count.unwrap_or(0);
+            } else if source.is_counted_while_read() {
+                let metrics = PendingMetrics::new();
+                let marker = MicroBatchScan { metrics: metrics.id() };
+                uncounted.push((at, metrics, Resolved::from(rows.clone())));
+                rows = marker.mark(rows).map_err(failed)?;
+            } else {
+                report.input_rows[at] = self.monitor.retry(&cx, || counted(&cx, &rows.clone().into()))?;
+            }
             parts.sources.push((Arc::clone(definition), Some(rows)));
         }
         report.took("getBatch", began);
@@ -261,6 +267,14 @@ impl Run {
         report.output_rows = self.sink.add_batch(&cx, batch.id, output.rows.into_batch())?;
         if let Some(counts) = self.sink.input_counts() {
             report.input_rows.fill(counts.rows);
+        }
+        for (at, metrics, rows) in uncounted {
+            let count = metrics.take(&cx)?.map_or_else(|| counted(&cx, &rows), |metrics| Ok(metrics.rows));
+            // The sink has the batch, and may have moved its files.
+            report.input_rows[at] = count.unwrap_or_else(|error| {
+                cx.record_event(format!("a batch's input rows could not be counted: {}", error.message));
+                0
+            });
         }
         report.took("addBatch", began);
 

@@ -174,6 +174,12 @@ impl FileSource {
 }
 
 impl Source for FileSource {
+    fn is_counted_while_read(&self) -> bool {
+        let is_partitioned =
+            self.unread.values().flat_map(|paths| paths.keys()).any(|path| path.contains('='));
+        !is_partitioned && !["parquet", "orc"].contains(&self.format.format.as_str())
+    }
+
     fn pin(&mut self, cx: &StatementContext<'_>) -> Result<(), Condition> {
         (self.listing, self.is_pinned) = (Some(self.format.list(cx)?), true);
         Ok(())

@@ -232,6 +232,10 @@ impl Source for KafkaSource {
         Ok((self.topics.rows(cx, Some(planned.ranges))?, count))
     }
 
+    fn is_counted_while_read(&self) -> bool {
+        true
+    }
+
     fn latest_offset(&self) -> Offset {
         self.latest.as_ref().map(Offsets::to_json)
     }

@@ -7,13 +7,15 @@ mod input;
 mod join;
 mod operators;
 mod python;
+mod scan;
 mod time_range;
 mod watermark;
 
 pub use input::StateInput;
 pub use operators::scan_of;
 pub use python::StateNotes;
-pub use watermark::filtered_event_times;
+pub use scan::{MetricsId, MicroBatchScan};
+pub use watermark::{EventTimeWatermark, filtered_event_times, filters_event_times};
 
 use crate::faults::{Fault, Result};
 use crate::resolve::Resolver;
@@ -28,7 +30,6 @@ use firesteel_spark_tree::{Condition, DataType, Expression};
 use firesteel_state::{OutputMode, StatefulOperator};
 use serde_json::{Map, Value};
 use std::sync::Arc;
-use watermark::EventTimeWatermark;
 
 /// As in Spark, a column is the event time by this entry of its metadata, so that it stays one under another name.
 const DELAY: &str = "spark.watermarkDelayMs";
@@ -38,7 +39,7 @@ pub trait StreamContext {
     fn output_mode(&self) -> OutputMode;
 
     /// Notes the event times of this batch, which are the plan's one column. Returns the watermark's number.
-    fn watermark(&self, times: LogicalPlan, delay_ms: i64) -> usize;
+    fn watermark(&self, times: LogicalPlan, delay_ms: i64) -> (usize, MetricsId);
 
     /// Plans the expressions of operators.
     fn session_state(&self) -> SessionState;
@@ -167,8 +168,9 @@ impl<'a> Resolver<'a> {
                 _ => firesteel_spark_functions::field(time.typed(), 1, self.session)?.expr,
             };
             let times = times.alias("time");
-            let number = query.watermark(project(rows.plan.clone(), vec![times.clone()])?, delay_ms);
-            let marker = EventTimeWatermark { number, column: time.id.clone(), time: times };
+            let (number, metrics) =
+                query.watermark(project(rows.plan.clone(), vec![times.clone()])?, delay_ms);
+            let marker = EventTimeWatermark { number, column: time.id.clone(), time: times, metrics };
             rows.step(|plan| marker.above(plan))?;
         }
         for column in &mut rows.scope.columns {

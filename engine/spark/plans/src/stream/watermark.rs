@@ -3,30 +3,25 @@
 //! Spark pushes a later filter below `withWatermark` unless it reads the event time. Otherwise one bad row
 //! of the far future, which the query drops, would make all others late.
 
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use super::MetricsId;
+use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
+use datafusion::logical_expr::{EmptyRelation, Expr, LogicalPlan, LogicalPlanBuilder};
 use datafusion::optimizer::extract_equijoin_predicate::ExtractEquijoinPredicate;
 use datafusion::optimizer::filter_null_join_keys::FilterNullJoinKeys;
 use datafusion::optimizer::push_down_filter::PushDownFilter;
 use datafusion::optimizer::{Optimizer, OptimizerContext};
 use datafusion::physical_plan::ExecutionPlan;
-use firesteel_operators::{PlansItself, step_of};
-use std::any::Any;
+use firesteel_operators::{PlansItself, step_as};
 use std::sync::Arc;
 
 /// Marks the place of a `withWatermark` in a plan.
 #[derive(Debug)]
-pub(super) struct EventTimeWatermark {
+pub struct EventTimeWatermark {
     pub number: usize,
     pub column: String,
     pub time: Expr,
-}
-
-impl EventTimeWatermark {
-    fn of(plan: &LogicalPlan) -> Option<&Self> {
-        (step_of(plan)? as &dyn Any).downcast_ref()
-    }
+    pub metrics: MetricsId,
 }
 
 impl PlansItself for EventTimeWatermark {
@@ -50,21 +45,41 @@ impl PlansItself for EventTimeWatermark {
 /// The number of each watermark in a plan, with a plan of the event times that its filters leave.
 pub fn filtered_event_times(plan: &LogicalPlan) -> Result<Vec<(usize, LogicalPlan)>> {
     let mut found = Vec::new();
-    if !plan.exists(|node| Ok(EventTimeWatermark::of(node).is_some()))? {
+    if !plan.exists(|node| Ok(step_as::<EventTimeWatermark>(node).is_some()))? {
         return Ok(found);
     }
 
-    let optimizer = Optimizer::with_rules(vec![
-        Arc::new(ExtractEquijoinPredicate::new()),
-        Arc::new(FilterNullJoinKeys::default()),
-        Arc::new(PushDownFilter::new()),
-    ]);
-    optimizer.optimize(plan.clone(), &OptimizerContext::new(), |_, _| {})?.apply(|node| {
-        if let (Some(watermark), &[input]) = (EventTimeWatermark::of(node), &node.inputs()[..]) {
+    push_down_filters(plan.clone())?.apply(|node| {
+        if let (Some(watermark), &[input]) = (step_as::<EventTimeWatermark>(node), &node.inputs()[..]) {
             let times = LogicalPlanBuilder::from(input.clone()).project([watermark.time.clone()])?;
             found.push((watermark.number, times.build()?));
         }
         Ok(TreeNodeRecursion::Continue)
     })?;
     Ok(found)
+}
+
+/// Whether a filter above a watermark takes rows from it.
+pub fn filters_event_times(plan: &LogicalPlan) -> Result<bool> {
+    let is_watermark = |node: &LogicalPlan| step_as::<EventTimeWatermark>(node).is_some();
+    let emptied = |input: LogicalPlan| {
+        let leaf = EmptyRelation { produce_one_row: false, schema: Arc::clone(input.schema()) };
+        Ok(Transformed::yes(LogicalPlan::EmptyRelation(leaf)))
+    };
+    let upper_part = plan.clone().transform_down(|node| {
+        if is_watermark(&node) { node.map_children(emptied) } else { Ok(Transformed::no(node)) }
+    })?;
+
+    push_down_filters(upper_part.data)?.exists(|node| {
+        Ok(is_watermark(node) && !matches!(node.inputs()[..], [LogicalPlan::EmptyRelation(_)]))
+    })
+}
+
+fn push_down_filters(plan: LogicalPlan) -> Result<LogicalPlan> {
+    let optimizer = Optimizer::with_rules(vec![
+        Arc::new(ExtractEquijoinPredicate::new()),
+        Arc::new(FilterNullJoinKeys::default()),
+        Arc::new(PushDownFilter::new()),
+    ]);
+    optimizer.optimize(plan, &OptimizerContext::new(), |_, _| {})
 }

@@ -83,6 +83,12 @@ pub trait Source: Send {
         end: &Offset,
     ) -> Result<(Rows, Option<u64>), Condition>;
 
+    /// Whether the tasks that read a batch count it. Otherwise a job does, which is better where metadata has the
+    /// count, or where a scan skips rows for a filter.
+    fn is_counted_while_read(&self) -> bool {
+        false
+    }
+
     /// The batch that ends here is committed, and is never read again.
     fn commit(&mut self, _planner: &StatementContext<'_>, _end: &Offset) {}
 

@@ -6,6 +6,7 @@ mod state;
 pub use hash_keys::HashKeys;
 pub use state::{RangeReport, StateStep, TICKET, Work, state_tasks};
 
+use crate::metrics::{CollectMetrics, CollectMetricsExec};
 use arrow::datatypes::Schema;
 use datafusion::common::{internal_datafusion_err, internal_err, not_impl_err};
 use datafusion::error::Result;
@@ -32,6 +33,7 @@ fn properties(step: &dyn PlansItself, input: &Arc<dyn ExecutionPlan>) -> Arc<Pla
 enum Encoded {
     HashKeys(Arc<HashKeys>),
     State(Arc<StateStep>),
+    Metrics(CollectMetrics, u64),
 }
 
 #[derive(Debug)]
@@ -49,6 +51,9 @@ impl PhysicalExtensionCodec for StateCodec {
         match serde_json::from_slice(buf).map_err(|error| internal_datafusion_err!("{error}"))? {
             Encoded::HashKeys(step) => step.operator(Arc::clone(input)),
             Encoded::State(step) => step.operator(Arc::clone(input)),
+            Encoded::Metrics(step, pass) => {
+                Ok(Arc::new(CollectMetricsExec { input: Arc::clone(input), step, pass }))
+            }
         }
     }
 
@@ -61,6 +66,9 @@ impl PhysicalExtensionCodec for StateCodec {
         let encoded = match (node.downcast_ref::<HashKeysExec>(), node.downcast_ref::<StateExec>()) {
             (Some(exec), _) => Encoded::HashKeys(Arc::clone(&exec.step)),
             (_, Some(exec)) => Encoded::State(Arc::clone(&exec.step)),
+            _ if let Some(exec) = node.downcast_ref::<CollectMetricsExec>() => {
+                Encoded::Metrics(exec.step.clone(), exec.pass)
+            }
             _ => return not_impl_err!("{} is not an operator of streams", node.name()),
         };
         serde_json::to_writer(buf, &encoded).map_err(|error| internal_datafusion_err!("{error}"))

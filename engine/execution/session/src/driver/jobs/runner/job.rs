@@ -6,8 +6,9 @@ use crate::driver::jobs::query::{Fragment, News, TaskKeyParts};
 use crate::driver::jobs::skew::Shares;
 use bytes::Bytes;
 use firesteel_engine_core::AttemptId;
+use firesteel_operators::UpdateOwner;
 use firesteel_proto::v1;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -33,6 +34,7 @@ pub struct Job {
     pub(super) measured: HashMap<AttemptId, (Vec<u64>, u64)>,
     /// What the last attempt of each task has added to accumulators.
     pub(super) updates: BTreeMap<TaskKeyParts, Vec<Vec<u8>>>,
+    pub(super) finished_stages: HashSet<u32>,
     /// Of a job whose results stay: what goes nevertheless, by worker.
     pub(super) not_kept: Option<BTreeMap<String, Vec<String>>>,
 }
@@ -59,7 +61,17 @@ impl Job {
             keep: false,
             measured: HashMap::new(),
             updates: BTreeMap::new(),
+            finished_stages: HashSet::new(),
             not_kept: None,
         }
+    }
+
+    pub(super) fn into_updates(self) -> impl Iterator<Item = Vec<u8>> {
+        self.updates.into_iter().flat_map(move |((stage, _), mut updates)| {
+            if !self.finished_stages.contains(&stage) {
+                updates.retain(|update| UpdateOwner::Script.payload(update).is_some());
+            }
+            updates
+        })
     }
 }

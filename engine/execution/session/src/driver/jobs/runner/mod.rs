@@ -24,6 +24,7 @@ use firesteel_common::ApplicationId;
 use firesteel_engine_core::{
     Action, AttemptId, Event, ExecutorId, Failure, JobId, JobSpec, Policy, Scheduler, TaskId,
 };
+use firesteel_operators::UpdateOwner;
 use firesteel_runtime::settings::{Compression, Settings};
 use firesteel_runtime::transport::ApplicationChannels;
 use outputs::query_name;
@@ -65,7 +66,7 @@ pub enum Command {
     /// The query has ended; answered once its last picture has been taken.
     Release(JobId, Option<oneshot::Sender<()>>),
     /// Answered with what the jobs have added to accumulators that have ended since the last time.
-    TakeUpdates(oneshot::Sender<Vec<Vec<u8>>>),
+    TakeUpdates(UpdateOwner, oneshot::Sender<Vec<Vec<u8>>>),
     Delivered(TaskId),
     /// These attempts' outputs were read and are the result, if they belong together: answered with one that was replaced since.
     Confirm(Vec<AttemptId>, oneshot::Sender<Option<AttemptId>>),
@@ -235,15 +236,17 @@ impl Runner {
             Command::Release(job, done) => {
                 self.show(job);
                 self.tell(Event::Release { job });
-                self.updates.extend(
-                    self.jobs.remove(&job).into_iter().flat_map(|job| job.updates.into_values().flatten()),
-                );
+                self.updates.extend(self.jobs.remove(&job).into_iter().flat_map(Job::into_updates));
                 self.allocating.ran_on.remove(&job);
                 if let Some(done) = done {
                     let _ = done.send(());
                 }
             }
-            Command::TakeUpdates(taken) => drop(taken.send(std::mem::take(&mut self.updates))),
+            Command::TakeUpdates(owner, taken) => {
+                let own = self.updates.iter().filter_map(|update| owner.payload(update));
+                let _ = taken.send(own.map(<[u8]>::to_vec).collect());
+                self.updates.retain(|update| owner.payload(update).is_none());
+            }
             Command::Delivered(task) => self.tell(Event::Delivered { task }),
             Command::Confirm(attempts, replaced) => {
                 let _ = replaced.send(attempts.into_iter().find(|attempt| !self.scheduler.counts(*attempt)));
@@ -307,7 +310,12 @@ impl Runner {
             Action::Discard { attempt, place } => self.discard(attempt, place),
             Action::ResultReady { attempt } => self.result_ready(attempt),
             Action::StageReady { job, stage } => self.share_out(job, stage),
-            Action::StageFinished { job, .. } => self.changed(job),
+            Action::StageFinished { job, stage } => {
+                if let Some(job) = self.jobs.get_mut(&job) {
+                    job.finished_stages.insert(stage.0);
+                    job.changed = true;
+                }
+            }
             Action::JobFinished { job } => self.changed(job),
             Action::JobFailed { error } => {
                 self.changed(error.job);

@@ -1,0 +1,154 @@
+//! A batch's row counts and event times, which come back with the tasks that read it.
+//!
+//! Where no job is sure to see each row once, a job of their own finds them: below a join, which may broadcast or
+//! skip a side, and below a limit.
+
+mod exec;
+
+pub use exec::{CollectMetrics, CollectMetricsExec};
+
+use arrow::datatypes::DataType;
+use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::error::Result;
+use datafusion::logical_expr::LogicalPlan;
+use firesteel_operators::{PlansItself, UpdateOwner, step_as, step_of};
+use firesteel_spark_plans::{EventTimeWatermark, MetricsId, MicroBatchScan, filters_event_times};
+use firesteel_spark_session::StatementContext;
+use firesteel_spark_session::errors::internal;
+use firesteel_spark_tree::Condition;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Times are in microseconds.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+pub struct Metrics {
+    /// Of event times: those that have one.
+    pub rows: u64,
+    pub min_time: Option<i64>,
+    pub max_time: Option<i64>,
+    pub time_sum: i128,
+}
+
+impl Metrics {
+    fn add(&mut self, other: Self) {
+        self.rows += other.rows;
+        self.min_time = self.min_time.into_iter().chain(other.min_time).min();
+        self.max_time = self.max_time.max(other.max_time);
+        self.time_sum += other.time_sum;
+    }
+}
+
+/// A partition sends one without metrics when it begins, and one with them at its end.
+#[derive(Serialize, Deserialize)]
+struct Update {
+    /// Tells the times apart that a batch is read, as by several actions of `foreachBatch`.
+    pass: u64,
+    metrics: Option<Metrics>,
+}
+
+/// Jobs collect them as long as this lives.
+pub struct PendingMetrics(Arc<String>);
+
+impl PendingMetrics {
+    pub fn new() -> Self {
+        Self(Arc::new(uuid::Uuid::new_v4().to_string()))
+    }
+
+    pub fn id(&self) -> MetricsId {
+        Arc::downgrade(&self.0)
+    }
+
+    /// `None` if no job has seen all rows.
+    pub fn take(self, cx: &StatementContext<'_>) -> Result<Option<Metrics>, Condition> {
+        let updates = cx.wait(cx.engine.accumulator_updates(UpdateOwner::Metrics(self.0.to_string())))?;
+        let updates: Result<_, _> = updates.iter().map(|update| serde_json::from_slice(update)).collect();
+        Ok(complete_pass(updates.map_err(|error| internal(error.to_string()))?))
+    }
+}
+
+fn complete_pass(updates: Vec<Update>) -> Option<Metrics> {
+    let mut passes: BTreeMap<u64, (i64, Metrics)> = BTreeMap::new();
+    for Update { pass, metrics } in updates {
+        let (open_partitions, total) = passes.entry(pass).or_default();
+        *open_partitions += if metrics.is_none() { 1 } else { -1 };
+        total.add(metrics.unwrap_or_default());
+    }
+
+    let complete = passes.into_values().filter(|(open_partitions, _)| *open_partitions == 0);
+    complete.map(|(_, total)| total).max_by_key(|total| total.rows)
+}
+
+/// Lets a job's plan collect the metrics that are pending in it.
+pub fn with_metrics(plan: LogicalPlan) -> Result<LogicalPlan> {
+    if !plan.exists(|node| Ok(collector(node).is_some()))? {
+        return Ok(plan);
+    }
+
+    // Which filters count for a watermark must not depend on the optimizer.
+    let has_watermark = plan.exists(|node| Ok(step_as::<EventTimeWatermark>(node).is_some()))?;
+    let is_filtered = has_watermark && filters_event_times(&plan)?;
+
+    let collecting = plan.transform_down(|node| match collector(&node) {
+        Some(step) if step.event_time.is_none() || !is_filtered => {
+            step.above(node.inputs()[0].clone()).map(Transformed::yes)
+        }
+        _ if reads_input_once(&node) => Ok(Transformed::no(node)),
+        _ => Ok(Transformed::new(node, false, TreeNodeRecursion::Jump)),
+    });
+    Ok(collecting?.data)
+}
+
+fn collector(marker: &LogicalPlan) -> Option<CollectMetrics> {
+    if let Some(scan) = step_as::<MicroBatchScan>(marker) {
+        return Some(CollectMetrics { id: scan.metrics.upgrade()?, event_time: None });
+    }
+
+    let watermark = step_as::<EventTimeWatermark>(marker)?;
+    let id = watermark.metrics.upgrade()?;
+    let field = marker.schema().field_with_unqualified_name(&watermark.column).ok()?;
+    matches!(field.data_type(), DataType::Timestamp(..))
+        .then(|| CollectMetrics { id, event_time: Some(watermark.column.clone()) })
+}
+
+fn reads_input_once(node: &LogicalPlan) -> bool {
+    match node {
+        LogicalPlan::Aggregate(_)
+        | LogicalPlan::Copy(_)
+        | LogicalPlan::Dml(_)
+        | LogicalPlan::Projection(_)
+        | LogicalPlan::Filter(_)
+        | LogicalPlan::Repartition(_)
+        | LogicalPlan::SubqueryAlias(_)
+        | LogicalPlan::Union(_)
+        | LogicalPlan::Unnest(_) => !has_subquery(node),
+        LogicalPlan::Sort(sort) => sort.fetch.is_none(),
+        _ => step_of(node).is_some(),
+    }
+}
+
+/// It may become a join.
+fn has_subquery(node: &LogicalPlan) -> bool {
+    matches!(node.apply_subqueries(|_| Ok(TreeNodeRecursion::Stop)), Ok(TreeNodeRecursion::Stop))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn rows_of(updates: &[(u64, Option<u64>)]) -> Option<u64> {
+        let update = |&(pass, rows): &(u64, Option<u64>)| Update {
+            pass,
+            metrics: rows.map(|rows| Metrics { rows, ..Metrics::default() }),
+        };
+        complete_pass(updates.iter().map(update).collect()).map(|metrics| metrics.rows)
+    }
+
+    #[test]
+    fn one_complete_pass_counts() {
+        assert_eq!(rows_of(&[]), None);
+        assert_eq!(rows_of(&[(1, None), (1, None), (1, Some(2))]), None);
+        assert_eq!(rows_of(&[(1, None), (1, None), (1, Some(2)), (1, Some(3))]), Some(5));
+        assert_eq!(rows_of(&[(1, None), (1, Some(5)), (2, None), (2, Some(5)), (3, None)]), Some(5));
+    }
+}
