@@ -1,5 +1,6 @@
 //! What the store needs of a checkpoint's directory. Calls block.
 
+use crate::run::BlockCache;
 use datafusion::error::{DataFusionError, Result};
 use std::ops::Range;
 
@@ -11,6 +12,10 @@ pub trait StateFiles {
     fn create(&self, bytes: Vec<u8>) -> Result<String>;
 
     fn damaged(&self, name: &str, cause: &str) -> DataFusionError;
+
+    fn cache(&self) -> Option<&BlockCache> {
+        None
+    }
 }
 
 pub trait ReadAt {

@@ -25,6 +25,7 @@ pub use operators::{
     Aggregate, Deduplicate, Emit, EncodedOperator, Epoch, FlatMapGroups, GroupFunction, Join, JoinSide,
     OperatorRun, OutputMode, PartialAggregate, Retention, Scan, StatefulOperator,
 };
+pub use run::BlockCache;
 pub use schema::StoreSchema;
 pub use store::Store;
 pub use task::{RangeTask, has_expired};

@@ -13,7 +13,7 @@ use firesteel_spark_files::Location;
 use firesteel_spark_session::directory::Directory;
 use firesteel_spark_session::errors::{invalid_stream, is_retryable};
 use firesteel_spark_tree::Condition;
-use firesteel_state::{ReadAt, StateFiles, StoreManifest};
+use firesteel_state::{BlockCache, ReadAt, StateFiles, StoreManifest};
 use serde::{Deserialize, Serialize};
 use std::collections::HashSet;
 use std::fs::{self, File};
@@ -35,6 +35,8 @@ pub struct OperatorFiles {
     pub batch: u64,
     /// This process's own directory.
     pub scratch: PathBuf,
+    /// Only in the driver: a task reads each block once.
+    cache: Option<BlockCache>,
     token: Option<String>,
 }
 
@@ -58,7 +60,7 @@ pub fn carried(condition: Condition) -> DataFusionError {
 impl OperatorFiles {
     pub fn new(directory: Directory, batch: u64, runtime: &RuntimeEnv) -> Self {
         let scratch = runtime.disk_manager.temp_dir_paths().pop().unwrap_or_else(std::env::temp_dir);
-        Self { directory, batch, scratch, token: None }
+        Self { directory, batch, scratch, cache: Some(BlockCache::default()), token: None }
     }
 
     pub fn address(&mut self) -> Result<FilesAddress, Condition> {
@@ -91,7 +93,7 @@ impl OperatorFiles {
                 refused(format!("an executor cannot write to its checkpoint ({})", error.kind()))
             })?;
         }
-        Ok(Self::new(directory, address.batch, runtime))
+        Ok(Self { cache: None, ..Self::new(directory, address.batch, runtime) })
     }
 
     /// `None` where files are read in place.
@@ -176,6 +178,10 @@ impl StateFiles for OperatorFiles {
             ));
         };
         Ok(Box::new(LocalFile { size: file.metadata()?.len(), file }))
+    }
+
+    fn cache(&self) -> Option<&BlockCache> {
+        self.cache.as_ref()
     }
 
     fn create(&self, bytes: Vec<u8>) -> Result<String> {

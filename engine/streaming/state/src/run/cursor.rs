@@ -7,7 +7,7 @@ use crate::manifest::{Run, RunFile};
 use datafusion::error::Result;
 use std::cmp::Reverse;
 use std::ops::{Range, RangeInclusive};
-use std::rc::Rc;
+use std::sync::Arc;
 
 pub(super) struct EntryCursor<'a> {
     files: &'a dyn StateFiles,
@@ -19,7 +19,9 @@ struct FileCursor<'a> {
     file: OpenFile<'a>,
     index: usize,
     fingerprints: Vec<u16>,
-    block: Option<Rc<Block>>,
+    block: Option<Arc<Block>>,
+    /// The rows of `block` before this one have been passed.
+    row: usize,
 }
 
 impl FileCursor<'_> {
@@ -31,6 +33,7 @@ impl FileCursor<'_> {
         self.index += blocks;
         self.fingerprints.clear();
         self.block = None;
+        self.row = 0;
     }
 
     /// False at the end of the file.
@@ -49,9 +52,11 @@ impl FileCursor<'_> {
         Ok(self.block.is_some() || self.fingerprints.contains(&fingerprint(hash)))
     }
 
-    fn block(&mut self) -> Result<&Rc<Block>> {
-        let block = self.block.take().map_or_else(|| self.file.block(self.index).map(Rc::new), Ok)?;
-        Ok(self.block.insert(block))
+    /// The block, and its first row whose hash is not less.
+    fn advance(&mut self, hash: u64) -> Result<(&Arc<Block>, usize)> {
+        let block = self.block.take().map_or_else(|| self.file.block(self.index), Ok)?;
+        self.row += block.hashes[self.row..].iter().take_while(|own| **own < hash).count();
+        Ok((self.block.insert(block), self.row))
     }
 }
 
@@ -65,7 +70,7 @@ impl<'a> EntryCursor<'a> {
         while !self.current.as_mut().is_some_and(|current| current.seek(first)) {
             let Some(file) = next_file(&mut self.unopened, first, last) else { return Ok(None) };
             let file = OpenFile::open(self.files, file)?;
-            self.current = Some(FileCursor { file, index: 0, fingerprints: Vec::new(), block: None });
+            self.current = Some(FileCursor { file, index: 0, fingerprints: Vec::new(), block: None, row: 0 });
         }
         Ok(self.current.as_mut().filter(|current| current.section().first <= last))
     }
@@ -73,20 +78,19 @@ impl<'a> EntryCursor<'a> {
     /// The least of these hashes that the run has.
     pub fn next_hash(&mut self, first: u64, last: u64) -> Result<Option<u64>> {
         let Some(current) = self.seek(first, last)? else { return Ok(None) };
-        let hashes = &current.block()?.hashes;
-        Ok(hashes.get(hashes.partition_point(|hash| *hash < first)).copied().filter(|hash| *hash <= last))
+        let (block, row) = current.advance(first)?;
+        Ok(block.hashes.get(row).copied().filter(|hash| *hash <= last))
     }
 
     /// The entries of one hash may span blocks and files.
     pub fn read(
         &mut self,
         hash: u64,
-        mut found: impl FnMut(&Rc<Block>, Range<usize>) -> Result<()>,
+        mut found: impl FnMut(&Arc<Block>, Range<usize>) -> Result<()>,
     ) -> Result<()> {
         while let Some(current) = self.seek(hash, hash)? {
             if current.may_have(hash)? {
-                let block = current.block()?;
-                let start = block.hashes.partition_point(|own| *own < hash);
+                let (block, start) = current.advance(hash)?;
                 let count = block.hashes[start..].iter().take_while(|own| **own == hash).count();
                 if count > 0 {
                     found(block, start..start + count)?;

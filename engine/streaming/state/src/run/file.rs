@@ -10,6 +10,7 @@ use arrow::datatypes::UInt64Type;
 use arrow::ipc::reader::StreamDecoder;
 use datafusion::error::{DataFusionError, Result};
 use std::ops::{Range, RangeInclusive};
+use std::sync::Arc;
 
 pub(super) struct Block {
     pub rows: RecordBatch,
@@ -55,7 +56,14 @@ impl<'a> OpenFile<'a> {
         &self.sections[..self.blocks]
     }
 
-    pub fn block(&self, index: usize) -> Result<Block> {
+    pub fn block(&self, index: usize) -> Result<Arc<Block>> {
+        match self.files.cache() {
+            Some(cache) => cache.get_or_decode(self.name, index, || self.decode(index)),
+            None => self.decode(index).map(Arc::new),
+        }
+    }
+
+    fn decode(&self, index: usize) -> Result<Block> {
         let Section { start, end, .. } = self.sections[index];
         let stream = lz4_flex::block::decompress_size_prepended(&self.read(start..end)?);
         let mut stream = Buffer::from_vec(stream.map_err(|error| self.damaged(&error.to_string()))?);

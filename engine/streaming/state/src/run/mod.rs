@@ -11,11 +11,13 @@
 //! Fingerprints stand in for a Bloom filter. A look-up reads only those of one block, so a process keeps
 //! nothing in memory between batches.
 
+mod cache;
 mod cursor;
 mod file;
 mod reader;
 mod writer;
 
+pub use cache::BlockCache;
 pub(crate) use reader::StoreReader;
 pub(crate) use writer::RunWriter;
 

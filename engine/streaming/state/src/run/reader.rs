@@ -10,7 +10,7 @@ use arrow::compute::interleave_record_batch;
 use datafusion::common::{human_readable_size, resources_err};
 use datafusion::error::Result;
 use std::ops::{Range, RangeInclusive};
-use std::rc::Rc;
+use std::sync::Arc;
 
 /// Rows are converted together, and until then each keeps its block in memory.
 const HELD_BLOCKS_MAX: usize = 32;
@@ -26,7 +26,7 @@ pub(crate) struct StoreReader<'a> {
 
 struct Found {
     codec: RecordCodec,
-    blocks: Vec<Rc<Block>>,
+    blocks: Vec<Arc<Block>>,
     /// The index of a block, and a row of it.
     rows: Vec<(usize, usize)>,
     records: Vec<Record>,
@@ -34,9 +34,9 @@ struct Found {
 }
 
 impl Found {
-    fn add(&mut self, block: &Rc<Block>, rows: Range<usize>) -> Result<()> {
-        let index = self.blocks.iter().rposition(|held| Rc::ptr_eq(held, block)).unwrap_or_else(|| {
-            self.blocks.push(Rc::clone(block));
+    fn add(&mut self, block: &Arc<Block>, rows: Range<usize>) -> Result<()> {
+        let index = self.blocks.iter().rposition(|held| Arc::ptr_eq(held, block)).unwrap_or_else(|| {
+            self.blocks.push(Arc::clone(block));
             self.blocks.len() - 1
         });
         self.bytes += rows.len() * block.entry_bytes;
