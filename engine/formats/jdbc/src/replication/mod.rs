@@ -179,6 +179,12 @@ impl Replication {
                 }
                 error
             })?;
+            if let Some(name) = self.unpublished(tables).await? {
+                self.release().await?;
+                return Err(refused(format!(
+                    "{name} is a partition of another table of the source; give it a source of its own"
+                )));
+            }
         } else if let Some(name) = self.unpublished(tables).await? {
             return Err(refused(format!(
                 "the publication {publication} does not have all changes, rows and columns of {name}; add the table to it, or name another"

@@ -4,7 +4,7 @@ use super::events::{EventWriter, Origin};
 use super::pgoutput::{self, Attribute, Cell, Message};
 use super::{Identity, POLL_INTERVAL, ReplicatedTable, Replication, text};
 use crate::Dialect;
-use crate::error::{Result, other};
+use crate::error::{Result, no_column, other};
 use futures::TryStreamExt;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
@@ -245,9 +245,19 @@ impl Replication {
 
         // The query's lock keeps the columns' types until the commit.
         self.client()
-            .execute(&format!("BEGIN ISOLATION LEVEL READ COMMITTED; {} LIMIT 0", table.select_all()))
+            .execute(&format!("BEGIN ISOLATION LEVEL READ COMMITTED; SELECT FROM {} LIMIT 0", table.relation))
             .await?;
         let locked = ReplicatedTable::describe(self.client(), &table.name).await?;
+        for described in &table.catalog_columns {
+            if !locked
+                .catalog_columns
+                .iter()
+                .any(|own| own.number == described.number && own.name == described.name)
+            {
+                let names = Vec::from_iter(locked.attributes.iter().map(|own| own.name.as_str()));
+                return Err(no_column(&described.name, &table.name, &names));
+            }
+        }
         let attributes = Vec::from_iter(table.attributes.iter().map(|described| {
             locked.attributes.iter().find(|own| own.name == described.name).unwrap_or(described).clone()
         }));

@@ -9,7 +9,7 @@ mod position;
 pub use events::rows_and_changes;
 
 use firesteel_common::sync::{DriverTask, SyncTask};
-use firesteel_jdbc::error::{CONFLICT, NO_COLUMN, Result as JdbcResult, condition};
+use firesteel_jdbc::error::{CONFLICT, NO_COLUMN, Result as JdbcResult, SYNTAX, condition};
 use firesteel_jdbc::replication::{Identity, ReplicatedTable, Replication, ReplicationOptions};
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::connector::stream_options::StreamOptions;
@@ -329,7 +329,7 @@ impl PostgresSource {
 
 /// A column has gone since the table was described. The next run describes it again.
 fn retry_after_ddl(error: Condition) -> Condition {
-    if error.state == NO_COLUMN {
+    if error.state == NO_COLUMN || error.state == SYNTAX {
         Condition::new("SYNC_COLUMNS_CHANGED", CONFLICT, error.message)
     } else {
         error
