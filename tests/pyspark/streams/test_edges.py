@@ -100,6 +100,28 @@ def test_a_batch_is_read_once(home, count):
     assert query.recentProgress[0]["numInputRows"] == count
 
 
+def test_no_action_of_foreach_batch_changes_what_is_read(home):
+    def look(batch, _):
+        batch.take(1)
+        found.append(batch.where("_corrupt_record IS NOT NULL").join(spark.range(1)).count())
+
+    found = []
+    spark.createDataFrame([("1,1",), ("x,2",), ("3,3",)]).coalesce(1).write.text(f"{home}/in")
+    stream = spark.readStream.csv(f"{home}/in", "k long, t long, _corrupt_record string")
+    query = finish(stream.writeStream.foreachBatch(look), home)
+    assert (found, query.recentProgress[0]["numInputRows"]) == ([1], 3)
+
+
+def test_a_null_key_moves_no_watermark_of_an_inner_join(home):
+    def side():
+        stream = spark.readStream.json(f"{home}/in", "k long, t long")
+        return stream.selectExpr("k", "timestamp_seconds(t) AS at").withWatermark("at", "0 seconds")
+
+    spark.createDataFrame([(1, 10), (None, 950)], "k long, t long").write.json(f"{home}/in")
+    progress = finish(side().join(side(), ["k", "at"]).writeStream, home, format="noop").recentProgress[0]
+    assert (progress["eventTime"]["max"], progress["numInputRows"]) == ("1970-01-01T00:00:10.000Z", 4)
+
+
 def test_delta_source(home):
     def stream(**options):
         return spark.readStream.format("delta").options(**options).load(f"{home}/t")

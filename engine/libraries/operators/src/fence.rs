@@ -12,17 +12,27 @@ use std::sync::Arc;
 
 /// Keeps the expressions of the `computed` columns below, and those that use them above.
 pub fn fence(input: LogicalPlan, computed: HashSet<String>) -> Result<LogicalPlan> {
-    Fence { computed }.above(input)
+    Fence { computed, read: Vec::new() }.above(input)
+}
+
+/// Has these columns computed for all rows, whatever is needed above.
+pub fn fence_all(input: LogicalPlan, columns: Vec<String>) -> Result<LogicalPlan> {
+    Fence { computed: columns.iter().cloned().collect(), read: columns }.above(input)
 }
 
 #[derive(Debug)]
 struct Fence {
     computed: HashSet<String>,
+    read: Vec<String>,
 }
 
 impl PlansItself for Fence {
     fn name(&self) -> &str {
         "Fence"
+    }
+
+    fn reads(&self) -> Vec<String> {
+        self.read.clone()
     }
 
     fn lets_filter_pass(&self, column: &str) -> bool {

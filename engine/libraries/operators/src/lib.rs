@@ -26,7 +26,7 @@ mod window_keys;
 pub use arrangement::{Arrangement, Spread};
 pub use codec::OperatorCodec;
 pub use expand::{Expand, Slot};
-pub use fence::fence;
+pub use fence::{fence, fence_all};
 pub use fixed_splits::{PARTITION_COLUMN, SPLIT_COLUMN, assign_splits, has_fixed_splits, reads_fixed_splits};
 pub use hot_keys::{Destination, Routing, SplitHotKeys, SplitHotKeysExec, UNSPLIT};
 pub use in_turn::{InOrder, UnionsInTurn};

@@ -264,7 +264,12 @@ impl Run {
         let plan = output.plan()?;
         self.query.status.send_modify(|status| status.plan = Some(plan));
         report.observed = progress::observed(&cx, &output.observed)?;
-        report.output_rows = self.sink.add_batch(&cx, batch.id, output.rows.into_batch())?;
+
+        let mut rows = output.rows.into_batch();
+        if operators_run == 0 && self.sources.iter().any(|(_, source)| source.has_parse_mode()) {
+            rows = rows.without_pruning().map_err(failed)?;
+        }
+        report.output_rows = self.sink.add_batch(&cx, batch.id, rows)?;
         if let Some(counts) = self.sink.input_counts() {
             report.input_rows.fill(counts.rows);
         }

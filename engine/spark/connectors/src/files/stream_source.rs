@@ -174,6 +174,10 @@ impl FileSource {
 }
 
 impl Source for FileSource {
+    fn has_parse_mode(&self) -> bool {
+        ["csv", "json", "xml"].contains(&self.format.format.as_str())
+    }
+
     fn is_counted_while_read(&self) -> bool {
         let is_partitioned =
             self.unread.values().flat_map(|paths| paths.keys()).any(|path| path.contains('='));

@@ -9,7 +9,9 @@ use crate::resolve::Resolver;
 use crate::rows::{Rows, project, renamed};
 use crate::scope::{Column, Scope, by_id, new_id};
 use datafusion::logical_expr::utils::{conjunction, split_conjunction};
-use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, JoinType, LogicalPlan, Operator, cast, lit};
+use datafusion::logical_expr::{
+    BinaryExpr, Expr, ExprSchemable, JoinType, LogicalPlan, LogicalPlanBuilder, Operator, cast, lit,
+};
 use datafusion::optimizer::simplify_expressions::{ExprSimplifier, SimplifyContext};
 use firesteel_spark_tree::JoinCondition;
 use firesteel_state::{Join, JoinSide, OutputMode};
@@ -131,10 +133,22 @@ impl Resolver<'_> {
                 sides[side].plan.schema().has_column(column) && !stored.contains(&column.name)
             });
             stored.extend(read.map(|column| column.name.clone()).collect::<BTreeSet<_>>());
+
+            let mut plan = sides[side].plan.clone();
+            let keeps_unmatched = waiting.contains(&side) && kind != JoinType::LeftSemi;
+            let has_keys = keys.iter().map(|pair| pair[side].clone().is_not_null());
+            // As in Spark, rows that can give no output do not move the watermark.
+            if !keeps_unmatched
+                && let Some(can_match) =
+                    conjunction(own.iter().cloned().chain(has_keys).filter(|part| !part.is_volatile()))
+            {
+                plan = LogicalPlanBuilder::from(plan).filter(can_match)?.build()?;
+            }
+
             let exprs = keys.iter().map(|pair| pair[side].clone().alias(new_id("key")));
             let qualifies = conjunction(own).unwrap_or(lit(true)).alias(new_id("qualifies"));
             let exprs = exprs.chain(stored.iter().map(|id| by_id(id))).chain([qualifies]);
-            let input = project(sides[side].plan.clone(), exprs.collect())?;
+            let input = project(plan, exprs.collect())?;
             let columns = types_of(&input)[keys.len()..][..stored.len()].to_vec();
             described.push(JoinSide {
                 columns,

@@ -15,7 +15,7 @@ pub use input::StateInput;
 pub use operators::scan_of;
 pub use python::StateNotes;
 pub use scan::{MetricsId, MicroBatchScan};
-pub use watermark::{EventTimeWatermark, filtered_event_times, filters_event_times};
+pub use watermark::{EventTimeWatermark, filtered_event_times, watermark_filters};
 
 use crate::faults::{Fault, Result};
 use crate::resolve::Resolver;

@@ -59,20 +59,32 @@ pub fn filtered_event_times(plan: &LogicalPlan) -> Result<Vec<(usize, LogicalPla
     Ok(found)
 }
 
-/// Whether a filter above a watermark takes rows from it.
-pub fn filters_event_times(plan: &LogicalPlan) -> Result<bool> {
+/// The number of each watermark in a plan, with the condition of the filters above that take rows from it.
+pub fn watermark_filters(plan: &LogicalPlan) -> Result<Vec<(usize, Option<Expr>)>> {
     let is_watermark = |node: &LogicalPlan| step_as::<EventTimeWatermark>(node).is_some();
     let emptied = |input: LogicalPlan| {
         let leaf = EmptyRelation { produce_one_row: false, schema: Arc::clone(input.schema()) };
         Ok(Transformed::yes(LogicalPlan::EmptyRelation(leaf)))
     };
+    if !plan.exists(|node| Ok(is_watermark(node)))? {
+        return Ok(Vec::new());
+    }
     let upper_part = plan.clone().transform_down(|node| {
         if is_watermark(&node) { node.map_children(emptied) } else { Ok(Transformed::no(node)) }
     })?;
 
-    push_down_filters(upper_part.data)?.exists(|node| {
-        Ok(is_watermark(node) && !matches!(node.inputs()[..], [LogicalPlan::EmptyRelation(_)]))
-    })
+    let mut found = Vec::new();
+    push_down_filters(upper_part.data)?.apply(|node| {
+        if let Some(watermark) = step_as::<EventTimeWatermark>(node) {
+            let condition = match node.inputs()[..] {
+                [LogicalPlan::Filter(filter)] => Some(filter.predicate.clone()),
+                _ => None,
+            };
+            found.push((watermark.number, condition));
+        }
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    Ok(found)
 }
 
 fn push_down_filters(plan: LogicalPlan) -> Result<LogicalPlan> {

@@ -89,6 +89,11 @@ pub trait Source: Send {
         false
     }
 
+    /// Whether the columns that are read decide which records are corrupt.
+    fn has_parse_mode(&self) -> bool {
+        false
+    }
+
     /// The batch that ends here is committed, and is never read again.
     fn commit(&mut self, _planner: &StatementContext<'_>, _end: &Offset) {}
 

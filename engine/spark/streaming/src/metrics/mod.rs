@@ -7,18 +7,19 @@ mod exec;
 
 pub use exec::{CollectMetrics, CollectMetricsExec};
 
-use arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
-use datafusion::logical_expr::LogicalPlan;
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, when};
 use firesteel_operators::{PlansItself, UpdateOwner, step_as, step_of};
-use firesteel_spark_plans::{EventTimeWatermark, MetricsId, MicroBatchScan, filters_event_times};
+use firesteel_spark_plans::{EventTimeWatermark, MetricsId, MicroBatchScan, watermark_filters};
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::errors::internal;
 use firesteel_spark_tree::Condition;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+
+const EVENT_TIME: &str = "event time";
 
 /// Times are in microseconds.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
@@ -81,34 +82,45 @@ fn complete_pass(updates: Vec<Update>) -> Option<Metrics> {
 
 /// Lets a job's plan collect the metrics that are pending in it.
 pub fn with_metrics(plan: LogicalPlan) -> Result<LogicalPlan> {
-    if !plan.exists(|node| Ok(collector(node).is_some()))? {
+    if !plan.exists(|node| Ok(pending_id(node).is_some()))? {
         return Ok(plan);
     }
 
-    // Which filters count for a watermark must not depend on the optimizer.
-    let has_watermark = plan.exists(|node| Ok(step_as::<EventTimeWatermark>(node).is_some()))?;
-    let is_filtered = has_watermark && filters_event_times(&plan)?;
-
-    let collecting = plan.transform_down(|node| match collector(&node) {
-        Some(step) if step.event_time.is_none() || !is_filtered => {
-            step.above(node.inputs()[0].clone()).map(Transformed::yes)
-        }
-        _ if reads_input_once(&node) => Ok(Transformed::no(node)),
-        _ => Ok(Transformed::new(node, false, TreeNodeRecursion::Jump)),
+    let filters = watermark_filters(&plan)?;
+    let collecting = plan.transform_down(|node| match pending_id(&node) {
+        Some(id) => collector(node, id, &filters).map(Transformed::yes),
+        None if reads_input_once(&node) => Ok(Transformed::no(node)),
+        None => Ok(Transformed::new(node, false, TreeNodeRecursion::Jump)),
     });
     Ok(collecting?.data)
 }
 
-fn collector(marker: &LogicalPlan) -> Option<CollectMetrics> {
-    if let Some(scan) = step_as::<MicroBatchScan>(marker) {
-        return Some(CollectMetrics { id: scan.metrics.upgrade()?, event_time: None });
+fn pending_id(marker: &LogicalPlan) -> Option<Arc<String>> {
+    match step_as::<MicroBatchScan>(marker) {
+        Some(scan) => scan.metrics.upgrade(),
+        None => step_as::<EventTimeWatermark>(marker)?.metrics.upgrade(),
     }
+}
 
-    let watermark = step_as::<EventTimeWatermark>(marker)?;
-    let id = watermark.metrics.upgrade()?;
-    let field = marker.schema().field_with_unqualified_name(&watermark.column).ok()?;
-    matches!(field.data_type(), DataType::Timestamp(..))
-        .then(|| CollectMetrics { id, event_time: Some(watermark.column.clone()) })
+/// Takes the marker's place. No filter passes it, so the optimizer does not decide which rows move a watermark.
+fn collector(marker: LogicalPlan, id: Arc<String>, filters: &[(usize, Option<Expr>)]) -> Result<LogicalPlan> {
+    let input = marker.inputs()[0].clone();
+    let Some(watermark) = step_as::<EventTimeWatermark>(&marker) else {
+        return CollectMetrics { id, event_time: None }.above(input);
+    };
+
+    let time = watermark.time.clone().unalias();
+    let time = match Vec::from_iter(filters.iter().filter(|(number, _)| *number == watermark.number))[..] {
+        [(_, None)] => time,
+        [(_, Some(condition))] => when(condition.clone(), time).end()?,
+        _ => return Ok(marker),
+    };
+
+    let columns = Vec::from_iter(input.schema().columns().into_iter().map(Expr::Column));
+    let timed =
+        LogicalPlanBuilder::from(input).project(columns.iter().cloned().chain([time.alias(EVENT_TIME)]))?;
+    let collected = CollectMetrics { id, event_time: Some(EVENT_TIME.to_owned()) }.above(timed.build()?)?;
+    LogicalPlanBuilder::from(collected).project(columns)?.build()
 }
 
 fn reads_input_once(node: &LogicalPlan) -> bool {
