@@ -21,6 +21,7 @@ macro_rules! for_each_format {
 
 mod avro;
 mod binary_row;
+mod cache;
 mod conflicts;
 mod crashes;
 mod deletion_vectors;
