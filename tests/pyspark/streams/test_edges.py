@@ -112,14 +112,24 @@ def test_no_action_of_foreach_batch_changes_what_is_read(home):
     assert (found, query.recentProgress[0]["numInputRows"]) == ([1], 3)
 
 
-def test_a_null_key_moves_no_watermark_of_an_inner_join(home):
-    def side():
-        stream = spark.readStream.json(f"{home}/in", "k long, t long")
-        return stream.selectExpr("k", "timestamp_seconds(t) AS at").withWatermark("at", "0 seconds")
+@pytest.mark.parametrize(
+    "query",
+    [
+        "a JOIN b ON a.at = b.at AND a.n = b.n",
+        "a JOIN b ON a.at = b.at AND a.n <= b.n",
+        "a JOIN b ON a.at = b.at AND a.k = b.k AND b.k < 5",
+        "a WHERE NOT (at IS NULL OR k > 5) GROUP BY at",
+    ],
+)
+def test_rows_that_give_no_output_move_no_watermark(home, query):
+    schema = "k long, n long, t long"
+    spark.createDataFrame([(1, 1, 10), (9, None, 950)], schema).write.json(f"{home}/in")
+    for name in "ab":
+        stream = spark.readStream.json(f"{home}/in", schema).withColumn("at", F.timestamp_seconds("t"))
+        stream.withWatermark("at", "0 seconds").createOrReplaceTempView(name)
 
-    spark.createDataFrame([(1, 10), (None, 950)], "k long, t long").write.json(f"{home}/in")
-    progress = finish(side().join(side(), ["k", "at"]).writeStream, home, format="noop").recentProgress[0]
-    assert (progress["eventTime"]["max"], progress["numInputRows"]) == ("1970-01-01T00:00:10.000Z", 4)
+    progress = finish(spark.sql(f"SELECT a.at FROM {query}").writeStream, home, format="noop").recentProgress[0]
+    assert progress["eventTime"]["max"] == "1970-01-01T00:00:10.000Z"
 
 
 def test_delta_source(home):

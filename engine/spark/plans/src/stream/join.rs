@@ -1,6 +1,7 @@
 //! A join of two streams: its keys, and for how long each side's rows can still be matched.
 
 use super::checks::{check_input, refused, wrong_mode};
+use super::constraints::{across_keys, not_null};
 use super::operators::{distinct, event_time, types_of};
 use super::{StateInput, Stream, StreamContext, delay_ms};
 use crate::faults::Result;
@@ -122,6 +123,23 @@ impl Resolver<'_> {
             ));
         }
 
+        // Keys that are equal only as numbers or by a collation may differ for a condition.
+        let is_plain = |key: &Expr, side: &Rows| {
+            key.try_as_col().is_some()
+                && key.get_type(side.plan.schema()).is_ok_and(|own| !own.is_floating() && !own.is_nested())
+        };
+        let plain_keys = Vec::from_iter(
+            keys.iter()
+                .filter(|pair| is_plain(&pair[0], &sides[0]) && is_plain(&pair[1], &sides[1]))
+                .cloned(),
+        );
+        let implied = [0, 1].map(|side| {
+            let across = of_side[1 - side].iter().filter_map(|part| across_keys(part, &plain_keys, side));
+            let is_own = |part: &Expr| {
+                part.column_refs().iter().all(|column| sides[side].plan.schema().has_column(column))
+            };
+            Vec::from_iter(of_both.iter().flat_map(not_null).chain(across).filter(is_own))
+        });
         let condition = conjunction(of_both);
         let (mut inputs, mut described, mut ids) = (Vec::new(), Vec::new(), Vec::new());
         for (side, own) in of_side.into_iter().enumerate() {
@@ -139,8 +157,14 @@ impl Resolver<'_> {
             let has_keys = keys.iter().map(|pair| pair[side].clone().is_not_null());
             // As in Spark, rows that can give no output do not move the watermark.
             if !keeps_unmatched
-                && let Some(can_match) =
-                    conjunction(own.iter().cloned().chain(has_keys).filter(|part| !part.is_volatile()))
+                && sides[side].stream.is_some_and(|stream| stream.has_watermark)
+                && let Some(can_match) = conjunction(
+                    own.iter()
+                        .chain(&implied[side])
+                        .cloned()
+                        .chain(has_keys)
+                        .filter(|part| !part.is_volatile()),
+                )
             {
                 plan = LogicalPlanBuilder::from(plan).filter(can_match)?.build()?;
             }

@@ -3,6 +3,7 @@
 //! A stateful operator runs while it is resolved, and its output takes its place. So no rule of the optimizer sees across it.
 
 mod checks;
+mod constraints;
 mod input;
 mod join;
 mod operators;

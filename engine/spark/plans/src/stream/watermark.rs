@@ -4,8 +4,10 @@
 //! of the far future, which the query drops, would make all others late.
 
 use super::MetricsId;
+use super::constraints::constraints;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
+use datafusion::logical_expr::utils::conjunction;
 use datafusion::logical_expr::{EmptyRelation, Expr, LogicalPlan, LogicalPlanBuilder};
 use datafusion::optimizer::extract_equijoin_predicate::ExtractEquijoinPredicate;
 use datafusion::optimizer::filter_null_join_keys::FilterNullJoinKeys;
@@ -88,10 +90,19 @@ pub fn watermark_filters(plan: &LogicalPlan) -> Result<Vec<(usize, Option<Expr>)
 }
 
 fn push_down_filters(plan: LogicalPlan) -> Result<LogicalPlan> {
+    let plan = plan.transform(|mut node| {
+        if let LogicalPlan::Filter(filter) = &mut node
+            && let Some(all) = conjunction(constraints(&filter.predicate))
+        {
+            filter.predicate = all;
+        }
+        Ok(Transformed::yes(node))
+    })?;
+
     let optimizer = Optimizer::with_rules(vec![
         Arc::new(ExtractEquijoinPredicate::new()),
         Arc::new(FilterNullJoinKeys::default()),
         Arc::new(PushDownFilter::new()),
     ]);
-    optimizer.optimize(plan, &OptimizerContext::new(), |_, _| {})
+    optimizer.optimize(plan.data, &OptimizerContext::new(), |_, _| {})
 }
