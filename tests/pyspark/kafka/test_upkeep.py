@@ -29,8 +29,9 @@ def size_of(file):
 
 
 class Sync:
-    def __init__(self, name, lake, alteration):
+    def __init__(self, name, lake, alteration, is_keyed=True):
         self.name = name
+        self.is_keyed = is_keyed
         self.directory = Path(home, name)
         self.producer = producer()
         self.batches = 0
@@ -39,14 +40,17 @@ class Sync:
         create(name)
         submit("source", "create", name, "--servers", SERVERS, "--topic", name)
         self.send(range(KEYS))
-        clauses = f"USING {lake} LOCATION '{self.directory}' FORMAT debezium KEYS (id) EVERY '1 ms'"
+        clauses = f"USING {lake} LOCATION '{self.directory}' EVERY '1 ms'"
+        clauses += " FORMAT debezium KEYS (id)" if is_keyed else ""
         sql(f"CREATE SYNC {name} FROM {name} INTO db.{name} {clauses}; START SYNC {name}")
         self.wait()
         spark.sql(f"ALTER TABLE db.{name} {alteration}")
 
     def send(self, keys):
         self.expected |= dict.fromkeys(keys, self.batches)
-        events = [{"op": "u", "before": None, "after": {"id": key, "n": self.batches}} for key in keys]
+        events = [{"id": key, "n": self.batches} for key in keys]
+        if self.is_keyed:
+            events = [{"op": "u", "before": None, "after": row} for row in events]
         send(self.name, *events, through=self.producer)
 
     def wait(self):
@@ -72,11 +76,12 @@ class Sync:
 
     def finish(self):
         sql(f"DROP SYNC {self.name}")
-        assert dict(rows(f"SELECT id, n FROM db.{self.name}")) == self.expected
+        found = rows(f"SELECT id, n FROM db.{self.name} ORDER BY n")
+        assert (dict(found), len(found)) == (self.expected, KEYS if self.is_keyed else KEYS + self.batches - 1)
 
 
 @pytest.mark.parametrize("lake", ["delta", "iceberg", "paimon"])
-def test_old_files_go(lake, capsys):
+def test_old_files_go(lake):
     sync = Sync(f"short_{lake}", lake, f"SET TBLPROPERTIES ('firesteel.sync.retention' = '1 second', {EAGER[lake]})")
     sync.commit()
     first = set(sync.files())
@@ -85,19 +90,29 @@ def test_old_files_go(lake, capsys):
     while sum(file.exists() for file in first) > STAYING[lake]:
         assert sync.batches < 30, [file for file in first if file.exists()]
         sync.commit_after_an_hour()
-
-    for _ in range(COMMITS // 1000):
-        application = until(sync.name)["run"]
-        before = applications_cpu_seconds(application)
-        for _ in range(1000):
-            sync.commit()
-        seconds = applications_cpu_seconds(application) - before
-        files = sync.files()
-        size = sum(map(size_of, files))
-        with capsys.disabled():
-            print(f"{lake}: {seconds:.1f} s of CPU, {len(files)} files, {size} bytes", flush=True)
-        assert len(files) < 1000
     sync.finish()
+
+
+if COMMITS:
+
+    @pytest.mark.parametrize("lake", ["delta", "iceberg", "paimon"])
+    @pytest.mark.parametrize("kind", ["appends", "updates"])
+    def test_files_level_off(lake, kind, capsys):
+        retention = f"SET TBLPROPERTIES ('firesteel.sync.retention' = '1 second', {EAGER[lake]})"
+        sync = Sync(f"{kind}_{lake}", lake, retention, is_keyed=kind == "updates")
+        application = until(sync.name)["run"]
+
+        for _ in range(COMMITS // 1000):
+            before = applications_cpu_seconds(application)
+            for _ in range(1000):
+                sync.commit()
+
+            seconds = applications_cpu_seconds(application) - before
+            files = sync.files()
+            with capsys.disabled():
+                print(f"{sync.name}: {seconds:.1f} s of CPU, {len(files)} files, {sum(map(size_of, files))} bytes")
+            assert len(files) < 1000
+        sync.finish()
 
 
 def test_versions_stay_without_a_retention():
