@@ -26,7 +26,15 @@ fn every_setting_is_described_once_and_takes_its_own_example() {
         assert!(names.insert(about.name), "{} is there twice", about.name);
         assert!(setting.accepts(about.example), "{}={}", about.name, about.example);
         assert!(about.name.starts_with("firesteel.") && !about.values.is_empty(), "{}", about.name);
-        assert_eq!(about.reader == Reader::Submission, !about.flag.is_empty(), "{}", about.name);
+        // These two are the operator's, for command lines that stay as they are.
+        let stands_in =
+            [settings::YARN_MASTER.about.name, settings::KUBERNETES_MASTER.about.name].contains(&about.name);
+        assert_eq!(
+            about.reader == Reader::Submission && !stands_in,
+            !about.flag.is_empty(),
+            "{}",
+            about.name
+        );
         // What is read without a value must be one; the others say in words what counts then.
         assert!(
             about.default.contains(' ') || about.default.is_empty() || setting.accepts(about.default),

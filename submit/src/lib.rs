@@ -194,6 +194,8 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
             (master.to_string(), run::Manager::Cluster(cluster), security.authorities)
         }
     };
+    // Airflow fails a task for Kubernetes unless it reads this.
+    let tells_exit_code = settings.instead_of == Some(settings::OtherManager::Kubernetes) && !settings.detach;
     let run = run::Run {
         settings,
         for_s3_warehouse,
@@ -209,7 +211,11 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
     };
     match submission.dry_run {
         true => block_on(run.dry_run()),
-        false => block_on(run.run()),
+        false => block_on(run.run()).inspect(|exit| {
+            if tells_exit_code {
+                eprintln!("exit code: {}", exit.code());
+            }
+        }),
     }
 }
 

@@ -38,6 +38,12 @@ table! {
         MASTER: String = Type { words: "a URL", example: "firesteel://HOST:7077", ..TEXT },
             "firesteel.master", "--master", "FIRESTEEL_MASTER", "",
             "Master URL: firesteel://HOST:PORT[,HOST:PORT…], or local[N] to run without a cluster";
+        YARN_MASTER: String = Type { words: "a URL", example: "firesteel://HOST:7077", ..TEXT },
+            "firesteel.yarn.master", "", "FIRESTEEL_YARN_MASTER", "",
+            "The cluster that runs what is submitted with --master yarn";
+        KUBERNETES_MASTER: String = Type { words: "a URL", example: "firesteel://HOST:7077", ..TEXT },
+            "firesteel.kubernetes.master", "", "FIRESTEEL_KUBERNETES_MASTER", "",
+            "The cluster that runs what is submitted with --master k8s://…";
         SECURITY_DIR: String = Type { words: "a directory, or none", example: "none", ..TEXT },
             "firesteel.security.dir", "--security-dir", "FIRESTEEL_SECURITY_DIR",
             "~/.config/firesteel/security",

@@ -213,6 +213,23 @@ impl Run {
     }
 
     fn preamble(&self, reporter: &Reporter) {
+        if let Some(manager) = self.settings.instead_of {
+            reporter.note(&format!(
+                "this runs on {}, not on {} ({})",
+                self.master,
+                manager.name(),
+                manager.setting().about.name
+            ));
+            let ignored =
+                Vec::from_iter(self.settings.spec.conf.keys().filter(|key| manager.ignores(key)).cloned());
+            if !ignored.is_empty() {
+                crate::exit::warn(
+                    &format!("without effect here: {}", display::one_line(&ignored.join(", "))),
+                    "jobs use the workers' Python; send libraries along with --archives or --py-files",
+                );
+            }
+        }
+
         let ignored = &self.settings.ignored;
         if !ignored.is_empty() {
             let names = ignored.join(", ");

@@ -6,12 +6,14 @@
 mod aws;
 pub mod hadoop_site;
 mod local;
+mod managers;
 mod sources;
 #[cfg(test)]
 mod tests;
 
 pub use aws::environment as aws_environment;
 pub use local::Machine;
+pub use managers::OtherManager;
 pub use sources::{Sources, environment, parse_conf, parse_properties};
 
 use crate::cli::{Common, DeployModeArg, ResultFormat, Submission};
@@ -28,6 +30,8 @@ use std::time::Duration;
 pub struct Settings {
     /// `None` if none is given anywhere: see [`Settings::master`].
     master: Option<String>,
+    /// What `--master` has named, if `master` stands in for it.
+    pub instead_of: Option<OtherManager>,
     /// Where this user's token is, if that was said.
     pub security_dir: Option<String>,
     /// Its files are still to be uploaded.
@@ -52,17 +56,18 @@ impl Settings {
 
     /// In cluster mode `spark-submit` returns once the application is submitted, and `spark-sql` does not run.
     pub fn follow_spark_command(&mut self, flags: &Submission, sources: &Sources) -> Result<(), Failure> {
-        const WAIT: &str = "spark.standalone.submit.waitAppCompletion";
+        let wait =
+            self.instead_of.map_or("spark.standalone.submit.waitAppCompletion", OtherManager::wait_setting);
         match flags.spark_command.filter(|_| self.spec.deploy_mode == DeployMode::Cluster) {
             Some(SparkCommand::Submit) => {
                 let conf =
                     flags.conf.iter().map(|argument| parse_conf(argument)).collect::<Result<Vec<_>, _>>()?;
                 let mut said = sources.defaults.iter().chain(&sources.file).chain(&conf);
                 let waits = said
-                    .rfind(|said| said.key == WAIT)
-                    .is_some_and(|said| said.value.eq_ignore_ascii_case("true"));
+                    .rfind(|said| said.key == wait)
+                    .map_or(self.instead_of.is_some(), |said| said.value.eq_ignore_ascii_case("true"));
                 self.detach |= !waits;
-                self.ignored.retain(|key| key != WAIT);
+                self.ignored.retain(|key| key != wait);
                 Ok(())
             }
             Some(SparkCommand::Sql) => Err(Failure::usage("spark-sql runs in client mode")
@@ -77,7 +82,8 @@ fn url(text: Option<&str>) -> Result<MasterUrl, Failure> {
         Some(url) if LocalMaster::parse(url) != Ok(None) => {
             Err(Failure::usage(format!("this needs a cluster, and the master is {url}")).hint("use --master firesteel://HOST:7077"))
         }
-        Some(url) => url.parse().map_err(Failure::usage),
+        Some(url) if let Some(manager) = OtherManager::of(url) => Err(manager.not_named()),
+Some(url) => url.parse().map_err(Failure::usage),
         None => Err(Failure::usage("no master given")
             .hint("use --master firesteel://HOST:7077 or set FIRESTEEL_MASTER; start-master.sh starts a master and prints its URL. --master local runs a script without a cluster")),
     }
@@ -85,7 +91,8 @@ fn url(text: Option<&str>) -> Result<MasterUrl, Failure> {
 
 /// The master to talk to, for commands that need nothing else.
 pub fn resolve_master(common: &Common, sources: &Sources) -> Result<MasterUrl, Failure> {
-    url(common.master.as_deref().or(sources.find(&settings::MASTER)))
+    let master = common.master.as_deref().or(sources.find(&settings::MASTER));
+    url(master.and_then(OtherManager::of).and_then(|manager| sources.find(manager.setting())).or(master))
 }
 
 /// Where this user's token is, for the same commands, if that was said.
@@ -122,10 +129,19 @@ pub fn resolve(
             Some(ResultFormat::Csv) => OutputFormat::Csv,
             Some(ResultFormat::Json) => OutputFormat::Json,
         },
-        layers,
+        layers: layers.clone(),
     };
     let Resolved { spec, master, security_dir, ignored, decided, travelling } =
         wanted.resolve().map_err(Failure::usage)?;
+
+    let instead_of = master.as_deref().and_then(OtherManager::of);
+    let named = instead_of.and_then(|manager| {
+        layers
+            .iter()
+            .find_map(|layer| layer.iter().rfind(|said| manager.setting().about.is_called(&said.key)))
+    });
+    let master = named.map(|said| said.value.clone()).or(master);
+
     let outliving = flags
         .detach
         .then_some("--detach")
@@ -137,6 +153,7 @@ pub fn resolve(
     }
     Ok(Settings {
         master,
+        instead_of,
         security_dir,
         spec,
         detach: flags.detach,

@@ -298,3 +298,18 @@ fn a_wrong_value_is_refused_with_its_type_and_an_example() {
         resolved("--conf firesteel.speculation=false x.sql", "firesteel.speculation maybe", None).is_ok()
     );
 }
+
+#[test]
+fn yarn_and_kubernetes_stand_for_the_cluster_that_is_named() {
+    for (master, setting) in
+        [("yarn", "firesteel.yarn.master"), ("k8s://https://api:6443", "firesteel.kubernetes.master")]
+    {
+        let line = format!("--master {master} --queue etl x.sql");
+        let settings = resolved(&line, &format!("{setting} firesteel://h"), None).unwrap();
+        assert_eq!(settings.master().unwrap().to_string(), "firesteel://h:7077");
+        assert!(settings.spec.queue == "etl" && settings.spec.conf.is_empty());
+
+        let refusal = resolved(&line, "", Some("firesteel://other")).unwrap().master().unwrap_err();
+        assert!(format!("{refusal:?}").contains(setting));
+    }
+}

@@ -37,6 +37,28 @@ fn spark_sql_prints_what_sparks_prints() {
     assert_eq!(run.stdout, std::fs::read_to_string(script.with_extension("txt")).unwrap(), "{}", run.stderr);
 }
 
+#[test]
+fn cluster_mode_for_yarn_and_kubernetes_waits_and_says_where_it_runs() {
+    let cluster = Cluster::start(1, 2);
+    let home = tempfile::tempdir().unwrap();
+    install(home.path());
+    let submit = |master: &str, sql: &str| {
+        let mut command = Command::new(home.path().join("bin/spark-submit"));
+        command.env("FIRESTEEL_YARN_MASTER", &cluster.url).env("FIRESTEEL_KUBERNETES_MASTER", &cluster.url);
+        command.args(["--master", master, "--deploy-mode=cluster", "--dialect=spark"]);
+        command.arg("--conf=spark.kubernetes.container.image=etl").arg(cluster.script("job.sql", sql));
+        Run::of(cluster.equip(&mut command, "admin").output().unwrap())
+    };
+
+    let failed = submit("yarn", "SELECT raise_error('no')");
+    assert!(failed.code == 1 && failed.stderr.contains("not on YARN"), "{failed:?}");
+    let ended = submit("k8s://https://api", "SELECT 1");
+    assert!(
+        ended.stderr.contains("container.image") && ended.stderr.ends_with("exit code: 0\n"),
+        "{ended:?}"
+    );
+}
+
 /// Airflow's `SparkSubmitHook` takes the first match of `driver-[0-9-]+` in both streams.
 fn driver_id(run: &Run) -> String {
     let output = format!("{}{}", run.stdout, run.stderr);

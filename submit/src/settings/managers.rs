@@ -1,0 +1,54 @@
+//! `--master yarn` and `k8s://…` in existing scripts. They stand for the cluster that the operator has named.
+
+use crate::exit::Failure;
+use firesteel_common::settings::{KUBERNETES_MASTER, Setting, YARN_MASTER};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OtherManager {
+    Yarn,
+    Kubernetes,
+}
+
+impl OtherManager {
+    pub fn of(master: &str) -> Option<Self> {
+        match master {
+            "yarn" => Some(Self::Yarn),
+            _ => master.starts_with("k8s://").then_some(Self::Kubernetes),
+        }
+    }
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Yarn => "YARN",
+            Self::Kubernetes => "Kubernetes",
+        }
+    }
+
+    /// It names the cluster.
+    pub fn setting(self) -> &'static Setting<String> {
+        match self {
+            Self::Yarn => &YARN_MASTER,
+            Self::Kubernetes => &KUBERNETES_MASTER,
+        }
+    }
+
+    /// Unlike that of a standalone cluster, it is true by default.
+    pub fn wait_setting(self) -> &'static str {
+        match self {
+            Self::Yarn => "spark.yarn.submit.waitAppCompletion",
+            Self::Kubernetes => "spark.kubernetes.submission.waitAppCompletion",
+        }
+    }
+
+    pub fn not_named(self) -> Failure {
+        let about = &self.setting().about;
+        Failure::usage(format!("Firesteel does not submit to {}, and no cluster is named in its place", self.name())).hint(format!(
+            "put `{} firesteel://HOST:7077` into ~/.firesteel/defaults.conf or spark-defaults.conf, or set {}", about.name, about.variable))
+    }
+
+    /// Settings of that manager, which have no effect here.
+    pub fn ignores(self, key: &str) -> bool {
+        key.starts_with(if self == Self::Yarn { "spark.yarn." } else { "spark.kubernetes." })
+            && key != self.wait_setting()
+    }
+}
