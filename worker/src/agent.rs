@@ -193,6 +193,10 @@ pub struct Agent {
     pub leave: CancellationToken,
     /// Cancelled when the masters want this worker to leave: an operator has drained it.
     pub dismissed: CancellationToken,
+    /// Cancelled when this worker asks to be drained.
+    pub wants_drain: CancellationToken,
+    /// Of the work directory. Each report fills in the sizes.
+    pub disk: v1::DiskSpace,
 }
 
 /// How an attempt ended that did not end with a goodbye.
@@ -365,7 +369,7 @@ impl Agent {
                     .to_owned(),
             })?;
             if draining && !was_draining {
-                tracing::info!("an operator drains this worker: nothing new is started here");
+                tracing::info!("this worker is being drained: nothing new is started here");
             }
             was_draining = draining;
             if leave {
@@ -402,6 +406,8 @@ impl Agent {
             ticks,
             leave: self.leave.clone(),
             left: false,
+            wants_drain: self.wants_drain.clone(),
+            disk: self.disk.clone(),
         };
         futures::stream::unfold(state, |mut state| async move {
             let kind = state.next().await?;
@@ -462,6 +468,8 @@ struct Outbound {
     ticks: tokio::time::Interval,
     leave: CancellationToken,
     left: bool,
+    wants_drain: CancellationToken,
+    disk: v1::DiskSpace,
 }
 
 fn ticks(period: Duration) -> tokio::time::Interval {
@@ -494,6 +502,8 @@ impl Outbound {
         });
         Some(Kind::Report(v1::WorkerReport {
             python,
+            disk,
+            wants_drain: self.wants_drain.is_cancelled(),
             ..wire::report(snapshot.processes.iter(), &taken, usage, self.reports)
         }))
     }
@@ -578,6 +588,8 @@ mod tests {
             link: watch::channel(Link::Down { reason: None }).0,
             leave: CancellationToken::new(),
             dismissed: CancellationToken::new(),
+            wants_drain: CancellationToken::new(),
+            disk: v1::DiskSpace::default(),
         };
         let refused = |code| classify(&Status::new(code, "no"), "a:1");
         let wrong = refused(Code::Unimplemented);

@@ -30,7 +30,7 @@ const PROPERTY_PREFIX: &str = "firesteel.worker.";
 /// Unlike other flags, this one does not replace what its variable and its property name: they would be seen.
 const HIDE: &str = "hide";
 const HIDE_VARIABLE: &str = "FIRESTEEL_WORKER_HIDE";
-const PROPERTIES: [&str; 25] = [
+const PROPERTIES: [&str; 26] = [
     "host",
     "port",
     "executor-ports",
@@ -51,6 +51,7 @@ const PROPERTIES: [&str; 25] = [
     "run-as",
     "refuse-port",
     "adopt-within",
+    "drain-within",
     "log-max-size",
     "log-max-files",
     "log-level",
@@ -164,6 +165,10 @@ pub struct Args {
     /// on the same --work-dir takes them over; 0 ends them with the worker
     #[arg(long, env = "FIRESTEEL_WORKER_ADOPT_WITHIN", value_name = "TIME", default_value = "60s", value_parser = parse_seconds)]
     pub adopt_within: Duration,
+
+    /// At SIGTERM, drain for at most so long before stopping what still runs, like 5m; a second signal ends the wait
+    #[arg(long, env = "FIRESTEEL_WORKER_DRAIN_WITHIN", value_name = "TIME", default_value = "0", value_parser = parse_seconds)]
+    pub drain_within: Duration,
 
     /// How large a file of a process's log may become before the next is begun, like 16m
     #[arg(long, env = "FIRESTEEL_WORKER_LOG_MAX_SIZE", value_name = "SIZE", default_value = "16m")]
@@ -309,6 +314,7 @@ pub struct Config {
     pub logs: log_files::Limits,
     /// How long what runs goes on without its worker.
     pub adopt_within: Duration,
+    pub drain_within: Duration,
     pub ready_file: Option<PathBuf>,
     /// `None`: whoever reaches a port may use it.
     pub security_dir: Option<PathBuf>,
@@ -450,6 +456,7 @@ impl Config {
                 files_max: args.log_max_files,
             },
             adopt_within: args.adopt_within,
+            drain_within: args.drain_within,
             ready_file: args.ready_file.clone().map(absolute).transpose()?,
             security_dir,
             otlp_endpoint: args.otlp_endpoint.clone(),

@@ -261,6 +261,7 @@ pub async fn run(config: Config) -> Result<(), DaemonError> {
     tokio::spawn(async move { axum::serve(page, router).await });
 
     let (leave, dismissed) = (CancellationToken::new(), CancellationToken::new());
+    let wants_drain = CancellationToken::new();
     let agent = Agent {
         python,
         url: config.masters.clone(),
@@ -276,6 +277,12 @@ pub async fn run(config: Config) -> Result<(), DaemonError> {
         link: link_in,
         leave: leave.clone(),
         dismissed: dismissed.clone(),
+        wants_drain: wants_drain.clone(),
+        disk: v1::DiskSpace {
+            path: workdir.root().display().to_string(),
+            reserved_bytes: shuffle_limits.free_floor_bytes.max(crate::launcher::FREE_BYTES_MIN),
+            ..Default::default()
+        },
     };
     let mut agent = tokio::spawn(agent.run());
     let mut announced = tokio::spawn(announce(config.clone(), id, bound, link));
@@ -284,11 +291,29 @@ pub async fn run(config: Config) -> Result<(), DaemonError> {
         dismissed.cancelled().await;
         tokio::time::sleep(LINGER).await;
     };
-    tokio::pin!(dismissal);
+    let drain_limit = async {
+        wants_drain.cancelled().await;
+        tokio::time::sleep(config.drain_within).await;
+    };
+    tokio::pin!(dismissal, drain_limit);
     let mut waiting = true;
     let outcome = loop {
         tokio::select! {
+            () = &mut drain_limit => {
+                tracing::warn!("not drained within --drain-within: stopping what still runs");
+                break Ok(());
+            }
             name = signals.next() => {
+                // One that has never registered has nobody to ask.
+                if name == "SIGTERM" && !config.drain_within.is_zero() && !wants_drain.is_cancelled() && !waiting {
+                    tracing::info!("{name}: draining");
+                    // If it is killed meanwhile, the next start must not inherit the drain.
+                    if let Err(error) = workdir.end_life() {
+                        tracing::warn!("cannot remove what a restart would have needed: {error}");
+                    }
+                    wants_drain.cancel();
+                    continue;
+                }
                 tracing::info!("{name}: stopping");
                 break Ok(());
             }

@@ -195,14 +195,29 @@ fn a_bursty_application_grows_and_shrinks_computes_nothing_twice_and_is_billed()
 
 #[test]
 fn a_drain_moves_executors_away_while_the_query_runs() {
-    let mut cluster = Cluster::start(1, 2);
+    assert_executors_move(|cluster| {
+        assert_eq!(
+            cluster.run(["workers", "drain", &cluster.workers[0].ready_text("worker_id"), "--detach"]).code,
+            0
+        );
+    });
+}
+
+#[test]
+fn sigterm_drains_a_worker_that_has_time_for_it() {
+    assert_executors_move(|cluster| cluster.workers[0].signal(rustix::process::Signal::TERM));
+}
+
+fn assert_executors_move(drain: impl Fn(&Cluster)) {
+    let mut cluster = Cluster::start(0, 2);
+    cluster.worker_args.push("--drain-within=5m".to_owned());
+    cluster.add_worker();
+    cluster.worker_args.clear();
+
     let (waves, [map, reduce]) = two_waves(&cluster, "--num-executors 2");
     hold::wait(&cluster, &map, 2);
     cluster.add_worker();
-    assert_eq!(
-        cluster.run(["workers", "drain", &cluster.workers[0].ready_text("worker_id"), "--detach"]).code,
-        0
-    );
+    drain(&cluster);
     let count = |wanted: usize, of: &dyn Fn(&serde_json::Value) -> bool| {
         wait_for("executors that have moved", LIMIT, || {
             let status = named_application(&cluster, "waves");
