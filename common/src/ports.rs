@@ -16,6 +16,11 @@ pub struct PortRange {
 #[error("{0:?} is not a range of ports: write FIRST-LAST, like 7100-7199, from 1024 on")]
 pub struct InvalidPortRange(String);
 
+/// Kubernetes gives each pod `NAME_PORT=tcp://IP:PORT` for each Service, which may be the name of one of our variables.
+pub fn is_service_link(value: &str) -> bool {
+    value.starts_with("tcp://")
+}
+
 /// Those below are for services of the system.
 const FIRST_MIN: u16 = 1024;
 

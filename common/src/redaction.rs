@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use std::ops::Range;
 
 const STARS: &str = "***";
+const QUOTES: [char; 2] = ['\'', '"'];
 /// Names are looked at from their end, no further than this: a text without blanks may be long.
 const NAME_BYTES_MAX: usize = 100;
 
@@ -30,6 +31,67 @@ pub fn redacted(text: &str) -> Cow<'_, str> {
     Cow::Owned(shown)
 }
 
+/// As [`redacted`], for a text that quotes SQL or Python: also `password 'p'`, `password="p"` and `("password", "p")`.
+pub fn redacted_code(text: &str) -> String {
+    let mut shown = String::with_capacity(text.len());
+    let mut end = 0;
+    for (at, quote) in text.match_indices(QUOTES) {
+        // It may close a secret, or a string such as "bad password: ".
+        let is_closing = at <= end || text[at + 1..].starts_with([' ', ')', ',']);
+        if !is_closing && ends_with_secrets_name(&text[end..at]) {
+            shown.push_str(&text[end..=at]);
+            shown.push_str(STARS);
+            end = at + 1 + literal_length(&text[at + 1..], quote);
+        }
+    }
+    shown.push_str(&text[end..]);
+    redacted(&shown).into_owned()
+}
+
+fn ends_with_secrets_name(before: &str) -> bool {
+    let named = before.trim_end_matches([' ', '=', ':', ',']);
+    let separator = &before[named.len()..];
+    let bare = named.strip_suffix(QUOTES).unwrap_or(named);
+    let name = last_name(bare);
+
+    let call = bare[..bare.len() - name.len()].trim_end_matches(QUOTES);
+    let is_list = separator.contains(',')
+        && !["option(", "set(", "config("].iter().any(|setter| call.ends_with(setter));
+    // As in "unexpected token 'x'".
+    let is_sentence = bare == named && name == "token" && !separator.contains('=');
+    // Not `secretary` or `token_type`.
+    let is_last_word = || {
+        name.contains('.')
+            || name.to_ascii_lowercase().ends_with("key")
+            || !is_secret(&name[..name.len() - 1])
+    };
+
+    !separator.is_empty() && !is_list && !is_sentence && is_secret(name) && is_last_word()
+}
+
+/// Up to its closing quote. A message may have cut that off.
+fn literal_length(rest: &str, quote: &str) -> usize {
+    let mut chars = rest.char_indices().peekable();
+    while let Some((at, c)) = chars.next() {
+        if c == '\\' {
+            chars.next();
+        } else if c == '\n' || (quote.starts_with(c) && chars.next_if(|(_, next)| *next == c).is_none()) {
+            return at;
+        }
+    }
+    rest.len()
+}
+
+fn last_name(text: &str) -> &str {
+    let is_part = |b: &u8| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'-' | b'.');
+    &text[text.len() - text.bytes().rev().take(NAME_BYTES_MAX).take_while(is_part).count()..]
+}
+
+fn is_secret(name: &str) -> bool {
+    ["pwd", "pass", "passphrase", "sig"].iter().any(|short| name.eq_ignore_ascii_case(short))
+        || names_a_secret(name)
+}
+
 /// The value of a setting: nothing of it if its name is that of a secret.
 pub fn redacted_value<'a>(name: &str, value: &'a str) -> Cow<'a, str> {
     if names_a_secret(name) { Cow::Borrowed(STARS) } else { redacted(value) }
@@ -51,11 +113,8 @@ fn secrets(text: &str) -> Vec<Range<usize>> {
 /// The value behind the `=` at `equals`, if the name before it says that it is one: a parameter of an address, of a connection string,
 /// an assignment.
 fn assigned(text: &str, equals: usize) -> Option<Range<usize>> {
-    let is_part = |b: &u8| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'-' | b'.');
-    let before = text.as_bytes()[..equals].iter().rev().take(NAME_BYTES_MAX);
-    let name = &text[equals - before.take_while(|b| is_part(b)).count()..equals];
-    let is_short = ["pwd", "pass", "passphrase", "sig"].iter().any(|short| name.eq_ignore_ascii_case(short));
-    if !is_short && !name.to_ascii_lowercase().contains("signature") && !names_a_secret(name) {
+    let name = last_name(&text[..equals]);
+    if !is_secret(name) && !name.to_ascii_lowercase().contains("signature") {
         return None;
     }
     let value = &text[equals + 1..];
@@ -130,6 +189,33 @@ mod tests {
             assert_eq!(redacted(text), shown);
             assert!(gives_access(text));
             assert_eq!(redacted(shown), shown, "what is hidden stays as it is");
+        }
+    }
+
+    #[test]
+    fn passwords_in_code_are_stars() {
+        for shown in [
+            "OPTIONS (user 'u' password '***')",
+            r#"connect(host="db", password="***")"#,
+            r#".option("sasToken", "***").load("x")"#,
+            "{'fs.s3a.encryption.key': '***', 'a': 'b'}",
+            "password = '***\nnext",
+        ] {
+            for secret in ["hünter 2", "it''s", r#"a\"b"#] {
+                assert_eq!(redacted_code(&shown.replace(STARS, secret)), shown);
+            }
+        }
+        for text in [
+            "unexpected token 'x'",
+            "SELECT password, 'x'",
+            "no column 'password'",
+            "['password', 'email']",
+            "secretary = 'Ann'",
+            "fail('bad password: ' + name)",
+            "'",
+            "",
+        ] {
+            assert_eq!(redacted_code(text), text);
         }
     }
 

@@ -112,6 +112,8 @@ pub fn names_a_secret(setting: &str) -> bool {
         "authorization",
         "jaasconfig",
         "keystorekey",
+        "encryptionkey",
+        "sharedkey",
     ]
     .iter()
     .any(|word| name.contains(word))

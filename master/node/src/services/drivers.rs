@@ -8,6 +8,7 @@ use crate::soft::Soft;
 use crate::status::driver_update;
 use crate::{actions, billing, level};
 use firesteel_common::ApplicationId;
+use firesteel_common::redacted_code;
 use firesteel_master_core::{
     Application, ClusterState, Command, ELASTIC_LEVEL, OWNERS_LEVEL, Outcome, PYSPARK_LEVEL, QUEUES_LEVEL,
     Rejection, Traffic, shuffle_workers,
@@ -74,7 +75,7 @@ impl v1::drivers_server::Drivers for DriversService {
             propose(&self.cluster, billing::meter(&self.cluster, app).into_iter().collect()).await?;
         }
         if !request.failure.is_empty() && state.feature_level() >= OWNERS_LEVEL {
-            let failure = request.failure.chars().take(FAILURE_CHARS_MAX).collect();
+            let failure = redacted_code(&request.failure).chars().take(FAILURE_CHARS_MAX).collect();
             propose(&self.cluster, vec![Command::NoteFailure { application: id.clone(), failure }]).await?;
         }
         let spec = app
@@ -119,7 +120,7 @@ impl v1::drivers_server::Drivers for DriversService {
         let command = Command::FinishApplication {
             application: id.clone(),
             success: request.success,
-            message: request.message,
+            message: redacted_code(&request.message),
             at_ms: now_ms(),
         };
         // Both are in one write, and the bill comes first.
@@ -238,6 +239,7 @@ fn keep(
     let Some(app) = state.application(id).filter(|app| !app.state.is_final()) else { return };
     let bytes = progress.encoded_len();
     progress::bound(&mut progress, now_ms());
+    progress::redact(&mut progress);
     let traffic = Traffic { shuffle_bytes: progress.shuffle_bytes, storage_bytes: progress.storage_bytes };
     cluster.soft().set_traffic(id, app.driver_starts(), traffic);
     if bytes <= MAX_PROGRESS_BYTES {

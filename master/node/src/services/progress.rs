@@ -1,5 +1,6 @@
 //! What a driver tells of its work, within bounds: a program's numbers are its own affair, the pages that add them up are everybody's.
 
+use firesteel_common::redacted_code;
 use firesteel_proto::v1::{
     AttemptProgress, CommitPhase, FileCounts, Forecast, JobProgress, OperatorWork, PartitionLag, Progress,
     Scanned, StageProgress, StageWork, StreamBatch, StreamProgress, StreamTotals, TaskProgress,
@@ -70,6 +71,22 @@ pub fn bound(progress: &mut Progress, now_ms: u64) {
             iterations.losses.truncate(LOSSES_MAX);
         }
         stages.iter_mut().for_each(|stage| bound_stage(stage, latest_ms));
+    }
+}
+
+/// An error may quote the line that has a password, and history records are kept for months.
+pub fn redact(progress: &mut Progress) {
+    let redact = |text: &mut String| *text = redacted_code(text);
+    for job in progress.jobs.iter_mut().filter(|job| !job.error.is_empty()) {
+        [&mut job.error, &mut job.description, &mut job.statement, &mut job.source_line]
+            .into_iter()
+            .for_each(redact);
+    }
+
+    let tasks = progress.jobs.iter_mut().flat_map(|job| &mut job.stages).flat_map(|stage| &mut stage.tasks);
+    tasks.flat_map(|task| &mut task.chain).map(|attempt| &mut attempt.error).for_each(redact);
+    for stream in &mut progress.streams {
+        stream.events.iter_mut().map(|event| &mut event.text).chain([&mut stream.problem]).for_each(redact);
     }
 }
 
