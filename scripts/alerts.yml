@@ -15,6 +15,11 @@ groups:
         expr: sum(increase(firesteel_workers_lost_total[10m])) > 0
         annotations:
           summary: A worker has gone silent and was given up.
+      - alert: FiresteelDiskLow
+        expr: firesteel_disk_free_bytes < 3 * firesteel_disk_reserved_bytes
+        for: 2m
+        annotations:
+          summary: The disk of {{ $labels.daemon }} is nearly full; submit doctor names its directory.
       - alert: FiresteelQueueWaitsLong
         expr: max by (queue) (firesteel_queue_wait_seconds) > 900
         annotations:

@@ -249,6 +249,7 @@ pub fn worker(worker: &WorkerInfo) -> Value {
         "heartbeat_age_ms": worker.heartbeat_age_ms,
         "cpu_percent": worker.heartbeat_age_ms.map(|_| worker.cpu_percent),
         "memory_used_mib": worker.heartbeat_age_ms.map(|_| worker.memory_used_mib),
+        "disk_free_bytes": worker.disk.as_ref().map(|disk| disk.free_bytes),
         "labels": worker.equipment.as_ref().map(|equipment| &equipment.labels).filter(|labels| !labels.is_empty()),
         "resources": worker.equipment.as_ref().filter(|equipment| !equipment.resources.is_empty()).map(|equipment| {
             equipment.resources.iter().map(|(name, units)| (name.clone(), json!(units.addresses))).collect::<Map<_, _>>()
@@ -301,6 +302,7 @@ pub fn member(member: &Member, committed: u64) -> Value {
         "matched": member.matched,
         "lag": member_lag(member, committed),
         "last_contact_ms": member.last_contact_ms,
+        "disk_free_bytes": member.disk.as_ref().map(|disk| disk.free_bytes),
         "state": member_state(member),
         "version": text(&member.version),
     }))

@@ -4,6 +4,7 @@
 pub mod channel;
 pub mod convert;
 pub mod csv;
+mod disk;
 pub mod json;
 pub mod masters;
 pub mod progress;

@@ -219,6 +219,11 @@ impl Cluster {
         self.within(|| web::ask(ui, path, web::Ask::Form(fields), self.security("admin").as_deref()))
     }
 
+    /// Runs `submit` with the token of this name.
+    pub fn run_as(&self, user: &str, args: &[&str]) -> Run {
+        Run::of(self.equip(&mut self.submit(args), user).output().expect("submit runs"))
+    }
+
     /// Has a program of this workspace use the files of a role.
     pub fn equip<'a>(&self, command: &'a mut Command, role: &str) -> &'a mut Command {
         match self.security(role) {
@@ -374,8 +379,8 @@ impl Cluster {
         command.args(["--cores", &self.worker_cores.to_string(), "--memory", &self.worker_memory]);
         // A test that kills a worker means that its machine is gone, unless it says otherwise.
         command.env("FIRESTEEL_WORKER_ADOPT_WITHIN", "0");
-        self.equip(&mut command, "worker").args(&self.worker_args);
-        command.arg("--work-dir").arg(self.dir.path().join(name)).arg(&self.url);
+        command.arg("--work-dir").arg(self.dir.path().join(name));
+        self.equip(&mut command, "worker").args(&self.worker_args).arg(&self.url);
         Daemon::start(&mut command, name, self.dir.path())
     }
 

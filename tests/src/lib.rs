@@ -7,6 +7,7 @@ pub mod chromium;
 pub mod cluster;
 pub mod csv;
 pub mod databases;
+pub mod disk;
 pub mod duckdb;
 pub mod flow;
 pub mod history;

@@ -8,6 +8,7 @@ use crate::lease::Attachment;
 use crate::meter::Meter;
 use crate::node::{Handle, Snapshot};
 use crate::processes::Assignment;
+use crate::shuffle::usage::disk;
 use crate::usage::Usage;
 use crate::wire;
 use firesteel_common::{MasterUrl, split_hint};
@@ -499,6 +500,11 @@ impl Outbound {
         let python = self.python.borrow().clone().map(|found| v1::WorkerPython {
             version: found.versions.version,
             pyspark: found.versions.pyspark,
+        });
+        let disk = disk(self.disk.path.as_ref()).map(|now| v1::DiskSpace {
+            total_bytes: now.total_bytes,
+            free_bytes: now.free_bytes,
+            ..self.disk.clone()
         });
         Some(Kind::Report(v1::WorkerReport {
             python,

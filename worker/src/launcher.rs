@@ -34,7 +34,7 @@ use tokio::sync::{RwLock, RwLockReadGuard, mpsc};
 use tokio::time::{Instant, sleep_until, timeout};
 
 /// Less than this on the disk, and nothing is launched: the process could not even log why it fails.
-const FREE_BYTES_MIN: u64 = 16 << 20;
+pub(crate) const FREE_BYTES_MIN: u64 = 16 << 20;
 const OPEN_FILES_MAX: u64 = 65_536;
 const EXECUTOR_GRACE: Duration = Duration::from_secs(10);
 const DRIVER_GRACE: Duration = Duration::from_secs(30);

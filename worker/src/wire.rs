@@ -101,7 +101,7 @@ pub fn report<'a>(
         cpu_percent: usage.cpu_percent,
         memory_used_mib: usage.memory_used_mib,
         sequence,
-        python: None,
+        ..Default::default()
     }
 }
 

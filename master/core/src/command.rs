@@ -140,6 +140,11 @@ pub enum Command {
         incarnation: u64,
         python: firesteel_common::WorkerPython,
     },
+    /// Of level [`crate::GRANTS_LEVEL`].
+    SetWorkerDiskFull {
+        id: WorkerId,
+        is_full: bool,
+    },
     /// Gives an application a time limit, unless it has one. Of level [`crate::TIME_LIMIT_LEVEL`].
     LimitApplication {
         application: ApplicationId,

@@ -37,7 +37,7 @@
 //!
 //! # Workers that cannot launch
 //!
-//! A worker whose disk is full fails launches within milliseconds, so it is always the idlest. For a minute an application avoids
+//! One that reports a full disk is avoided. Any other that fails launches within milliseconds would always be the idlest. For a minute an application avoids
 //! a worker on which a process of its own could not come up, and all do where that has happened to several in a row
 //! ([`LaunchFailure`]); unless the others could never hold it. A driver that could not be started never ran, so it is tried again,
 //! supervised or not; what fails on four workers, or four times where there are fewer, is the application's fault.
@@ -78,9 +78,9 @@ pub use scheduler::{
 };
 pub use standing::{Standing, StandingRefusal};
 pub use state::{
-    ALTER_SYNC_LEVEL, Application, BASE_LEVEL, ClusterState, ELASTIC_LEVEL, FEATURE_LEVEL, FindError, Hold,
-    LaunchFailure, Member, OWNERS_LEVEL, PYSPARK_LEVEL, QUEUES_LEVEL, Record, SESSIONS_LEVEL, SYNCS_LEVEL,
-    TIME_LIMIT_LEVEL, TimeLimit, WAREHOUSE_LEVEL, Worker,
+    ALTER_SYNC_LEVEL, Application, BASE_LEVEL, ClusterState, ELASTIC_LEVEL, FEATURE_LEVEL, FindError,
+    GRANTS_LEVEL, Hold, LaunchFailure, Member, OWNERS_LEVEL, PYSPARK_LEVEL, QUEUES_LEVEL, Record,
+    SESSIONS_LEVEL, SYNCS_LEVEL, TIME_LIMIT_LEVEL, TimeLimit, WAREHOUSE_LEVEL, Worker,
 };
 pub use syncs::{ManagedSync, Source, SourceCommand, SyncRefusal};
 pub use usage::{ALL_DAYS, Days, Spent, Traffic, UsageBy, UsageRow, spent, usage};

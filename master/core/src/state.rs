@@ -21,7 +21,7 @@ use std::sync::Arc;
 /// During a rolling upgrade masters of two builds run side by side, and each must be able to apply whatever is committed.
 /// So a command of a newer level may only be proposed once [`ClusterState::feature_level`] says so, and the state says so
 /// once every member's build knows that level ([`crate::feature_level_to_set`]).
-pub const FEATURE_LEVEL: u32 = 13;
+pub const FEATURE_LEVEL: u32 = 14;
 /// What 0.1.0 knows, the oldest build whose data are read and which may run beside this one. A cluster is below it only until its first
 /// masters have said what they know; what a log has from that moment must come out the same again.
 pub const BASE_LEVEL: u32 = 4;
@@ -45,6 +45,8 @@ pub const SYNCS_LEVEL: u32 = 12;
 /// From this level on syncs can be altered and have several tables, sources can move and have a schema registry, and
 /// applications that always run remember their failures.
 pub const ALTER_SYNC_LEVEL: u32 = 13;
+/// From this level on sources can be shared, and workers with a full disk are avoided.
+pub const GRANTS_LEVEL: u32 = 14;
 
 /// The replicated state. Cloning copies pointers; it serialises the same on every master.
 ///
@@ -174,6 +176,8 @@ pub struct Worker {
     /// The units of custom resources that its live processes have.
     #[serde(default, skip_serializing_if = "Addresses::is_empty")]
     pub lent: Addresses,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_disk_full: bool,
 }
 
 /// A worker could not start a process, so that nothing of it ever ran.

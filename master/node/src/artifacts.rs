@@ -2,6 +2,7 @@
 
 use firesteel_common::hex;
 use firesteel_proto::channel::MAX_ARTIFACT_BYTES;
+use firesteel_proto::v1::DiskSpace;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeSet;
 use std::io;
@@ -114,6 +115,17 @@ impl Artifacts {
 
     fn failed(&self, source: io::Error) -> ArtifactError {
         ArtifactError::Io { dir: self.dir.to_path_buf(), source }
+    }
+
+    /// That of the data directory.
+    pub fn disk(&self) -> Option<DiskSpace> {
+        let space = (self.limits.space)(&self.dir).ok()?;
+        Some(DiskSpace {
+            path: self.dir.parent()?.display().to_string(),
+            total_bytes: space.total_bytes,
+            free_bytes: space.free_bytes,
+            reserved_bytes: space.reserve(),
+        })
     }
 
     fn has_space(&self) -> Result<(), ArtifactError> {

@@ -4,8 +4,8 @@ use crate::cluster::Cluster;
 use crate::formation::Plan;
 use crate::peers::addresses::Addresses;
 use crate::{
-    always, billing, dispatch, history, leader, membership, peers, queues, sessions, standing, tidying,
-    traces,
+    always, billing, disks, dispatch, history, leader, membership, peers, queues, sessions, standing,
+    tidying, traces,
 };
 use firesteel_master_core::{Command, HistoryBounds};
 use firesteel_telemetry::traces::{Sending, Traces};
@@ -31,6 +31,7 @@ pub fn start(
     tasks.spawn(billing::run(cluster.clone()));
     cluster.set_seeding(!first_queues.is_empty());
     tasks.spawn(queues::seed(cluster.clone(), first_queues));
+    tasks.spawn(disks::run(cluster.clone()));
     tasks.spawn(tidying::run(cluster.clone()));
     tasks.spawn(history::keeper::keep(cluster.clone(), history));
     if let Some((traces, sending)) = traces {

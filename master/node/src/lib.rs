@@ -16,6 +16,7 @@ pub mod cluster;
 pub mod consensus;
 pub mod consumption;
 pub mod counts;
+pub mod disks;
 pub mod dispatch;
 pub mod duties;
 pub mod formation;

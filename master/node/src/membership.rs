@@ -366,6 +366,7 @@ pub fn list(cluster: &Cluster) -> v1::ListMembersResponse {
                 }),
             },
             alive: alive.contains(&id),
+            disk: crate::disks::of_master(cluster, id),
         }
     });
     v1::ListMembersResponse {

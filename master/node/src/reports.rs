@@ -1,7 +1,7 @@
 //! What a worker reports against what the state says: the commands that bring the state up to date.
 
 use firesteel_common::{ExecutorState, ProcessEnd, ProcessId, WorkerId, WorkerStatus, is_address};
-use firesteel_master_core::{ClusterState, Command, Process};
+use firesteel_master_core::{ClusterState, Command, GRANTS_LEVEL, Process};
 use firesteel_proto::convert::{self, InvalidMessage};
 use firesteel_proto::v1;
 
@@ -89,4 +89,15 @@ pub fn python(
     let is_news = state.feature_level() >= firesteel_master_core::PYSPARK_LEVEL
         && worker.python.as_ref() != Some(&python);
     is_news.then(|| Command::SetWorkerPython { id: id.clone(), incarnation, python })
+}
+
+/// The command for a worker's disk that has become full, or has room again.
+pub fn disk(state: &ClusterState, id: &WorkerId, disk: &v1::DiskSpace) -> Option<Command> {
+    let was_full = state.worker(id)?.is_disk_full;
+    // So that a disk at its limit does not cost a commit for each heartbeat.
+    let margin = if was_full { disk.reserved_bytes / 8 } else { 0 };
+    let is_full = disk.free_bytes.saturating_sub(margin) < disk.reserved_bytes;
+
+    (is_full != was_full && state.feature_level() >= GRANTS_LEVEL)
+        .then(|| Command::SetWorkerDiskFull { id: id.clone(), is_full })
 }

@@ -28,6 +28,7 @@ pub struct Soft {
 #[derive(Default)]
 struct Inner {
     next_session: u64,
+    master_disks: HashMap<u64, v1::DiskSpace>,
     workers: HashMap<WorkerId, WorkerEntry>,
     drivers: HashMap<ApplicationId, DriverEntry>,
 }
@@ -41,6 +42,7 @@ struct WorkerEntry {
     /// Of what runs there, as of its last heartbeat.
     processes: HashMap<ProcessId, v1::ProcessUsage>,
     sandbox: Option<Arc<v1::Sandbox>>,
+    disk: Option<v1::DiskSpace>,
     /// Ends the session's streams when another takes its place.
     pub replaced: CancellationToken,
     /// Counts heartbeats and detachments, for those who wait for a sign of life.
@@ -104,6 +106,24 @@ impl Soft {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    pub fn master_disk(&self, id: u64) -> Option<v1::DiskSpace> {
+        self.lock().master_disks.get(&id).cloned()
+    }
+
+    pub fn set_master_disk(&self, id: u64, disk: v1::DiskSpace) {
+        self.lock().master_disks.insert(id, disk);
+    }
+
+    pub fn worker_disk(&self, id: &WorkerId) -> Option<v1::DiskSpace> {
+        self.lock().workers.get(id)?.disk.clone()
+    }
+
+    pub fn set_worker_disk(&self, session: &WorkerSession, disk: Option<v1::DiskSpace>) {
+        if let Some(worker) = self.lock().workers.get_mut(&session.id) {
+            worker.disk = disk;
+        }
+    }
+
     /// What has happened while this master led.
     pub fn counts(&self) -> &Counts {
         &self.counts
@@ -137,6 +157,7 @@ impl Soft {
             usage: Usage::default(),
             processes: HashMap::new(),
             sandbox: None,
+            disk: None,
             replaced: replaced.clone(),
             signs: watch::Sender::new(0),
         };

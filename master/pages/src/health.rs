@@ -11,7 +11,7 @@ pub async fn healthz() -> &'static str {
     "ok\n"
 }
 
-/// The process is of use: it knows a leader and has applied all that it knows to be committed.
+/// The process is of use: it knows a leader, has applied all that it knows to be committed, and has room on its disk.
 pub async fn readyz(State(context): State<WebContext>) -> Response {
     let published = context.published.borrow().clone();
     let leads = published.leader_id == Some(published.member_id);
@@ -19,6 +19,13 @@ pub async fn readyz(State(context): State<WebContext>) -> Response {
         "no leader is known\n"
     } else if published.applied < published.committed || (leads && !published.leader) {
         "the state is still being caught up with\n"
+    } else if context
+        .cluster
+        .as_ref()
+        .and_then(|cluster| cluster.artifacts().disk())
+        .is_some_and(|disk| disk.is_full())
+    {
+        "the disk of the data directory is full\n"
     } else {
         return "ready\n".into_response();
     };

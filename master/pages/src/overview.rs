@@ -9,6 +9,7 @@ use super::{View, applications, masters, workers};
 use axum::response::Response;
 use firesteel_common::{ApplicationState, MasterUrl, MemorySize, Resources, WorkerStatus};
 use firesteel_master_node::access::Access;
+use firesteel_master_node::disks;
 use firesteel_proto::channel;
 use firesteel_security::{RENEW_DAYS, RENEW_WITHIN};
 use maud::{Markup, html};
@@ -97,10 +98,38 @@ fn trend(view: &View) -> Markup {
     }
 }
 
+fn low_disks(view: &View) -> Vec<Item> {
+    let Some(cluster) = &view.cluster else { return Vec::new() };
+    let state = &view.published.state;
+    let leads = view.published.leader;
+
+    let masters =
+        state.members().filter(|member| leads || member.id == cluster.member_id()).filter_map(|member| {
+            Some((
+                format!("master {}", member.client_address),
+                "/masters".to_owned(),
+                disks::of_master(cluster, member.id)?,
+            ))
+        });
+    let workers = state.alive_workers().filter(|_| leads).filter_map(|worker| {
+        Some((worker.id.to_string(), format!("/worker/{}", worker.id), view.soft.worker_disk(&worker.id)?))
+    });
+
+    let low = masters.chain(workers).filter(|(.., disk)| disk.is_low());
+    low.map(|(name, href, disk)| Item {
+        urgent: disk.is_full(),
+        text: format!("{name} has only {disk}"),
+        href,
+    })
+    .collect()
+}
+
 fn needs_attention(view: &View) -> Markup {
     let mut items = attention(&view.published.state, view.why(), &view.members, view.now, view.now_ms);
     items.extend(renewal(view));
     items.extend(super::streams::attention::items(view));
+    items.extend(low_disks(view));
+    items.sort_by_key(|item| !item.urgent);
     html! {
         @if !items.is_empty() {
             section.card.attention {

@@ -96,6 +96,7 @@ fn state(worker: &Worker) -> Markup {
     html! {
         (worker_status(worker.status))
         @if worker.is_alive() && worker.draining { " " (mark("warn", "◐", "draining")) }
+        @if worker.is_alive() && worker.is_disk_full { " " (mark("bad", "✕", "disk full")) }
     }
 }
 
@@ -171,6 +172,7 @@ fn facts(view: &View, worker: &Worker) -> Markup {
                     (bar(signs.usage.cpu_percent.clamp(0.0, 100.0) as u64, 100, "CPU of the machine"))
                 }))
             }
+            @if let Some(disk) = view.soft.worker_disk(&worker.id) { (fact("Disk", disk.to_string())) }
             (fact("Last heartbeat", heartbeat(view, worker)))
             (fact("Address", html! { code { (worker.host) ":" (worker.port) } }))
             (fact("Registered", moment(worker.registered_ms, view.now_ms)))

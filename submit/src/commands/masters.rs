@@ -215,6 +215,7 @@ mod tests {
             matched,
             last_contact_ms,
             alive: last_contact_ms.is_some(),
+            disk: None,
             ..Default::default()
         }
     }

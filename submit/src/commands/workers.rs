@@ -207,7 +207,11 @@ fn row(worker: &WorkerInfo) -> Vec<String> {
     vec![
         one_line(&worker.id),
         format!("{}:{}", one_line(&worker.host), worker.port),
-        status(worker).to_owned(),
+        if worker.disk.as_ref().is_some_and(|disk| disk.is_full()) {
+            format!("{}, disk full", status(worker))
+        } else {
+            status(worker).to_owned()
+        },
         format!("{}/{}", used.cores, capacity.cores),
         format!("{}/{}", memory(used.memory_mib), memory(capacity.memory_mib)),
         worker.processes.len().to_string(),

@@ -461,6 +461,7 @@ impl Client for State {
             heartbeat_age_ms: Some(900),
             cpu_percent: 12.5,
             memory_used_mib: 2048,
+            disk: Some(DiskSpace { total_bytes: 100 << 30, free_bytes: 80 << 30, ..Default::default() }),
             sandbox: Some(Sandbox { label: "namespaces+cgroup".into(), ..Default::default() }),
             equipment: Some(Equipment {
                 labels: [("zone".into(), "a".into())].into(),
@@ -573,6 +574,7 @@ impl Masters for State {
             version: "0.1.0".into(),
             matched: 100 - n as u64,
             last_contact_ms: Some(10 * n as u64),
+            disk: Some(DiskSpace { total_bytes: 100 << 30, free_bytes: 80 << 30, ..Default::default() }),
             alive: n < 2,
             ..Default::default()
         });
@@ -584,7 +586,7 @@ impl Masters for State {
             committed: 100,
             members,
             warehouse,
-            enforces_owners: false,
+            ..Default::default()
         }))
     }
 

@@ -12,6 +12,7 @@ mod database_faults;
 mod database_servers;
 mod databases;
 mod delta;
+mod disks;
 mod docs;
 mod elastic;
 mod etl;

@@ -6,6 +6,7 @@ use firesteel_proto::v1;
 use firesteel_proto::v1::client_client::ClientClient;
 use firesteel_tests::chaos::{self, Audit, Fault, Submitters};
 use firesteel_tests::cluster::{Cluster, Run, Started, binary};
+use firesteel_tests::disk::SmallDisk;
 use firesteel_tests::history::{self, Answer, Event, Operation, State};
 use firesteel_tests::hold;
 use firesteel_tests::netns::Lab;
@@ -430,15 +431,13 @@ fn a_master_whose_disk_is_full_stops_and_the_others_go_on() {
         cluster
             .equip(&mut Command::new(binary("firesteel-master")), "master")
             .args(["--port", "0", "--webui-port", "0", "--raft-port", "0", "--join", &join, "--data-dir"])
-            .arg(disk.0.path().join("data"))
+            .arg(disk.path().join("data"))
             .stdout(Stdio::null())
             .stderr(std::fs::File::create(cluster.dir().join("third.log")).unwrap()),
     );
     cluster.wait_for_voters(3);
     // Fill it up, then make the masters write.
-    let mut filler = std::fs::File::create(disk.0.path().join("filler")).unwrap();
-    let block = vec![7u8; 64 << 10];
-    while std::io::Write::write_all(&mut filler, &block).is_ok() {}
+    disk.fill(0);
     let script = cluster.script("one.sql", "SELECT 1 AS one");
     let deadline = Instant::now() + LIMIT;
     let status = loop {
@@ -458,14 +457,13 @@ fn a_master_whose_disk_is_full_stops_and_the_others_go_on() {
     let log = std::fs::read_to_string(cluster.dir().join("third.log")).unwrap();
     assert!(log.to_lowercase().contains("no space"), "{log}");
     // With room again it comes back and catches up.
-    drop(filler);
-    std::fs::remove_file(disk.0.path().join("filler")).unwrap();
+    disk.free();
     let second_log = cluster.dir().join("third-again.log");
     let mut again = Started::as_it_is(
         cluster
             .equip(&mut Command::new(binary("firesteel-master")), "master")
             .args(["--port", "0", "--webui-port", "0", "--raft-port", "0", "--data-dir"])
-            .arg(disk.0.path().join("data"))
+            .arg(disk.path().join("data"))
             .stdout(Stdio::null())
             .stderr(std::fs::File::create(&second_log).unwrap()),
     );
@@ -481,28 +479,6 @@ fn a_master_whose_disk_is_full_stops_and_the_others_go_on() {
         let all = members.members.iter().all(|m| m.alive && m.matched >= members.committed);
         if all { Ok(()) } else { Err(format!("{members:?}\n{}", log())) }
     });
-}
-
-/// A tmpfs of some MiB; goes with the value.
-struct SmallDisk(tempfile::TempDir);
-
-impl SmallDisk {
-    fn mount(mib: u32) -> Option<Self> {
-        let dir = tempfile::tempdir().unwrap();
-        let mounted = Command::new("mount")
-            .args(["-t", "tmpfs", "-o", &format!("size={mib}m"), "tmpfs"])
-            .arg(dir.path())
-            .stderr(Stdio::null())
-            .status()
-            .is_ok_and(|s| s.success());
-        mounted.then_some(Self(dir))
-    }
-}
-
-impl Drop for SmallDisk {
-    fn drop(&mut self) {
-        let _ = Command::new("umount").arg("-l").arg(self.0.path()).status();
-    }
 }
 
 /// Clients that submit, kill and read at random while leaders are killed and stopped; every answer must fit one order.

@@ -69,6 +69,7 @@ fn try_apply(state: &mut ClusterState, index: u64, command: Command) -> Result<O
                 draining: false,
                 axes,
                 launch_failure: None,
+                is_disk_full: false,
                 python: None,
                 equipment,
                 lent: Default::default(),
@@ -128,6 +129,10 @@ fn try_apply(state: &mut ClusterState, index: u64, command: Command) -> Result<O
         }
         Command::SetPrices { prices } => {
             state.prices = Some(prices).filter(|prices| *prices != Default::default())
+        }
+        Command::SetWorkerDiskFull { id, is_full } => {
+            let worker = state.workers.get_mut(&id).ok_or(Rejection::NoSuchWorker(id))?;
+            std::sync::Arc::make_mut(worker).is_disk_full = is_full;
         }
         Command::SetWorkerPython { id, incarnation, python } => {
             if let Some(worker) =

@@ -28,6 +28,7 @@ pub(super) fn register(state: &mut ClusterState, mut new: Worker) -> Result<(), 
             // One that said goodbye, drained or not, begins anew.
             new.draining = old.draining && old.status != WorkerStatus::Left;
             new.python = old.python.clone();
+            new.is_disk_full = old.is_disk_full;
             new.registered_ms = old.registered_ms;
             new.launch_failure = old.launch_failure.clone();
             if old.is_alive() {

@@ -12,7 +12,7 @@ const AVOIDED_MS: u64 = 60_000;
 /// Why a worker is avoided.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Setback<'a> {
-    /// In words that follow a process's name.
+    /// In words that follow a process's name. Empty for a full disk.
     pub why: &'a str,
     pub until_ms: u64,
 }
@@ -27,6 +27,10 @@ pub(super) struct Setbacks<'a> {
 impl<'a> Setbacks<'a> {
     pub fn of(state: &'a ClusterState, now_ms: u64) -> Self {
         let general = state.alive_workers().filter_map(|worker| {
+            if worker.is_disk_full {
+                return Some((&worker.id, Setback { why: "", until_ms: now_ms.saturating_add(AVOIDED_MS) }));
+            }
+
             let failure = worker.launch_failure.as_ref().filter(|failure| failure.is_general)?;
             let until_ms = avoided_until(failure.at_ms, now_ms)?;
             Some((&worker.id, Setback { why: &failure.message, until_ms }))

@@ -406,6 +406,7 @@ fn short(command: &Command) -> String {
         Command::LimitApplication { application, timeout_ms, .. } => {
             format!("{application} has {timeout_ms} ms")
         }
+        Command::SetWorkerDiskFull { id, is_full } => format!("the disk of {id} is full: {is_full}"),
         Command::SetWorkerPython { id, python, .. } => format!("{id} has PySpark {}", python.pyspark),
         Command::RecordApplication { application, .. } => format!("record of {application}"),
         Command::ForgetApplications { applications, .. } => {

@@ -230,6 +230,7 @@ impl Peers for PeersService {
             addresses: Some((&inner.addresses).into()),
             cluster_id: running.map(|r| r.cluster.cluster_id().to_owned()).unwrap_or_default(),
             expect: inner.expect,
+            disk: running.and_then(|running| running.cluster.artifacts().disk()),
             founders: running.map(|r| r.founders.clone()).unwrap_or_default(),
         }))
     }

@@ -121,6 +121,7 @@ pub fn info(cluster: &Cluster, worker: &Worker) -> v1::WorkerInfo {
             .map(|signs| Instant::now().saturating_duration_since(signs.last_heartbeat).as_millis() as u64),
         cpu_percent: usage.cpu_percent,
         memory_used_mib: usage.memory_used_mib,
+        disk: cluster.soft().worker_disk(&worker.id),
         sandbox: cluster.soft().sandbox(&worker.id).map(|sandbox| (*sandbox).clone()),
     }
 }

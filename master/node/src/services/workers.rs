@@ -304,6 +304,17 @@ async fn hear(
                     report.python.and_then(|told| crate::reports::python(&state, id, incarnation, &told)),
                 );
                 commands.extend(worker.registration.supplement(&state));
+                commands.extend(report.disk.as_ref().and_then(|disk| crate::reports::disk(&state, id, disk)));
+                cluster.soft().set_worker_disk(&worker.session, report.disk);
+                if report.wants_drain && state.worker(id).is_some_and(|known| !known.draining) {
+                    commands.push(Command::SetWorkerDraining {
+                        id: id.clone(),
+                        incarnation,
+                        draining: true,
+                        at_ms: now_ms(),
+                    });
+                }
+
                 let outcomes = cluster.propose(commands).await.map_err(|e| cluster.propose_status(e))?;
                 for (index, outcome) in outcomes {
                     tracing::debug!(worker = %id, index, ?outcome, "a report");

@@ -1,5 +1,6 @@
 //! Prometheus text format 0.0.4. Base units; no labels by application, whose number has no bound, but for streams.
 
+mod disks;
 mod streams;
 
 use super::{View, WebContext};
@@ -104,6 +105,7 @@ fn text(view: &View) -> String {
     counters(view, &mut out);
     history(view, &mut out);
     streams::add(view, &mut out);
+    disks::add(view, &mut out);
 
     out.one(
         "firesteel_raft_term",

@@ -455,6 +455,8 @@ impl Reports {
             processes,
             cpu_percent: 12.5,
             memory_used_mib: 100,
+            disk: None,
+            wants_drain: false,
             sequence: 0,
         };
         let kind = Some(v1::worker_message::Kind::Report(report));

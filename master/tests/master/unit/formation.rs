@@ -4,6 +4,7 @@ use firesteel_proto::v1;
 
 fn answer(raft_id: u64, cluster_id: &str, founders: &[u64]) -> v1::DiscoverResponse {
     v1::DiscoverResponse {
+        disk: None,
         raft_id,
         addresses: Some(v1::MemberAddresses { raft: format!("h{raft_id}:1"), ..Default::default() }),
         cluster_id: cluster_id.to_owned(),

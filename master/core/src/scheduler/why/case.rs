@@ -111,7 +111,11 @@ impl<'r, 'a> Case<'r, 'a> {
         if worker.draining {
             Obstacle::Draining
         } else if let Some(why) = terms.avoided(worker) {
-            Obstacle::CannotLaunch { why: first_line(why) }
+            if worker.is_disk_full {
+                Obstacle::DiskFull
+            } else {
+                Obstacle::CannotLaunch { why: first_line(why) }
+            }
         } else if !terms.isolates(worker) {
             Obstacle::LacksIsolation
         } else if !terms.has_python(worker) {

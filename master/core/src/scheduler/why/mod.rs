@@ -42,6 +42,7 @@ pub enum Obstacle {
     },
     /// Nothing new is placed on it.
     Draining,
+    DiskFull,
     /// It does not isolate as the application demands.
     LacksIsolation,
     /// It has no Python that runs the script.

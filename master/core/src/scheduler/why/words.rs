@@ -91,6 +91,10 @@ pub(super) fn counts(workers: &BTreeMap<WorkerId, Obstacle>) -> String {
         let n = count(|o| matches!(o, Obstacle::HeldFor(_)));
         parts.push(format!("{} for {id}", many(n, "is held", "are held")));
     }
+    let full = count(|o| *o == Obstacle::DiskFull);
+    if full > 0 {
+        parts.push(many(full, "has a full disk", "have full disks"));
+    }
     let draining = count(|o| *o == Obstacle::Draining);
     if draining > 0 {
         parts.push(many(draining, "is being drained", "are being drained"));
