@@ -1,12 +1,12 @@
 //! The commands that make a cluster's certificates and tokens.
 
 use clap::Subcommand;
-use firesteel_security::{Access, InitError, TokenChange, User};
+use firesteel_security::{Access, InitError, OwnerRules, TokenChange, User};
 use std::io::{self, Write};
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// What `firesteel-master` does instead of running a master.
+/// The commands about a security directory.
 #[derive(Debug, Clone, Subcommand)]
 pub enum Tool {
     /// Make the certificates and tokens of a cluster: one directory for each role, to be copied to where it is needed
@@ -25,12 +25,13 @@ pub enum Tool {
     /// Give people tokens, and take them back
     #[command(subcommand)]
     Token(TokenTool),
-    /// Say whether only its owner and administrators may kill an application and read its results and logs
+    /// Say what is its owner's and administrators' alone
     ///
-    /// It is on in a new directory, and off in one from before this switch.
+    /// on: killing an application, and reading its results and logs. all: also errors, plans, settings and sources; it makes a key that
+    /// encrypts the masters' logs and backups, too. A new directory has all.
     Owners {
         dir: PathBuf,
-        #[arg(value_parser = ["on", "off"])]
+        #[arg(value_parser = ["all", "on", "off"])]
         switch: String,
     },
 }
@@ -77,8 +78,14 @@ pub fn run(tool: Tool) -> Result<(), InitError> {
             )
         }
         Tool::Owners { dir, switch } => {
-            let changed = firesteel_security::set_owners(&dir, switch == "on")?;
-            format!("copy {} to each master; it counts at once", changed.display())
+            let changed = firesteel_security::set_owners(&dir, OwnerRules::named(&switch))?;
+            let files = Vec::from_iter(changed.iter().map(|path| path.display().to_string())).join(" and ");
+            let key = if changed.len() > 1 {
+                ", and the key at the next start. Keep the key: without it no log or backup opens"
+            } else {
+                ""
+            };
+            format!("copy {files} to each master; the rule counts at once{key}")
         }
         Tool::Token(TokenTool::Add { dir, name, access, expires }) => {
             let until = expires.map(|days| now() + u64::from(days) * 24 * 3600);

@@ -39,3 +39,28 @@ impl FromStr for Access {
         Self::ALL.into_iter().find(|access| access.as_str() == text).ok_or("use view, operate or admin")
     }
 }
+
+/// What is its owner's alone. Each level includes the ones before it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum OwnerRules {
+    Off,
+    /// Killing an application, and reading its results and logs.
+    Applications,
+    /// Also errors, plans, settings, and the login of a source.
+    All,
+}
+
+impl OwnerRules {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Off => "off",
+            Self::Applications => "on",
+            Self::All => "all",
+        }
+    }
+
+    /// What is not understood counts as the strictest.
+    pub fn named(word: &str) -> Self {
+        [Self::Off, Self::Applications].into_iter().find(|rules| rules.as_str() == word).unwrap_or(Self::All)
+    }
+}

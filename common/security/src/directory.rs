@@ -3,8 +3,8 @@
 //! ```text
 //! authority/   masters.pem masters-key.pem workers.pem workers-key.pem names    to be kept offline
 //! master/      certificate.pem key.pem masters.pem workers.pem tokens names     every master
-//!              owners
-//! worker/      the same, without owners                                         every worker
+//!              owners storage-key
+//! worker/      the same, without the last two                                   every worker
 //! admin/       token masters.pem workers.pem                                    people, by what they may do
 //! operate/     the same
 //! view/        the same
@@ -14,7 +14,7 @@ mod make;
 
 pub use make::{InitError, TokenChange, add_token, init, list_tokens, renew, revoke_token, set_owners};
 
-use crate::access::Access;
+use crate::access::{Access, OwnerRules};
 use crate::authority::{MASTERS_NAME, WORKERS_NAME};
 use crate::tls::{ClientTls, Identity, OwnCertificate, Roots, ServerTls, TlsError};
 use crate::tokens::{Tokens, TokensError};
@@ -34,6 +34,7 @@ const WORKERS: &str = "workers.pem";
 const NAMES: &str = "names";
 const TOKENS: &str = "tokens";
 const OWNERS: &str = "owners";
+const STORAGE_KEY: &str = "storage-key";
 const TOKEN: &str = "token";
 /// New certificates have to be made and copied by then; people are told so long before the end.
 pub const RENEW_DAYS: u32 = 60;
@@ -66,6 +67,10 @@ pub struct MasterSecurity {
     pub tokens: Tokens,
     /// How browsers may call this machine, beside its own name.
     pub names: Vec<String>,
+    /// For the leader's port for clients, which takes only workers' certificates.
+    pub to_leader: ClientTls,
+    /// Encrypts the log, its snapshots and backups. Directories from before 0.4 have none.
+    pub storage_key: Option<Secret>,
     owners: PathBuf,
 }
 
@@ -120,6 +125,9 @@ impl MasterSecurity {
     /// Files that are missing, that others may read, or that do not fit.
     pub fn load(dir: &Path) -> Result<Self, SecurityError> {
         let own = Daemon::load(dir, MASTER)?;
+        let key_file = dir.join(STORAGE_KEY);
+        let storage_key = key_file.exists().then(|| read_private(&key_file, MASTER)).transpose()?;
+
         let make = || {
             Ok(Self {
                 client_port: ServerTls::asking(&own.identity, &own.workers)?,
@@ -129,6 +137,8 @@ impl MasterSecurity {
                 to_workers: ClientTls::new(&own.workers, Some(&own.identity), WORKERS_NAME)?,
                 certificate: OwnCertificate::new(&own.identity, &own.masters, MASTERS_NAME)?,
                 owners: dir.join(OWNERS),
+                to_leader: ClientTls::new(&own.masters, None, MASTERS_NAME)?,
+                storage_key: storage_key.map(|key| Secret::new(key.trim())),
                 tokens: own.tokens.clone(),
                 names: own.names.clone(),
             })
@@ -136,12 +146,12 @@ impl MasterSecurity {
         make().map_err(|source| SecurityError::Tls { path: dir.to_owned(), source })
     }
 
-    /// Whether applications are their owners' alone. Directories from before that switch have no file for it. It is read each time,
-    /// so a change counts at once.
-    pub fn enforces_owners(&self) -> bool {
+    /// The file is read each time, so a change counts at once. The oldest directories have none.
+    pub fn owner_rules(&self) -> OwnerRules {
         match std::fs::read_to_string(&self.owners) {
-            Ok(text) => text.trim() != "off",
-            Err(error) => error.kind() != io::ErrorKind::NotFound,
+            Ok(text) => OwnerRules::named(text.trim()),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => OwnerRules::Off,
+            Err(_) => OwnerRules::All,
         }
     }
 }
@@ -215,6 +225,14 @@ fn read_private(path: &Path, expected: &'static str) -> Result<String, SecurityE
     let text = read(path, expected)?;
     match path.metadata() {
         Ok(metadata) if metadata.mode() & 0o077 == 0 => Ok(text),
+        // So Kubernetes mounts a Secret for a pod's group.
+        Ok(metadata)
+            if metadata.uid() == 0
+                && metadata.mode() & 0o037 == 0
+                && !rustix::process::geteuid().is_root() =>
+        {
+            Ok(text)
+        }
         _ => Err(SecurityError::Readable(path.to_owned())),
     }
 }

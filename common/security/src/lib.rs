@@ -15,7 +15,7 @@ mod socket;
 mod tls;
 mod tokens;
 
-pub use access::Access;
+pub use access::{Access, OwnerRules};
 pub use application::{ApplicationIdentity, ApplicationSecurity};
 pub use authority::{Authority, Issued, MASTERS_NAME, Validity, WORKERS_NAME};
 pub use directory::{

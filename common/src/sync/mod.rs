@@ -11,7 +11,7 @@ pub use alter::SyncChange;
 pub use mapping::{ColumnMapping, ColumnType, JsonPath, add_columns};
 pub use parse::{parse_columns, parse_interval_ms, parse_partition_keys, parse_script, parse_statement};
 pub use source::{REGISTRY_OPTIONS, SourceChange, SourceDefinition, listed_tables, slot_name};
-pub use statement::{SyncStatement, quoted_name, quoted_text};
+pub use statement::{EVERYBODY, SyncStatement, quoted_name, quoted_text};
 pub use task::{DriverTask, SyncTask};
 
 use serde::{Deserialize, Serialize};

@@ -1,17 +1,19 @@
 //! Reads the statements about sources and syncs. Errors never repeat a string, which may be a password.
 
 use super::{
-    ColumnMapping, InvalidSync, JsonPath, LEVELS_MAX, MessageFormat, PartitionKey, Result, SourceChange,
-    SourceDefinition, SyncChange, SyncDefinition, SyncStatement, Transform, check,
+    ColumnMapping, EVERYBODY, InvalidSync, JsonPath, LEVELS_MAX, MessageFormat, PartitionKey, Result,
+    SourceChange, SourceDefinition, SyncChange, SyncDefinition, SyncStatement, Transform, check,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
-const BEGINNINGS: [(&str, &[&str]); 9] = [
+const BEGINNINGS: [(&str, &[&str]); 11] = [
     ("CREATE", &["SOURCE", "SYNC"]),
     ("ALTER", &["SOURCE", "SYNC"]),
     ("DROP", &["SOURCE", "SYNC"]),
-    ("SHOW", &["SOURCES", "SYNCS"]),
+    ("SHOW", &["SOURCES", "SYNCS", "GRANTS ON SOURCE"]),
+    ("GRANT", &["USAGE ON SOURCE"]),
+    ("REVOKE", &["USAGE ON SOURCE"]),
     ("SAMPLE", &["SOURCE"]),
     ("START", &["SYNC"]),
     ("STOP", &["SYNC"]),
@@ -258,6 +260,9 @@ impl Parser<'_> {
                 SyncStatement::DropSource { if_exists: self.take("IF EXISTS"), name: self.name()? }
             }
             () if self.take("SHOW SOURCES") => SyncStatement::ShowSources,
+            () if self.take("SHOW GRANTS ON SOURCE") => SyncStatement::ShowGrants(self.name()?),
+            () if self.take("GRANT USAGE ON SOURCE") => self.share(true)?,
+            () if self.take("REVOKE USAGE ON SOURCE") => self.share(false)?,
             () if self.take("SAMPLE SOURCE") => self.sample()?,
             () if self.take("CREATE SYNC") => SyncStatement::CreateSync(Box::new(self.sync()?)),
             () if self.take("START SYNC") => SyncStatement::StartSync(self.name()?),
@@ -274,6 +279,13 @@ impl Parser<'_> {
             }
         };
         self.clauses(&[], |_, _| Ok(())).map(|()| statement)
+    }
+
+    fn share(&mut self, is_granted: bool) -> Result<SyncStatement> {
+        let name = self.name()?;
+        self.expect(if is_granted { "TO" } else { "FROM" })?;
+        let user = if self.take("PUBLIC") { EVERYBODY.to_owned() } else { self.text_or_dotted()? };
+        Ok(SyncStatement::ShareSource { name, user, is_granted })
     }
 
     fn options(&mut self) -> Result<BTreeMap<String, String>> {

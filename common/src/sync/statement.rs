@@ -5,20 +5,46 @@ use super::{
 };
 use std::fmt;
 
+/// The grantee that stands for every user. No user can have this name.
+pub const EVERYBODY: &str = "*";
+
 /// The masters run these themselves.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SyncStatement {
     CreateSource(SourceDefinition),
-    AlterSource { name: String, change: SourceChange },
-    DropSource { name: String, if_exists: bool },
+    AlterSource {
+        name: String,
+        change: SourceChange,
+    },
+    DropSource {
+        name: String,
+        if_exists: bool,
+    },
     ShowSources,
-    SampleSource { name: String, levels: u8, format: MessageFormat },
+    /// `GRANT USAGE` or `REVOKE USAGE`.
+    ShareSource {
+        name: String,
+        user: String,
+        is_granted: bool,
+    },
+    ShowGrants(String),
+    SampleSource {
+        name: String,
+        levels: u8,
+        format: MessageFormat,
+    },
     CreateSync(Box<SyncDefinition>),
-    AlterSync { name: String, change: SyncChange },
+    AlterSync {
+        name: String,
+        change: SyncChange,
+    },
     VerifySync(String),
     StartSync(String),
     StopSync(String),
-    DropSync { name: String, if_exists: bool },
+    DropSync {
+        name: String,
+        if_exists: bool,
+    },
     ShowSyncs,
     DescribeSync(String),
 }

@@ -50,6 +50,7 @@ mod desired;
 mod history;
 pub mod invariants;
 mod prices;
+mod privacy;
 mod process;
 mod queues;
 mod scheduler;
@@ -70,6 +71,7 @@ pub use command::{Command, Outcome, Rejection};
 pub use desired::{Launch, ShuffleTenants, desired, is_drained, shuffle_tenants, shuffle_workers};
 pub use history::{HistoryBounds, history_excess};
 pub use prices::{InvalidPrice, Prices};
+pub use privacy::hide_error;
 pub use process::{Executors, Notice, Process};
 pub use queues::QueueRefusal;
 pub use scheduler::{

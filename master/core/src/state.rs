@@ -308,6 +308,9 @@ pub struct Application {
     /// Its bytes, and what processes were granted that are not remembered any more, by day (UTC) since 1970.
     #[serde(default)]
     pub spent_before: BTreeMap<u32, Spent>,
+    /// Only in a [copy for another user](Self::without_private_text), who may not see the text of its progress either.
+    #[serde(skip)]
+    pub is_private: bool,
 }
 
 /// Who holds an application, and since when.

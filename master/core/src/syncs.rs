@@ -6,8 +6,11 @@ use crate::queues::admit;
 use crate::state::ClusterState;
 use firesteel_common::nearest;
 use firesteel_common::queues::lineage;
-use firesteel_common::sync::{SourceChange, SourceDefinition, SyncDefinition, SyncTask, locations_overlap};
+use firesteel_common::sync::{
+    EVERYBODY, SourceChange, SourceDefinition, SyncDefinition, SyncTask, locations_overlap,
+};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 const SOURCES_MAX: usize = 1000;
@@ -17,6 +20,15 @@ pub struct Source {
     pub definition: SourceDefinition,
     pub user: String,
     pub created_ms: u64,
+    /// Who else may sample it and sync from it.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub grantees: BTreeSet<String>,
+}
+
+impl Source {
+    pub fn is_usable_by(&self, user: &str) -> bool {
+        self.user == user || self.grantees.contains(user) || self.grantees.contains(EVERYBODY)
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,8 +53,20 @@ impl ManagedSync {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SourceCommand {
     Create(Box<Source>),
-    Alter { name: String, change: SourceChange },
-    Drop { name: String },
+    Alter {
+        name: String,
+        change: SourceChange,
+    },
+    Drop {
+        name: String,
+    },
+    /// Of [`crate::GRANTS_LEVEL`]. Stops the syncs of those who may no longer use it.
+    Share {
+        name: String,
+        user: String,
+        is_granted: bool,
+        at_ms: u64,
+    },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
@@ -107,6 +131,9 @@ pub(crate) fn change_source(state: &mut ClusterState, command: SourceCommand) ->
             let old = Source::clone(state.find_source(&name)?);
             (Some(name), Source { definition: change.applied_to(old.definition), ..old })
         }
+        SourceCommand::Share { name, user, is_granted, at_ms } => {
+            return share(state, name, user, is_granted, at_ms);
+        }
         SourceCommand::Drop { name } => {
             state.find_source(&name)?;
             let syncs = state.syncs_of(&name);
@@ -129,6 +156,37 @@ pub(crate) fn change_source(state: &mut ClusterState, command: SourceCommand) ->
             {
                 sync.definition.source.clone_from(&name);
             }
+        }
+    }
+    state.sources.insert(name, Arc::new(source));
+    Ok(())
+}
+
+fn share(
+    state: &mut ClusterState,
+    name: String,
+    user: String,
+    is_granted: bool,
+    at_ms: u64,
+) -> Result<(), Rejection> {
+    let mut source = Source::clone(state.find_source(&name)?);
+    if is_granted {
+        source.grantees.insert(user.clone());
+    } else {
+        source.grantees.remove(&user);
+    }
+
+    // Also a sync from before sources had to be shared.
+    let is_revoked = |one: &&mut Arc<AlwaysOn>| {
+        [EVERYBODY, &one.spec.user].contains(&user.as_str()) && !source.is_usable_by(&one.spec.user)
+    };
+    for sync in state.syncs_of(&name) {
+        let Some(one) = state.always.get_mut(&sync).filter(is_revoked).map(Arc::make_mut) else { continue };
+        one.is_started = false;
+        one.failure = format!("[INSUFFICIENT_PERMISSIONS] the usage of the source {name} was revoked");
+        if let Some(run) = one.run.clone() {
+            // It may have ended.
+            let _ = crate::apply::kill(state, &run, "REVOKE", at_ms);
         }
     }
     state.sources.insert(name, Arc::new(source));

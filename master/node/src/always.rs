@@ -20,10 +20,11 @@ const LOOK: Duration = Duration::from_millis(250);
 pub async fn progress(cluster: &Cluster, app: &Application) -> Option<Arc<v1::Progress>> {
     let live = cluster.soft().latest_progress(&app.id);
     // The record may have taken its place meanwhile.
-    match cluster.state().application(&app.id)?.record.as_ref() {
+    let progress = match cluster.state().application(&app.id)?.record.as_ref() {
         Some(record) => cluster.history().load(record).await.ok(),
         None => live,
-    }
+    };
+    Some(crate::privacy::progress(app, progress?))
 }
 
 async fn restart(cluster: &Cluster, state: &ClusterState, one: &AlwaysOn) -> Option<Command> {
@@ -98,9 +99,19 @@ pub(crate) async fn change(
     name: &str,
     change: AlwaysChange,
 ) -> Result<(), Status> {
-    if let Some(one) = cluster.state().find_always_on(name) {
-        Owned::spec(&one.spec).check(cluster, &by.principal, "change it")?;
+    let state = cluster.state();
+    if let Some(one) = state.find_always_on(name) {
+        let source = one.sync.as_ref().and_then(|sync| state.find_source(&sync.definition.source).ok());
+        // Its replication slot is in the database of the source's owner.
+        let is_sources_owner = source.is_some_and(|source| source.user == by.name());
+        if !(is_sources_owner && matches!(change, AlwaysChange::Stop | AlwaysChange::Remove)) {
+            Owned::spec(&one.spec).check(cluster, &by.principal, "change it")?;
+        }
+        if let Some(source) = source.filter(|_| change == AlwaysChange::Start) {
+            crate::syncs::check_usage(cluster, by, &source.definition.name, &one.spec.user)?;
+        }
     }
+
     let command =
         Command::ChangeAlwaysOn { name: name.to_owned(), change, by: by.name().to_owned(), at_ms: now_ms() };
     cluster.change(command).await?.map(drop).map_err(|why| rejected(&why))

@@ -27,6 +27,7 @@ pub mod level;
 pub mod membership;
 pub mod owners;
 pub mod peers;
+pub mod privacy;
 pub mod queues;
 pub mod reports;
 pub mod services;

@@ -5,7 +5,7 @@ use crate::cluster::{Cluster, status};
 use firesteel_common::ApplicationSpec;
 use firesteel_common::queues::{DEFAULT_QUEUE, lineage, without_root};
 use firesteel_master_core::{Application, ClusterState, Source, Standing};
-use firesteel_security::MasterSecurity;
+use firesteel_security::{MasterSecurity, OwnerRules};
 use tonic::{Code, Status};
 
 /// An application, a standing one, or a source.
@@ -34,7 +34,7 @@ impl<'a> Owned<'a> {
         Self { name: &spec.name, owner: &spec.user, queue }
     }
 
-    fn is_open_to(self, state: &ClusterState, who: &Principal) -> bool {
+    pub(crate) fn is_open_to(self, state: &ClusterState, who: &Principal) -> bool {
         who.may(Access::Admin)
             || who.name == self.owner
             || lineage(self.queue).any(|queue| state.queue(queue).admins.contains(&who.name))
@@ -42,7 +42,7 @@ impl<'a> Owned<'a> {
 
     /// Comes on top of what the caller's token allows. `action` completes "may …".
     pub fn check(self, cluster: &Cluster, who: &Principal, action: &str) -> Result<(), Status> {
-        if self.is_open_to(&cluster.state(), who) || !are_enforced(cluster) {
+        if self.is_open_to(&cluster.state(), who) || rules(cluster) == OwnerRules::Off {
             return Ok(());
         }
         let Self { name, owner, queue } = self;
@@ -54,6 +54,6 @@ impl<'a> Owned<'a> {
     }
 }
 
-pub fn are_enforced(cluster: &Cluster) -> bool {
-    cluster.security().is_some_and(MasterSecurity::enforces_owners)
+pub fn rules(cluster: &Cluster) -> OwnerRules {
+    cluster.security().map_or(OwnerRules::Off, MasterSecurity::owner_rules)
 }

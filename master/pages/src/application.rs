@@ -407,7 +407,8 @@ fn submission(view: &View, app: &Application) -> Markup {
     html! {
         section {
             h2 { "Submission" }
-            @if !app.spec.is_session() { (command(&submit_command(&view.master_url, &spec))) }
+            @if app.is_private { p.note { "Only its owner sees its arguments and all settings." } }
+            @else if !app.spec.is_session() { (command(&submit_command(&view.master_url, &spec))) }
             @if conf.is_empty() { p.note { "No setting was changed." } }
             @else {
                 table {

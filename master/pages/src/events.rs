@@ -41,7 +41,16 @@ fn audit(view: &View) -> Markup {
     if !view.may(Access::Operate) {
         return html! {};
     }
-    let records = view.audit.recent();
+    let mut records = view.audit.recent();
+    // A refusal may quote what was asked.
+    if view.reader().is_some_and(|reader| !reader.sees_everything()) {
+        let others =
+            records.iter_mut().filter(|record| record.principal != view.by.name() && record.outcome != "ok");
+        others
+            .map(std::sync::Arc::make_mut)
+            .for_each(|record| firesteel_master_core::hide_error(&mut record.outcome));
+    }
+
     html! {
         section {
             h2 { "Who did what here" }

@@ -1,17 +1,16 @@
 //! The cluster in the shape of the Spark standalone master's `/json/`, for tools that read that. Memory is in MiB,
 //! times are in milliseconds since 1970.
 
+use super::View;
 use super::format::java_date;
 use super::layout::Role;
-use super::{View, WebContext};
 use axum::Json;
-use axum::extract::State;
 use firesteel_common::Resources;
 use firesteel_master_core::{Application, Worker};
 use serde_json::{Value, json};
 
-pub async fn master(State(context): State<WebContext>) -> Json<Value> {
-    Json(document(&View::of(&context)))
+pub async fn master(view: View) -> Json<Value> {
+    Json(document(&view))
 }
 
 fn document(view: &View) -> Value {

@@ -51,13 +51,14 @@ use axum::http::{Method, StatusCode};
 use axum::response::{Html, IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use firesteel_common::{ApplicationId, MasterUrl};
-use firesteel_master_core::{Application, Reasons};
+use firesteel_master_core::{Application, ClusterState, Reasons};
 use firesteel_master_node::access::{Access, Principal};
 use firesteel_master_node::audit::{Audit, By};
 use firesteel_master_node::cluster::{Cluster, Explanations, application_path, now_ms};
 use firesteel_master_node::consensus::{MembersView, Published};
 use firesteel_master_node::history::{History, HistoryError};
 use firesteel_master_node::owners::Owned;
+use firesteel_master_node::privacy::{self, Reader};
 use firesteel_master_node::soft::Soft;
 use firesteel_proto::v1::Progress;
 use firesteel_security::OwnCertificate;
@@ -205,7 +206,10 @@ fn actions() -> Router<WebContext> {
 
 /// Everything as of one moment, so that the parts of a page agree.
 pub struct View {
+    /// As the reader may see it.
     published: Published,
+    /// Only for why applications wait, which all readers share.
+    whole_state: Arc<ClusterState>,
     members: Arc<MembersView>,
     soft: Soft,
     history: Option<History>,
@@ -226,9 +230,11 @@ pub struct View {
 }
 
 impl View {
-    fn of(context: &WebContext) -> Self {
-        Self {
-            published: context.published.borrow().clone(),
+    fn of(context: &WebContext, by: By) -> Self {
+        let published = context.published.borrow().clone();
+        let mut view = Self {
+            whole_state: published.state.clone(),
+            published: published.clone(),
             members: context.members.borrow().clone(),
             soft: context.soft.clone(),
             history: context.history.clone(),
@@ -240,19 +246,34 @@ impl View {
             environment: context.environment.clone(),
             audit: context.audit.clone(),
             certificate: context.certificate.clone(),
-            by: By::nobody(),
+            by,
             path: "/".to_owned(),
             posted: false,
             why: OnceLock::new(),
+        };
+        view.move_to(published);
+        view
+    }
+
+    fn move_to(&mut self, mut published: Published) {
+        self.whole_state = published.state.clone();
+        if let Some(reader) = self.reader() {
+            published.state = reader.state(published.state);
         }
+        self.published = published;
+    }
+
+    fn reader(&self) -> Option<Reader<'_>> {
+        Some(Reader::new(self.cluster.as_ref()?, &self.by.principal))
     }
 
     /// What the application's driver has told of its work. Of one that has ended: once its record was [loaded](history::load).
     pub(crate) fn progress(&self, id: &ApplicationId) -> Option<Arc<Progress>> {
-        match self.recorded(id) {
+        let progress = match self.recorded(id) {
             Some(Ok(progress)) => Some(progress).filter(|progress| **progress != Progress::default()),
             _ => self.soft.latest_progress(id),
-        }
+        };
+        Some(privacy::progress(self.published.state.application(id)?, progress?))
     }
 
     fn consumption(&self, app: &Application) -> Arc<firesteel_master_node::consumption::Consumption> {
@@ -287,7 +308,7 @@ impl View {
     /// Why applications wait.
     fn why(&self) -> &Reasons<'_> {
         let explanations = self.why.get_or_init(|| match &self.cluster {
-            Some(cluster) => cluster.explanations(&self.published.state),
+            Some(cluster) => cluster.explanations(&self.whole_state),
             None => Arc::new(Explanations::of(self.published.state.clone(), self.now_ms)),
         });
         explanations.reasons()
@@ -394,11 +415,8 @@ impl FromRequestParts<WebContext> for View {
     type Rejection = Infallible;
 
     async fn from_request_parts(parts: &mut RequestParts, context: &WebContext) -> Result<Self, Infallible> {
-        let mut view = Self::of(context);
         // Whoever is nobody may only look.
-        if let Some(by) = parts.extensions.get::<By>() {
-            view.by = by.clone();
-        }
+        let mut view = Self::of(context, parts.extensions.get().cloned().unwrap_or_else(By::nobody));
         view.posted = parts.method == Method::POST;
         if let Some(path) = parts.uri.path_and_query() {
             view.path = path.as_str().to_owned();

@@ -179,7 +179,11 @@ fn render(context: &WebContext, headers: &HeaderMap, next: &str, why: Option<&De
         }
     };
     let status = if why.is_some() { StatusCode::UNAUTHORIZED } else { StatusCode::OK };
-    (status, View::of(context).page(Page::new("Log in", Section::None, Live::Never).part("login", &body)))
+    (
+        status,
+        View::of(context, By::nobody())
+            .page(Page::new("Log in", Section::None, Live::Never).part("login", &body)),
+    )
         .into_response()
 }
 

@@ -8,6 +8,7 @@ use crate::output::print;
 use crate::security::Security;
 use firesteel_common::MasterUrl;
 use firesteel_proto::channel::authority;
+use firesteel_proto::v1::{DiskSpace, ListMembersResponse};
 use firesteel_security::{ClientTls, EXPIRED, RENEW_DAYS, RENEW_WITHIN, refusal};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -109,13 +110,31 @@ async fn certificate(tls: &ClientTls, tcp: TcpStream) -> Outcome {
     }
 }
 
-fn owners(are_enforced: bool) -> Outcome {
-    match are_enforced {
-        true => Outcome::Good("only owners and administrators kill applications and read their output".to_owned()),
-        false => Outcome::Warning(
-            "every user can read the results and logs of others, and who may operate can kill their applications".to_owned(),
-            "firesteel-master owners DIR on, and copy DIR/master/owners to each master",
-        ),
+fn owners(members: &ListMembersResponse) -> Outcome {
+    let risk = if !members.enforces_owners {
+        "every user can read the results and logs of others, and who may operate can kill their applications"
+    } else if !members.protects_data {
+        "every user sees the errors, plans and settings of others, and who may operate can use their sources"
+    } else if !members.is_encrypted {
+        let hint = "copy DIR/master/storage-key to each master, and start them again one by one";
+        return Outcome::Warning("passwords in the leader's log are not encrypted".to_owned(), hint);
+    } else {
+        return Outcome::Good("applications, their errors and sources are their owners'".to_owned());
+    };
+    Outcome::Warning(
+        risk.to_owned(),
+        "firesteel-master owners DIR all, and copy what it names to each master; all must have 0.4",
+    )
+}
+
+fn disk_space(disk: &DiskSpace) -> Outcome {
+    const HINT: &str = "free space there, or give that directory a larger disk";
+    if disk.is_full() {
+        Outcome::Bad(format!("it is full: {disk}"), HINT)
+    } else if disk.is_low() {
+        Outcome::Soon(disk.to_string(), HINT)
+    } else {
+        Outcome::Good(disk.to_string())
     }
 }
 
@@ -139,8 +158,13 @@ async fn masters_and_workers(cluster: &Cluster, security: &Security, checks: &mu
             ),
         },
     );
+    for member in &members.members {
+        if let Some(disk) = &member.disk {
+            check(&format!("master {}, disk", member.client_address), disk_space(disk));
+        }
+    }
     if security.authorities.is_some() {
-        check("owners", owners(members.enforces_owners));
+        check("owners", owners(&members));
     }
     let skew_ms = listed.now_ms.abs_diff(now_ms());
     let skew = format!("{} beside the master's", duration(Duration::from_millis(skew_ms)));
@@ -190,6 +214,9 @@ async fn masters_and_workers(cluster: &Cluster, security: &Security, checks: &mu
                 ),
             ),
             label => check(&format!("{what}, sandbox"), Outcome::Good(label.to_owned())),
+        }
+        if let Some(disk) = &worker.disk {
+            check(&format!("{what}, disk"), disk_space(disk));
         }
         let address = authority(&worker.host, u16::try_from(worker.port).unwrap_or_default());
         let Check { what, outcome } =

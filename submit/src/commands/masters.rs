@@ -227,6 +227,8 @@ mod tests {
             committed: 12_000,
             warehouse: String::new(),
             enforces_owners: false,
+            protects_data: false,
+            is_encrypted: false,
             members: vec![
                 member("a1b2c3d4e5f60718", MemberRole::Leader, 12_000, Some(0)),
                 member("b1b2c3d4e5f60718", MemberRole::Follower, 11_990, Some(120)),

@@ -1,9 +1,8 @@
 //! With security, an application is its owner's, and that of its queue's administrators and of admins.
 
-use firesteel_security::{Access, User, add_token, set_owners};
-use firesteel_tests::cluster::{Cluster, Run, binary};
+use firesteel_security::{Access, OwnerRules, User, add_token, set_owners};
+use firesteel_tests::cluster::Cluster;
 use firesteel_tests::web;
-use std::process::Command;
 
 #[test]
 fn only_owners_and_administrators_kill_and_read() {
@@ -12,17 +11,7 @@ fn only_owners_and_administrators_kill_and_read() {
     for name in ["ana", "ben", "cleo"] {
         add_token(&root, User { name: name.into(), access: Access::Operate, until: None }).unwrap();
     }
-    let run = |user: &str, arguments: &[&str]| {
-        let mut command = Command::new(binary("submit"));
-        Run::of(
-            cluster
-                .equip(&mut command, user)
-                .args(["--master", &cluster.url])
-                .args(arguments)
-                .output()
-                .unwrap(),
-        )
-    };
+    let run = |user: &str, arguments: &[&str]| cluster.run_as(user, arguments);
     let page =
         |user: &str, path: &str, what| web::ask(&cluster.ui(), path, what, Some(&root.join(user))).unwrap();
     assert_eq!(run("admin", &["queues", "set", "etl", "admins=cleo"]).code, 0);
@@ -70,6 +59,6 @@ fn only_owners_and_administrators_kill_and_read() {
     std::fs::remove_file(root.join("master/owners")).unwrap();
     assert_eq!(run("view", &["result", ended]).code, 0);
     assert!(run("ben", &["doctor"]).stdout.contains("warn  owners"));
-    set_owners(&root, true).unwrap();
+    set_owners(&root, OwnerRules::Applications).unwrap();
     assert_eq!(run("view", &["result", ended]).code, 3);
 }

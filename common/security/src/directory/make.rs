@@ -1,7 +1,9 @@
 //! Making the files, renewing them, giving people tokens and taking them back.
 
-use super::{AUTHORITY, CERTIFICATE, KEY, MASTER, MASTERS, NAMES, OWNERS, TOKEN, TOKENS, WORKER, WORKERS};
-use crate::access::Access;
+use super::{
+    AUTHORITY, CERTIFICATE, KEY, MASTER, MASTERS, NAMES, OWNERS, STORAGE_KEY, TOKEN, TOKENS, WORKER, WORKERS,
+};
+use crate::access::{Access, OwnerRules};
 use crate::authority::{Authority, Issued, MASTERS_NAME, Validity, WORKERS_NAME};
 use crate::tokens::{self, Entry, TokensError, User, check_name, new_token};
 use std::fs::{DirBuilder, OpenOptions};
@@ -81,16 +83,22 @@ pub fn init(dir: &Path, names: &[String]) -> Result<(), InitError> {
         let user = User { name: access.to_string(), access, until: None };
         add_token(dir, user)?;
     }
-    set_owners(dir, true).map(drop)
+    set_owners(dir, OwnerRules::All).map(drop)
 }
 
-/// Sets [`super::MasterSecurity::enforces_owners`]. Returns the file that has to reach the masters.
-pub fn set_owners(dir: &Path, are_enforced: bool) -> Result<PathBuf, InitError> {
+/// Sets [`super::MasterSecurity::owner_rules`]. Returns the files that have to reach the masters.
+pub fn set_owners(dir: &Path, rules: OwnerRules) -> Result<Vec<PathBuf>, InitError> {
     // Any other directory has none.
     list_tokens(dir)?;
-    let path = dir.join(MASTER).join(OWNERS);
-    write(&path, if are_enforced { "on\n" } else { "off\n" })?;
-    Ok(path)
+    let mut changed = vec![dir.join(MASTER).join(OWNERS)];
+    write(&changed[0], &format!("{}\n", rules.as_str()))?;
+
+    let key_file = dir.join(MASTER).join(STORAGE_KEY);
+    if rules == OwnerRules::All && !key_file.exists() {
+        write(&key_file, &format!("{}\n", new_token().map_err(InitError::Random)?.expose()))?;
+        changed.push(key_file);
+    }
+    Ok(changed)
 }
 
 /// Makes new certificates for masters and workers under the authorities of `dir`; with other `names` if some are given.

@@ -107,6 +107,7 @@ pub(crate) fn submit(
         failure: String::new(),
         hold: None,
         record: None,
+        is_private: false,
         not_before_ms,
         after,
         followers: BTreeSet::new(),

@@ -87,6 +87,7 @@ fn started_syncs_have_to_fit_into_their_queue() {
     let definition =
         SourceDefinition { name: "s".into(), servers: "h:1".into(), topic: "t".into(), ..Default::default() };
     lab.apply(Command::ChangeSource(SourceCommand::Create(Box::new(Source {
+        grantees: Default::default(),
         definition,
         user: "ana".into(),
         created_ms: 0,

@@ -1,10 +1,12 @@
 //! What `submit` asks for.
 
 use super::{Answers, fleet, gone, logs, stream};
+use crate::access::Principal;
 use crate::artifacts::ArtifactError;
 use crate::audit::By;
 use crate::cluster::{Cluster, find, now_ms, rejected, status};
 use crate::peers::artifacts::replicate;
+use crate::privacy::{self, Reader};
 use crate::status::application_status;
 use crate::{actions, billing, standing, syncs};
 use firesteel_common::{ApplicationId, DeployMode};
@@ -27,6 +29,10 @@ pub struct ClientService {
 impl ClientService {
     pub fn new(cluster: Cluster) -> Self {
         Self { cluster }
+    }
+
+    fn standing_list(&self, by: &By) -> Response<v1::StandingList> {
+        Response::new(standing::list(&Reader::new(&self.cluster, &by.principal).state(self.cluster.state())))
     }
 }
 
@@ -77,22 +83,27 @@ impl v1::client_server::Client for ClientService {
         request: Request<v1::WatchApplicationRequest>,
     ) -> Result<Response<Self::WatchApplicationStream>, Status> {
         self.cluster.read_barrier().await?;
+        let who = By::of(&request).principal;
         let published = self.cluster.published().borrow().clone();
         let id = find(&published.state, &request.into_inner().application_id)?.id.clone();
         let cluster = self.cluster.clone();
-        Ok(Response::new(stream(&self.cluster, |sender| watch(cluster, id, sender))))
+        Ok(Response::new(stream(&self.cluster, |sender| watch(cluster, who, id, sender))))
     }
 
     async fn list_applications(
         &self,
-        _: Request<v1::ListApplicationsRequest>,
+        request: Request<v1::ListApplicationsRequest>,
     ) -> Result<Response<v1::ListApplicationsResponse>, Status> {
         self.cluster.read_barrier().await?;
         let state = self.cluster.state();
+        let who = By::of(&request).principal;
+        let reader = Reader::new(&self.cluster, &who);
         let mut newest_first: Vec<_> = state.applications().collect();
         newest_first.sort_by_key(|app| std::cmp::Reverse(app.sequence));
-        let applications =
-            newest_first.into_iter().map(|app| application_status(&self.cluster, &state, app)).collect();
+        let applications = newest_first
+            .into_iter()
+            .map(|app| application_status(&self.cluster, &state, &reader.application(&state, app)))
+            .collect();
         Ok(Response::new(v1::ListApplicationsResponse { applications }))
     }
 
@@ -158,8 +169,9 @@ impl v1::client_server::Client for ClientService {
         &self,
         request: Request<v1::PutStandingRequest>,
     ) -> Result<Response<v1::StandingList>, Status> {
-        standing::put(&self.cluster, By::of(&request), request.into_inner()).await?;
-        Ok(Response::new(standing::list(&self.cluster.state())))
+        let by = By::of(&request);
+        standing::put(&self.cluster, by.clone(), request.into_inner()).await?;
+        Ok(self.standing_list(&by))
     }
 
     async fn change_standing(
@@ -167,16 +179,18 @@ impl v1::client_server::Client for ClientService {
         request: Request<v1::ChangeStandingRequest>,
     ) -> Result<Response<v1::StandingList>, Status> {
         let (by, request) = (By::of(&request), request.into_inner());
-        standing::change(&self.cluster, &by.called(&request.user), &request.name, request.change()).await?;
-        Ok(Response::new(standing::list(&self.cluster.state())))
+        standing::change(&self.cluster, &by.clone().called(&request.user), &request.name, request.change())
+            .await?;
+        Ok(self.standing_list(&by))
     }
 
     async fn list_standing(
         &self,
-        _: Request<v1::ListStandingRequest>,
+        request: Request<v1::ListStandingRequest>,
     ) -> Result<Response<v1::StandingList>, Status> {
+        let by = By::of(&request);
         self.cluster.read_barrier().await?;
-        Ok(Response::new(standing::list(&self.cluster.state())))
+        Ok(self.standing_list(&by))
     }
 
     async fn run_sync_statements(
@@ -279,6 +293,7 @@ impl v1::client_server::Client for ClientService {
 /// Sends the status at once and whenever it has changed; ends after a final state.
 async fn watch(
     cluster: Cluster,
+    who: Principal,
     id: ApplicationId,
     sender: mpsc::Sender<Result<v1::ApplicationStatus, Status>>,
 ) -> Result<(), Status> {
@@ -295,6 +310,7 @@ async fn watch(
             .state
             .application(&id)
             .ok_or_else(|| Status::not_found(format!("application {id} is not remembered any more")))?;
+        let app = &Reader::new(&cluster, &who).application(&now.state, app);
         let mut newest_progress = progress.borrow_and_update().clone();
         let mut progress_error = String::new();
         if let Some(record) = &app.record {
@@ -314,7 +330,8 @@ async fn watch(
                 && told_progress.as_ref().map(Arc::as_ptr) == newest_progress.as_ref().map(Arc::as_ptr)
         });
         if !is_told {
-            let mut progress = newest_progress.as_deref().cloned();
+            let mut progress =
+                newest_progress.clone().map(|told| Arc::unwrap_or_clone(privacy::progress(app, told)));
             // It has a topic's data, which is not for all who may watch.
             progress.iter_mut().flat_map(|told| &mut told.console).for_each(|run| run.sample = None);
             sender.send(Ok(v1::ApplicationStatus { progress, ..status.clone() })).await.map_err(gone)?;

@@ -1,6 +1,7 @@
 //! What people do to sources and syncs, by whichever way they ask. Masters never talk to a source: drivers do.
 
 mod alter;
+mod grants;
 pub mod json;
 mod sample;
 mod spec;
@@ -9,6 +10,7 @@ mod task;
 mod verify;
 
 pub use alter::alter_sync;
+pub(crate) use grants::check_usage;
 pub use sample::{columns, earlier_sample, sample};
 pub use spec::is_sample;
 pub use statements::run_statements;
@@ -52,7 +54,7 @@ async fn propose(cluster: &Cluster, command: SourceCommand) -> Result<(), Status
     let is_of_later_level = match &command {
         SourceCommand::Create(source) => has_registry(&source.definition.options),
         SourceCommand::Alter { change, .. } => change.servers.is_some() || has_registry(&change.options),
-        SourceCommand::Drop { .. } => false,
+        SourceCommand::Drop { .. } | SourceCommand::Share { .. } => false,
     };
     if is_of_later_level {
         level::require(cluster, ALTER_SYNC_LEVEL, "schema registries and new servers for a source").await?;
@@ -74,7 +76,12 @@ pub async fn create_source(cluster: &Cluster, by: &By, definition: SourceDefinit
         {
             return Ok(());
         }
-        let source = Source { definition, user: by.name().to_owned(), created_ms: now_ms() };
+        let source = Source {
+            definition,
+            user: by.name().to_owned(),
+            created_ms: now_ms(),
+            grantees: Default::default(),
+        };
         propose(cluster, SourceCommand::Create(Box::new(source))).await
     };
     by.does(cluster.audit(), "create source", &name, creating).await
@@ -129,6 +136,7 @@ pub async fn create_sync(
             .definition
             .check_sync(&definition)
             .map_err(invalid)?;
+        grants::check_usage(cluster, by, &definition.source, by.name())?;
         let mut spec = spec::of_sync(&definition, by.name(), conf)?;
         let is_same = state.find_sync(&name).is_ok_and(|(one, old)| {
             old.definition == definition
@@ -166,6 +174,7 @@ pub async fn change_sync(cluster: &Cluster, by: &By, name: &str, action: SyncAct
         always::require_level(cluster).await?;
         let state = cluster.state();
         let (one, sync) = state.find_sync(name).map_err(refused)?;
+
         always::change(cluster, by, name, change).await?;
         match database_of(&state, sync).filter(|_| drops && one.run.is_some()) {
             Some(source) => release_slot(cluster, by, source, sync).await,

@@ -4,16 +4,23 @@ use super::{Conf, refused, spec, task};
 use crate::always;
 use crate::audit::By;
 use crate::cluster::Cluster;
+use crate::privacy::Reader;
 use firesteel_common::ApplicationId;
 use firesteel_common::sync::{ColumnMapping, DriverTask, SYNC_SCRIPT, SyncDefinition};
 use firesteel_proto::v1::SourceSample;
 use tonic::Status;
 
 /// What this application has fetched, if it was a sample of this source.
-pub async fn earlier_sample(cluster: &Cluster, application: &str, source: &str) -> Option<SourceSample> {
+pub async fn earlier_sample(
+    cluster: &Cluster,
+    by: &By,
+    application: &str,
+    source: &str,
+) -> Option<SourceSample> {
     let app = cluster.state().application(&application.parse().ok()?).cloned();
     let app =
         app.filter(|app| app.spec.resource == SYNC_SCRIPT && app.spec.name == spec::sample_name(source))?;
+    let app = Reader::new(cluster, &by.principal).application(&cluster.state(), &app);
     always::progress(cluster, &app).await?.console.as_ref()?.sample.clone()
 }
 
@@ -25,10 +32,11 @@ pub async fn sample(
     conf: &Conf,
 ) -> Result<(ApplicationId, SourceSample), Status> {
     always::require_level(cluster).await?;
+    super::check_usage(cluster, by, source, by.name())?;
     let found = cluster.state().find_source(source).cloned().map_err(refused)?;
     let spec = spec::of_task(&spec::sample_name(source), &found.definition, by.name(), conf)?;
     let id = task::run(cluster, by, spec, &DriverTask::Sample).await?;
-    let sample = earlier_sample(cluster, id.as_str(), source)
+    let sample = earlier_sample(cluster, by, id.as_str(), source)
         .await
         .ok_or_else(|| task::failed(&id, "the driver has told no sample"))?;
     Ok((id, sample))

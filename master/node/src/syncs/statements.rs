@@ -1,10 +1,12 @@
 //! Scripts about sources and syncs, from `submit` and the console.
 
 use super::{
-    Conf, SyncAction, change_source, change_sync, create_source, create_sync, invalid, json, refused, sample,
+    Conf, SyncAction, change_source, change_sync, create_source, create_sync, grants, invalid, json, refused,
+    sample,
 };
 use crate::audit::By;
 use crate::cluster::Cluster;
+use crate::privacy::Reader;
 use firesteel_common::sync::{SyncDefinition, SyncStatement, parse_script};
 use firesteel_common::words::plural;
 use firesteel_proto::v1::{SyncAnswer, SyncStatementsRequest, SyncStatementsResponse};
@@ -67,7 +69,7 @@ async fn run(
     is_dry_run: bool,
 ) -> Result<SyncAnswer, Status> {
     use SyncStatement as S;
-    let state = cluster.state();
+    let state = Reader::new(cluster, &by.principal).state(cluster.state());
     let message = match statement {
         S::ShowSources => {
             return Ok(rows(
@@ -75,6 +77,10 @@ async fn run(
                 &SOURCE_COLUMNS,
                 state.sources().map(|source| json::source(&state, source)).collect(),
             ));
+        }
+        S::ShowGrants(name) => {
+            let source = state.find_source(&name).map_err(refused)?;
+            return Ok(rows(String::new(), &["principal", "privilege"], grants::rows(source)));
         }
         S::ShowSyncs => {
             return Ok(rows(String::new(), &SYNC_COLUMNS, json::syncs(cluster, &state).await));
@@ -137,6 +143,9 @@ async fn run(
             let next =
                 if is_started { "It starts again now." } else { "It follows that once it is started." };
             format!("The sync {name} is changed. {next}")
+        }
+        S::ShareSource { name, user, is_granted } => {
+            grants::share(cluster, by, &name, &user, is_granted).await?
         }
         S::VerifySync(name) => super::verify::verify_sync(cluster, by, &name).await?,
         S::StartSync(name) => {

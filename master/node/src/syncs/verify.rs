@@ -16,6 +16,7 @@ pub async fn start_verification(cluster: &Cluster, by: &By, name: &str) -> Resul
     let (one, sync) = state.find_sync(name).map_err(refused)?;
     // It runs with the sync's settings, which may be keys.
     Owned::spec(&one.spec).check(cluster, &by.principal, "verify it")?;
+    super::check_usage(cluster, by, &sync.definition.source, &one.spec.user)?;
 
     let mut spec =
         ApplicationSpec { name: format!("verification of {name}"), ..ApplicationSpec::clone(&one.spec) };

@@ -5,7 +5,7 @@ pub mod spark;
 mod submissions;
 mod syncs;
 
-use super::{View, WebContext};
+use super::WebContext;
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode, header};
 use axum::middleware::Next;
@@ -134,12 +134,12 @@ async fn changes_are_the_leaders(
     request: Request,
     next: Next,
 ) -> Response {
-    let view = View::of(&context);
-    if matches!(*request.method(), Method::GET | Method::HEAD) || view.published.leader {
+    let published = context.published.borrow().clone();
+    if matches!(*request.method(), Method::GET | Method::HEAD) || published.leader {
         return next.run(request).await;
     }
-    let leader = view.published.leader_id.and_then(|id| view.published.state.member(id));
-    match leader.filter(|leader| leader.id != view.published.member_id) {
+    let leader = published.leader_id.and_then(|id| published.state.member(id));
+    match leader.filter(|leader| leader.id != published.member_id) {
         Some(leader) => {
             let message = "this master does not lead the cluster";
             let hint = format!("ask {}", leader.ui_url);

@@ -81,9 +81,8 @@ static OPENAPI: LazyLock<Value> = LazyLock::new(|| {
 
 type Answer = Result<Json<Value>, ApiError>;
 
-async fn overview(State(context): State<WebContext>) -> Answer {
+async fn overview(State(context): State<WebContext>, view: View) -> Answer {
     let cluster = cluster(&context)?;
-    let view = View::of(&context);
     let state = &view.published.state;
     let capacity = Resources::total(state.alive_workers().map(|worker| worker.capacity));
     let used = Resources::total(state.alive_workers().map(|worker| worker.used));
@@ -147,9 +146,9 @@ struct Wanted {
     limit: Option<usize>,
 }
 
-async fn applications(State(context): State<WebContext>, Query(wanted): Query<Wanted>) -> Answer {
+async fn applications(State(context): State<WebContext>, view: View, Query(wanted): Query<Wanted>) -> Answer {
     let cluster = cluster(&context)?;
-    let state = cluster.state();
+    let state = &view.published.state;
     let of_state = wanted.state.as_deref().map(|text| {
         let states = text.split(',').map(|word| word.trim().to_ascii_uppercase());
         states.collect::<Vec<_>>()
@@ -161,23 +160,22 @@ async fn applications(State(context): State<WebContext>, Query(wanted): Query<Wa
         .collect();
     all.sort_by_key(|app| std::cmp::Reverse(app.sequence));
     let shown = all.iter().skip(wanted.offset).take(wanted.limit.unwrap_or(LISTED));
-    let shown = shown.map(|app| shape::application(&application_status(cluster, &state, app)));
+    let shown = shown.map(|app| shape::application(&application_status(cluster, &view.whole_state, app)));
     Ok(Json(json!({"total": all.len(), "applications": shown.collect::<Vec<_>>()})))
 }
 
-async fn application(State(context): State<WebContext>, Path(id): Path<String>) -> Answer {
+async fn application(State(context): State<WebContext>, view: View, Path(id): Path<String>) -> Answer {
     let cluster = cluster(&context)?;
-    let view = View::of(&context);
     let app = find(&view.published.state, &id)?;
-    let mut status = detailed_status(cluster, &view.published.state, app);
+    let mut status = detailed_status(cluster, &view.whole_state, app);
     status.progress = view.progress(&app.id).as_deref().cloned();
     status.progress_error = view.progress_error(&app.id).map(|error| error.to_string()).unwrap_or_default();
     Ok(Json(shape::application(&status)))
 }
 
 /// JSON lines.
-async fn events(State(context): State<WebContext>, Path(id): Path<String>) -> Result<Response, ApiError> {
-    spark::event_log(&context, &id).await
+async fn events(view: View, Path(id): Path<String>) -> Result<Response, ApiError> {
+    spark::event_log(view, &id).await
 }
 
 async fn drain(
@@ -239,7 +237,7 @@ struct AccountBy {
     to: String,
 }
 
-async fn account(State(context): State<WebContext>, Query(query): Query<AccountBy>) -> Answer {
+async fn account(view: View, Query(query): Query<AccountBy>) -> Answer {
     let by = match query.by.as_deref() {
         None | Some("user") => UsageBy::User,
         Some("application") => UsageBy::Application,
@@ -250,12 +248,8 @@ async fn account(State(context): State<WebContext>, Query(query): Query<AccountB
             return Err(ApiError::bad_request(message, "by=user, by=application, by=queue or by=day"));
         }
     };
-    let rows = billing::account(
-        &View::of(&context).published.state,
-        by,
-        &billing::period(&query.from, &query.to)?,
-        now_ms(),
-    );
+    let rows =
+        billing::account(&view.published.state, by, &billing::period(&query.from, &query.to)?, now_ms());
     Ok(Json(rows.iter().map(shape::usage_row).collect()))
 }
 

@@ -8,7 +8,7 @@ mod stages;
 use super::super::format::gmt_time;
 use super::{ApiError, unknown_method, unknown_path};
 use crate::{View, WebContext};
-use axum::extract::{Path, Query, RawQuery, State};
+use axum::extract::{Path, Query, RawQuery};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
@@ -55,8 +55,8 @@ struct Work {
 
 impl Work {
     /// For what its driver has told of.
-    pub fn of(context: &WebContext, id: &str) -> Result<Self, ApiError> {
-        let work = Self::known(context, id)?;
+    pub fn of(view: View, id: &str) -> Result<Self, ApiError> {
+        let work = Self::known(view, id)?;
         match work.view.progress_error(&work.app.id) {
             Some(error) => Err(error.into()),
             None => Ok(work),
@@ -64,8 +64,7 @@ impl Work {
     }
 
     /// For what the replicated state knows: nothing of its driver's where the record does not answer.
-    fn known(context: &WebContext, id: &str) -> Result<Self, ApiError> {
-        let view = View::of(context);
+    fn known(view: View, id: &str) -> Result<Self, ApiError> {
         let app = view.published.state.find_application(id);
         let app = app.map_err(|error| ApiError::not_found(error, "/api/v1/applications lists them"))?.clone();
         let progress = view.progress(&app.id).unwrap_or_default();
@@ -98,13 +97,8 @@ struct ListQuery {
     limit: Option<usize>,
 }
 
-async fn list(
-    State(context): State<WebContext>,
-    Query(query): Query<ListQuery>,
-    RawQuery(raw): RawQuery,
-) -> Answer {
+async fn list(view: View, Query(query): Query<ListQuery>, RawQuery(raw): RawQuery) -> Answer {
     let statuses = Statuses::of(raw.as_deref(), &["running", "completed"])?;
-    let view = View::of(&context);
     let date = |text: &Option<String>, end| match text {
         None => Ok(None),
         Some(text) => parse_date(text, end).map(Some).ok_or_else(|| {
@@ -157,8 +151,8 @@ pub fn parse_date(text: &str, end: bool) -> Option<u64> {
     }
 }
 
-async fn one(State(context): State<WebContext>, Path(id): Path<String>) -> Answer {
-    let work = Work::known(&context, &id)?;
+async fn one(view: View, Path(id): Path<String>) -> Answer {
+    let work = Work::known(view, &id)?;
     Ok(Json(application::info(&work.app, work.view.now_ms)))
 }
 
@@ -196,27 +190,23 @@ impl Statuses {
     }
 }
 
-async fn jobs(State(context): State<WebContext>, Path(id): Path<String>, RawQuery(raw): RawQuery) -> Answer {
+async fn jobs(view: View, Path(id): Path<String>, RawQuery(raw): RawQuery) -> Answer {
     let statuses = Statuses::of(raw.as_deref(), &JOB_STATUSES)?;
-    let work = Work::of(&context, &id)?;
+    let work = Work::of(view, &id)?;
     let all = work.progress.jobs.iter().rev().map(|job| stages::job(&work, job));
     Ok(Json(all.filter(|job| statuses.take_value(job)).collect()))
 }
 
-async fn job(State(context): State<WebContext>, Path((id, job)): Path<(String, u32)>) -> Answer {
-    let work = Work::of(&context, &id)?;
+async fn job(view: View, Path((id, job)): Path<(String, u32)>) -> Answer {
+    let work = Work::of(view, &id)?;
     let found = work.progress.jobs.iter().find(|one| one.id == job);
     let found = found.ok_or_else(|| ApiError::not_found(format!("unknown job: {job}"), ""))?;
     Ok(Json(stages::job(&work, found)))
 }
 
-async fn stage_list(
-    State(context): State<WebContext>,
-    Path(id): Path<String>,
-    RawQuery(raw): RawQuery,
-) -> Answer {
+async fn stage_list(view: View, Path(id): Path<String>, RawQuery(raw): RawQuery) -> Answer {
     let statuses = Statuses::of(raw.as_deref(), &STAGE_STATUSES)?;
-    let work = Work::of(&context, &id)?;
+    let work = Work::of(view, &id)?;
     let all = work.progress.jobs.iter().rev().flat_map(|job| job.stages.iter().rev().map(move |s| (job, s)));
     let all = all.map(|(job, stage)| stages::stage(&work, job, stage, false));
     Ok(Json(all.filter(|stage| statuses.take_value(stage)).collect()))
@@ -229,21 +219,21 @@ struct DetailsQuery {
 }
 
 async fn stage_attempts(
-    State(context): State<WebContext>,
+    view: View,
     Path((id, stage)): Path<(String, u64)>,
     Query(query): Query<DetailsQuery>,
 ) -> Answer {
-    let work = Work::of(&context, &id)?;
+    let work = Work::of(view, &id)?;
     let (job, found) = stages::find(&work, stage, 0)?;
     Ok(Json(json!([stages::stage(&work, job, found, query.details)])))
 }
 
 async fn stage(
-    State(context): State<WebContext>,
+    view: View,
     Path((id, stage, attempt)): Path<(String, u64, u64)>,
     Query(query): Query<DetailsQuery>,
 ) -> Answer {
-    let work = Work::of(&context, &id)?;
+    let work = Work::of(view, &id)?;
     let (job, found) = stages::find(&work, stage, attempt)?;
     Ok(Json(stages::stage(&work, job, found, query.details)))
 }
@@ -254,11 +244,11 @@ struct QuantilesQuery {
 }
 
 async fn task_summary(
-    State(context): State<WebContext>,
+    view: View,
     Path((id, stage, attempt)): Path<(String, u64, u64)>,
     Query(query): Query<QuantilesQuery>,
 ) -> Answer {
-    let work = Work::of(&context, &id)?;
+    let work = Work::of(view, &id)?;
     let (_, found) = stages::find(&work, stage, attempt)?;
     let text = query.quantiles.as_deref().unwrap_or("0.05,0.25,0.5,0.75,0.95");
     let quantiles: Option<Vec<f64>> =
@@ -280,13 +270,13 @@ struct TaskQuery {
 }
 
 async fn task_list(
-    State(context): State<WebContext>,
+    view: View,
     Path((id, stage, attempt)): Path<(String, u64, u64)>,
     Query(query): Query<TaskQuery>,
     RawQuery(raw): RawQuery,
 ) -> Answer {
     let statuses = Statuses::of(raw.as_deref(), &TASK_STATUSES)?;
-    let work = Work::of(&context, &id)?;
+    let work = Work::of(view, &id)?;
     let (_, found) = stages::find(&work, stage, attempt)?;
     let now_ms = work.now_ms();
     let mut tasks = stages::tasks(found);
@@ -306,28 +296,28 @@ async fn task_list(
     Ok(Json(all.skip(query.offset.unwrap_or(0)).take(query.length.unwrap_or(20)).collect()))
 }
 
-async fn active_executors(State(context): State<WebContext>, Path(id): Path<String>) -> Answer {
-    let work = Work::of(&context, &id)?;
+async fn active_executors(view: View, Path(id): Path<String>) -> Answer {
+    let work = Work::of(view, &id)?;
     Ok(Json(executors::all(&work).into_iter().filter(|one| one["isActive"] == true).collect()))
 }
 
-async fn all_executors(State(context): State<WebContext>, Path(id): Path<String>) -> Answer {
-    let work = Work::of(&context, &id)?;
+async fn all_executors(view: View, Path(id): Path<String>) -> Answer {
+    let work = Work::of(view, &id)?;
     Ok(Json(executors::all(&work).into()))
 }
 
-async fn environment(State(context): State<WebContext>, Path(id): Path<String>) -> Answer {
-    let work = Work::known(&context, &id)?;
+async fn environment(view: View, Path(id): Path<String>) -> Answer {
+    let work = Work::known(view, &id)?;
     Ok(Json(application::environment(&work)))
 }
 
 /// Cached tables stand for Spark's stored datasets.
-async fn storage(State(context): State<WebContext>, Path(id): Path<String>) -> Answer {
-    Ok(Json(stored(&Work::known(&context, &id)?).collect()))
+async fn storage(view: View, Path(id): Path<String>) -> Answer {
+    Ok(Json(stored(&Work::known(view, &id)?).collect()))
 }
 
-async fn one_stored(State(context): State<WebContext>, Path((id, rdd)): Path<(String, u32)>) -> Answer {
-    let found = stored(&Work::known(&context, &id)?).find(|one| one["id"] == rdd);
+async fn one_stored(view: View, Path((id, rdd)): Path<(String, u32)>) -> Answer {
+    let found = stored(&Work::known(view, &id)?).find(|one| one["id"] == rdd);
     found.map(Json).ok_or_else(|| ApiError::not_found(format!("unknown cached table: {rdd}"), ""))
 }
 
@@ -349,19 +339,19 @@ fn stored(work: &Work) -> impl Iterator<Item = Value> {
 }
 
 /// The event log. Spark packs its files into an archive; this is one, as it is.
-async fn logs(State(context): State<WebContext>, Path(id): Path<String>) -> Result<Response, ApiError> {
-    event_log(&context, &id).await
+async fn logs(view: View, Path(id): Path<String>) -> Result<Response, ApiError> {
+    event_log(view, &id).await
 }
 
 /// An application's event log: of one that has ended its record, of any other what is known by now.
-pub(super) async fn event_log(context: &WebContext, id: &str) -> Result<Response, ApiError> {
-    let work = Work::known(context, id)?;
+pub(super) async fn event_log(view: View, id: &str) -> Result<Response, ApiError> {
+    let work = Work::known(view, id)?;
     if firesteel_master_node::syncs::is_sample(&work.app.spec) {
         let hint = "POST /api/firesteel/v1/sources/NAME/sample reads one";
         return Err(ApiError::new(StatusCode::FORBIDDEN, "the events of a sample have a topic's data", hint));
     }
-    let lines = match (&work.app.record, &context.history) {
-        (Some(record), Some(history)) => history.lines(record).await?,
+    let lines = match (&work.app.record, &work.view.history) {
+        (Some(record), Some(history)) if !work.app.is_private => history.lines(record).await?,
         _ => {
             let Work { view, app, progress } = work;
             let composed = tokio::task::spawn_blocking(move || {

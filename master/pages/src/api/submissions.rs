@@ -133,9 +133,8 @@ fn driver_state(app: &Application) -> &'static str {
     }
 }
 
-async fn status(State(context): State<WebContext>, Path(id): Path<String>) -> Response {
+async fn status(view: View, Path(id): Path<String>) -> Response {
     const ACTION: &str = "SubmissionStatusResponse";
-    let view = View::of(&context);
     let state = &view.published.state;
     let known = ApplicationId::of_submission(&id).ok().and_then(|id| state.application(&id));
     let Some(app) = known.filter(|app| app.is_cluster_mode()) else {

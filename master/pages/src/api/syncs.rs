@@ -8,11 +8,14 @@ use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
 use firesteel_common::sync::{SourceChange, SourceDefinition, SyncDefinition};
+use firesteel_master_core::ClusterState;
 use firesteel_master_node::access::Access;
 use firesteel_master_node::audit::By;
+use firesteel_master_node::privacy::Reader;
 use firesteel_master_node::syncs::{self, Conf, SyncAction, json as shape};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
+use std::sync::Arc;
 
 type Answer = Result<Json<Value>, ApiError>;
 type Created = Result<(StatusCode, Json<Value>), ApiError>;
@@ -49,13 +52,22 @@ fn definition_and_conf<T: DeserializeOwned>(body: &[u8]) -> Result<(T, Conf), Ap
     Ok((serde_json::from_value(fields.into()).map_err(unreadable)?, conf.unwrap_or_default()))
 }
 
-async fn sources(State(context): State<WebContext>) -> Answer {
-    let state = cluster(&context)?.state();
+fn shown_state(context: &WebContext, by: &By) -> Result<Arc<ClusterState>, ApiError> {
+    let cluster = cluster(context)?;
+    Ok(Reader::new(cluster, &by.principal).state(cluster.state()))
+}
+
+async fn sources(State(context): State<WebContext>, Extension(by): Extension<By>) -> Answer {
+    let state = shown_state(&context, &by)?;
     Ok(Json(state.sources().map(|source| shape::source(&state, source)).collect()))
 }
 
-async fn source(State(context): State<WebContext>, Path(name): Path<String>) -> Answer {
-    let state = cluster(&context)?.state();
+async fn source(
+    State(context): State<WebContext>,
+    Extension(by): Extension<By>,
+    Path(name): Path<String>,
+) -> Answer {
+    let state = shown_state(&context, &by)?;
     Ok(Json(shape::source(&state, state.find_source(&name).map_err(syncs::refused)?)))
 }
 
@@ -64,7 +76,7 @@ async fn create_source(context: State<WebContext>, Extension(by): Extension<By>,
     let definition: SourceDefinition = read(&body)?;
     let name = definition.name.clone();
     syncs::create_source(cluster(&context)?, &by, definition).await?;
-    Ok((StatusCode::CREATED, source(context, Path(name)).await?))
+    Ok((StatusCode::CREATED, source(context, Extension(by), Path(name)).await?))
 }
 
 async fn alter_source(
@@ -77,7 +89,7 @@ async fn alter_source(
     let change: SourceChange = read(&body)?;
     let new_name = change.name.clone().unwrap_or_else(|| name.clone());
     syncs::change_source(cluster(&context)?, &by, &name, Some(change)).await?;
-    source(context, Path(new_name)).await
+    source(context, Extension(by), Path(new_name)).await
 }
 
 async fn drop_source(
@@ -104,15 +116,19 @@ async fn sample(
     ))
 }
 
-async fn list(State(context): State<WebContext>) -> Answer {
+async fn list(State(context): State<WebContext>, Extension(by): Extension<By>) -> Answer {
     let cluster = cluster(&context)?;
-    let state = cluster.state();
+    let state = shown_state(&context, &by)?;
     Ok(Json(shape::syncs(cluster, &state).await.into()))
 }
 
-async fn sync(State(context): State<WebContext>, Path(name): Path<String>) -> Answer {
+async fn sync(
+    State(context): State<WebContext>,
+    Extension(by): Extension<By>,
+    Path(name): Path<String>,
+) -> Answer {
     let cluster = cluster(&context)?;
-    let state = cluster.state();
+    let state = shown_state(&context, &by)?;
     let (one, sync) = state.find_sync(&name).map_err(syncs::refused)?;
     Ok(Json(shape::sync(cluster, &state, (one, sync)).await))
 }
@@ -122,7 +138,7 @@ async fn create(context: State<WebContext>, Extension(by): Extension<By>, body: 
     let (definition, conf) = definition_and_conf::<SyncDefinition>(&body)?;
     let name = definition.name.clone();
     syncs::create_sync(cluster(&context)?, &by, definition, &conf).await?;
-    Ok((StatusCode::CREATED, sync(context, Path(name)).await?))
+    Ok((StatusCode::CREATED, sync(context, Extension(by), Path(name)).await?))
 }
 
 async fn change(
@@ -145,7 +161,7 @@ async fn alter(
     may(&by, Access::Operate)?;
     let (change, conf) = definition_and_conf(&body)?;
     syncs::alter_sync(cluster(&context)?, &by, &name, change, &conf).await?;
-    sync(context, Path(name)).await
+    sync(context, Extension(by), Path(name)).await
 }
 
 async fn verify(

@@ -60,7 +60,7 @@ pub async fn page(
     if tokio::time::timeout(PATIENCE, ended).await.is_err() {
         return Ok(Redirect::to(&target.url(&format!("/sql/{id}/catalog"))).into_response());
     }
-    view.published = published.borrow().clone();
+    view.move_to(published.borrow().clone());
     let app = view.application(id.as_str(), "")?;
     Ok(render(&view, &app, &target, Live::Never).await)
 }
@@ -69,6 +69,7 @@ pub async fn page(
 pub async fn run_page(view: View, Path(id): Path<String>, Query(target): Query<Target>) -> Answer {
     must_be_able_to(&view, Access::Operate)?;
     let app = view.application(&id, "")?;
+    view.must_own(&app, "read its results")?;
     if !target.is_read_by(&app.spec) {
         return Ok(view.not_found(
             "No such page",

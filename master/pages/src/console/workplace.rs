@@ -8,6 +8,7 @@ use firesteel_common::redacted;
 use firesteel_common::settings::WORKING_DIRECTORY;
 use firesteel_common::shell::{CONSOLE_SCRIPT, CONSOLE_TABLES};
 use firesteel_master_core::Application;
+use firesteel_master_node::privacy;
 use firesteel_proto::v1::{Progress, TableDescription};
 use maud::{Markup, html};
 use std::os::unix::fs::MetadataExt;
@@ -78,10 +79,11 @@ pub async fn told(view: &View, app: &Application) -> Option<Arc<Progress>> {
     let live = view.soft.latest_progress(&app.id);
     // The record may have taken its place since the view was made.
     let state = view.cluster.as_ref().map_or_else(|| view.published.state.clone(), |cluster| cluster.state());
-    match (&state.application(&app.id)?.record, &view.history) {
+    let progress = match (&state.application(&app.id)?.record, &view.history) {
         (Some(record), Some(history)) => history.load(record).await.ok(),
         _ => live,
-    }
+    };
+    Some(privacy::progress(app, progress?))
 }
 
 /// The tables that the newest script before this place in the order of submissions has left.

@@ -3,8 +3,7 @@
 mod disks;
 mod streams;
 
-use super::{View, WebContext};
-use axum::extract::State;
+use super::View;
 use axum::http::header;
 use axum::response::IntoResponse;
 use firesteel_common::queues::lineage;
@@ -17,9 +16,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 const MIB: u64 = 1 << 20;
 
-pub async fn metrics(State(context): State<WebContext>) -> impl IntoResponse {
+pub async fn metrics(view: View) -> impl IntoResponse {
     let headers = [(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")];
-    (headers, text(&View::of(&context)))
+    (headers, text(&view))
 }
 
 /// Gauges and counters in the order of their calls.

@@ -52,7 +52,7 @@ pub async fn page(view: View, Path((id, run)): Path<(String, String)>) -> Answer
         (path(&[(application_path(&app.id), app.spec.name.clone())], &stream.name))
         h1 { span.name { (stream.name) } " " (state(&app, stream)) }
         @if !stream.problem.is_empty() { p.notice.bad role="alert" { (stream.problem) } }
-        p.facts-line { span { "From " code { (stream.sources.join(", ")) } } span { "to " code { (stream.sink) } } }
+        @if !app.is_private { p.facts-line { span { "From " code { (stream.sources.join(", ")) } } span { "to " code { (stream.sink) } } } }
     };
     let live = if app.state.is_final() { Live::Settled } else { Live::Often };
     let page = Page::new(&stream.name, Section::Streams, live).part("head", &heading);

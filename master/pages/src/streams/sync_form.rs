@@ -151,7 +151,7 @@ impl Form {
             self.fields.get("source").to_owned(),
             self.fields.properties("settings")?,
         );
-        self.sample = syncs::earlier_sample(cluster, self.fields.get("sample"), &source).await;
+        self.sample = syncs::earlier_sample(cluster, by, self.fields.get("sample"), &source).await;
         // An empty act comes from a source's page, or from a button of the levels.
         if act == "sample" || (act.is_empty() && self.sample.is_none()) {
             let (id, sample) = syncs::sample(cluster, by, &source, &conf).await?;

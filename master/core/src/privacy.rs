@@ -1,0 +1,101 @@
+//! The state without the free text of other users. An error or a setting may quote a row or a password in any form.
+
+use crate::state::{Application, ClusterState};
+use crate::syncs::Source;
+use firesteel_common::{ApplicationKind, ApplicationSpec, ApplicationState, settings};
+use std::sync::Arc;
+
+const STARS: &str = "***";
+const PRIVATE: &str = "only its owner sees the message";
+
+/// Leaves its condition, such as `[CAST_INVALID_INPUT]`. No error stays none.
+pub fn hide_error(message: &mut String) {
+    if !message.is_empty() {
+        *message =
+            condition(message).map_or_else(|| PRIVATE.to_owned(), |name| format!("[{name}] {PRIVATE}"));
+    }
+}
+
+/// Brackets elsewhere in a message may be a value's.
+fn condition(message: &str) -> Option<&str> {
+    let (before, rest) = message.lines().next()?.split_once('[')?;
+    let (name, _) = rest.split_once("] ")?;
+
+    let is_at_start = before.is_empty() || before.ends_with(": ");
+    let is_name = name.contains('_') && name.chars().all(|c| c.is_ascii_uppercase() || "_.".contains(c));
+    (is_at_start && is_name).then_some(name)
+}
+
+fn hide_spec(spec: &mut Arc<ApplicationSpec>) {
+    let spec = Arc::make_mut(spec);
+    // Our own table has sizes, switches and names.
+    let is_public = |key: &str| settings::find(key).is_some_and(|setting| !setting.about().is_hidden());
+    for (_, value) in spec.conf.iter_mut().filter(|(key, _)| !is_public(key)) {
+        STARS.clone_into(value);
+    }
+
+    // Whoever knows a file's hash can submit it as their own.
+    spec.artifact.clear();
+    if let ApplicationKind::Program(program) = &mut spec.kind {
+        program.arguments.fill(STARS.to_owned());
+        program.files.iter_mut().for_each(|file| file.sha256.clear());
+    }
+}
+
+impl Application {
+    pub fn without_private_text(&self) -> Self {
+        let mut app = Self { is_private: true, submitted_spec: None, key: String::new(), ..self.clone() };
+        hide_spec(&mut app.spec);
+        hide_error(&mut app.failure);
+        // The masters themselves say why one was killed.
+        if app.state != ApplicationState::Killed {
+            hide_error(&mut app.message);
+        }
+        app
+    }
+}
+
+impl ClusterState {
+    /// A copy to show. The functions say what the reader may see whole.
+    pub fn without_private_text(
+        &self,
+        sees_application: impl Fn(&Application) -> bool,
+        sees_standing: impl Fn(&ApplicationSpec) -> bool,
+        sees_source: impl Fn(&Source) -> bool,
+    ) -> Self {
+        let mut state = self.clone();
+        for app in state.applications.values_mut().filter(|app| !sees_application(app)) {
+            *app = Arc::new(app.without_private_text());
+        }
+        for standing in state.standing.values_mut().filter(|standing| !sees_standing(&standing.spec)) {
+            hide_spec(&mut Arc::make_mut(standing).spec);
+        }
+        for one in state.always.values_mut().filter(|one| !sees_standing(&one.spec)).map(Arc::make_mut) {
+            hide_spec(&mut one.spec);
+            hide_error(&mut one.failure);
+            one.past_failures.iter_mut().for_each(|failure| hide_error(&mut failure.message));
+        }
+        for source in state.sources.values_mut().filter(|source| !sees_source(source)).map(Arc::make_mut) {
+            source.definition.options.values_mut().for_each(|value| STARS.clone_into(value));
+        }
+        state
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_condition_is_left_of_an_error() {
+        for (message, expected) in [
+            ("[CAST_INVALID_INPUT] The value 'Ada'", Some("CAST_INVALID_INPUT")),
+            ("line 1: [A_B.C] x", Some("A_B.C")),
+            ("the value '[TOP_SECRET] x'", None),
+            ("ValueError: [ADA] x", None),
+            ("ValueError: [DE_8937] x", None),
+        ] {
+            assert_eq!(condition(message), expected, "{message}");
+        }
+    }
+}
