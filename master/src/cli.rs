@@ -2,7 +2,7 @@
 
 use crate::config::{Config, Flags, resolve};
 use crate::daemon;
-use crate::security_files;
+use crate::tools;
 use clap::Parser;
 use firesteel_telemetry::log::{Format, JsonLines};
 use std::process::ExitCode;
@@ -18,9 +18,9 @@ const REMOVED: u8 = 3;
 pub fn main() -> ExitCode {
     let mut flags = Flags::parse();
     if let Some(tool) = flags.tool.take() {
-        return match security_files::run(tool) {
+        return match tools::run(tool) {
             Ok(()) => ExitCode::SUCCESS,
-            Err(error) => fail(&error, 1),
+            Err(error) => fail(&*error, 1),
         };
     }
     let config = match resolve(flags, |name| std::env::var(name).ok()) {

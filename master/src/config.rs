@@ -1,6 +1,6 @@
 //! From flags, a properties file and the environment to a checked configuration; no port is bound before it stands.
 
-use crate::security_files::Tool;
+use crate::tools::Tool;
 use clap::Parser;
 use firesteel_common::warehouse::is_location;
 use firesteel_common::{DEFAULT_MASTER_PORT, InvalidProperty, MasterUrl, properties};

@@ -10,7 +10,7 @@ use firesteel_master_node::consensus::{self, Bootstrap, Consensus, FatalError, O
 use firesteel_master_node::formation::{self, Beginning, FormationError};
 use firesteel_master_node::peers::addresses::{AddressBook, AddressFile, Addresses};
 use firesteel_master_node::peers::service::{Presence, Running};
-use firesteel_master_node::{duties, services, sessions};
+use firesteel_master_node::{backup, duties, services, sessions};
 use firesteel_master_pages as web;
 use firesteel_master_pages::{AllowedHosts, Door, Environment, WebContext};
 use firesteel_security::{Caller, MasterSecurity, SecurityError};
@@ -103,7 +103,7 @@ impl Daemon {
         let grpc = bind(&config.host, config.port, "--port").await?;
         let web_listener = bind(&config.host, config.webui_port, "--webui-port").await?;
         let (grpc_port, web_port) = (local_port(&grpc)?, local_port(&web_listener)?);
-        let mut storage = Storage::open(&config.data_dir)?;
+        let mut storage = Storage::open(&config.data_dir)?.encrypted(backup::encryption(security.as_ref()));
         // Before anything is written to the log: what broken uploads have left may have filled the disk.
         let artifacts = Artifacts::open(&config.data_dir).await?;
         let member = storage.identity().map_err(OpenError::from)?;

@@ -5,6 +5,7 @@ pub mod config;
 pub mod daemon;
 pub mod listen;
 pub mod security_files;
+mod tools;
 
 pub use firesteel_master_node::*;
 pub use firesteel_master_pages as web;

@@ -11,6 +11,7 @@
 //! What an answered proposal did is on a majority's disks and in the published state.
 
 mod data_dir;
+mod encryption;
 mod event_loop;
 mod kv_log;
 mod log_store;
@@ -34,6 +35,7 @@ mod conformance;
 mod tests;
 
 pub use data_dir::DataDirError;
+pub use encryption::{DecryptError, Encryption};
 pub use kv_log::{Change, Kv, KvLog};
 pub use log_store::{
     Batch, Bootstrap, Durability, Identity, Loaded, LogStore, Membership, Position, StoreError,

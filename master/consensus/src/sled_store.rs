@@ -5,6 +5,7 @@
 //! descriptor of the database file.
 
 use super::data_dir::{create_private_dir, sync_dir};
+use super::encryption::Encryption;
 use super::kv_log::{Change, Kv, KvLog};
 use super::log_store::StoreError;
 use rustix::fs::FlockOperation;
@@ -25,6 +26,7 @@ pub struct SledKv {
     /// Our own descriptor of sled's one data file, for `fdatasync`.
     file: File,
     path: PathBuf,
+    encryption: Encryption,
 }
 
 impl SledKv {
@@ -40,7 +42,7 @@ impl SledKv {
             .map_err(|e| engine_error(path, e))?;
         let file_path = path.join("db");
         let file = File::open(&file_path).map_err(|e| StoreError::io("cannot open", &file_path, e))?;
-        let mut kv = Self { db: Some(db), file, path: path.to_owned() };
+        let mut kv = Self { db: Some(db), file, path: path.to_owned(), encryption: Encryption::default() };
         // The files' names must be durable before anything in them counts as durable.
         kv.sync()?;
         let settings = path.join("conf");
@@ -54,6 +56,11 @@ impl SledKv {
 }
 
 impl SledKv {
+    pub fn encrypted(mut self, encryption: Encryption) -> Self {
+        self.encryption = encryption;
+        self
+    }
+
     fn db(&self) -> Result<&sled::Db, StoreError> {
         self.db.as_ref().ok_or_else(|| StoreError::Engine {
             path: self.path.clone(),
@@ -107,6 +114,10 @@ impl Kv for SledKv {
     ) -> Result<(), StoreError> {
         for item in self.db()?.range(from..to) {
             let (key, value) = item.map_err(|e| engine_error(&self.path, e))?;
+            let value = self.encryption.open(&key, &value).map_err(|error| StoreError::Engine {
+                path: self.path.clone(),
+                message: error.to_string(),
+            })?;
             if !visit(&key, &value) {
                 break;
             }
@@ -118,7 +129,7 @@ impl Kv for SledKv {
         let mut batch = sled::Batch::default();
         for (key, value) in changes {
             match value {
-                Some(value) => batch.insert(key, value),
+                Some(value) => batch.insert(key.as_slice(), self.encryption.seal(&key, value)),
                 None => batch.remove(key),
             }
         }

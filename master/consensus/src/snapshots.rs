@@ -3,6 +3,7 @@
 //! A file is a header line of JSON, the state as JSON, then the CRC-32 of both. It gets its name only after it is on disk.
 
 use super::data_dir::{create_private_dir, sync_dir};
+use super::encryption::Encryption;
 use super::log_store::{AFTER_DAMAGE, FORMAT_VERSION, Position};
 use super::membership::StoredConfState;
 use raft::eraftpb::ConfState;
@@ -86,6 +87,7 @@ pub trait SnapshotStore: Clone + Send + 'static {
 /// The directory of snapshot files of one member.
 #[derive(Debug, Clone)]
 pub struct SnapshotDir {
+    encryption: Encryption,
     path: PathBuf,
     cluster_id: String,
 }
@@ -100,7 +102,11 @@ impl SnapshotDir {
     pub fn open(path: &Path, cluster_id: &str) -> Result<Self, SnapshotError> {
         let failed = |source| SnapshotError::Write { path: path.to_owned(), source };
         create_private_dir(path).map_err(failed)?;
-        let dir = Self { path: path.to_owned(), cluster_id: cluster_id.to_owned() };
+        let dir = Self {
+            path: path.to_owned(),
+            cluster_id: cluster_id.to_owned(),
+            encryption: Encryption::default(),
+        };
         for entry in fs::read_dir(path).map_err(failed)? {
             let file = entry.map_err(failed)?.path();
             if has_extension(&file, PARTIAL) {
@@ -117,6 +123,10 @@ impl SnapshotDir {
         Ok(dir)
     }
 
+    pub fn encrypted(self, encryption: Encryption) -> Self {
+        Self { encryption, ..self }
+    }
+
     /// Prepares the snapshot at `position` for becoming one of another cluster, of these members. The next
     /// [`SnapshotDir::open`] for that cluster puts it in the old one's place; one for the old cluster removes it.
     pub fn stage_for(
@@ -126,7 +136,7 @@ impl SnapshotDir {
         conf_state: &ConfState,
     ) -> Result<(), SnapshotError> {
         let old = self.read(position)?;
-        let other = Self { path: self.path.clone(), cluster_id: cluster_id.to_owned() };
+        let other = Self { cluster_id: cluster_id.to_owned(), ..self.clone() };
         let path = self.file(position).with_extension(STAGED);
         other.write_to(&path, position, conf_state, |out| out.write_all(&old.state))
     }
@@ -151,7 +161,9 @@ impl SnapshotDir {
             };
             serde_json::to_writer(&mut out, &header)?;
             out.write_all(b"\n")?;
-            body(&mut out)?;
+            let mut state = Vec::new();
+            body(&mut state)?;
+            out.write_all(&self.encryption.seal(COMPLETE.as_bytes(), state))?;
             let Checksummed { mut inner, hasher } = out;
             inner.write_all(&hasher.finalize().to_le_bytes())?;
             inner.into_inner().map_err(io::IntoInnerError::into_error)?.sync_all()?;
@@ -188,8 +200,7 @@ impl SnapshotStore for SnapshotDir {
 
     fn read(&self, position: Position) -> Result<Snapshot, SnapshotError> {
         let path = self.file(position);
-        let mut bytes =
-            fs::read(&path).map_err(|source| SnapshotError::Read { path: path.clone(), source })?;
+        let bytes = fs::read(&path).map_err(|source| SnapshotError::Read { path: path.clone(), source })?;
         let corrupt = |what: String| SnapshotError::Corrupt { path: path.clone(), what };
         let Some((content, crc)) = bytes.split_last_chunk::<4>() else {
             return Err(corrupt("it is too short".into()));
@@ -215,9 +226,11 @@ impl SnapshotStore for SnapshotDir {
         if header.position != position {
             return Err(corrupt(format!("it is of entry {}", header.position.index)));
         }
-        bytes.truncate(bytes.len() - 4);
-        bytes.drain(..=line);
-        Ok(Snapshot { position, conf_state: header.members.into(), state: bytes })
+        let state = self
+            .encryption
+            .open(COMPLETE.as_bytes(), &content[line + 1..])
+            .map_err(|error| SnapshotError::Read { path: path.clone(), source: io::Error::other(error) })?;
+        Ok(Snapshot { position, conf_state: header.members.into(), state: state.into_owned() })
     }
 
     /// Removes every other snapshot. A file that cannot be removed now goes with the next call.

@@ -1,12 +1,15 @@
 //! A master's data directory before the group runs on it.
 
 use super::data_dir::DataDir;
+use super::encryption::Encryption;
 use super::kv_log::stored_identity;
-use super::log_store::{Bootstrap, Identity, LogStore, StoreError, random_cluster_id};
+use super::log_store::{
+    Batch, Bootstrap, Durability, Identity, LogStore, Membership, Position, StoreError, random_cluster_id,
+};
 use super::sled_store::SledKv;
-use super::snapshots::SnapshotDir;
+use super::snapshots::{SnapshotDir, SnapshotStore};
 use super::{OpenError, SledStore};
-use raft::eraftpb::ConfState;
+use raft::eraftpb::{ConfState, HardState};
 use std::path::Path;
 
 /// An open data directory and its log database, before it is decided how a new one begins.
@@ -14,6 +17,7 @@ pub struct Storage {
     // Dropped before the lock is. Gone after a failed `force_new_cluster`.
     kv: Option<SledKv>,
     dir: DataDir,
+    encryption: Encryption,
 }
 
 impl Storage {
@@ -21,7 +25,27 @@ impl Storage {
     pub fn open(data_dir: &Path) -> Result<Self, OpenError> {
         let dir = DataDir::open(data_dir)?;
         let kv = SledKv::open(&dir.log())?;
-        Ok(Self { kv: Some(kv), dir })
+        Ok(Self { kv: Some(kv), dir, encryption: Encryption::default() })
+    }
+
+    pub fn encrypted(self, encryption: Encryption) -> Self {
+        Self { kv: self.kv.map(|kv| kv.encrypted(encryption.clone())), encryption, dir: self.dir }
+    }
+
+    /// Makes a new directory that of the only voter of a new cluster, which has this state.
+    pub fn restore(self, position: Position, state: &impl serde::Serialize) -> Result<(), OpenError> {
+        let (mut log, snapshots, _lock) = self.start(Bootstrap::alone())?;
+        let membership = Membership { applied: position.index, ..log.load().membership };
+        snapshots.write(position, &membership.conf_state, state)?;
+
+        let hard_state = HardState { term: position.term, commit: position.index, ..Default::default() };
+        let batch = Batch {
+            install: Some(position),
+            hard_state: Some(&hard_state),
+            membership: Some(&membership),
+            ..Batch::default()
+        };
+        Ok(log.write(batch, Durability::Synced)?)
     }
 
     fn kv(&self) -> Result<&SledKv, StoreError> {
@@ -48,7 +72,8 @@ impl Storage {
         // The log must be readable as a whole before anything is decided about it.
         let kv = self.kv.take().ok_or_else(|| closed(&self.dir))?;
         let mut log = SledStore::open(kv, || Bootstrap { identity: old.clone(), voters: Vec::new() })?;
-        let snapshots = SnapshotDir::open(&self.dir.snapshots(), &old.cluster_id)?;
+        let snapshots =
+            SnapshotDir::open(&self.dir.snapshots(), &old.cluster_id)?.encrypted(self.encryption.clone());
         let cluster_id = random_cluster_id();
         if let Some(position) = log.load().snapshot {
             let only_voter = ConfState { voters: vec![old.raft_id], ..Default::default() };
@@ -65,7 +90,7 @@ impl Storage {
         let kv = self.kv.ok_or_else(|| closed(&self.dir))?;
         let log = SledStore::open(kv, || fresh)?;
         let snapshots = SnapshotDir::open(&self.dir.snapshots(), &log.load().identity.cluster_id)?;
-        Ok((log, snapshots, self.dir))
+        Ok((log, snapshots.encrypted(self.encryption), self.dir))
     }
 }
 

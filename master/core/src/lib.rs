@@ -53,6 +53,7 @@ mod prices;
 mod privacy;
 mod process;
 mod queues;
+mod restore;
 mod scheduler;
 mod standing;
 mod state;

@@ -35,6 +35,10 @@ impl Warehouse {
         others.map(|(member, location)| (*member, location.as_str()))
     }
 
+    pub(crate) fn forget_members(&mut self) {
+        self.named.clear();
+    }
+
     pub(crate) fn name(&mut self, member: u64, location: Option<String>) {
         match location {
             Some(location) => self.named.insert(member, location),

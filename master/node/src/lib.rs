@@ -11,6 +11,7 @@ pub mod actions;
 pub mod always;
 pub mod artifacts;
 pub mod audit;
+pub mod backup;
 pub mod billing;
 pub mod cluster;
 pub mod consensus;

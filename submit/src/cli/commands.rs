@@ -315,6 +315,11 @@ pub enum MastersCommand {
     },
     /// Have the leader write a snapshot now
     Snapshot,
+    /// Save the queues, schedules, sources, syncs and history of running masters, for `firesteel-master restore`
+    Backup {
+        /// It is replaced once the backup is complete
+        file: std::path::PathBuf,
+    },
 }
 
 impl Command {

@@ -33,6 +33,7 @@ pub async fn change(cluster: &Cluster, action: MastersCommand) -> Result<Exit, F
         MastersCommand::Transfer { id } => {
             format!("{} leads", transfer(cluster, &id.unwrap_or_default()).await?)
         }
+        MastersCommand::Backup { file } => super::backup::save(cluster, &file).await?,
         MastersCommand::Snapshot => format!("snapshot of index {} written", snapshot(cluster).await?),
     };
     print(&format!("{}\n", one_line(&done)))?;

@@ -1,5 +1,6 @@
 //! Everything besides submitting.
 
+mod backup;
 mod config;
 mod doctor;
 mod hold;

@@ -2,6 +2,7 @@
 
 mod answers;
 mod architecture;
+mod backups;
 mod cached;
 mod catalog;
 mod ci;

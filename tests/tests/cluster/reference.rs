@@ -157,7 +157,7 @@ fn page() -> String {
     }
 
     section(&mut page, "## `firesteel-master`", &help("firesteel-master", ""));
-    for command in ["init-security", "token add", "token revoke", "token list", "owners"] {
+    for command in ["init-security", "token add", "token revoke", "token list", "owners", "restore"] {
         section(&mut page, &format!("### `firesteel-master {command}`"), &help("firesteel-master", command));
     }
     section(&mut page, "## `firesteel-worker`", &help("firesteel-worker", ""));

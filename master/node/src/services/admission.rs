@@ -30,7 +30,7 @@ pub enum Need {
 }
 
 /// What each method takes; one that is not here takes no call.
-pub const NEEDS: [(&str, Need); 35] = [
+pub const NEEDS: [(&str, Need); 36] = [
     ("Client/UploadArtifact", Need::User(Access::Operate)),
     ("Client/SubmitApplication", Need::User(Access::Operate)),
     ("Client/WatchApplication", Need::User(Access::View)),
@@ -53,6 +53,7 @@ pub const NEEDS: [(&str, Need); 35] = [
     ("Masters/RemoveMember", Need::User(Access::Admin)),
     ("Masters/TransferLeadership", Need::User(Access::Admin)),
     ("Masters/TakeSnapshot", Need::User(Access::Admin)),
+    ("Backups/Create", Need::User(Access::Admin)),
     ("Fleet/DrainWorker", Need::User(Access::Admin)),
     ("Fleet/UndrainWorker", Need::User(Access::Admin)),
     ("Fleet/GetHandover", Need::User(Access::View)),

@@ -1,8 +1,9 @@
 //! The masters themselves: who leads, who belongs to the group, and what operators change about it.
 
+use super::{Answers, stream};
 use crate::audit::By;
 use crate::cluster::Cluster;
-use crate::membership;
+use crate::{backup, membership};
 use firesteel_master_core::FEATURE_LEVEL;
 use firesteel_proto::v1;
 use tonic::{Request, Response, Status};
@@ -91,5 +92,18 @@ impl v1::masters_server::Masters for MastersService {
             Ok(Response::new(v1::TakeSnapshotResponse { index }))
         };
         By::of(&request).does(self.cluster.audit(), "snapshot", "", work).await
+    }
+}
+
+#[tonic::async_trait]
+impl v1::backups_server::Backups for MastersService {
+    type CreateStream = Answers<v1::ArtifactChunk>;
+
+    async fn create(
+        &self,
+        request: Request<v1::CreateBackupRequest>,
+    ) -> Result<Response<Self::CreateStream>, Status> {
+        By::of(&request).does(self.cluster.audit(), "backup", "", self.cluster.read_barrier()).await?;
+        Ok(Response::new(stream(&self.cluster, |sender| backup::send(self.cluster.clone(), sender))))
     }
 }

@@ -45,6 +45,10 @@ pub fn router(cluster: Cluster) -> Router {
     let gate = admission::Gate::new(&cluster);
     let routes = Routes::default()
         .add_service(
+            v1::backups_server::BackupsServer::new(masters::MastersService::new(cluster.clone()))
+                .max_decoding_message_size(MAX_WORDS_BYTES),
+        )
+        .add_service(
             v1::client_server::ClientServer::new(client::ClientService::new(cluster.clone()))
                 .max_decoding_message_size(MAX_SPEC_BYTES),
         )

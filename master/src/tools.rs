@@ -1,0 +1,52 @@
+//! What `firesteel-master` does instead of running a master.
+
+use crate::security_files;
+use clap::Subcommand;
+use firesteel_common::words::utc_time;
+use firesteel_master_node::backup;
+use firesteel_security::MasterSecurity;
+use std::error::Error;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+#[derive(Debug, Clone, Subcommand)]
+pub enum Tool {
+    #[command(flatten)]
+    Security(security_files::Tool),
+    /// Make the data directory of a new cluster's first master from a file of `submit masters backup`
+    ///
+    /// Stop all old masters first. Then start this one, and the others with empty data directories and --join.
+    Restore {
+        file: PathBuf,
+        /// A directory that holds no master's state
+        #[arg(long, value_name = "DIR")]
+        data_dir: PathBuf,
+        /// The masters' directory, whose key opens the backup
+        #[arg(long, value_name = "DIR", env = "FIRESTEEL_SECURITY_DIR", hide_env_values = true)]
+        security_dir: Option<PathBuf>,
+    },
+}
+
+pub fn run(tool: Tool) -> Result<(), Box<dyn Error>> {
+    match tool {
+        Tool::Security(tool) => Ok(security_files::run(tool)?),
+        Tool::Restore { file, data_dir, security_dir } => restore(&file, &data_dir, security_dir.as_deref()),
+    }
+}
+
+fn restore(file: &Path, data_dir: &Path, security_dir: Option<&Path>) -> Result<(), Box<dyn Error>> {
+    let security = security_dir.map(MasterSecurity::load).transpose()?;
+    let runtime = tokio::runtime::Builder::new_current_thread().build()?;
+    let created_ms =
+        runtime.block_on(backup::restore(file, data_dir, backup::encryption(security.as_ref())))?;
+
+    // Whoever closed standard output does not want to know.
+    let _ = writeln!(
+        std::io::stdout(),
+        "{} has the cluster as of {}\nstart a master on it, then the others with empty data directories and --join\n\
+         syncs and applications that always run wait to be started: submit sync and submit standing list them",
+        data_dir.display(),
+        utc_time(created_ms)
+    );
+    Ok(())
+}
