@@ -54,7 +54,7 @@ pub use launch::{OnWorker, PythonLaunch};
 pub use master_url::{DEFAULT_MASTER_PORT, InvalidMasterUrl, MasterUrl};
 pub use memory::{InvalidMemorySize, MemorySize};
 pub use nearest::{edit_distance, nearest};
-pub use ports::{InvalidPortRange, PortRange};
+pub use ports::{InvalidPortRange, PortRange, is_service_link};
 pub use program::{HEAD_BYTES, InvalidProgram, NotExecutable, Program, ShippedFile, check_executable};
 pub use properties::{InvalidProperty, properties, property_line};
 pub use pyspark::{PySpark, WorkerPython};

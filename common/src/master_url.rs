@@ -42,12 +42,10 @@ fn authority(host: &str, port: u16) -> String {
 impl FromStr for MasterUrl {
     type Err = InvalidMasterUrl;
     fn from_str(url: &str) -> Result<Self, InvalidMasterUrl> {
-        const WAY_OUT: &str = "start-all.sh starts a cluster, and --master local needs none";
         let invalid = |reason: String| InvalidMasterUrl { url: url.to_owned(), reason };
         let rest = match url.split_once("://") {
             Some(("firesteel" | "spark", rest)) => rest,
-            Some(("k8s", _)) => return Err(invalid(format!("there is no Kubernetes scheduler; {WAY_OUT}"))),
-            None if url.starts_with("yarn") => return Err(invalid(format!("there is no YARN; {WAY_OUT}"))),
+
             Some((scheme, _)) => return Err(invalid(format!("unknown scheme {scheme:?}"))),
             None => return Err(invalid("it has no scheme".into())),
         };

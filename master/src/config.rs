@@ -3,7 +3,9 @@
 use crate::tools::Tool;
 use clap::Parser;
 use firesteel_common::warehouse::is_location;
-use firesteel_common::{DEFAULT_MASTER_PORT, InvalidProperty, MasterUrl, properties};
+use firesteel_common::{
+    DEFAULT_MASTER_PORT, InvalidProperty, MasterUrl, is_host, is_service_link, properties,
+};
 use firesteel_master_core::{Command, HistoryBounds, MAX_FINISHED_APPLICATIONS, NO_WAREHOUSE};
 use firesteel_master_node::cluster::Timing;
 use firesteel_master_node::formation::{DEFAULT_RAFT_PORT, Plan};
@@ -38,6 +40,9 @@ pub struct Flags {
     /// The address to listen on [default: 127.0.0.1] [env: FIRESTEEL_MASTER_HOST]
     #[arg(long, value_name = "HOST")]
     pub host: Option<String>,
+    /// The name by which workers and other masters reach this one [default: --host, or this machine's name for 0.0.0.0] [env: FIRESTEEL_MASTER_ADVERTISE_HOST]
+    #[arg(long, value_name = "HOST")]
+    pub advertise_host: Option<String>,
     /// The port for submit, workers and drivers; 0 = any free port [default: 7077] [env: FIRESTEEL_MASTER_PORT]
     #[arg(short, long, value_name = "PORT")]
     pub port: Option<String>,
@@ -128,6 +133,7 @@ pub struct Flags {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Config {
     pub host: String,
+    pub advertise_host: Option<String>,
     /// 0 = any free port.
     pub port: u16,
     /// 0 = any free port. `None`: the default one, and for a master that is alone any other if that is taken.
@@ -220,6 +226,7 @@ pub enum ConfigError {
 const PROPERTIES: &[&str] = &[
     "host",
     "port",
+    "advertise-host",
     "security-dir",
     "raft-port",
     "join",
@@ -274,7 +281,7 @@ pub fn resolve(flags: Flags, environment: impl Fn(&str) -> Option<String>) -> Re
             return Some(Setting { value: value.clone(), origin: format!("{PREFIX}{name}") });
         }
         variables.iter().find_map(|variable| {
-            let value = environment(variable).filter(|v| !v.is_empty())?;
+            let value = environment(variable).filter(|value| !value.is_empty() && !is_service_link(value))?;
             Some(Setting { value, origin: (*variable).to_owned() })
         })
     };
@@ -307,6 +314,13 @@ pub fn resolve(flags: Flags, environment: impl Fn(&str) -> Option<String>) -> Re
         }
         Some(s) => s.value.trim_matches(['[', ']']).to_owned(),
     };
+    let advertise_host =
+        match pick("advertise-host", flags.advertise_host, &["FIRESTEEL_MASTER_ADVERTISE_HOST"]) {
+            Some(Setting { value, origin }) if !is_host(&value) => {
+                return Err(ConfigError::Invalid { origin, value, expected: "a host name or address" });
+            }
+            setting => setting.map(|setting| setting.value),
+        };
     let security_dir = pick("security-dir", flags.security_dir, &["FIRESTEEL_SECURITY_DIR"]);
     let security_dir = security_dir.map(|setting| PathBuf::from(setting.value));
     let insecure_bind = flags.insecure_bind || environment("FIRESTEEL_INSECURE_BIND").is_some_and(says_yes);
@@ -453,6 +467,7 @@ pub fn resolve(flags: Flags, environment: impl Fn(&str) -> Option<String>) -> Re
         connect_ports,
         webui_port: port("webui-port", flags.webui_port, "FIRESTEEL_MASTER_WEBUI_PORT", DEFAULT_WEBUI_PORT)?,
         host,
+        advertise_host,
         data_dir,
         warehouse_flags,
         timing,

@@ -121,7 +121,7 @@ impl Daemon {
             [] => None,
             ports => Some(bind_first(&config.host, ports, "--connect-port").await?),
         };
-        let host = advertised_host(&config.host);
+        let host = config.advertise_host.clone().unwrap_or_else(|| advertised_host(&config.host));
         let authority = |port| firesteel_proto::channel::authority(&host, port);
         let own = Addresses {
             raft: authority(local_port(&raft)?),

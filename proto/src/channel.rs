@@ -105,24 +105,33 @@ impl Credentials {
 
 /// Puts a person's token into every call that has none.
 #[derive(Clone)]
-pub struct Bearer(Option<MetadataValue<Ascii>>);
+pub struct Bearer {
+    token: Option<MetadataValue<Ascii>>,
+    is_relayed: bool,
+}
 
 const AUTHORIZATION: &str = "authorization";
+/// A master that does not lead passes a call with this header on to the leader.
+pub const RELAY: &str = "firesteel-relay";
 
 impl Bearer {
-    fn new(token: Option<&Secret>) -> Self {
+    fn new(token: Option<&Secret>, is_relayed: bool) -> Self {
         // A token that no header can hold is none that opens anything; the server says so.
         let value = token.and_then(|token| format!("Bearer {}", token.expose()).parse().ok());
-        Self(value.map(|mut value: MetadataValue<Ascii>| {
+        let token = value.map(|mut value: MetadataValue<Ascii>| {
             value.set_sensitive(true);
             value
-        }))
+        });
+        Self { token, is_relayed }
     }
 }
 
 impl Interceptor for Bearer {
     fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
-        if let Some(value) = self.0.as_ref().filter(|_| !request.metadata().contains_key(AUTHORIZATION)) {
+        if self.is_relayed {
+            request.metadata_mut().insert(RELAY, MetadataValue::from_static("1"));
+        }
+        if let Some(value) = self.token.as_ref().filter(|_| !request.metadata().contains_key(AUTHORIZATION)) {
             request.metadata_mut().insert(AUTHORIZATION, value.clone());
         }
         Ok(request)
@@ -136,10 +145,19 @@ pub fn bearer(headers: &http::HeaderMap) -> Option<&str> {
 
 /// Connects to `HOST:PORT` now, so that an unreachable peer is reported with its cause.
 pub async fn connect(address: &str, credentials: &Credentials) -> Result<Channel, ConnectError> {
+    connect_master(address, credentials, false).await
+}
+
+/// As [`connect`], with the header [`RELAY`] if it `is_relayed`.
+pub(crate) async fn connect_master(
+    address: &str,
+    credentials: &Credentials,
+    is_relayed: bool,
+) -> Result<Channel, ConnectError> {
     // A token would otherwise travel in the clear.
     let token = credentials.token.as_ref().filter(|_| credentials.tls.is_some());
     let channel = connect_transport(address, credentials.tls.as_ref()).await?;
-    Ok(InterceptedService::new(channel, Bearer::new(token)))
+    Ok(InterceptedService::new(channel, Bearer::new(token, is_relayed)))
 }
 
 /// As [`connect`], for calls that carry what they need themselves.

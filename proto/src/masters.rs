@@ -18,6 +18,8 @@ const ASK_TIMEOUT: Duration = Duration::from_secs(3);
 /// Once a master has answered, the others get so long: a machine that is gone says nothing, and must not hold up whoever
 /// looks for the leader that its peers are electing. An answer that comes later is kept for the next look.
 const GRACE: Duration = Duration::from_millis(300);
+/// Short, because the leader behind a relay may hang. Here, too, a later answer is kept for the next look.
+const RELAY_PATIENCE: Duration = Duration::from_secs(1);
 /// More masters than this are not remembered, and not asked at a time: a cluster has seven at most.
 const MAX_KNOWN: usize = 16;
 
@@ -96,6 +98,7 @@ pub fn not_leader(status: &Status) -> Option<v1::NotLeader> {
 pub struct Masters {
     credentials: Arc<Credentials>,
     known: Arc<Mutex<Known>>,
+    may_relay: bool,
 }
 
 #[derive(Debug)]
@@ -115,7 +118,12 @@ impl Masters {
 
     pub fn with(url: &MasterUrl, credentials: Credentials) -> Self {
         let known = Known { given: url.authorities().collect(), learned: BTreeSet::new(), leader: None };
-        Self { credentials: Arc::new(credentials), known: Arc::new(Mutex::new(known)) }
+        Self { credentials: Arc::new(credentials), known: Arc::new(Mutex::new(known)), may_relay: false }
+    }
+
+    /// Where the leader cannot be reached, as from outside the pods' network, another master passes a person's calls on.
+    pub fn with_relay(self) -> Self {
+        Self { may_relay: true, ..self }
     }
 
     /// Whether they are dialled with TLS.
@@ -150,6 +158,7 @@ impl Masters {
         let mut answered = Vec::new();
         let mut failures: Vec<(String, Failure)> = Vec::new();
         let mut until = None;
+        let mut is_leader_named = false;
         while let Some(result) = next(&mut asking, until).await {
             // A task that panicked has no answer to give.
             let Ok((address, answer)) = result else { continue };
@@ -157,6 +166,7 @@ impl Masters {
                 Ok(Answer::Leads(leader)) => return Ok(leader),
                 Ok(Answer::Follows { leader }) => {
                     if !leader.is_empty() {
+                        is_leader_named = true;
                         self.ask(&mut asking, &mut asked, &leader);
                     }
                     answered.push(address);
@@ -166,6 +176,12 @@ impl Masters {
             }
         }
         asking.detach_all();
+        if let Some(address) = answered.first().filter(|_| self.may_relay && is_leader_named)
+            && let Some(leader) = self.relayed(address.clone()).await
+        {
+            return Ok(leader);
+        }
+
         // A timeout comes first, for that master may answer yet; then the addresses that the user wrote, and can mend.
         failures.sort_by_key(|(address, failure)| {
             (!failure.is_timeout(), given.iter().position(|g| g == address).unwrap_or(usize::MAX))
@@ -200,12 +216,24 @@ impl Masters {
         }
         let (masters, address) = (self.clone(), address.to_owned());
         asking.spawn(async move {
-            let answer = match who_leads(&address, &masters.credentials).await {
+            let answer = match who_leads(&address, &masters.credentials, false).await {
                 Ok((channel, answer)) => Ok(masters.hear(&address, channel, answer)),
                 Err(failure) => Err(failure),
             };
             (address, answer)
         });
+    }
+
+    async fn relayed(&self, address: String) -> Option<Leader> {
+        let masters = self.clone();
+        let asking = tokio::spawn(async move {
+            let (channel, answer) = who_leads(&address, &masters.credentials, true).await.ok()?;
+            match masters.hear(&address, channel, answer) {
+                Answer::Leads(leader) => Some(leader),
+                Answer::Follows { .. } => None,
+            }
+        });
+        tokio::time::timeout(RELAY_PATIENCE, asking).await.ok()?.ok()?
     }
 
     /// Keeps what a master said, whether or not somebody still waits for it.
@@ -283,8 +311,10 @@ async fn next(asking: &mut JoinSet<Asked>, until: Option<Instant>) -> Option<Res
 async fn who_leads(
     address: &str,
     credentials: &Credentials,
+    is_relayed: bool,
 ) -> Result<(Channel, v1::WhoLeadsResponse), Failure> {
-    let channel = channel::connect(address, credentials).await.map_err(Failure::Connect)?;
+    let channel =
+        channel::connect_master(address, credentials, is_relayed).await.map_err(Failure::Connect)?;
     let asking = async { MastersClient::new(channel.clone()).who_leads(v1::WhoLeadsRequest {}).await };
     match tokio::time::timeout(ASK_TIMEOUT, asking).await {
         Ok(Ok(answer)) => Ok((channel, answer.into_inner())),

@@ -60,7 +60,7 @@ pub struct Cluster {
 
 impl Cluster {
     pub fn new(url: &MasterUrl, credentials: Credentials, quiet: bool) -> Self {
-        Self { masters: Masters::with(url, credentials), quiet }
+        Self { masters: Masters::with(url, credentials).with_relay(), quiet }
     }
 
     /// The master that leads, for a request that follows. Waits for an election.

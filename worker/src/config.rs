@@ -82,7 +82,7 @@ pub struct Args {
     pub host: Option<String>,
 
     /// Port of the worker's own service; 0 takes any free one
-    #[arg(long, env = "FIRESTEEL_WORKER_PORT", default_value_t = 0)]
+    #[arg(long, env = "FIRESTEEL_WORKER_PORT", default_value_t = 0, value_parser = parse_port)]
     pub port: u16,
 
     /// Ports on which executors listen, for firewalls; at least as many as there are cores [default: any free ones]
@@ -207,6 +207,10 @@ pub struct Args {
     /// Without --security-dir: allow --host to be an address that other machines can reach, although nothing authenticates them
     #[arg(long, env = "FIRESTEEL_INSECURE_BIND", value_parser = clap::builder::FalseyValueParser::new())]
     pub insecure_bind: bool,
+}
+
+fn parse_port(text: &str) -> Result<u16, std::num::ParseIntError> {
+    if firesteel_common::is_service_link(text) { Ok(0) } else { text.parse() }
 }
 
 fn parse_seconds(text: &str) -> Result<Duration, String> {

@@ -41,6 +41,8 @@ mod optimizer;
 mod outage;
 mod outlive;
 mod owners;
+mod pods;
+mod privacy;
 mod programs;
 mod progress;
 mod pyspark;

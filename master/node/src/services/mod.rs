@@ -7,6 +7,7 @@ mod fleet;
 pub mod logs;
 mod masters;
 mod progress;
+pub(crate) mod relay;
 pub mod unproven;
 pub mod workers;
 
@@ -43,6 +44,7 @@ pub type Answers<T> = ReceiverStream<Result<T, Status>>;
 /// All services of this master, ready to be served on a listener.
 pub fn router(cluster: Cluster) -> Router {
     let gate = admission::Gate::new(&cluster);
+    let relay = axum::middleware::from_fn_with_state(cluster.clone(), relay::to_leader);
     let routes = Routes::default()
         .add_service(
             v1::backups_server::BackupsServer::new(masters::MastersService::new(cluster.clone()))
@@ -71,7 +73,7 @@ pub fn router(cluster: Cluster) -> Router {
     let admit = axum::middleware::from_fn_with_state(gate, admission::admit);
     channel::server()
         .max_concurrent_streams(STREAMS_PER_CONNECTION_MAX)
-        .add_routes(Routes::from(routes.into_axum_router().layer(admit)))
+        .add_routes(Routes::from(routes.into_axum_router().layer(relay).layer(admit)))
 }
 
 /// Runs `task` until it ends, the caller goes away, or this master stops.

@@ -12,8 +12,8 @@ use crate::access::Principal;
 use crate::audit::By;
 use crate::cluster::{Cluster, status};
 use crate::lapse::until;
-use crate::services::STREAMS_PER_CONNECTION_MAX;
 use crate::services::admission::{self, Gate};
+use crate::services::{STREAMS_PER_CONNECTION_MAX, relay};
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn_with_state};
@@ -120,7 +120,7 @@ impl Relay {
                 Some((attempt, worker)) => {
                     let driver = ProcessId::Driver { application: app.id.clone(), attempt };
                     if let Some(tunnel) = self.tunnels.to(&self.cluster, driver, worker).await? {
-                        return tunnels::send(tunnel, call.into_request(body)).await;
+                        return relay::send(tunnel, call.into_request(body), "the session's driver").await;
                     }
                 }
                 None if call.is_release() => leader::ask(&self.cluster, &call, None).await?,

@@ -2,20 +2,15 @@
 //! other.
 
 use crate::cluster::Cluster;
-use crate::services::admission::trailers;
-use axum::body::Body;
-use axum::response::Response;
 use firesteel_common::ProcessId;
 use firesteel_master_core::Worker;
 use firesteel_proto::v1::worker_sessions_client::WorkerSessionsClient;
 use firesteel_proto::{channel, tunnel, v1};
 use futures::StreamExt;
-use http_body_util::{BodyStream, StreamBody};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::{OnceCell, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::codegen::Service;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
 
@@ -68,22 +63,4 @@ impl Tunnels {
         });
         channel::connect_over(near).await.map_err(unreachable)
     }
-}
-
-/// Whatever breaks on the way is `Unavailable` to the client, which then asks again for what it has not got.
-pub async fn send(
-    mut tunnel: Channel,
-    request: http::Request<tonic::body::Body>,
-) -> Result<Response, Status> {
-    let broken = || Status::unavailable("the connection to the session's driver has ended");
-    std::future::poll_fn(|context| tunnel.poll_ready(context)).await.map_err(|_| broken())?;
-    let response = tunnel.call(request).await.map_err(|_| broken())?;
-    // An answer that is only a status has to stay one without a body.
-    if response.headers().contains_key(Status::GRPC_STATUS) {
-        return Ok(response.map(|_| Body::empty()));
-    }
-    let frames = move |body| {
-        BodyStream::new(body).map(move |frame: Result<_, Status>| frame.or_else(|_| trailers(&broken())))
-    };
-    Ok(response.map(|body| Body::new(StreamBody::new(frames(body)))))
 }

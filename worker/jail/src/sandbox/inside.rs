@@ -49,7 +49,10 @@ pub fn look_around(hidden: &Path, program: &Path) -> Result<Vec<Complaint>, Stri
         result.map_err(|error| format!("it cannot {what}: {}", in_words(&error)))
     };
     needed("write to its directory", std::fs::write("probe", "x"))?;
-    needed("read /etc/passwd", std::fs::read("/etc/passwd").map(drop))?;
+    // An image need not have it.
+    if std::fs::exists("/etc/passwd").unwrap_or(true) {
+        needed("read /etc/passwd", std::fs::read("/etc/passwd").map(drop))?;
+    }
     needed("read /proc/self/stat", std::fs::read("/proc/self/stat").map(drop))?;
     needed("write to /dev/null", std::fs::write("/dev/null", "x"))?;
     needed("listen on a free port", std::net::TcpListener::bind(("127.0.0.1", 0)).map(drop))?;
