@@ -77,7 +77,7 @@ build_and_get_tools() (
 )
 
 lint() {
-    scripts/check-python.sh && scripts/check-dependencies.sh &&
+    scripts/check-python.sh && scripts/check-dependencies.sh && scripts/check-chart.sh &&
         cargo clippy --locked --workspace --all-targets --keep-going -- --deny warnings
 }
 

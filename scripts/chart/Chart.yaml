@@ -1,0 +1,6 @@
+apiVersion: v2
+name: firesteel
+description: A cluster that runs Spark jobs without a JVM
+type: application
+version: 0.4.0
+appVersion: 0.4.0
