@@ -193,6 +193,7 @@ def test_a_write_id_outlives_its_snapshot(t):
         t.spark.sql("SELECT 5 AS id").writeTo(t.name).options(txnAppId="nightly", txnVersion=1).append()
         t.sql("INSERT INTO $t VALUES (0)")
     assert t.sql("SELECT sum(id) FROM $t") == [(5,)]
+    assert len(list(t.path.rglob("snapshot-*"))) == 1
 
 
 @formats("iceberg")

@@ -66,7 +66,7 @@ async fn update(
             Attempt::Committed => return Ok(before),
             Attempt::Lost => {}
             Attempt::Refused(error) => return Err(error),
-            Attempt::Unclear(cause) => return Err(unknown_state(table, &cause)),
+            Attempt::Unclear(cause) | Attempt::Unknown(cause) => return Err(unknown_state(table, &cause)),
         }
     }
     Err(conflict(format!("other writers of {} were faster {ATTEMPTS_MAX} times", table.name)))

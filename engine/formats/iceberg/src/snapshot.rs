@@ -309,6 +309,8 @@ fn summary(
         ("equality-deletes", "removed", 0, sum(&deletes(true), rows)),
     ];
     let mut summary = transaction.info.summary.clone();
+    summary
+        .extend(transaction.info.user.clone().map(|user| (firesteel_lake::USER_PROPERTY.to_owned(), user)));
     for (name, verb, added, removed) in counts {
         let (total, before) = (format!("total-{name}"), |total: &str| {
             parent.map_or(Some(0u64), |parent| parent.summary.get(total)?.parse().ok())

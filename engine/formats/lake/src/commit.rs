@@ -152,10 +152,7 @@ async fn race<'a>(
             if attempt > 0 && table.has_snapshot(transaction.id, *checked).await? {
                 return Ok(Some(commits));
             }
-            if unclear > 0
-                && let Some(since) = *checked
-                && snapshots_after(table.as_ref(), since).await?.is_none()
-            {
+            if unclear > 0 && !has_history_since(table.as_ref(), *checked).await? {
                 return Err(error::storage(
                     "the snapshots that would tell have expired, or were rolled back",
                 ));
@@ -194,11 +191,23 @@ async fn race<'a>(
             }
             Attempt::Unclear(cause) if unclear == UNCLEAR_MAX => return Err(error::storage(cause)),
             Attempt::Unclear(_) => unclear += 1,
+            Attempt::Unknown(cause) => {
+                *may_have_committed = true;
+                return Err(error::storage(cause));
+            }
         }
         *may_have_committed = true;
         tokio::time::sleep(backoff(attempt, unclear)).await;
     }
     Err(error::conflict(format!("other writers of {} were faster {ATTEMPTS_MAX} times", first.base().name())))
+}
+
+/// Whether the table still has every snapshot after `since`, or after its creation.
+async fn has_history_since(table: &dyn LakeTable, since: Option<i64>) -> Result<bool> {
+    Ok(match since {
+        Some(since) => snapshots_after(table, since).await?.is_some(),
+        None => table.history(usize::MAX).await?.last().is_none_or(|first| first.parent_id.is_none()),
+    })
 }
 
 /// With jitter, so that writers who have met do not meet again.

@@ -5,6 +5,7 @@ use firesteel_types::Condition;
 use std::fmt::Display;
 
 pub const CONFLICT: &str = "LAKE_COMMIT_CONFLICT";
+pub const DAMAGED: &str = "LAKE_METADATA_DAMAGED";
 const RUNTIME: &str = "org.apache.spark.SparkException";
 
 /// The errors of shared code for which a format may have conditions of its own.
@@ -61,7 +62,7 @@ pub fn no_snapshot(table: &str, id: i64) -> Condition {
 
 pub fn damaged(file: impl Display, why: impl Display) -> Condition {
     let message = format!("the table's metadata is damaged at {file}: {why}");
-    Condition::new("LAKE_METADATA_DAMAGED", "KD001", firesteel_common::redacted(&message)).raised_as(RUNTIME)
+    Condition::new(DAMAGED, "KD001", firesteel_common::redacted(&message)).raised_as(RUNTIME)
 }
 
 pub fn storage(error: impl Display) -> Condition {

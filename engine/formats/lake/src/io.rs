@@ -149,7 +149,7 @@ impl FileIO {
     pub async fn create(&self, address: &str, content: Vec<u8>) -> Result<()> {
         match Location::parse(address)?.is_local() {
             true => match self.try_create(address, content).await? {
-                Attempt::Unclear(cause) => Err(storage(cause)),
+                Attempt::Unclear(cause) | Attempt::Unknown(cause) => Err(storage(cause)),
                 Attempt::Refused(error) => Err(error),
                 Attempt::Committed | Attempt::Lost => Ok(()),
             },

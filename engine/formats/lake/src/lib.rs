@@ -50,6 +50,8 @@ pub const REQUESTS_AT_ONCE: usize = 48;
 pub const SYNC_DIRECTORY: &str = "_sync";
 /// With it, the name of a sync's table is that of its bad messages.
 pub const SYNC_ERRORS_SUFFIX: &str = "__errors";
+/// Names who has committed, in the summary of an Iceberg snapshot and the properties of one of Paimon.
+pub const USER_PROPERTY: &str = "firesteel.user";
 
 /// Since 1970.
 pub fn now_ms() -> i64 {

@@ -49,6 +49,8 @@ pub enum Attempt {
     Refused(Condition),
     /// With the cause.
     Unclear(String),
+    /// It may have been committed, and no later look can tell. So it is not tried again.
+    Unknown(String),
 }
 
 /// The rows of a metadata table or of a procedure.
@@ -200,10 +202,8 @@ pub trait LakeTable: Any + Debug + Send + Sync {
         Ok(())
     }
 
-    /// Deletes the versions and files that are past the table's own retention, unless commits do that.
-    async fn expire(&self) -> Result<()> {
-        Ok(())
-    }
+    /// Deletes the versions and files that are past the table's own retention.
+    async fn expire(&self) -> Result<()>;
 
     async fn maintain(&self, task: &Maintenance) -> Result<MetadataRows>;
 }

@@ -1,11 +1,12 @@
 //! A commit: the next schema file if the definition changes, and then the next snapshot.
 
+use crate::expiry::{is_configured, is_continued};
 use crate::manifest::{self, DELETE};
 use crate::schema::{self, Schema};
 use crate::snapshot::Snapshot;
 use crate::table::PaimonTable;
 use firesteel_lake::avro::Value;
-use firesteel_lake::error::{damaged, storage};
+use firesteel_lake::error::{damaged, invalid, storage};
 use firesteel_lake::{Attempt, LakeTable, PreparedCommit, Result, now_ms};
 use futures::FutureExt;
 use std::collections::HashSet;
@@ -22,6 +23,10 @@ pub async fn commit(
     commit: &PreparedCommit<'_>,
     written: &mut Vec<String>,
 ) -> Result<Attempt> {
+    if commit.transaction.write_id.as_ref().is_some_and(|(_, version)| *version == BATCH) {
+        return Err(invalid(format!("txnVersion has to be less than {BATCH}, which Paimon reserves")));
+    }
+
     let (directory, mut schema) = (&table.directory, Arc::clone(&table.schema));
     if !table.exists() || commit.definition != **table.definition() {
         let file = if table.exists() {
@@ -37,34 +42,63 @@ pub async fn commit(
             attempt => return Ok(attempt),
         }
     }
-    let (snapshot, files) = next_snapshot(table, commit, &schema).await?;
+    let (snapshot, files) = match next_snapshot(table, commit, &schema).await {
+        Err(_) if has_expired(table).await? => return Ok(Attempt::Lost),
+        next => next?,
+    };
     written.extend(files.iter().map(|(path, _)| path.clone()));
     let create = async |(path, content): (String, Vec<u8>)| directory.io.create(&path, content).await;
     firesteel_lake::all(files.into_iter().map(|file| create(file).boxed()).collect()).await?;
     let json = serde_json::to_vec_pretty(&snapshot).map_err(storage)?;
     let attempt = directory.io.try_create(&directory.numbered("snapshot", snapshot.id), json).await?;
-    if attempt == Attempt::Committed && may_reuse_expired_id(table, snapshot.id).await {
-        directory.io.discard(vec![directory.numbered("snapshot", snapshot.id)]).await;
-        return Ok(Attempt::Unclear("the snapshot before it has expired during the commit".to_owned()));
+    if attempt != Attempt::Committed {
+        return Ok(attempt);
     }
 
-    for hint in ["LATEST", "EARLIEST"]
-        .into_iter()
-        .take(1 + usize::from(snapshot.id == 1))
-        .filter(|_| attempt == Attempt::Committed)
-    {
-        // Readers list the directory if a hint is missing or lags.
-        let _ = directory.io.replace(&directory.hint(hint), snapshot.id.to_string().into_bytes()).await;
+    match has_expired(table).await {
+        Ok(false) if table.snapshot.is_some() => write_hints(table, snapshot.id).await,
+        // By Paimon's defaults a snapshot stays for an hour.
+        Err(_) if !is_configured(table.definition()) => {}
+        _ => {
+            return Ok(confirm(table, &snapshot)
+                .await
+                .unwrap_or_else(|error| Attempt::Unknown(error.message)));
+        }
     }
-    Ok(attempt)
+    Ok(Attempt::Committed)
+}
+
+/// Readers list the directory if a hint is missing or lags.
+async fn write_hints(table: &PaimonTable, id: i64) {
+    for hint in ["LATEST", "EARLIEST"].into_iter().take(1 + usize::from(id == 1)) {
+        let _ = table.io().replace(&table.directory.hint(hint), id.to_string().into_bytes()).await;
+    }
 }
 
 /// Snapshots expire the oldest first, and their ids are free then. No reader would see one that takes such an id.
-async fn may_reuse_expired_id(table: &PaimonTable, id: i64) -> bool {
+async fn confirm(table: &PaimonTable, snapshot: &Snapshot) -> Result<Attempt> {
     let directory = &table.directory;
-    id > 1
-        && directory.io.exists(&directory.numbered("snapshot", id - 1)).await == Ok(false)
-        && directory.ids("snapshot").await.is_ok_and(|ids| ids.last() > Some(&id))
+    let ids = match directory.ids("snapshot").await {
+        Err(_) if table.snapshot.is_none() && !is_configured(table.definition()) => {
+            return Ok(Attempt::Committed);
+        }
+        ids => ids?,
+    };
+
+    if ids.last() <= Some(&snapshot.id) {
+        write_hints(table, snapshot.id).await;
+    } else if !is_continued(table, snapshot).await? {
+        directory.io.discard(vec![directory.numbered("snapshot", snapshot.id)]).await;
+        return Ok(Attempt::Unknown("other writers have expired snapshots during the commit".to_owned()));
+    }
+    Ok(Attempt::Committed)
+}
+
+/// Another stalled writer may have taken its id.
+async fn has_expired(table: &PaimonTable) -> Result<bool> {
+    let Some(own) = &table.snapshot else { return Ok(false) };
+    let now = table.directory.snapshot(own.id).await?;
+    Ok(now.is_none_or(|now| now.delta_manifest_list != own.delta_manifest_list))
 }
 
 /// With the manifests and lists to be written, by their addresses.
@@ -144,6 +178,12 @@ async fn next_snapshot(
         time_millis: now_ms().max(parent.time_millis.saturating_add(1)),
         total_record_count: Some(parent.total_record_count.unwrap_or(0).saturating_add(change)),
         delta_record_count: Some(change),
+        properties: transaction
+            .info
+            .user
+            .as_ref()
+            .map(|user| serde_json::json!({ firesteel_lake::USER_PROPERTY: user }))
+            .into(),
         ..parent
     };
     Ok((snapshot, files))

@@ -1,15 +1,21 @@
 //! Snapshot expiry after a commit. Only a table that sets a retention itself loses old versions.
 
 use crate::commit::BATCH;
+use crate::manifest;
 use crate::snapshot::Snapshot;
 use crate::table::PaimonTable;
-use firesteel_lake::error::{damaged, invalid};
+use firesteel_lake::avro::Value;
+use firesteel_lake::error::{DAMAGED, damaged, invalid};
 use firesteel_lake::{Definition, LakeTable, Result, now_ms};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 const MIN: &str = "snapshot.num-retained.min";
 const MAX: &str = "snapshot.num-retained.max";
 pub const TIME: &str = "snapshot.time-retained";
+
+pub fn is_configured(definition: &Definition) -> bool {
+    [MIN, MAX, TIME].iter().any(|key| definition.property(key).is_some())
+}
 
 pub struct Retention {
     min: i64,
@@ -24,10 +30,7 @@ impl Retention {
         // A changelog with a retention of its own still needs the files.
         let keeps_changelog =
             definition.properties.keys().any(|key| key.starts_with("changelog.") && key.contains("retained"));
-        if keeps_changelog
-            || definition.is_on("write-only")
-            || [MIN, MAX, TIME].iter().all(|key| definition.property(key).is_none())
-        {
+        if keeps_changelog || definition.is_on("write-only") || !is_configured(definition) {
             return Ok(None);
         }
 
@@ -43,6 +46,18 @@ impl Retention {
             time_ms: option(TIME, "1 h", duration_ms)?,
             limit: option("snapshot.expire.limit", "50", count)?,
         }))
+    }
+
+    /// Paimon cannot open a table whose minimum is above its maximum. One that has that already can still be written here.
+    pub fn check_change(old: Option<&Definition>, new: &Definition) -> Result<()> {
+        let is_kept =
+            old.is_some_and(|old| [MIN, MAX].iter().all(|key| old.property(key) == new.property(key)));
+        match Self::of(new)? {
+            Some(Self { min, max, .. }) if min > max && !is_kept => {
+                Err(invalid(format!("{MAX} cannot be less than {MIN}, which is {min}; set that, too")))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// A snapshot was the current one until `successor` came, and its time counts from then.
@@ -65,7 +80,8 @@ fn duration_ms(text: &str) -> Option<i64> {
     digits.trim().parse::<i64>().ok().filter(|count| *count >= 0)?.checked_mul(unit)
 }
 
-pub async fn expire(table: &PaimonTable, retention: &Retention) -> Result<()> {
+pub async fn expire(table: &PaimonTable, definition: &Definition) -> Result<()> {
+    let Some(retention) = Retention::of(definition)? else { return Ok(()) };
     let directory = &table.directory;
     let ids = directory.ids("snapshot").await?;
     let Some((&first, &latest)) = ids.first().zip(ids.last()) else { return Ok(()) };
@@ -74,24 +90,35 @@ pub async fn expire(table: &PaimonTable, retention: &Retention) -> Result<()> {
         return Ok(());
     }
 
-    let mut end = latest.min(first.saturating_add(retention.limit));
+    let mut end = latest;
     for consumer in read_all::<serde_json::Value>(table, "consumer").await? {
         end = end.min(consumer["nextSnapshot"].as_i64().unwrap_or(first));
     }
 
-    let mut earliest = table.stored_snapshot(first).await?;
-    let mut files = BTreeSet::new();
-    while earliest.id < end {
-        let next = table.stored_snapshot(earliest.id + 1).await?;
-        if next.id <= earliest.id || retention.keeps_predecessor(&next, latest, now_ms()) {
+    // A snapshot that is gone since the listing means that another writer is at this work.
+    let Some(mut earliest) = directory.snapshot(first).await? else { return Ok(()) };
+    let mut expired = Vec::new();
+    for (&id, _) in ids.iter().skip(1).take_while(|id| **id <= end).zip(0..retention.limit) {
+        let Some(next) = directory.snapshot(id).await? else { return Ok(()) };
+        if next.id != id || earliest.id >= id || retention.keeps_predecessor(&next, latest, now_ms()) {
             break;
         }
-        files.extend(files_of(table, &earliest).await?);
-        keep_write_id(table, &earliest).await?;
-        earliest = next;
+        expired.push(std::mem::replace(&mut earliest, next));
     }
-    if files.is_empty() {
+    if expired.is_empty() {
         return Ok(());
+    }
+
+    let mut files = BTreeSet::new();
+    let mut write_versions = BTreeMap::new();
+    for snapshot in &expired {
+        if !was_committed(table, snapshot).await? {
+            continue;
+        }
+        files.extend(unless_damaged(files_of(table, snapshot).await)?.unwrap_or_default());
+        if snapshot.commit_identifier != BATCH {
+            write_versions.insert(&snapshot.commit_user, snapshot.commit_identifier);
+        }
     }
 
     let mut kept: Vec<Snapshot> = read_all(table, "tag").await?;
@@ -100,31 +127,94 @@ pub async fn expire(table: &PaimonTable, retention: &Retention) -> Result<()> {
         files = &files - &files_of(table, snapshot).await?;
     }
 
-    // In this order, a kill leaves no gap in the ids, and no snapshot without its files.
-    for id in first..earliest.id {
-        table.io().delete(vec![directory.numbered("snapshot", id)]).await?;
+    // In this order, a kill leaves no gap in the ids, no snapshot without its files, and every write id.
+    for (app_id, version) in write_versions {
+        keep_write_version(table, app_id, version).await?;
+    }
+    for id in &ids[..expired.len()] {
+        table.io().delete(vec![directory.numbered("snapshot", *id)]).await?;
     }
     table.io().replace(&directory.hint("EARLIEST"), earliest.id.to_string().into_bytes()).await?;
     table.io().delete(files.into_iter().collect()).await
 }
 
-fn write_id_file(table: &PaimonTable, app_id: &str) -> String {
+fn unless_damaged<T>(result: Result<T>) -> Result<Option<T>> {
+    match result {
+        Err(error) if error.name == DAMAGED => Ok(None),
+        other => other.map(Some),
+    }
+}
+
+/// Whether the next snapshot builds on this one. It does not if a stalled writer has taken an expired id.
+pub async fn is_continued(table: &PaimonTable, snapshot: &Snapshot) -> Result<bool> {
+    let directory = &table.directory;
+    let mut next = directory.snapshot(snapshot.id.saturating_add(1)).await?;
+    let is_before_gap = next.is_none();
+    if is_before_gap
+        && let Some(id) = directory.ids("snapshot").await?.into_iter().find(|id| *id > snapshot.id)
+    {
+        next = directory.snapshot(id).await?;
+    }
+    let Some(next) = next else { return Ok(false) };
+
+    // Such a writer's base manifests may be gone, so only its own change is looked for.
+    let lists =
+        [&snapshot.delta_manifest_list, &next.base_manifest_list].map(|name| directory.manifest(name));
+    let (delta, base) = futures::try_join!(table.io().read_avro(&lists[0]), table.io().read_avro(&lists[1]))?;
+    if delta.iter().all(|manifest| base.contains(manifest)) {
+        return Ok(true);
+    }
+
+    // The next commit may have merged manifests.
+    let live = data_paths(table, &base).await?;
+    let added = data_paths(table, &delta).await?;
+    for entry in table.entries(&delta).await?.iter().flat_map(|entries| entries.iter()) {
+        let path = table.data_path(entry)?;
+        if live.contains(&path) != added.contains(&path) {
+            return Ok(false);
+        }
+    }
+    // A commit in the gap may have deleted the same files.
+    Ok(!(is_before_gap && added.is_empty()))
+}
+
+/// Of the live files, also of those that no query of ours could read.
+async fn data_paths(table: &PaimonTable, manifests: &[Value]) -> Result<BTreeSet<String>> {
+    let entries = table.entries(manifests).await?;
+    let live = manifest::merged(entries.iter().flat_map(|entries| entries.iter()));
+    live.into_iter().filter(|entry| !manifest::is_delete(entry)).map(|entry| table.data_path(entry)).collect()
+}
+
+/// As [`is_continued`]. Paimon's own expiry deletes manifests first, so a snapshot without them was committed.
+pub async fn was_committed(table: &PaimonTable, snapshot: &Snapshot) -> Result<bool> {
+    match unless_damaged(is_continued(table, snapshot).await)? {
+        Some(is_continued) => Ok(is_continued),
+        None => Ok(!table.io().exists(&table.directory.manifest(&snapshot.delta_manifest_list)).await?),
+    }
+}
+
+/// It has an empty file for each version, so that a slow writer cannot put an older one in a newer one's place.
+fn write_id_folder(table: &PaimonTable, app_id: &str) -> String {
     // A file's name has at most 255 bytes.
     let names = Vec::from_iter(app_id.as_bytes().chunks(100).map(firesteel_common::hex));
-    format!("{}/_firesteel/writes/{}.json", table.location(), names.join("/"))
+    format!("{}/_firesteel/writes/{}.versions", table.location(), names.join("/"))
 }
 
 /// The last version of a write id among the snapshots that have expired.
 pub async fn expired_write_version(table: &PaimonTable, app_id: &str) -> Result<Option<i64>> {
-    table.directory.find(&write_id_file(table, app_id)).await
+    Ok(versions_in(table, &write_id_folder(table, app_id)).await?.pop_last())
 }
 
-async fn keep_write_id(table: &PaimonTable, snapshot: &Snapshot) -> Result<()> {
-    let version = snapshot.commit_identifier;
-    if version == BATCH || expired_write_version(table, &snapshot.commit_user).await? >= Some(version) {
-        return Ok(());
-    }
-    table.io().replace(&write_id_file(table, &snapshot.commit_user), version.to_string().into_bytes()).await
+async fn versions_in(table: &PaimonTable, folder: &str) -> Result<BTreeSet<i64>> {
+    Ok(table.io().children(folder).await?.iter().filter_map(|name| name.parse().ok()).collect())
+}
+
+async fn keep_write_version(table: &PaimonTable, app_id: &str, version: i64) -> Result<()> {
+    let folder = write_id_folder(table, app_id);
+    table.io().create(&format!("{folder}/{version}"), Vec::new()).await?;
+
+    let older = versions_in(table, &folder).await?.into_iter().filter(|older| *older < version);
+    table.io().delete(older.map(|older| format!("{folder}/{older}")).collect()).await
 }
 
 /// The files `tag/tag-NAME` or `consumer/consumer-NAME`.
@@ -132,7 +222,7 @@ async fn read_all<T: serde::de::DeserializeOwned>(table: &PaimonTable, kind: &st
     let folder = format!("{}/{kind}", table.location());
     let mut all = Vec::new();
     for name in table.io().children(&folder).await? {
-        if name.starts_with(&format!("{kind}-")) {
+        if name.starts_with(&format!("{kind}-")) && name != "tag-success-file" {
             let found = table.directory.find(&format!("{folder}/{name}")).await?;
             all.push(found.ok_or_else(|| damaged(name, "it was deleted while it was read"))?);
         }
@@ -142,12 +232,9 @@ async fn read_all<T: serde::de::DeserializeOwned>(table: &PaimonTable, kind: &st
 
 async fn files_of(table: &PaimonTable, snapshot: &Snapshot) -> Result<BTreeSet<String>> {
     let manifests = table.manifests_of(snapshot).await?;
-    let data = table.plan_files(&manifests).await?;
+    let data = data_paths(table, &manifests).await?;
 
     let lists = [snapshot.base_manifest_list.as_str(), &snapshot.delta_manifest_list];
     let names = manifests.iter().filter_map(|manifest| manifest.get("_FILE_NAME").text()).chain(lists);
-    Ok(names
-        .map(|name| table.directory.manifest(name))
-        .chain(data.iter().map(|task| task.file.path.clone()))
-        .collect())
+    Ok(names.map(|name| table.directory.manifest(name)).chain(data).collect())
 }

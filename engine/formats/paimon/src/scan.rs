@@ -128,6 +128,13 @@ impl PaimonTable {
         Ok(format!("{}/bucket-{bucket}", self.partition_directory(&partition)?))
     }
 
+    pub fn data_path(&self, entry: &Value) -> Result<String> {
+        Ok(match entry.get("_FILE").get("_EXTERNAL_PATH").text() {
+            Some(path) => path.to_owned(),
+            None => format!("{}/{}", self.bucket_directory(entry)?, manifest::file_name(entry)),
+        })
+    }
+
     fn data_file(&self, entry: &Value, schema: &Schema) -> Result<DataFile> {
         let meta = entry.get("_FILE");
         let name = manifest::file_name(entry);
@@ -152,10 +159,7 @@ impl PaimonTable {
             size: meta.get("_FILE_SIZE").count().ok_or_else(incomplete)?,
             rows: meta.get("_ROW_COUNT").count().ok_or_else(incomplete)?,
             partition: manifest::partition(entry, &self.schema).ok_or_else(incomplete)?,
-            path: match meta.get("_EXTERNAL_PATH").text() {
-                Some(path) => path.to_owned(),
-                None => format!("{}/{name}", self.bucket_directory(entry)?),
-            },
+            path: self.data_path(entry)?,
             partitioning: Arc::clone(&self.schema.partitioning),
             statistics: manifest::statistics(entry, schema),
             format,

@@ -1,7 +1,7 @@
 //! The files `snapshot/snapshot-N`. Whoever creates the next one has committed.
 
 use firesteel_lake::error::damaged;
-use firesteel_lake::{FileIO, Result, SnapshotInfo};
+use firesteel_lake::{FileIO, Result, SnapshotInfo, USER_PROPERTY};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -33,6 +33,8 @@ pub struct Snapshot {
     pub delta_record_count: Option<i64>,
     #[serde(default, skip_serializing_if = "Value::is_null")]
     pub watermark: Value,
+    #[serde(default, skip_serializing_if = "Value::is_null")]
+    pub properties: Value,
 }
 
 impl Snapshot {
@@ -46,6 +48,11 @@ impl Snapshot {
             summary: counts
                 .into_iter()
                 .filter_map(|(key, count)| Some((key.to_owned(), count?.to_string())))
+                .chain(
+                    self.properties[USER_PROPERTY]
+                        .as_str()
+                        .map(|user| (USER_PROPERTY.to_owned(), user.to_owned())),
+                )
                 .collect(),
             writer: self.writer_version.clone().or(Some(self.commit_user.clone())),
         }
@@ -105,10 +112,17 @@ impl Directory {
         {
             return Ok(Some(snapshot));
         }
-        let Some(last) = self.ids("snapshot").await?.pop() else { return Ok(None) };
-        self.snapshot(last)
-            .await?
-            .map(Some)
-            .ok_or_else(|| damaged(self.numbered("snapshot", last), "it was deleted while it was read"))
+
+        // The last of a listing may expire before it is read.
+        let mut missing = None;
+        while let Some(last) = self.ids("snapshot").await?.pop() {
+            if let Some(snapshot) = self.snapshot(last).await? {
+                return Ok(Some(snapshot));
+            }
+            if missing.replace(last) == Some(last) {
+                return Err(damaged(self.numbered("snapshot", last), "it is listed, but cannot be opened"));
+            }
+        }
+        Ok(None)
     }
 }

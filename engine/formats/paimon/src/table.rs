@@ -1,6 +1,6 @@
 //! One version of a Paimon table.
 
-use crate::expiry::{Retention, expire, expired_write_version};
+use crate::expiry::{Retention, expire, expired_write_version, was_committed};
 use crate::schema::{self, Schema, SchemaFile};
 use crate::snapshot::{Directory, Snapshot};
 use crate::{Paimon, manifest};
@@ -251,7 +251,9 @@ impl PaimonTable {
         since: i64,
         is_it: impl Fn(&Snapshot) -> bool + Send + Sync,
     ) -> Result<Option<Snapshot>> {
-        Ok(self.snapshots(since, &is_it).await?.pop().filter(is_it))
+        let Some(found) = self.snapshots(since, &is_it).await?.pop().filter(is_it) else { return Ok(None) };
+        let counts = Some(found.id) == self.snapshot_id() || was_committed(self, &found).await?;
+        Ok(counts.then_some(found))
     }
 }
 
@@ -424,7 +426,7 @@ impl LakeTable for PaimonTable {
                 self.name
             )));
         }
-        Retention::of(definition)?;
+        Retention::check_change(self.exists.then_some(old), definition)?;
         let keys = schema::next(Some(&self.schema), definition, 0)?.partition_keys;
         if replaces_table && !definition.has_layout_of(old) {
             // A new schema and a new snapshot are two steps, between which readers would see neither table.
@@ -524,10 +526,11 @@ impl LakeTable for PaimonTable {
     }
 
     async fn after_commit(&self, definition: &Definition, _: i64) -> Result<()> {
-        match Retention::of(definition)? {
-            Some(retention) => expire(self, &retention).await,
-            None => Ok(()),
-        }
+        expire(self, definition).await
+    }
+
+    async fn expire(&self) -> Result<()> {
+        expire(self, self.definition()).await
     }
 
     async fn maintain(&self, _: &Maintenance) -> Result<MetadataRows> {

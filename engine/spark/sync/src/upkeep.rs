@@ -116,7 +116,7 @@ fn for_both<'a>(
     table: &SyncedTable,
     step: impl Fn(Upkeep<'a>) -> Result<(), Condition>,
 ) -> Result<(), Condition> {
-    [table.name.clone(), table.errors_name()]
-        .iter()
-        .try_for_each(|name| Upkeep::of(fresh(cx), name)?.map_or(Ok(()), &step))
+    let [rows, errors] = [table.name.clone(), table.errors_name()]
+        .map(|name| Upkeep::of(fresh(cx), &name)?.map_or(Ok(()), &step));
+    rows.and(errors)
 }

@@ -1,7 +1,7 @@
 //! Paimon's type text, directories, tags and options.
 
 use super::formats::{PAIMON, definition};
-use super::model::{Change, TableWrite};
+use super::model::{Change, TableState, TableWrite};
 use super::table::TestTable;
 use firesteel_lake::{DataFile, Datum, Definition, LakeTable, Version};
 use firesteel_paimon::Paimon;
@@ -152,4 +152,133 @@ async fn a_table_with_an_unsupported_feature_opens_and_names_it() {
         assert!(error.name == "UNSUPPORTED_FEATURE" && error.message.contains(named), "{error}");
         assert_eq!(table.paths().await, base.paths().await);
     }
+}
+
+/// With so many snapshots, of which later commits keep `retained`.
+async fn expiring(snapshots: usize, retained: usize) -> (TestTable, TableState) {
+    let (table, mut state) = TestTable::with_commits(PAIMON, snapshots.max(1)).await;
+    if snapshots == 0 {
+        table.delete("snapshot/snapshot-1").await;
+        state = TableState::empty();
+    }
+
+    let options =
+        json!({ "snapshot.num-retained.min": "1", "snapshot.num-retained.max": retained.to_string() });
+    table.edit_json(SCHEMA, |schema| schema["options"] = options).await;
+    (table, state)
+}
+
+async fn snapshot_files(table: &TestTable) -> usize {
+    table.paths().await.iter().filter(|path| path.starts_with("snapshot/snapshot-")).count()
+}
+
+#[tokio::test]
+async fn a_writer_that_expiry_overtakes_commits_once_or_says_that_it_does_not_know() {
+    for (snapshots, retained, others) in [(0, 1, 2), (0, 1, 3), (1, 1, 1), (1, 1, 2), (1, 2, 1), (1, 2, 4)] {
+        for at in 0.. {
+            let (table, mut state) = expiring(snapshots, retained).await;
+            let write = TableWrite::new(Change::Append(0)).with_id("nightly", 1);
+            let Some(stalled) = table.stall(at, async |table| table.write(&write).await).await else { break };
+            for _ in 0..others {
+                table.apply(&mut state, Change::Append(1)).await;
+            }
+
+            let case = format!("{snapshots}, {retained}, {others}, request {at}");
+            if let Err(error) = stalled.resume().await {
+                assert!(error.message.contains("it is not known whether"), "{case}: {error}");
+            } else {
+                assert_eq!(table.read().await, Some(state.after(&write)), "{case}");
+            }
+
+            table.write(&TableWrite::new(Change::Append(0)).with_id("nightly", 1)).await.unwrap();
+            assert_eq!(table.read().await.unwrap().files.len(), state.files.len() + 2, "{case}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn an_overtaken_write_without_rows_hides_no_later_commit() {
+    for at in 0.. {
+        let (table, mut state) = expiring(1, 100).await;
+        let write =
+            TableWrite { files: Vec::new(), ..TableWrite::new(Change::Append(0)).with_id("nightly", 1) };
+        let Some(stalled) = table.stall(at, async |table| table.write(&write).await).await else { break };
+
+        table.edit_json(SCHEMA, |schema| schema["options"]["snapshot.num-retained.max"] = json!("1")).await;
+        for _ in 0..3 {
+            table.apply(&mut state, Change::Append(1)).await;
+        }
+        let _ = stalled.resume().await;
+        assert_eq!(table.read().await, Some(state), "request {at}");
+    }
+}
+
+#[tokio::test]
+async fn a_snapshot_under_an_expired_id_expires_without_its_write_id() {
+    for (others, expires_first) in [(2, false), (2, true), (4, true)] {
+        let (table, mut state) = expiring(1, 1).await;
+        let before = table.paths().await;
+        let stalled = table.fork();
+        stalled.write(&TableWrite::new(Change::Append(0)).with_id("nightly", 1)).await.unwrap();
+        for _ in 0..others {
+            table.apply(&mut state, Change::Append(1)).await;
+        }
+        for path in stalled.paths().await.iter().filter(|path| !before.contains(path)) {
+            table.put(path, stalled.get(path).await).await;
+        }
+
+        if expires_first {
+            table.apply(&mut state, Change::Append(1)).await;
+            assert_eq!(snapshot_files(&table).await, 1);
+        }
+
+        let repeated = TableWrite::new(Change::Append(0)).with_id("nightly", 1);
+        table.write(&repeated).await.unwrap();
+        assert_eq!(table.read().await, Some(state.after(&repeated)));
+    }
+}
+
+#[tokio::test]
+async fn expiry_goes_on_past_a_missing_manifest_list_and_success_files() {
+    let (table, mut state) = expiring(3, 2).await;
+    let first = table.json("snapshot/snapshot-1").await;
+    table.delete(&format!("manifest/{}", first["deltaManifestList"].as_str().unwrap())).await;
+    table.put("tag/tag-success-file/first_SUCCESS", "").await;
+
+    table.apply(&mut state, Change::Append(0)).await;
+    assert_eq!(snapshot_files(&table).await, 2);
+    assert_eq!(table.read().await, Some(state));
+}
+
+#[tokio::test]
+async fn the_identifier_of_batch_jobs_is_no_write_version() {
+    let (table, _) = TestTable::with_commits(PAIMON, 1).await;
+    let error =
+        table.write(&TableWrite::new(Change::Append(0)).with_id("nightly", i64::MAX)).await.unwrap_err();
+    assert!(error.message.contains("txnVersion has to be less"), "{error}");
+}
+
+#[tokio::test]
+async fn a_write_id_before_a_gap_is_kept() {
+    let (table, state) = expiring(1, 3).await;
+    let write = TableWrite::new(Change::Append(0)).with_id("nightly", 1);
+    table.write(&write).await.unwrap();
+
+    let mut state = state.after(&write);
+    for id in 3..=6 {
+        table.apply(&mut state, Change::Append(1)).await;
+        if id == 4 {
+            table.delete("snapshot/snapshot-3").await;
+        }
+    }
+    table.write(&TableWrite::new(Change::Append(0)).with_id("nightly", 1)).await.unwrap();
+    assert_eq!(table.read().await, Some(state));
+}
+
+#[tokio::test]
+async fn a_maximum_below_the_default_minimum_is_refused() {
+    let table = with_type("INT").await;
+    let mut changed = Definition::clone(table.definition());
+    changed.properties.insert("snapshot.num-retained.max".to_owned(), "3".to_owned());
+    assert!(table.check_change(&changed, false).unwrap_err().message.contains("which is 10"));
 }
