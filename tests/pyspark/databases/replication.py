@@ -103,6 +103,17 @@ def typed(name):
     sql(f"START SYNC {name}")
     follows(name, ["id", "due"])
 
+    # An older table comes back with its checkpoint, after the slot has gone on for another.
+    for key, renames in [(10, [(name, "older")]), (11, [(name, "newer"), ("older", name)])]:
+        sql(f"STOP SYNC {name}")
+        eventually(lambda: run("SELECT pid FROM pg_stat_activity WHERE application_name = 'firesteel'"), [])
+        for old, new in renames:
+            spark.sql(f"ALTER TABLE db.{old} RENAME TO db.{new}")
+        sql(f"START SYNC {name}")
+        for inserted in (key, -key):
+            run(f"INSERT INTO {name} (id) VALUES ({inserted})")
+            follows(name, ["id", "due"])
+
 
 def latest(name):
     run(f"CREATE TABLE {name} (id int PRIMARY KEY); INSERT INTO {name} VALUES (1)")

@@ -96,6 +96,11 @@ impl Replication {
         Ok(self.client().number("SELECT pg_current_wal_flush_lsn() - '0/0'").await?.unsigned_abs())
     }
 
+    pub async fn confirmed_lsn(&mut self) -> Result<u64> {
+        let query = format!("SELECT confirmed_flush_lsn - '0/0' FROM {}", self.own_slot());
+        Ok(self.client().number(&query).await?.unsigned_abs())
+    }
+
     /// Whether the server still has the log that was read up to `lsn`. The slot goes back after a crash as after a
     /// restore, but only after a crash does it come to the same last commit again.
     pub async fn continues(
@@ -111,8 +116,7 @@ impl Replication {
             return Ok(false);
         }
 
-        let confirmed = format!("SELECT confirmed_flush_lsn - '0/0' FROM {}", self.own_slot());
-        let confirmed = self.client().number(&confirmed).await?.unsigned_abs();
+        let confirmed = self.confirmed_lsn().await?;
         let expected = last_commit.filter(|commit| commit.lsn >= confirmed);
         let continues = confirmed >= lsn || self.last_commit_before(tables, lsn).await? == expected;
         self.known_lsn = continues.then_some(lsn);

@@ -31,6 +31,8 @@ pub const TASK: &str = "task";
 pub const INSTANCES: &str = "instances";
 /// The file with the offset after which changes were lost. It outlives a run that ends between a new slot and its snapshot.
 const LOST: &str = "lost";
+/// How far the slot was confirmed without a batch.
+const CONFIRMED: &str = "confirmed";
 const LOG_IS_LOST: &str = "has lost its replication slot or its publication, or was restored";
 /// A batch's files are in `events/NUMBER/ID`, by the count of earlier events. Further tables have `ID-INDEX`.
 const EVENTS: &str = "events";
@@ -86,6 +88,7 @@ impl SourceFormat for Postgres {
             connection: Cell::new(None),
             keys: None,
             backlog: Cell::new(None),
+            idle_lsn: None,
             is_behind: false,
         }))
     }
@@ -98,6 +101,8 @@ struct PostgresSource {
     /// Those that the tables had when this run began.
     keys: Option<Vec<Vec<String>>>,
     backlog: Cell<Option<Backlog>>,
+    /// What this run has written to [`CONFIRMED`].
+    idle_lsn: Option<u64>,
     is_behind: bool,
 }
 
@@ -156,7 +161,7 @@ impl PostgresSource {
         if task.definition.stops_on_loss && start.copies == task.copies {
             let message = format!(
                 "changes of {options} are lost: the replication slot {} or its publication is gone or invalid, or the server \
-                 was restored or replaced; ALTER SYNC … COPY AGAIN copies it anew",
+                 or the lake table was restored or replaced; ALTER SYNC … COPY AGAIN copies it anew",
                 options.slot
             );
             return Err(invalid_stream("SYNC_CHANGES_LOST", message));
@@ -180,6 +185,7 @@ impl PostgresSource {
             };
             is_intact = is_intact
                 && identities.iter().enumerate().all(has_same_log)
+                && !self.is_slot_ahead(cx, start)?
                 && self.ask(cx, async |server| {
                     if start.first.identity.is_none() {
                         start.last_commit = server.last_commit_before(tables, start.lsn).await?;
@@ -195,6 +201,16 @@ impl PostgresSource {
         }
         self.ask(cx, async |server| server.subscribe(tables).await)?;
         self.identify(cx, tables, start.as_deref())
+    }
+
+    /// The checkpoint is an older one, as after `UNDROP TABLE` or from a backup, and the slot has dropped changes since.
+    fn is_slot_ahead(&self, cx: &StatementContext<'_>, start: &Position) -> Result<bool, Condition> {
+        let confirmed = self.ask(cx, async |server| server.confirmed_lsn().await)?;
+        // Release 0.3 has recorded neither an identity nor how far it has confirmed.
+        if confirmed <= start.lsn || Some(confirmed) <= self.idle_lsn || start.first.identity.is_none() {
+            return Ok(false);
+        }
+        Ok(Some(confirmed) > self.directory.text(CONFIRMED)?.and_then(|text| text.parse::<u64>().ok()))
     }
 
     fn identify(
@@ -374,6 +390,10 @@ impl Source for PostgresSource {
         self.is_behind = is_behind;
         if end.tables().eq(start.tables()) && !plans.iter().any(|plan| plan.begins) {
             // Other tables' log must not pile up behind one that is quiet.
+            if self.idle_lsn != Some(end.lsn) {
+                self.directory.overwrite(CONFIRMED, end.lsn.to_string().into_bytes())?;
+                self.idle_lsn = Some(end.lsn);
+            }
             return self.ask(cx, async |server| server.confirm(end.lsn).await).map(|()| None);
         }
 
