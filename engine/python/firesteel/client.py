@@ -236,6 +236,15 @@ def _caller(description: str | None) -> tuple[str, str]:
     return (f"{description}: " if description else "").replace(",", ";") + action + place, source_lines.of(frame)
 
 
+def _headline(error: BaseException) -> str:
+    """The first line of its message. For a failed UDF that says nothing, so it is the UDF's own exception."""
+    text = str(error).strip()
+    _, has_frames, after = text.rpartition('\n  File "')
+    if has_frames and isinstance(error, PySparkException):
+        text = next((line for line in after.splitlines()[1:] if line[:1].strip()), text)
+    return text.partition("\n")[0]
+
+
 def _failed(
     driver: Driver, show: Any, kind: type[BaseException], error: BaseException, trace: TracebackType | None
 ) -> None:
@@ -250,7 +259,7 @@ def _failed(
         # PySpark has raised it on purpose, so its own frames explain nothing.
         own.tb_next = None
     show(kind, error, trace)
-    message = str(error).strip().partition("\n")[0][:500]
+    message = _headline(error)[:500]
     try:
         with open(os.path.join(driver.directory, "failure"), "w", encoding="utf-8", errors="replace") as file:
             file.write(f"{kind.__name__}: {message}{place}")

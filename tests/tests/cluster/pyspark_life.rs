@@ -65,6 +65,11 @@ fn exit_codes_and_tracebacks_are_pythons() {
             ("print(", 1, "SyntaxError"),
             ("spark.range(1).select('idd').show()", 1, "Did you mean one of [`id`]?"),
             ("1 / 0", 1, "ZeroDivisionError: division by zero (job.py, line 2)"),
+            (
+                "from pyspark.sql.functions import udf; spark.range(1).select(udf(lambda n: 1 / n)('id')).show()",
+                1,
+                "PythonException: ZeroDivisionError: division by zero (job.py, line 2)",
+            ),
         ] {
             assert_fails(&mut submit(&cluster, &[mode], &job(&cluster, text)), code, words);
         }

@@ -33,7 +33,15 @@ pub fn with_plain_condition(text: &str) -> String {
         let value = serde_json::Deserializer::from_str(json).into_iter::<Value>().next()?.ok()?;
         Some(format!("[{}] {}", value.get("condition")?.as_str()?, value.get("message")?.as_str()?))
     };
-    plain().unwrap_or_else(|| text.to_owned())
+    plain().or_else(|| python_exception(text)).unwrap_or_else(|| text.to_owned())
+}
+
+/// With the exception first: a traceback has it last, where a short message is cut.
+fn python_exception(text: &str) -> Option<String> {
+    let traceback = &text[text.find("Traceback (most recent call last):")?..];
+    let mut lines = traceback.rsplit_once("\n  File \"")?.1.lines().skip(1);
+    let exception = lines.find(|line| line.starts_with(|c: char| !c.is_whitespace()))?;
+    Some(format!("[PYTHON_EXCEPTION] {exception}\n{traceback}"))
 }
 
 /// Cuts the longest strings of a condition's JSON, which has to stay readable.
