@@ -73,8 +73,18 @@ def listed(ctx: SparkContext, paths: str) -> list[File]:
     return files
 
 
+def _matches(pattern: str) -> list[str]:
+    """As `glob`, which would pass over the files of a directory that it may not open."""
+    above = os.path.dirname(pattern)
+    if glob.has_magic(pattern):
+        for directory in filter(_is_data, _matches(above)):
+            if os.path.isdir(directory) and not os.access(directory, os.X_OK):
+                raise PermissionError(errno.EACCES, os.strerror(errno.EACCES), directory)
+    return glob.glob(pattern)
+
+
 def _files(pattern: str) -> list[File]:
-    found = {path for plain in without_braces(pattern) for path in glob.glob(plain.replace("[^", "[!"))}
+    found = {path for plain in without_braces(pattern) for path in _matches(plain.replace("[^", "[!"))}
     paths = [pattern] if os.path.exists(pattern) else sorted(filter(_is_data, found))
     if not paths:
         raise FileNotFoundError(errno.ENOENT, "Input path does not exist on the executors' machine", pattern)
