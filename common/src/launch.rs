@@ -7,6 +7,7 @@
 //!
 //! A program finds the number of its descriptor, and what is no secret, in its environment ([`ProgramEnvironment`]).
 
+use crate::grants::ApplicationUser;
 use crate::{ApplicationId, ExecutorId, OutputFormat, PortRange, Secret, WorkerId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -45,6 +46,9 @@ pub struct DriverLaunch {
     /// Where the cluster has security: everything of the application speaks TLS then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub authorities: Option<Authorities>,
+    /// `None` in local mode, and from older masters.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user: Option<ApplicationUser>,
 }
 
 /// For a program that is its application's driver, started by a worker (cluster mode) or by `submit` (client mode).
@@ -61,14 +65,17 @@ pub struct ProgramLaunch {
     /// Where the cluster has security: everything of the application speaks TLS then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub authorities: Option<Authorities>,
+    /// `None` in local mode, and from older masters.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user: Option<ApplicationUser>,
 }
 
 impl DriverLaunch {
     /// What it has in common with every other driver.
     pub fn application(&self) -> ProgramLaunch {
-        let Self { application, master, token, conf, memory_mib, scratch_dir, authorities, .. } =
+        let Self { application, master, token, conf, memory_mib, scratch_dir, authorities, user, .. } =
             self.clone();
-        ProgramLaunch { application, master, token, conf, memory_mib, scratch_dir, authorities }
+        ProgramLaunch { application, master, token, conf, memory_mib, scratch_dir, authorities, user }
     }
 }
 

@@ -1,9 +1,28 @@
-//! The location of the cluster's warehouse, and how it gets to a driver.
+//! The location of the cluster's warehouse, how it gets to a driver, and the names in it.
 
 use crate::settings::CLUSTER_WAREHOUSE;
 use std::collections::BTreeMap;
 
 const BYTES_MAX: usize = 2048;
+
+/// These three lie in a database's directory.
+pub const TABLES: &str = "_tables";
+pub const DATABASE: &str = "_database.json";
+pub const DROPPED: &str = ".dropped";
+/// Ends the name of that directory, unless the database is `default`.
+pub const DATABASE_END: &str = ".db";
+
+/// How long `UNDROP TABLE` brings a table back.
+pub const UNDROP_DAYS: u64 = 7;
+
+/// The time in the name of an entry of [`DROPPED`]: `MILLISECONDS-TABLE`.
+pub fn dropped_ms(entry: &str) -> Option<u64> {
+    entry.split_once('-')?.0.parse().ok()
+}
+
+pub fn is_past_undrop(entry: &str, now_ms: u64) -> bool {
+    dropped_ms(entry).is_some_and(|dropped| now_ms.saturating_sub(dropped) > UNDROP_DAYS * 86_400_000)
+}
 
 /// Whether `text` is an absolute path, or an object store's URL without a login or a query: every user of the cluster sees it.
 pub fn is_location(text: &str) -> bool {

@@ -27,7 +27,7 @@ pub enum Tool {
     Token(TokenTool),
     /// Say what is its owner's and administrators' alone
     ///
-    /// on: killing an application, and reading its results and logs. all: also errors, plans, settings and sources; it makes a key that
+    /// on: killing an application, and reading its results and logs. all: also errors, plans, settings, sources and tables; it makes a key that
     /// encrypts the masters' logs and backups, too. A new directory has all.
     Owners {
         dir: PathBuf,

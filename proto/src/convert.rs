@@ -59,6 +59,12 @@ pub fn resources(wire: Option<v1::Resources>, what: &'static str) -> Result<Reso
     wire.map(Resources::from).ok_or(InvalidMessage::Missing(what))
 }
 
+impl From<v1::ApplicationUser> for firesteel_common::grants::ApplicationUser {
+    fn from(wire: v1::ApplicationUser) -> Self {
+        Self { name: wire.name, is_admin: wire.is_admin, guarded_warehouse: wire.guarded_warehouse }
+    }
+}
+
 impl From<v1::Resources> for Resources {
     fn from(r: v1::Resources) -> Self {
         Resources::new(r.cores, r.memory_mib)

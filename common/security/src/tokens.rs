@@ -152,6 +152,13 @@ impl Tokens {
         self.check_at(token, now())
     }
 
+    pub fn is_admin(&self, name: &str) -> bool {
+        let counts = |user: &User| {
+            user.name == name && user.access == Access::Admin && user.until.is_none_or(|until| until > now())
+        };
+        self.entries().is_ok_and(|entries| entries.iter().any(|entry| counts(&entry.user)))
+    }
+
     fn check_at(&self, token: &str, now: u64) -> Result<User, Denied> {
         let guess = hash(token);
         let mut found = None;

@@ -119,6 +119,20 @@ impl SourceDefinition {
         })
     }
 
+    /// The tables that a sync of this source writes, as `database.table` or with a catalog before that.
+    pub fn targets(&self, sync: &SyncDefinition) -> Vec<String> {
+        let target = |listed: &str| {
+            let name = match listed.strip_suffix('"') {
+                Some(quoted) => quoted.rsplit('"').next(),
+                None => listed.rsplit('.').next(),
+            };
+            let table = sync.for_table(name.unwrap_or_default()).table.to_lowercase();
+            let table = table.trim_start_matches("spark_catalog.");
+            if table.contains('.') { table.to_owned() } else { format!("default.{table}") }
+        };
+        listed_tables(&self.table).into_iter().map(target).collect()
+    }
+
     /// Its topic, or its database and table.
     pub fn subject(&self) -> String {
         match self.source_type {

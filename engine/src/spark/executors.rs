@@ -64,6 +64,11 @@ impl Executors {
         Self { python: Some(Arc::new(launch)), ..self }
     }
 
+    /// `None` until a statement has needed the engine.
+    pub fn state(&self) -> Option<datafusion::execution::SessionState> {
+        Some(self.first.get()?.context().state())
+    }
+
     /// Removes what cancelled writes have left.
     pub async fn clear_up(&self) {
         if let Some(session) = self.first.get() {

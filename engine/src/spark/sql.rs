@@ -45,6 +45,8 @@ pub async fn run(launch: &DriverLaunch, script: String, attached: Attached) -> R
             if let Err(fault) = &ran {
                 let (line, column) = position(typed, fault);
                 console::mark_error(&attached.board, line as u64, column as u64);
+            } else if let Some(state) = executors.state() {
+                console::tell_stored_tables(&attached.board, &state).await;
             }
             return ran.map_err(failed);
         }

@@ -5,6 +5,7 @@ use crate::cluster::{Cluster, status};
 use firesteel_common::ApplicationSpec;
 use firesteel_common::queues::{DEFAULT_QUEUE, lineage, without_root};
 use firesteel_master_core::{Application, ClusterState, Source, Standing};
+use firesteel_proto::v1;
 use firesteel_security::{MasterSecurity, OwnerRules};
 use tonic::{Code, Status};
 
@@ -56,4 +57,14 @@ impl<'a> Owned<'a> {
 
 pub fn rules(cluster: &Cluster) -> OwnerRules {
     cluster.security().map_or(OwnerRules::Off, MasterSecurity::owner_rules)
+}
+
+/// What an application's processes are told of its owner.
+pub fn application_user(cluster: &Cluster, state: &ClusterState, name: &str) -> v1::ApplicationUser {
+    let warehouse = state.warehouse().location().filter(|_| rules(cluster) == OwnerRules::All);
+    v1::ApplicationUser {
+        name: name.to_owned(),
+        is_admin: cluster.security().is_some_and(|security| security.tokens.is_admin(name)),
+        guarded_warehouse: warehouse.map(str::to_owned),
+    }
 }

@@ -2,7 +2,9 @@
 
 use crate::cluster::{Cluster, rejected};
 use crate::level;
-use firesteel_master_core::{ClusterState, Command, WAREHOUSE_LEVEL};
+use firesteel_common::ApplicationId;
+use firesteel_master_core::{AlwaysOn, ClusterState, Command, WAREHOUSE_LEVEL};
+use std::collections::BTreeMap;
 use tonic::Status;
 
 /// What a master was started with.
@@ -56,4 +58,25 @@ pub(crate) fn is_awaited(cluster: &Cluster, state: &ClusterState) -> bool {
 /// For the wire: empty if the cluster has none.
 pub(crate) fn location(state: &ClusterState) -> String {
     state.warehouse().location().unwrap_or_default().to_owned()
+}
+
+/// Each `database.table` of the cluster's warehouse that has a sync.
+pub fn sync_targets(state: &ClusterState) -> impl Iterator<Item = (String, &AlwaysOn)> {
+    let is_in_warehouse = |one: &AlwaysOn| {
+        let warehouses = one.spec.conf.get("spark.sql.warehouse.dir").zip(state.warehouse().location());
+        warehouses.is_none_or(|(own, shared)| firesteel_common::sync::locations_overlap(own, shared))
+    };
+    state.syncs().filter(move |(one, _)| is_in_warehouse(one)).flat_map(|(one, sync)| {
+        let source = state.find_source(&sync.definition.source);
+        let tables = source.map(|source| source.definition.targets(&sync.definition)).unwrap_or_default();
+        tables.into_iter().map(move |table| (table, &**one))
+    })
+}
+
+/// See `TellResponse.synced_tables`.
+pub fn synced_tables(state: &ClusterState, caller: &ApplicationId) -> BTreeMap<String, String> {
+    sync_targets(state)
+        .filter(|(_, sync)| sync.is_started && sync.run.as_ref() != Some(caller))
+        .map(|(table, sync)| (table, sync.spec.name.clone()))
+        .collect()
 }

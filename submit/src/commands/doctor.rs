@@ -114,12 +114,19 @@ fn owners(members: &ListMembersResponse) -> Outcome {
     let risk = if !members.enforces_owners {
         "every user can read the results and logs of others, and who may operate can kill their applications"
     } else if !members.protects_data {
-        "every user sees the errors, plans and settings of others, and who may operate can use their sources"
+        "every user sees the errors, plans and settings of others, and who may operate can use their sources and drop their tables"
     } else if !members.is_encrypted {
         let hint = "copy DIR/master/storage-key to each master, and start them again one by one";
         return Outcome::Warning("passwords in the leader's log are not encrypted".to_owned(), hint);
+    } else if members.warehouse.is_empty() {
+        return Outcome::Good(
+            "applications, their errors and sources are their owners'; tables only with --warehouse"
+                .to_owned(),
+        );
     } else {
-        return Outcome::Good("applications, their errors and sources are their owners'".to_owned());
+        return Outcome::Good(
+            "applications, their errors, sources and the warehouse's tables are their owners'".to_owned(),
+        );
     };
     Outcome::Warning(
         risk.to_owned(),

@@ -82,6 +82,7 @@ impl Driver {
             memory_mib: run.settings.spec.driver.memory_mib,
             scratch_dir: scratch.path().to_owned(),
             authorities: run.authorities.clone(),
+            user: submitted.user.clone().map(Into::into),
         };
         if program.pyspark.is_some() {
             let launch = firesteel_common::PythonLaunch::new(
@@ -160,6 +161,7 @@ impl Driver {
             memory_mib: spec.driver.memory_mib,
             scratch_dir: self.scratch.path().to_owned(),
             authorities: run.authorities.clone(),
+            user: submitted.user.clone().map(Into::into),
         };
         let document = serde_json::to_vec(&launch).map_err(indescribable)?;
         if let Some(pipe) = self.launch.take() {

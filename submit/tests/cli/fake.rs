@@ -290,6 +290,7 @@ impl Client for State {
             ui_url: "http://ui/app".into(),
             keeps_timeout: false,
             warehouse: String::new(),
+            user: None,
         })
         .await
     }

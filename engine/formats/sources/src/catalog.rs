@@ -8,6 +8,8 @@ use crate::warehouse::{Warehouse, WarehouseSettings};
 use async_trait::async_trait;
 use datafusion::error::DataFusionError;
 use datafusion::execution::runtime_env::RuntimeEnv;
+use firesteel_common::grants::Acl;
+use firesteel_common::warehouse::UNDROP_DAYS;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -28,7 +30,7 @@ pub const REGISTERED_PARTITIONS: &str = "firesteel.table.registeredPartitions";
 /// What keeps us from reading and writing another engine's table.
 pub const UNSUPPORTED: &str = "firesteel.table.unsupported";
 /// How often a change is tried when other applications change the same table.
-const ATTEMPTS_MAX: usize = 100;
+pub(crate) const ATTEMPTS_MAX: usize = 100;
 
 pub type Properties = BTreeMap<String, String>;
 /// Tells the user something about a statement that succeeds all the same.
@@ -114,7 +116,27 @@ pub struct FunctionMetadata {
     pub created: i64,
 }
 
+impl DatabaseMetadata {
+    pub fn acl(&self) -> Acl {
+        Acl::of(self.owner.as_deref(), &self.properties)
+    }
+
+    pub fn with_acl(mut self, acl: Acl) -> Self {
+        acl.store(&mut self.owner, &mut self.properties);
+        self
+    }
+}
+
 impl TableMetadata {
+    pub fn acl(&self) -> Acl {
+        Acl::of(self.owner.as_deref(), &self.properties)
+    }
+
+    pub fn with_acl(mut self, acl: Acl) -> Self {
+        acl.store(&mut self.owner, &mut self.properties);
+        self
+    }
+
     pub fn files(&self) -> Option<&TableFiles> {
         match &self.kind {
             TableKind::Table(files) => Some(files),
@@ -170,6 +192,29 @@ pub enum CatalogError {
         "cannot {action} {location}: {why}\nhint: --conf spark.sql.warehouse.dir=PATH chooses another warehouse"
     )]
     Storage { action: &'static str, location: String, why: String, is_denied: bool },
+    #[error("{0}")]
+    Denied(String),
+    #[error(
+        "the sync {sync} writes {table}, whose directory has its checkpoint\nhint: STOP SYNC {sync} first"
+    )]
+    Synced { table: String, sync: String },
+    #[error(
+        "owners, grants and UNDROP exist only in the warehouse of a cluster with security\n\
+         hint: the masters need --warehouse and `firesteel-master owners DIR all`"
+    )]
+    Unguarded,
+    #[error(
+        "no table {0} of yours was dropped in the last {UNDROP_DAYS} days; SHOW TABLES DROPPED lists them"
+    )]
+    NotDropped(String),
+    #[error(
+        "there is another {0} by now; its owner has to rename it first, or to copy it and DROP it with PURGE"
+    )]
+    NameTaken(String),
+    #[error(
+        "{0} no longer has the files that the table was dropped with; restore them, or have an admin read what is left"
+    )]
+    KeptFilesChanged(String),
     /// Of a catalog that settings have configured.
     #[error("{message}")]
     External { condition: String, sqlstate: &'static str, message: String },
@@ -180,15 +225,18 @@ impl CatalogError {
         match self {
             Self::NoCatalog { .. } => "42P08",
             Self::NoDatabase(_) => "42704",
-            Self::NoTable(_) => "42P01",
+            Self::NoTable(_) | Self::NotDropped(_) => "42P01",
+            Self::Denied(_) => "42501",
+            Self::Synced { .. } => "55006",
+            Self::Unguarded => "0A000",
             Self::DatabaseExists(_) => "42P06",
-            Self::TableExists(_) => "42P07",
+            Self::TableExists(_) | Self::NameTaken(_) => "42P07",
             Self::DatabaseNotEmpty(_) => "2BP01",
             Self::Conflict(_) => "40001",
             Self::InvalidName(_) => "42602",
             Self::LocationNotEmpty(_) => "42710",
             Self::Secret(_) => "42939",
-            Self::Corrupt { .. } => "KD001",
+            Self::Corrupt { .. } | Self::KeptFilesChanged(_) => "KD001",
             Self::Storage { .. } => "58030",
             Self::External { sqlstate, .. } => sqlstate,
         }
@@ -212,6 +260,11 @@ pub trait Catalog: Debug + Send + Sync {
 
     /// `None` unless it is a Hive Metastore or Glue.
     fn metastore(&self) -> Option<&dyn PartitionCatalog> {
+        None
+    }
+
+    /// Only the warehouse has owners and grants of ours.
+    fn warehouse(&self) -> Option<&Warehouse> {
         None
     }
 
@@ -277,6 +330,14 @@ pub trait Catalog: Debug + Send + Sync {
 }
 
 impl dyn Catalog {
+    /// Unless `purge`, it can be brought back where the catalog has `UNDROP`.
+    pub async fn drop_or_purge(&self, table: &TableMetadata, purge: bool) -> Result<()> {
+        match self.warehouse().filter(|_| !purge) {
+            Some(warehouse) => Box::pin(warehouse.drop_recoverably(table)).await,
+            None => self.drop_table(table).await,
+        }
+    }
+
     /// A database's tables and views. A damaged description hides no other table.
     pub async fn load_tables(&self, database: &str) -> Result<Vec<TableMetadata>> {
         let names = self.list_tables(database).await?;

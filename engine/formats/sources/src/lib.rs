@@ -1,5 +1,6 @@
 //! The table layer under both SQL dialects: formats, catalogs, scans, writes and their commit protocol. It knows no dialect.
 
+pub mod authorization;
 pub mod avro_encoding;
 pub mod aws;
 pub mod catalog;

@@ -30,7 +30,8 @@ pub async fn announce(
     old: &TableMetadata,
     new: &TableMetadata,
 ) -> Result<()> {
-    let TableMetadata { schema, comment, properties, owner, created, kind, .. } = new.clone();
+    let acl = if crate::authorization::is_enforced() { old.acl() } else { new.acl() };
+    let TableMetadata { schema, comment, properties, owner, created, kind, .. } = new.clone().with_acl(acl);
     let TableKind::Table(files) = kind else { return Ok(()) };
     if layout(old) == layout(new) || old.files().is_none_or(|old| old.location != files.location) {
         return Ok(());

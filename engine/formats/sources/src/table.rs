@@ -1,6 +1,7 @@
 //! A table of any format as DataFusion's `TableProvider`.
 
 use crate::SourceError;
+use crate::authorization::{Privilege, authorize_paths};
 use crate::format::{Context, SaveMode, TableFormat, TableSpec};
 use crate::registry::Registry;
 use arrow::datatypes::SchemaRef;
@@ -29,6 +30,7 @@ impl FormatTable {
         session: &dyn Session,
     ) -> Result<Self> {
         let registry = Registry::of(session);
+        authorize_paths(session.runtime_env(), &spec.paths, Privilege::Select).await?;
         let table = format.read(&spec, &Context::new(session, &registry)?).await?;
         let schema = table.provider.schema();
         spec.partition_by = table.partition_by;
@@ -91,6 +93,7 @@ impl TableProvider for FormatTable {
         limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let registry = Registry::of(session);
+        authorize_paths(session.runtime_env(), &self.spec.paths, Privilege::Select).await?;
         let table = self.format.read(&self.spec, &Context::new(session, &registry)?).await?.provider;
         let projection = self.indexes(&table.schema(), projection)?;
         let support = table.supports_filters_pushdown(&filters.iter().collect::<Vec<_>>())?;
@@ -107,6 +110,7 @@ impl TableProvider for FormatTable {
         insert: InsertOp,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let registry = Registry::of(session);
+        authorize_paths(session.runtime_env(), &self.spec.paths, Privilege::Modify).await?;
         match self.format.write(&self.spec, &save_mode(insert)?, &Context::new(session, &registry)?).await? {
             Some(write) => write.keeping_order_of(input),
             None => internal_err!("the format {} has skipped an INSERT", self.format.name()),

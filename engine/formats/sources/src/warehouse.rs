@@ -11,21 +11,28 @@
 //! without its rows.
 
 mod description;
+mod dropped;
 mod functions;
+mod grants;
+mod guard;
 mod location;
 mod root;
 mod storage;
 
 pub use description::{refuse_secrets_of_database, refuse_secrets_of_table};
+pub use grants::{AclChange, Securable};
+pub(crate) use guard::Guard;
 pub use location::{WAREHOUSE_DIR, WarehouseSettings, below, normalized, overlap};
 pub use storage::Storage;
 
+use crate::authorization::{Caller, Privilege};
 use crate::catalog::{
     Catalog, CatalogError, DEFAULT_CATALOG, DEFAULT_DATABASE, DatabaseMetadata, FunctionMetadata, Notify,
     Result, TableKind, TableMetadata,
 };
 use async_trait::async_trait;
 use datafusion::execution::runtime_env::RuntimeEnv;
+use firesteel_common::warehouse::{DATABASE, TABLES};
 use object_store::memory::InMemory;
 use root::Root;
 use std::collections::BTreeSet;
@@ -33,8 +40,6 @@ use std::io::ErrorKind;
 use std::sync::Arc;
 use storage::Version;
 
-const TABLES: &str = "_tables";
-const DATABASE: &str = "_database.json";
 /// Leaves room for an ending in a file's name.
 const NAME_BYTES_MAX: usize = 200;
 
@@ -62,6 +67,8 @@ pub struct Warehouse {
     /// Views, external tables and databases that a read-only warehouse could not take.
     unsaved: Root,
     notify: Notify,
+    /// Of the cluster's warehouse, which may be `first`, `second` or neither.
+    guard: Option<Guard>,
 }
 
 impl std::fmt::Debug for Warehouse {
@@ -81,7 +88,8 @@ impl Warehouse {
                 .is_err_and(|error| error.kind() == ErrorKind::PermissionDenied);
         let unsaved =
             Root { location: first.location.clone(), storage: Storage::Memory(Arc::new(InMemory::new())) };
-        Self { first, second: roots.next().map(root), is_first_open: !is_closed, unsaved, notify }
+        let guard = Caller::current().and_then(|caller| Guard::new(caller, &runtime));
+        Self { first, second: roots.next().map(root), is_first_open: !is_closed, unsaved, notify, guard }
     }
 
     fn roots(&self) -> Vec<&Root> {
@@ -207,6 +215,10 @@ impl Catalog for Warehouse {
         DEFAULT_CATALOG
     }
 
+    fn warehouse(&self) -> Option<&Warehouse> {
+        Some(self)
+    }
+
     fn notify(&self, notice: String) {
         (self.notify)(notice);
     }
@@ -224,11 +236,20 @@ impl Catalog for Warehouse {
     }
 
     async fn create_database(&self, database: &DatabaseMetadata) -> Result<()> {
-        let database = &DatabaseMetadata { name: database.name.to_lowercase(), ..database.clone() };
+        let acl = self.guard_of(&self.first).map_or_else(|| database.acl(), Guard::new_acl);
+        let database =
+            &DatabaseMetadata { name: database.name.to_lowercase(), ..database.clone() }.with_acl(acl);
         if !is_name(&database.name) {
             return Err(CatalogError::InvalidName(database.name.clone()));
         }
         description::refuse_secrets_of_database(database)?;
+        if database.location.is_some() && self.guard_of(&self.first).is_some() {
+            self.notify(format!(
+                "{} has a LOCATION, so grants guard its tables' names, and not their files",
+                database.name
+            ));
+        }
+
         let is_created = self.find_database(&database.name).await?.is_none()
             && match self.first.write_database(database, None).await {
                 Err(error @ CatalogError::Storage { is_denied: true, .. }) => {
@@ -244,6 +265,13 @@ impl Catalog for Warehouse {
         description::refuse_secrets_of_database(new)?;
         let found = self.find_database(&old.name).await?;
         let (root, now, version) = found.ok_or_else(|| CatalogError::NoDatabase(old.name.clone()))?;
+        if let Some(guard) = self.guard_of(root) {
+            let acl = guard.database_acl(&now.name).await?;
+            if acl.owner.is_none() {
+                guard.check_admin(&format!("alter the database {}, which has no owner", now.name))?;
+            }
+            guard.check(Privilege::Manage, &format!("DATABASE {}", now.name), &[&acl])?;
+        }
         match now == *old && (old == new || root.write_database(new, version).await?) {
             true => Ok(()),
             false => Err(CatalogError::Conflict(old.name.clone())),
@@ -252,6 +280,7 @@ impl Catalog for Warehouse {
 
     async fn drop_database(&self, name: &str) -> Result<()> {
         let name = name.to_lowercase();
+        self.authorize_database(&name, Privilege::Manage).await?;
         // One without a description has ended with its last table.
         let Some((root, _, version)) = self.find_database(&name).await? else { return Ok(()) };
         if !(self.list_tables(&name).await?.is_empty() && self.functions(&name).await?.is_empty()) {
@@ -291,7 +320,10 @@ impl Catalog for Warehouse {
         };
         let directory = match directory {
             Some(database) => database.location,
-            None => self.require_database(database).await?.location,
+            None => {
+                self.authorize_database(database, Privilege::Create).await?;
+                self.require_database(database).await?.location
+            }
         };
         let location = format!("{}/{}", directory.unwrap_or_default(), name.to_lowercase());
         self.first.storage.require_empty(&location).await?;
@@ -308,10 +340,14 @@ impl Catalog for Warehouse {
 
     async fn create_table(&self, table: &TableMetadata) -> Result<()> {
         self.validate(table)?;
-        let table =
-            &TableMetadata { database: self.require_database(&table.database).await?.name, ..table.clone() };
+        let database = self.require_database(&table.database).await?.name;
+        self.authorize_database(&database, Privilege::Create).await?;
+
+        let home = self.home(&database).await?;
+        let acl = self.guard_of(home).map_or_else(|| table.acl(), Guard::new_acl);
+        let table = &TableMetadata { database, ..table.clone() }.with_acl(acl);
         let is_created = self.find_table(&table.database, &table.name).await?.is_none()
-            && match self.home(&table.database).await?.write_table(table, None).await {
+            && match home.write_table(table, None).await {
                 Err(error @ CatalogError::Storage { is_denied: true, .. })
                     if table.managed_location().is_none() =>
                 {
@@ -326,6 +362,15 @@ impl Catalog for Warehouse {
     async fn alter_table(&self, old: &TableMetadata, new: &TableMetadata) -> Result<()> {
         self.validate(new)?;
         let (root, version) = self.unchanged(old).await?;
+
+        let guard = self.guard_of(root);
+        let new = &new.clone().with_acl(if guard.is_some() { old.acl() } else { new.acl() });
+        if let Some(guard) = guard.filter(|_| old != new) {
+            // A write may record partitions and new columns.
+            let is_same_table = old.created == new.created && old.kind == new.kind;
+            guard.check_table(old, if is_same_table { Privilege::Modify } else { Privilege::Manage }).await?;
+        }
+
         if old != new && !root.write_table(new, Some(version)).await? {
             return Err(CatalogError::Conflict(old.full_name()));
         }
@@ -338,6 +383,7 @@ impl Catalog for Warehouse {
     }
 
     async fn rename_table(&self, table: &TableMetadata, name: &str) -> Result<()> {
+        self.authorize_removal(&table.database, &table.name).await?;
         let mut new = TableMetadata { name: name.to_owned(), ..table.clone() };
         self.validate(&new)?;
         if self.find_table(&new.database, name).await?.is_some() {
@@ -361,6 +407,7 @@ impl Catalog for Warehouse {
     }
 
     async fn drop_table(&self, table: &TableMetadata) -> Result<()> {
+        self.authorize_removal(&table.database, &table.name).await?;
         let (root, version) = self.unchanged(table).await?;
         // A database of an older release has no description, and must outlive its last table.
         if table.database != DEFAULT_DATABASE
@@ -397,6 +444,7 @@ impl Catalog for Warehouse {
     }
 
     async fn truncate_table(&self, table: &TableMetadata, partition: Option<&str>) -> Result<()> {
+        self.authorize_table(&table.database, &table.name, Privilege::Modify).await?;
         let Some(directory) = table.managed_location().map(normalized) else { return Ok(()) };
         let location =
             partition.map_or_else(|| directory.clone(), |part| normalized(&format!("{directory}/{part}")));

@@ -16,6 +16,7 @@ use arrow::array::RecordBatch;
 use datafusion::error::DataFusionError;
 use datafusion::logical_expr::LogicalPlan;
 use firesteel_common::hadoop;
+use firesteel_sources::authorization::{self, Privilege};
 use firesteel_spark_files::{Files, Scan};
 use firesteel_spark_functions as functions;
 use firesteel_spark_plans::Resolved;
@@ -70,7 +71,8 @@ pub struct StatementContext<'a> {
 impl<'a> StatementContext<'a> {
     pub fn new(session: &'a Session, engine: Arc<dyn EngineSession>, work: &'a Work, label: String) -> Self {
         let settings = session.settings(|settings| settings.all().clone());
-        let (user, database) = (session.user.clone(), session.database());
+        let user = authorization::user_name(&session.user).unwrap_or_default();
+        let database = session.database();
         let functions = session.settings(|settings| function_session(settings, now(), user, database));
         let guard = Arc::new(Guard::new(&settings));
         warn_of_settings(session, engine.as_ref());
@@ -279,7 +281,10 @@ impl<'a> StatementContext<'a> {
             }
         }
         paths.iter().chain(options.get("path")).try_for_each(|path| self.check_store(path))?;
-        self.with_files(async |files| files.read(format, schema, &options, &paths).await)
+        self.authorize_paths(&paths, Privilege::Select)?;
+
+        let scan = self.with_files(async |files| files.read(format, schema, &options, &paths).await)?;
+        self.authorize_scan(&scan.plan).map(|()| scan)
     }
 
     /// The [absolute](Self::absolute) path of data, or its URL on `fs.defaultFS`.

@@ -9,6 +9,7 @@ use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::object_store::memory::InMemory;
 use datafusion::object_store::path::Path;
 use datafusion::object_store::{Error, ObjectMeta, ObjectStoreExt, PutMode};
+use firesteel_sources::authorization::Privilege;
 use firesteel_spark_files::Location;
 use firesteel_spark_tree::Condition;
 use futures::{StreamExt, TryStreamExt};
@@ -26,6 +27,7 @@ pub struct Directory {
 impl Directory {
     pub fn open(cx: &StatementContext<'_>, path: &str) -> Result<Self, Condition> {
         let path = cx.data_path(path)?;
+        cx.authorize_path(&path, Privilege::Modify)?;
         cx.with_files(async |files| Ok(Self::at(files.location(&path)?)))
     }
 

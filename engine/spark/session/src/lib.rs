@@ -2,6 +2,7 @@
 
 mod analysis;
 pub mod artifacts;
+mod authorization;
 pub mod batches;
 pub mod cache_target;
 pub mod catalog;

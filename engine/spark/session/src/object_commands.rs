@@ -6,6 +6,7 @@ use crate::{Output, StatementContext};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use datafusion::object_store::path::Path;
 use datafusion::object_store::{Error, ObjectMeta, ObjectStore, ObjectStoreExt};
+use firesteel_sources::authorization::{PathAccess, Privilege};
 use firesteel_sources::files::hdfs::{is_directory, is_hdfs};
 use firesteel_spark_files::place::{self, Address};
 use firesteel_spark_tree::{Condition, Options};
@@ -45,6 +46,10 @@ pub fn execute(cx: &StatementContext<'_>, name: &str, options: &Options) -> Resu
     if address.is_local() {
         return Err(invalid());
     }
+
+    let reads = matches!(command, Command::Status | Command::List | Command::Read(_));
+    let paths = Vec::from_iter(["path", "target"].iter().filter_map(|key| options.get(*key).cloned()));
+    cx.authorize_paths(&paths, if reads { Privilege::Select.into() } else { PathAccess::PlainWrite })?;
 
     let store = place::store(&cx.engine.context().state(), &address.store)?;
     let answer = cx.wait(run(store.as_ref(), &address.path()?, command))?.map_err(|error| {

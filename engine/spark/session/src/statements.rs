@@ -5,6 +5,7 @@ use crate::context::StatementContext;
 use crate::errors::of_engine;
 use crate::writes::InsertKind;
 use arrow::array::RecordBatch;
+use firesteel_sources::authorization::Privilege;
 use firesteel_sources::catalog::DatabaseMetadata;
 use firesteel_spark_plans::{Rows, in_memory};
 use firesteel_spark_tree::{
@@ -149,9 +150,16 @@ impl StatementContext<'_> {
                 {
                     self.report(&self.resolve(&merge.source)?.observed)?;
                 }
-                return self.open_named(target_name(change.target())?)?.change_rows(self, change);
+                return self
+                    .open_named(target_name(change.target())?, Privilege::Modify)?
+                    .change_rows(self, change);
             }
-            LakeStatement::Maintain(task) => return self.open_named(task.table())?.maintain(self, task),
+            LakeStatement::Maintain(task) => {
+                // VACUUM deletes the versions to which an owner could go back.
+                let is_vacuum = matches!(task, firesteel_spark_tree::TableMaintenance::Vacuum { .. });
+                let privilege = if is_vacuum { Privilege::Manage } else { Privilege::Modify };
+                return self.open_named(task.table(), privilege)?.maintain(self, task);
+            }
             LakeStatement::Call { procedure, arguments } => return self.call(&procedure, &arguments),
             LakeStatement::ConvertToDelta { table, partition_columns } => {
                 self.connectors().of_format("delta").convert(self, &table, partition_columns)?;

@@ -36,6 +36,7 @@ impl StatementContext<'_> {
         {
             self.check_keeps_history(&old, &new, connector)?;
         }
+        self.authorize_creation(&new)?;
         connector.create(self, new, None)
     }
 
@@ -209,7 +210,7 @@ impl StatementContext<'_> {
     }
 
     pub fn owner(&self) -> Option<String> {
-        Some(self.session.user.clone()).filter(|user| !user.is_empty())
+        firesteel_sources::authorization::user_name(&self.session.user)
     }
 
     /// A path that means the same to every application.
@@ -282,12 +283,13 @@ impl StatementContext<'_> {
     /// A managed table's files go with it.
     pub fn drop_stored(&self, table: &Table, purge: bool) -> Result<(), Condition> {
         self.check_no_transaction("DROP")?;
+        self.authorize_removal(table)?;
         self.open(table).drop_table(self, purge)?;
         self.forget(table)
     }
 
-    pub fn drop_entry(&self, table: &Table) -> Result<(), Condition> {
-        self.in_catalog(table.stored_name()?.catalog.drop_table(&self.as_stored(table)?))
+    pub fn drop_entry(&self, table: &Table, purge: bool) -> Result<(), Condition> {
+        self.in_catalog(table.stored_name()?.catalog.drop_or_purge(&self.as_stored(table)?, purge))
     }
 
     /// Forgets the cached rows of a table, and of what was read from its files.

@@ -11,6 +11,7 @@ use crate::errors::{invalid_plan, of_engine};
 use crate::hive_tables::{names_hive, resolve_format};
 use crate::ml::InSession;
 use crate::write_target::ClaimedLayout;
+use firesteel_sources::authorization::Privilege;
 use firesteel_spark_files::discarded;
 use firesteel_spark_ml::{is_libsvm, libsvm_lines};
 use firesteel_spark_settings::Direction;
@@ -90,7 +91,7 @@ impl StatementContext<'_> {
         new.replace = mode == SaveMode::Overwrite;
         // A table with a history is not replaced by plain files unasked.
         if new.format.is_none()
-            && let Some(old) = old.filter(|old| self.is_versioned(old))
+            && let Some(old) = old.as_ref().filter(|old| self.is_versioned(old))
         {
             new.format = old.files().map(|files| files.format.clone());
             // Spark would replace the table, and with it the columns.
@@ -104,7 +105,22 @@ impl StatementContext<'_> {
                 new.options.entry("overwriteschema".to_owned()).or_insert_with(|| "true".to_owned());
             }
         }
-        self.connector_of_new(&new)?.create(self, new, Some(mode))
+
+        let connector = self.connector_of_new(&new)?;
+        let keeps_table = new.replace
+            && connector.name() == "delta"
+            && (new.options.contains_key("replacewhere")
+                || matches!(
+                    self.write_mode(connector, mode, &new.options),
+                    Ok(WriteMode::OverwritePartitions { .. })
+                ));
+        match old
+            .filter(|old| keeps_table && old.files().is_some_and(|files| connector.has_name(&files.format)))
+        {
+            Some(old) => self.authorize(&old, Privilege::Modify)?,
+            None => self.authorize_creation(&new)?,
+        }
+        connector.create(self, new, Some(mode))
     }
 
     /// A `saveAsTable` that keeps the definition of its table.

@@ -10,6 +10,9 @@ use firesteel_spark_tree::{
 impl Parser<'_> {
     pub fn alter_table(&mut self, view: bool) -> Result<Statement, Condition> {
         let name = self.identifier()?;
+        if let Some(statement) = self.new_owner("table", &name)? {
+            return Ok(statement);
+        }
         match self.table_change(view)? {
             Some(change) => Ok(Statement::AlterTable { name, view, change }),
             None if view => Err(self
@@ -162,6 +165,9 @@ impl Parser<'_> {
 
     pub fn alter_database(&mut self) -> Result<Statement, Condition> {
         let name = self.identifier()?;
+        if let Some(statement) = self.new_owner("database", &name)? {
+            return Ok(statement);
+        }
         let change = self.metadata_change("DBPROPERTIES")?.ok_or_else(|| self.unexpected())?;
         Ok(Statement::AlterDatabase { name, change })
     }

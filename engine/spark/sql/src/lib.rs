@@ -9,6 +9,7 @@ mod datetime;
 mod expression;
 mod from;
 mod function;
+mod grant;
 mod group;
 mod hint;
 mod hive;

@@ -11,6 +11,12 @@ type Result<T> = std::result::Result<T, Condition>;
 impl Parser<'_> {
     pub fn show(&mut self) -> Result<Statement> {
         self.expect("SHOW")?;
+        if self.take_all(&["TABLE", "STATS"]) {
+            return Ok(question(
+                CatalogCommand::ShowTableStats,
+                [("table", Some(written(&self.identifier()?)))],
+            ));
+        }
         if self.take_all(&["TABLE", "EXTENDED"]) {
             let database = self.of_database()?;
             let pattern = self.pattern()?;

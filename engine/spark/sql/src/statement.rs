@@ -23,7 +23,7 @@ const REFUSED: [(&[&str], &str, &str); 8] = [
 ];
 
 /// Statements of other systems, which Spark knows only to refuse them.
-const FOREIGN: [&[&str]; 5] = [&["GRANT"], &["REVOKE"], &["EXPORT", "TABLE"], &["IMPORT", "TABLE"], &["DFS"]];
+const FOREIGN: [&[&str]; 3] = [&["EXPORT", "TABLE"], &["IMPORT", "TABLE"], &["DFS"]];
 
 impl Parser<'_> {
     pub fn statement(&mut self) -> Result<Statement> {
@@ -45,6 +45,9 @@ impl Parser<'_> {
             let what = words.join(" ");
             let message = format!("There is no statement {what}.");
             return Err(self.fault("INVALID_STATEMENT_OR_CLAUSE", "42601", message).with("operation", what));
+        }
+        if let Some(statement) = self.grant_statement()? {
+            return Ok(statement);
         }
         if let Some(statement) = self.lake_statement()? {
             return Ok(statement);

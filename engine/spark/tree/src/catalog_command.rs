@@ -34,6 +34,7 @@ pub enum CatalogCommand {
     GetFunction,
     GetTable,
     GetTableProperties,
+    Grant,
     IsCached,
     IsDeltaTable,
     ListCatalogs,
@@ -47,16 +48,21 @@ pub enum CatalogCommand {
     RefreshByPath,
     RefreshFunction,
     RefreshTable,
+    Revoke,
     SetCurrentCatalog,
     SetCurrentDatabase,
+    SetOwner,
     ShowCatalogs,
     ShowColumns,
     ShowCreateTable,
     ShowCurrentNamespace,
     ShowDatabases,
+    ShowDroppedTables,
     ShowFunctions,
+    ShowGrants,
     ShowPartitions,
     ShowTableExtended,
+    ShowTableStats,
     ShowTables,
     ShowTblProperties,
     ShowViews,
@@ -65,6 +71,7 @@ pub enum CatalogCommand {
     TruncatePartition,
     TruncateTable,
     UncacheTable,
+    UndropTable,
 }
 
 impl CatalogCommand {
@@ -84,9 +91,12 @@ impl CatalogCommand {
                 | Self::ShowCreateTable
                 | Self::ShowCurrentNamespace
                 | Self::ShowDatabases
+                | Self::ShowDroppedTables
                 | Self::ShowFunctions
+                | Self::ShowGrants
                 | Self::ShowPartitions
                 | Self::ShowTableExtended
+                | Self::ShowTableStats
                 | Self::ShowTables
                 | Self::ShowTblProperties
                 | Self::ShowViews

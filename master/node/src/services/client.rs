@@ -64,6 +64,7 @@ impl v1::client_server::Client for ClientService {
         let by = By::of(&request);
         let v1::SubmitApplicationRequest { spec, key, ticket, timeout_ms } = request.into_inner();
         let spec = convert::application_spec(spec)?;
+        let name = if self.cluster.security().is_some() { by.name() } else { &spec.user }.to_owned();
         let submitted = actions::submit(&self.cluster, &by.called(&spec.user), spec, key, ticket).await?;
         let id = convert::application_id(&submitted.application_id)?;
         Ok(Response::new(v1::SubmitApplicationResponse {
@@ -71,6 +72,7 @@ impl v1::client_server::Client for ClientService {
             application_id: submitted.application_id,
             token: submitted.token.expose().to_owned(),
             existed: submitted.existed,
+            user: Some(crate::owners::application_user(&self.cluster, &self.cluster.state(), &name)),
             warehouse: crate::warehouse::location(&self.cluster.state()),
             keeps_timeout: timeout_ms > 0 && actions::limit(&self.cluster, id, timeout_ms).await?,
         }))

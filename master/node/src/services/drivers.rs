@@ -100,7 +100,10 @@ impl v1::drivers_server::Drivers for DriversService {
         let executors = state.application(&id).into_iter().flat_map(|app| &app.executors);
         let ended =
             executors.filter(|(_, executor)| !executor.is_live()).map(|(number, _)| *number).collect();
-        Ok(Response::new(v1::TellResponse { ended }))
+        Ok(Response::new(v1::TellResponse {
+            ended,
+            synced_tables: crate::warehouse::synced_tables(&state, &id),
+        }))
     }
 
     async fn finish(

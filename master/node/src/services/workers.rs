@@ -379,7 +379,7 @@ async fn tell(
             told_heard = *heard.borrow_and_update();
             let assignment = v1::Assignment {
                 epoch: now.epoch.0,
-                processes: wanted.1.iter().map(launch).collect(),
+                processes: wanted.1.iter().map(|one| launch(cluster, &now.state, one)).collect(),
                 heartbeat_ms: millis(heartbeat),
                 heard: told_heard,
                 lease_ms: millis(cluster.timing().lease()),
@@ -411,7 +411,7 @@ fn tenant((id, token): (&ApplicationId, &Secret)) -> v1::ShuffleTenant {
     v1::ShuffleTenant { application_id: id.to_string(), token: token.expose().to_owned() }
 }
 
-fn launch(launch: &Launch) -> v1::Launch {
+fn launch(cluster: &Cluster, state: &firesteel_master_core::ClusterState, launch: &Launch) -> v1::Launch {
     v1::Launch {
         process: Some(v1::ProcessId::from(&launch.process)),
         resources: Some(launch.resources.into()),
@@ -423,5 +423,6 @@ fn launch(launch: &Launch) -> v1::Launch {
         incarnation: launch.incarnation,
         ends_with_lease: launch.ends_with_lease,
         units: convert::units(&launch.addresses),
+        user: Some(crate::owners::application_user(cluster, state, &launch.spec.user)),
     }
 }

@@ -24,6 +24,7 @@ use datafusion::logical_expr::{DmlStatement, Expr, LogicalPlan, TableType, Write
 use datafusion::optimizer::AnalyzerRule;
 use datafusion::physical_plan::ExecutionPlan;
 use firesteel_macros::outline_futures;
+use firesteel_sources::authorization::{Privilege, authorize_paths};
 use firesteel_sources::write::CommitProtocol;
 use firesteel_sources::{Context, Registry, SaveMode, TableSpec};
 use futures::{StreamExt, TryStreamExt};
@@ -158,6 +159,7 @@ impl TableProvider for CopyTarget {
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let (registry, mode) = (Registry::of(session), self.mode.as_ref().unwrap_or(&SaveMode::Append));
         let format = registry.format(&self.table.format)?;
+        authorize_paths(session.runtime_env(), &self.table.paths, Privilege::Modify).await?;
         let Some(write) = format.write(&self.table, mode, &Context::new(session, &registry)?).await? else {
             return internal_err!("the format {} has skipped a COPY", format.name());
         };

@@ -14,6 +14,7 @@ use datafusion::logical_expr::CreateExternalTable;
 use datafusion::physical_plan::empty::EmptyExec;
 use firesteel_macros::outline_futures;
 use firesteel_operators::{Arrangement, Spread};
+use firesteel_sources::authorization::{PathAccess, authorize_paths};
 use firesteel_sources::codec::from_json;
 use firesteel_sources::directory::{self, DirectoryTarget};
 use firesteel_sources::write::{CommitProtocol, DataWriter, WritePlan, directory_write};
@@ -90,6 +91,9 @@ impl FileWrite<'_> {
     pub async fn plan(mut self, mode: &SaveMode, state: &SessionState) -> Result<WritePlan> {
         let layout = self.layout(mode, state)?;
         let (store, path) = (self.location.object_store(), self.location.prefix().clone());
+        let target = firesteel_sources::files::error::address(&store, &path);
+        authorize_paths(state.runtime_env(), &[target], PathAccess::PlainWrite).await?;
+
         // A sink that never runs, so that wrong options are refused before any task starts.
         let (nothing, config) =
             (EmptyExec::new(Arc::clone(self.schema)), single_file(&store, &path, self.schema)?);

@@ -6,6 +6,7 @@ use datafusion::catalog::Session;
 use datafusion::datasource::listing::ListingTableUrl;
 use datafusion::error::Result;
 use datafusion::execution::cache::cache_manager::{CachedFileList, TableScopedPath};
+use firesteel_sources::authorization::{self, Privilege, authorize_paths};
 use firesteel_sources::files::lake::LakeTable;
 use firesteel_sources::files::listing::{PathKind, list};
 use object_store::{ObjectMeta, ObjectStore};
@@ -90,12 +91,27 @@ pub async fn objects(
         (None, true) => PathKind::Directory,
         (None, false) => PathKind::FileOrDirectory,
     };
+    let address = |path: &object_store::path::Path| {
+        firesteel_sources::files::error::address(&location.object_store(), path)
+    };
+    authorize_paths(session.runtime_env(), &[address(location.prefix())], Privilege::Select).await?;
+
     let Some(listing) = list(store, &location.object_store(), location.prefix(), kind).await? else {
         return Ok(Arc::default());
     };
     if listing.is_file {
         return Ok(Arc::new(listing.files));
     }
+    if authorization::is_enforced() {
+        // A pattern or a directory may reach into tables from above.
+        let with_subdirectories = !session.config_options().execution.listing_table_ignore_subdirectory;
+        let files = ["parquet", "csv", "json"]
+            .map(|format| select(location, &listing.files, format, Unsaid::Taken, with_subdirectories).data);
+        let directories =
+            authorization::directories_of(files.iter().flatten().map(|file| address(&file.location)));
+        authorize_paths(session.runtime_env(), &directories, Privilege::Select).await?;
+    }
+
     let mut uncommitted = Example::default();
     listing.uncommitted.iter().for_each(|file| uncommitted.add(file.location.filename().unwrap_or_default()));
     let table = location.get_table_ref().as_ref().map_or(location.prefix().as_ref(), |name| name.table());

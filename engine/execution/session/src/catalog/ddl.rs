@@ -54,6 +54,10 @@ impl NewTable {
             }
             _ => {}
         }
+        if let Some(warehouse) = name.catalog.warehouse() {
+            warehouse.authorize_removal(&name.database, &name.name).await?;
+        }
+
         let schema = access.definitions.stored_schema(create.input.schema().as_arrow())?;
         let (location, mode) = match old.as_ref().and_then(TableMetadata::managed_location) {
             Some(location) => (location.to_owned(), SaveMode::Overwrite),
@@ -68,7 +72,7 @@ impl NewTable {
             schema,
             comment: None,
             properties: Properties::new(),
-            owner: std::env::var("USER").ok(),
+            owner: firesteel_sources::authorization::user_name(&std::env::var("USER").unwrap_or_default()),
             created: i64::try_from(now.as_micros()).ok(),
             kind: TableKind::Table(TableFiles {
                 format,
@@ -167,7 +171,7 @@ async fn new_location(state: &SessionState, reference: &TableReference, name: &S
 }
 
 /// Runs a statement if it is about something stored. False if it is for the session's own catalog.
-pub async fn run(state: &SessionState, statement: &DdlStatement) -> Result<bool> {
+pub async fn run(state: &SessionState, statement: &DdlStatement, purge: bool) -> Result<bool> {
     let (reference, is_view) = match statement {
         DdlStatement::DropTable(drop) => (&drop.name, false),
         DdlStatement::DropView(drop) => (&drop.name, true),
@@ -183,7 +187,7 @@ pub async fn run(state: &SessionState, statement: &DdlStatement) -> Result<bool>
     match name.load().await? {
         None => Ok(false),
         Some(table) if table.view().is_some() == is_view => {
-            Ok(name.catalog.drop_table(&table).await.map(|()| true)?)
+            Ok(name.catalog.drop_or_purge(&table, purge).await.map(|()| true)?)
         }
         Some(_) if is_view => plan_err!("{reference} is a table\nhint: DROP TABLE drops it"),
         Some(_) => plan_err!("{reference} is a view\nhint: DROP VIEW drops it"),

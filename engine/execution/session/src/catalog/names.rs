@@ -12,11 +12,14 @@ use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::SessionState;
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::Statement as Sql;
-use firesteel_common::shell;
 use firesteel_macros::outline_futures;
 use firesteel_sources::catalog::{DEFAULT_CATALOG, DEFAULT_DATABASE};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
+
+/// Names for completions and hints are not worth a longer wait for the warehouse.
+const LISTING_MAX: Duration = Duration::from_secs(2);
 
 type Tables = BTreeMap<String, Arc<dyn TableProvider>>;
 /// By catalog and schema, as the session calls them.
@@ -115,15 +118,16 @@ async fn all(access: &Access, state: &SessionState) -> Schemas {
 }
 
 /// The warehouse's tables and views with their columns, as `t` and `db.t`.
-pub async fn columns(state: &SessionState) -> shell::Tables {
-    let Some(access) = Access::of(state) else { return shell::Tables::default() };
+pub async fn schemas(state: &SessionState) -> Vec<(String, arrow::datatypes::SchemaRef)> {
+    let Some(access) = Access::of(state) else { return Vec::new() };
     let named = |((_, schema), tables): ((String, String), Tables)| {
         tables.into_iter().map(move |(name, table)| {
             let name = if schema == SESSION_SCHEMA { name } else { format!("{schema}.{name}") };
-            (name, table.schema().fields().iter().map(|field| field.name().clone()).collect())
+            (name, table.schema())
         })
     };
-    all(&access, state).await.into_iter().flat_map(named).collect()
+    let listed = tokio::time::timeout(LISTING_MAX, all(&access, state)).await;
+    listed.into_iter().flatten().flat_map(named).collect()
 }
 
 /// The same session with more tables. Its own catalogs stay as they are.

@@ -13,6 +13,7 @@ use datafusion::logical_expr::dml::InsertOp;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, TableScan, TableType, cast};
 use datafusion::physical_plan::ExecutionPlan;
 use firesteel_macros::outline_futures;
+use firesteel_sources::authorization::{Privilege, authorize_paths};
 use firesteel_sources::catalog::{Catalog, TableMetadata};
 use firesteel_sources::replacement::{FILE_TAG, file_tag};
 use firesteel_sources::table::save_mode;
@@ -183,6 +184,14 @@ impl TableProvider for StoredTable {
                 "{name} is a view, and cannot be written\nhint: insert into the table that it reads"
             );
         };
+        if let Some(warehouse) = self.catalog.warehouse() {
+            warehouse
+                .authorize_table(&self.metadata.database, &self.metadata.name, Privilege::Modify)
+                .await?;
+        }
+        authorize_paths(session.runtime_env(), std::slice::from_ref(&files.location), Privilege::Modify)
+            .await?;
+
         let (registry, mut mode) = (Registry::of(session), save_mode(insert)?);
         match &self.creation {
             Some(creation) => mode = creation.clone(),

@@ -44,6 +44,10 @@ impl Attached {
             launch.token.clone(),
             board.clone(),
         );
+        if let Some(user) = launch.user.clone() {
+            link.clone().caller(user).install();
+        }
+
         Ok(Self {
             security,
             board,
@@ -74,7 +78,7 @@ impl Attached {
     pub fn configure(&self, settings: BTreeMap<String, String>) -> BoxFuture<'_, Result<(), LinkError>> {
         Box::pin(async move {
             let Line::Master(link) = &self.line else { return Ok(()) };
-            let ended = link.tell(settings, String::new()).await?;
+            let ended = link.tell(settings, String::new()).await?.ended;
             let knows = |view: &MasterView, number: &u32| {
                 view.executors
                     .iter()

@@ -21,6 +21,7 @@ use std::sync::Arc;
 
 /// The oldest tables are forgotten beyond this number.
 const TABLES_MAX: usize = 200;
+const STORED_COLUMNS_MAX: usize = 100;
 const SCRIPT_BYTES_TOLD_MAX: usize = 64 << 10;
 /// Statements that make earlier tables again are not shown.
 const NO_JOB: u32 = u32::MAX;
@@ -35,6 +36,16 @@ pub fn split(script: &str) -> Option<(&str, Vec<TableDescription>)> {
 pub fn begin(board: &ProgressBoard, shown: String, tables: Vec<TableDescription>) {
     let shown = Some(shown).filter(|shown| shown.len() <= SCRIPT_BYTES_TOLD_MAX).unwrap_or_default();
     board.console(|told| (told.script, told.tables) = (shown, tables));
+}
+
+/// For the list beside the editor.
+pub async fn tell_stored_tables(board: &ProgressBoard, state: &datafusion::execution::SessionState) {
+    let described = |(name, schema): (String, SchemaRef)| {
+        let columns = columns(&schema).into_iter().take(STORED_COLUMNS_MAX).collect();
+        TableDescription { name, columns, ..Default::default() }
+    };
+    let stored = Box::pin(crate::catalog::names::schemas(state)).await;
+    board.console(|told| told.stored_tables = stored.into_iter().take(TABLES_MAX).map(described).collect());
 }
 
 /// From 1; 0 where it is not known.
@@ -75,6 +86,8 @@ pub(super) async fn run(
         }
         board.console(|told| told.tables.clone_from(&tables));
     }
+
+    tell_stored_tables(board, &session.ctx.state()).await;
     Ok(())
 }
 

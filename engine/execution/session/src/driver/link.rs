@@ -3,12 +3,15 @@
 
 use crate::driver::fleet::Executor;
 use crate::driver::progress::ProgressBoard;
+use firesteel_common::grants::ApplicationUser;
 use firesteel_common::{ApplicationId, MasterUrl, Secret};
 use firesteel_proto::channel::Credentials;
 use firesteel_proto::masters::{FindLeaderError, Leader, Masters};
 use firesteel_proto::v1;
 use firesteel_proto::v1::drivers_client::DriversClient;
 use firesteel_security::ApplicationSecurity;
+use firesteel_sources::authorization::Caller;
+use futures::FutureExt;
 use prost::Message;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -174,12 +177,12 @@ impl Link {
         self.call(request, |mut client, request| async move { client.finish(request).await }).await.map(drop)
     }
 
-    /// Tells the master what a script has set, how far it is, and the exception that it ends with. Returns the executors that have ended.
+    /// Tells the master what a script has set, how far it is, and the exception that it ends with.
     pub async fn tell(
         &self,
         settings: BTreeMap<String, String>,
         failure: String,
-    ) -> Result<Vec<u32>, LinkError> {
+    ) -> Result<v1::TellResponse, LinkError> {
         let request = v1::TellRequest {
             application_id: self.application.to_string(),
             token: self.token.expose().to_owned(),
@@ -187,7 +190,16 @@ impl Link {
             failure,
             progress: Some(self.progress.picture()),
         };
-        Ok(self.call(request, |mut client, request| async move { client.tell(request).await }).await?.ended)
+        self.call(request, |mut client, request| async move { client.tell(request).await }).await
+    }
+
+    pub fn caller(self, user: ApplicationUser) -> Caller {
+        let synced_tables = move || {
+            let link = self.clone();
+            let told = async move { link.tell(BTreeMap::new(), String::new()).await };
+            told.map(|told| told.map(|told| told.synced_tables).map_err(|error| error.to_string())).boxed()
+        };
+        Caller { user, synced_tables: std::sync::Arc::new(synced_tables) }
     }
 
     /// Asks whichever master leads, until one answers. It never gives up: work that was done while no master led has to count.

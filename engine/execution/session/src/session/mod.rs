@@ -22,9 +22,6 @@ use futures::stream::BoxStream;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Names for completions and hints are not worth a longer wait for the warehouse.
-const LISTING_MAX: std::time::Duration = std::time::Duration::from_secs(2);
-
 /// Cloning shares it.
 pub struct Session<B> {
     pub backend: Arc<B>,
@@ -89,8 +86,10 @@ impl<B: Backend> Session<B> {
 
     /// The same and the warehouse's, with their columns.
     pub async fn tables(&self) -> firesteel_common::shell::Tables {
-        let stored = tokio::time::timeout(LISTING_MAX, names::columns(&self.ctx.state())).await;
-        let mut tables = stored.unwrap_or_default();
+        let mut tables = firesteel_common::shell::Tables::default();
+        for (name, schema) in names::schemas(&self.ctx.state()).await {
+            tables.insert(name, schema.fields().iter().map(|field| field.name().clone()).collect());
+        }
         for name in self.table_names() {
             if let Ok(table) =
                 self.ctx.table_provider(datafusion::common::TableReference::bare(name.as_str())).await

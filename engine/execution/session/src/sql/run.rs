@@ -17,6 +17,8 @@ use datafusion::logical_expr::{
     DdlStatement, DropTable, DropView, ExplainFormat, LogicalPlan, Statement as PlanStatement,
 };
 use datafusion::prelude::SessionContext;
+use datafusion::sql::parser::Statement;
+use datafusion::sql::sqlparser::ast::Statement as Sql;
 use firesteel_runtime::settings::{MIN_TARGET_PARTITIONS, TOO_FEW_PARTITIONS};
 use firesteel_runtime::tables::undeclared;
 use futures::TryStreamExt;
@@ -86,6 +88,8 @@ async fn run_statement<B: Backend, R: Results>(
     writer: &mut R,
 ) -> Result<u64, RunError> {
     let (ctx, cached) = (&session.ctx, &session.cached);
+    // DataFusion's plan leaves the word out.
+    let purges = matches!(&statement.parsed, Parsed::Sql(Statement::Statement(sql)) if matches!(**sql, Sql::Drop { purge: true, .. }));
     let advised = async |error: RunError| {
         let message = error.to_string();
         let tables = match super::advice::needs_names(&message) {
@@ -127,7 +131,7 @@ async fn run_statement<B: Backend, R: Results>(
             written.map_or(Ok(0), |rows| note_written(writer, rows))
         }
         LogicalPlan::Ddl(ddl) => {
-            if !statement.is_session_only && catalog::ddl::run(&ctx.state(), ddl).await? {
+            if !statement.is_session_only && catalog::ddl::run(&ctx.state(), ddl, purges).await? {
                 return Ok(0);
             }
             if let DdlStatement::DropTable(DropTable { name, .. })

@@ -6,6 +6,7 @@ use super::storage::Version;
 use super::{TABLES, Warehouse, is_name};
 use crate::catalog::{CatalogError, FunctionMetadata, Result};
 use firesteel_common::gives_access;
+use firesteel_common::grants::{Acl, Privilege};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -67,6 +68,15 @@ impl Warehouse {
             Some((root, version)) => (root, Some(version)),
             None => (self.home(database).await?, None),
         };
+        let mut function = function.clone();
+        match old {
+            Some(_) => {
+                function.owner =
+                    self.authorize_function(root, database, &function.name).await?.or(function.owner)
+            }
+            None => self.authorize_database(database, Privilege::Create).await?,
+        }
+
         let bytes = json(&FunctionDescription { version: VERSION, function: function.clone() });
         match root.storage.write(&file(root, database, &function.name), bytes, old).await? {
             false if replace => Err(CatalogError::Conflict(function.name.clone())),
@@ -74,9 +84,25 @@ impl Warehouse {
         }
     }
 
+    /// For replacing or dropping it. Returns the owner that it keeps.
+    async fn authorize_function(&self, root: &Root, database: &str, name: &str) -> Result<Option<String>> {
+        let Some(guard) = self.guard_of(root) else { return Ok(None) };
+        let owner = self.function(database, name).await?.and_then(|function| function.owner);
+        let lists = [&Acl { owner: owner.clone(), ..Acl::default() }, &guard.database_acl(database).await?];
+        if guard.user().may(Privilege::Manage, &lists) {
+            return Ok(owner);
+        }
+        Err(CatalogError::Denied(format!(
+            "the function {database}.{name} belongs to another user; choose another name"
+        )))
+    }
+
     pub(super) async fn delete_function(&self, database: &str, name: &str) -> Result<bool> {
         match self.find_function(database, name).await? {
-            Some((root, version)) => root.storage.delete(&file(root, database, name), version).await,
+            Some((root, version)) => {
+                self.authorize_function(root, database, name).await?;
+                root.storage.delete(&file(root, database, name), version).await
+            }
             None => Ok(false),
         }
     }

@@ -5,8 +5,7 @@ use super::storage::{Storage, Version};
 use super::{DATABASE, TABLES, is_name};
 use crate::catalog::{CatalogError, DEFAULT_DATABASE, DatabaseMetadata, Result, TableMetadata};
 use crate::replacement;
-
-const DATABASE_END: &str = ".db";
+use firesteel_common::warehouse::DATABASE_END;
 
 /// Its methods take names in lower case.
 #[derive(Debug)]

@@ -161,8 +161,19 @@ impl Storage {
             Entry::Object(store, path) => {
                 let prefix = format!("{path}/");
                 let relative = |file: &str| file.strip_prefix(&prefix).unwrap_or(file).to_owned();
-                let files = store.list(Some(&path)).map_ok(|file| relative(file.location.as_ref()));
-                files.try_collect().await.map_err(in_store("list", location))
+                let objects: Vec<_> =
+                    store.list(Some(&path)).try_collect().await.map_err(in_store("list", location))?;
+
+                let mut files = BTreeSet::new();
+                for object in objects {
+                    // The marker of a directory is listed without its slash, under a name that nothing has.
+                    if object.size > 0
+                        || !matches!(store.head(&object.location).await, Err(Error::NotFound { .. }))
+                    {
+                        files.insert(relative(object.location.as_ref()));
+                    }
+                }
+                Ok(files)
             }
         }
     }
@@ -205,6 +216,26 @@ impl Storage {
             }
             _ => Err(failure("write", to, "it is in another store".to_owned(), false)),
         }
+    }
+
+    /// Whether two files are of one size.
+    pub async fn are_alike(&self, one: &str, other: &str) -> Result<bool> {
+        Ok(self.size(one).await? == self.size(other).await?)
+    }
+
+    async fn size(&self, location: &str) -> Result<u64> {
+        match self.entry(location)? {
+            Entry::Disk(file) => on_disk("read", location, move || Ok(file.symlink_metadata()?.len())).await,
+            Entry::Object(store, path) => {
+                Ok(store.head(&path).await.map_err(in_store("read", location))?.size)
+            }
+        }
+    }
+
+    /// Creates a directory for all who may write to its parent.
+    pub async fn share_directory(&self, location: &str) -> Result<()> {
+        let Entry::Disk(directory) = self.entry(location)? else { return Ok(()) };
+        on_disk("create", location, move || create_directory(&directory, true)).await
     }
 
     /// Deletes these files of a directory.

@@ -8,6 +8,7 @@ use crate::row_level::{RowLevelWrite, commit_after};
 use firesteel_delta::schema::DeltaSchema;
 use firesteel_delta::{Delta, DeltaTable, FORMAT, Metadata, clustering, properties};
 use firesteel_lake::{LakeTable, Overwrite, Transaction};
+use firesteel_sources::authorization::Privilege;
 use firesteel_spark_lakes::lake::{FileKind, OpenTable};
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::StatementContext;
@@ -34,6 +35,7 @@ impl Original {
         }
 
         let entry = cx.table(&source.table)?;
+        cx.authorize(&entry, Privilege::Select)?;
         if !entry.files().is_some_and(|files| files.format.eq_ignore_ascii_case(FORMAT)) {
             return Err(
                 Condition::unsupported("cloning another format than Delta").instead("CONVERT TO DELTA")

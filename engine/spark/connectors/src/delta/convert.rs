@@ -9,6 +9,7 @@ use datafusion::object_store::ObjectMeta;
 use firesteel_delta::{AddFile, Delta, DeltaLog, DeltaTable, FORMAT, encode_path, properties};
 use firesteel_lake::definition::index_of;
 use firesteel_lake::evolution::of_query;
+use firesteel_sources::authorization::Privilege;
 use firesteel_sources::catalog::TableKind;
 use firesteel_sources::files::hive::unescape;
 use firesteel_spark_files::scan;
@@ -24,7 +25,9 @@ const NULL_PARTITION: &str = "__HIVE_DEFAULT_PARTITION__";
 pub fn convert(cx: &StatementContext<'_>, name: &[String], partitions: Vec<Field>) -> Result<(), Condition> {
     match name {
         [format, path] if format.eq_ignore_ascii_case("parquet") && path.contains('/') => {
-            write_log(cx, &cx.data_path(path)?, None, &partitions)
+            let path = cx.data_path(path)?;
+            cx.authorize_path(&path, Privilege::Manage)?;
+            write_log(cx, &path, None, &partitions)
         }
         _ => convert_table(cx, name, &*cx.table(name)?),
     }
@@ -32,6 +35,7 @@ pub fn convert(cx: &StatementContext<'_>, name: &[String], partitions: Vec<Field
 
 /// First the log, then the catalog. If the second step fails, the statement can run again.
 fn convert_table(cx: &StatementContext<'_>, name: &[String], table: &Table) -> Result<(), Condition> {
+    cx.authorize(table, Privilege::Manage)?;
     let format = table.files().map(|files| firesteel_spark_files::format_name(&files.format));
     let mut entry = match (&table.definition, format.as_deref()) {
         (_, Some(FORMAT)) => return Ok(()),

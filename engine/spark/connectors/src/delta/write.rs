@@ -162,6 +162,10 @@ fn fit_metadata(
     let overwrites_schema =
         overwrites_schema && (write.replace_where.is_none() || spelt(given) != spelt(&old.stored));
     let columns = if overwrites_schema {
+        cx.authorize_path(
+            transaction.base().location(),
+            firesteel_sources::authorization::PathAccess::Removal,
+        )?;
         if overwrite != Some(Overwrite::All) {
             return Err(invalid_option(
                 "overwriteSchema replaces all rows; leave out replaceWhere and dynamic partitions",

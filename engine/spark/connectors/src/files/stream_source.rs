@@ -4,6 +4,7 @@ use super::clean_source::SourceCleaner;
 use super::file_log::{FileLog, path_of, uri};
 use crate::budget::Budget;
 use datafusion::object_store::ObjectMeta;
+use firesteel_sources::authorization::Privilege;
 use firesteel_spark_files::{FileListing, Scan};
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::StatementContext;
@@ -79,13 +80,15 @@ pub fn define(
 
 impl FileFormat {
     fn list(&self, cx: &StatementContext<'_>) -> Result<FileListing, Condition> {
+        cx.authorize_path(&self.path, Privilege::Select)?;
         cx.with_files(async |files| files.list(&self.schema, &self.options, &self.path).await)
     }
 
     fn scan(&self, cx: &StatementContext<'_>, listing: FileListing) -> Result<Scan, Condition> {
-        cx.with_files(async |files| {
+        let scan = cx.with_files(async |files| {
             files.read_listed(&self.format, &self.schema, &self.options, listing).await
-        })
+        })?;
+        cx.authorize_scan(&scan.plan).map(|()| scan)
     }
 
     /// What tells that a file has been seen.

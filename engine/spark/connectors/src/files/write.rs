@@ -2,6 +2,7 @@
 
 use super::metastore;
 use firesteel_sources::SaveMode as DirectoryMode;
+use firesteel_sources::authorization::PathAccess;
 use firesteel_sources::catalog::TableFiles;
 use firesteel_sources::files::hive::NULL_NAME;
 use firesteel_sources::write::CommitCheck;
@@ -42,6 +43,7 @@ pub fn write_files(
     let Destination { path, replaced, check, is_one_partition } = destination;
     let WriteRequest { partition_by, options, .. } = request;
     cx.check_no_transaction("a write of plain files")?;
+    cx.authorize_path(path, PathAccess::PlainWrite)?;
     cx.check_files(Direction::Write, Some(format), options)?;
 
     let mode = match request.mode {

@@ -17,6 +17,7 @@ use crate::row_level::{self, Target};
 use crate::write_options::required_path;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use firesteel_lake::catalog::{describe, entry};
+use firesteel_sources::authorization::Privilege;
 use firesteel_sources::catalog::{Catalog, DEFAULT_CATALOG, Properties, TableKind};
 use firesteel_spark_lakes::lake::{self, OpenTable, SparkFormat};
 use firesteel_spark_plans::Rows;
@@ -89,6 +90,7 @@ impl Connector for LakeConnector {
             (Some(_), WriteMode::Ignore) => Ok(()),
             (Some(table), WriteMode::ErrorIfExists) => Err(exists(&table.name, false)),
             (Some(table), _) => {
+                cx.authorize(&table, Privilege::Modify)?;
                 let table = cx.open(&table);
                 let layout = ClaimedLayout {
                     format: Some(format),
@@ -189,6 +191,7 @@ impl Connector for LakeConnector {
             Some(table) => table,
             None => &*cx.table(&named_by_path(self.format, request.required_path()?)?)?,
         };
+        cx.authorize(table, Privilege::Select)?;
 
         let Some(open) = lake_table(cx, table)?.filter(|open| open.format.name() == self.name()) else {
             let message = format!("`{}` is no {} table; use readStream.table", table.name, self.name());
@@ -354,7 +357,9 @@ impl SparkTable for LakeEntry {
 
     fn drop_table(&self, cx: &StatementContext<'_>, purge: bool) -> Result<(), Condition> {
         let name = self.entry.stored_name()?;
-        let Some(catalog) = lake_catalog(cx, self.format, &name)? else { return cx.drop_entry(&self.entry) };
+        let Some(catalog) = lake_catalog(cx, self.format, &name)? else {
+            return cx.drop_entry(&self.entry, purge);
+        };
 
         cx.wait(catalog.drop_table(&name.database, &name.name, purge))??;
         OpenTables::of(cx).all().clear();

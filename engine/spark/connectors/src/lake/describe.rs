@@ -39,12 +39,14 @@ pub fn lake_history(
     open: &OpenTable,
     limit: usize,
 ) -> Result<Vec<Value>, Condition> {
-    let row = |snapshot: SnapshotInfo| {
+    let row = |mut snapshot: SnapshotInfo| {
+        let user = snapshot.summary.remove(firesteel_lake::USER_PROPERTY);
         let (metrics, parameters): (Vec<_>, Vec<_>) =
             snapshot.summary.into_iter().partition(|(_, value)| value.parse::<i64>().is_ok());
         json!({
             "version": snapshot.id,
             "timestamp": snapshot.timestamp_ms.saturating_mul(1000),
+            "userName": user,
             "operation": snapshot.operation,
             "operationParameters": Value::from_iter(parameters),
             "readVersion": snapshot.parent_id,

@@ -24,6 +24,7 @@ pub use upkeep::Upkeep;
 use crate::row_level::trees;
 use firesteel_lake::catalog::full_name;
 use firesteel_lake::{LakeCatalog, LakeTable, keys};
+use firesteel_sources::authorization::Privilege;
 use firesteel_sources::catalog::DEFAULT_CATALOG;
 use firesteel_spark_files::Scan;
 use firesteel_spark_lakes::lake::{self, OpenTable, SparkFormat, catalog_format, lake_io};
@@ -106,7 +107,13 @@ fn opened(
         return Ok(Some(table.clone()));
     }
 
+    // A sandbox would only say that a file cannot be opened.
+    cx.authorize_path(&key.1, Privilege::Select)?;
     let Some(table) = cx.wait(load)?? else { return Ok(None) };
+    if table.location() != key.1 {
+        cx.authorize_path(table.location(), Privilege::Select)?;
+    }
+
     for key in keys::check_settings(table.as_ref(), Direction::Read.name(), cx.functions.conf.all())? {
         cx.engine.notify(format!("{key} is no setting for {}, so it is ignored", table.name()));
     }

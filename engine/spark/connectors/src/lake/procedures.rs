@@ -6,6 +6,7 @@ use crate::output::output;
 use crate::row_level::{Compaction, Target, compact, trees};
 use firesteel_lake::error::invalid;
 use firesteel_lake::{Maintenance, Version};
+use firesteel_sources::authorization::Privilege;
 use firesteel_spark_lakes::lake::OpenTable;
 use firesteel_spark_session::catalog::no_table;
 use firesteel_spark_session::constants::text_of;
@@ -119,6 +120,9 @@ pub(super) fn call_procedure(
         name.insert(0, catalog.name().to_owned());
     }
     let table = cx.find(&name)?.ok_or_else(|| no_table(&name))?;
+    let deletes_files = matches!(arguments.procedure, "expire_snapshots" | "remove_orphan_files");
+    cx.authorize(&table, if deletes_files { Privilege::Manage } else { Privilege::Modify })?;
+
     let open = lake_table(cx, &table)?
         .ok_or_else(|| invalid(format!("`{}` is no Iceberg or Paimon table", table.name)))?;
     let task = match arguments.procedure {

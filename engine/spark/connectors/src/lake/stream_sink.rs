@@ -1,5 +1,6 @@
 //! Delta, Iceberg and Paimon tables. The query's id and the batch are the id of the write, so a table takes each batch once.
 
+use firesteel_sources::authorization::Privilege;
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::connector::stream_options::StreamOptions;
@@ -91,7 +92,7 @@ impl Sink for LakeSink {
                 SinkTarget::Directory { connector, path, .. } => {
                     connector.save(cx, connector.name(), Some(path), request)
                 }
-                SinkTarget::Table(name) => cx.open_named(name)?.write(cx, request),
+                SinkTarget::Table(name) => cx.open_named(name, Privilege::Modify)?.write(cx, request),
             }
         });
         written.map(|()| None)

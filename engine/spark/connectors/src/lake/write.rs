@@ -20,6 +20,7 @@ use firesteel_lake::{
     DataFile, Definition, FileScanTask, LakeError, LakeTable, Location, Overwrite, Transaction, keys,
 };
 use firesteel_operators::Arrangement;
+use firesteel_sources::authorization::Privilege;
 use firesteel_spark_files::Scan;
 use firesteel_spark_lakes::lake::{
     CHANGE_TYPE, FileKind, LakeScanner, OpenTable, RowCheck, WrittenDeletes, delete_write_plan,
@@ -486,6 +487,7 @@ pub fn begin_lake(
     open: OpenTable,
     operation: &'static str,
 ) -> Result<LakeWrite, Condition> {
+    cx.authorize_path(open.table.location(), Privilege::Modify)?;
     check_joinable(cx, open.table.as_ref())?;
     keys::check_settings(open.table.as_ref(), Direction::Write.name(), cx.functions.conf.all())?;
 

@@ -103,6 +103,7 @@ impl RegisteredFormat {
 
         firesteel_lake::keys::check_settings(table.as_ref(), "write", files.settings)?;
         let mut transaction = Transaction::begin(table, "WRITE");
+        transaction.info.user = firesteel_sources::authorization::user_name("");
         let mode = if overwrite.is_some() { "Overwrite" } else { "Append" };
         transaction.info.parameters.insert("mode", mode.to_owned());
         if let Some(scope) = overwrite {

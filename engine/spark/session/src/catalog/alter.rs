@@ -3,6 +3,7 @@
 use super::clustering::{forget_cluster_by, record_clustering};
 use super::{Table, TableName, column_index, columns, not_a_table, not_a_view};
 use crate::context::StatementContext;
+use firesteel_sources::authorization::Privilege;
 use firesteel_sources::catalog::{Properties, TableKind, TableMetadata};
 use firesteel_spark_tree::{
     ColumnChange, ColumnPosition, Condition, DataType, Field, MetadataChange, PartitionTransform,
@@ -25,6 +26,10 @@ impl StatementContext<'_> {
             return self.alter_temporary(name, &table, change);
         }
         self.check_no_transaction("ALTER")?;
+        self.authorize(&table, Privilege::Manage)?;
+        if matches!(change, TableChange::Rename(_) | TableChange::Metadata(MetadataChange::SetLocation(_))) {
+            self.authorize_removal(&table)?;
+        }
 
         match change {
             TableChange::Rename(to) => {

@@ -7,6 +7,7 @@ use crate::cache_target::CacheTarget;
 use crate::connector::TableReport;
 use crate::context::StatementContext;
 use crate::errors::invalid_plan;
+use firesteel_sources::authorization::Privilege;
 use firesteel_sources::catalog::DatabaseMetadata;
 use firesteel_spark_sql::{keywords, parse_name};
 use firesteel_spark_tree::{CatalogCommand, Condition, DataType, Node, Options, TableDefinition};
@@ -37,7 +38,19 @@ pub fn run_command(
         return Err(Condition::unsupported("managing the partitions of a lake table")
             .instead("SELECT * FROM t.partitions, and DELETE"));
     }
+    if let Some(privilege) =
+        privilege_for(command).filter(|_| firesteel_sources::authorization::is_enforced())
+    {
+        cx.authorize(&*table()?, privilege)?;
+    }
+
     let answer = match command {
+        CatalogCommand::Grant
+        | CatalogCommand::Revoke
+        | CatalogCommand::SetOwner
+        | CatalogCommand::ShowGrants
+        | CatalogCommand::ShowDroppedTables
+        | CatalogCommand::UndropTable => super::grants::run(cx, command, arguments)?,
         CatalogCommand::CurrentCatalog => one().text("value", [cx.catalog(None)?.name().to_owned()]),
         CatalogCommand::CurrentDatabase => one().text("value", [session.database()]),
         CatalogCommand::SetCurrentCatalog => cx.use_catalog(wanted("catalog")?).map(|()| one())?,
@@ -104,6 +117,7 @@ pub fn run_command(
                 cx.connectors().of_path(&name).map(|(connector, path)| connector.has_table_at(cx, path));
             one().flags("isDeltaTable", [found.transpose()?.unwrap_or(false)])
         }
+        CatalogCommand::ShowTableStats => super::stats::of(cx, &name(arguments)?)?,
         CatalogCommand::GetTable => listed(&[table()?]),
         CatalogCommand::TableExists => yes_or_no(is_found(table())?),
         CatalogCommand::ListColumns => {
@@ -169,6 +183,7 @@ pub fn run_command(
         CatalogCommand::CreateTable => cx.create_table(definition(arguments)?).map(|()| one())?,
         CatalogCommand::CreateTableLike => {
             let like = cx.table(&parse_name(wanted("like")?)?)?;
+            cx.authorize(&like, Privilege::Select)?;
             cx.create_table(alter::like(definition(arguments)?, &like)?).map(|()| one())?
         }
         CatalogCommand::AddPartition => cx.add_partition(&*table()?, arguments).map(|()| one())?,
@@ -251,13 +266,26 @@ pub fn run_command(
         }
         CatalogCommand::DescribeHistory => {
             let limit = argument("limit").and_then(|limit| limit.parse().ok()).unwrap_or(usize::MAX);
-            return cx.open_named(&name(arguments)?)?.describe(cx, TableReport::History { limit });
+            return cx
+                .open_named(&name(arguments)?, Privilege::Select)?
+                .describe(cx, TableReport::History { limit });
         }
         CatalogCommand::DescribeDetail => {
-            return cx.open_named(&name(arguments)?)?.describe(cx, TableReport::Detail);
+            return cx.open_named(&name(arguments)?, Privilege::Select)?.describe(cx, TableReport::Detail);
         }
     };
     Output::of(&answer)
+}
+
+/// Columns and properties are public. The names of partitions are values of rows.
+fn privilege_for(command: CatalogCommand) -> Option<Privilege> {
+    match command {
+        CatalogCommand::ShowPartitions | CatalogCommand::ListPartitions | CatalogCommand::ShowTableStats => {
+            Some(Privilege::Select)
+        }
+        CatalogCommand::RecoverPartitions => Some(Privilege::Modify),
+        _ => command.is_about_partitions().then_some(Privilege::Modify),
+    }
 }
 
 /// A text that is no name of SQL is one part.

@@ -5,6 +5,7 @@ use super::errors::of_catalog;
 use super::{GLOBAL, Table};
 use crate::context::StatementContext;
 use crate::session::CURRENT_CATALOG;
+use firesteel_sources::authorization::Privilege;
 use firesteel_sources::catalog::{Catalog, CatalogError, DEFAULT_DATABASE, DatabaseMetadata};
 use firesteel_sources::warehouse::normalized;
 use firesteel_spark_tree::{Condition, MetadataChange};
@@ -144,7 +145,12 @@ impl StatementContext<'_> {
             return Err(Condition::unsupported("dropping the schema `default`"));
         }
         if cascade {
-            self.tables(name)?.iter().try_for_each(|table| self.drop_stored(table, false))?;
+            if let Some(warehouse) = catalog.warehouse() {
+                self.in_catalog(warehouse.authorize_database(&database.name, Privilege::Manage))?;
+            }
+            let tables = self.tables(name)?;
+            tables.iter().try_for_each(|table| self.authorize_removal(table))?;
+            tables.iter().try_for_each(|table| self.drop_stored(table, false))?;
             for function in self.in_catalog(catalog.list_functions(&database.name))? {
                 self.in_catalog(catalog.drop_function(&database.name, &function))?;
             }

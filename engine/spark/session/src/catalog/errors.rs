@@ -21,8 +21,15 @@ pub fn of_catalog(error: CatalogError) -> Condition {
         CatalogError::InvalidName(name) => named("INVALID_SCHEMA_OR_RELATION_NAME").with("name", name),
         CatalogError::LocationNotEmpty(path) => named("LOCATION_ALREADY_EXISTS").with("location", path),
         CatalogError::Conflict(_) => named("CONCURRENT_CATALOG_CHANGE"),
+        CatalogError::Denied(_) => named("INSUFFICIENT_PERMISSIONS"),
+        CatalogError::Synced { .. } => named("TABLE_IN_USE_BY_SYNC"),
+        // As Spark answers a GRANT.
+        CatalogError::Unguarded => Condition::new("INVALID_STATEMENT_OR_CLAUSE", "42601", error.to_string())
+            .raised_as("org.apache.spark.sql.catalyst.parser.ParseException"),
+        CatalogError::NotDropped(_) => named("TABLE_OR_VIEW_NOT_FOUND"),
+        CatalogError::NameTaken(_) => named("TABLE_OR_VIEW_ALREADY_EXISTS"),
         CatalogError::Secret(_) => named("SECRET_IN_CATALOG"),
-        CatalogError::Corrupt { .. } => named("FAILED_READ_FILE.NO_HINT"),
+        CatalogError::Corrupt { .. } | CatalogError::KeptFilesChanged(_) => named("FAILED_READ_FILE.NO_HINT"),
         CatalogError::External { condition, .. } => named(condition),
         CatalogError::Storage { .. } => named("FAILED_CATALOG_ACCESS"),
     }

@@ -1,6 +1,7 @@
 //! Names below a lake table's: `t.snapshots`, `t.files`, `` `t$files` ``, `t.branch_audit`.
 
 use super::Names;
+use firesteel_sources::authorization::Privilege;
 use firesteel_spark_plans::Rows;
 use firesteel_spark_tree::{Condition, Options};
 use std::sync::Arc;
@@ -50,6 +51,7 @@ impl Names<'_> {
         let by_path = self.cx.table_by_path(&above)?.map(Arc::new);
         let Some(table) = by_path.or_else(|| self.current(&above).ok().flatten()) else { return Ok(None) };
 
+        self.cx.authorize(&table, Privilege::Select)?;
         self.cx.open(&table).metadata_table(self.cx, view, options)
     }
 }

@@ -14,6 +14,7 @@ use crate::session::Registered;
 use crate::session_cache::{FrameCaches, Subject};
 use arrow::array::RecordBatch;
 use datafusion::logical_expr::LogicalPlan;
+use firesteel_sources::authorization::Privilege;
 use firesteel_sources::catalog::{DEFAULT_CATALOG, TableKind, ViewDefinition};
 use firesteel_sources::format::PREDICATES;
 use firesteel_spark_files::address_of;
@@ -577,6 +578,7 @@ impl<'a> Names<'a> {
                 rows
             }
             Definition::Stored(catalog, metadata) => {
+                self.cx.authorize(&table, Privilege::Select)?;
                 table.check_supported()?;
                 let in_warehouse = (catalog.name() == DEFAULT_CATALOG)
                     .then(|| (metadata.database.clone(), table.name.to_lowercase()));

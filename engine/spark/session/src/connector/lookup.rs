@@ -4,6 +4,7 @@ use super::{Connector, SparkTable};
 use crate::StatementContext;
 use crate::catalog::{Definition, Table, no_table, not_a_table};
 use datafusion::execution::runtime_env::RuntimeEnv;
+use firesteel_sources::authorization::Privilege;
 use firesteel_sources::catalog::{Catalog, Properties};
 use firesteel_spark_files::format_name;
 use firesteel_spark_tree::{Condition, Node, TableDefinition};
@@ -113,9 +114,13 @@ impl StatementContext<'_> {
         }
     }
 
-    pub fn open_named(&self, name: &[String]) -> Result<Box<dyn SparkTable>, Condition> {
+    pub fn open_named(
+        &self,
+        name: &[String],
+        privilege: Privilege,
+    ) -> Result<Box<dyn SparkTable>, Condition> {
         match (self.find(name)?, self.connectors().of_path(name)) {
-            (Some(table), _) => Ok(self.open(&table)),
+            (Some(table), _) => self.authorize(&table, privilege).map(|()| self.open(&table)),
             (None, Some((connector, path))) => Err(connector.no_table_at(self, path)),
             (None, None) => Err(no_table(name)),
         }
@@ -127,6 +132,7 @@ impl StatementContext<'_> {
         table: &Table,
         operation: &str,
     ) -> Result<&'static dyn Connector, Condition> {
+        self.authorize(table, Privilege::Modify)?;
         table.check_supported()?;
         self.connectors()
             .of_table(table)

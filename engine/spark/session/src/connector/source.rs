@@ -14,6 +14,7 @@ use datafusion::error::DataFusionError;
 use datafusion::logical_expr::{Expr, LogicalPlanBuilder};
 use datafusion::physical_plan::ExecutionPlan;
 use firesteel_macros::outline_futures;
+use firesteel_sources::authorization::Privilege;
 use firesteel_spark_files::{Scan, format_name};
 use firesteel_spark_plans::{MessageFields, Resolved, Rows, StreamContext};
 use firesteel_spark_tree::{Condition, DataType, Field, Node, Options};
@@ -159,6 +160,7 @@ impl SourceDefinition {
             _ => return Err(Condition::unsupported("a stream of several paths").instead("union")),
         };
         request.path = request.path.or(request.options.text("path"));
+        table.iter().try_for_each(|table| cx.authorize(table, Privilege::Select))?;
 
         cx.connectors().of_format(&request.format).stream_source(cx, request).map(Arc::new)
     }

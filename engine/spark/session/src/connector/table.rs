@@ -79,7 +79,7 @@ pub trait SparkTable {
     }
 
     fn drop_table(&self, cx: &StatementContext<'_>, purge: bool) -> Result<(), Condition> {
-        cx.drop_entry(self.entry())
+        cx.drop_entry(self.entry(), purge)
     }
 
     /// Drops the cached rows of whatever has read it.

@@ -61,6 +61,12 @@ impl PlannedSink {
         };
 
         let WriteStream { path, table, partition_by, mut options, .. } = write;
+        if let Some(name) = &table
+            && let Some(table) = cx.find_stored(name)?
+        {
+            cx.authorize(&table, firesteel_common::grants::Privilege::Modify)?;
+        }
+
         let path = path.or(options.text("path"));
         let sink =
             Self { kind, request: SinkRequest { format, path, table, partition_by, options, mode, schema } };
