@@ -30,7 +30,7 @@ const PROPERTY_PREFIX: &str = "firesteel.worker.";
 /// Unlike other flags, this one does not replace what its variable and its property name: they would be seen.
 const HIDE: &str = "hide";
 const HIDE_VARIABLE: &str = "FIRESTEEL_WORKER_HIDE";
-const PROPERTIES: [&str; 26] = [
+const PROPERTIES: [&str; 27] = [
     "host",
     "port",
     "executor-ports",
@@ -48,6 +48,7 @@ const PROPERTIES: [&str; 26] = [
     "sandbox",
     "data-dir",
     HIDE,
+    "pass-env",
     "run-as",
     "refuse-port",
     "adopt-within",
@@ -150,6 +151,10 @@ pub struct Args {
     /// worker's own may lie in there. Flags, variable and properties file add up
     #[arg(long, env = HIDE_VARIABLE, value_name = "DIR[,DIR…]", value_delimiter = ',')]
     pub hide: Vec<PathBuf>,
+
+    /// Variables of this worker that every application gets, such as a pod's cloud identity: AWS_ROLE_ARN,AWS_WEB_IDENTITY_TOKEN_FILE
+    #[arg(long, env = "FIRESTEEL_WORKER_PASS_ENV", value_name = "NAME[,NAME…]", value_delimiter = ',', value_parser = crate::environment::parse_name)]
+    pub pass_env: Vec<String>,
 
     /// User ids of which each application gets one of its own, like 700000-700999 (a worker that runs as root only); the tables'
     /// files have to be readable for them. What they write to a --data-dir everybody may read, and a later application that gets the
@@ -318,6 +323,7 @@ pub struct Config {
     pub logs: log_files::Limits,
     /// How long what runs goes on without its worker.
     pub adopt_within: Duration,
+    pub pass_env: Vec<String>,
     pub drain_within: Duration,
     pub ready_file: Option<PathBuf>,
     /// `None`: whoever reaches a port may use it.
@@ -460,6 +466,7 @@ impl Config {
                 files_max: args.log_max_files,
             },
             adopt_within: args.adopt_within,
+            pass_env: args.pass_env.clone(),
             drain_within: args.drain_within,
             ready_file: args.ready_file.clone().map(absolute).transpose()?,
             security_dir,

@@ -5,7 +5,7 @@ use crate::agent::{Agent, AgentError, Link};
 use crate::boottime::{self, Alarm};
 use crate::config::{Config, DEFAULT_WEBUI_PORT, WebuiPort};
 use crate::equipment::Inventory;
-use crate::launcher::{Context, Launcher, inherited_environment};
+use crate::launcher::{Context, Launcher};
 use crate::logs::LogService;
 use crate::meter::Meter;
 use crate::node::{Handle, Node, now_ms};
@@ -187,10 +187,13 @@ pub async fn run(config: Config) -> Result<(), DaemonError> {
         master_url: config.masters.clone(),
         masters: masters.clone(),
         authorities: security.as_ref().map(|own| own.authorities.clone()),
-        environment: inherited_environment(std::env::vars_os().filter_map(|(name, value)| {
-            // The few variables that are handed on are UTF-8.
-            Some((name.into_string().ok()?, value.into_string().ok()?))
-        })),
+        environment: crate::environment::inherited(
+            std::env::vars_os().filter_map(|(name, value)| {
+                // The few variables that are handed on are UTF-8.
+                Some((name.into_string().ok()?, value.into_string().ok()?))
+            }),
+            &config.pass_env,
+        ),
         start_timeout: START_TIMEOUT,
         ready_timeout: READY_TIMEOUT,
         end_timeout: adoption::END_TIMEOUT,

@@ -4,6 +4,7 @@
 //! process, but for what is stuck in a call into the kernel and dies with that; no scratch directory.
 
 use crate::adoption;
+use crate::environment;
 use crate::log_files;
 use crate::node::now_ms;
 use crate::orphans::{self, Registration};
@@ -38,9 +39,6 @@ pub(crate) const FREE_BYTES_MIN: u64 = 16 << 20;
 const OPEN_FILES_MAX: u64 = 65_536;
 const EXECUTOR_GRACE: Duration = Duration::from_secs(10);
 const DRIVER_GRACE: Duration = Duration::from_secs(30);
-/// Handed on from the worker's own environment; everything else stays behind.
-const PASSED_ON: [&str; 5] = ["PATH", "LANG", "TZ", "SSL_CERT_FILE", "SSL_CERT_DIR"];
-const DEFAULT_PATH: &str = "/usr/local/bin:/usr/bin:/bin";
 
 /// What all launches share.
 #[derive(Debug)]
@@ -58,7 +56,7 @@ pub struct Context {
     pub masters: Masters,
     /// What processes are told of the cluster's security.
     pub authorities: Option<Authorities>,
-    /// See [`inherited_environment`].
+    /// The part of the worker's own that payloads get.
     pub environment: BTreeMap<String, String>,
     /// A supervisor that has not started its process by then is killed.
     pub start_timeout: Duration,
@@ -88,13 +86,6 @@ impl Context {
             .and_then(|found| found.clone())
             .unwrap_or_default()
     }
-}
-
-/// The part of the worker's environment that payloads may see. Never credentials: those come with the application.
-pub fn inherited_environment(vars: impl Iterator<Item = (String, String)>) -> BTreeMap<String, String> {
-    let mut kept: BTreeMap<_, _> = vars.filter(|(name, _)| PASSED_ON.contains(&name.as_str())).collect();
-    kept.entry("PATH".to_owned()).or_insert_with(|| DEFAULT_PATH.to_owned());
-    kept
 }
 
 /// How to end a process.
@@ -505,7 +496,7 @@ pub async fn next_report(
 }
 
 /// Directories, script and orders. The error is in words for the user.
-async fn prepare(context: &Context, launch: Launch, record: &LaunchRecord) -> Result<Spec, String> {
+async fn prepare(context: &Context, mut launch: Launch, record: &LaunchRecord) -> Result<Spec, String> {
     let free = disk(context.workdir.root()).map_or(u64::MAX, |disk| disk.free_bytes);
     if free < FREE_BYTES_MIN {
         return Err(format!(
@@ -517,6 +508,7 @@ async fn prepare(context: &Context, launch: Launch, record: &LaunchRecord) -> Re
     }
     context.workdir.prepare(&launch.id).map_err(|error| error.to_string())?;
     let scratch = context.workdir.scratch(&launch.id);
+    environment::add_identity(&context.environment, &mut launch.conf);
     let payload = payload::prepare(context, &launch, &scratch).await?;
     let (map_outputs, ports) = match &launch.id {
         ProcessId::Executor(executor) => {
@@ -543,8 +535,14 @@ async fn prepare(context: &Context, launch: Launch, record: &LaunchRecord) -> Re
         python.retain(|prefix| prefix.parent().is_some());
         sandbox.files.programs.extend(python.iter().cloned());
         sandbox.files.readable.extend(python);
+        sandbox.files.readable.extend(environment::token_paths(&context.environment));
         sandbox.files.lent.clone_from(&payload.archives);
         sandbox.files.devices = context.inventory.devices(&launch.addresses);
+    }
+    if let Some(user) = launch.user.clone().filter(|user| sandbox.mounts && user.guarded_warehouse.is_some())
+    {
+        let tables = tokio::task::spawn_blocking(move || crate::warehouse::table_rules(&user, now_ms()));
+        sandbox.files.tables = tables.await.map_err(|error| format!("cannot read the warehouse: {error}"))?;
     }
     let keep = Keep {
         dir: context.workdir.run(&launch.id),
@@ -594,21 +592,6 @@ fn orders(
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn credentials_in_the_environment_stay_behind() {
-        let vars = [
-            ("AWS_SECRET_ACCESS_KEY", "x"),
-            ("FIRESTEEL_MASTER", "x"),
-            ("LD_PRELOAD", "x"),
-            ("LANG", "C.UTF-8"),
-            ("SSL_CERT_FILE", "/c.pem"),
-        ];
-        let kept = inherited_environment(vars.into_iter().map(|(k, v)| (k.to_owned(), v.to_owned())));
-        let names: Vec<_> = kept.keys().map(String::as_str).collect();
-        assert_eq!(names, ["LANG", "PATH", "SSL_CERT_FILE"]);
-        assert_eq!(kept["PATH"], DEFAULT_PATH);
-    }
 
     #[test]
     fn a_group_that_stays_does_not_keep_the_scratch_directory() {

@@ -293,6 +293,7 @@ mod tests {
             addresses: Default::default(),
             incarnation: 0,
             ends_with_lease: false,
+            user: None,
         };
         let assignment = Assignment {
             epoch: Epoch(1),

@@ -568,6 +568,7 @@ mod tests {
             addresses: Default::default(),
             incarnation: 0,
             ends_with_lease: true,
+            user: None,
         }
     }
 

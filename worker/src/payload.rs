@@ -94,6 +94,7 @@ async fn script(
         memory_mib: launch.resources.memory_mib,
         scratch_dir: scratch.to_path_buf(),
         authorities: context.authorities.clone(),
+        user: launch.user.clone(),
     })?;
     Ok(engine(context, engine_arguments("driver", &[], &launch.id), document))
 }
@@ -131,6 +132,7 @@ async fn program(
         memory_mib: launch.resources.memory_mib,
         scratch_dir: scratch.to_path_buf(),
         authorities: context.authorities.clone(),
+        user: launch.user.clone(),
     };
     if spec.kind.is_pyspark() {
         let python = context.python().await.executable;

@@ -368,6 +368,7 @@ fn candidates(wishes: &Wishes, is_root: bool, places: &Places<'_>) -> Vec<Sandbo
             work_dir: Some(places.workdir.root().to_owned()),
             own: Vec::new(),
             lent: Vec::new(),
+            tables: Default::default(),
             devices: BTreeSet::new(),
             readable: programs
                 .map(Path::to_owned)

@@ -37,6 +37,7 @@ pub struct Launch {
     pub incarnation: u64,
     /// Must not outlive the lease: once that has run out, another may be started in its place.
     pub ends_with_lease: bool,
+    pub user: Option<firesteel_common::grants::ApplicationUser>,
 }
 
 impl Launch {

@@ -58,6 +58,7 @@ fn launch(mut wire: v1::Launch, warehouse: &str) -> Result<Launch, InvalidMessag
         grant_index: wire.grant_index,
         incarnation: wire.incarnation,
         ends_with_lease: wire.ends_with_lease,
+        user: wire.user.map(Into::into),
     })
 }
 
@@ -137,6 +138,7 @@ mod tests {
                 units: BTreeMap::new(),
                 incarnation: 8,
                 ends_with_lease: true,
+                user: None,
             }],
             heartbeat_ms: 0,
             heard: 7,

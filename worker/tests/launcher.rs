@@ -35,6 +35,7 @@ fn launch(mode: &str) -> Launch {
         addresses: Default::default(),
         incarnation: 0,
         ends_with_lease: false,
+        user: None,
     }
 }
 

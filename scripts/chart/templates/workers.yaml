@@ -16,7 +16,13 @@ spec:
   template:
     metadata:
       labels: {{- include "firesteel.labels" $role | nindent 8 }}
+        {{- range $name, $value := $worker.podLabels }}
+        {{ quote $name }}: {{ quote $value }}
+        {{- end }}
     spec:
+      {{- with $worker.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       {{- include "firesteel.pod" $role | nindent 6 }}
       # After the drain, drivers get 30 s to end.
       terminationGracePeriodSeconds: {{ add $worker.drainSeconds 45 }}
@@ -31,6 +37,9 @@ spec:
             - --cores={{ $worker.cores }}
             - --memory={{ $offeredMi }}m
             - --drain-within={{ $worker.drainSeconds }}s
+            {{- range $worker.passEnv }}
+            - {{ printf "--pass-env=%s" . | quote }}
+            {{- end }}
             {{- range $worker.extraArgs }}
             - {{ quote . }}
             {{- end }}

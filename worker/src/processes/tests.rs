@@ -18,6 +18,7 @@ fn assignment(epoch: u64, ids: &[ProcessId]) -> Assignment {
         addresses: Default::default(),
         incarnation: 0,
         ends_with_lease: false,
+        user: None,
     };
     Assignment {
         epoch: Epoch(epoch),

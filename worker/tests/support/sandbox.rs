@@ -351,6 +351,7 @@ impl Fixture {
             seccomp: true,
             files: FileRules {
                 lent: Vec::new(),
+                tables: Default::default(),
                 devices: BTreeSet::new(),
                 work_dir: Some(path("w")),
                 own: vec![scratch_dir.clone(), path("w/shuffle/app-1")],

@@ -37,6 +37,14 @@ pub struct FileRules {
     /// The payload gets a `/tmp` of its own, as programs expect. The engine gets none: a table that a statement wrote there would be gone
     /// with the process.
     pub needs_tmp: bool,
+    pub tables: TableRules,
+}
+
+/// Other users' tables. Only mounts protect them: with Landlock, no new table could be made beside them.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct TableRules {
+    pub hidden: Vec<PathBuf>,
+    pub read_only: Vec<PathBuf>,
 }
 
 /// Paths that no application needs, whoever owns them.
@@ -313,7 +321,8 @@ impl FileRules {
     /// Directories below `writable` that have to keep their names, because something in them is hidden or must stay as it is. Each comes
     /// before what is in it.
     pub fn pinned(&self, writable: &[PathBuf], look: Look<'_>) -> BTreeSet<PathBuf> {
-        let protected = self.hidden.iter().chain(&self.work_dir).chain(&self.programs);
+        let protected =
+            self.hidden.iter().chain(&self.work_dir).chain(&self.programs).chain(&self.tables.read_only);
         let protected: Vec<PathBuf> = protected.filter_map(|path| (look.real)(path)).collect();
         let inside = |path: &Path| writable.iter().any(|top| path.starts_with(top) && path != top);
         protected
@@ -398,6 +407,7 @@ mod tests {
     fn rules(data_dirs: Option<&[&str]>) -> FileRules {
         FileRules {
             lent: Vec::new(),
+            tables: Default::default(),
             devices: BTreeSet::new(),
             work_dir: Some("/home/worker/w".into()),
             own: vec!["/home/worker/w/work/app-1/executor-1".into()],
