@@ -132,11 +132,12 @@ fn iterations(job: &JobProgress) -> Markup {
     let Some(own) = &job.iterations else { return html! {} };
     let first = f64::from(own.done) + 1.0 - own.losses.len() as f64;
     let points: Vec<_> = own.losses.iter().enumerate().map(|(at, loss)| (first + at as f64, *loss)).collect();
-    let ends = (format!("iteration {}", first.max(0.0)), own.done.to_string());
+    let place =
+        |at: f64| if at.fract() == 0.0 { format!("iteration {}", at.max(0.0)) } else { String::new() };
     html! { section {
         h2 { "Iterations" }
         p.note { (plural(own.done.into(), "iteration")) ". The stages below are those of the latest pass over the data." }
-        (crate::curve::curve(&crate::curve::Curve { title: "Loss", points: &points, ends: (&ends.0, &ends.1), label: &firesteel_proto::progress::loss_text }))
+        (crate::curve::curve(&crate::curve::Curve { title: "Loss", points: &points, place: &place, label: &firesteel_proto::progress::loss_text }))
     } }
 }
 

@@ -44,20 +44,36 @@ pub enum Section {
     None,
 }
 
-const NAVIGATION: [(Section, &str, &str); 13] = [
-    (Section::Overview, "/", "Overview"),
-    (Section::Applications, "/apps", "Applications"),
-    (Section::Queues, "/queues", "Queues"),
-    (Section::Schedules, super::schedules::PATH, "Schedules"),
-    (Section::Streams, super::streams::PATH, "Streams"),
-    (Section::Executors, "/executors", "Executors"),
-    (Section::Workers, "/workers", "Workers"),
-    (Section::Usage, "/usage", "Usage"),
-    (Section::Events, "/events", "Events"),
-    (Section::Masters, "/masters", "Masters"),
-    (Section::Environment, "/environment", "Environment"),
-    (Section::Sql, "/sql", "SQL"),
-    (Section::Catalog, super::console::catalog::PATH, "Catalog"),
+/// A page's path and name.
+type Link = (Section, &'static str, &'static str);
+
+/// The menu. An entry leads to its first page, and shows the others there.
+const NAVIGATION: [(&str, &[Link]); 5] = [
+    ("Overview", &[(Section::Overview, "/", "Overview")]),
+    (
+        "SQL",
+        &[(Section::Sql, "/sql", "Console"), (Section::Catalog, super::console::catalog::PATH, "Catalog")],
+    ),
+    (
+        "Applications",
+        &[
+            (Section::Applications, "/apps", "Runs"),
+            (Section::Schedules, super::schedules::PATH, "Schedules"),
+            (Section::Queues, "/queues", "Queues"),
+            (Section::Usage, "/usage", "Usage"),
+        ],
+    ),
+    ("Streams", &[(Section::Streams, super::streams::PATH, "Streams")]),
+    (
+        "Cluster",
+        &[
+            (Section::Workers, "/workers", "Workers"),
+            (Section::Executors, "/executors", "Executors"),
+            (Section::Masters, "/masters", "Masters"),
+            (Section::Events, "/events", "Events"),
+            (Section::Environment, "/environment", "Environment"),
+        ],
+    ),
 ];
 
 /// A piece of a page that is replaced as a whole when it changes.
@@ -169,13 +185,19 @@ impl Page {
 
     fn navigation(&self, view: &View) -> Markup {
         // Nobody is led to what they may not use.
-        let shown =
-            |section| !matches!(section, Section::Sql | Section::Catalog) || view.may(Access::Operate);
+        let entries =
+            NAVIGATION.iter().filter(|(_, links)| links[0].0 != Section::Sql || view.may(Access::Operate));
+        let is_here = |links: &[Link]| links.iter().any(|(section, ..)| *section == self.section);
         html! {
             nav.sections aria-label="Pages" {
-                @for (section, path, name) in NAVIGATION.into_iter().filter(|(section, ..)| shown(*section)) {
-                    a href=(path) aria-current=[(section == self.section).then_some("page")] { (name) }
+                @for (name, links) in entries.clone() {
+                    a href=(links[0].1) aria-current=[is_here(links).then_some("true")] { (name) }
                 }
+            }
+            @for (name, links) in entries.filter(|(_, links)| links.len() > 1 && is_here(links)) {
+                nav.sections.below aria-label=(format!("Parts of {name}")) { @for (section, path, name) in *links {
+                    a href=(path) aria-current=[(*section == self.section).then_some("page")] { (name) }
+                } }
             }
         }
     }

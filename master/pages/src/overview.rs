@@ -81,6 +81,13 @@ fn trend(view: &View) -> Markup {
     let peaks = peak_cores_by_minute(state.applications().map(|app| &**app), view.now_ms, 60);
     let points: Vec<_> =
         peaks.iter().enumerate().map(|(minute, cores)| (minute as f64, *cores as f64)).collect();
+    let end = points.last().map_or(1.0, |(minute, _)| *minute);
+    let start = points.first().map_or(0.0, |(minute, _)| *minute);
+    let place = |at: f64| match ((end - at) / (end - start) * 60.0).round() {
+        0.0 => "now".to_owned(),
+        minutes => format!("{minutes} min ago"),
+    };
+
     let connect = view
         .environment
         .settings
@@ -88,7 +95,7 @@ fn trend(view: &View) -> Markup {
         .find(|(name, value)| *name == "connect-port" && value.starts_with("sc://"));
     html! {
         div.trend {
-            (curve(&Curve { title: "Cores in use, the most of each minute", points: &points, ends: ("1 h ago", "now"), label: &|cores| count(cores as u64) }))
+            (curve(&Curve { title: "Cores in use, the most of each minute", points: &points, place: &place, label: &|cores| count(cores as u64) }))
             div.card {
                 p.note { "Scripts and schedulers" }
                 (command(&view.master_url))

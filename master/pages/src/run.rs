@@ -80,17 +80,17 @@ fn colour(job: u32) -> String {
 }
 
 pub fn load(taken: &Consumption) -> Markup {
-    let [first, _, .., last] = taken.samples.as_slice() else { return html! {} };
+    let [first, _, _, ..] = taken.samples.as_slice() else { return html! {} };
     let points = |of: fn(&Sample) -> u64| {
         taken.samples.iter().map(|sample| (sample.at_ms as f64, of(sample) as f64)).collect::<Vec<_>>()
     };
-    let ends = ("0", &*duration(last.at_ms.saturating_sub(first.at_ms)));
+    let place = &|at_ms: f64| duration((at_ms as u64).saturating_sub(first.at_ms));
     html! {
         section #load {
             h2 { "CPU and memory" }
             div.pair {
-                (curve(&Curve { title: "Cores at work", points: &points(|one| one.millicores), ends, label: &|value| decimal(value / 1000.0) }))
-                (curve(&Curve { title: "Memory in use", points: &points(|one| one.memory_bytes), ends, label: &|value| bytes(value as u64) }))
+                (curve(&Curve { title: "Cores at work", points: &points(|one| one.millicores), place, label: &|value| decimal(value / 1000.0) }))
+                (curve(&Curve { title: "Memory in use", points: &points(|one| one.memory_bytes), place, label: &|value| bytes(value as u64) }))
             }
         }
     }

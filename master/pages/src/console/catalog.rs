@@ -4,7 +4,7 @@
 use super::catalog_script::{Answers, Target};
 use super::{catalog_lake, results, workplace};
 use crate::actions::{cluster, error_text, failure, must_be_able_to, must_lead};
-use crate::format::moment;
+use crate::format::{bytes, count, moment};
 use crate::layout::{self, Live, Page, Section, cell, fact};
 use crate::{Answer, View, application_path};
 use axum::extract::{Path, Query};
@@ -154,7 +154,7 @@ async fn render(view: &View, app: &Arc<Application>, target: &Target, live: Live
     };
     let content = match &target.table {
         None => tables(target, &answers),
-        Some(_) => table(target, &answers, &places),
+        Some(_) => table(view, target, &answers, &places),
     };
     let page = Page::new(&format!("Catalog: {}", target.name()), Section::Catalog, live)
         .part("head", &head)
@@ -188,7 +188,7 @@ fn tables(target: &Target, answers: &Answers<'_>) -> Markup {
     }
 }
 
-fn table(target: &Target, answers: &Answers<'_>, places: &[&ResultPlace]) -> Markup {
+fn table(view: &View, target: &Target, answers: &Answers<'_>, places: &[&ResultPlace]) -> Markup {
     let Some(description) = answers.description() else { return html! {} };
     let result = |at: usize| places.get(at).copied().zip(answers.rows(at));
     let tabs = catalog_lake::tabs(target, &description);
@@ -196,10 +196,22 @@ fn table(target: &Target, answers: &Answers<'_>, places: &[&ResultPlace]) -> Mar
         let results = result(Answers::DETAIL).zip(result(Answers::LISTED));
         return html! { (tabs) @if let Some((detail, listed)) = results { (catalog_lake::content(tab, detail, listed)) } };
     }
+
+    let stat = |column: usize| answers.rows(Answers::STATS)?.first()?.get(column)?.as_ref()?.parse().ok();
+    let (properties, details): (Vec<_>, Vec<_>) =
+        description.details.iter().copied().partition(|(name, _)| name.ends_with(" Properties"));
     html! {
         (tabs)
-        @if !description.details.is_empty() {
-            section #details { dl.facts { @for (name, value) in &description.details { (fact(name, html! { span.long[value.len() > SHORT_BYTES] { (value) } })) } } }
+        @if !details.is_empty() {
+            section #details {
+                dl.facts {
+                    @if let Some(rows) = stat(0) { (fact("Rows", count(rows))) }
+                    @if let Some(size) = stat(1) { (fact("Size", bytes(size))) }
+                    @if let Some(sync) = sync_of(view, target) { (fact("Sync", html! { a href=(format!("/sync/{sync}")) { (sync) } })) }
+                    @for (name, value) in details { (fact(name, html! { span.long[value.len() > SHORT_BYTES] { (value) } })) }
+                }
+                @for (name, value) in properties { details { summary { (name) } p.name { code { (value) } } } }
+            }
         }
         section #columns {
             h2 { "Columns " span.count { (description.columns.len()) } }
@@ -224,6 +236,12 @@ fn table(target: &Target, answers: &Answers<'_>, places: &[&ResultPlace]) -> Mar
             }
         }
     }
+}
+
+fn sync_of<'a>(view: &'a View, target: &Target) -> Option<&'a str> {
+    let name = format!("{}.{}", target.database, target.table.as_ref()?).to_lowercase();
+    let mut all = firesteel_master_node::warehouse::sync_targets(&view.published.state);
+    all.find(|(table, _)| *table == name).map(|(_, sync)| sync.spec.name.as_str())
 }
 
 fn aside(view: &View, app: &Application, target: &Target, answers: &Answers<'_>) -> Markup {

@@ -10,7 +10,7 @@ use serde::Deserialize;
 use std::collections::BTreeSet;
 use url::form_urlencoded;
 
-const RESOURCE: &str = "catalog.sql";
+pub const RESOURCE: &str = "catalog.sql";
 const SAMPLE_ROWS: usize = 20;
 /// Of a lake table's versions, files and partitions.
 pub const LISTED_ROWS: usize = 100;
@@ -95,8 +95,9 @@ impl Target {
         let mut script = format!("SHOW DATABASES;\nSHOW TABLES IN {database};\nSHOW VIEWS IN {database};\n");
         if let Some(sample) = self.first_rows(SAMPLE_ROWS) {
             let name = self.name();
-            let rest =
-                self.tab.map_or(sample, |tab| format!("DESCRIBE DETAIL {name};\n{}", tab.statement(&name)));
+            let rest = self.tab.map_or(format!("{sample};\nSHOW TABLE STATS {name}"), |tab| {
+                format!("DESCRIBE DETAIL {name};\n{}", tab.statement(&name))
+            });
             script += &format!("DESCRIBE TABLE EXTENDED {name};\n{rest};\n");
         }
         script + CONSOLE_TABLES + "[]"
@@ -166,7 +167,8 @@ impl<'a> Answers<'a> {
     const VIEWS: usize = 2;
     const DESCRIPTION: usize = 3;
     pub const SAMPLE: usize = 4;
-    /// These two take the sample's place in the script of a [`Tab`].
+    pub const STATS: usize = 5;
+    /// These two take their place in the script of a [`Tab`].
     pub const DETAIL: usize = 4;
     pub const LISTED: usize = 5;
 

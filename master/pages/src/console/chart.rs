@@ -27,21 +27,34 @@ pub fn chart(columns: &[ColumnDescription], rows: &[Row]) -> Markup {
         _ => number(label).filter(|_| is_number(by) && points.len() > BARS_MAX),
     };
     let mut line: Vec<_> =
-        points.iter().filter_map(|(label, _, value)| Some((place(label)?, *value, *label))).collect();
+        points.iter().filter_map(|(label, _, value)| Some((place(label)?, *value))).collect();
     line.sort_by(|a, b| a.0.total_cmp(&b.0));
     match line.as_slice() {
         // Several values at one place make no line.
-        [first, .., last] if line.windows(2).all(|pair| pair[0].0 < pair[1].0) => curve(&Curve {
+        [_, .., _] if line.windows(2).all(|pair| pair[0].0 < pair[1].0) => curve(&Curve {
             title: &title,
-            points: &line.iter().map(|(x, y, _)| (*x, *y)).collect::<Vec<_>>(),
-            ends: (first.2, last.2),
-            label: &|value| {
-                points.iter().find(|point| point.2 == value).map_or("0", |point| point.1).to_owned()
-            },
+            points: &line,
+            place: &|at| place_text(type_name(&by.data_type), at),
+            label: &number_text,
         }),
         _ if points.len() <= BARS_MAX => bars(&title, &points),
         _ => html! {},
     }
+}
+
+/// Dates and times are nanoseconds since 1970.
+fn place_text(data_type: &str, at: f64) -> String {
+    match (data_type, arrow::temporal_conversions::timestamp_s_to_datetime((at / 1e9).round() as i64)) {
+        ("date", Some(time)) => time.date().to_string(),
+        ("timestamp", Some(time)) => format!("{time} UTC"),
+        _ => number_text(at),
+    }
+}
+
+/// Without the last digits, in which a multiple of 0.1 is off.
+fn number_text(value: f64) -> String {
+    let rounded: f64 = format!("{value:.12e}").parse().unwrap_or(value);
+    Some(rounded.to_string()).filter(|text| text.len() <= 16).unwrap_or_else(|| format!("{rounded:e}"))
 }
 
 /// A label, and a value as text and as a number.

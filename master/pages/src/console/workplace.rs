@@ -99,6 +99,28 @@ pub async fn tables(view: &View, user: &str, before: u64) -> Vec<TableDescriptio
     Vec::new()
 }
 
+/// The warehouse's, as the user's last successful script or visit to the catalog has seen them.
+async fn stored_tables(view: &View, user: &str) -> Option<Vec<TableDescription>> {
+    let has_listed = |app: &&Arc<Application>| {
+        (is_run(app) || app.spec.resource == super::catalog_script::RESOURCE)
+            && app.spec.user == user
+            && app.state == firesteel_common::ApplicationState::Finished
+    };
+    let last = view.published.state.applications().filter(has_listed).max_by_key(|app| app.sequence)?;
+    Some(told(view, last).await?.console.as_ref()?.stored_tables.clone())
+}
+
+fn with_columns(table: &TableDescription, is_open: bool) -> Markup {
+    html! {
+        details open[is_open] {
+            summary { code { (table.name) } }
+            dl.columns { @for column in table.columns.iter().take(COLUMNS_SHOWN) {
+                div { dt { code { (column.name) } } dd { (super::rows::type_name(&column.data_type)) } }
+            } }
+        }
+    }
+}
+
 /// A run's script: its driver's copy, which has no secrets; before there is one, the upload, for its own user alone.
 pub async fn script(view: &View, app: &Application, reader: &str, progress: &Progress) -> String {
     if let Some(run) = progress.console.as_ref().filter(|run| !run.script.is_empty()) {
@@ -128,22 +150,20 @@ pub async fn aside(view: &View, user: &str, current: Option<&Application>) -> Ma
             last.filter(|text| !text.is_empty() && app.spec.name == CONSOLE_SCRIPT).unwrap_or(&app.spec.name);
         history.push((app, text.chars().take(120).collect::<String>()));
     }
+    let stored = stored_tables(view, user).await;
     let all = form_urlencoded::Serializer::new(String::new()).append_pair("user", user).finish();
     html! {
         section.card #tables {
             h2 { "Tables" }
-            @if tables.is_empty() {
+            @if tables.is_empty() && stored.as_ref().is_none_or(Vec::is_empty) {
                 p.note { "In the default dialect files need no declaration: " code { "FROM 'sales.csv'" } ". External tables and views that you create in it stay here." }
             }
-            @for table in &tables {
-                details open[tables.len() == 1] {
-                    summary { code { (table.name) } }
-                    dl.columns { @for column in table.columns.iter().take(COLUMNS_SHOWN) {
-                        div { dt { code { (column.name) } } dd { (super::rows::type_name(&column.data_type)) } }
-                    } }
-                }
+            @for table in &tables { (with_columns(table, tables.len() == 1)) }
+            div.stored { @for table in stored.iter().flatten() { (with_columns(table, false)) } }
+            p.note {
+                @if stored.is_none() { "The warehouse's tables appear here once a script of yours has finished. " }
+                "The " a href=(super::catalog::PATH) { "catalog" } " has all shared tables."
             }
-            p.note { "The tables that all applications share are in the " a href=(super::catalog::PATH) { "catalog" } "." }
         }
         section.card #history {
             h2 { "History of " span.name { (user) } }

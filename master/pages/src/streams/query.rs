@@ -118,13 +118,15 @@ fn charts(stream: &StreamProgress) -> Markup {
     };
     // Without the day, unless they have several.
     let is_one_day = first.started_ms / DAY_MS == last.started_ms / DAY_MS;
-    let [from, to] =
-        [first, last].map(|batch| utc_time(batch.started_ms)).map(|time| match time.split_once(' ') {
+    let place = &|at_ms: f64| {
+        let time = utc_time(at_ms as u64);
+        match time.split_once(' ') {
             Some((_, clock)) if is_one_day => clock.to_owned(),
             _ => time,
-        });
+        }
+    };
     let chart = |title: &str, points: &[(f64, f64)], label: fn(u64) -> String| {
-        curve(&Curve { title, points, ends: (&from, &to), label: &|value| label(value as u64) })
+        curve(&Curve { title, points, place, label: &|value| label(value as u64) })
     };
     let points = |of: fn(&StreamBatch) -> u64| {
         stream.recent.iter().map(|batch| (batch.started_ms as f64, of(batch) as f64)).collect::<Vec<_>>()
