@@ -9,6 +9,7 @@ use crate::web;
 use firesteel_proto::channel::Credentials;
 use firesteel_proto::masters::{Leader, Masters};
 use firesteel_proto::v1::{self, masters_client::MastersClient};
+use firesteel_security::{Access, User, add_token};
 use rustix::process::Signal;
 use std::ffi::OsStr;
 use std::fs::{File, Permissions};
@@ -182,6 +183,20 @@ impl Cluster {
         let mut cluster = Self::open(cores, "4g", None);
         cluster.secure();
         cluster.populate(masters, workers);
+        cluster
+    }
+
+    /// One master with security and a warehouse, no worker, and these users, who may operate.
+    pub fn start_for_team(users: &[&str]) -> Self {
+        let mut cluster = Self::open(4, "8g", None);
+        cluster.secure();
+        for name in users {
+            let user = User { name: (*name).to_owned(), access: Access::Operate, until: None };
+            add_token(&cluster.dir().join("security"), user).expect("a token");
+        }
+
+        cluster.master_args.push(format!("--warehouse={}/warehouse", cluster.dir().display()));
+        cluster.populate(1, 0);
         cluster
     }
 

@@ -18,6 +18,8 @@ pub enum Ask<'a> {
     Get,
     /// A form's fields, as a browser would send them.
     Form(&'a str),
+    /// A method, and JSON.
+    Json(&'a str, &'a str),
 }
 
 /// The whole answer. `security`: the files of a person, for a page that has any.
@@ -31,9 +33,13 @@ pub fn ask(ui: &str, path: &str, what: Ask<'_>, security: Option<&Path>) -> Resu
             "POST {path} HTTP/1.1\r\nContent-Type: application/x-www-form-urlencoded\r\nContent-Length: {}\r\n",
             fields.len()
         ),
+        Ask::Json(method, body) => format!(
+            "{method} {path} HTTP/1.1\r\nContent-Type: application/json\r\nContent-Length: {}\r\n",
+            body.len()
+        ),
     };
     request.push_str(&format!("Host: {address}\r\nConnection: close\r\n"));
-    let body = if let Ask::Form(fields) = what { fields } else { "" };
+    let body = if let Ask::Form(body) | Ask::Json(_, body) = what { body } else { "" };
     let Some(dir) = security else { return exchange(tcp, &format!("{request}\r\n{body}")) };
     let user = UserSecurity::load(dir).map_err(|e| e.to_string())?;
     let tls = browser(user.authorities.masters.as_bytes()).map_err(|e| e.to_string())?;

@@ -169,9 +169,15 @@ SELECT 1; SELECT amuont FROM shop.sales";
     );
     let both = json!(["<b>north</b>\t10.50\t2026-01-05", "south\tNULL\t2026-01-05"]);
     assert_eq!(browser.eval(&format!("{ROWS}.sort()")).await, both);
+    assert_eq!(
+        browser.eval(&format!("{}.slice(0, 3)", texts("#details dt"))).await,
+        json!(["Rows", "Size", "Owner"])
+    );
+    assert_eq!(browser.eval(&format!("{}[0]", texts("#details dd"))).await, "2");
     look_at(&mut browser, "table").await;
 
     browser.follow("Query in the console").await;
+    assert_eq!(browser.eval(&texts("#tables summary")).await, json!(["shop.regions", "shop.sales"]));
     browser.eval("document.querySelector('[name=dialect]').value = 'firesteel'").await;
     // The editor holds a query of the table already.
     browser.eval("document.querySelector('#script').value = ''").await;

@@ -1,10 +1,10 @@
 //! Errors, plans, settings and sources are their owner's.
 
-use firesteel_security::{Access, OwnerRules, User, add_token, set_owners};
+use firesteel_security::{OwnerRules, set_owners};
 use firesteel_tests::cluster::Cluster;
 use firesteel_tests::port::Port;
 use firesteel_tests::procs::wait_for;
-use firesteel_tests::status::ask;
+use firesteel_tests::status::{ask, status};
 use firesteel_tests::{pyspark, web};
 use std::time::Duration;
 
@@ -12,34 +12,25 @@ use std::time::Duration;
 const VALUE: &str = "lovelace";
 const PASSWORD: &str = "hunter2";
 
-/// From the sources of the routers, so that a new route is asked, too. Streams have the same pages, and do not end.
-fn routes() -> Vec<String> {
-    let routers = [
-        ("", include_str!("../../../master/pages/src/lib.rs")),
-        ("/api/firesteel/v1", include_str!("../../../master/pages/src/api/own.rs")),
-        ("/api/firesteel/v1", include_str!("../../../master/pages/src/api/syncs.rs")),
-        ("/api/v1", include_str!("../../../master/pages/src/api/spark.rs")),
-        ("/v1/submissions", include_str!("../../../master/pages/src/api/submissions.rs")),
-    ];
-    let mut routes = Vec::from(["/streams", "/schedules"].map(str::to_owned));
-    for (prefix, source) in routers {
-        let paths =
-            source.split(".route(").filter_map(|rest| rest.trim_start().strip_prefix('"')?.split('"').next());
-        routes.extend(paths.filter(|path| !path.ends_with("/follow")).map(|path| format!("{prefix}{path}")));
-    }
-    routes
-}
-
 /// All that a user can fetch, each answer with what was asked.
 fn everything(cluster: &Cluster, user: &str) -> Vec<(String, String)> {
     let listed = ask(cluster, &["list"]);
     let ids = Vec::from_iter(listed.as_array().unwrap().iter().map(|app| app["id"].as_str().unwrap()));
 
+    let run_of = |id: &&str| status(cluster, id)["streams"][0]["run_id"].as_str().unwrap_or("0").to_owned();
+    let runs = Vec::from_iter(ids.iter().map(run_of));
+
     let mut paths = std::collections::BTreeSet::new();
-    for route in routes() {
-        for id in &ids {
+    // Streams have the same pages, and do not end.
+    for route in crate::rights::routes()
+        .iter()
+        .filter_map(|route| route.strip_prefix("GET "))
+        .filter(|path| !path.ends_with("/follow") && *path != "/sql/catalog")
+    {
+        for (id, run) in ids.iter().zip(&runs) {
             let parts = route.split('/').map(|part| match part {
-                "{id}" => id,
+                "{id}" => *id,
+                "{run}" => run.as_str(),
                 "{name}" => "shop",
                 "{process}" => "driver-0",
                 "{format}" => "csv",
@@ -64,21 +55,12 @@ fn everything(cluster: &Cluster, user: &str) -> Vec<(String, String)> {
 }
 
 fn start() -> Cluster {
-    let cluster = Cluster::start_secured(1, 0, 4);
-    for name in ["ana", "ben"] {
-        add_token(
-            &cluster.security("").unwrap(),
-            User { name: name.into(), access: Access::Operate, until: None },
-        )
-        .unwrap();
-    }
-    cluster
+    Cluster::start_for_team(&["ana", "ben"])
 }
 
 /// What it has printed, or why it has failed.
 fn sql(cluster: &Cluster, user: &str, script: &str) -> Result<String, String> {
-    let warehouse = format!("--conf=spark.sql.warehouse.dir={}/warehouse", cluster.dir().display());
-    let run = cluster.run_as(user, &[&warehouse, "-e", script]);
+    let run = cluster.run_as(user, &["-e", script]);
     if run.code == 0 { Ok(run.stdout + &run.stderr) } else { Err(run.stderr) }
 }
 
@@ -98,6 +80,11 @@ def save(rows):
     raise ValueError(dict(name='{VALUE}', password='{PASSWORD}'))
 SparkSession.builder.getOrCreate().range(1).foreachPartition(save)"
     );
+    let stream = format!(
+        "from pyspark.sql import SparkSession
+ticks = SparkSession.builder.getOrCreate().readStream.format('rate-micro-batch').load(rowsPerBatch=1)
+ticks.selectExpr('raise_error(\"{VALUE}\" || value)').writeStream.format('console').start().awaitTermination()"
+    );
     for (file, script) in [
         ("cast.sql", format!("SELECT int(concat('{VALUE}', id)) FROM range(9) GROUP BY 1")),
         (
@@ -105,13 +92,18 @@ SparkSession.builder.getOrCreate().range(1).foreachPartition(save)"
             format!("CREATE TEMPORARY VIEW v USING jdbc OPTIONS (user '{VALUE}' password '{PASSWORD}')"),
         ),
         ("raises.py", python),
+        ("default.sql", format!("SELECT CAST(concat('{VALUE}', value) AS INT) FROM range(9)")),
+        ("stream.py", stream),
     ] {
         let script = cluster.script(file, &script);
         let setting = format!("--conf=spark.my.customer={VALUE}");
         let rest = if file.ends_with("py") {
             [script.to_str().unwrap(), VALUE]
         } else {
-            ["--dialect=spark", script.to_str().unwrap()]
+            [
+                if file == "default.sql" { "--dialect=firesteel" } else { "--dialect=spark" },
+                script.to_str().unwrap(),
+            ]
         };
         let run = cluster
             .run_as("ana", &[&["--deploy-mode=cluster", "--num-executors=1", &setting][..], &rest].concat());

@@ -1,0 +1,186 @@
+//! The life of a table that has an owner. `rights.rs` has who may run which statement.
+
+use firesteel_security::{OwnerRules, set_owners};
+use firesteel_tests::cluster::Cluster;
+use firesteel_tests::port::Port;
+use firesteel_tests::pyspark;
+use firesteel_tests::status::ask;
+
+struct Team(Cluster);
+
+impl Team {
+    fn start() -> Option<Self> {
+        pyspark::with_workers(Cluster::start_for_team(&["ana", "ben"]), 1).map(Self)
+    }
+
+    fn sql(&self, user: &str, script: &str) -> Result<String, String> {
+        let flags =
+            ["--deploy-mode=cluster", "--num-executors=1", "--dialect=spark", "-o", "csv", "-e", script];
+        let run = self.0.run_as(user, &flags);
+        if run.code == 0 { Ok(run.stdout) } else { Err(run.stderr) }
+    }
+
+    #[track_caller]
+    fn runs(&self, user: &str, script: &str) -> String {
+        self.sql(user, script).unwrap()
+    }
+
+    #[track_caller]
+    fn fails(&self, user: &str, script: &str, cause: &str) {
+        let error = self.sql(user, script).unwrap_err();
+        assert!(error.contains(cause), "{error}");
+    }
+}
+
+#[test]
+fn a_dropped_table_comes_back_with_its_rows_grants_and_history() {
+    let Some(team) = Team::start() else { return };
+    let each = |statement: &str| {
+        ["delta", "iceberg", "paimon", "parquet"].map(|format| statement.replace('$', format)).join(";")
+    };
+    team.runs("ana", &each("CREATE DATABASE IF NOT EXISTS hr; CREATE TABLE hr.$ USING $ AS SELECT 1 AS id; GRANT MODIFY ON hr.$ TO ben"));
+    team.runs("ben", &each("INSERT INTO hr.$ VALUES (2)"));
+    team.runs("ana", "ALTER TABLE hr.parquet OWNER TO cleo; DROP DATABASE hr CASCADE; CREATE DATABASE hr; CREATE TABLE hr.delta AS SELECT 9 AS id");
+
+    team.fails("ben", "UNDROP TABLE hr.paimon", "no table hr.paimon of yours");
+    team.fails("ana", "UNDROP TABLE hr.delta", "rename it first");
+    assert_eq!(team.0.run_as("ana", &["-e", "DROP TABLE hr.delta PURGE"]).code, 0);
+    team.runs("ana", &each("UNDROP TABLE hr.$"));
+
+    assert!(!team.runs("ben", "SHOW GRANTS ON hr.parquet").contains("MANAGE"));
+    assert_eq!(team.runs("ben", &each("SELECT sum(id) AS n FROM hr.$")).matches("n\n3\n").count(), 4);
+    let history = team
+        .runs("ben", "DESCRIBE HISTORY hr.delta; DESCRIBE HISTORY hr.iceberg; DESCRIBE HISTORY hr.paimon");
+    assert_eq!([",ana,", ",ben,"].map(|user| history.matches(user).count()), [3, 3], "{history}");
+    assert_eq!(std::fs::read_dir(team.0.dir().join("warehouse/hr.db/.dropped")).unwrap().count(), 0);
+}
+
+#[test]
+fn a_later_drop_deletes_what_is_past_its_days() {
+    let Some(team) = Team::start() else { return };
+    team.runs("ana", "CREATE DATABASE hr; CREATE TABLE hr.t AS SELECT 1 AS id; DROP DATABASE hr CASCADE");
+    assert!(team.runs("ana", "SHOW TABLES DROPPED IN hr").contains("hr,t,ana,"));
+
+    let dropped = team.0.dir().join("warehouse/hr.db/.dropped");
+    let entries = Vec::from_iter(std::fs::read_dir(&dropped).unwrap().map(|entry| entry.unwrap().path()));
+    std::fs::remove_file(
+        entries.iter().find_map(|entry| entry.read_dir().ok()?.next()).unwrap().unwrap().path(),
+    )
+    .unwrap();
+    team.fails("ana", "CREATE DATABASE hr; UNDROP TABLE hr.t", "no longer has the files");
+
+    for entry in entries {
+        std::fs::rename(&entry, dropped.join(if entry.is_dir() { "1-t" } else { "1-t.json" })).unwrap();
+    }
+    team.runs("ben", "CREATE TABLE u (id INT); DROP TABLE u");
+    assert_eq!(std::fs::read_dir(&dropped).unwrap().count(), 0);
+}
+
+#[test]
+fn a_replacement_keeps_owner_and_grants_and_a_copy_has_its_own() {
+    let Some(team) = Team::start() else { return };
+    team.runs("ana", "CREATE TABLE t AS SELECT 1 AS id; GRANT MANAGE ON t TO ben");
+    team.runs("ben", "CREATE OR REPLACE TABLE t AS SELECT 'x' AS name; CREATE TABLE u LIKE t");
+
+    assert!(
+        team.runs("ben", "SHOW GRANTS ON t")
+            .ends_with("Key\nana,OWN,TABLE,default.t\nben,MANAGE,TABLE,default.t\n")
+    );
+    assert!(
+        team.runs("ana", "REVOKE ALL PRIVILEGES ON t FROM ben; SHOW GRANTS ON u")
+            .ends_with("Key\nben,OWN,TABLE,default.u\n")
+    );
+    team.fails("ben", "SELECT * FROM t", "GRANT SELECT ON TABLE default.t TO `ben`");
+
+    // As in a directory of release 0.3, where a GRANT gets Spark's answer.
+    set_owners(&team.0.security("").unwrap(), OwnerRules::Applications).unwrap();
+    team.fails("ana", "GRANT SELECT ON t TO u", "INVALID_STATEMENT_OR_CLAUSE");
+    assert_eq!(team.runs("ben", "SELECT * FROM t; DROP TABLE t"), "name\nx\n");
+    assert!(!team.0.dir().join("warehouse/.dropped").exists());
+}
+
+#[test]
+fn nobody_removes_the_table_of_a_started_sync() {
+    let Some(team) = Team::start() else { return };
+    let closed = Port::take();
+    let sync =
+        |statement: &str| assert_eq!(team.0.run_as("ana", &["--driver-memory=64g", "-e", statement]).code, 0);
+    team.runs(
+        "ana",
+        "CREATE DATABASE hr; CREATE TABLE hr.a (id INT); CREATE TABLE hr.pay (id INT) USING delta",
+    );
+
+    // No worker has room for it, so it neither runs nor fails.
+    sync(&format!(
+        "CREATE SOURCE s TYPE postgresql SERVERS '127.0.0.1:{}' DATABASE 'd' TABLE 'public.Pay, b';
+         CREATE SYNC pay FROM s INTO EXISTING hr.*; START SYNC pay",
+        closed.number()
+    ));
+    for statement in [
+        "DROP TABLE hr.pay PURGE",
+        "DROP DATABASE hr CASCADE",
+        "ALTER TABLE hr.pay RENAME TO hr.old",
+        "ALTER TABLE hr.pay OWNER TO ben",
+        "REPLACE TABLE hr.pay (n INT) USING delta",
+        &format!(
+            "INSERT OVERWRITE DIRECTORY '{}/warehouse/hr.db/pay' USING csv SELECT 1",
+            team.0.dir().display()
+        ),
+    ] {
+        team.fails("admin", statement, "STOP SYNC pay first");
+    }
+    team.runs("ana", "DROP TABLE hr.a");
+
+    sync("STOP SYNC pay");
+    team.runs("ana", "DROP TABLE hr.pay");
+}
+
+const OPENS_FILES: &str = r#"
+import contextlib, glob, sys
+from pyspark.sql import SparkSession
+root = sys.argv[1]
+
+def rights(_):
+    def opens(pattern, mode):
+        try:
+            open(glob.glob(f"{root}/{pattern}")[0], mode).close()
+            return mode
+        except (OSError, IndexError):
+            return "-"
+    patterns = ["private/*.parquet", "read/*.parquet", "open/*.parquet", ".dropped/*/*.parquet", "_tables/read.json"]
+    return " ".join(opens(pattern, "r") + opens(pattern, "a") for pattern in patterns)
+
+print(rights(0))
+sc = SparkSession.builder.getOrCreate().sparkContext
+print(sc.range(1).map(rights).first())
+with contextlib.suppress(PermissionError):
+    assert sc.binaryFiles(f"{root}/*/*.parquet").count() == 3
+"#;
+
+#[test]
+fn the_sandbox_holds_against_a_script_that_opens_the_files() {
+    let Some(team) = Team::start() else { return };
+    if !ask(&team.0, &["workers"]).to_string().contains("mount") {
+        return firesteel_tests::not_tested("hidden tables: there are no mount namespaces here");
+    }
+    let tables =
+        ["private", "read", "open", "gone"].map(|name| format!("CREATE TABLE {name} AS SELECT 1 AS id;"));
+    team.runs(
+        "ana",
+        &(tables.concat() + "GRANT SELECT ON read TO PUBLIC; GRANT MODIFY ON open TO ben; DROP TABLE gone"),
+    );
+
+    for (user, expected) in [("ben", "-- r- ra -- r-\n"), ("ana", "ra ra ra ra ra\n")] {
+        let flags = ["--deploy-mode=cluster", "--num-executors=1"];
+        let mut command = pyspark::submit(&team.0, &flags, &team.0.script("open.py", OPENS_FILES));
+        command.arg(team.0.dir().join("warehouse"));
+        assert_eq!(pyspark::printed(team.0.equip(&mut command, user)), expected.repeat(2));
+    }
+    assert_eq!(
+        team.runs(
+            "ben",
+            "CREATE TABLE own AS SELECT * FROM read; DROP TABLE own; UNDROP TABLE own; SELECT * FROM own"
+        ),
+        "id\n1\n"
+    );
+}
