@@ -171,7 +171,7 @@ impl PostgresSource {
 
     /// Subscribes anew unless the slot has all changes since `start`. Returns the catalog after that.
     fn stay_subscribed(
-        &self,
+        &mut self,
         cx: &StatementContext<'_>,
         tables: &[ReplicatedTable],
         mut start: Option<&mut Position>,
@@ -185,20 +185,24 @@ impl PostgresSource {
             };
             is_intact = is_intact
                 && identities.iter().enumerate().all(has_same_log)
-                && !self.is_slot_ahead(cx, start)?
                 && self.ask(cx, async |server| {
                     if start.first.identity.is_none() {
                         start.last_commit = server.last_commit_before(tables, start.lsn).await?;
                     }
                     server.continues(tables, start.lsn, start.last_commit).await
                 })?;
-            if !is_intact {
+            // A slot that is only ahead stays, with the changes that it still has.
+            if !is_intact || self.is_slot_ahead(cx, start)? {
                 self.note_loss(start)?;
             }
         }
         if is_intact {
             return Ok(identities);
         }
+
+        // The new log may count from lower positions.
+        self.directory.delete(CONFIRMED);
+        self.idle_lsn = None;
         self.ask(cx, async |server| server.subscribe(tables).await)?;
         self.identify(cx, tables, start.as_deref())
     }
