@@ -249,7 +249,7 @@ fn a_script_from_the_console_runs_and_its_page_shows_the_result() {
         })
     };
     let page = send("SELECT 'a < b' AS text, 40 + 2 AS answer;\nSELECT 7 AS seven;", "run", &hidden("key"));
-    let answer = until(&page, "finished");
+    let answer = until(&page, "</span>finished");
     assert!(answer.contains("text,answer\na &lt; b,42") && answer.contains("seven\n7"), "{answer}");
     let links = answer.split("href=\"").filter_map(|rest| rest.split('"').next());
     let file = cluster.get(&ui, links.clone().find(|link| link.contains("/raw?")).unwrap()).unwrap();
