@@ -31,7 +31,7 @@ worker:
   memoryGi: 16
   # How long a pod that is deleted waits for the queries on it.
   drainSeconds: 300
-  # For a cloud identity: the pods' service account and labels, and the variables that applications get.
+  # For a cloud identity: the pods' service account and labels (in quotes), and the variables that applications get.
   serviceAccountName: ""
   podLabels: {}
   passEnv: []
