@@ -21,12 +21,18 @@ const IDENTITY: [&str; 8] = [
     "AZURE_FEDERATED_TOKEN_FILE",
 ];
 
+const SECRET_ENDINGS: [&str; 4] = ["_KEY", "_PWD", "_PASS", "CONNECTION_STRING"];
+
 /// A value of `--pass-env`.
 pub fn parse_name(name: &str) -> Result<String, &'static str> {
     if name.is_empty() || !name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_') {
         return Err("give only the name of a variable, such as AWS_ROLE_ARN");
     }
-    if names_a_secret(name) && !IDENTITY.contains(&name) {
+
+    let upper = name.to_ascii_uppercase();
+    let is_secret = names_a_secret(&upper.replace("TOKENIZER", ""))
+        || SECRET_ENDINGS.iter().any(|end| upper.ends_with(end));
+    if is_secret && !IDENTITY.contains(&name) {
         return Err("every application would get this secret; submit it with those that need it");
     }
     Ok(name.to_owned())
@@ -37,6 +43,13 @@ pub fn inherited(all: impl Iterator<Item = (String, String)>, named: &[String]) 
     let mut kept: Variables =
         all.filter(|(name, _)| ALWAYS_PASSED.contains(&name.as_str()) || named.contains(name)).collect();
     kept.entry("PATH".to_owned()).or_insert_with(|| DEFAULT_PATH.to_owned());
+
+    for name in named.iter().filter(|name| !kept.contains_key(*name)) {
+        tracing::warn!("--pass-env names {name}, which is not set");
+    }
+    for path in token_paths(&kept).filter(|path| !path.exists()) {
+        tracing::warn!("--pass-env names the token file {}, which is not there", path.display());
+    }
     kept
 }
 
@@ -79,6 +92,16 @@ mod tests {
         let kept = kept(&["AWS_SECRET_ACCESS_KEY"]);
         assert_eq!(Vec::from_iter(kept.keys()), ["LANG", "PATH"]);
         assert_eq!(kept["PATH"], DEFAULT_PATH);
+    }
+
+    #[test]
+    fn names_of_secrets_are_refused() {
+        for name in ["AZURE_STORAGE_KEY", "MYSQL_PWD", "db_pass", "HF_TOKEN", "A=b"] {
+            assert!(parse_name(name).is_err(), "{name}");
+        }
+        for name in ["TOKENIZERS_PARALLELISM", "AWS_WEB_IDENTITY_TOKEN_FILE"] {
+            assert_eq!(parse_name(name).as_deref(), Ok(name));
+        }
     }
 
     #[test]
