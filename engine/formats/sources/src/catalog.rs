@@ -79,6 +79,11 @@ pub struct TableFiles {
     pub is_managed: bool,
 }
 
+/// Whether tables of this format are written through a log of commits.
+pub fn is_lake_format(format: &str) -> bool {
+    ["delta", "iceberg", "paimon"].contains(&format)
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewDefinition {
     /// A query in Spark's SQL.
@@ -179,7 +184,7 @@ pub enum CatalogError {
     Conflict(String),
     #[error("`{0}` cannot name a table, view or database; use letters, digits and _, and no reserved name")]
     InvalidName(String),
-    #[error("{0} has files already; remove them, or name it as the LOCATION of an external table")]
+    #[error("{0} has files already; move them away, or name it as the LOCATION of an external table")]
     LocationNotEmpty(String),
     #[error(
         "{0} looks like a password or a key, and the warehouse stores none, because all its users can read it; \

@@ -74,7 +74,7 @@ async fn one(access: &Access, state: &SessionState, name: &TableReference) -> Re
     // The columns of such a view follow its query, and those of a lake table its own metadata.
     let evolves = metadata.view().is_some_and(|view| view.schema_mode.ends_with("EVOLUTION"));
     let schema = match evolves
-        || metadata.files().is_some_and(|files| ["delta", "iceberg", "paimon"].contains(&&*files.format))
+        || metadata.files().is_some_and(|files| firesteel_sources::catalog::is_lake_format(&files.format))
     {
         true => match access.definitions.plan(name.catalog.name(), &metadata, state).await {
             Ok(plan) => Arc::clone(plan.schema().inner()),

@@ -3,7 +3,7 @@
 use super::root::Root;
 use super::{Storage, below, is_name, normalized};
 use crate::authorization::{Caller, PathAccess};
-use crate::catalog::{CatalogError, DEFAULT_DATABASE, Result, TableMetadata};
+use crate::catalog::{CatalogError, DEFAULT_DATABASE, Result, TableMetadata, is_lake_format};
 use datafusion::execution::runtime_env::RuntimeEnv;
 use firesteel_common::grants::{Acl, ApplicationUser, Privilege};
 use firesteel_common::warehouse::{DATABASE, DATABASE_END, DROPPED, TABLES};
@@ -186,8 +186,7 @@ impl Guard {
     }
 
     async fn check_files(&self, table: &TableMetadata, directory: &str, access: PathAccess) -> Result<()> {
-        let is_lake =
-            table.files().is_some_and(|files| ["delta", "iceberg", "paimon"].contains(&&*files.format));
+        let is_lake = table.files().is_some_and(|files| is_lake_format(&files.format));
         let privilege = match access {
             PathAccess::Needs(privilege) => Some(privilege),
             PathAccess::PlainWrite if !is_lake => Some(Privilege::Modify),

@@ -7,6 +7,7 @@ use crate::context::StatementContext;
 use crate::directory::Directory;
 use arrow::array::AsArray;
 use arrow::datatypes::Int64Type;
+use firesteel_sources::catalog::is_lake_format;
 use firesteel_sources::files::listing::is_hidden;
 use firesteel_spark_files::{format_name, is_built_in};
 use firesteel_spark_tree::{Condition, Statement};
@@ -14,7 +15,7 @@ use firesteel_spark_tree::{Condition, Statement};
 pub fn of(cx: &StatementContext<'_>, name: &[String]) -> Result<Answer, Condition> {
     let table = cx.table(name)?;
     let format = table.files().map(|files| format_name(&files.format)).unwrap_or_default();
-    let is_lake = ["delta", "iceberg", "paimon"].contains(&format.as_str());
+    let is_lake = is_lake_format(&format);
 
     let size = if is_lake {
         number(&cx.open(&table).describe(cx, TableReport::Detail)?, "sizeInBytes")
