@@ -10,7 +10,7 @@ pub struct SyncTask {
     /// Tells this sync's table and checkpoint from those of an earlier one of its name.
     pub id: String,
     pub definition: Box<SyncDefinition>,
-    /// How often `COPY AGAIN` was asked for.
+    /// Grows with each `COPY AGAIN`.
     pub copies: u32,
 }
 

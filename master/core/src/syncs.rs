@@ -39,7 +39,7 @@ pub struct ManagedSync {
     pub definition: SyncDefinition,
     /// Of its table; empty where only a catalog knows it.
     pub location: String,
-    /// How often `COPY AGAIN` was asked for.
+    /// Grows with each `COPY AGAIN`.
     #[serde(default, skip_serializing_if = "crate::always::is_default")]
     pub copies: u32,
 }

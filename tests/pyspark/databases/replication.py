@@ -3,6 +3,7 @@
 import datetime
 import os
 import random
+import shutil
 import sys
 import time
 from decimal import Decimal
@@ -229,8 +230,18 @@ def several(name):
     while_stopped(name, lambda: spark.sql("DROP TABLE db.people"))
     all_follow()
 
+    # A table that does not hold the checkpoint comes back from a backup.
+    people = next(Path(home, "warehouse").glob("*/people"))
+    backup = Path(home, "people")
+    while_stopped(name, lambda: shutil.copytree(people, backup))
+    for key in ("C-1", "C-2"):
+        run(f"UPDATE people SET n = -n WHERE id = '{key}'")
+        all_follow()
+    while_stopped(name, lambda: shutil.rmtree(people), lambda: backup.rename(people))
+    all_follow()
+
     def verify():
-        assert "db.people: 3 rows compared" in submit("sync", "verify", name)
+        assert "db.people: 2 rows compared, and 1 left out" in submit("sync", "verify", name)
         spark.sql("UPDATE db.people SET n = 9 WHERE id = 'C-1'")
         spark.sql("UPDATE db.people SET id = 'other' WHERE id = 'C-2'")
         said = submit("sync", "verify", name, fails=True)

@@ -249,6 +249,52 @@ def test_lake_tables_by_name(home):
     same(batches(spark.readStream.table("totals").where("totals.odd = 1"), home), [[(1, 16)]])
 
 
+@pytest.mark.parametrize("form", ["parquet", "delta", "iceberg", "paimon"])
+def test_a_query_ends_when_its_sink_is_gone(home, form):
+    def add(number):
+        Path(home, "new").write_text(str(number))
+        Path(home, "new").rename(f"{home}/in/{number}")
+
+    os.mkdir(f"{home}/in")
+    writer = spark.readStream.text(f"{home}/in").writeStream.option("checkpointLocation", f"{home}/checkpoint")
+    add(1)
+    query = writer.start(f"{home}/t", form)
+    query.processAllAvailable()
+
+    os.rename(f"{home}/t", f"{home}/away")
+    add(2)
+    with pytest.raises(PySparkException, match="STREAMING_SINK_GONE"):
+        query.processAllAvailable()
+    assert not os.path.exists(f"{home}/t")
+
+    os.rename(f"{home}/away", f"{home}/t")
+    writer.start(f"{home}/t", form).processAllAvailable()
+    same(rows(spark.read.load(f"{home}/t", form)), [("1",), ("2",)])
+
+
+@pytest.mark.parametrize("form", ["delta", "iceberg", "paimon"])
+def test_a_source_from_a_backup_is_refused(home, form):
+    def append():
+        spark.sql(f"INSERT INTO {form}.`{home}/t` VALUES (1)")
+
+    def read():
+        writer = spark.readStream.load(f"{home}/t", form).writeStream.trigger(availableNow=True)
+        writer.start(format="noop", checkpointLocation=f"{home}/checkpoint").awaitTermination()
+
+    spark.sql(f"CREATE TABLE {form}.`{home}/t` USING {form} AS SELECT 0 AS id")
+    shutil.copytree(f"{home}/t", f"{home}/backup")
+    append()
+    read()
+
+    shutil.rmtree(f"{home}/t")
+    os.rename(f"{home}/backup", f"{home}/t")
+    # The table is behind the checkpoint, level with it, and then ahead.
+    for _ in range(3):
+        with pytest.raises(PySparkException, match="STREAMING_SOURCE_SNAPSHOT_LOST"):
+            read()
+        append()
+
+
 def test_lines_of_a_socket_on_the_console(home):
     with socket.create_server(("127.0.0.1", 0)) as server, contextlib.redirect_stdout(io.StringIO()) as printed:
         lines = spark.readStream.format("socket").load(host="127.0.0.1", port=server.getsockname()[1])

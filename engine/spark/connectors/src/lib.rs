@@ -7,6 +7,7 @@ mod hudi;
 mod jdbc;
 pub mod kafka;
 mod lake;
+mod last_read;
 mod nested_columns;
 mod output;
 mod rate;

@@ -82,3 +82,10 @@ pub fn invalid_handle(kind: &str, handle: &str, message: &str) -> Condition {
 pub fn invalid_stream(name: &str, message: impl Into<String>) -> Condition {
     Condition::new(name, "42KDE", message)
 }
+
+pub fn sink_is_gone(sink: &str) -> Condition {
+    let message = format!(
+        "{sink} was deleted, moved or emptied while the query ran; bring it back or use its new name, and start the query again"
+    );
+    invalid_stream("STREAMING_SINK_GONE", message)
+}

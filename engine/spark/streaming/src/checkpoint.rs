@@ -101,10 +101,14 @@ impl Checkpoint {
 
 /// Where the last committed batch has ended; empty without one. The query may be running.
 pub fn committed_offsets(checkpoint: &Directory) -> Result<Vec<Offset>, Condition> {
-    let Some(last) = checkpoint.below("commits").numbers()?.pop() else { return Ok(Vec::new()) };
+    let Some(last) = last_committed_batch(checkpoint)? else { return Ok(Vec::new()) };
     Ok(entry(&checkpoint.below("offsets"), last, OffsetEntry::parse)?
         .map(|entry| entry.ends)
         .unwrap_or_default())
+}
+
+pub fn last_committed_batch(checkpoint: &Directory) -> Result<Option<u64>, Condition> {
+    Ok(checkpoint.below("commits").numbers()?.pop())
 }
 
 fn entry<T>(

@@ -15,7 +15,7 @@ mod start;
 mod state;
 
 pub use callbacks::next_request;
-pub use checkpoint::committed_offsets;
+pub use checkpoint::{committed_offsets, last_committed_batch};
 pub use manager::{ListenerEvent, Streams};
 pub use metrics::with_metrics;
 pub use query::StreamingQuery;

@@ -4,6 +4,7 @@
 //! the three formats have no place for them in common; it holds its batch's number, as that of any streaming sink does.
 
 mod columns;
+mod instance;
 mod merge;
 mod messages;
 mod postgres;
@@ -91,11 +92,7 @@ pub fn run(
     let tables = targets.into_iter().map(open).collect::<Result<Vec<_>, _>>()?;
 
     let (format, registry) = if database.is_some() {
-        let instances = tables
-            .iter()
-            .map(|table| table.directory.pinned("instance", || Ok(uuid::Uuid::new_v4().to_string())));
-        options
-            .insert(replication::INSTANCES.to_owned(), instances.collect::<Result<Vec<_>, _>>()?.join(","));
+        options.insert(replication::INSTANCES.to_owned(), instance::instances(&tables)?.join(","));
         options.insert(replication::TASK.to_owned(), DriverTask::Sync(task.clone()).script());
         (replication::FORMAT, None)
     } else {

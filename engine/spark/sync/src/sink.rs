@@ -1,6 +1,7 @@
 //! A batch of a sync: survey its messages, fit the columns to them, commit the bad messages, and then the others.
 
 use super::columns::TableColumns;
+use super::instance;
 use super::messages::Messages;
 use super::postgres::Database;
 use super::sql;
@@ -19,8 +20,8 @@ use firesteel_spark_tree::Condition;
 
 /// Of so many messages or more, at most a tenth may be bad.
 const JUDGED_MESSAGES_MIN: u64 = 1000;
-/// The file of the checkpoint with the last batch that has failed for its bad messages. Of a database, the count
-/// of copies follows.
+/// The file of the checkpoint with the last batch that has failed for its bad messages. Of a database, the task's
+/// `copies` follows.
 const BAD_BATCH: &str = "bad-batch";
 
 /// The file with the position of the last truncation in a topic.
@@ -95,6 +96,10 @@ impl Sink for SyncSink {
             }
 
             let counts = table.add_batch(cx, id, messages)?;
+            if index > 0 {
+                instance::record_batch(&table.columns, id)?;
+            }
+
             self.counts.rows += counts.rows;
             self.counts.bad_rows += counts.bad_rows;
             self.counts.rescued_rows += counts.rescued_rows;
@@ -108,7 +113,7 @@ struct TableSink {
     upkeep: Schedule,
     truncated_at: Option<String>,
     query_id: String,
-    /// How often `COPY AGAIN` was asked for.
+    /// Grows with each `COPY AGAIN`.
     copies: u32,
 }
 
@@ -170,9 +175,10 @@ impl TableSink {
         let TableColumns { sync, directory, .. } = &self.columns;
         let table = &sync.table;
         if self.columns.is_of_database && *bad_rows > 0 {
-            let copies = self.copies.to_string();
+            let copies = self.copies;
             let noted = directory.text(BAD_BATCH)?.unwrap_or_default();
-            if noted.strip_prefix(&format!("{id} ")).is_some_and(|before| before != copies) {
+            let before = noted.strip_prefix(&format!("{id} ")).and_then(|text| text.parse::<u32>().ok());
+            if before.is_some_and(|before| before < copies) {
                 return Ok(());
             }
 
@@ -250,6 +256,6 @@ impl TableSink {
         query: &str,
     ) -> Result<(), Condition> {
         let cx = fresh(cx);
-        LakeSink::appending(&cx, table, &self.query_id)?.add_batch(&cx, id, select(&cx, query)?).map(drop)
+        LakeSink::append(&cx, table, &self.query_id, id, select(&cx, query)?)
     }
 }

@@ -24,6 +24,8 @@ use firesteel_spark_tree::{Condition, Node, Options};
 use firesteel_stream::Offset;
 
 const PINNED: &str = "__pinned__";
+/// The verdict on a key whose last change is not committed.
+const PENDING: &str = "pending";
 
 /// What the table has to have.
 struct Expectation {
@@ -204,7 +206,7 @@ fn compare_changes(
     let keys = batch.key_list("");
     let query = format!(
         "SELECT to_json(struct({keys})) AS place, CASE \
-         WHEN __s__.__pending__ THEN NULL \
+         WHEN __s__.__pending__ THEN '{PENDING}' \
          WHEN __t__.__copies__ IS NULL THEN if(__s__.__op__ IN ('d', 'k') OR {allows_missing}, NULL, 'missing') \
          WHEN __s__.__op__ IS NULL THEN if({allows_extra}, NULL, 'extra') \
          WHEN __s__.__op__ IN ('d', 'k') OR __t__.__copies__ > 1 THEN 'extra' \
@@ -228,8 +230,17 @@ fn report(
         cx,
         &format!("SELECT count(*), verdict, min(place) FROM ({verdicts}) GROUP BY verdict ORDER BY verdict"),
     )?;
-    let compared: u64 = found.iter().flat_map(|row| counts::<1>(row)).sum();
-    cx.engine.notify(format!("{table}: {} compared", firesteel_common::words::plural(compared, "row")));
+    let (pending, found): (Vec<_>, Vec<_>) =
+        found.into_iter().partition(|row| row[1].as_deref() == Some(PENDING));
+    let [compared, pending] =
+        [&found, &pending].map(|rows| rows.iter().flat_map(|row| counts::<1>(row)).sum::<u64>());
+
+    let left_out = match pending {
+        0 => String::new(),
+        _ => format!(", and {pending} left out for changes that are not committed yet"),
+    };
+    cx.engine
+        .notify(format!("{table}: {} compared{left_out}", firesteel_common::words::plural(compared, "row")));
 
     let differences = Vec::from_iter(found.iter().filter_map(|row| {
         let [Some(count), Some(verdict), Some(place)] = row.as_slice() else { return None };

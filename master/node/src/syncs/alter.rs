@@ -2,7 +2,7 @@
 
 use super::{Conf, database_of, invalid, refused, spec};
 use crate::audit::By;
-use crate::cluster::{Cluster, status};
+use crate::cluster::{Cluster, now_ms, status};
 use crate::owners::Owned;
 use crate::{actions, always, level};
 use firesteel_common::sync::{ColumnMapping, DriverTask, SyncChange};
@@ -44,7 +44,7 @@ pub async fn alter_sync(
         }
 
         let sync = ManagedSync {
-            copies: old.copies.wrapping_add(change.copies_again.into()),
+            copies: if change.copies_again { next_copy(old.copies, now_ms()) } else { old.copies },
             definition: change.applied_to(old.definition.clone()),
             ..old.clone()
         };
@@ -59,4 +59,9 @@ pub async fn alter_sync(
         always::change(cluster, by, name, change).await
     };
     by.does(cluster.audit(), "alter sync", name, altering).await
+}
+
+/// The time in seconds. Masters that were restored from a backup would repeat a count that the checkpoint has seen.
+pub fn next_copy(last: u32, now_ms: u64) -> u32 {
+    u32::try_from(now_ms / 1000).unwrap_or(0).max(last.saturating_add(1))
 }

@@ -9,7 +9,7 @@ mod statements;
 mod task;
 mod verify;
 
-pub use alter::alter_sync;
+pub use alter::{alter_sync, next_copy};
 pub(crate) use grants::check_usage;
 pub use sample::{columns, earlier_sample, sample};
 pub use spec::is_sample;

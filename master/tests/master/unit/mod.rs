@@ -25,6 +25,7 @@ mod services_workers;
 mod soft;
 mod standing;
 mod status;
+mod syncs_alter;
 mod tidying;
 mod traces;
 mod web_api_own;

@@ -174,7 +174,12 @@ impl Connector for DeltaConnector {
                 Some(name) => request.open_table(cx, name, path, Options::new())?.location().to_owned(),
                 None => cx.data_path(path.unwrap_or_default())?,
             };
-            Ok(SinkTarget::Directory { connector: &Self, description: format!("DeltaSink[{path}]"), path })
+            Ok(SinkTarget::Directory {
+                connector: &Self,
+                format: &Delta,
+                description: format!("DeltaSink[{path}]"),
+                path,
+            })
         })
     }
 }

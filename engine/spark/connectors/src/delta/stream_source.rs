@@ -6,6 +6,7 @@
 use super::open_delta;
 use crate::budget::Budget;
 use crate::lake::open_by_path;
+use crate::last_read::{LastRead, lost_commits};
 use crate::row_level::generated::keep_high_water_marks;
 use firesteel_delta::schema::DeltaSchema;
 use firesteel_delta::{Action, Delta, DeltaTable, FORMAT, Metadata};
@@ -108,6 +109,8 @@ impl SourceFormat for DeltaFormat {
             pinned: None,
             checked_version: None,
             files: BTreeMap::new(),
+            unchecked: LastRead::load(&directory)?,
+            directory,
         }))
     }
 }
@@ -125,6 +128,10 @@ impl Position {
     fn commit(version: u64) -> Self {
         Self { version, files: 0, is_snapshot: false }
     }
+
+    fn last_version_read(self) -> u64 {
+        self.version.saturating_sub(u64::from(self == Self::commit(self.version)))
+    }
 }
 
 struct DeltaSource {
@@ -136,6 +143,9 @@ struct DeltaSource {
     /// The last one whose columns are known to be readable.
     checked_version: Option<u64>,
     files: BTreeMap<u64, Arc<[FileScanTask]>>,
+    /// Of an earlier run.
+    unchecked: Option<LastRead>,
+    directory: Directory,
 }
 
 impl DeltaSource {
@@ -169,6 +179,20 @@ impl DeltaSource {
             .as_ref()
             .is_some_and(|offset| offset["reservoirId"] != self.table.snapshot.metadata.id.as_str());
         if is_other { Err(self.replaced()) } else { Ok(position) }
+    }
+
+    fn last_read(&self, cx: &StatementContext<'_>, offset: &Offset) -> Option<LastRead> {
+        let version = self.position(offset).ok()??.last_version_read();
+        let actions = cx.wait(self.table.log.commit(version)).ok()?.ok()?;
+        let timestamp_ms =
+            actions.iter().find_map(|action| action.commit_info.as_ref()?.get("timestamp")?.as_i64())?;
+        Some(LastRead { version: version.cast_signed(), timestamp_ms })
+    }
+
+    fn check_history(&mut self, cx: &StatementContext<'_>, start: &Offset) -> Result<(), Condition> {
+        self.unchecked
+            .take()
+            .map_or(Ok(()), |before| before.check(self.last_read(cx, start), &self.format.path))
     }
 
     /// Where the first batch begins, if the table is at this version then.
@@ -276,7 +300,13 @@ impl Source for DeltaSource {
         is_capped: bool,
     ) -> Result<Offset, Condition> {
         let latest = self.pinned.map_or_else(|| self.latest(cx), Ok)?;
-        let start = self.position(start)?.unwrap_or(self.origin(latest));
+        self.check_history(cx, start)?;
+        let start = self.position(start)?;
+        if start.is_some_and(|start| start.last_version_read() > latest) {
+            return Err(lost_commits(&self.format.path));
+        }
+
+        let start = start.unwrap_or(self.origin(latest));
         let (mut end, mut budget) = (start, if is_capped { self.format.budget } else { Budget::default() });
         while end.version <= latest && budget.has_room(0) {
             let files = self.files_at(cx, end)?;
@@ -304,6 +334,8 @@ impl Source for DeltaSource {
         start: &Offset,
         end: &Offset,
     ) -> Result<(Rows, Option<u64>), Condition> {
+        self.check_history(cx, start)?;
+
         let mut added = Vec::new();
         let mut changes = ChangeBatch::default();
         if let Some(end) = self.position(end)? {
@@ -341,6 +373,12 @@ impl Source for DeltaSource {
         let open = OpenTable::new(&Delta, Arc::clone(&self.table) as _);
         let scan = cx.with_files(async |files| open.read_files(&files, &self.format.options, &added))?;
         Ok((Rows::of(scan.with_files, &scan.schema)?, added.is_empty().then_some(0)))
+    }
+
+    fn commit(&mut self, cx: &StatementContext<'_>, end: &Offset) {
+        if let Some(read) = self.last_read(cx, end) {
+            read.save(&self.directory);
+        }
     }
 }
 

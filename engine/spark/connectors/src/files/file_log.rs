@@ -23,6 +23,12 @@ impl FileLog {
         self.last.map_or(0, |last| last.saturating_add(1))
     }
 
+    /// Whether it was deleted or moved after this run last wrote it.
+    pub fn is_gone(&self) -> Result<bool, Condition> {
+        let lacks_directory = self.directory.on_disk().is_some_and(|path| !path.is_dir());
+        Ok(lacks_directory || self.directory.numbers()?.pop() < self.last)
+    }
+
     /// The files of all entries.
     pub fn files(&self) -> Result<Vec<Value>, Condition> {
         let mut files = Vec::new();

@@ -10,7 +10,7 @@ use firesteel_spark_session::connector::{
     Connector, Sink, SinkRequest, WriteMode, WriteRequest, as_relation,
 };
 use firesteel_spark_session::directory::Directory;
-use firesteel_spark_session::errors::invalid_stream;
+use firesteel_spark_session::errors::{invalid_stream, sink_is_gone};
 use firesteel_spark_session::tables::stored;
 use firesteel_spark_settings::Direction;
 use firesteel_spark_tree::{Condition, Field, Options};
@@ -93,6 +93,10 @@ impl FileSink {
             options: request.options.0,
         })
     }
+
+    fn check_log(&self) -> Result<(), Condition> {
+        if self.log.is_gone()? { Err(sink_is_gone(&self.description())) } else { Ok(()) }
+    }
 }
 
 /// Some formats are read by position, so the columns have to be the table's, in its order.
@@ -148,6 +152,8 @@ impl Sink for FileSink {
         if id < self.log.next() {
             return Ok(None);
         }
+
+        self.check_log()?;
         let staging = self.directory.below(STAGING).below(uuid::Uuid::new_v4());
         as_relation(cx, rows, |input| {
             let request = WriteRequest::saved(
@@ -177,6 +183,8 @@ impl Sink for FileSink {
                 "action": "add",
             }));
         }
+
+        self.check_log()?;
         self.log.append(entries)?;
         self.directory.below(STAGING).delete_all();
         cx.changed(&self.directory.address()).map(|()| None)

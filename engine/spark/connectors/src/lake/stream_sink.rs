@@ -1,13 +1,16 @@
 //! Delta, Iceberg and Paimon tables. The query's id and the batch are the id of the write, so a table takes each batch once.
 
+use super::{find_by_path, lake_table};
 use firesteel_sources::authorization::Privilege;
+use firesteel_spark_lakes::lake::{OpenTable, SparkFormat};
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::StatementContext;
+use firesteel_spark_session::catalog::Locals;
 use firesteel_spark_session::connector::stream_options::StreamOptions;
 use firesteel_spark_session::connector::{
     Connector, Sink, SinkRequest, SinkSupport, WriteMode, WriteRequest, as_relation,
 };
-use firesteel_spark_session::errors::invalid_stream;
+use firesteel_spark_session::errors::{invalid_stream, sink_is_gone};
 use firesteel_spark_settings::Direction;
 use firesteel_spark_tree::{Condition, Options};
 use firesteel_state::OutputMode;
@@ -16,14 +19,31 @@ pub enum SinkTarget {
     /// The first batch creates the table, if there is none.
     Directory {
         connector: &'static dyn Connector,
+        format: &'static dyn SparkFormat,
         path: String,
         description: String,
     },
     Table(Vec<String>),
 }
 
+impl SinkTarget {
+    fn find(&self, cx: &StatementContext<'_>) -> Result<Option<OpenTable>, Condition> {
+        match self {
+            Self::Directory { format, path, .. } => find_by_path(cx, *format, path),
+            Self::Table(name) => cx.find(name)?.map_or(Ok(None), |table| lake_table(cx, &table)),
+        }
+    }
+
+    fn table_id(&self, cx: &StatementContext<'_>) -> Result<Option<String>, Condition> {
+        Ok(self.find(cx)?.map(|open| open.table.id()))
+    }
+}
+
 pub struct LakeSink {
     target: SinkTarget,
+    /// That of the table which this run has found or created.
+    table_id: Option<String>,
+    has_written: bool,
     mode: WriteMode,
     partition_by: Vec<String>,
     options: Options,
@@ -33,16 +53,23 @@ impl LakeSink {
     pub const SUPPORT: SinkSupport =
         SinkSupport { output_modes: &[OutputMode::Append, OutputMode::Complete], writes_files: true };
 
-    /// For a lake table that exists.
-    pub fn appending(cx: &StatementContext<'_>, name: &[String], query_id: &str) -> Result<Self, Condition> {
-        cx.table(name)?;
-        let options = Options::from([("txnappid".to_owned(), query_id.to_owned())]);
-        Ok(Self {
+    /// One batch into a lake table that exists.
+    pub fn append(
+        cx: &StatementContext<'_>,
+        name: &[String],
+        query_id: &str,
+        id: u64,
+        rows: Rows,
+    ) -> Result<(), Condition> {
+        let sink = Self {
             target: SinkTarget::Table(name.to_vec()),
+            table_id: None,
+            has_written: false,
             mode: WriteMode::Append,
             partition_by: Vec::new(),
-            options,
-        })
+            options: Options::from([("txnappid".to_owned(), query_id.to_owned())]),
+        };
+        sink.write(cx, id, rows)
     }
 
     /// `target` is called once the options are checked, and may create the table.
@@ -62,11 +89,53 @@ impl LakeSink {
         cx.check_files(Direction::Write, Some(&request.format), &request.options.0)?;
 
         let target = target(&request)?;
+        let table_id = target.table_id(&cx.renewed(Locals::default()))?;
         let SinkRequest { partition_by, options: StreamOptions(mut options), mode, .. } = request;
         options.insert("txnappid".to_owned(), query_id.to_owned());
 
         let mode = if mode == OutputMode::Complete { WriteMode::Overwrite } else { WriteMode::Append };
-        Ok(Box::new(Self { target, mode, partition_by, options }))
+        Ok(Box::new(Self { target, table_id, has_written: false, mode, partition_by, options }))
+    }
+
+    fn check_same_table(&mut self, cx: &StatementContext<'_>) -> Result<(), Condition> {
+        let found = self.target.table_id(cx)?;
+        if self.table_id.is_some() && found != self.table_id {
+            return Err(sink_is_gone(&self.description()));
+        }
+
+        self.table_id = found;
+        Ok(())
+    }
+
+    /// It is no error, because Spark allows a checkpoint to go on with another table.
+    fn report_missing_batches(&self, cx: &StatementContext<'_>, id: u64) -> Result<(), Condition> {
+        let written = match self.target.find(cx)? {
+            Some(open) => cx.wait(open.table.write_version(&self.options["txnappid"]))??,
+            None => None,
+        };
+
+        let first_missing = written.map_or(0, |written| written.unsigned_abs() + 1);
+        if first_missing < id {
+            cx.record_event(format!(
+                "{} has no record of this query's batches {first_missing} to {}; if it is new or was restored, \
+                 it lacks their rows, and the query does not write them again",
+                self.description(), id - 1));
+        }
+        Ok(())
+    }
+
+    fn write(&self, cx: &StatementContext<'_>, id: u64, rows: Rows) -> Result<(), Condition> {
+        let mut options = self.options.clone();
+        options.insert("txnversion".to_owned(), id.to_string());
+        as_relation(cx, rows, |input| {
+            let request = WriteRequest::saved(input, self.mode.clone(), self.partition_by.clone(), options);
+            match &self.target {
+                SinkTarget::Directory { connector, path, .. } => {
+                    connector.save(cx, connector.name(), Some(path), request)
+                }
+                SinkTarget::Table(name) => cx.open_named(name, Privilege::Modify)?.write(cx, request),
+            }
+        })
     }
 }
 
@@ -84,17 +153,16 @@ impl Sink for LakeSink {
         id: u64,
         rows: Rows,
     ) -> Result<Option<u64>, Condition> {
-        let mut options = self.options.clone();
-        options.insert("txnversion".to_owned(), id.to_string());
-        let written = as_relation(cx, rows, |input| {
-            let request = WriteRequest::saved(input, self.mode.clone(), self.partition_by.clone(), options);
-            match &self.target {
-                SinkTarget::Directory { connector, path, .. } => {
-                    connector.save(cx, connector.name(), Some(path), request)
-                }
-                SinkTarget::Table(name) => cx.open_named(name, Privilege::Modify)?.write(cx, request),
-            }
-        });
-        written.map(|()| None)
+        self.check_same_table(cx)?;
+        if !self.has_written && matches!(self.mode, WriteMode::Append) {
+            self.report_missing_batches(cx, id)?;
+        }
+
+        self.write(cx, id, rows)?;
+        self.has_written = true;
+
+        // The table may have gone during the write. Then the checkpoint must not count the batch.
+        self.check_same_table(&cx.renewed(Locals::default()))?;
+        Ok(None)
     }
 }

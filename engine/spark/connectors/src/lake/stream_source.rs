@@ -1,8 +1,9 @@
 //! An Iceberg or a Paimon table: the files that each snapshot adds. Options are those of the format's connector.
 
 use crate::budget::Budget;
+use crate::last_read::LastRead;
 use firesteel_lake::definition::id_of;
-use firesteel_lake::{ChangeKind, FileScanTask, LakeTable, snapshots_after};
+use firesteel_lake::{ChangeKind, FileScanTask, LakeTable, Version, snapshots_after};
 use firesteel_spark_lakes::lake::OpenTable;
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::StatementContext;
@@ -187,7 +188,9 @@ impl SourceFormat for LakeStream {
 
     fn open(&self, cx: &StatementContext<'_>, directory: Directory) -> Result<Box<dyn Source>, Condition> {
         let (stream, newest) = (self.clone(), Arc::clone(&self.table.table));
-        let mut source = LakeSource { stream, directory, newest, is_pinned: false, steps: VecDeque::new() };
+        let unchecked = LastRead::load(&directory)?;
+        let mut source =
+            LakeSource { stream, unchecked, directory, newest, is_pinned: false, steps: VecDeque::new() };
         source.refresh(cx)?;
         if let Start::Latest = self.start {
             let now = || Ok(json!(source.newest.snapshot_id()).to_string());
@@ -231,6 +234,8 @@ struct LakeSource {
     is_pinned: bool,
     /// From the batch's start to the newest snapshot. A backlog's history is read once, not for each batch.
     steps: VecDeque<Step>,
+    /// Of an earlier run.
+    unchecked: Option<LastRead>,
 }
 
 impl LakeSource {
@@ -310,8 +315,19 @@ impl LakeSource {
         Ok(origin)
     }
 
+    fn last_read(&self, cx: &StatementContext<'_>, snapshot: i64) -> Option<LastRead> {
+        let history =
+            async { self.newest.as_of(&Version::Named(snapshot.to_string())).await?.history(1).await };
+        let found = cx.wait(history).ok()?.ok()?.pop()?;
+        Some(LastRead { version: found.id, timestamp_ms: found.timestamp_ms })
+    }
+
     /// Has `steps` lead from `start` to the newest snapshot.
     fn follow(&mut self, cx: &StatementContext<'_>, start: Position) -> Result<(), Condition> {
+        if let Some(before) = self.unchecked.take() {
+            before.check(self.last_read(cx, start.snapshot), self.newest.name())?;
+        }
+
         let passed = self.steps.iter().take_while(|step| step.snapshot != start.snapshot).count();
         self.steps.drain(..passed);
         let last = self.steps.back().map_or(start.snapshot, |step| step.snapshot);
@@ -431,5 +447,13 @@ impl Source for LakeSource {
         let LakeStream { table, options, .. } = &self.stream;
         let scan = cx.with_files(async |files| table.read_files(&files, options, &tasks))?;
         Ok((Rows::of(scan.with_files, &scan.schema)?, tasks.iter().map(FileScanTask::rows).sum()))
+    }
+
+    fn commit(&mut self, cx: &StatementContext<'_>, end: &Offset) {
+        if let Ok(Some(end)) = self.position(end)
+            && let Some(read) = self.last_read(cx, end.snapshot)
+        {
+            read.save(&self.directory);
+        }
     }
 }

@@ -158,7 +158,7 @@ impl PostgresSource {
 
     fn note_loss(&self, start: &Position) -> Result<(), Condition> {
         let Postgres { options, task, .. } = &self.format;
-        if task.definition.stops_on_loss && start.copies == task.copies {
+        if task.definition.stops_on_loss && task.copies <= start.copies {
             let message = format!(
                 "changes of {options} are lost: the replication slot {} or its publication is gone or invalid, or the server \
                  or the lake table was restored or replaced; ALTER SYNC … COPY AGAIN copies it anew",
@@ -169,7 +169,8 @@ impl PostgresSource {
         self.directory.overwrite(LOST, start.directory.clone().into_bytes())
     }
 
-    /// Subscribes anew unless the slot has all changes since `start`. Returns the catalog after that.
+    /// Notes a loss unless the slot has all changes since `start`, and replaces a slot that cannot go on. Returns the
+    /// catalog after that.
     fn stay_subscribed(
         &mut self,
         cx: &StatementContext<'_>,
@@ -249,13 +250,13 @@ impl PostgresSource {
         // Why the lake table may have other rows than the database, whatever the slot holds.
         let staleness = match start.and_then(|start| Some((start, start.tables().nth(index)?))) {
             None => None,
-            Some((start, _)) if start.copies != task.copies => Some(IS_ASKED),
+            Some((start, _)) if start.copies < task.copies => Some(IS_ASKED),
             Some((start, _)) if self.is_lost(start)? => Some(LOG_IS_LOST),
             Some((Position { declared: Some(old), .. }, _)) if *old != task.definition.columns => {
                 Some("has another column list")
             }
             Some((_, TablePosition { instance: Some(old), .. })) if Some(old) != instances.get(index) => {
-                Some("has a new lake table")
+                Some("has a new or restored lake table")
             }
             Some((_, TablePosition { identity: Some(before), .. })) => {
                 self.ask(cx, async |server| server.silent_change(&table, before, &identity).await)?
@@ -264,7 +265,7 @@ impl PostgresSource {
         };
 
         let begins = start.is_none() || staleness.is_some();
-        let is_asked = start.map_or(0, |start| start.copies) != task.copies;
+        let is_asked = start.map_or(0, |start| start.copies) < task.copies;
         let copies = is_asked || (begins && task.definition.start_at == "earliest");
         if let Some(why) = staleness {
             let then = if copies { "so it is copied again" } else { "so older rows may be stale" };

@@ -35,7 +35,7 @@ pub struct TablePosition {
     pub fingerprint: String,
     /// Release 0.3 has written neither of these.
     pub identity: Option<Identity>,
-    /// Another when the lake table was dropped and made again.
+    /// Another when the lake table was made again or restored.
     pub instance: Option<String>,
 }
 

@@ -1,0 +1,42 @@
+//! Whether a lake table is still the one that the checkpoint describes. A table with a new instance is copied again.
+//!
+//! The checkpoint lies in the first table, and is restored with it. Each further table records its last batch.
+
+use super::columns::TableColumns;
+use firesteel_jdbc::error::CONFLICT;
+use firesteel_spark_streaming::last_committed_batch;
+use firesteel_spark_tree::Condition;
+
+const INSTANCE: &str = "instance";
+const LAST_BATCH: &str = "last-batch";
+
+/// At the start of a run. A table that has come back from a backup or from `UNDROP TABLE` gets a new one.
+pub fn instances(tables: &[TableColumns]) -> Result<Vec<String>, Condition> {
+    let new_instance = || uuid::Uuid::new_v4().to_string();
+
+    // A new checkpoint counts its batches from 0 again, so no older backup may pass.
+    let is_new_checkpoint = tables[0].directory.text(INSTANCE)?.is_none();
+    let committed = last_committed_batch(&tables[0].directory)?;
+
+    for table in &tables[1..] {
+        let written = table.directory.text(LAST_BATCH)?.and_then(|text| text.parse::<u64>().ok());
+        // A table gets a batch before the checkpoint commits it.
+        let is_current =
+            committed.is_none_or(|batch| written == Some(batch) || written == batch.checked_add(1));
+        if is_new_checkpoint || !is_current {
+            table.directory.overwrite(INSTANCE, new_instance().into_bytes())?;
+        }
+    }
+
+    tables.iter().map(|table| table.directory.pinned(INSTANCE, || Ok(new_instance()))).collect()
+}
+
+/// Of a further table, after its write.
+pub fn record_batch(table: &TableColumns, batch: u64) -> Result<(), Condition> {
+    if table.directory.text(INSTANCE)?.is_none() {
+        let message =
+            format!("{} was dropped while the sync ran; the next run begins it anew", table.sync.table);
+        return Err(Condition::new("SYNC_TABLE_DROPPED", CONFLICT, message));
+    }
+    table.directory.overwrite(LAST_BATCH, batch.to_string().into_bytes())
+}
