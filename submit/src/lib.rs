@@ -160,12 +160,7 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
     let resolve = |sources: &Sources| {
         let mut settings =
             settings::resolve(&common, &submission, sources, application.kind(), &application.resource)?;
-        // A schedule is replaced by its name, which therefore must not follow the text.
-        let is_unnamed =
-            settings.spec.name == application.resource && settings.every.is_none() && !settings.always;
-        if let Some(name) = inline::default_name(&application).filter(|_| is_unnamed) {
-            settings.spec.name = name;
-        }
+
         settings.ignored.extend(ignored_flags.iter().cloned());
         if application.kind().is_pyspark() || submission.spark_command.is_some() {
             settings.default_to_local();
@@ -194,6 +189,19 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
             (master.to_string(), run::Manager::Cluster(cluster), security.authorities)
         }
     };
+
+    // Everybody sees names, and with security a statement may be private.
+    if authorities.is_none()
+        && let Some(name) = inline::default_name(&application)
+    {
+        for settings in for_s3_warehouse.iter_mut().chain([&mut settings]) {
+            // A schedule is replaced by its name, which therefore must not follow the text.
+            if settings.spec.name == application.resource && settings.every.is_none() && !settings.always {
+                settings.spec.name.clone_from(&name);
+            }
+        }
+    }
+
     // Airflow fails a task for Kubernetes unless it reads this.
     let tells_exit_code = settings.instead_of == Some(settings::OtherManager::Kubernetes) && !settings.detach;
     let run = run::Run {

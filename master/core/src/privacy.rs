@@ -21,7 +21,7 @@ fn condition(message: &str) -> Option<&str> {
     let (before, rest) = message.lines().next()?.split_once('[')?;
     let (name, _) = rest.split_once("] ")?;
 
-    let is_at_start = before.is_empty() || before.ends_with(": ");
+    let is_at_start = before.is_empty() || before.ends_with(": ") && !before.contains(['\'', '"']);
     let is_name = name.contains('_') && name.chars().all(|c| c.is_ascii_uppercase() || "_.".contains(c));
     (is_at_start && is_name).then_some(name)
 }
@@ -92,6 +92,7 @@ mod tests {
             ("[CAST_INVALID_INPUT] The value 'Ada'", Some("CAST_INVALID_INPUT")),
             ("line 1: [A_B.C] x", Some("A_B.C")),
             ("the value '[TOP_SECRET] x'", None),
+            ("Cannot cast string 'ticket: [TOP_SECRET] x'", None),
             ("ValueError: [ADA] x", None),
             ("ValueError: [DE_8937] x", None),
         ] {

@@ -109,6 +109,8 @@ ticks.selectExpr('raise_error(\"{VALUE}\" || value)').writeStream.format('consol
             .run_as("ana", &[&["--deploy-mode=cluster", "--num-executors=1", &setting][..], &rest].concat());
         assert!(run.code == 1 && run.stderr.contains(VALUE), "{run:?}");
     }
+    sql(&cluster, "ana", &format!("SELECT {VALUE}")).unwrap_err();
+
     let closed = Port::take();
     sql(&cluster, "ana", &format!("{}; CREATE SYNC shop FROM shop INTO t; START SYNC shop", source(&closed)))
         .unwrap();
