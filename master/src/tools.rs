@@ -24,21 +24,35 @@ pub enum Tool {
         /// The masters' directory, whose key opens the backup
         #[arg(long, value_name = "DIR", env = "FIRESTEEL_SECURITY_DIR", hide_env_values = true)]
         security_dir: Option<PathBuf>,
+        /// Pause all schedules, and kill the applications that wait for their time
+        #[arg(long)]
+        paused: bool,
     },
 }
 
 pub fn run(tool: Tool) -> Result<(), Box<dyn Error>> {
     match tool {
         Tool::Security(tool) => Ok(security_files::run(tool)?),
-        Tool::Restore { file, data_dir, security_dir } => restore(&file, &data_dir, security_dir.as_deref()),
+        Tool::Restore { file, data_dir, security_dir, paused } => {
+            restore(&file, &data_dir, security_dir.as_deref(), paused)
+        }
     }
 }
 
-fn restore(file: &Path, data_dir: &Path, security_dir: Option<&Path>) -> Result<(), Box<dyn Error>> {
+fn restore(
+    file: &Path,
+    data_dir: &Path,
+    security_dir: Option<&Path>,
+    is_paused: bool,
+) -> Result<(), Box<dyn Error>> {
     let security = security_dir.map(MasterSecurity::load).transpose()?;
     let runtime = tokio::runtime::Builder::new_current_thread().build()?;
-    let created_ms =
-        runtime.block_on(backup::restore(file, data_dir, backup::encryption(security.as_ref())))?;
+    let restored = runtime.block_on(backup::restore(
+        file,
+        data_dir,
+        backup::encryption(security.as_ref()),
+        is_paused,
+    ))?;
 
     // Whoever closed standard output does not want to know.
     let _ = writeln!(
@@ -46,7 +60,15 @@ fn restore(file: &Path, data_dir: &Path, security_dir: Option<&Path>) -> Result<
         "{} has the cluster as of {}\nstart a master on it, then the others with empty data directories and --join\n\
          syncs and applications that always run wait to be started: submit sync and submit standing list them",
         data_dir.display(),
-        utc_time(created_ms)
+        utc_time(restored.created_ms)
     );
+    if !restored.scheduled.is_empty() {
+        let _ = writeln!(
+            std::io::stdout(),
+            "these will run, even if they were cancelled after the backup: {:?}\n\
+             to prevent that, restore into an empty directory with --paused",
+            restored.scheduled
+        );
+    }
     Ok(())
 }

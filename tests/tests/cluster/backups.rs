@@ -61,6 +61,16 @@ fn three_masters_come_back_with_their_queues_schedules_and_syncs() {
     assert_eq!(restore(&backup, true), "");
     assert!(restore(&backup, true).contains("holds a master's state"));
 
+    let said = |directory: &str, flags: &[&str]| {
+        let mut command = Command::new(binary("firesteel-master"));
+        command.arg("restore").arg(&backup).arg("--data-dir").arg(cluster.dir().join(directory)).args(flags);
+        cluster.equip(&mut command, "master");
+        Run::of(command.output().unwrap()).stdout
+    };
+    assert!(said("running", &[]).contains(r#"["yearly", "later"]"#));
+    let paused = said("paused", &["--paused"]);
+    assert!(paused.contains("has the cluster") && !paused.contains("will run"), "{paused}");
+
     let first = cluster.masters[0].ready_text("raft");
     cluster.start_master_again(0, &[]);
     cluster.start_master_again(1, &["--join", &first]);

@@ -97,8 +97,20 @@ impl FrameReader {
     }
 }
 
-/// Returns when the backup was made. The log is written last, so a restore that has failed can be repeated.
-pub async fn restore(backup: &Path, data_dir: &Path, encryption: Encryption) -> Result<u64, RestoreError> {
+pub struct Restored {
+    /// When the backup was made.
+    pub created_ms: u64,
+    /// The names of the schedules and applications that start by themselves.
+    pub scheduled: Vec<String>,
+}
+
+/// The log is written last, so a restore that has failed can be repeated.
+pub async fn restore(
+    backup: &Path,
+    data_dir: &Path,
+    encryption: Encryption,
+    is_paused: bool,
+) -> Result<Restored, RestoreError> {
     let mut reader = FrameReader::open(backup, encryption.clone())?;
     let Contents { created_ms, position, artifacts, state, .. } = reader.contents()?;
 
@@ -125,9 +137,16 @@ pub async fn restore(backup: &Path, data_dir: &Path, encryption: Encryption) -> 
     let state = state.restored(now_ms, |standing| {
         Calendar::new(&standing.cron, &standing.time_zone).ok()?.next_ms(now_ms)
     });
+    let state = if is_paused { state.paused(now_ms) } else { state };
+
     // Workers refuse a lower term than they have seen, which may be that of an earlier restore of this backup.
     let term =
         position.term.saturating_add(SKIPPED_TERMS).saturating_add(now_ms.saturating_sub(created_ms) / 100);
     storage.restore(Position { term, ..position }, &state)?;
-    Ok(created_ms)
+
+    let schedules =
+        state.standing().filter(|standing| standing.due_ms.is_some()).map(|standing| &standing.spec);
+    let scheduled =
+        schedules.chain(state.active().map(|app| &app.spec)).map(|spec| spec.name.clone()).collect();
+    Ok(Restored { created_ms, scheduled })
 }
