@@ -30,6 +30,12 @@ LIBRARIES: tuple[str, ...] = (os.path.dirname(pyspark.__file__) + os.sep, os.pat
 if "FIRESTEEL_DRIVER" in os.environ:
     LIBRARIES += (os.environ["FIRESTEEL_DRIVER"] + os.sep,)
 
+CLUSTER_MASTERS = ("yarn", "k8s://", "spark://", "firesteel://")
+RUNS_LOCALLY = (
+    "warning: the script names a cluster as its master, but was submitted in local mode, and runs there\n"
+    "hint: name the cluster with --master"
+)
+
 #: In a thread that a library has started: the `frame` that waits for it, and the `step` that it works on.
 delegated = threading.local()
 
@@ -213,10 +219,14 @@ def _is_library(frame: FrameType) -> bool:
 def _in_application(driver: Driver, begin: Any) -> Any:
     @functools.wraps(begin)
     def wrapper(self: Any) -> Any:
-        self._options.pop("spark.master", None)
+        master = self._options.pop("spark.master", None) or ""
         if self._channel_builder is None and not str(self._options.get("spark.remote")).startswith("sc://"):
             self._options["spark.remote"] = f"sc://{driver.host}"
-        return begin(self)
+
+        session = begin(self)
+        if master.startswith(CLUSTER_MASTERS) and session.conf.get("spark.master", "").startswith("local"):
+            print(RUNS_LOCALLY, file=sys.stderr)
+        return session
 
     return wrapper
 
