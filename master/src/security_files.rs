@@ -94,7 +94,10 @@ pub fn run(tool: Tool) -> Result<(), InitError> {
         }
         Tool::Token(TokenTool::Revoke { dir, name }) => {
             let change = firesteel_security::revoke_token(&dir, &name)?;
-            format!("{name} has no token any more\n{}", to_copy(&change))
+            format!(
+                "{name} has no token any more; their schedules, syncs and applications go on\n{}",
+                to_copy(&change)
+            )
         }
         Tool::Token(TokenTool::List { dir }) => {
             let users = firesteel_security::list_tokens(&dir)?;
