@@ -11,6 +11,8 @@ master:
   replicas: 3
   # The Secret with the files of init-security's DIR/master.
   secret: firesteel-master
+  # The pods start no master, so that a backup can be restored on their volumes.
+  maintenance: false
   storage: 10Gi
   storageClass: ""
   resources:

@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import sys
 import tempfile
 import unittest
@@ -12,6 +13,7 @@ from node import BRIDGE, RUNC, Node, Pod
 from shell import eventually, run
 
 HERE = Path(__file__).resolve().parent
+CHART = HERE / "../../scripts/chart"
 IMAGE = sys.argv[1]
 
 
@@ -20,20 +22,31 @@ def install(programs):
     with unittest.TestCase().assertRaisesRegex(AssertionError, "violates PodSecurity"):
         api_server.admit({"containers": [{"name": "plain", "image": IMAGE}]})
 
-    run(programs / "firesteel-master", "init-security", "security")
+    run(programs / "firesteel-master", "init-security", "security", "--host=firesteel.spark.svc")
     for role in ["master", "worker"]:
         run("kubectl", "create", "secret", "generic", f"firesteel-{role}", f"--from-file=security/{role}")
-    run("helm", "install", "firesteel", HERE / "../../scripts/chart", f"--set=image={IMAGE}")
+    run("helm", "install", "firesteel", CHART, f"--set=image={IMAGE}")
+
+
+def restore(node, name):
+    run("helm", "upgrade", "firesteel", CHART, "--reuse-values", "--set=master.maintenance=true")
+    pod = Pod(node, name, api_server.pod_of("statefulset/firesteel-master"))
+    shutil.copyfile("masters.backup", f"{name}/data/backup")
+    eventually(lambda: run(*RUNC, "exec", name, "id"))
+
+    directories = ["--data-dir=/var/lib/firesteel/master", "--security-dir=/etc/firesteel"]
+    print(run(*RUNC, "exec", name, "firesteel-master", "restore", "/var/lib/firesteel/backup", *directories))
+    pod.delete()
 
 
 def check(node):
     def announce(master):
         node.resolve(f"{master.name}.firesteel-masters.spark.svc", master.address)
 
-    def submit(*arguments):
+    def submit(*arguments, role="operate"):
         """From outside: no pod's name resolves here, and the one address is a follower's."""
         url = f"firesteel://{entrance.address}"
-        return run(programs / "submit", "--master", url, "--security-dir=security/operate", *arguments)
+        return run(programs / "submit", "--master", url, f"--security-dir=security/{role}", *arguments)
 
     programs = node.root / "opt/firesteel/bin"
     install(programs)
@@ -51,6 +64,7 @@ def check(node):
         announce(master)
     eventually(lambda: all(pod.is_ready() for pod in masters + workers))
     eventually(lambda: submit("workers").count("ALIVE") == 2)
+    assert entrance.answers("/login", host="firesteel.spark.svc")
     print(submit("masters") + submit("workers"))
 
     (row,) = [row for row in submit("masters").splitlines() if "leader" in row]
@@ -75,6 +89,20 @@ def check(node):
     result = submit("result", job)
     assert "key is hidden" in result, result
     print(f"all {result.count('right')} queries were right")
+
+    submit("masters", "backup", "masters.backup", role="admin")
+    for pod in [moved if pod is leader else pod for pod in masters]:
+        pod.delete()
+        shutil.rmtree(pod.name)
+
+    restore(node, masters[0].name)
+    masters = [Pod(node, pod.name, master_spec) for pod in masters]
+    entrance = masters[1]
+    for master in masters:
+        announce(master)
+    eventually(lambda: submit("masters").count("alive") == 3)
+    assert json.loads(submit("status", job, "-o", "json"))["state"] == "FINISHED"
+    print("three masters are back from a backup")
 
 
 with tempfile.TemporaryDirectory() as directory:

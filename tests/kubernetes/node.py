@@ -9,7 +9,7 @@ import shutil
 import ssl
 import subprocess
 from pathlib import Path
-from urllib.request import urlopen
+from urllib.request import Request, urlopen
 
 import api_server
 from shell import run
@@ -133,10 +133,13 @@ class Pod:
         if self.process.poll() is not None:
             raise RuntimeError(f"{self.name} has ended")
 
+        return self.answers(self.container["readinessProbe"]["httpGet"]["path"], host=self.address)
+
+    def answers(self, path, host):
         probe = self.container["readinessProbe"]["httpGet"]
-        url = f"{probe['scheme'].lower()}://{self.address}:{probe['port']}{probe['path']}"
+        url = f"{probe['scheme'].lower()}://{self.address}:{probe['port']}{path}"
         # A kubelet checks no certificate either.
-        with urlopen(url, timeout=3, context=ssl._create_unverified_context()):
+        with urlopen(Request(url, headers={"Host": host}), timeout=3, context=ssl._create_unverified_context()):
             return True
 
     def delete(self):

@@ -27,7 +27,11 @@ securityContext:
 {{- define "firesteel.container" -}}
 name: {{ last . }}
 image: {{ required "set image to what scripts/make-image.sh has made" (first .).Values.image | quote }}
+{{- if (get (first .).Values (last .)).maintenance }}
+command: [sh, -c, "trap 'exit 0' TERM; sleep infinity & wait"]
+{{- else }}
 command: [firesteel-{{ last . }}]
+{{- end }}
 securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
