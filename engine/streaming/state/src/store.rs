@@ -87,6 +87,19 @@ impl Store {
         self.counts.updated += 1;
     }
 
+    /// Puts a key without a value. False if it is there already.
+    pub(crate) fn put_if_absent(&mut self, key: Bytes, expires: i64) -> bool {
+        let slot = self.slots.entry(key).or_default();
+        if slot.entry.is_some() {
+            return false;
+        }
+
+        slot.entry = Some(Entry { value: Bytes::default(), expires, is_matched: false });
+        slot.is_changed = true;
+        self.counts.updated += 1;
+        true
+    }
+
     pub(crate) fn mark_matched(&mut self, key: &[u8]) {
         if let Some(Slot { entry: Some(entry), is_changed, .. }) = self.slots.get_mut(key) {
             *is_changed |= !std::mem::replace(&mut entry.is_matched, true);

@@ -137,7 +137,7 @@ impl<'a> RangeTask<'a> {
             for (_, reader) in
                 wanted.iter().zip(&mut self.readers).filter(|(wanted, _)| **wanted == Some(hash))
             {
-                reader.read(hash)?;
+                reader.read(hash..=hash)?;
             }
 
             if hash == end || self.readers.iter().map(StoreReader::bytes).sum::<usize>() >= self.slice_bytes {

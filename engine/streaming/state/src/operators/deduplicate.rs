@@ -1,7 +1,7 @@
 //! `dropDuplicates` and `dropDuplicatesWithinWatermark`: the first row of each key passes, and the key is kept.
 
 use super::{Emit, EncodedOperator, Epoch, OperatorRun, StatefulOperator, expiries};
-use crate::codec::{Bytes, batch_of, stored_types};
+use crate::codec::{batch_of, stored_types};
 use crate::{NEVER, Store, StoreSchema};
 use arrow::array::{BooleanArray, RecordBatch};
 use arrow::compute::filter_record_batch;
@@ -67,19 +67,16 @@ impl OperatorRun for Run<'_> {
         let mut passes = Vec::with_capacity(keys.len());
         for (key, time) in keys.into_iter().zip(expiries(rows, self.operator.event_time)?) {
             let is_late = time <= self.epoch.late;
-            let is_new = !is_late && self.store.get(&key).is_none();
-            if is_new {
-                let expires = match self.operator.retention {
-                    Retention::Forever => NEVER,
-                    Retention::UntilEventTime => time,
-                    // As in Spark, a row without a time counts as one of 1970.
-                    Retention::Within(delay) if time == NEVER => delay,
-                    Retention::Within(delay) => time.saturating_add(delay),
-                };
-                self.store.put(key, Bytes::default(), expires);
-            }
+            let expires = match self.operator.retention {
+                Retention::Forever => NEVER,
+                Retention::UntilEventTime => time,
+                // As in Spark, a row without a time counts as one of 1970.
+                Retention::Within(delay) if time == NEVER => delay,
+                Retention::Within(delay) => time.saturating_add(delay),
+            };
+
             self.late_rows += u64::from(is_late);
-            passes.push(is_new);
+            passes.push(!is_late && self.store.put_if_absent(key, expires));
         }
         let rows = batch_of(columns.to_vec(), rows.num_rows())?;
         emit(filter_record_batch(&rows, &BooleanArray::from(passes))?)

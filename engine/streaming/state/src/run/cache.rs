@@ -1,6 +1,7 @@
 //! Decoded blocks, from batch to batch. Each batch would otherwise decode most of a small state.
 
 use super::file::Block;
+use crate::manifest::Run;
 use datafusion::error::Result;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -19,6 +20,11 @@ struct Cached {
 }
 
 impl BlockCache {
+    /// Leaves room for the blocks of runs that have been compacted.
+    pub(super) fn holds(runs: &[Run]) -> bool {
+        runs.iter().map(Run::bytes).sum::<u64>() <= BYTES_MAX as u64 / 2
+    }
+
     pub(super) fn get_or_decode(
         &self,
         file: &str,

@@ -13,6 +13,8 @@ pub(super) struct EntryCursor<'a> {
     files: &'a dyn StateFiles,
     unopened: std::slice::Iter<'a, RunFile>,
     current: Option<FileCursor<'a>>,
+    /// A cached block is searched sooner than its fingerprints are read.
+    is_cached: bool,
 }
 
 struct FileCursor<'a> {
@@ -61,8 +63,8 @@ impl FileCursor<'_> {
 }
 
 impl<'a> EntryCursor<'a> {
-    pub fn new(files: &'a dyn StateFiles, run: &'a Run) -> Self {
-        Self { files, unopened: run.files.iter(), current: None }
+    pub fn new(files: &'a dyn StateFiles, run: &'a Run, is_cached: bool) -> Self {
+        Self { files, unopened: run.files.iter(), current: None, is_cached }
     }
 
     /// Goes to the first block that may have one of these hashes.
@@ -82,22 +84,30 @@ impl<'a> EntryCursor<'a> {
         Ok(block.hashes.get(row).copied().filter(|hash| *hash <= last))
     }
 
+    /// The last hash of the first block that may have one of these.
+    pub fn block_end(&mut self, first: u64, last: u64) -> Result<Option<u64>> {
+        Ok(self.seek(first, last)?.map(|current| current.section().last))
+    }
+
     /// The entries of one hash may span blocks and files.
     pub fn read(
         &mut self,
-        hash: u64,
+        hashes: RangeInclusive<u64>,
         mut found: impl FnMut(&Arc<Block>, Range<usize>) -> Result<()>,
     ) -> Result<()> {
-        while let Some(current) = self.seek(hash, hash)? {
-            if current.may_have(hash)? {
-                let (block, start) = current.advance(hash)?;
-                let count = block.hashes[start..].iter().take_while(|own| **own == hash).count();
+        let (first, last) = hashes.into_inner();
+        let skips_fingerprints = self.is_cached || first < last;
+
+        while let Some(current) = self.seek(first, last)? {
+            if skips_fingerprints || current.may_have(first)? {
+                let (block, start) = current.advance(first)?;
+                let count = block.hashes[start..].iter().take_while(|own| **own <= last).count();
                 if count > 0 {
                     found(block, start..start + count)?;
                 }
             }
 
-            if current.section().last > hash {
+            if current.section().last > last {
                 break;
             }
             current.skip(1);

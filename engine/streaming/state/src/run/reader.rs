@@ -1,5 +1,6 @@
 //! Reads all runs of a store as one, hash by hash in ascending order.
 
+use super::cache::BlockCache;
 use super::cursor::{EntryCursor, ExpiryCursor};
 use super::file::Block;
 use crate::files::{Sizes, StateFiles};
@@ -75,9 +76,10 @@ impl<'a> StoreReader<'a> {
         };
         let codec = RecordCodec::new(schema)?;
         let found = Found { codec, blocks: Vec::new(), rows: Vec::new(), records: Vec::new(), bytes: 0 };
+        let is_cached = files.cache().is_some() && BlockCache::holds(runs);
 
         Ok(Self {
-            runs: runs.iter().map(|run| EntryCursor::new(files, run)).collect(),
+            runs: runs.iter().map(|run| EntryCursor::new(files, run, is_cached)).collect(),
             expiries,
             scan,
             sizes,
@@ -99,10 +101,24 @@ impl<'a> StoreReader<'a> {
         Ok(least)
     }
 
-    pub fn read(&mut self, hash: u64) -> Result<()> {
+    /// What the scan asks for next. A scan of everything goes on to the nearest end of a block.
+    fn next_range(&mut self, first: u64, last: u64) -> Result<Option<RangeInclusive<u64>>> {
+        let Some(start) = self.next_scanned(first, last)? else { return Ok(None) };
+        if self.scan != Scan::All {
+            return Ok(Some(start..=start));
+        }
+
+        let mut end = last;
+        for run in &mut self.runs {
+            end = run.block_end(start, end)?.map_or(end, |own| own.min(end));
+        }
+        Ok(Some(start..=end))
+    }
+
+    pub fn read(&mut self, hashes: RangeInclusive<u64>) -> Result<()> {
         let limit = self.found.bytes.saturating_add(self.sizes.key_max);
         for run in &mut self.runs {
-            run.read(hash, |block, rows| {
+            run.read(hashes.clone(), |block, rows| {
                 if self.found.bytes > limit {
                     return resources_err!(
                         "the state of one key takes more than {}: raise --executor-memory (in local mode --driver-memory), or use more keys or a shorter watermark",
@@ -133,10 +149,10 @@ impl<'a> StoreReader<'a> {
         let mut slice = move || {
             while self.bytes() < self.sizes.slice
                 && let Some(first) = next
-                && let Some(hash) = self.next_scanned(first, *hashes.end())?
+                && let Some(range) = self.next_range(first, *hashes.end())?
             {
-                self.read(hash)?;
-                next = hash.checked_add(1);
+                next = range.end().checked_add(1);
+                self.read(range)?;
             }
             Ok(Some(self.take()?).filter(|records| !records.is_empty()))
         };
