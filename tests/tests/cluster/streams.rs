@@ -12,14 +12,14 @@ use std::time::Duration;
 #[test]
 fn sources_sinks_and_checkpoints() {
     let Some(cluster) = with_workers(Cluster::start(0, 1), 1) else { return };
-    pytest::assert_passes(&mut submit(&cluster, &[], &pytest::runner()), "streams/test_edges.py", Share::ALL);
+    pytest::assert_passes(&mut submit(&cluster, &[], &pytest::runner()), "streams", Share::ALL);
 }
 
 #[test]
 fn sources_sinks_and_checkpoints_in_several_tasks() {
     let Some(cluster) = with_workers(Cluster::start(0, 1), 1) else { return };
     let mut command = submit(&cluster, &["--conf", "spark.sql.files.openCostInBytes=0"], &pytest::runner());
-    pytest::assert_passes(&mut command, "streams/test_edges.py", Share::ALL);
+    pytest::assert_passes(&mut command, "streams", Share::ALL);
 }
 
 #[test]

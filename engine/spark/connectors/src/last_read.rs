@@ -9,33 +9,54 @@ use firesteel_spark_tree::Condition;
 
 const FILE: &str = "last-read";
 
-pub struct LastRead {
-    pub version: i64,
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Commit {
+    version: i64,
     /// As the commit itself records it. That of its file changes with each copy.
-    pub timestamp_ms: i64,
+    timestamp_ms: i64,
+}
+
+/// `time_of` gives the time of a version's commit in the table as it is now, unless that has expired.
+pub struct LastRead {
+    directory: Directory,
+    table: String,
+    commit: Option<Commit>,
+    is_checked: bool,
 }
 
 impl LastRead {
-    pub fn load(directory: &Directory) -> Result<Option<Self>, Condition> {
-        Ok(directory.text(FILE)?.and_then(|text| {
+    pub fn load(directory: &Directory, table: &str) -> Result<Self, Condition> {
+        let commit = directory.text(FILE)?.and_then(|text| {
             let (version, timestamp_ms) = text.split_once(' ')?;
-            Some(Self { version: version.parse().ok()?, timestamp_ms: timestamp_ms.parse().ok()? })
-        }))
+            Some(Commit { version: version.parse().ok()?, timestamp_ms: timestamp_ms.parse().ok()? })
+        });
+        Ok(Self { directory: directory.clone(), table: table.to_owned(), commit, is_checked: false })
     }
 
-    /// A failure costs only the check of the next start.
-    pub fn save(&self, directory: &Directory) {
-        let _ = directory.overwrite(FILE, format!("{} {}", self.version, self.timestamp_ms).into_bytes());
+    /// An idle query does not read the commit again at each poll.
+    pub fn check_once(&mut self, time_of: impl Fn(i64) -> Option<i64>) -> Result<(), Condition> {
+        if self.is_checked { Ok(()) } else { self.check(time_of) }
     }
 
-    /// `now` is the commit at the checkpoint's offset, unless it has expired.
-    pub fn check(&self, now: Option<Self>, table: &str) -> Result<(), Condition> {
-        match now {
-            Some(now) if now.version == self.version && now.timestamp_ms != self.timestamp_ms => {
-                Err(lost_commits(table))
-            }
-            _ => Ok(()),
+    fn check(&mut self, time_of: impl Fn(i64) -> Option<i64>) -> Result<(), Condition> {
+        if self.commit.is_some_and(|read| time_of(read.version).is_some_and(|now| now != read.timestamp_ms)) {
+            return Err(lost_commits(&self.table));
         }
+
+        self.is_checked = true;
+        Ok(())
+    }
+
+    /// Before a batch that ends in `version`: the sink may get its rows although the checkpoint never commits it.
+    pub fn advance(&mut self, version: i64, time_of: impl Fn(i64) -> Option<i64>) -> Result<(), Condition> {
+        let next = time_of(version).map(|timestamp_ms| Commit { version, timestamp_ms });
+        self.check(time_of)?;
+
+        if let Some(next) = next.filter(|next| self.commit != Some(*next)) {
+            self.directory.overwrite(FILE, format!("{version} {}", next.timestamp_ms).into_bytes())?;
+            self.commit = Some(next);
+        }
+        Ok(())
     }
 }
 

@@ -88,6 +88,12 @@ pub fn define(
     ))
 }
 
+impl DeltaFormat {
+    fn starts_at_latest(&self) -> bool {
+        self.options.get("startingversion").is_some_and(|version| version.eq_ignore_ascii_case("latest"))
+    }
+}
+
 impl SourceFormat for DeltaFormat {
     fn name(&self) -> String {
         format!("DeltaSource[{}]", self.path)
@@ -109,8 +115,7 @@ impl SourceFormat for DeltaFormat {
             pinned: None,
             checked_version: None,
             files: BTreeMap::new(),
-            unchecked: LastRead::load(&directory)?,
-            directory,
+            last_read: LastRead::load(&directory, &self.path)?,
         }))
     }
 }
@@ -143,9 +148,7 @@ struct DeltaSource {
     /// The last one whose columns are known to be readable.
     checked_version: Option<u64>,
     files: BTreeMap<u64, Arc<[FileScanTask]>>,
-    /// Of an earlier run.
-    unchecked: Option<LastRead>,
-    directory: Directory,
+    last_read: LastRead,
 }
 
 impl DeltaSource {
@@ -179,20 +182,6 @@ impl DeltaSource {
             .as_ref()
             .is_some_and(|offset| offset["reservoirId"] != self.table.snapshot.metadata.id.as_str());
         if is_other { Err(self.replaced()) } else { Ok(position) }
-    }
-
-    fn last_read(&self, cx: &StatementContext<'_>, offset: &Offset) -> Option<LastRead> {
-        let version = self.position(offset).ok()??.last_version_read();
-        let actions = cx.wait(self.table.log.commit(version)).ok()?.ok()?;
-        let timestamp_ms =
-            actions.iter().find_map(|action| action.commit_info.as_ref()?.get("timestamp")?.as_i64())?;
-        Some(LastRead { version: version.cast_signed(), timestamp_ms })
-    }
-
-    fn check_history(&mut self, cx: &StatementContext<'_>, start: &Offset) -> Result<(), Condition> {
-        self.unchecked
-            .take()
-            .map_or(Ok(()), |before| before.check(self.last_read(cx, start), &self.format.path))
     }
 
     /// Where the first batch begins, if the table is at this version then.
@@ -300,13 +289,14 @@ impl Source for DeltaSource {
         is_capped: bool,
     ) -> Result<Offset, Condition> {
         let latest = self.pinned.map_or_else(|| self.latest(cx), Ok)?;
-        self.check_history(cx, start)?;
+        self.last_read.check_once(|version| commit_time(cx, &self.table, version))?;
         let start = self.position(start)?;
-        if start.is_some_and(|start| start.last_version_read() > latest) {
+        let is_known = start.is_some() || self.format.starts_at_latest();
+        let start = start.unwrap_or(self.origin(latest));
+        if is_known && start.last_version_read() > latest {
             return Err(lost_commits(&self.format.path));
         }
 
-        let start = start.unwrap_or(self.origin(latest));
         let (mut end, mut budget) = (start, if is_capped { self.format.budget } else { Budget::default() });
         while end.version <= latest && budget.has_room(0) {
             let files = self.files_at(cx, end)?;
@@ -334,11 +324,12 @@ impl Source for DeltaSource {
         start: &Offset,
         end: &Offset,
     ) -> Result<(Rows, Option<u64>), Condition> {
-        self.check_history(cx, start)?;
-
         let mut added = Vec::new();
         let mut changes = ChangeBatch::default();
         if let Some(end) = self.position(end)? {
+            let last_version = end.last_version_read().cast_signed();
+            self.last_read.advance(last_version, |version| commit_time(cx, &self.table, version))?;
+
             let first = if end.is_snapshot { end.version } else { end.version.saturating_sub(1) };
             let mut at = self.position(start)?.unwrap_or(self.origin(first));
             while (at.version, at.files) < (end.version, end.files) {
@@ -374,12 +365,11 @@ impl Source for DeltaSource {
         let scan = cx.with_files(async |files| open.read_files(&files, &self.format.options, &added))?;
         Ok((Rows::of(scan.with_files, &scan.schema)?, added.is_empty().then_some(0)))
     }
+}
 
-    fn commit(&mut self, cx: &StatementContext<'_>, end: &Offset) {
-        if let Some(read) = self.last_read(cx, end) {
-            read.save(&self.directory);
-        }
-    }
+fn commit_time(cx: &StatementContext<'_>, table: &DeltaTable, version: i64) -> Option<i64> {
+    let actions = cx.wait(table.log.commit(version.cast_unsigned())).ok()?.ok()?;
+    actions.iter().find_map(|action| action.commit_info.as_ref()?.get("timestamp")?.as_i64())
 }
 
 /// Each insert into an identity column changes its high water mark, and nothing that a reader sees.

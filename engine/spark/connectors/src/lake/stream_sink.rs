@@ -14,6 +14,7 @@ use firesteel_spark_session::errors::{invalid_stream, sink_is_gone};
 use firesteel_spark_settings::Direction;
 use firesteel_spark_tree::{Condition, Options};
 use firesteel_state::OutputMode;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 pub enum SinkTarget {
     /// The first batch creates the table, if there is none.
@@ -39,11 +40,19 @@ impl SinkTarget {
     }
 }
 
+#[derive(Clone, Copy)]
+struct RecordedBatch {
+    id: i64,
+    seen: SystemTime,
+}
+
 pub struct LakeSink {
     target: SinkTarget,
     /// That of the table which this run has found or created.
     table_id: Option<String>,
     has_written: bool,
+    /// The last batch that this run has seen in the table.
+    recorded: Option<RecordedBatch>,
     mode: WriteMode,
     partition_by: Vec<String>,
     options: Options,
@@ -65,6 +74,7 @@ impl LakeSink {
             target: SinkTarget::Table(name.to_vec()),
             table_id: None,
             has_written: false,
+            recorded: None,
             mode: WriteMode::Append,
             partition_by: Vec::new(),
             options: Options::from([("txnappid".to_owned(), query_id.to_owned())]),
@@ -94,16 +104,54 @@ impl LakeSink {
         options.insert("txnappid".to_owned(), query_id.to_owned());
 
         let mode = if mode == OutputMode::Complete { WriteMode::Overwrite } else { WriteMode::Append };
-        Ok(Box::new(Self { target, table_id, has_written: false, mode, partition_by, options }))
+        Ok(Box::new(Self {
+            target,
+            table_id,
+            has_written: false,
+            recorded: None,
+            mode,
+            partition_by,
+            options,
+        }))
     }
 
     fn check_same_table(&mut self, cx: &StatementContext<'_>) -> Result<(), Condition> {
-        let found = self.target.table_id(cx)?;
+        let open = self.target.find(cx)?;
+        let found = open.as_ref().map(|open| open.table.id());
         if self.table_id.is_some() && found != self.table_id {
             return Err(sink_is_gone(&self.description()));
         }
 
         self.table_id = found;
+        match open {
+            Some(open) if matches!(self.mode, WriteMode::Append) => self.check_batches_kept(cx, &open),
+            _ => Ok(()),
+        }
+    }
+
+    fn check_batches_kept(&mut self, cx: &StatementContext<'_>, open: &OpenTable) -> Result<(), Condition> {
+        let found = cx.wait(open.table.write_version(&self.options["txnappid"]))??;
+
+        if let Some(before) = self.recorded.filter(|before| found < Some(before.id)) {
+            // A later commit of another writer may expire the whole record.
+            let newest = cx.wait(open.table.history(1))??.pop();
+            let may_have_expired = found.is_none()
+                && newest.is_some_and(|commit| {
+                    UNIX_EPOCH + Duration::from_millis(commit.timestamp_ms.unsigned_abs()) > before.seen
+                });
+            if !may_have_expired {
+                let message = format!(
+                    "{} has lost the batch {} while the query ran, as after a restore; bring the newer table back, \
+                 or start the query again to go on without the lost rows",
+                    self.description(),
+                    before.id
+                );
+                return Err(invalid_stream("STREAMING_SINK_BATCHES_LOST", message));
+            }
+            self.report_missing_batches(cx, before.id.unsigned_abs() + 1)?;
+        }
+
+        self.recorded = found.map(|id| RecordedBatch { id, seen: SystemTime::now() });
         Ok(())
     }
 

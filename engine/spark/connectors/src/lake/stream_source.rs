@@ -188,9 +188,9 @@ impl SourceFormat for LakeStream {
 
     fn open(&self, cx: &StatementContext<'_>, directory: Directory) -> Result<Box<dyn Source>, Condition> {
         let (stream, newest) = (self.clone(), Arc::clone(&self.table.table));
-        let unchecked = LastRead::load(&directory)?;
+        let last_read = LastRead::load(&directory, newest.name())?;
         let mut source =
-            LakeSource { stream, unchecked, directory, newest, is_pinned: false, steps: VecDeque::new() };
+            LakeSource { stream, last_read, directory, newest, is_pinned: false, steps: VecDeque::new() };
         source.refresh(cx)?;
         if let Start::Latest = self.start {
             let now = || Ok(json!(source.newest.snapshot_id()).to_string());
@@ -234,8 +234,7 @@ struct LakeSource {
     is_pinned: bool,
     /// From the batch's start to the newest snapshot. A backlog's history is read once, not for each batch.
     steps: VecDeque<Step>,
-    /// Of an earlier run.
-    unchecked: Option<LastRead>,
+    last_read: LastRead,
 }
 
 impl LakeSource {
@@ -315,18 +314,9 @@ impl LakeSource {
         Ok(origin)
     }
 
-    fn last_read(&self, cx: &StatementContext<'_>, snapshot: i64) -> Option<LastRead> {
-        let history =
-            async { self.newest.as_of(&Version::Named(snapshot.to_string())).await?.history(1).await };
-        let found = cx.wait(history).ok()?.ok()?.pop()?;
-        Some(LastRead { version: found.id, timestamp_ms: found.timestamp_ms })
-    }
-
     /// Has `steps` lead from `start` to the newest snapshot.
     fn follow(&mut self, cx: &StatementContext<'_>, start: Position) -> Result<(), Condition> {
-        if let Some(before) = self.unchecked.take() {
-            before.check(self.last_read(cx, start.snapshot), self.newest.name())?;
-        }
+        self.last_read.check_once(|snapshot| commit_time(cx, self.newest.as_ref(), snapshot))?;
 
         let passed = self.steps.iter().take_while(|step| step.snapshot != start.snapshot).count();
         self.steps.drain(..passed);
@@ -438,6 +428,9 @@ impl Source for LakeSource {
             self.follow(cx, start)?;
             let last = self.steps.iter().position(|step| step.snapshot == end.snapshot);
             let last = last.ok_or_else(|| lost(self))?;
+            self.last_read
+                .advance(end.snapshot, |snapshot| commit_time(cx, self.newest.as_ref(), snapshot))?;
+
             for number in 0..=last {
                 let (at, files) = self.step(cx, start, number)?;
                 let until = end.files.filter(|_| number == last).unwrap_or(usize::MAX);
@@ -448,12 +441,10 @@ impl Source for LakeSource {
         let scan = cx.with_files(async |files| table.read_files(&files, options, &tasks))?;
         Ok((Rows::of(scan.with_files, &scan.schema)?, tasks.iter().map(FileScanTask::rows).sum()))
     }
+}
 
-    fn commit(&mut self, cx: &StatementContext<'_>, end: &Offset) {
-        if let Ok(Some(end)) = self.position(end)
-            && let Some(read) = self.last_read(cx, end.snapshot)
-        {
-            read.save(&self.directory);
-        }
-    }
+fn commit_time(cx: &StatementContext<'_>, table: &dyn LakeTable, snapshot: i64) -> Option<i64> {
+    let history = async { table.as_of(&Version::Named(snapshot.to_string())).await?.history(1).await };
+    let found = cx.wait(history).ok()?.ok()?.pop()?;
+    (found.id == snapshot).then_some(found.timestamp_ms)
 }

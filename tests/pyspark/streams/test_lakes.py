@@ -1,0 +1,244 @@
+"""Lake tables as sources and sinks."""
+
+import os
+import queue
+import shutil
+from pathlib import Path
+
+import pytest
+from pyspark.errors import PySparkException
+from pyspark.sql import functions as F
+from stream_steps import batches, finish, refused, rows, same, spark, ticks
+
+
+def test_delta_source(home):
+    def stream(**options):
+        return spark.readStream.format("delta").options(**options).load(f"{home}/t")
+
+    def append(*ids):
+        spark.createDataFrame([(n, n % 2) for n in ids], "id int, p int").write.partitionBy("p").save(
+            f"{home}/t", "delta", "append"
+        )
+
+    append(1, 2)
+    append(3)
+    first = batches(stream(maxFilesPerTrigger=2), home)
+    same((len(first), sorted(first[0] + first[1])), (2, [(1, 1), (2, 0), (3, 1)]))
+    append(4)
+    spark.sql(f"OPTIMIZE delta.`{home}/t`")
+    append(5)
+    same(batches(stream(), home), [[(4, 0), (5, 1)]])
+    spark.sql(f"DELETE FROM delta.`{home}/t` WHERE id = 1")
+    append(6)
+    with refused("skipChangeCommits"):
+        batches(stream(), home)
+    same(batches(stream(skipChangeCommits=True), home), [[(6, 0)]])
+    os.remove(f"{home}/checkpoint/commits/3")
+    same(batches(stream(skipChangeCommits=True), home), [[(6, 0)]])
+    same(batches(stream(startingVersion=2, skipChangeCommits=True), f"{home}/2"), [[(4, 0), (5, 1), (6, 0)]])
+    same(batches(stream(startingVersion="latest"), f"{home}/latest"), [])
+    append(7)
+    same(batches(stream(startingVersion="latest"), f"{home}/latest"), [[(7, 1)]])
+
+
+def lake_source(home, form):
+    table = f"{form}.`{home}/t`"
+
+    def stream(**options):
+        return spark.readStream.format(form).options(**options).load(f"{home}/t").select("id")
+
+    def append(*ids):
+        spark.sql(f"INSERT INTO {table} VALUES " + ", ".join(f"({n}, {n % 3})" for n in ids))
+
+    def create():
+        spark.sql(f"CREATE TABLE {table} (id INT, p INT) USING {form} PARTITIONED BY (p)")
+
+    create()
+    limit = {"iceberg": "streaming-max-files-per-micro-batch", "paimon": "read.stream.maxFilesPerTrigger"}[form]
+    same(batches(stream(), home), [])
+    append(1, 2, 3)
+    first = batches(stream(**{limit: 2}), home)
+    same(([len(batch) for batch in first], sorted(first[0] + first[1])), ([2, 1], [(1,), (2,), (3,)]))
+    # A batch that runs again has the same files, although the table has gone on.
+    append(4)
+    spark.sql(f"OPTIMIZE {table}")
+    os.remove(f"{home}/checkpoint/commits/1")
+    same(batches(stream(), home), [first[1], [(4,)]])
+
+    found = queue.Queue()
+    writer = stream().writeStream.foreachBatch(lambda batch, _: found.put(rows(batch)))
+    query = writer.start(checkpointLocation=f"{home}/checkpoint")
+    append(5)
+    same(found.get(timeout=600), [(5,)])
+    spark.sql(f"ALTER TABLE {table} ALTER COLUMN id TYPE BIGINT")
+    with refused("has got another type"):
+        query.awaitTermination()
+    with refused("an earlier version"):
+        stream(versionAsOf=1)
+    return table, stream, append, create
+
+
+def test_iceberg_source(home):
+    table, stream, append, _ = lake_source(home, "iceberg")
+    append(6)
+    append(7)
+    spark.sql(f"CALL system.expire_snapshots('{table}', TIMESTAMP '2999-01-01', 1)")
+    with refused("it has expired"):
+        batches(stream(), home)
+    same(batches(stream(), f"{home}/new"), [[(n,) for n in range(1, 8)]])
+
+
+def test_paimon_source(home):
+    _, stream, append, create = lake_source(home, "paimon")
+    same(batches(stream(**{"scan.mode": "latest"}), f"{home}/latest"), [])
+    append(6)
+    same(batches(stream(**{"scan.mode": "latest"}), f"{home}/latest"), [[(6,)]])
+    same(batches(stream(**{"log.scan": "latest"}), f"{home}/old_name"), [])
+    with refused("stream-scan-mode"):
+        batches(stream(**{"stream-scan-mode": "file-monitor"}), f"{home}/monitor")
+    spark.sql(f"ALTER TABLE paimon.`{home}/t` SET TBLPROPERTIES ('consumer-id' = 'x')")
+    with refused("consumer-id"):
+        batches(stream(), f"{home}/consumer")
+    shutil.rmtree(f"{home}/t")
+    create()
+    append(1)
+    with refused("another table"):
+        batches(stream(), home)
+
+
+def test_a_sink_skips_the_batch_that_it_has(home):
+    for form in ("json", "delta", "iceberg", "paimon"):
+        writer = ticks().select("value").writeStream.format(form).option("path", f"{home}/{form}/t")
+        finish(writer, f"{home}/{form}")
+        os.remove(f"{home}/{form}/checkpoint/commits/0")
+        finish(writer, f"{home}/{form}")
+        same(rows(spark.read.format(form).load(f"{home}/{form}/t")), [(n,) for n in range(8)])
+
+
+def test_lake_tables_by_name(home):
+    spark.conf.set("spark.sql.catalog.ice", "org.apache.iceberg.spark.SparkCatalog")
+    spark.conf.set("spark.sql.catalog.ice.type", "hadoop")
+    spark.conf.set("spark.sql.catalog.ice.warehouse", f"{home}/ice")
+    totals = ticks().groupBy((F.col("value") % 2).alias("odd")).agg(F.sum("value").alias("total"))
+    for name, form in (("totals", "delta"), ("ice.db.totals", None)):
+        for _ in range(2):
+            writer = totals.writeStream.partitionBy("odd").trigger(once=True)
+            writer.toTable(name, form, "complete", checkpointLocation=f"{home}/{name}").awaitTermination()
+        same(rows(spark.table(name)), [(0, 12), (1, 16)])
+    same(batches(spark.readStream.table("totals").where("totals.odd = 1"), home), [[(1, 16)]])
+
+
+@pytest.mark.parametrize("form", ["parquet", "delta", "iceberg", "paimon"])
+def test_a_query_ends_when_its_sink_is_gone(home, form):
+    def add(number):
+        Path(home, "new").write_text(str(number))
+        Path(home, "new").rename(f"{home}/in/{number}")
+
+    os.mkdir(f"{home}/in")
+    writer = spark.readStream.text(f"{home}/in").writeStream.option("checkpointLocation", f"{home}/checkpoint")
+    add(1)
+    query = writer.start(f"{home}/t", form)
+    query.processAllAvailable()
+
+    os.rename(f"{home}/t", f"{home}/away")
+    add(2)
+    with pytest.raises(PySparkException, match="STREAMING_SINK_GONE"):
+        query.processAllAvailable()
+    assert not os.path.exists(f"{home}/t")
+
+    os.rename(f"{home}/away", f"{home}/t")
+    writer.start(f"{home}/t", form).processAllAvailable()
+    same(rows(spark.read.load(f"{home}/t", form)), [("1",), ("2",)])
+
+
+@pytest.mark.parametrize("form", ["delta", "iceberg", "paimon"])
+def test_a_source_from_a_backup_is_refused(home, form):
+    def append():
+        spark.sql(f"INSERT INTO {form}.`{home}/t` VALUES (1)")
+
+    def read():
+        writer = spark.readStream.load(f"{home}/t", form).writeStream.trigger(availableNow=True)
+        writer.start(format="noop", checkpointLocation=f"{home}/checkpoint").awaitTermination()
+
+    spark.sql(f"CREATE TABLE {form}.`{home}/t` USING {form} AS SELECT 0 AS id")
+    shutil.copytree(f"{home}/t", f"{home}/backup")
+    append()
+    read()
+
+    shutil.rmtree(f"{home}/t")
+    os.rename(f"{home}/backup", f"{home}/t")
+    # The table is behind the checkpoint, level with it, and then ahead.
+    for _ in range(3):
+        with pytest.raises(PySparkException, match="STREAMING_SOURCE_SNAPSHOT_LOST"):
+            read()
+        append()
+
+
+@pytest.mark.parametrize("form", ["delta", "iceberg", "paimon"])
+def test_a_new_sink_is_reported(home, form):
+    history = Path(home, "checkpoint/firesteel-history")
+    for _ in range(2):
+        finish(ticks().writeStream, home, format=form, path=f"{home}/t")
+    assert "has no record" not in history.read_text()
+
+    shutil.rmtree(f"{home}/t")
+    finish(ticks().writeStream, home, format=form, path=f"{home}/t")
+    assert "has no record of this query's batches 0 to 1" in history.read_text()
+
+
+class BackedUp:
+    def __init__(self, home, form):
+        self.home, self.form = home, form
+        spark.sql(f"CREATE TABLE {form}.`{home}/t` USING {form} AS SELECT 0L AS value")
+        shutil.copytree(f"{home}/t", f"{home}/backup")
+
+    def append(self):
+        spark.sql(f"INSERT INTO {self.form}.`{self.home}/t` VALUES (1)")
+
+    def restore(self):
+        shutil.rmtree(f"{self.home}/t")
+        os.rename(f"{self.home}/backup", f"{self.home}/t")
+
+
+@pytest.mark.parametrize("form", ["delta", "iceberg", "paimon"])
+def test_a_source_that_is_restored_under_a_query_ends_it(home, form):
+    def restore(_, number):
+        if number == 0:
+            table.restore()
+            table.append()
+            table.append()
+
+    table = BackedUp(home, form)
+    table.append()
+    with refused("STREAMING_SOURCE_SNAPSHOT_LOST"):
+        spark.readStream.load(f"{home}/t", form).writeStream.foreachBatch(restore).start().processAllAvailable()
+
+
+@pytest.mark.parametrize("form", ["delta", "iceberg", "paimon"])
+def test_a_batch_does_not_run_again_over_other_commits(home, form):
+    table = BackedUp(home, form)
+    table.append()
+    with refused("division by zero"):
+        finish(spark.readStream.load(f"{home}/t", form).writeStream.foreachBatch(lambda *_: 1 / 0), home)
+
+    table.restore()
+    table.append()
+    with refused("STREAMING_SOURCE_SNAPSHOT_LOST"):
+        batches(spark.readStream.load(f"{home}/t", form), home)
+
+
+@pytest.mark.parametrize("form", ["delta", "iceberg", "paimon"])
+def test_a_sink_that_is_restored_under_a_query_ends_it(home, form):
+    def add():
+        spark.range(1).toDF("value").write.save(f"{home}/in", "delta", "append")
+
+    table = BackedUp(home, form)
+    add()
+    writer = spark.readStream.load(f"{home}/in", "delta").writeStream
+    query = writer.start(f"{home}/t", form, checkpointLocation=f"{home}/checkpoint")
+    query.processAllAvailable()
+
+    table.restore()
+    add()
+    with refused("STREAMING_SINK_BATCHES_LOST"):
+        query.processAllAvailable()
