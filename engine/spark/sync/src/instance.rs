@@ -10,6 +10,15 @@ use firesteel_spark_tree::Condition;
 const INSTANCE: &str = "instance";
 const LAST_BATCH: &str = "last-batch";
 
+/// A table gets a batch before the checkpoint commits it.
+fn is_current(written: Option<u64>, committed: Option<u64>) -> bool {
+    committed.is_none_or(|batch| written == Some(batch) || written == batch.checked_add(1))
+}
+
+fn last_batch(table: &TableColumns) -> Result<Option<u64>, Condition> {
+    Ok(table.directory.text(LAST_BATCH)?.and_then(|text| text.parse().ok()))
+}
+
 /// At the start of a run. A table that has come back from a backup or from `UNDROP TABLE` gets a new one.
 pub fn instances(tables: &[TableColumns]) -> Result<Vec<String>, Condition> {
     let new_instance = || uuid::Uuid::new_v4().to_string();
@@ -19,11 +28,7 @@ pub fn instances(tables: &[TableColumns]) -> Result<Vec<String>, Condition> {
     let committed = last_committed_batch(&tables[0].directory)?;
 
     for table in &tables[1..] {
-        let written = table.directory.text(LAST_BATCH)?.and_then(|text| text.parse::<u64>().ok());
-        // A table gets a batch before the checkpoint commits it.
-        let is_current =
-            committed.is_none_or(|batch| written == Some(batch) || written == batch.checked_add(1));
-        if is_new_checkpoint || !is_current {
+        if is_new_checkpoint || !is_current(last_batch(table)?, committed) {
             table.directory.overwrite(INSTANCE, new_instance().into_bytes())?;
         }
     }
@@ -31,12 +36,17 @@ pub fn instances(tables: &[TableColumns]) -> Result<Vec<String>, Condition> {
     tables.iter().map(|table| table.directory.pinned(INSTANCE, || Ok(new_instance()))).collect()
 }
 
-/// Of a further table, after its write.
-pub fn record_batch(table: &TableColumns, batch: u64) -> Result<(), Condition> {
+/// Of a further table, after its write. `previous` is the last batch that this run has written.
+pub fn record_batch(table: &TableColumns, previous: Option<u64>, batch: u64) -> Result<(), Condition> {
     if table.directory.text(INSTANCE)?.is_none() {
         let message =
             format!("{} was dropped while the sync ran; the next run begins it anew", table.sync.table);
         return Err(Condition::new("SYNC_TABLE_DROPPED", CONFLICT, message));
+    }
+    if !is_current(last_batch(table)?, previous) {
+        let message =
+            format!("{} was restored while the sync ran; the next run copies it again", table.sync.table);
+        return Err(Condition::new("SYNC_TABLE_RESTORED", CONFLICT, message));
     }
     table.directory.overwrite(LAST_BATCH, batch.to_string().into_bytes())
 }

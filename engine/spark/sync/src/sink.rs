@@ -34,6 +34,7 @@ pub struct SyncSink {
     database: Option<Database>,
     registry: Option<SchemaRegistry>,
     counts: InputCounts,
+    last_batch: Option<u64>,
 }
 
 impl SyncSink {
@@ -57,7 +58,7 @@ impl SyncSink {
             })
         };
         let tables = tables.into_iter().map(open).collect::<Result<_, Condition>>()?;
-        Ok(Self { tables, database, registry, counts: InputCounts::default() })
+        Ok(Self { tables, database, registry, counts: InputCounts::default(), last_batch: None })
     }
 }
 
@@ -97,13 +98,15 @@ impl Sink for SyncSink {
 
             let counts = table.add_batch(cx, id, messages)?;
             if index > 0 {
-                instance::record_batch(&table.columns, id)?;
+                instance::record_batch(&table.columns, self.last_batch, id)?;
             }
 
             self.counts.rows += counts.rows;
             self.counts.bad_rows += counts.bad_rows;
             self.counts.rescued_rows += counts.rescued_rows;
         }
+
+        self.last_batch = Some(id);
         Ok(Some(self.counts.rows.saturating_sub(self.counts.bad_rows)))
     }
 }
