@@ -1,6 +1,7 @@
 """A sync's table does not grow with its number of commits. With SYNC_COMMITS, it prints what each thousand costs."""
 
 import os
+import statistics
 import time
 from pathlib import Path
 
@@ -72,7 +73,8 @@ class Sync:
         self.commit()
 
     def files(self):
-        return [file for file in self.directory.rglob("*") if file.is_file() and "_sync" not in file.parts]
+        walked = [(top, names) for top, _, names in os.walk(self.directory) if "_sync" not in Path(top).parts]
+        return [Path(top, name) for top, names in walked for name in names]
 
     def finish(self):
         sql(f"DROP SYNC {self.name}")
@@ -102,16 +104,23 @@ if COMMITS:
         sync = Sync(f"{kind}_{lake}", lake, retention, is_keyed=kind == "updates")
         application = until(sync.name)["run"]
 
+        # Manifests and small files come and go in cycles, so one count says little.
+        medians = []
         for _ in range(COMMITS // 1000):
             before = applications_cpu_seconds(application)
+            samples = []
             for _ in range(1000):
                 sync.commit()
+                files = sync.files()
+                samples.append((len(files), sum(map(size_of, files))))
 
             seconds = applications_cpu_seconds(application) - before
-            files = sync.files()
+            count, size = map(statistics.median_low, zip(*samples, strict=True))
+            medians.append(count)
             with capsys.disabled():
-                print(f"{sync.name}: {seconds:.1f} s of CPU, {len(files)} files, {sum(map(size_of, files))} bytes")
-            assert len(files) < 1000
+                print(f"{sync.name}: {seconds:.1f} s of CPU, a median of {count} files and {size} bytes")
+
+        assert medians[-1] <= 1.5 * medians[1]
         sync.finish()
 
 
