@@ -7,6 +7,20 @@ use std::sync::Arc;
 
 const STARS: &str = "***";
 const PRIVATE: &str = "only its owner sees the message";
+/// Those of `pyspark.errors` that do not have Spark in their names.
+const SPARK_EXCEPTIONS: [&str; 11] = [
+    "Analysis",
+    "Arithmetic",
+    "ArrayIndexOutOfBounds",
+    "DateTime",
+    "IllegalArgument",
+    "NumberFormat",
+    "Parse",
+    "QueryExecution",
+    "StreamingQuery",
+    "TempTableAlreadyExists",
+    "UnsupportedOperation",
+];
 
 /// Leaves its condition, such as `[CAST_INVALID_INPUT]`. No error stays none.
 pub fn hide_error(message: &mut String) {
@@ -23,7 +37,17 @@ fn condition(message: &str) -> Option<&str> {
 
     let is_at_start = before.is_empty() || before.ends_with(": ") && !before.contains(['\'', '"']);
     let is_name = name.contains('_') && name.chars().all(|c| c.is_ascii_uppercase() || "_.".contains(c));
-    (is_at_start && is_name).then_some(name)
+    (is_at_start && is_name && !ends_with_users_exception(before)).then_some(name)
+}
+
+/// All that follows the class of a user's exception is the user's text.
+fn ends_with_users_exception(text: &str) -> bool {
+    let class = text.trim_end_matches(": ").rsplit([' ', '.']).next().unwrap_or_default();
+    let is_sparks = class.starts_with("Spark")
+        || class.starts_with("PySpark")
+        || class.strip_suffix("Exception").is_some_and(|name| SPARK_EXCEPTIONS.contains(&name));
+
+    class.starts_with(char::is_uppercase) && !is_sparks
 }
 
 fn hide_spec(spec: &mut Arc<ApplicationSpec>) {
@@ -93,8 +117,11 @@ mod tests {
             ("line 1: [A_B.C] x", Some("A_B.C")),
             ("the value '[TOP_SECRET] x'", None),
             ("Cannot cast string 'ticket: [TOP_SECRET] x'", None),
-            ("ValueError: [ADA] x", None),
-            ("ValueError: [DE_8937] x", None),
+            ("AnalysisException: [A_B] x", Some("A_B")),
+            ("PythonException: shop.Refused: [ADA_LOVELACE] x", None),
+            ("ValueError: [ADA_LOVELACE] x", None),
+            ("[ADA] x", None),
+            ("[DE_8937] x", None),
         ] {
             assert_eq!(condition(message), expected, "{message}");
         }

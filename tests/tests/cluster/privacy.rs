@@ -1,5 +1,6 @@
 //! Errors, plans, settings and sources are their owner's.
 
+use crate::rights::{MASTER_SOURCES, WORKER_SOURCES, routes};
 use firesteel_security::{OwnerRules, set_owners};
 use firesteel_tests::cluster::Cluster;
 use firesteel_tests::port::Port;
@@ -22,7 +23,7 @@ fn everything(cluster: &Cluster, user: &str) -> Vec<(String, String)> {
 
     let mut paths = std::collections::BTreeSet::new();
     // Streams have the same pages, and do not end.
-    for route in crate::rights::routes()
+    for route in routes(MASTER_SOURCES)
         .iter()
         .filter_map(|route| route.strip_prefix("GET "))
         .filter(|path| !path.ends_with("/follow") && *path != "/sql/catalog")
@@ -46,12 +47,20 @@ fn everything(cluster: &Cluster, user: &str) -> Vec<(String, String)> {
         (path, page.unwrap())
     });
 
+    let worker = cluster.workers[0].ready_text("ui");
+    let worker_pages = routes(WORKER_SOURCES).into_iter().map(|route| {
+        let path = route.strip_prefix("GET ").unwrap();
+        let page =
+            web::ask(worker.trim_end_matches('/'), path, web::Ask::Get, cluster.security(user).as_deref());
+        (format!("the worker's {path}"), page.unwrap())
+    });
+
     let lists = ["list", "standing", "source", "sync", "sync status shop"].map(str::to_owned);
     let commands = ids.iter().map(|id| format!("status {id}")).chain(lists).map(|command| {
         let run = cluster.run_as(user, &Vec::from_iter(command.split(' ').chain(["-o", "json"])));
         (command, run.stdout + &run.stderr)
     });
-    pages.chain(commands).collect()
+    pages.chain(worker_pages).chain(commands).collect()
 }
 
 fn start() -> Cluster {

@@ -22,6 +22,9 @@ const LEVELS: [(&str, &str); 7] = [
 ];
 const PEOPLE: [&str; 4] = ["view", "ben", "ana", "admin"];
 
+pub const MASTER_SOURCES: &str = "master/pages/src";
+pub const WORKER_SOURCES: &str = "worker/src";
+
 struct Right {
     level: &'static str,
     request: &'static str,
@@ -69,8 +72,8 @@ fn arguments(text: &str) -> &str {
 }
 
 /// `METHOD /path`. Axum does not list a router's routes, so they are read from the sources.
-pub fn routes() -> BTreeSet<String> {
-    let files = sources("master/pages/src".as_ref());
+pub fn routes(directory: &str) -> BTreeSet<String> {
+    let files = sources(directory.as_ref());
     let constant = |name: &str| {
         let (module, name) = name.rsplit_once("::").unwrap();
         let module = module.replace("::", "/");
@@ -115,7 +118,9 @@ fn rpcs() -> BTreeSet<String> {
 
 #[test]
 fn the_table_has_every_route_and_rpc() {
-    for (section, served) in [("routes", routes()), ("rpcs", rpcs())] {
+    for (section, served) in
+        [("routes", routes(MASTER_SOURCES)), ("worker routes", routes(WORKER_SOURCES)), ("rpcs", rpcs())]
+    {
         let listed = BTreeSet::from_iter(rights(section).iter().map(|right| right.request.to_owned()));
         assert_eq!(Vec::from_iter(served.symmetric_difference(&listed)), [""; 0]);
     }
@@ -179,6 +184,14 @@ impl Team {
             web::ask(&self.cluster.ui(), &path, what, self.cluster.security(user).as_deref()).unwrap();
         // A form comes back with the cause, and Spark's protocol has it in the body.
         answer.starts_with("HTTP/1.1 403") || answer.contains("belongs to ana, ")
+    }
+
+    fn is_worker_route_refused(&self, user: &str, right: &Right) -> bool {
+        let ui = self.cluster.workers[0].ready_text("ui");
+        let path = right.request.strip_prefix("GET ").unwrap();
+        let answer =
+            web::ask(ui.trim_end_matches('/'), path, web::Ask::Get, self.cluster.security(user).as_deref());
+        !answer.unwrap().starts_with("HTTP/1.1 200")
     }
 
     fn is_rpc_refused(&self, user: &str, right: &Right) -> bool {
@@ -258,6 +271,11 @@ fn walk(section: &str, is_refused: fn(&Team, &str, &Right) -> bool) {
 #[test]
 fn routes_follow_the_table() {
     walk("routes", Team::is_route_refused);
+}
+
+#[test]
+fn a_workers_routes_follow_the_table() {
+    walk("worker routes", Team::is_worker_route_refused);
 }
 
 #[test]
