@@ -63,12 +63,16 @@ fn restore(
         utc_time(restored.created_ms)
     );
     if !restored.scheduled.is_empty() {
-        let _ = writeln!(
-            std::io::stdout(),
-            "these will run, even if they were cancelled after the backup: {:?}\n\
-             to prevent that, restore into an empty directory with --paused",
-            restored.scheduled
-        );
+        let heading = if is_paused {
+            "these are stopped; `submit standing start NAME` starts a standing one, and the others have to be submitted again"
+        } else {
+            "these will run, even if they were cancelled after the backup, unless you restore into an empty directory with --paused"
+        };
+        let _ = writeln!(std::io::stdout(), "{heading}:");
+    }
+    for one in &restored.scheduled {
+        let id = one.application_id.as_deref().unwrap_or("standing");
+        let _ = writeln!(std::io::stdout(), "  {:?} of {:?} ({id})", one.name, one.user);
     }
     Ok(())
 }

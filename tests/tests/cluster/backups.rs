@@ -67,9 +67,14 @@ fn three_masters_come_back_with_their_queues_schedules_and_syncs() {
         cluster.equip(&mut command, "master");
         Run::of(command.output().unwrap()).stdout
     };
-    assert!(said("running", &[]).contains(r#"["yearly", "later"]"#));
-    let paused = said("paused", &["--paused"]);
-    assert!(paused.contains("has the cluster") && !paused.contains("will run"), "{paused}");
+    for (said, heading) in
+        [(said("running", &[]), "will run"), (said("paused", &["--paused"]), "are stopped")]
+    {
+        assert!(
+            [heading, r#""yearly" of"#, r#""later" of"#].iter().all(|part| said.contains(part)),
+            "{said}"
+        );
+    }
 
     let first = cluster.masters[0].ready_text("raft");
     cluster.start_master_again(0, &[]);

@@ -6,7 +6,7 @@
 
 mod restore;
 
-pub use restore::{RestoreError, Restored, restore};
+pub use restore::{RestoreError, Restored, Scheduled, restore};
 
 use crate::cluster::{Cluster, now_ms};
 use crate::consensus::{Encryption, Position};

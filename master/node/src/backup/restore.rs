@@ -5,6 +5,7 @@ use crate::artifacts::{ArtifactError, Artifacts};
 use crate::cluster::now_ms;
 use crate::consensus::{DecryptError, Encryption, OpenError, Position, Storage};
 use crate::standing::Calendar;
+use firesteel_common::ApplicationSpec;
 use firesteel_master_core::{ClusterState, FEATURE_LEVEL};
 use firesteel_proto::channel::CHUNK_BYTES;
 use serde::de::IgnoredAny;
@@ -100,8 +101,21 @@ impl FrameReader {
 pub struct Restored {
     /// When the backup was made.
     pub created_ms: u64,
-    /// The names of the schedules and applications that start by themselves.
-    pub scheduled: Vec<String>,
+    /// What starts by itself, unless the restore has paused it.
+    pub scheduled: Vec<Scheduled>,
+}
+
+pub struct Scheduled {
+    pub name: String,
+    pub user: String,
+    /// `None` for a standing application.
+    pub application_id: Option<String>,
+}
+
+impl Scheduled {
+    fn of(spec: &ApplicationSpec, application_id: Option<String>) -> Self {
+        Self { name: spec.name.clone(), user: spec.user.clone(), application_id }
+    }
 }
 
 /// The log is written last, so a restore that has failed can be repeated.
@@ -137,6 +151,10 @@ pub async fn restore(
     let state = state.restored(now_ms, |standing| {
         Calendar::new(&standing.cron, &standing.time_zone).ok()?.next_ms(now_ms)
     });
+    let schedules = state.standing().filter(|standing| standing.due_ms.is_some());
+    let schedules = schedules.map(|standing| Scheduled::of(&standing.spec, None));
+    let waiting = state.active().map(|app| Scheduled::of(&app.spec, Some(app.id.to_string())));
+    let scheduled = schedules.chain(waiting).collect();
     let state = if is_paused { state.paused(now_ms) } else { state };
 
     // Workers refuse a lower term than they have seen, which may be that of an earlier restore of this backup.
@@ -144,9 +162,5 @@ pub async fn restore(
         position.term.saturating_add(SKIPPED_TERMS).saturating_add(now_ms.saturating_sub(created_ms) / 100);
     storage.restore(Position { term, ..position }, &state)?;
 
-    let schedules =
-        state.standing().filter(|standing| standing.due_ms.is_some()).map(|standing| &standing.spec);
-    let scheduled =
-        schedules.chain(state.active().map(|app| &app.spec)).map(|spec| spec.name.clone()).collect();
     Ok(Restored { created_ms, scheduled })
 }
