@@ -219,11 +219,14 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
     };
     match submission.dry_run {
         true => block_on(run.dry_run()),
-        false => block_on(run.run()).inspect(|exit| {
+        false => {
+            let outcome = block_on(run.run());
             if tells_exit_code {
+                let exit = outcome.as_ref().unwrap_or_else(|failure| &failure.exit);
                 eprintln!("exit code: {}", exit.code());
             }
-        }),
+            outcome
+        }
     }
 }
 

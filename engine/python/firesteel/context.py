@@ -93,7 +93,7 @@ class SparkContext:
         options.pop("spark.master", None)
         if master and master.startswith("sc://"):
             options["spark.remote"] = master
-        elif master and "firesteel.launcher" in sys.modules:
+        elif master and ("firesteel.launcher" in sys.modules or "FIRESTEEL_DRIVER" in os.environ):
             options["spark.master"] = master
         is_begun = Remote.getActiveSession() or Remote._get_default_session()
         context = cls._of((Remote if is_begun else SparkSession).builder.config(map=options).getOrCreate())

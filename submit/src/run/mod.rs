@@ -225,7 +225,7 @@ impl Run {
             if !ignored.is_empty() {
                 crate::exit::warn(
                     &format!("without effect here: {}", display::one_line(&ignored.join(", "))),
-                    "jobs use the workers' Python; send libraries along with --archives or --py-files",
+                    "they can stay; in place of an image, send libraries along with --archives or --py-files",
                 );
             }
         }

@@ -12,7 +12,8 @@ use firesteel_common::{ApplicationKind, ApplicationSpec, DeployMode, with_hint};
 use firesteel_proto::channel::CHUNK_BYTES;
 use firesteel_proto::masters::Leader;
 use firesteel_proto::v1::{
-    ArtifactChunk, PutStandingRequest, SubmitApplicationRequest, SubmitApplicationResponse,
+    ArtifactChunk, ListStandingRequest, PutStandingRequest, SubmitApplicationRequest,
+    SubmitApplicationResponse,
 };
 use std::time::Duration;
 use tokio::io::AsyncReadExt;
@@ -70,14 +71,21 @@ pub async fn stand(run: &Run) -> Result<Exit, Failure> {
             .await
     };
     let doing = format!("submit {}", run.application.resource);
-    let mut all = run
-        .cluster("--every")?
-        .request(put)
-        .await
-        .map_err(|error| error.failure(&doing))?
-        .into_inner()
-        .standing;
-    all.retain(|one| one.name == run.settings.spec.name);
+    let cluster = run.cluster("--every")?;
+    let list = async |leader| master::client(&leader).list_standing(ListStandingRequest {}).await;
+    let before = cluster.request(list).await.map_err(|error| error.failure(&doing))?.into_inner().standing;
+
+    let mut all = cluster.request(put).await.map_err(|error| error.failure(&doing))?.into_inner().standing;
+
+    let name = &run.settings.spec.name;
+    if before.iter().any(|one| one.name == *name) {
+        crate::exit::warn(
+            &format!("this replaces the standing application {name:?}"),
+            "each one that is to stay needs a --name of its own",
+        );
+    }
+
+    all.retain(|one| one.name == *name);
     crate::commands::standing::show(&all, crate::cli::ListFormat::Table)
 }
 

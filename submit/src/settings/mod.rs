@@ -63,9 +63,15 @@ impl Settings {
                 let conf =
                     flags.conf.iter().map(|argument| parse_conf(argument)).collect::<Result<Vec<_>, _>>()?;
                 let mut said = sources.defaults.iter().chain(&sources.file).chain(&conf);
-                let waits = said
-                    .rfind(|said| said.key == wait)
-                    .map_or(self.instead_of.is_some(), |said| said.value.eq_ignore_ascii_case("true"));
+                let waits = match said.rfind(|said| said.key == wait) {
+                    Some(said) if said.value.trim().eq_ignore_ascii_case("true") => true,
+                    Some(said) if said.value.trim().eq_ignore_ascii_case("false") => false,
+                    // Released commands for a standalone master read any other value as false.
+                    Some(_) if self.instead_of.is_some() => {
+                        return Err(Failure::usage(format!("{wait} is true or false")));
+                    }
+                    _ => self.instead_of.is_some(),
+                };
                 self.detach |= !waits;
                 self.ignored.retain(|key| key != wait);
                 Ok(())

@@ -62,12 +62,19 @@ fn cluster_mode_for_yarn_and_kubernetes_waits_and_says_where_it_runs() {
 #[test]
 fn a_script_that_names_yarn_hears_that_it_runs_locally() {
     let Some(cluster) = with_workers(Cluster::start(0, 1), 0) else { return };
-    let script = "from pyspark.sql import SparkSession\nSparkSession.builder.master('yarn').getOrCreate()";
-    let mut command =
-        firesteel_tests::pyspark::submit(&cluster, &["--master", "local"], &cluster.script("job.py", script));
+    for script in [
+        "from pyspark.sql import SparkSession\nSparkSession.builder.master('yarn').getOrCreate()",
+        "from pyspark import SparkContext\nSparkContext('yarn')",
+    ] {
+        let mut command = firesteel_tests::pyspark::submit(
+            &cluster,
+            &["--master", "local"],
+            &cluster.script("job.py", script),
+        );
 
-    let run = Run::of(command.output().unwrap());
-    assert!(run.code == 0 && run.stderr.contains("was submitted in local mode"), "{run:?}");
+        let run = Run::of(command.output().unwrap());
+        assert!(run.code == 0 && run.stderr.contains("was submitted in local mode"), "{run:?}");
+    }
 }
 
 /// Airflow's `SparkSubmitHook` takes the first match of `driver-[0-9-]+` in both streams.
