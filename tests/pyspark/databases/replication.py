@@ -240,6 +240,16 @@ def several(name):
     while_stopped(name, lambda: shutil.rmtree(people), lambda: backup.rename(people))
     all_follow()
 
+    # The same while the sync runs.
+    while_stopped(name, lambda: shutil.copytree(people, backup))
+    for key in ("C-1", "C-2"):
+        run(f"UPDATE people SET n = -n WHERE id = '{key}'")
+        all_follow()
+    people.rename(Path(home, "newer"))
+    backup.rename(people)
+    run("UPDATE prices SET b = b + 1")
+    all_follow()
+
     def verify():
         assert "db.people: 2 rows compared, and 1 left out" in submit("sync", "verify", name)
         spark.sql("UPDATE db.people SET n = 9 WHERE id = 'C-1'")

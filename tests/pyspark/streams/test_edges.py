@@ -17,8 +17,7 @@ from pathlib import Path
 
 import pandas as pd
 import pytest
-from pyspark.errors import PySparkException
-from pyspark.sql import Row, SparkSession
+from pyspark.sql import Row
 from pyspark.sql import functions as F
 from pyspark.sql.streaming import StatefulProcessor, StreamingQueryListener
 from stream_steps import batches, finish, refused, rows, same, spark, ticks

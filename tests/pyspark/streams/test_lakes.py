@@ -187,9 +187,9 @@ def test_a_new_sink_is_reported(home, form):
 
 
 class BackedUp:
-    def __init__(self, home, form):
+    def __init__(self, home, form, clause=""):
         self.home, self.form = home, form
-        spark.sql(f"CREATE TABLE {form}.`{home}/t` USING {form} AS SELECT 0L AS value")
+        spark.sql(f"CREATE TABLE {form}.`{home}/t` USING {form} {clause} AS SELECT 0L AS value")
         shutil.copytree(f"{home}/t", f"{home}/backup")
 
     def append(self):
@@ -236,6 +236,40 @@ def test_a_sink_that_is_restored_under_a_query_ends_it(home, form):
     add()
     writer = spark.readStream.load(f"{home}/in", "delta").writeStream
     query = writer.start(f"{home}/t", form, checkpointLocation=f"{home}/checkpoint")
+    query.processAllAvailable()
+
+    table.restore()
+    table.append()
+    add()
+    with refused("STREAMING_SINK_BATCHES_LOST"):
+        query.processAllAvailable()
+
+
+@pytest.mark.parametrize(("form", "option"), [("delta", "startingVersion"), ("paimon", "scan.mode")])
+def test_a_start_at_latest_notices_a_restore(home, form, option):
+    def read():
+        return batches(spark.readStream.option(option, "latest").load(f"{home}/t", form), home)
+
+    table = BackedUp(home, form)
+    table.append()
+    same(read(), [])
+
+    table.restore()
+    table.append()
+    table.append()
+    with refused("STREAMING_SOURCE_SNAPSHOT_LOST"):
+        read()
+
+
+def test_a_retention_of_transactions_excuses_no_restore(home):
+    def add():
+        spark.range(1).toDF("value").write.save(f"{home}/in", "delta", "append")
+
+    retention = "'delta.setTransactionRetentionDuration' = 'interval 30 days'"
+    table = BackedUp(home, "delta", f"TBLPROPERTIES ({retention})")
+    add()
+    writer = spark.readStream.load(f"{home}/in", "delta").writeStream
+    query = writer.start(f"{home}/t", "delta", checkpointLocation=f"{home}/checkpoint")
     query.processAllAvailable()
 
     table.restore()

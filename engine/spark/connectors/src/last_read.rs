@@ -33,6 +33,15 @@ impl LastRead {
         Ok(Self { directory: directory.clone(), table: table.to_owned(), commit, is_checked: false })
     }
 
+    /// A query that starts at `latest` counts on that version before it has read anything.
+    pub fn begin_after(
+        &mut self,
+        version: i64,
+        time_of: impl Fn(i64) -> Option<i64>,
+    ) -> Result<(), Condition> {
+        if self.commit.is_some() { Ok(()) } else { self.advance(version, time_of) }
+    }
+
     /// An idle query does not read the commit again at each poll.
     pub fn check_once(&mut self, time_of: impl Fn(i64) -> Option<i64>) -> Result<(), Condition> {
         if self.is_checked { Ok(()) } else { self.check(time_of) }

@@ -15,7 +15,7 @@ fn is_current(written: Option<u64>, committed: Option<u64>) -> bool {
     committed.is_none_or(|batch| written == Some(batch) || written == batch.checked_add(1))
 }
 
-fn last_batch(table: &TableColumns) -> Result<Option<u64>, Condition> {
+pub fn last_batch(table: &TableColumns) -> Result<Option<u64>, Condition> {
     Ok(table.directory.text(LAST_BATCH)?.and_then(|text| text.parse().ok()))
 }
 
@@ -36,14 +36,14 @@ pub fn instances(tables: &[TableColumns]) -> Result<Vec<String>, Condition> {
     tables.iter().map(|table| table.directory.pinned(INSTANCE, || Ok(new_instance()))).collect()
 }
 
-/// Of a further table, after its write. `previous` is the last batch that this run has written.
+/// Of a further table, after its write. `previous` is its last batch as this run knows it.
 pub fn record_batch(table: &TableColumns, previous: Option<u64>, batch: u64) -> Result<(), Condition> {
     if table.directory.text(INSTANCE)?.is_none() {
         let message =
             format!("{} was dropped while the sync ran; the next run begins it anew", table.sync.table);
         return Err(Condition::new("SYNC_TABLE_DROPPED", CONFLICT, message));
     }
-    if !is_current(last_batch(table)?, previous) {
+    if last_batch(table)? != previous {
         let message =
             format!("{} was restored while the sync ran; the next run copies it again", table.sync.table);
         return Err(Condition::new("SYNC_TABLE_RESTORED", CONFLICT, message));

@@ -34,7 +34,6 @@ pub struct SyncSink {
     database: Option<Database>,
     registry: Option<SchemaRegistry>,
     counts: InputCounts,
-    last_batch: Option<u64>,
 }
 
 impl SyncSink {
@@ -50,6 +49,7 @@ impl SyncSink {
             let upkeep = Schedule::load(cx, &columns.table, columns.directory.clone())?;
             columns.follow_definition(cx)?;
             Ok(TableSink {
+                last_batch: instance::last_batch(&columns)?,
                 truncated_at: columns.directory.text(TRUNCATED)?,
                 columns,
                 upkeep,
@@ -58,7 +58,7 @@ impl SyncSink {
             })
         };
         let tables = tables.into_iter().map(open).collect::<Result<_, Condition>>()?;
-        Ok(Self { tables, database, registry, counts: InputCounts::default(), last_batch: None })
+        Ok(Self { tables, database, registry, counts: InputCounts::default() })
     }
 }
 
@@ -98,7 +98,8 @@ impl Sink for SyncSink {
 
             let counts = table.add_batch(cx, id, messages)?;
             if index > 0 {
-                instance::record_batch(&table.columns, self.last_batch, id)?;
+                instance::record_batch(&table.columns, table.last_batch, id)?;
+                table.last_batch = Some(id);
             }
 
             self.counts.rows += counts.rows;
@@ -106,12 +107,12 @@ impl Sink for SyncSink {
             self.counts.rescued_rows += counts.rescued_rows;
         }
 
-        self.last_batch = Some(id);
         Ok(Some(self.counts.rows.saturating_sub(self.counts.bad_rows)))
     }
 }
 
 struct TableSink {
+    last_batch: Option<u64>,
     columns: TableColumns,
     upkeep: Schedule,
     truncated_at: Option<String>,

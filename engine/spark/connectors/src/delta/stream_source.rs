@@ -106,8 +106,16 @@ impl SourceFormat for DeltaFormat {
             Ok(json!(cx.with_files(async |files| starting_version(&table, &files, &self.options).await)?)
                 .to_string())
         };
-        let first_commit = serde_json::from_str(&directory.pinned("startingVersion", first)?)
+        let first_commit: Option<u64> = serde_json::from_str(&directory.pinned("startingVersion", first)?)
             .map_err(|error| directory.unusable(error))?;
+
+        let mut last_read = LastRead::load(&directory, &self.path)?;
+        if let Some(first) = first_commit.filter(|_| self.starts_at_latest()) {
+            last_read.begin_after(first.saturating_sub(1).cast_signed(), |version| {
+                commit_time(cx, &table, version)
+            })?;
+        }
+
         Ok(Box::new(DeltaSource {
             format: self.clone(),
             table,
@@ -115,7 +123,7 @@ impl SourceFormat for DeltaFormat {
             pinned: None,
             checked_version: None,
             files: BTreeMap::new(),
-            last_read: LastRead::load(&directory, &self.path)?,
+            last_read,
         }))
     }
 }
@@ -347,7 +355,8 @@ impl Source for DeltaSource {
                 }
                 at = Position::commit(at.version + 1);
             }
-            self.files = self.files.split_off(&end.version);
+            // What was only looked at is not covered by `last_read`.
+            self.files.retain(|version, _| *version == end.version && *version == end.last_version_read());
         }
         if self.format.reads_change_feed {
             let scan = cx.with_files(async |files| {

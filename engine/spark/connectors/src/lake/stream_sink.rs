@@ -14,7 +14,6 @@ use firesteel_spark_session::errors::{invalid_stream, sink_is_gone};
 use firesteel_spark_settings::Direction;
 use firesteel_spark_tree::{Condition, Options};
 use firesteel_state::OutputMode;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 pub enum SinkTarget {
     /// The first batch creates the table, if there is none.
@@ -34,16 +33,31 @@ impl SinkTarget {
             Self::Table(name) => cx.find(name)?.map_or(Ok(None), |table| lake_table(cx, &table)),
         }
     }
-
-    fn table_id(&self, cx: &StatementContext<'_>) -> Result<Option<String>, Condition> {
-        Ok(self.find(cx)?.map(|open| open.table.id()))
-    }
 }
 
 #[derive(Clone, Copy)]
 struct RecordedBatch {
     id: i64,
-    seen: SystemTime,
+    /// Its commit came after this snapshot.
+    after_snapshot: Option<i64>,
+}
+
+impl RecordedBatch {
+    /// Paimon has the record in the commit's snapshot, which another engine may expire. Its ids count up.
+    fn may_have_expired(
+        self,
+        cx: &StatementContext<'_>,
+        open: &OpenTable,
+        found: Option<i64>,
+    ) -> Result<bool, Condition> {
+        if open.table.format().name() != firesteel_paimon::FORMAT {
+            let properties = &open.table.definition().properties;
+            return Ok(found.is_none() && properties.contains_key("delta.setTransactionRetentionDuration"));
+        }
+
+        let oldest = cx.wait(open.table.history(usize::MAX))??.pop();
+        Ok(oldest.is_some_and(|oldest| oldest.id > self.after_snapshot.unwrap_or(0).saturating_add(1)))
+    }
 }
 
 pub struct LakeSink {
@@ -53,6 +67,7 @@ pub struct LakeSink {
     has_written: bool,
     /// The last batch that this run has seen in the table.
     recorded: Option<RecordedBatch>,
+    last_snapshot: Option<i64>,
     mode: WriteMode,
     partition_by: Vec<String>,
     options: Options,
@@ -75,6 +90,7 @@ impl LakeSink {
             table_id: None,
             has_written: false,
             recorded: None,
+            last_snapshot: None,
             mode: WriteMode::Append,
             partition_by: Vec::new(),
             options: Options::from([("txnappid".to_owned(), query_id.to_owned())]),
@@ -99,20 +115,23 @@ impl LakeSink {
         cx.check_files(Direction::Write, Some(&request.format), &request.options.0)?;
 
         let target = target(&request)?;
-        let table_id = target.table_id(&cx.renewed(Locals::default()))?;
+
         let SinkRequest { partition_by, options: StreamOptions(mut options), mode, .. } = request;
         options.insert("txnappid".to_owned(), query_id.to_owned());
 
         let mode = if mode == OutputMode::Complete { WriteMode::Overwrite } else { WriteMode::Append };
-        Ok(Box::new(Self {
+        let mut sink = Self {
             target,
-            table_id,
+            table_id: None,
             has_written: false,
             recorded: None,
+            last_snapshot: None,
             mode,
             partition_by,
             options,
-        }))
+        };
+        sink.check_same_table(&cx.renewed(Locals::default()))?;
+        Ok(Box::new(sink))
     }
 
     fn check_same_table(&mut self, cx: &StatementContext<'_>) -> Result<(), Condition> {
@@ -132,14 +151,14 @@ impl LakeSink {
     fn check_batches_kept(&mut self, cx: &StatementContext<'_>, open: &OpenTable) -> Result<(), Condition> {
         let found = cx.wait(open.table.write_version(&self.options["txnappid"]))??;
 
+        let after_snapshot = std::mem::replace(&mut self.last_snapshot, open.table.snapshot_id());
+        if found == self.recorded.map(|before| before.id) {
+            return Ok(());
+        }
+
         if let Some(before) = self.recorded.filter(|before| found < Some(before.id)) {
-            // A later commit of another writer may expire the whole record.
-            let newest = cx.wait(open.table.history(1))??.pop();
-            let may_have_expired = found.is_none()
-                && newest.is_some_and(|commit| {
-                    UNIX_EPOCH + Duration::from_millis(commit.timestamp_ms.unsigned_abs()) > before.seen
-                });
-            if !may_have_expired {
+            let has_gone_on = self.last_snapshot > after_snapshot;
+            if !has_gone_on || !before.may_have_expired(cx, open, found)? {
                 let message = format!(
                     "{} has lost the batch {} while the query ran, as after a restore; bring the newer table back, \
                  or start the query again to go on without the lost rows",
@@ -151,7 +170,7 @@ impl LakeSink {
             self.report_missing_batches(cx, before.id.unsigned_abs() + 1)?;
         }
 
-        self.recorded = found.map(|id| RecordedBatch { id, seen: SystemTime::now() });
+        self.recorded = found.map(|id| RecordedBatch { id, after_snapshot });
         Ok(())
     }
 

@@ -197,6 +197,11 @@ impl SourceFormat for LakeStream {
             let id: Option<i64> = serde_json::from_str(&source.directory.pinned("latest", now)?)
                 .map_err(|error| source.directory.unusable(error))?;
             source.stream.start = id.map_or(Start::Oldest, |id| Start::At(Position::after(id)));
+            if let Some(id) = id {
+                source
+                    .last_read
+                    .begin_after(id, |snapshot| commit_time(cx, source.newest.as_ref(), snapshot))?;
+            }
         }
         Ok(Box::new(source))
     }
