@@ -37,17 +37,17 @@ fn condition(message: &str) -> Option<&str> {
 
     let is_at_start = before.is_empty() || before.ends_with(": ") && !before.contains(['\'', '"']);
     let is_name = name.contains('_') && name.chars().all(|c| c.is_ascii_uppercase() || "_.".contains(c));
-    (is_at_start && is_name && !ends_with_users_exception(before)).then_some(name)
+    (is_at_start && is_name && !before.split(": ").any(ends_with_users_exception)).then_some(name)
 }
 
 /// All that follows the class of a user's exception is the user's text.
 fn ends_with_users_exception(text: &str) -> bool {
-    let class = text.trim_end_matches(": ").rsplit([' ', '.']).next().unwrap_or_default();
-    let is_sparks = class.starts_with("Spark")
+    let class = text.rsplit([' ', '.']).next().unwrap_or_default();
+    let is_sparks = class.starts_with("Spark") && class.ends_with("Exception")
         || class.starts_with("PySpark")
         || class.strip_suffix("Exception").is_some_and(|name| SPARK_EXCEPTIONS.contains(&name));
 
-    class.starts_with(char::is_uppercase) && !is_sparks
+    class.trim_start_matches('_').starts_with(char::is_uppercase) && !is_sparks
 }
 
 fn hide_spec(spec: &mut Arc<ApplicationSpec>) {
@@ -120,6 +120,8 @@ mod tests {
             ("AnalysisException: [A_B] x", Some("A_B")),
             ("PythonException: shop.Refused: [ADA_LOVELACE] x", None),
             ("ValueError: [ADA_LOVELACE] x", None),
+            ("ValueError: unknown customer: [ADA_LOVELACE] x", None),
+            ("SparkJobError: [ADA_LOVELACE] x", None),
             ("[ADA] x", None),
             ("[DE_8937] x", None),
         ] {
