@@ -40,6 +40,7 @@ impl ApplicationKind {
         match self {
             Self::Sql => "sql",
             Self::Program(_) if self.is_pyspark() => "pyspark",
+            Self::Program(_) if self.is_jar() => "jar",
             Self::Program(_) => "program",
         }
     }
@@ -53,7 +54,19 @@ impl ApplicationKind {
         }
     }
 
+    pub const fn is_jar(&self) -> bool {
+        matches!(
+            self,
+            Self::Program(Program { pyspark: Some(crate::PySpark { main_class: Some(_), .. }), .. })
+        )
+    }
+
     pub const fn is_pyspark(&self) -> bool {
+        self.uses_spark_connect() && !self.is_jar()
+    }
+
+    /// Whether the engine's driver starts it, as a client of Spark Connect: PySpark or a jar.
+    pub const fn uses_spark_connect(&self) -> bool {
         matches!(self, Self::Program(Program { pyspark: Some(_), .. }))
     }
 
@@ -97,7 +110,7 @@ impl ApplicationKind {
 
     /// Whether it is nothing without executors. A program may do all of its work itself, or ask for some when it needs them.
     pub const fn needs_executors(&self) -> bool {
-        matches!(self, Self::Sql) || self.is_pyspark()
+        matches!(self, Self::Sql) || self.uses_spark_connect()
     }
 
     /// The cores of a driver for which nobody has said a number. A script's coordinates, it does no data work.

@@ -5,16 +5,19 @@ use crate::{ApplicationSpec, ExecutorCount, hadoop};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// What makes a [`Program`](crate::Program) a script that the engine starts with Python. Names are those of its files.
+/// What makes a [`Program`](crate::Program) a Spark application: a script that the engine starts with Python, or a jar. Names are those of its files.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PySpark {
-    /// On the script's path.
+    /// On the script's path. Jars among them are on the class path.
     pub py_files: Vec<String>,
     /// Each with the name of the directory that it becomes.
     pub archives: BTreeMap<String, String>,
     /// Somebody types, and there is no script: `submit shell`, or in cluster mode a session at a master's port. Of feature level 9.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_interactive: bool,
+    /// The program is a jar. Empty where its manifest names the class. Of feature level 15.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub main_class: Option<String>,
 }
 
 /// The Python of a worker. Versions are empty for what it lacks.

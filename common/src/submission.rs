@@ -55,7 +55,7 @@ impl Submission {
             .layers
             .iter()
             .find_map(|layer| layer.iter().rfind(|said| said.key == settings::DIALECT.about.name));
-        let speaks_spark = self.kind.is_pyspark()
+        let speaks_spark = self.kind.uses_spark_connect()
             || dialect.is_some_and(|said| settings::DIALECT.value(said) == Ok(settings::Dialect::Spark));
         let (mut layers, travelling, mut ignored) = sorted(&self.layers, speaks_spark);
         for property in travelling.values().filter(|property| !property.key.starts_with("spark.")) {
@@ -69,7 +69,7 @@ impl Submission {
         let name = layers.or(&settings::NAME, file_name)?;
         let driver_memory = layers.or(
             &settings::DRIVER_MEMORY,
-            if kind.is_pyspark() { "1g" } else { settings::DRIVER_MEMORY.about.default },
+            if kind.uses_spark_connect() { "1g" } else { settings::DRIVER_MEMORY.about.default },
         )?;
         let driver_cores = layers.or(&settings::DRIVER_CORES, &kind.driver_cores().to_string())?;
         let executor_memory = layers.decide(&settings::EXECUTOR_MEMORY)?;

@@ -238,8 +238,8 @@ pub fn application_kind(wire: Option<v1::Program>) -> ApplicationKind {
 
 fn program(wire: v1::Program) -> Program {
     let file = |file: v1::ShippedFile| ShippedFile { name: file.name, sha256: file.sha256 };
-    let pyspark = wire.pyspark.map(|v1::PySpark { py_files, archives, is_interactive }| {
-        firesteel_common::PySpark { py_files, archives, is_interactive }
+    let pyspark = wire.pyspark.map(|v1::PySpark { py_files, archives, is_interactive, main_class }| {
+        firesteel_common::PySpark { py_files, archives, is_interactive, main_class }
     });
     Program {
         pyspark,
@@ -260,6 +260,7 @@ impl From<&Program> for v1::Program {
                 py_files: script.py_files,
                 archives: script.archives,
                 is_interactive: script.is_interactive,
+                main_class: script.main_class,
             }),
             files: program.files.iter().map(file).collect(),
         }

@@ -87,7 +87,11 @@ impl Application {
     pub fn names_s3(&self) -> bool {
         let text = match &self.work {
             Work::Script { text } => text.to_ascii_lowercase(),
-            Work::Program { .. } if self.kind().is_interactive() || self.is_gateway() => return true,
+            Work::Program { .. }
+                if self.kind().is_interactive() || self.is_gateway() || self.kind().is_jar() =>
+            {
+                return true;
+            }
             Work::Program { program, .. } if program.pyspark.is_some() => {
                 beginning(&self.path).unwrap_or_default() + &program.arguments.concat()
             }
@@ -158,6 +162,7 @@ pub fn of(flags: &crate::cli::Submission) -> Result<Application, Failure> {
             look(&path, &resource, "not a script")?;
             return Ok(Application { work: script(&path, &resource, &[], &flags.files)?, path, resource });
         }
+        [file, arguments @ ..] if flags.is_jar() => return jar(file, arguments, flags),
         [word] if word == GATEWAY && !Path::new(word).exists() => {
             let (files, script) = pyspark::shipped(flags)?;
             let program = described(Path::new(GATEWAY), &[], &files, Some(script))?;
@@ -187,6 +192,17 @@ pub fn of(flags: &crate::cli::Submission) -> Result<Application, Failure> {
             .hint("--files sends files of any kind along with a program")),
         None => load(&flags.words, &flags.files),
     }
+}
+
+fn jar(file: &OsStr, arguments: &[OsString], flags: &crate::cli::Submission) -> Result<Application, Failure> {
+    let resource = file.to_string_lossy().into_owned();
+    let path = resource.strip_prefix("file:").map_or_else(|| PathBuf::from(file), PathBuf::from);
+    look(&path, &resource, "not a jar")?;
+
+    let (files, mut shipped) = pyspark::shipped(flags)?;
+    shipped.main_class = Some(flags.foreign.class.clone().unwrap_or_default());
+    let program = described(&path, arguments, &files, Some(shipped))?;
+    Ok(Application { path, resource, work: Work::Program { program, files, not_here: None } })
 }
 
 /// `submit shell`: a module of our package takes the place of the script.
@@ -221,10 +237,7 @@ fn load(words: &[OsString], files: &[PathBuf]) -> Result<Application, Failure> {
     let path = PathBuf::from(first);
     let resource = path.to_string_lossy().into_owned();
     let extension = path.extension().and_then(OsStr::to_str).map(str::to_ascii_lowercase);
-    if extension.as_deref() == Some("jar") {
-        return Err(Failure::usage(format!("{resource}: there is no JVM here, so no .jar can run"))
-            .hint("submit a SQL script, or a program for Linux"));
-    }
+
     look(&path, &resource, "neither a SQL script nor a program")?;
     let work = if extension.as_deref() == Some("sql") {
         script(&path, &resource, arguments, files)?
@@ -391,7 +404,6 @@ mod tests {
 
     #[test]
     fn foreign_kinds_and_misspellings_are_refused() {
-        assert!(message(&["x.jar"]).contains("no JVM"));
         assert!(message(&["lst"]).contains("submit list"));
         assert!(message(&["/etc"]).contains("is a directory, neither a SQL script nor a program"));
         assert!(message(&["/etc/passwd"]).contains("nor executable | chmod +x /etc/passwd"));

@@ -117,11 +117,15 @@ fn execute(cli: Cli, started: Instant) -> Result<Exit, Failure> {
 }
 
 fn submit(common: Common, mut submission: Submission, started: Instant) -> Result<Exit, Failure> {
-    let mut ignored_flags = submission.foreign.check()?;
-    for warning in submission.foreign.warnings(&submission.conf) {
-        exit::warn(&display::one_line(&warning), "a script fails only where it uses them");
+    let mut ignored_flags = submission.foreign.check(submission.is_jar())?;
+    if submission.is_jar() {
+        submission.conf.extend(submission.foreign.jvm_settings());
     }
+
     let mut application = application::of(&submission)?;
+    for warning in submission.foreign.warnings(&submission.conf, application.kind().uses_spark_connect()) {
+        exit::warn(&display::one_line(&warning), "an application fails only where it uses its classes");
+    }
     let lines = application.take_conf_lines()?;
     ignored_flags.extend(lines.ignored);
     if matches!(&application.work, application::Work::Script { text } if firesteel_common::pyspark::names_spark_dialect(text))
@@ -131,7 +135,7 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
     if application.is_gateway() {
         submission.spark_command = Some(SparkCommand::PySpark);
     }
-    let is_for_spark = application.kind().is_pyspark() || submission.dialect.is_some();
+    let is_for_spark = application.kind().uses_spark_connect() || submission.dialect.is_some();
     if is_for_spark
         && submission.spark_command.is_none()
         && std::env::var("HADOOP_CONF_DIR").is_ok_and(|path| !path.is_empty())
@@ -162,7 +166,7 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
             settings::resolve(&common, &submission, sources, application.kind(), &application.resource)?;
 
         settings.ignored.extend(ignored_flags.iter().cloned());
-        if application.kind().is_pyspark() || submission.spark_command.is_some() {
+        if application.kind().uses_spark_connect() || submission.spark_command.is_some() {
             settings.default_to_local();
         }
         settings.follow_spark_command(&submission, sources)?;

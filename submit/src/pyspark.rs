@@ -26,8 +26,18 @@ pub fn flag_for_scripts(flags: &Submission) -> Option<&'static str> {
 /// All files that go along, and what the script makes of them.
 pub fn shipped(flags: &Submission) -> Result<(Vec<PathBuf>, PySpark), Failure> {
     let name_of = crate::application::name_of;
-    let mut files = [&flags.files[..], &flags.py_files].concat();
-    let py_files = flags.py_files.iter().map(|file| name_of(file)).collect::<Result<_, _>>()?;
+    let mut libraries = flags.py_files.clone();
+    let main = flags.words.first().map(PathBuf::from);
+    for jar in flags.foreign.local_jars(&flags.conf, flags.is_jar()) {
+        // Commands often name one jar in several places.
+        let mut known = libraries.iter().chain(&flags.files).chain(&main);
+        if !known.any(|other| other.file_name() == jar.file_name()) {
+            libraries.push(jar);
+        }
+    }
+
+    let mut files = [&flags.files[..], &libraries].concat();
+    let py_files = libraries.iter().map(|file| name_of(file)).collect::<Result<_, _>>()?;
     let mut script = PySpark { py_files, ..PySpark::default() };
     for archive in &flags.archives {
         let (path, directory) =

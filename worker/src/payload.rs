@@ -134,7 +134,7 @@ async fn program(
         authorities: context.authorities.clone(),
         user: launch.user.clone(),
     };
-    if spec.kind.is_pyspark() {
+    if spec.kind.uses_spark_connect() {
         let python = context.python().await.executable;
         let worker = Some(OnWorker { python, user: spec.user.clone(), cores: spec.driver.cores });
         let document = document(&PythonLaunch { worker, ..PythonLaunch::new(launch, spec, program, path) })?;

@@ -230,6 +230,12 @@ table! {
         PYTHON: String = Type { words: "a path", example: "./env/bin/python", ..TEXT }, Engine, "firesteel.pyspark.python",
             "python3, in cluster mode the worker's",
             "the Python that runs a PySpark script; also spark.pyspark.python and PYSPARK_PYTHON";
+        JAVA_HOME: String = Type { words: "a path", example: "/usr/lib/jvm/java-17", ..TEXT }, Engine, "firesteel.jvm.javaHome",
+            "JAVA_HOME, else the java on the path",
+            "the JDK that runs a jar and its functions";
+        CLIENT_JARS: String = Type { words: "a path", example: "/opt/spark/jars", ..TEXT }, Engine, "firesteel.jvm.clientJars",
+            "the jars of SPARK_HOME, else of a full PySpark",
+            "the directory with Spark's Connect client for the JVM, on the driver's machine";
         TIME_ZONE: String = Type { words: "a time zone", example: "Europe/Berlin", ..TEXT }, Engine, "firesteel.submit.timeZone",
             "that of submit's machine",
             "the time zone of a PySpark script, and the default of spark.sql.session.timeZone";

@@ -18,6 +18,7 @@ use std::collections::BTreeSet;
 /// nobody may propose it before the state says that every master is there. Fields that came later have a default, because
 /// a log may hold commands from before them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::large_enum_variant, reason = "a command lives only until it is applied")]
 pub enum Command {
     /// A worker is there, with so much to give. Another incarnation than before means that it was restarted.
     RegisterWorker {

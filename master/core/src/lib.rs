@@ -82,7 +82,7 @@ pub use scheduler::{
 pub use standing::{Standing, StandingRefusal};
 pub use state::{
     ALTER_SYNC_LEVEL, Application, BASE_LEVEL, ClusterState, ELASTIC_LEVEL, FEATURE_LEVEL, FindError,
-    GRANTS_LEVEL, Hold, LaunchFailure, Member, OWNERS_LEVEL, PYSPARK_LEVEL, QUEUES_LEVEL, Record,
+    GRANTS_LEVEL, Hold, JARS_LEVEL, LaunchFailure, Member, OWNERS_LEVEL, PYSPARK_LEVEL, QUEUES_LEVEL, Record,
     SESSIONS_LEVEL, SYNCS_LEVEL, TIME_LIMIT_LEVEL, TimeLimit, WAREHOUSE_LEVEL, Worker,
 };
 pub use syncs::{ManagedSync, Source, SourceCommand, SyncRefusal};

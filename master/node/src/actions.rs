@@ -10,8 +10,8 @@ use crate::services::artifact_status;
 use firesteel_common::settings::WORKING_DIRECTORY;
 use firesteel_common::{ApplicationId, ApplicationSpec, DeployMode, Secret, with_hint};
 use firesteel_master_core::{
-    ClusterState, Command, MAX_ACTIVE_APPLICATIONS, Outcome, PYSPARK_LEVEL, QUEUES_LEVEL, Rejection,
-    SESSIONS_LEVEL, TIME_LIMIT_LEVEL, Worker,
+    ClusterState, Command, JARS_LEVEL, MAX_ACTIVE_APPLICATIONS, Outcome, PYSPARK_LEVEL, QUEUES_LEVEL,
+    Rejection, SESSIONS_LEVEL, TIME_LIMIT_LEVEL, Worker,
 };
 use firesteel_proto::refusal::refused;
 use firesteel_proto::v1::Reason;
@@ -142,6 +142,9 @@ pub(crate) async fn check_launchable(cluster: &Cluster, spec: &ApplicationSpec) 
     }
     if spec.kind.is_pyspark() {
         level::require(cluster, PYSPARK_LEVEL, "PySpark scripts").await?;
+    }
+    if spec.kind.is_jar() {
+        level::require(cluster, JARS_LEVEL, "jars").await?;
     }
     if spec.kind.is_interactive() {
         level::require(cluster, SESSIONS_LEVEL, "notebooks and shells").await?;

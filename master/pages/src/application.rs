@@ -153,7 +153,7 @@ fn facts(view: &View, app: &Application) -> Markup {
             @if !app.queue.is_empty() { (fact("Queue", html! { a href="/queues" { (app.queue) } })) }
             @match spec.program() {
                 Some(_) if spec.kind.is_interactive() => (fact("PySpark session", html! { code { (spec.resource) } })),
-                Some(program) => (fact(if spec.kind.is_pyspark() { "PySpark script" } else { "Program" }, html! { code { (program.name) } })),
+                Some(program) => (fact(if spec.kind.is_pyspark() { "PySpark script" } else if spec.kind.is_jar() { "Jar" } else { "Program" }, html! { code { (program.name) } })),
                 None => (fact("Script", html! { code { (spec.resource) } })),
             }
             @if let Some(code) = app.exit_code() { (fact("Exit code", code)) }

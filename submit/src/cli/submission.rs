@@ -131,12 +131,21 @@ pub struct Submission {
     pub foreign: ForeignFlags,
 }
 
-/// Spark's flags for a JVM or for Hadoop. They are known so that they get a better answer than the parser's.
+impl Submission {
+    pub fn is_jar(&self) -> bool {
+        let extension = self.words.first().and_then(|first| std::path::Path::new(first).extension());
+        extension.is_some_and(|extension| extension.eq_ignore_ascii_case("jar"))
+    }
+}
+
+/// Spark's flags for a JVM or for Hadoop. Most are known only so that they get a better answer than the parser's.
 #[derive(Debug, Args)]
 pub struct ForeignFlags {
-    #[arg(long, hide = true)]
-    class: Option<OsString>,
-    #[arg(long, hide = true)]
+    /// The main class of a jar [default: Main-Class of its manifest]
+    #[arg(long, value_name = "NAME")]
+    pub class: Option<String>,
+    /// Jars for the class path of a jar, or of a script's Java functions
+    #[arg(long, value_name = "FILE,…")]
     jars: Option<OsString>,
     #[arg(long, hide = true)]
     packages: Option<OsString>,
@@ -162,12 +171,14 @@ pub struct ForeignFlags {
 
 impl ForeignFlags {
     /// Refuses those whose loss would change what runs, or as whom. Returns the others that were given, which are ignored.
-    pub fn check(&self) -> Result<Vec<String>, Failure> {
-        const CLASSES: &str = "there is no JVM to load classes into";
+    pub fn check(&self, is_jar: bool) -> Result<Vec<String>, Failure> {
         const USER: &str = "an application belongs to the user whose token submits it\nhint: --security-dir names another token";
 
+        if self.class.is_some() && !is_jar {
+            return Err(Failure::usage("--class is for a jar").hint("submit --class NAME APPLICATION.jar"));
+        }
+
         let refused = [
-            ("class", &self.class, CLASSES),
             ("proxy-user", &self.proxy_user, USER),
             ("principal", &self.principal, USER),
             ("keytab", &self.keytab, USER),
@@ -181,29 +192,58 @@ impl ForeignFlags {
             return Err(Failure::usage(format!("--{flag} means nothing here: {why}")));
         }
         let ignored = [
-            ("--exclude-packages", &self.exclude_packages),
-            ("--repositories", &self.repositories),
-            ("--driver-java-options", &self.driver_java_options),
-            ("--driver-class-path", &self.driver_class_path),
-            ("--driver-library-path", &self.driver_library_path),
+            ("--exclude-packages", self.exclude_packages.is_some()),
+            ("--repositories", self.repositories.is_some()),
+            ("--driver-java-options", self.driver_java_options.is_some() && !is_jar),
+            ("--driver-class-path", self.driver_class_path.is_some() && !is_jar),
+            ("--driver-library-path", self.driver_library_path.is_some()),
         ];
-        let given = ignored.iter().filter(|(_, given)| given.is_some());
+        let given = ignored.iter().filter(|(_, is_given)| *is_given);
         Ok(given.map(|(flag, _)| (*flag).to_owned()).collect())
     }
 
-    /// One for each jar or package that is not built in.
-    pub fn warnings(&self, conf: &[String]) -> Vec<String> {
+    /// The flags for the JVM of a jar, as arguments of `--conf`.
+    pub fn jvm_settings(&self) -> Vec<String> {
+        let flags =
+            [("extraJavaOptions", &self.driver_java_options), ("extraClassPath", &self.driver_class_path)];
+        flags
+            .into_iter()
+            .filter_map(|(name, value)| {
+                Some(format!("spark.driver.{name}={}", value.as_ref()?.to_string_lossy()))
+            })
+            .collect()
+    }
+
+    fn libraries(&self, conf: &[String]) -> Vec<String> {
         let lists = [&self.jars, &self.packages].into_iter().flatten().map(|list| list.to_string_lossy());
         let of_conf = conf.iter().filter_map(|pair| {
             pair.strip_prefix("spark.jars.packages=").or(pair.strip_prefix("spark.jars="))
         });
         let lists = Vec::from_iter(lists.chain(of_conf.map(Into::into))).join(",");
-        let unknown = lists.split(',').filter(|package| !package.is_empty() && !is_built_in(package));
+        lists.split(',').filter(|library| !library.is_empty()).map(str::to_owned).collect()
+    }
+
+    /// Those that are sent along. A jar may call a JDBC driver itself, which a script cannot.
+    pub fn local_jars(&self, conf: &[String], is_jar: bool) -> Vec<PathBuf> {
+        let needed = self.libraries(conf).into_iter().filter(|library| is_jar || !is_built_in(library));
+        needed.filter_map(|library| local_jar(&library)).collect()
+    }
+
+    /// One for each jar or package that is neither built in nor sent along.
+    pub fn warnings(&self, conf: &[String], sends_jars: bool) -> Vec<String> {
+        let libraries = self.libraries(conf);
+        let is_sent = |library: &str| sends_jars && local_jar(library).is_some();
+        let unknown = libraries.iter().filter(|library| !is_built_in(library) && !is_sent(library));
 
         // The rest of an address may hold a password.
         let names = unknown.filter_map(|package| package.split('?').next()?.rsplit('/').next());
-        names.map(|name| format!("{name} is ignored: there is no JVM to load its classes into")).collect()
+        names.map(|name| format!("{name} is ignored: only jars on this machine are sent along, with a jar or a PySpark script")).collect()
     }
+}
+
+fn local_jar(library: &str) -> Option<PathBuf> {
+    let path = library.strip_prefix("file:").or(library.strip_prefix("local:")).unwrap_or(library);
+    Some(PathBuf::from(path)).filter(|path| library.ends_with(".jar") && path.is_file())
 }
 
 /// Whether a Maven coordinate or the path of a jar is that of something that is built in.

@@ -145,7 +145,9 @@ impl Run {
         {
             spec.conf.insert(WORKING_DIRECTORY.about.name.into(), directory.into());
         }
-        if spec.kind.is_pyspark() || spec.conf.contains_key(firesteel_common::settings::DIALECT.about.name) {
+        if spec.kind.uses_spark_connect()
+            || spec.conf.contains_key(firesteel_common::settings::DIALECT.about.name)
+        {
             for Property { key, value, .. } in crate::pyspark::surroundings(spec) {
                 spec.conf.entry(key).or_insert(value);
             }

@@ -93,10 +93,14 @@ fn timeout_ms(run: &Run) -> u64 {
     run.settings.timeout.map_or(0, |timeout| timeout.as_millis().try_into().unwrap_or(u64::MAX))
 }
 
+/// An older leader would take a jar for a PySpark script.
+const JARS_LEVEL: u32 = 15;
+
 /// A leader of 0.1.0 would take a PySpark script for a program, and start at once what has a time.
 fn check_understood(spec: &ApplicationSpec, leader: &Leader) -> Result<(), Status> {
     let unknown = spec.kind.is_pyspark().then_some("PySpark").or_else(|| spec.scheduling_setting());
-    match unknown.filter(|_| leader.feature_level == 0) {
+    let jars = (spec.kind.is_jar() && leader.feature_level < JARS_LEVEL).then_some("jars");
+    match unknown.filter(|_| leader.feature_level == 0).or(jars) {
         Some(what) => Err(Status::failed_precondition(with_hint(
             format!("the master at {} is of an older build, which does not know {what}", leader.address),
             "it is taken once all masters have the new build",

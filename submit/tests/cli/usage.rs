@@ -46,7 +46,7 @@ async fn wrong_words_are_usage_errors() {
     submit(&[&script]).await.assert(2, &["error: no master given", "FIRESTEEL_MASTER"]);
     submit(&[&"--master", &"h:7077", &script]).await.assert(2, &["is not a master URL"]);
     submit(&[&"--master", &NOWHERE, &script, &"arg"]).await.assert(2, &["takes no arguments"]);
-    submit(&[&"--class", &"Main", &script]).await.assert(2, &["there is no JVM"]);
+    submit(&[&"--class", &"Main", &script]).await.assert(2, &["--class is for a jar"]);
     submit(&[&"--excutor-cores", &"2", &script]).await.assert(2, &["--executor-cores"]);
     submit(&[&"--executor-memory", &"lots", &script]).await.assert(2, &["is not a memory size"]);
     submit(&[&"lst"]).await.assert(2, &["hint: did you mean the command `submit list`?"]);

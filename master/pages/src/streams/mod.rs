@@ -219,7 +219,9 @@ pub async fn page(view: View, Query(Search { q }): Query<Search>) -> Response {
     let queries: Vec<_> = active
         .iter()
         .map(|(app, stream)| (*app, stream))
-        .filter(|(app, stream)| app.spec.kind.is_pyspark() && matches(&[&stream.name, &app.spec.name]))
+        .filter(|(app, stream)| {
+            app.spec.kind.uses_spark_connect() && matches(&[&stream.name, &app.spec.name])
+        })
         .collect();
     let page = Page::new("Streams", Section::Streams, Live::Seldom)
         .part("head", &html! { h1 { "Streams" } (view.role_notice()) })

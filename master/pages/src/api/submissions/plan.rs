@@ -41,9 +41,7 @@ pub fn plan(request: Create, user: &str) -> Result<Plan, String> {
     if request.action != "CreateSubmissionRequest" {
         return Err(format!("{:?} is not CreateSubmissionRequest", request.action));
     }
-    if request.main_class.is_some_and(|class| !class.is_empty()) {
-        return Err("mainClass: there is no JVM here, so no class can run".to_owned());
-    }
+    let main_class = request.main_class.filter(|class| !class.is_empty());
     // Spark's own clients send theirs unasked.
     if let Some(name) = request.environment_variables.keys().find(|name| !name.starts_with("SPARK_")) {
         return Err(format!(
@@ -62,6 +60,18 @@ pub fn plan(request: Create, user: &str) -> Result<Plan, String> {
         Source::Artifact(_) => name.unwrap_or_else(|| "application".to_owned()),
     };
     let kind = match (kind.as_deref(), &source) {
+        (None, Source::Artifact(_)) if main_class.is_some() => ApplicationKind::Program(Program {
+            name: file.unwrap_or_else(|| "application.jar".to_owned()),
+            arguments: request.app_args.clone(),
+            files: Vec::new(),
+            pyspark: Some(firesteel_common::PySpark { main_class, ..Default::default() }),
+        }),
+        _ if main_class.is_some() => {
+            return Err(format!(
+                "mainClass needs an uploaded jar as appResource, and no {}",
+                APPLICATION_KIND.about.name
+            ));
+        }
         (None | Some("sql"), _) => ApplicationKind::Sql,
         (Some("program"), Source::Artifact(_)) => ApplicationKind::Program(Program {
             name: file.unwrap_or_else(|| "program".to_owned()),
@@ -207,7 +217,7 @@ mod tests {
             request.as_object_mut().unwrap().extend(change.as_object().unwrap().clone());
             plan(serde_json::from_value(request).unwrap(), "ana").unwrap_err()
         };
-        assert!(request(json!({"mainClass": "org.x.Main"})).contains("no JVM"));
+        assert!(request(json!({"mainClass": "org.x.Main"})).contains("uploaded jar"));
         assert!(request(json!({"appArgs": ["1"]})).contains("takes no arguments"));
         assert!(request(json!({"environmentVariables": {"PATH": "/x"}})).contains("PATH would not reach"));
         assert!(request(json!({"action": "Other"})).contains("is not CreateSubmissionRequest"));
