@@ -1,4 +1,4 @@
-//! Lists the files of `engine/python`, which the program carries.
+//! Lists the files of `engine/python` and `engine/jvm`, which the program carries.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
@@ -8,7 +8,7 @@ fn sources(directory: &Path, found: &mut Vec<PathBuf>) -> io::Result<()> {
         let path = entry?.path();
         if path.is_dir() {
             sources(&path, found)?;
-        } else if path.extension().is_some_and(|end| end == "py") {
+        } else if path.extension().is_some_and(|end| end == "py" || end == "java") {
             found.push(path);
         }
     }
@@ -16,7 +16,12 @@ fn sources(directory: &Path, found: &mut Vec<PathBuf>) -> io::Result<()> {
 }
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let (root, mut found) = (Path::new("python"), Vec::new());
+    embed(Path::new("python"), "package.rs")?;
+    embed(Path::new("jvm"), "jvm.rs")
+}
+
+fn embed(root: &Path, file: &str) -> Result<(), Box<dyn std::error::Error>> {
+    let mut found = Vec::new();
     println!("cargo::rerun-if-changed={}", root.display());
     sources(root, &mut found)?;
     found.sort();
@@ -24,5 +29,5 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     for path in found {
         list += &format!("({:?}, {:?}),", path.strip_prefix(root)?, fs::read_to_string(&path)?);
     }
-    Ok(fs::write(Path::new(&env::var("OUT_DIR")?).join("package.rs"), list + "]")?)
+    Ok(fs::write(Path::new(&env::var("OUT_DIR")?).join(file), list + "]")?)
 }

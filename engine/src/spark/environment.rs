@@ -1,11 +1,12 @@
 //! What a script's functions are to find in executors: its Python, its PySpark, and the files that it was given or has added.
 
+use super::jvm_runtime::JvmRuntime;
 use crate::client;
 use firesteel_common::settings::{PYTHON, TIME_ZONE, WORKING_DIRECTORY};
-use firesteel_common::{Program, ProgramLaunch};
+use firesteel_common::{ProgramLaunch, PythonLaunch};
 use firesteel_runtime::panics::lock;
 use firesteel_runtime::parcels::Parcel;
-use firesteel_spark_python::Environment;
+use firesteel_spark_python::{Environment, Language};
 use firesteel_spark_session::Artifact;
 use serde::Deserialize;
 use std::path::{Path, PathBuf};
@@ -33,6 +34,8 @@ struct Script {
 
 pub struct Surroundings {
     launch: ProgramLaunch,
+    /// `None` for a script in SQL.
+    client: Option<PythonLaunch>,
     /// The submission's files: their names beside the script, and whether they are packages.
     files: Vec<(String, bool)>,
     /// Tells this driver's parcels from those of one that ran before it.
@@ -42,8 +45,8 @@ pub struct Surroundings {
 }
 
 impl Surroundings {
-    pub fn new(launch: &ProgramLaunch, program: Option<&Program>) -> Self {
-        let files = program.into_iter().flat_map(|program| {
+    pub fn new(launch: &ProgramLaunch, client: Option<&PythonLaunch>) -> Self {
+        let files = client.into_iter().flat_map(|PythonLaunch { program, .. }| {
             program.files.iter().map(|file| {
                 let is_package =
                     program.pyspark.as_ref().is_some_and(|script| script.py_files.contains(&file.name));
@@ -51,13 +54,24 @@ impl Surroundings {
             })
         });
         let prefix = uuid::Uuid::new_v4().simple().to_string();
-        Self { launch: launch.clone(), files: files.collect(), prefix, kept: Mutex::default() }
+        Self {
+            launch: launch.clone(),
+            client: client.cloned(),
+            files: files.collect(),
+            prefix,
+            kept: Mutex::default(),
+        }
     }
 
     /// Has `session` bring the files to executors.
-    pub fn environment(&self, session: &client::Session, artifacts: &[Artifact]) -> io::Result<Environment> {
+    pub fn environment(
+        &self,
+        session: &client::Session,
+        artifacts: &[Artifact],
+        language: Language,
+    ) -> io::Result<Environment> {
         let (conf, scratch) = (&self.launch.conf, &self.launch.scratch_dir);
-        let mut environment = Environment::default();
+        let mut environment = Environment { language, ..Environment::default() };
         environment.interpreters.extend(conf.get(PYTHON.about.name).map(PathBuf::from));
         environment
             .variables
@@ -66,7 +80,9 @@ impl Surroundings {
             environment.directory = conf.get(WORKING_DIRECTORY.about.name).map(PathBuf::from);
         }
         let script = fs::read(scratch.join(OWN).join("script.json")).ok();
-        if let Some(script) = script.and_then(|text| serde_json::from_slice::<Script>(&text).ok()) {
+        if language == Language::Jvm {
+            self.bring_jvm(session, &mut environment)?;
+        } else if let Some(script) = script.and_then(|text| serde_json::from_slice::<Script>(&text).ok()) {
             let name = pyspark_parcel(&script.version);
             session.bring(Parcel { name: name.clone(), path: script.pyspark, without: NOT_OF_PYSPARK });
             environment.pyspark = Some((script.version, name));
@@ -81,18 +97,41 @@ impl Surroundings {
             environment.files.insert(name.to_owned(), parcel);
             environment.includes.extend((is_package && !name.ends_with(".py")).then(|| name.to_owned()));
         };
+        if let Some(client) = self.client.as_ref().filter(|client| super::jar::main_class(client).is_some()) {
+            add(
+                &client.program.name,
+                true,
+                format!("{}-main", self.prefix),
+                std::path::absolute(&client.script)?,
+            );
+        }
         for (at, (name, is_package)) in self.files.iter().enumerate() {
             add(name, *is_package, format!("{}-file-{at}", self.prefix), scratch.join(name));
         }
         for (path, content) in artifacts {
-            let Some((kind @ ("files" | "pyfiles" | "archives"), name)) = path.split_once('/') else {
+            let Some((kind @ ("files" | "pyfiles" | "archives" | "jars"), name)) = path.split_once('/')
+            else {
                 continue;
             };
             let (parcel, path) = self.keep(content, kind == "archives")?;
             let name = if kind == "archives" { name.rsplit('#').next().unwrap_or(name) } else { name };
-            add(name, kind == "pyfiles", parcel, path);
+            add(name, matches!(kind, "pyfiles" | "jars"), parcel, path);
         }
         Ok(environment)
+    }
+
+    fn bring_jvm(&self, session: &client::Session, environment: &mut Environment) -> io::Result<()> {
+        let client =
+            self.client.as_ref().ok_or_else(|| io::Error::other("an SQL script has no JVM functions"))?;
+        let runtime = JvmRuntime::of(client).map_err(io::Error::other)?;
+        environment.interpreters = vec![runtime.java.clone()];
+
+        for (at, path) in runtime.class_path.iter().enumerate() {
+            let name = format!("{}-jvm-{at}.jar", self.prefix);
+            session.bring(Parcel { name: name.clone(), path: path.clone(), without: &[] });
+            environment.class_path.push(name);
+        }
+        Ok(())
     }
 
     /// An artifact as a file, or unpacked: its parcel's name, and its path.

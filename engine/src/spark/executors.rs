@@ -12,13 +12,13 @@ use datafusion::execution::{SendableRecordBatchStream, SessionStateBuilder};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::prelude::SessionContext;
 use firesteel_common::settings::{self, Property, Reader};
-use firesteel_common::{Program, ProgramLaunch, PythonLaunch, local, pyspark};
+use firesteel_common::{ProgramLaunch, PythonLaunch, local, pyspark};
 use firesteel_operators::UpdateOwner;
 use firesteel_runtime::notices::{self, Notices};
 use firesteel_runtime::panics::lock;
 use firesteel_runtime::plans::optimized::SplitsHotKeys;
 use firesteel_sources::file_counts::CommittedFiles;
-use firesteel_spark_python::Environment;
+use firesteel_spark_python::{Environment, Language};
 use firesteel_spark_session::client::JobProgress;
 use firesteel_spark_session::{
     Artifact, Cache, Engine, EngineSession, Explained, InDriver, Query, StreamFunction,
@@ -55,13 +55,10 @@ impl Executors {
     }
 
     /// Functions find the files that were sent along with the script.
-    pub fn with_files_of(self, program: &Program) -> Self {
-        Self { surroundings: Arc::new(Surroundings::new(&self.launch, Some(program))), ..self }
-    }
-
-    /// How the driver starts a Python for a client's `foreachBatch`.
+    /// The driver can start a Python for a client's `foreachBatch`.
     pub fn with_python(self, launch: PythonLaunch) -> Self {
-        Self { python: Some(Arc::new(launch)), ..self }
+        let surroundings = Arc::new(Surroundings::new(&self.launch, Some(&launch)));
+        Self { surroundings, python: Some(Arc::new(launch)), ..self }
     }
 
     /// `None` until a statement has needed the engine.
@@ -351,9 +348,9 @@ impl EngineSession for OnExecutors {
         self.attached.board.files_committed(job, files);
     }
 
-    fn environment(&self, artifacts: &[Artifact]) -> Result<Environment> {
+    fn environment(&self, artifacts: &[Artifact], language: Language) -> Result<Environment> {
         self.has_python.store(true, Ordering::Relaxed);
-        Ok(self.surroundings.environment(&self.spread, artifacts)?)
+        Ok(self.surroundings.environment(&self.spread, artifacts, language)?)
     }
 
     fn accumulator_updates(&self, owner: UpdateOwner) -> BoxFuture<'_, Vec<Vec<u8>>> {

@@ -9,7 +9,6 @@ use tokio::process::Command;
 
 /// `own` is a directory that the script knows nothing of.
 pub fn command(launch: &PythonLaunch, own: &Path) -> io::Result<Command> {
-    let (conf, scratch) = (&launch.application.conf, &launch.application.scratch_dir);
     let site = own.join("site");
     // Another Python of this driver may be reading them.
     for (name, text) in super::PACKAGE.iter().filter(|(name, _)| !site.join(name).exists()) {
@@ -23,13 +22,25 @@ pub fn command(launch: &PythonLaunch, own: &Path) -> io::Result<Command> {
     let mut command = Command::new(interpreter(launch, own)?);
     command.arg(&launch.script).args(&launch.program.arguments);
     command.env("PYTHONPATH", env::join_paths(path).map_err(io::Error::other)?).env_remove("MASTER");
-    command.env("FIRESTEEL_DRIVER", own).env("FIRESTEEL_FILES", scratch);
+    command.env("FIRESTEEL_DRIVER", own);
+    command.envs([("SPARK_REMOTE", "sc://localhost"), ("PYTHONHASHSEED", "0"), ("PYTHONUNBUFFERED", "1")]);
+    if launch.worker.is_some() {
+        command.envs([("PYTHONUTF8", "1"), ("PYTHONNOUSERSITE", "1")]);
+    }
+
+    set_surroundings(&mut command, launch);
+    Ok(command)
+}
+
+/// The variables and the working directory of an application in any language.
+pub fn set_surroundings(command: &mut Command, launch: &PythonLaunch) {
+    let (conf, scratch) = (&launch.application.conf, &launch.application.scratch_dir);
+    command.env("FIRESTEEL_FILES", scratch);
     command.env("FIRESTEEL_APPLICATION_ID", launch.application.application.to_string());
     command.env("FIRESTEEL_MASTER", &launch.application.master);
-    command.envs([("SPARK_REMOTE", "sc://localhost"), ("PYTHONHASHSEED", "0"), ("PYTHONUNBUFFERED", "1")]);
     if let Some(worker) = &launch.worker {
         let threads = worker.cores.max(1).to_string();
-        command.envs([("PYTHONUTF8", "1"), ("PYTHONNOUSERSITE", "1"), ("USER", &worker.user)]);
+        command.env("USER", &worker.user);
         command.envs([("OMP_NUM_THREADS", &threads), ("OPENBLAS_NUM_THREADS", &threads)]);
         command.envs(conf.get(TIME_ZONE.about.name).map(|zone| ("TZ", zone)));
         // Executors would not see a temporary directory inside the driver's own.
@@ -41,7 +52,6 @@ pub fn command(launch: &PythonLaunch, own: &Path) -> io::Result<Command> {
             .filter(|home| launch.program.files.len() == sent && fs::read_dir(home).is_ok());
         command.current_dir(home.map_or(scratch.as_path(), Path::new));
     }
-    Ok(command)
 }
 
 /// What `--py-files` adds to Python's path.
@@ -51,7 +61,7 @@ pub fn py_files(launch: &PythonLaunch) -> impl Iterator<Item = PathBuf> {
     names.map(|name| if name.ends_with(".py") { scratch.clone() } else { scratch.join(name) })
 }
 
-fn interpreter(launch: &PythonLaunch, own: &Path) -> io::Result<OsString> {
+pub fn interpreter(launch: &PythonLaunch, own: &Path) -> io::Result<OsString> {
     let usual = launch.worker.as_ref().and_then(|worker| worker.python.clone());
     let Some(named) = launch.application.conf.get(PYTHON.about.name) else {
         return Ok(usual.or_else(installed_with).map_or_else(|| "python3".into(), PathBuf::into_os_string));

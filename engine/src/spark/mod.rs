@@ -1,9 +1,11 @@
-//! Applications in Spark's languages: PySpark scripts, and scripts in Spark's SQL.
+//! Applications in Spark's languages: PySpark scripts, jars, and scripts in Spark's SQL.
 
 mod environment;
 mod executors;
 mod gateway;
 mod interpreter;
+mod jar;
+mod jvm_runtime;
 mod private_files;
 mod progress;
 pub mod python;

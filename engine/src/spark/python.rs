@@ -1,4 +1,5 @@
-//! The driver of a PySpark script: Python is its child, and talks to it through a socket in their private directory.
+//! The driver of a PySpark script: Python is its child, and talks to it through a socket in their private directory. A jar's JVM
+//! takes the same place.
 
 use super::server::{Server, Socket};
 use crate::driver::interruption;
@@ -28,9 +29,12 @@ pub async fn run(launch: PythonLaunch) -> Result<u8, Box<dyn Error>> {
     // Ctrl-C reaches a shell's whole group, and is meant for Python.
     let _ignored = is_interactive.then(|| signal(SignalKind::interrupt())).transpose()?;
     let Socket { directory, listener } = Socket::bind(&launch.application.scratch_dir)?;
-    let command = super::interpreter::command(&launch, &directory);
-    let mut python =
-        start(command.map_err(|error| format!("cannot prepare Python: {error}"))?, is_interactive)?;
+    let command = match super::jar::main_class(&launch) {
+        Some(main_class) => super::jar::command(&launch, main_class, &directory)?,
+        None => super::interpreter::command(&launch, &directory)
+            .map_err(|error| format!("cannot prepare Python: {error}"))?,
+    };
+    let mut python = start(command, is_interactive)?;
     let server = Server::start(launch, listener)?;
     let status = tokio::select! {
         status = python.wait() => status?,

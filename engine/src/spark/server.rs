@@ -50,7 +50,7 @@ impl Server {
         let mut settings = super::initial_settings(&launch.application);
         settings.extend(launch.submitted.clone());
         let executors = Executors::new(launch.application.clone(), attached.clone(), settings.clone());
-        let executors = Arc::new(executors.with_files_of(&launch.program).with_python(launch));
+        let executors = Arc::new(executors.with_python(launch));
         let (stop, stopped) = oneshot::channel::<()>();
         tokio::spawn(firesteel_spark_connect::serve(
             Box::pin(UnixListenerStream::new(listener)),

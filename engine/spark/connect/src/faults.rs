@@ -117,9 +117,40 @@ pub fn details(condition: &Condition) -> Error {
     }
 }
 
+/// Spark's JVM client makes the text of these exceptions from its own templates, and fails on a condition or parameter that it lacks.
+pub fn details_for_jvm(condition: &Condition) -> Error {
+    const TEMPLATED: [&str; 10] = [
+        ANALYSIS,
+        RUNTIME,
+        UPGRADE,
+        ARITHMETIC,
+        DATE_TIME,
+        NUMBER_FORMAT,
+        INDEX,
+        ILLEGAL,
+        UNSUPPORTED,
+        PARSE,
+    ];
+    /// Its template is `<message>`.
+    const ANY_MESSAGE: &str = "_LEGACY_ERROR_TEMP_3100";
+
+    let mut error = details(condition);
+    // Parameters are given to those conditions that Spark has, too.
+    let has_template = !condition.parameters.is_empty() && condition.name != "UNSUPPORTED_FEATURE";
+    if !has_template
+        && classes(condition).iter().any(|class| TEMPLATED.contains(class))
+        && let Some(throwable) = &mut error.spark_throwable
+    {
+        throwable.error_class = Some(ANY_MESSAGE.to_owned());
+        throwable.message_parameters = BTreeMap::from([("message".to_owned(), error.message.clone())]);
+    }
+    error
+}
+
 const PARSE: &str = "org.apache.spark.sql.catalyst.parser.ParseException";
 const INVALID_PLAN: &str = "org.apache.spark.sql.connect.common.InvalidPlanInput";
 const RUNTIME: &str = "org.apache.spark.SparkRuntimeException";
+const UPGRADE: &str = "org.apache.spark.SparkUpgradeException";
 const ARITHMETIC: &str = "java.lang.ArithmeticException";
 const DATE_TIME: &str = "java.time.DateTimeException";
 const NUMBER_FORMAT: &str = "java.lang.NumberFormatException";
@@ -161,7 +192,7 @@ fn class(condition: &Condition) -> &'static str {
         | "NUMERIC_VALUE_OUT_OF_RANGE" => ARITHMETIC,
         "INVALID_ARRAY_INDEX" | "INVALID_ARRAY_INDEX_IN_ELEMENT_AT" => INDEX,
         "CANNOT_PARSE_TIMESTAMP" | "CANNOT_PARSE_TIME" | "DATETIME_FIELD_OUT_OF_BOUNDS" => DATE_TIME,
-        "INCONSISTENT_BEHAVIOR_CROSS_VERSION" => "org.apache.spark.SparkUpgradeException",
+        "INCONSISTENT_BEHAVIOR_CROSS_VERSION" => UPGRADE,
         "SQL_CONF_NOT_FOUND" => "org.apache.spark.SparkNoSuchElementException",
         "CANNOT_MODIFY_CONFIG" | "CANNOT_MODIFY_STATIC_CONFIG" => ANALYSIS,
         "INVALID_CONF_VALUE" | "INVALID_ARTIFACT_PATH" => ILLEGAL,

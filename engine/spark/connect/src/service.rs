@@ -385,8 +385,11 @@ impl SparkConnectService for Service {
     ) -> Result<Response<wire::FetchErrorDetailsResponse>, Status> {
         let request = request.into_inner();
         let session = self.sessions.find(&request.session_id).map_err(|condition| plain(&condition))?;
+        let is_jvm = request.client_type().contains(" scala/");
+        let details = if is_jvm { faults::details_for_jvm } else { faults::details };
+
         // Fetched twice, or too late: the status has told the essence.
-        let errors: Vec<_> = session.take_fault(&request.error_id).iter().map(faults::details).collect();
+        let errors: Vec<_> = session.take_fault(&request.error_id).iter().map(details).collect();
         Ok(Response::new(wire::FetchErrorDetailsResponse {
             server_side_session_id: session.server_id.clone(),
             session_id: session.id.clone(),

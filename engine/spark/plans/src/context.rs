@@ -4,7 +4,7 @@ use crate::{Resolved, Rows};
 use arrow::record_batch::RecordBatch;
 use datafusion::datasource::{MemTable, provider_as_source};
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
-use firesteel_spark_python::Environment;
+use firesteel_spark_python::{Environment, Language};
 use firesteel_spark_tree::{Condition, DataType, Expression, Field, Node, Opaque, PythonFunction, Relation};
 use std::sync::Arc;
 
@@ -44,7 +44,7 @@ pub trait ResolverContext: crate::SqlObjects {
     fn stream(&self) -> Option<&dyn crate::StreamContext>;
 
     /// What Python functions find around them.
-    fn environment(&self) -> Result<Environment, Condition>;
+    fn environment(&self, language: Language) -> Result<Environment, Condition>;
 
     /// Tells the user something about a query that goes on all the same.
     fn notify(&self, notice: String);

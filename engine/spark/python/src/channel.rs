@@ -6,6 +6,7 @@
 
 use crate::area::{AREA_BYTES, Area};
 use crate::repeats::{Read, Written};
+use crate::work::Language;
 use arrow::array::RecordBatch;
 use arrow::buffer::Buffer;
 use arrow::error::ArrowError;
@@ -149,9 +150,12 @@ pub struct Incoming {
 }
 
 /// Both directions of a new worker's socket. Its first byte brings the area, where the machine allows one.
-pub fn open(socket: UnixStream) -> io::Result<(Incoming, OwnedWriteHalf)> {
-    let (area, file) =
-        Area::new().inspect_err(|error| tracing::debug!("no shared memory: {error}")).ok().unzip();
+pub fn open(socket: UnixStream, language: Language) -> io::Result<(Incoming, OwnedWriteHalf)> {
+    // Java cannot receive a descriptor.
+    let area = (language == Language::Python).then(Area::new);
+    let (area, file) = area
+        .and_then(|area| area.inspect_err(|error| tracing::debug!("no shared memory: {error}")).ok())
+        .unzip();
     let files: Vec<_> = file.iter().map(AsFd::as_fd).collect();
     let mut room = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
     let mut ancillary = SendAncillaryBuffer::new(&mut room);

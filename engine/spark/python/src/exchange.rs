@@ -240,7 +240,9 @@ impl Exchange {
                 let (process, mut end) = (&worker.process, worker.process.end.subscribe());
                 let _ = tokio::time::timeout(END_PATIENCE, end.wait_for(Option::is_some)).await;
                 Err(match process.killed_at_bytes.load(Ordering::Relaxed) {
-                    0 => failure::died(&self.work.name, end.borrow().as_ref()),
+                    0 => {
+                        failure::died(self.work.environment.language, &self.work.name, end.borrow().as_ref())
+                    }
                     bytes => failure::too_large(&self.work.name, bytes, pool.host.memory_bytes),
                 })
             }
@@ -331,7 +333,9 @@ impl Exchange {
                 },
                 (channel::END, _) if lock(waiting).rows.is_empty() => return Ok(()),
                 (channel::END, _) => return Err(self.wrong(FEWER_ROWS).into()),
-                (channel::RAISED, content) => return Err(failure::raised(&content).into()),
+                (channel::RAISED, content) => {
+                    return Err(failure::raised(self.work.environment.language, &content).into());
+                }
                 _ => return Err(Stop::Gone),
             }
         }
@@ -393,7 +397,7 @@ impl Exchange {
     }
 
     fn wrong(&self, what: &str) -> DataFusionError {
-        failure::wrong(&format!("`{}` {what}", self.work.name))
+        failure::wrong(self.work.environment.language, &format!("`{}` {what}", self.work.name))
     }
 }
 

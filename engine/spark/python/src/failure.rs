@@ -1,7 +1,9 @@
 //! How a function fails, as errors whose types tell the scheduler whether to try again.
 
+use crate::work::Language;
 use arrow::error::ArrowError;
 use datafusion::error::DataFusionError;
+use firesteel_spark_tree::Condition;
 use serde::Deserialize;
 
 /// Stands before a traceback. On its way through executors an error becomes text.
@@ -28,22 +30,29 @@ struct Raised {
     traceback: String,
 }
 
-pub(crate) fn raised(frame: &[u8]) -> DataFusionError {
+fn marked(language: Language, traceback: &str) -> String {
+    match language {
+        Language::Python => format!("{RAISED}{traceback}"),
+        Language::Jvm => Condition::new("FAILED_EXECUTE_UDF", "39000", traceback).carried(),
+    }
+}
+
+pub(crate) fn raised(language: Language, frame: &[u8]) -> DataFusionError {
     match serde_json::from_slice(frame) {
-        Ok(Raised { cause: Cause::Function, traceback }) => wrong(&traceback),
+        Ok(Raised { cause: Cause::Function, traceback }) => wrong(language, &traceback),
         Ok(Raised { cause: Cause::World, traceback }) => {
-            DataFusionError::Execution(format!("{RAISED}{traceback}"))
+            DataFusionError::Execution(marked(language, &traceback))
         }
         Ok(Raised { cause: Cause::Memory, traceback }) => {
-            DataFusionError::ResourcesExhausted(format!("{RAISED}{traceback}"))
+            DataFusionError::ResourcesExhausted(marked(language, &traceback))
         }
         Err(error) => DataFusionError::External(Box::new(error)),
     }
 }
 
 /// A failure that no second try mends.
-pub(crate) fn wrong(what: &str) -> DataFusionError {
-    ArrowError::ComputeError(format!("{RAISED}{what}")).into()
+pub(crate) fn wrong(language: Language, what: &str) -> DataFusionError {
+    ArrowError::ComputeError(marked(language, what)).into()
 }
 
 /// How a process has ended, as the fork server tells it.
@@ -56,7 +65,13 @@ pub(crate) struct End {
     pub stack: String,
 }
 
-pub(crate) fn died(function: &str, end: Option<&End>) -> DataFusionError {
+pub(crate) fn died(language: Language, function: &str, end: Option<&End>) -> DataFusionError {
+    if language == Language::Jvm {
+        return DataFusionError::Execution(format!(
+            "the JVM of `{function}` has ended; the executor's log may say why"
+        ));
+    }
+
     let (how, stack) = end.map_or(("is gone", ""), |end| (&end.how, &end.stack));
     DataFusionError::Execution(format!("the Python process of `{function}` {how}\n{stack}"))
 }

@@ -1,10 +1,11 @@
 //! The Python process that imports pyarrow and PySpark once, and forks a worker for each connection (`firesteel/worker/__main__.py`).
+//! A JVM cannot fork, so its workers are threads (`engine/jvm/firesteel/worker/Worker.java`).
 
 use crate::channel;
 use crate::failure::End;
 use crate::interpreter::Host;
 use crate::memory::Gauge;
-use crate::work::Environment;
+use crate::work::{Environment, Language};
 use rustix::process::{self, DumpableBehavior, Pid, Signal};
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -67,6 +68,7 @@ struct Hello {
 pub struct ForkServer {
     /// The path of a socket has 107 bytes at most, so it leads through this.
     directory: File,
+    pub language: Language,
     pub memory: Gauge,
     /// `None` once it is gone.
     workers: Mutex<Option<BTreeMap<i32, Weak<Process>>>>,
@@ -77,10 +79,21 @@ impl ForkServer {
     pub async fn start(host: &Host, environment: &Environment, version: &str) -> Result<Arc<Self>, String> {
         static STARTED: AtomicU64 = AtomicU64::new(0);
         let own = host.directory.join(STARTED.fetch_add(1, Ordering::Relaxed).to_string());
+        // A function could read the application's token in /proc otherwise.
+        process::set_dumpable_behavior(DumpableBehavior::NotDumpable)
+            .map_err(io::Error::from)
+            .and_then(|()| fs::create_dir_all(own.join("files")))
+            .map_err(|error| format!("functions cannot be prepared: {error}"))?;
+
+        if environment.language == Language::Jvm {
+            let start = async {
+                Self::spawn(crate::jvm::worker_command(host, environment, &own)?, host, Language::Jvm, &own)
+                    .await
+            };
+            return start.await.map_err(|why| format!("the JVM for functions does not start beside the executor: {why}\nhint: each worker needs Java 17 or later on its PATH"));
+        }
+
         let prepare = || {
-            // A function could read the application's token in /proc otherwise.
-            process::set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
-            fs::create_dir_all(own.join("files"))?;
             host.furnish(&own.join("site"), environment)?;
             host.interpreters(environment, &own.join("environment"))
         };
@@ -89,7 +102,7 @@ impl ForkServer {
             let mut command = Command::new(&python);
             command.args(["-m", "firesteel.worker", version]);
             command.args(environment.pyspark.as_ref().map(|(version, _)| version));
-            match Self::spawn(command, host, environment, &own).await {
+            match Self::spawn_python(command, host, environment, &own).await {
                 Ok(server) => return Ok(server),
                 Err(why) => refusals.push(format!("{}: {why}", python.display())),
             }
@@ -102,7 +115,7 @@ impl ForkServer {
         ))
     }
 
-    async fn spawn(
+    async fn spawn_python(
         mut command: Command,
         host: &Host,
         environment: &Environment,
@@ -111,8 +124,8 @@ impl ForkServer {
         let directory = File::open(own)?;
         let _ = fs::remove_file(own.join("socket"));
         let listener = net::UnixListener::bind(socket(&directory))?;
-        let (ours, theirs) = net::UnixStream::pair()?;
-        command.stdin(OwnedFd::from(listener)).stdout(OwnedFd::from(theirs)).current_dir(own.join("files"));
+
+        command.stdin(OwnedFd::from(listener)).current_dir(own.join("files"));
         // Processes of several tasks share the cores.
         command.envs(["OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS"].map(|name| (name, "1")));
         command.envs(&environment.variables);
@@ -120,6 +133,18 @@ impl ForkServer {
         let path = std::env::join_paths([own.join("site")].into_iter().chain(theirs));
         command.env("PYTHONPATH", path.map_err(io::Error::other)?);
         command.envs(["PYTHONUNBUFFERED", "PYTHONUTF8"].map(|name| (name, "1"))).env("PYTHONHASHSEED", "0");
+        Self::spawn(command, host, Language::Python, own).await
+    }
+
+    async fn spawn(
+        mut command: Command,
+        host: &Host,
+        language: Language,
+        own: &Path,
+    ) -> io::Result<Arc<Self>> {
+        let directory = File::open(own)?;
+        let (ours, theirs) = net::UnixStream::pair()?;
+        command.stdout(OwnedFd::from(theirs));
         command.env("FIRESTEEL_FILES", own.join("files")).env("FIRESTEEL_SHELF", &host.shelf);
         command.env("FIRESTEEL_PRINTED", &host.printed);
         let mut child = command.kill_on_drop(true).spawn()?;
@@ -138,7 +163,7 @@ impl ForkServer {
             return Err(io::Error::other(refusal));
         }
         let workers = Mutex::new(Some(BTreeMap::new()));
-        let server = Arc::new(Self { directory, memory: Gauge::of(&hello.proc), workers });
+        let server = Arc::new(Self { directory, language, memory: Gauge::of(&hello.proc), workers });
         let told = Arc::clone(&server);
         tokio::spawn(async move {
             while let Ok(Some(line)) = lines.next_line().await {

@@ -1,4 +1,4 @@
-//! Python functions in queries: the operator that calls them, and the processes in which they run. See the README.
+//! Python and JVM functions in queries: the operator that calls them, and the processes in which they run. See the README.
 
 mod area;
 mod channel;
@@ -9,6 +9,7 @@ mod exec;
 mod failure;
 mod fork_server;
 mod interpreter;
+pub mod jvm;
 mod memory;
 mod pool;
 mod repeats;
@@ -21,4 +22,4 @@ pub use exec::python_tasks;
 pub use failure::raised_in;
 pub use interpreter::{Host, fitted};
 pub use pool::Pool;
-pub use work::{Column, Environment, Flow, Meeting, Sorted, Work};
+pub use work::{Column, Environment, Flow, Language, Meeting, Sorted, Work};

@@ -2,6 +2,7 @@
 
 use crate::area::AREA_BYTES;
 use crate::fork_server::{ForkServer, Process};
+use crate::work::Language;
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
@@ -41,25 +42,37 @@ pub fn own_bytes(server: &ForkServer, process: &Process) -> u64 {
 pub struct Usage {
     /// Of the executor, the fork servers, and the areas that workers share with the executor.
     base: u64,
+    /// A part of `base`. A JVM is bounded by its heap, and never ended.
+    jvms: u64,
     workers: Vec<(u64, Arc<Process>)>,
 }
 
 impl Usage {
     pub fn of(executor: &Gauge, servers: &[Arc<ForkServer>]) -> Self {
         let (mut base, mut workers) = (executor.anonymous_bytes(), Vec::new());
+        let mut jvms = 0;
         for server in servers {
             let shared = server.memory.anonymous_bytes();
             base += shared;
+            if server.language == Language::Jvm {
+                jvms += shared;
+                continue;
+            }
+
             let living = server.processes().into_iter();
             let living = living.filter(|process| !process.is_killed());
             workers.extend(
                 living.map(|process| (process.memory.anonymous_bytes().saturating_sub(shared), process)),
             );
         }
-        Self { base: base + (workers.len() * AREA_BYTES) as u64, workers }
+        Self { base: base + (workers.len() * AREA_BYTES) as u64, jvms, workers }
     }
 
-    pub fn of_workers(&self) -> u64 {
+    pub fn of_functions(&self) -> u64 {
+        self.jvms + self.of_workers()
+    }
+
+    fn of_workers(&self) -> u64 {
         self.workers.iter().map(|(bytes, _)| bytes).sum()
     }
 

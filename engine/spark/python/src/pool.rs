@@ -141,7 +141,7 @@ impl Pool {
             drop(state);
             let usage = Usage::of(&executor, &servers);
             // What operators hold already stays theirs.
-            let _ = reserved.try_resize((usage.of_workers() as usize).min(most));
+            let _ = reserved.try_resize((usage.of_functions() as usize).min(most));
             if usage.is_too_much(self.host.memory_bytes) {
                 usage.end_largest();
             }
@@ -156,6 +156,7 @@ impl Pool {
         let start = tokio::spawn(async move {
             let environment = &work.environment;
             let key = (
+                environment.language,
                 &work.python_version,
                 &environment.interpreters,
                 &environment.pyspark,
@@ -196,9 +197,12 @@ impl Pool {
                 return Ok(idle.remove(at).1);
             }
         }
-        let forked = server.fork().await.and_then(|(socket, process)| Ok((channel::open(socket)?, process)));
-        let ((from, to), process) =
-            forked.map_err(|error| exec_datafusion_err!("no Python process could be forked: {error}"))?;
+        let forked = server
+            .fork()
+            .await
+            .and_then(|(socket, process)| Ok((channel::open(socket, server.language)?, process)));
+        let ((from, to), process) = forked
+            .map_err(|error| exec_datafusion_err!("no worker for functions could be started: {error}"))?;
         Ok(Worker {
             server: Arc::clone(server),
             process,

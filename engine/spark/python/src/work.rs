@@ -16,9 +16,21 @@ use std::sync::Arc;
 /// A pickle with an accumulator names this function of `firesteel/rdd/accumulators.py`.
 const ACCUMULATOR: &[u8] = b"accumulator_in_function";
 
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Language {
+    #[default]
+    Python,
+    Jvm,
+}
+
 /// What a function finds around it. Names of parcels are those on the executors' shelves.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Environment {
+    #[serde(default)]
+    pub language: Language,
+    /// The parcels with our classes and Spark's client, for a JVM.
+    #[serde(default)]
+    pub class_path: Vec<String>,
     /// Tried in this order, before the worker's own. A relative one is in an archive.
     pub interpreters: Vec<PathBuf>,
     /// The script's PySpark: its version, and its parcel.

@@ -20,7 +20,7 @@ use firesteel_sources::authorization::{self, Privilege};
 use firesteel_spark_files::{Files, Scan};
 use firesteel_spark_functions as functions;
 use firesteel_spark_plans::Resolved;
-use firesteel_spark_python::Environment;
+use firesteel_spark_python::{Environment, Language};
 use firesteel_spark_settings::{Direction, Guard};
 use firesteel_spark_tree::{Condition, DataType, Options, Relation, SqlConf};
 use futures::TryStreamExt;
@@ -30,8 +30,12 @@ use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// How the settings begin that PySpark reads when it converts a function's values.
-const OF_CONVERSIONS: [&str; 3] =
-    ["spark.sql.execution.", "spark.sql.legacy.execution.", "spark.sql.session.timeZone"];
+const FOR_FUNCTIONS: [&str; 4] = [
+    "spark.sql.execution.",
+    "spark.sql.legacy.execution.",
+    "spark.sql.session.timeZone",
+    "spark.executor.extraJavaOptions",
+];
 
 #[derive(Clone)]
 pub struct StatementContext<'a> {
@@ -225,17 +229,18 @@ impl<'a> StatementContext<'a> {
     }
 
     /// What Python functions find around them.
-    pub fn environment(&self) -> Result<Environment, Condition> {
+    pub fn environment(&self, language: Language) -> Result<Environment, Condition> {
         if self.not_begun.is_some() {
-            return Ok(Environment::default());
+            return Ok(Environment { language, ..Environment::default() });
         }
         let artifacts = self.session.artifacts.all();
-        let mut environment = self.engine.environment(&artifacts).map_err(|error| of_engine(&error))?;
+        let mut environment =
+            self.engine.environment(&artifacts, language).map_err(|error| of_engine(&error))?;
         environment.properties.clone_from(&self.properties);
         for (key, value) in &self.settings {
             if let Some(name) = key.strip_prefix("spark.executorEnv.") {
                 environment.variables.insert(name.to_owned(), value.clone());
-            } else if OF_CONVERSIONS.iter().any(|begin| key.starts_with(begin)) {
+            } else if FOR_FUNCTIONS.iter().any(|begin| key.starts_with(begin)) {
                 environment.settings.insert(key.clone(), value.clone());
             }
         }

@@ -8,7 +8,7 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::SessionContext;
 use firesteel_operators::UpdateOwner;
 use firesteel_sources::file_counts::CommittedFiles;
-use firesteel_spark_python::Environment;
+use firesteel_spark_python::{Environment, Language};
 use futures::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -89,7 +89,11 @@ pub trait EngineSession: Send + Sync {
     fn committed(&self, files: CommittedFiles<'_>, label: &str, source_line: &str);
 
     /// What Python functions find in executors, with these files of the client among it. It may write them to disk.
-    fn environment(&self, artifacts: &[crate::Artifact]) -> Result<Environment, DataFusionError>;
+    fn environment(
+        &self,
+        artifacts: &[crate::Artifact],
+        language: Language,
+    ) -> Result<Environment, DataFusionError>;
 
     /// What tasks have added to accumulators, in the queries that have ended since the last call.
     fn accumulator_updates(&self, owner: UpdateOwner) -> BoxFuture<'_, Vec<Vec<u8>>>;

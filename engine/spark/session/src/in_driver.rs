@@ -8,7 +8,7 @@ use datafusion::execution::SendableRecordBatchStream;
 use datafusion::prelude::SessionContext;
 use firesteel_operators::UpdateOwner;
 use firesteel_sources::file_counts::CommittedFiles;
-use firesteel_spark_python::Environment;
+use firesteel_spark_python::{Environment, Language};
 use futures::future::BoxFuture;
 use std::sync::Arc;
 
@@ -56,7 +56,7 @@ impl EngineSession for InDriver {
 
     fn committed(&self, _files: CommittedFiles<'_>, _label: &str, _source_line: &str) {}
 
-    fn environment(&self, _artifacts: &[crate::Artifact]) -> Result<Environment> {
+    fn environment(&self, _artifacts: &[crate::Artifact], _language: Language) -> Result<Environment> {
         not_impl_err!("Python functions need executors")
     }
 

@@ -181,7 +181,7 @@ impl Reporter {
 
 /// That a query has started, or is idle.
 pub fn event(query: &StreamingQuery, now_ms: i64) -> Value {
-    json!({"id": query.id, "runId": query.run_id, "name": query.name, "timestamp": timestamp(now_ms)})
+    json!({"id": query.id, "runId": query.run_id, "name": query.name, "timestamp": timestamp(now_ms), "jobTags": []})
 }
 
 /// The metrics of `df.observe` over one batch.

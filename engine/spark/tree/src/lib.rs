@@ -31,7 +31,7 @@ pub use procedural::{
     Catch, Compound, DeferredStatement, ExecuteImmediate, FunctionDefinition, Handler, LoopKind, ScriptStep,
     VariableStatement,
 };
-pub use python::{PythonFunction, PythonKind};
+pub use python::{JvmCall, JvmFunction, PythonFunction, PythonKind};
 pub use relation::{
     AsOfDirection, AsOfJoin, CommonTable, Generator, GroupKind, JoinCondition, JoinKind, Node, Pivot,
     Relation, Sampling, SetOperator, Unpivot,

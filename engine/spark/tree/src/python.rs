@@ -1,4 +1,4 @@
-//! A user's function in Python, as PySpark has pickled it.
+//! A user's function in Python, as PySpark has pickled it. One for a JVM takes the same way through plans.
 
 use crate::DataType;
 use std::fmt;
@@ -17,6 +17,31 @@ pub struct PythonFunction {
     pub python_version: String,
     /// JSON that only Python reads: a data source's options, what `analyze` has found.
     pub notes: String,
+    /// With this, `command` is a serialized `UdfPacket`, and Python's fields are empty.
+    pub jvm: Option<JvmFunction>,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub struct JvmFunction {
+    pub call: JvmCall,
+    /// The types of its input encoders, of which a Java UDF has none. A struct without fields is any `Row`.
+    pub inputs: Vec<DataType>,
+    pub nullable: bool,
+    /// Its arguments are the columns of one object of a Dataset.
+    pub is_typed: bool,
+    /// Of `registerJavaFunction`, in place of a command.
+    pub class_name: Option<String>,
+}
+
+/// `engine/jvm/firesteel/worker/Call.java` knows these names.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum JvmCall {
+    Scalar,
+    Aggregate,
+    MapPartitions,
+    Reduce,
+    MapGroups,
+    Cogroup,
 }
 
 /// What a function takes and gives.
@@ -46,6 +71,14 @@ impl PythonFunction {
 
     /// `None` for functions with state, which belong to streams.
     pub fn kind(&self) -> Option<PythonKind> {
+        if let Some(jvm) = &self.jvm {
+            return Some(match jvm.call {
+                JvmCall::Scalar => PythonKind::Scalar,
+                JvmCall::Aggregate => PythonKind::Aggregate,
+                _ => PythonKind::Map,
+            });
+        }
+
         Some(match self.eval_type {
             100 | 101 | 200 | 250 => PythonKind::Scalar,
             204 | 251 => PythonKind::Iterator,

@@ -143,7 +143,7 @@ pub fn to_wire(data_type: &DataType) -> wire::DataType {
             precision: Some(i32::from(*precision)),
             scale: Some(i32::from(*scale)),
         }),
-        DataType::String => Kind::String(kinds::String { collation: "UTF8_BINARY".to_owned() }),
+        DataType::String => Kind::String(kinds::String { collation: String::new() }),
         DataType::Char(length) => Kind::Char(kinds::Char { length: signed(*length) }),
         DataType::VarChar(length) => Kind::VarChar(kinds::VarChar { length: signed(*length) }),
         DataType::Binary => Kind::Binary(kinds::Binary {}),

@@ -106,9 +106,7 @@ impl Reader<'_> {
             ExprType::SubqueryExpression(subquery) => self.subquery(&subquery)?,
             ExprType::CommonInlineUserDefinedFunction(call) => self.python_call(&call)?,
             ExprType::MergeAction(_) => return Err(Condition::unsupported("MERGE")),
-            ExprType::TypedAggregateExpression(_) => {
-                return Err(Condition::unsupported("an aggregate in Scala"));
-            }
+            ExprType::TypedAggregateExpression(typed) => super::jvm::typed_aggregate(&typed)?,
             ExprType::DirectShufflePartitionId(id) => {
                 Expression::call("direct_shuffle_partition_id", vec![self.expression(&id.child)?])
             }

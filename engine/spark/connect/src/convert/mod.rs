@@ -7,6 +7,7 @@ mod data_type;
 mod delta;
 mod expression;
 mod graph;
+mod jvm;
 mod literal;
 mod ml;
 mod python;

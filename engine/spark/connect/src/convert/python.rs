@@ -1,5 +1,6 @@
 //! Functions in Python, and the relations that call them.
 
+use super::jvm::is_scala;
 use super::{Reader, invalid, missing, tree_type};
 use crate::protocol as wire;
 use crate::protocol::relation::RelType;
@@ -14,10 +15,14 @@ pub fn python_function(
     call: &wire::CommonInlineUserDefinedFunction,
 ) -> Result<Arc<PythonFunction>, Condition> {
     use wire::common_inline_user_defined_function::Function;
-    let Some(Function::PythonUdf(python)) = &call.function else {
-        let what = format!("the function `{}` in Java or Scala", call.function_name);
-        return Err(Condition::unsupported(what).instead("spark.udf.register for one in Python"));
-    };
+    let python =
+        match call.function.as_ref().ok_or_else(|| missing("CommonInlineUserDefinedFunction.function"))? {
+            Function::PythonUdf(python) => python,
+            Function::ScalarScalaUdf(scala) => {
+                return super::jvm::scala_udf(&call.function_name, call.deterministic, scala).map(Arc::new);
+            }
+            Function::JavaUdf(java) => return super::jvm::java_udf(&call.function_name, java).map(Arc::new),
+        };
     let returns = python.output_type.as_ref().ok_or_else(|| missing("PythonUDF.output_type"))?;
     Ok(Arc::new(PythonFunction {
         name: call.function_name.clone(),
@@ -27,6 +32,7 @@ pub fn python_function(
         is_deterministic: call.deterministic,
         python_version: python.python_ver.clone(),
         notes: String::new(),
+        jvm: None,
     }))
 }
 
@@ -43,6 +49,7 @@ pub fn python_table_function(
         is_deterministic: call.deterministic,
         python_version: python.python_ver.clone(),
         notes: String::new(),
+        jvm: None,
     }))
 }
 
@@ -74,7 +81,7 @@ impl Reader<'_> {
         call: &wire::CommonInlineUserDefinedFunction,
     ) -> Result<Expression, Condition> {
         if call.is_distinct {
-            return Err(Condition::unsupported("DISTINCT in a Python function"));
+            return Err(Condition::unsupported("DISTINCT in a user-defined function"));
         }
         Ok(Expression::Python {
             function: python_function(call)?,
@@ -107,6 +114,9 @@ impl Reader<'_> {
             RelType::MapPartitions(map) if map.is_barrier == Some(true) => {
                 return Err(Condition::unsupported("a barrier stage"));
             }
+            RelType::MapPartitions(map) if is_scala(map.func.as_ref()) => self.map_partitions(&map)?,
+            RelType::GroupMap(map) if is_scala(map.func.as_ref()) => self.map_groups(&map)?,
+            RelType::CoGroupMap(map) if is_scala(map.func.as_ref()) => self.cogroup(&map)?,
             RelType::MapPartitions(map) => Node::PythonMap {
                 function: of_rows(map.func.as_ref())?,
                 input: self.input(&map.input)?,
@@ -161,5 +171,6 @@ pub fn python_data_source(
         is_deterministic: false,
         python_version: python.python_ver,
         notes: String::new(),
+        jvm: None,
     })
 }

@@ -1,7 +1,7 @@
 //! Relations with inputs.
 
 use super::literal::tree_literal;
-use super::{Reader, count, decode, invalid, missing, options, tree_type};
+use super::{Reader, count, decode, invalid, jvm, missing, options, tree_type};
 use crate::protocol as wire;
 use crate::protocol::relation::RelType;
 use firesteel_spark_tree::{
@@ -42,14 +42,9 @@ impl Reader<'_> {
             },
             RelType::Filter(filter) => Node::Filter {
                 input: self.input(&filter.input)?,
-                condition: self.expression(&filter.condition)?,
+                condition: jvm::typed(self.expression(&filter.condition)?),
             },
             RelType::Zip(zip) => self.zip(&zip)?,
-            RelType::Join(join) if join.join_data_type.is_some() => {
-                return Err(
-                    Condition::unsupported("joinWith").instead("join, with struct(\"*\") of each side")
-                );
-            }
             RelType::Join(join) => self.join(&join)?,
             RelType::LateralJoin(join) => Node::Join {
                 left: self.input(&join.left)?,
@@ -234,12 +229,14 @@ impl Reader<'_> {
 
     fn join(&mut self, join: &wire::Join) -> Result<Node, Condition> {
         let condition = self.join_condition(&join.join_condition, &join.using_columns)?;
-        Ok(Node::Join {
-            left: self.input(&join.left)?,
-            right: self.input(&join.right)?,
-            kind: join_kind(join.join_type())?,
-            condition,
-            lateral: false,
+        let kind = join_kind(join.join_type())?;
+        let left = self.input(&join.left)?;
+        let right = self.input(&join.right)?;
+
+        let joined = |left, right| Node::Join { left, right, kind, condition, lateral: false };
+        Ok(match join.join_data_type {
+            Some(sides) => jvm::join_with([left, right], sides, joined),
+            None => joined(left, right),
         })
     }
 
@@ -263,7 +260,7 @@ impl Reader<'_> {
     fn aggregate(&mut self, aggregate: &wire::Aggregate) -> Result<Node, Condition> {
         use wire::aggregate::GroupType;
         let input = self.input(&aggregate.input)?;
-        let grouping = self.expressions(&aggregate.grouping_expressions)?;
+        let grouping = jvm::aggregate_keys(self.expressions(&aggregate.grouping_expressions)?);
         let mut pivot = None;
         let kind = match aggregate.group_type() {
             GroupType::Groupby => GroupKind::GroupBy,
@@ -285,6 +282,10 @@ impl Reader<'_> {
             GroupType::Unspecified => return Err(missing("Aggregate.group_type")),
         };
         let aggregates = self.expressions(&aggregate.aggregate_expressions)?;
+        if let Some(function) = jvm::reducer(&aggregates).filter(|_| grouping.is_empty()) {
+            return Ok(jvm::reduce(input, function));
+        }
+
         Ok(Node::Aggregate { input, kind, grouping, aggregates, select_list: false, pivot })
     }
 

@@ -27,6 +27,15 @@ pub fn write_stream(
         return Err(Condition::unsupported("clusterBy for a stream")
             .instead("toTable into a table that was created with CLUSTER BY"));
     }
+    if start
+        .foreach_batch
+        .iter()
+        .chain(&start.foreach_writer)
+        .any(|function| function.scala_function.is_some())
+    {
+        return Err(Condition::unsupported("foreachBatch or foreach of a stream in Scala or Java")
+            .instead("a built-in sink, or PySpark"));
+    }
     let has_pickled_function = pickled_function(&start).is_some();
 
     let (path, table) = match start.sink_destination {

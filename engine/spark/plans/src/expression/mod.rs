@@ -2,6 +2,7 @@
 
 mod calls;
 mod columns;
+mod jvm;
 pub(crate) mod messages;
 mod named;
 mod names;

@@ -28,6 +28,8 @@ pub struct PythonCall {
     pub returns: DataType,
     /// For a window: how many of the arguments are the keys of its partitions. They come first.
     pub window_keys: Option<usize>,
+    /// The last argument says for which rows the function is called.
+    pub is_guarded: bool,
     /// Tells apart calls that look alike and may answer differently.
     occasion: Option<String>,
 }
@@ -76,7 +78,8 @@ pub fn is_python(expr: &Expr) -> bool {
 }
 
 pub fn misplaced(function: &str, place: &str) -> Fault {
-    let message = format!("the Python function `{function}` cannot stand {place}; make a column of it first");
+    let message =
+        format!("the user-defined function `{function}` cannot stand {place}; make a column of it first");
     Fault::new("UNSUPPORTED_FEATURE.PYTHON_UDF", "0A000", message)
 }
 
@@ -117,6 +120,13 @@ impl Resolver<'_> {
         let names = Names { aliases_first: names.aliases_first && !is_aggregate, ..names };
         let (values, keywords) = self.python_arguments(arguments, names)?;
         let text = call_text("", &values, false);
+        if let Some(jvm) = &function.jvm {
+            if keywords.iter().any(Option::is_some) {
+                return Err(misplaced(name, "with named arguments"));
+            }
+            return Ok(Value::new(self.jvm_call(function, jvm, values, over)?, format!("{name}{text}")));
+        }
+
         let (mut values, mut window_keys) =
             (values.into_iter().map(|value| value.typed).collect::<Vec<_>>(), None);
         match (function.kind(), over) {
@@ -235,7 +245,7 @@ pub fn check_keywords(keywords: &[Option<String>]) -> Result<()> {
     Ok(())
 }
 
-fn mark(
+pub(super) fn mark(
     function: &Arc<PythonFunction>,
     values: Vec<Typed>,
     keywords: Vec<Option<String>>,
@@ -245,6 +255,14 @@ fn mark(
     let (arguments, types) = values.into_iter().map(|value| (value.expr, value.data_type)).unzip();
     let (returns, occasion) = (returns.without_lengths(), (!function.is_deterministic).then(|| new_id("")));
     let function = Arc::clone(function);
-    let call = PythonCall { function, types, keywords, returns: returns.clone(), window_keys, occasion };
+    let call = PythonCall {
+        function,
+        types,
+        keywords,
+        returns: returns.clone(),
+        window_keys,
+        is_guarded: false,
+        occasion,
+    };
     Typed { expr: ScalarUDF::new_from_impl(call).call(arguments), data_type: returns, nullable: true }
 }

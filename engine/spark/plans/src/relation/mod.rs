@@ -4,6 +4,7 @@ mod as_of;
 mod columns;
 mod group;
 mod grouping_sets;
+mod guards;
 mod join;
 pub(crate) mod join_hints;
 mod large_groups;

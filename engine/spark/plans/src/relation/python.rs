@@ -11,8 +11,8 @@ use crate::scope::{Column, by_id, new_id};
 use datafusion::logical_expr::{Expr, ExprSchemable};
 use firesteel_operators::PlansItself;
 use firesteel_spark_functions::spark_type;
-use firesteel_spark_python::{self as python, Flow, Meeting, Sorted, Work};
-use firesteel_spark_tree::{DataType, Expression, PythonFunction, PythonKind, Relation, SetOperator};
+use firesteel_spark_python::{self as python, Flow, Language, Meeting, Sorted, Work};
+use firesteel_spark_tree::{DataType, Expression, Field, PythonFunction, PythonKind, Relation, SetOperator};
 use serde_json::json;
 use std::sync::Arc;
 
@@ -59,12 +59,23 @@ fn deal_partitions(rows: &mut Rows, partition: &str) -> Result<Meeting> {
 
 impl Resolver<'_> {
     fn work(&self, function: &PythonFunction, call: serde_json::Value, flow: Flow) -> Result<Work> {
+        let (language, call) = match &function.jvm {
+            Some(jvm) => (
+                Language::Jvm,
+                json!({"kind": format!("{:?}", jvm.call), "is_typed": jvm.is_typed, "class": jvm.class_name, "is_guarded": call["is_guarded"]}),
+            ),
+            None => (
+                Language::Python,
+                json!({"eval_type": function.eval_type, "notes": function.notes, "how": call}),
+            ),
+        };
+
         Ok(Work {
             name: function.name.clone(),
             command: Arc::clone(&function.command),
             python_version: function.python_version.clone(),
-            call: json!({"eval_type": function.eval_type, "notes": function.notes, "how": call}),
-            environment: self.catalog.environment()?,
+            call,
+            environment: self.catalog.environment(language)?,
             sends: Vec::new(),
             makes: Vec::new(),
             flow,
@@ -78,6 +89,10 @@ impl Resolver<'_> {
 
     /// Puts columns where Python functions stand, the innermost first.
     pub(crate) fn lower_python(&self, rows: &mut Rows, mut exprs: Vec<Expr>) -> Result<Vec<Expr>> {
+        for expr in &mut exprs {
+            *expr = self.guard_jvm_calls(rows, std::mem::take(expr), None)?;
+        }
+
         while let Some(part) = parts(&exprs, is_python).into_iter().next() {
             let Some((call, arguments)) = PythonCall::of(&part) else { break };
             let ids = self.ids(rows, arguments.to_vec())?;
@@ -93,8 +108,7 @@ impl Resolver<'_> {
             (Some(PythonKind::Scalar | PythonKind::Aggregate), None) => Flow::Batches,
             _ => Flow::Rows,
         };
-        let how =
-            json!({"keywords": call.keywords, "is_window": call.window_keys.is_some(), "is_lateral": true});
+        let how = json!({"keywords": call.keywords, "is_window": call.window_keys.is_some(), "is_lateral": true, "is_guarded": call.is_guarded});
         let mut work = self.work(function, how, flow)?;
         let mut first = 0;
         if let Some(keys) = call.window_keys {
@@ -153,7 +167,12 @@ impl Resolver<'_> {
         if function.kind().is_none() {
             return self.python_with_state((rows, keys.unwrap_or_default()), None, function);
         }
-        let columns = all_of(&rows);
+        let mut columns = all_of(&rows);
+        if let Some(jvm) = &function.jvm {
+            let last = jvm.inputs.len().saturating_sub(1);
+            columns = vec![Value::named(self.jvm_object(jvm, last, &columns)?, "value")];
+        }
+
         let Some(keys) = keys else {
             return self.python_rows(rows, function, json!({}), columns, Calls::Partitions);
         };
@@ -163,7 +182,13 @@ impl Resolver<'_> {
             key.typed.expr = by_id(id);
             key
         });
-        self.python_rows(rows, function, how, keys.chain(columns).collect(), Calls::Groups(ids))
+        let mut values = Vec::from_iter(keys);
+        if let Some(jvm) = function.jvm.as_ref().filter(|_| !values.is_empty()) {
+            values = vec![Value::named(self.jvm_key(jvm, &values)?, "key")];
+        }
+
+        values.extend(columns);
+        self.python_rows(rows, function, how, values, Calls::Groups(ids))
     }
 
     pub(crate) fn group_keys(&mut self, keys: &[Expression], rows: &Rows) -> Result<Vec<Value>> {
@@ -181,8 +206,8 @@ impl Resolver<'_> {
             let (stream, initial) = (self.relation(sides[0].0)?, self.relation(sides[1].0)?);
             return self.python_with_state((stream, sides[0].1), Some((initial, sides[1].1)), function);
         }
-        let count = sides[0].1.len();
-        if sides[1].1.len() != count {
+        let count = if function.jvm.is_some() { 1 } else { sides[0].1.len() };
+        if function.jvm.is_none() && sides[1].1.len() != count {
             return Err(illegal(format!(
                 "a cogroup has {count} keys on one side and {} on the other",
                 sides[1].1.len()
@@ -192,6 +217,13 @@ impl Resolver<'_> {
         for (relation, keys) in sides {
             let rows = self.relation(relation)?;
             let (keys, columns) = (self.group_keys(keys, &rows)?, all_of(&rows));
+            if let Some(jvm) = &function.jvm {
+                let key = Value::named(self.jvm_key(jvm, &keys)?, "key");
+                let object = self.jvm_object(jvm, 1 + resolved.len(), &columns)?;
+                resolved.push((rows, vec![key], object));
+                continue;
+            }
+
             let row = self.structure(columns.iter().map(|column| (column.name(), column.typed.clone())))?;
             resolved.push((rows, keys, row));
         }
@@ -229,9 +261,15 @@ impl Resolver<'_> {
         values: Vec<Value>,
         calls: Calls,
     ) -> Result<Rows> {
-        let Some(DataType::Struct(fields)) = function.returns.clone().map(DataType::without_lengths) else {
-            let message = format!("`{}` gives rows, so its schema has to be a struct", function.name);
-            return Err(Fault::new("DATATYPE_MISMATCH.UNEXPECTED_RETURN_TYPE", "42K09", message));
+        let fields = match (function.returns.clone().map(DataType::without_lengths), &function.jvm) {
+            (Some(DataType::Struct(fields)), _) => fields,
+            (Some(data_type), Some(jvm)) => {
+                vec![Field { name: "value".to_owned(), data_type, nullable: jvm.nullable, metadata: None }]
+            }
+            _ => {
+                let message = format!("`{}` gives rows, so its schema has to be a struct", function.name);
+                return Err(Fault::new("DATATYPE_MISMATCH.UNEXPECTED_RETURN_TYPE", "42K09", message));
+            }
         };
         let mut work = self.work(function, how, Flow::Groups)?;
         let ids = self.ids(&mut rows, exprs_of(&values))?;

@@ -21,7 +21,7 @@ use firesteel_spark_files::address_of;
 use firesteel_spark_ml::{is_libsvm, read_libsvm};
 use firesteel_spark_plans as plans;
 use firesteel_spark_plans::{Resolved, ResolverContext, Source};
-use firesteel_spark_python::Environment;
+use firesteel_spark_python::{Environment, Language};
 use firesteel_spark_tree::{
     Condition, DataType, Expression, Field, Node, Opaque, Options, PythonFunction, Relation, TIME_TRAVEL,
 };
@@ -201,8 +201,8 @@ impl ResolverContext for Names<'_> {
         self.cx.check_part(part)
     }
 
-    fn environment(&self) -> Result<Environment, Condition> {
-        self.cx.environment()
+    fn environment(&self, language: Language) -> Result<Environment, Condition> {
+        self.cx.environment(language)
     }
 
     fn notify(&self, notice: String) {

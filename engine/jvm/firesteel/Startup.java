@@ -1,0 +1,59 @@
+package firesteel;
+
+import java.io.IOException;
+import java.net.UnixDomainSocketAddress;
+import java.nio.channels.FileChannel;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.util.stream.Stream;
+
+/** What the JVMs of drivers and executors both do first. */
+public final class Startup {
+    private static final String LOG_CONFIGURATION = "log4j2.configurationFile";
+
+    /** It stays open for as long as the address is used. */
+    private static FileChannel socketDirectory;
+
+    private Startup() {}
+
+    /** The path of a socket has 107 bytes at most, so it leads through a descriptor. */
+    public static UnixDomainSocketAddress socketAddress(Path directory, String name) throws IOException {
+        socketDirectory = FileChannel.open(directory);
+
+        try (var descriptors = Files.newDirectoryStream(Path.of("/proc/self/fd"))) {
+            for (Path descriptor : descriptors) {
+                try {
+                    if (Files.isSameFile(descriptor, directory)) {
+                        return UnixDomainSocketAddress.of(descriptor.resolve(name));
+                    }
+                } catch (NoSuchFileException closedMeanwhile) {
+                    // It was another one.
+                }
+            }
+        }
+        return UnixDomainSocketAddress.of(directory.resolve(name));
+    }
+
+    /** The application's own lines appear as under Spark, and the client's only from WARN on. */
+    public static void configureLogging(Path directory) throws IOException {
+        var properties = Stream.of(LOG_CONFIGURATION, "log4j.configurationFile", "log4j.configuration");
+        if (properties.anyMatch(name -> System.getProperty(name) != null)) {
+            return;
+        }
+
+        Path file = Files.writeString(directory.resolve("log4j2.properties"), """
+                rootLogger = info, console
+                appender.console.type = Console
+                appender.console.name = console
+                appender.console.target = SYSTEM_ERR
+                appender.console.layout.type = PatternLayout
+                appender.console.layout.pattern = %d{yy/MM/dd HH:mm:ss} %p %c{1}: %m%n
+                logger.spark.name = org.apache.spark
+                logger.spark.level = warn
+                logger.shaded.name = org.sparkproject
+                logger.shaded.level = error
+                """);
+        System.setProperty(LOG_CONFIGURATION, file.toUri().toString());
+    }
+}

@@ -1,0 +1,95 @@
+package firesteel.driver;
+
+import java.util.List;
+import java.util.Locale;
+import org.apache.spark.connect.proto.CommonInlineUserDefinedFunction;
+import org.apache.spark.connect.proto.Expression;
+import org.apache.spark.sql.Column;
+import org.apache.spark.sql.Encoder;
+import org.apache.spark.sql.TypedColumn;
+import org.apache.spark.sql.catalyst.encoders.AgnosticEncoder;
+import org.apache.spark.sql.catalyst.encoders.AgnosticEncoders;
+import org.apache.spark.sql.connect.ColumnNodeToProtoConverter$;
+import org.apache.spark.sql.connect.Dataset;
+import org.apache.spark.sql.connect.KeyValueGroupedDatasetImpl;
+import org.apache.spark.sql.connect.UdfToProtoUtils$;
+import org.apache.spark.sql.expressions.SparkUserDefinedFunction;
+import org.apache.spark.sql.expressions.UserDefinedAggregator;
+import org.apache.spark.sql.expressions.UserDefinedFunction;
+import org.apache.spark.sql.internal.InvokeInlineUserDefinedFunction;
+import scala.Function2;
+import scala.Option;
+import scala.collection.immutable.Seq;
+import scala.jdk.javaapi.CollectionConverters;
+
+/** Where the client's Datasets and UDFs differ from classic Spark's. */
+public final class Datasets {
+    private Datasets() {}
+
+    public static void show(Dataset<?> self, int rows, int truncate, boolean isVertical) {
+        self.showOriginal(rows, truncate, isVertical);
+        scala.Console.println();
+    }
+
+    public static <T> T reduce(Dataset<T> self, Function2<T, T, T> function) {
+        try {
+            return self.reduceOriginal(function);
+        } catch (AssertionError noRow) {
+            throw new UnsupportedOperationException("empty collection");
+        }
+    }
+
+    /** After {@code mapValues} the driver cannot tell the key from any other UDF. */
+    public static Dataset<?> aggUntypedWithValueMapFunc(KeyValueGroupedDatasetImpl<?, ?, ?, ?> self, Seq<TypedColumn<?, ?>> columns) {
+        Dataset<?> result = self.aggUntypedWithValueMapFuncOriginal(columns);
+        String[] names = result.columns();
+        if (names.length != 1 + columns.size()) {
+            throw new UnsupportedOperationException("mapValues(...).agg after groupBy of several columns is not supported; use groupByKey");
+        }
+
+        names[0] = "key";
+        return result.toDF(names).as(result.encoder());
+    }
+
+    /** The client wraps a String or a collection in a Tuple1, and then refuses it. */
+    public static Seq<String> extractColumnNamesFromEnc(KeyValueGroupedDatasetImpl<?, ?, ?, ?> self, AgnosticEncoder<?> encoder, boolean isKey) {
+        if (encoder.isPrimitive() || encoder.isStruct()) {
+            return self.extractColumnNamesFromEncOriginal(encoder, isKey);
+        }
+        return CollectionConverters.asScala(List.of("_1")).toList();
+    }
+
+    /** Spark names an aggregator's column after its class, which the driver cannot see in the payload. */
+    public static Expression toTypedExpr(ColumnNodeToProtoConverter$ self, Column column, Encoder<?> input) {
+        Expression expression = self.toTypedExprOriginal(column, input);
+        if (!expression.hasTypedAggregateExpression() || !(column.node() instanceof InvokeInlineUserDefinedFunction call)) {
+            return expression;
+        }
+
+        String aggregator = call.function().getClass().getSimpleName().replaceFirst("\\$$", "");
+        var encoder = (AgnosticEncoder<?>) input;
+        String type = encoder.isPrimitive() ? encoder.dataType().simpleString() : encoder.clsTag().runtimeClass().getName();
+        String name = aggregator + "(" + type + ")";
+        return self.toTypedExprOriginal(column.name(name), input);
+    }
+
+    public static CommonInlineUserDefinedFunction toProto(
+            UdfToProtoUtils$ self, UserDefinedFunction udf, Seq<Expression> arguments, boolean isDistinct) {
+        var call = self.toProtoOriginal(withAllEncoders(udf), arguments, isDistinct);
+        if (!call.getFunctionName().isEmpty() || !(udf instanceof UserDefinedAggregator<?, ?, ?> udaf)) {
+            return call;
+        }
+        return call.toBuilder().setFunctionName(udaf.aggregator().getClass().getSimpleName().toLowerCase(Locale.ROOT)).build();
+    }
+
+    /** The client fails where only some arguments have an encoder. That of NULL stands for any type. */
+    private static UserDefinedFunction withAllEncoders(UserDefinedFunction udf) {
+        if (!(udf instanceof SparkUserDefinedFunction own) || own.inputEncoders().forall(Option::isEmpty)) {
+            return udf;
+        }
+
+        Option<Encoder<?>> any = Option.apply(AgnosticEncoders.NullEncoder$.MODULE$);
+        Seq<Option<Encoder<?>>> encoders = own.inputEncoders().toList().map(known -> known.isDefined() ? known : any);
+        return own.copy(own.f(), own.dataType(), encoders, own.outputEncoder(), own.givenName(), own.nullable(), own.deterministic());
+    }
+}

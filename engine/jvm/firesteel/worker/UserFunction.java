@@ -1,0 +1,115 @@
+package firesteel.worker;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import java.io.IOException;
+import java.lang.invoke.MethodHandle;
+import java.lang.invoke.MethodHandles;
+import java.lang.invoke.MethodType;
+import java.net.URL;
+import java.net.URLClassLoader;
+import java.nio.file.Files;
+import java.nio.file.LinkOption;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import org.apache.spark.SparkFiles;
+import org.apache.spark.sql.catalyst.encoders.AgnosticEncoder;
+import org.apache.spark.sql.catalyst.encoders.RowEncoder$;
+import org.apache.spark.sql.connect.common.UdfPacket;
+import org.apache.spark.sql.types.DataType;
+import org.apache.spark.util.SparkSerDeUtils$;
+import scala.jdk.javaapi.CollectionConverters;
+
+/** A function as the executor has defined it. Each partition has its own copy of what it has closed over. */
+final class UserFunction {
+    /** By their jars, so that tasks share static fields, as in Spark. */
+    private static final Map<List<URL>, ClassLoader> LOADERS = new HashMap<>();
+
+    final Call.Kind kind;
+    final boolean isTyped;
+    /** The last column says for which rows it is called. */
+    final boolean isGuarded;
+    final String timeZone;
+    final ClassLoader loader;
+    final Object body;
+    /** Empty for a Java UDF. */
+    final List<AgnosticEncoder<?>> inputs;
+    final AgnosticEncoder<?> output;
+
+    private final String name;
+    private final boolean isClass;
+    private MethodHandle handle;
+
+    UserFunction(JsonNode definition, byte[] payload) throws IOException, ReflectiveOperationException {
+        JsonNode call = definition.get("call");
+        JsonNode environment = definition.get("environment");
+        name = definition.get("name").asText();
+        kind = Call.Kind.valueOf(call.get("kind").asText());
+        isTyped = call.get("is_typed").asBoolean();
+        isGuarded = call.get("is_guarded").asBoolean();
+        isClass = call.hasNonNull("class");
+        timeZone = environment.get("settings").path("spark.sql.session.timeZone").asText("UTC");
+
+        loader = prepareFiles(environment);
+        Thread.currentThread().setContextClassLoader(loader);
+
+        if (isClass) {
+            body = loader.loadClass(call.get("class").asText()).getConstructor().newInstance();
+            inputs = List.of();
+            output = rowEncoder(DataType.fromJson(definition.at("/makes/0/data_type").asText()), true);
+            return;
+        }
+
+        UdfPacket packet = SparkSerDeUtils$.MODULE$.deserialize(payload, loader);
+        body = packet.function();
+        inputs = CollectionConverters.asJava(packet.inputEncoders());
+
+        // Where only a DataType was declared, Spark takes any class that fits it.
+        DataType returns = packet.outputEncoder().dataType();
+        output = packet.outputEncoder().equals(rowEncoder(returns, false)) ? rowEncoder(returns, true) : packet.outputEncoder();
+    }
+
+    private static AgnosticEncoder<?> rowEncoder(DataType type, boolean isLenient) {
+        return RowEncoder$.MODULE$.encoderForDataType(type, isLenient);
+    }
+
+    private static synchronized ClassLoader prepareFiles(JsonNode environment) throws IOException {
+        Path shelf = Path.of(System.getenv("FIRESTEEL_SHELF"));
+        JsonNode parcels = environment.get("files");
+
+        for (var file : parcels.properties()) {
+            Path link = Path.of(SparkFiles.get(file.getKey()));
+            if (!Files.exists(link, LinkOption.NOFOLLOW_LINKS)) {
+                Files.createDirectories(link.getParent());
+                Files.createSymbolicLink(link, shelf.resolve(file.getValue().asText()));
+            }
+        }
+
+        var jars = new ArrayList<URL>();
+        for (JsonNode name : environment.get("includes")) {
+            jars.add(shelf.resolve(parcels.get(name.asText()).asText()).toUri().toURL());
+        }
+        return LOADERS.computeIfAbsent(jars, urls -> new URLClassLoader(urls.toArray(URL[]::new)));
+    }
+
+    Object apply(Object... arguments) throws Throwable {
+        if (handle == null) {
+            handle = find(arguments.length);
+        }
+        return handle.invokeExact(arguments);
+    }
+
+    private MethodHandle find(int arity) throws ReflectiveOperationException {
+        Class<?> type = Class.forName((isClass ? "org.apache.spark.sql.api.java.UDF" : "scala.Function") + arity);
+        if (!type.isInstance(body)) {
+            throw new IllegalArgumentException("`" + name + "` is not a UDF of " + arity + " arguments");
+        }
+
+        return MethodHandles.publicLookup()
+                .findVirtual(type, isClass ? "call" : "apply", MethodType.genericMethodType(arity))
+                .bindTo(body)
+                .asSpreader(Object[].class, arity);
+    }
+}

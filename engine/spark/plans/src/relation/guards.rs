@@ -1,0 +1,120 @@
+//! `when(x.isNotNull, udf(x))`: Spark calls a JVM function only for the rows that reach it, and a Python function for all.
+//!
+//! Here both are operators below the expression. So each condition on the way becomes a column, which the JVM gets as a guard.
+
+use crate::expression::python::PythonCall;
+use crate::faults::Result;
+use crate::lower::has;
+use crate::resolve::Resolver;
+use crate::rows::Rows;
+use crate::scope::by_id;
+use arrow::datatypes::DataType as Arrow;
+use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::logical_expr::{BinaryExpr, Case, Expr, ExprSchemable, Operator, ScalarUDF, cast, lit};
+use firesteel_spark_tree::{DataType, JvmCall};
+
+fn is_unguarded(expr: &Expr) -> bool {
+    PythonCall::of(expr).is_some_and(|(call, _)| {
+        !call.is_guarded && call.function.jvm.as_ref().is_some_and(|jvm| jvm.call == JvmCall::Scalar)
+    })
+}
+
+/// NULL for the other rows, where it might fail.
+fn only_where(rows: &Rows, guard: Option<&Expr>, value: Expr) -> Expr {
+    let Some(guard) = guard.filter(|_| !matches!(value, Expr::Column(_) | Expr::Literal(..))) else {
+        return value;
+    };
+    let case = |value| Expr::Case(Case::new(None, vec![(Box::new(guard.clone()), Box::new(value))], None));
+
+    // DataFusion would make an AND of a boolean CASE, and compute it for all rows.
+    match value.get_type(rows.plan.schema()) {
+        Ok(Arrow::Boolean) => case(cast(value, Arrow::Int8)).eq(lit(1i8)),
+        _ => case(value),
+    }
+}
+
+fn both(guard: Option<&Expr>, condition: Expr) -> Expr {
+    guard.into_iter().fold(condition, |condition, guard| guard.clone().and(condition))
+}
+
+impl Resolver<'_> {
+    /// `guard` is true for the rows that reach `expr`, and never NULL.
+    pub(super) fn guard_jvm_calls(
+        &self,
+        rows: &mut Rows,
+        mut expr: Expr,
+        guard: Option<&Expr>,
+    ) -> Result<Expr> {
+        if !has(&expr, is_unguarded) {
+            return Ok(expr);
+        }
+
+        // What reads an outer query cannot be a column here.
+        let is_own = !expr.contains_outer();
+        let mut rest = guard.cloned();
+        match &mut expr {
+            Expr::Case(Case { expr: None, when_then_expr, else_expr }) if is_own => {
+                for (when, then) in when_then_expr {
+                    let condition = self.make_column(rows, when, rest.as_ref())?;
+                    self.guard_part(rows, then, Some(&both(rest.as_ref(), condition.clone().is_true())))?;
+                    rest = Some(by_id(&self.id(rows, both(rest.as_ref(), condition.is_not_true()))?));
+                }
+                if let Some(otherwise) = else_expr {
+                    self.guard_part(rows, otherwise, rest.as_ref())?;
+                }
+            }
+            Expr::BinaryExpr(BinaryExpr { left, op: op @ (Operator::And | Operator::Or), right })
+                if is_own && has(right, is_unguarded) =>
+            {
+                let first = self.make_column(rows, left, guard)?;
+                let is_open = if *op == Operator::And { first.is_not_false() } else { first.is_not_true() };
+                self.guard_part(rows, right, Some(&both(guard, is_open)))?;
+            }
+            Expr::ScalarFunction(call) if is_own && call.name() == "coalesce" => {
+                for argument in &mut call.args {
+                    let value = self.make_column(rows, argument, rest.as_ref())?;
+                    rest = Some(both(rest.as_ref(), value.is_null()));
+                }
+            }
+            _ => return self.guard_children(rows, expr, guard),
+        }
+        Ok(expr)
+    }
+
+    fn guard_part(&self, rows: &mut Rows, part: &mut Expr, guard: Option<&Expr>) -> Result<()> {
+        *part = self.guard_jvm_calls(rows, std::mem::take(part), guard)?;
+        Ok(())
+    }
+
+    /// Replaces `part`, so that a condition with chance in it is computed once.
+    fn make_column(&self, rows: &mut Rows, part: &mut Expr, guard: Option<&Expr>) -> Result<Expr> {
+        self.guard_part(rows, part, guard)?;
+        let value = only_where(rows, guard, std::mem::take(part));
+        *part = by_id(&self.id(rows, value)?);
+        Ok(part.clone())
+    }
+
+    fn guard_children(&self, rows: &mut Rows, expr: Expr, guard: Option<&Expr>) -> Result<Expr> {
+        let mut outcome = Ok(());
+        let mapped = expr.map_children(|mut child| {
+            if outcome.is_ok() {
+                outcome = self.guard_part(rows, &mut child, guard);
+            }
+            Ok(Transformed::yes(child))
+        });
+        outcome?;
+
+        let expr = mapped?.data;
+        let Some((call, arguments)) =
+            PythonCall::of(&expr).filter(|_| guard.is_some() && is_unguarded(&expr))
+        else {
+            return Ok(expr);
+        };
+        let mut call = call.clone();
+        call.is_guarded = true;
+        call.types.push(DataType::Boolean);
+
+        let arguments = arguments.iter().map(|argument| only_where(rows, guard, argument.clone()));
+        Ok(ScalarUDF::new_from_impl(call).call(arguments.chain(guard.cloned()).collect()))
+    }
+}
