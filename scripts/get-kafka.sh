@@ -22,7 +22,8 @@ need() {
         fail "$2 cannot be installed"
 }
 
-need java default-jre-headless
+# The tests of jars need the compiler.
+need javac default-jdk-headless
 [ ! -e "$jars/kafka_2.13-$version.jar" ] || exit 0
 need mvn maven
 

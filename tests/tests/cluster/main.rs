@@ -30,6 +30,7 @@ mod graphs;
 mod hadoop;
 mod heavy;
 mod iceberg;
+mod jars;
 mod judge;
 mod kafka;
 mod lake_faults;

@@ -1,0 +1,6 @@
+public class Shout implements org.apache.spark.sql.api.java.UDF1<String, String> {
+    @Override
+    public String call(String text) {
+        return text == null ? null : text.toUpperCase() + "!";
+    }
+}

@@ -1,0 +1,164 @@
+//! Scala and Java applications. `tests/jvm` has the programs, and what Spark has printed for them.
+
+use firesteel_tests::Share;
+use firesteel_tests::cluster::{Cluster, Run};
+use firesteel_tests::procs::wait_for;
+use firesteel_tests::programs::target_dir;
+use firesteel_tests::pyspark::{installed, printed, submit, with_workers};
+use firesteel_tests::status::named_application;
+use firesteel_tests::web;
+use serde_json::json;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+const LOCAL: &str = "--master=local[2]";
+
+fn file(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("jvm").join(name)
+}
+
+struct Site {
+    cluster: Cluster,
+    jar: PathBuf,
+    client_jars: String,
+}
+
+impl Site {
+    fn start(workers: usize) -> Option<Self> {
+        let spark = installed("releases/pyspark-4.3.0/pyspark")?;
+        let built =
+            printed(Command::new(file("build.sh")).arg(&spark).arg(target_dir().join("jvm-programs")));
+        let client_jars = spark.join("jars").display().to_string();
+        Some(Self {
+            cluster: with_workers(Cluster::start(0, 2), workers)?,
+            jar: built.trim().into(),
+            client_jars,
+        })
+    }
+
+    fn command(&self, flags: &[&str], application: &Path) -> Command {
+        let client = format!("--conf=firesteel.jvm.clientJars={}", self.client_jars);
+        let mut command = submit(&self.cluster, &[&[client.as_str()], flags].concat(), application);
+        command.env("XDG_CACHE_HOME", target_dir().join("jvm-programs"));
+        command
+    }
+
+    fn run(&self, flags: &[&str], arguments: &[&str]) -> Run {
+        Run::of(self.command(flags, &self.jar).args(arguments).output().unwrap())
+    }
+}
+
+/// Each mode has a third of the programs, and with `--long` all.
+fn programs_print_what_spark_prints(third: usize, mode: &str) {
+    let Some(site) = Site::start(if mode == LOCAL { 0 } else { 2 }) else { return };
+    let recordings = std::fs::read_dir(file("expected")).unwrap().map(|entry| entry.unwrap().path());
+    let mut names = Vec::from_iter(recordings.map(|path| path.file_stem().unwrap().display().to_string()));
+    names.sort();
+
+    let names = Share::of(third, 3).take(names);
+    let output = printed(site.command(&[mode], &site.jar).args(&names));
+    let parts = Vec::from_iter(output.split("== ").skip(1));
+    assert_eq!(parts.len(), names.len(), "{output}");
+
+    for (name, part) in names.iter().zip(parts) {
+        let expected = std::fs::read_to_string(file(&format!("expected/{name}.txt"))).unwrap();
+        assert!(part == format!("{name}\n{expected}"), "{part}\nSpark prints:\n{expected}");
+    }
+}
+
+#[test]
+fn programs_print_what_spark_prints_in_local_mode() {
+    programs_print_what_spark_prints(0, LOCAL);
+}
+
+#[test]
+fn programs_print_what_spark_prints_in_client_mode() {
+    programs_print_what_spark_prints(1, "--deploy-mode=client");
+}
+
+#[test]
+fn programs_print_what_spark_prints_in_cluster_mode() {
+    programs_print_what_spark_prints(2, "--deploy-mode=cluster");
+}
+
+#[test]
+fn a_jvm_and_an_executor_that_die_cost_a_retry() {
+    let Some(site) = Site::start(1) else { return };
+    let marks = site.cluster.dir();
+
+    let run = site.run(&["--class=Dies", "--num-executors=1"], &[marks.to_str().unwrap()]);
+    assert_eq!(run.stdout, "[100000,9999900000]\n", "{}", run.stderr);
+    assert!(marks.join("executor").exists());
+}
+
+#[test]
+fn a_jar_has_its_arguments_and_exit_code_or_is_refused_before_its_start() {
+    let Some(site) = Site::start(0) else { return };
+    let run = site.run(&[LOCAL, "--class=Ends", "--driver-java-options=-Dgreeting='a b'#c"], &["--x", "@é"]);
+    assert_eq!((run.code, &*run.stdout), (7, "[--x, @é] a b#c\n"), "{}", run.stderr);
+
+    for (flag, words) in [
+        ("--class=UsesRdds", "cannot use RDDs"),
+        ("--class=Nobody", "has no class Nobody"),
+        ("--class=Account", "no static main"),
+        ("--conf=firesteel.jvm.javaHome=/nonexistent", "install a JDK"),
+        ("--conf=firesteel.jvm.clientJars=/nonexistent", "pip install"),
+    ] {
+        let run = site.run(&[LOCAL, flag], &[]);
+        assert!(run.code != 0 && run.stdout.is_empty() && run.stderr.contains(words), "{run:?}");
+    }
+}
+
+#[test]
+fn a_jar_from_the_http_api_fails_with_the_users_line() {
+    const UPLOAD: &str = "import json, sys, urllib.request as web
+request = web.Request(sys.argv[1], open(sys.argv[2], 'rb').read(), {'Content-Type': 'application/octet-stream'})
+print(json.load(web.build_opener(web.ProxyHandler({})).open(request))['sha256'])";
+
+    let Some(Site { cluster, jar, client_jars }) = Site::start(1) else { return };
+    let address = format!("{}/api/firesteel/v1/artifacts", cluster.ui().trim_end_matches('/'));
+    let hash = printed(Command::new("python3").args(["-c", UPLOAD, &address]).arg(jar));
+    let request = json!({
+        "action": "CreateSubmissionRequest",
+        "appResource": format!("sha256:{}", hash.trim()),
+        "mainClass": "Throws",
+        "sparkProperties": {"spark.app.name": "posted", "spark.executor.instances": "1", "firesteel.jvm.clientJars": client_jars},
+    });
+    let answer =
+        web::ask(&cluster.ui(), "/v1/submissions/create", web::Ask::Json("POST", &request.to_string()), None)
+            .unwrap();
+    assert!(answer.contains("submissionId"), "{answer}");
+
+    let status = wait_for("its failure", Duration::from_secs(240), || {
+        let status = named_application(&cluster, "posted");
+        if status["state"] == "FAILED" { Ok(status.to_string()) } else { Err(status.to_string()) }
+    });
+    for words in ["ArithmeticException: / by zero", "show at JavaPrograms.java:", "(JavaPrograms.java:"] {
+        assert!(status.contains(words), "{words}: {status}");
+    }
+}
+
+#[test]
+fn pyspark_calls_a_java_function() {
+    let Some(site) = Site::start(0) else { return };
+    let script = "from pyspark.sql import SparkSession
+spark = SparkSession.builder.getOrCreate()
+spark.udf.registerJavaFunction('shout', 'Shout', 'string')
+spark.udf.register('twice', lambda text: text * 2)
+print(spark.sql(\"SELECT twice(shout('a'))\").first()[0])";
+
+    let flags = [LOCAL, "--jars", site.jar.to_str().unwrap()];
+    assert_eq!(printed(&mut site.command(&flags, &site.cluster.script("job.py", script))), "A!A!\n");
+}
+
+#[test]
+fn the_example_charges_a_months_interest_once() {
+    let Some(site) = Site::start(0) else { return };
+    let cents: i64 = (1..=1000).map(|id| id * 10_000 - (id * 100 * (3 + id % 4) + 6) / 12).sum();
+
+    for _ in 0..2 {
+        let run = site.run(&[LOCAL, "--class=LoanInterest"], &["2026-01"]);
+        assert!(run.stdout.contains(&format!("1000|{}.{:02}|", cents / 100, cents % 100)), "{run:?}");
+    }
+}
