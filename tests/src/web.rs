@@ -42,7 +42,7 @@ pub fn ask(ui: &str, path: &str, what: Ask<'_>, security: Option<&Path>) -> Resu
     let body = if let Ask::Form(body) | Ask::Json(_, body) = what { body } else { "" };
     let Some(dir) = security else { return exchange(tcp, &format!("{request}\r\n{body}")) };
     let user = UserSecurity::load(dir).map_err(|e| e.to_string())?;
-    let tls = browser(user.authorities.masters.as_bytes()).map_err(|e| e.to_string())?;
+    let tls = browser([&user.authorities.masters, &user.authorities.workers]).map_err(|e| e.to_string())?;
     request.push_str(&format!("Authorization: Bearer {}\r\n", user.token.expose()));
     exchange(StreamOwned::new(tls, tcp), &format!("{request}\r\n{body}"))
 }
@@ -59,9 +59,11 @@ fn exchange(mut stream: impl Read + Write, request: &str) -> Result<String, Stri
 }
 
 /// As a browser that trusts the masters' authority.
-fn browser(authority: &[u8]) -> Result<ClientConnection, Box<dyn std::error::Error>> {
+fn browser(authorities: [&str; 2]) -> Result<ClientConnection, Box<dyn std::error::Error>> {
     let mut roots = RootCertStore::empty();
-    roots.add(CertificateDer::from_pem_slice(authority)?)?;
+    for authority in authorities {
+        roots.add(CertificateDer::from_pem_slice(authority.as_bytes())?)?;
+    }
     let provider = firesteel_security::default_provider();
     let mut config = ClientConfig::builder_with_provider(Arc::new(provider))
         .with_safe_default_protocol_versions()?
