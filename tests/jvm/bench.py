@@ -34,7 +34,7 @@ def run(submit: str, jar: str, program: str) -> Run:
     began = time.monotonic()
 
     with tempfile.TemporaryDirectory() as directory:
-        command = [submit, "--master", "local[2]", "--class", program, jar]
+        command = [submit, "--master", "local[2]", jar, program]
         done = subprocess.run(command, cwd=directory, capture_output=True, check=True)
     return Run(time.monotonic() - began, children_cpu_seconds() - cpu_before, done.stdout)
 
