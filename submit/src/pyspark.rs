@@ -31,7 +31,7 @@ pub fn shipped(flags: &Submission) -> Result<(Vec<PathBuf>, PySpark), Failure> {
     for jar in flags.foreign.local_jars(&flags.conf, flags.is_jar()) {
         // Commands often name one jar in several places.
         let mut known = libraries.iter().chain(&flags.files).chain(&main);
-        if !known.any(|other| other.file_name() == jar.file_name()) {
+        if !known.any(|other| other.canonicalize().ok() == jar.canonicalize().ok()) {
             libraries.push(jar);
         }
     }
