@@ -11,6 +11,9 @@ pub const MAIN: &str = "main";
 pub const FORMAT_VERSION: &str = "format-version";
 /// Before a `txnAppId`, the property with its last `txnVersion`. Snapshots expire, and properties stay.
 pub const WRITE_ID: &str = "firesteel.txn.";
+/// Spark has the same two in the summary of a stream's snapshot.
+pub const QUERY_ID: &str = "spark.sql.streaming.queryId";
+pub const EPOCH_ID: &str = "spark.sql.streaming.epochId";
 /// In an update: the schema, spec or order that was added last.
 pub const LAST_ADDED: i32 = -1;
 const BEFORE_PARTITION_IDS: i32 = 999;
@@ -271,6 +274,17 @@ impl TableMetadata {
         let first = id.and_then(|id| all.get(&id).copied());
         std::iter::successors(first, move |child| all.get(&child.parent_snapshot_id?).copied())
             .take(self.snapshots.len())
+    }
+
+    /// The last `txnVersion` of this id, or the last batch that Spark has written for it.
+    pub fn write_version(&self, app_id: &str, snapshot_id: Option<i64>) -> Option<i64> {
+        let own = self.properties.get(&format!("{WRITE_ID}{app_id}"));
+        let of_spark = self
+            .ancestors(snapshot_id)
+            .find(|snapshot| snapshot.summary.get(QUERY_ID).is_some_and(|id| id == app_id))
+            .and_then(|snapshot| snapshot.summary.get(EPOCH_ID));
+
+        own.into_iter().chain(of_spark).filter_map(|version| version.parse().ok()).max()
     }
 
     /// The main branch, moved to this snapshot.

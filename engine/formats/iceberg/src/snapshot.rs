@@ -1,6 +1,8 @@
 //! A new snapshot: its manifests, its manifest list and its summary.
 
 use crate::manifest::{DELETED, EXISTING, ManifestCodec, ManifestFile, assign_row_ids, encode_list};
+use crate::metadata::EPOCH_ID;
+use crate::metadata::QUERY_ID;
 use crate::metadata::{Snapshot, TableMetadata};
 use crate::schema::primitive_types;
 use crate::table::IcebergTable;
@@ -333,5 +335,11 @@ fn summary(
         ("engine-version", env!("CARGO_PKG_VERSION").to_owned()),
     ];
     summary.extend(own.map(|(key, value)| (key.to_owned(), value)));
+
+    // So Spark can go on from our checkpoint without repeating a batch.
+    if let Some((app_id, version)) = &transaction.write_id {
+        summary.insert(QUERY_ID.to_owned(), app_id.clone());
+        summary.insert(EPOCH_ID.to_owned(), version.to_string());
+    }
     summary
 }

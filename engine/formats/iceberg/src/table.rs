@@ -2,7 +2,7 @@
 
 use crate::catalog::{HiveCatalog, Identifier, RestCatalog, SqlCatalog, hadoop};
 use crate::commit::{TableCommit, definition_updates, publish};
-use crate::metadata::{FORMAT_VERSION, Snapshot, TableMetadata, WRITE_ID};
+use crate::metadata::{FORMAT_VERSION, Snapshot, TableMetadata};
 use crate::name_mapping::{self, NAME_MAPPING};
 use crate::schema::{self, Limits, int};
 use crate::{Iceberg, snapshot};
@@ -424,11 +424,7 @@ impl LakeTable for IcebergTable {
     }
 
     async fn write_version(&self, app_id: &str) -> Result<Option<i64>> {
-        Ok(self
-            .metadata
-            .properties
-            .get(&format!("{WRITE_ID}{app_id}"))
-            .and_then(|version| version.parse().ok()))
+        Ok(self.metadata.write_version(app_id, self.snapshot_id()))
     }
 
     fn next_snapshot_id(&self, commit_id: uuid::Uuid) -> i64 {
