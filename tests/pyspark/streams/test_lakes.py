@@ -1,8 +1,10 @@
 """Lake tables as sources and sinks."""
 
+import json
 import os
 import queue
 import shutil
+import uuid
 from pathlib import Path
 
 import pytest
@@ -259,6 +261,45 @@ def test_a_start_at_latest_notices_a_restore(home, form, option):
     table.append()
     with refused("STREAMING_SOURCE_SNAPSHOT_LOST"):
         read()
+
+
+def copy_one(home, form, value):
+    spark.range(value, value + 1).write.save(f"{home}/in", "delta", "append")
+    finish(spark.readStream.load(f"{home}/in", "delta").writeStream, home, path=f"{home}/t", format=form)
+    return [value for (value,) in rows(spark.read.load(f"{home}/t", form))]
+
+
+@pytest.mark.parametrize("form", ["delta", "iceberg", "paimon"])
+def test_a_sink_that_is_ahead_of_its_checkpoint_is_refused(home, form):
+    copy_one(home, form, 1)
+    copy_one(home, form, 2)
+    for log in ("offsets", "commits"):
+        os.remove(f"{home}/checkpoint/{log}/1")
+    with refused("STREAMING_SINK_CHECKPOINT_MISMATCH"):
+        copy_one(home, form, 3)
+
+    Path(home, "checkpoint/metadata").write_text(json.dumps({"id": str(uuid.uuid4())}))
+    same(copy_one(home, form, 4), [1, 2, 2, 3, 4])
+
+
+def test_a_batch_that_spark_has_written_to_iceberg_is_not_repeated(home):
+    copy_one(home, "iceberg", 1)
+    os.remove(f"{home}/checkpoint/commits/0")
+
+    # Spark's record is in the summary alone.
+    newest = max(Path(home, "t/metadata").glob("v*.metadata.json"))
+    metadata = json.loads(newest.read_text())
+    query_id = metadata["snapshots"][-1]["summary"]["spark.sql.streaming.queryId"]
+    del metadata["properties"][f"firesteel.txn.{query_id}"]
+    newest.with_name(f"v{int(newest.name[1]) + 1}.metadata.json").write_text(json.dumps(metadata))
+    same(copy_one(home, "iceberg", 2), [1, 2])
+
+
+def test_a_delta_sink_casts_what_fits(home):
+    spark.sql(f"CREATE TABLE delta.`{home}/t` (id INT) USING delta")
+    same(copy_one(home, "delta", 1), [1])
+    with refused("OVERFLOW"):
+        copy_one(home, "delta", 2**40)
 
 
 def test_a_retention_of_transactions_excuses_no_restore(home):

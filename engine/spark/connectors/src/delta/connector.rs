@@ -90,7 +90,8 @@ impl Connector for DeltaConnector {
         path: Option<&str>,
         request: WriteRequest,
     ) -> Result<(), Condition> {
-        let write = DeltaWrite::new(request.mode, &request.partition_by, &request.options);
+        let mut write = DeltaWrite::new(request.mode, &request.partition_by, &request.options);
+        write.casts = request.columns == ColumnMatch::ByName;
         write_delta(cx, &cx.resolve(&request.input)?, required_path(path)?, write).map_err(as_delta_error)
     }
 
@@ -166,9 +167,9 @@ impl Connector for DeltaConnector {
         cx: &StatementContext<'_>,
         request: SinkRequest,
         query_id: &str,
-        _: &Timeline,
+        timeline: &Timeline,
     ) -> Result<Box<dyn Sink>, Condition> {
-        LakeSink::open(cx, request, query_id, |request| {
+        LakeSink::open(cx, request, query_id, timeline, |request| {
             let path = request.path.as_deref();
             let path = match &request.table {
                 Some(name) => request.open_table(cx, name, path, Options::new())?.location().to_owned(),

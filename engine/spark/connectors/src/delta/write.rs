@@ -33,6 +33,8 @@ pub struct DeltaWrite<'a> {
     pub comment: Option<String>,
     /// Whether the columns and properties of a table that exists go, as in `CREATE OR REPLACE TABLE`.
     pub replaces_table: bool,
+    /// Whether a column of another type is cast to the table's, as in a stream.
+    pub casts: bool,
 }
 
 impl<'a> DeltaWrite<'a> {
@@ -52,6 +54,7 @@ impl<'a> DeltaWrite<'a> {
             comment,
             cluster_by: Vec::new(),
             replaces_table: false,
+            casts: false,
         }
     }
 }
@@ -183,12 +186,19 @@ fn fit_metadata(
             );
             return Err(Condition::new("DELTA_METADATA_MISMATCH", "42KDG", message));
         }
-        let merged = merged(&old.stored, given, OtherTypes::Refused)
-            .map_err(|message| Delta.condition(LakeError::IncompatibleTypes, message))?;
+
+        let evolves =
+            flag(write.options, "mergeschema")?.unwrap_or(Delta.evolves_by_default(&cx.functions.conf));
+        let merged = match merged(&old.stored, given, OtherTypes::Refused) {
+            Ok(all) if evolves => Ok(all),
+            _ if write.casts => merged(&old.stored, given, OtherTypes::Unrounded),
+            strict => strict,
+        };
+        let merged = merged.map_err(|message| Delta.condition(LakeError::IncompatibleTypes, message))?;
         if merged == old.stored {
             return Ok(());
         }
-        if !flag(write.options, "mergeschema")?.unwrap_or(Delta.evolves_by_default(&cx.functions.conf)) {
+        if !evolves {
             let changed = merged.iter().filter(|field| !old.stored.contains(field));
             let changed: Vec<String> =
                 changed.map(|field| format!("`{}` {}", field.name, field.data_type.sql())).collect();

@@ -209,9 +209,9 @@ impl Connector for LakeConnector {
         cx: &StatementContext<'_>,
         request: SinkRequest,
         query_id: &str,
-        _: &Timeline,
+        timeline: &Timeline,
     ) -> Result<Box<dyn Sink>, Condition> {
-        LakeSink::open(cx, request, query_id, |request| {
+        LakeSink::open(cx, request, query_id, timeline, |request| {
             let path = request.path.as_deref();
             let (name, location) = match &request.table {
                 Some(name) => (name.clone(), path),

@@ -6,6 +6,7 @@ use firesteel_spark_lakes::lake::{OpenTable, SparkFormat};
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::Locals;
+use firesteel_spark_session::connector::ColumnMatch;
 use firesteel_spark_session::connector::stream_options::StreamOptions;
 use firesteel_spark_session::connector::{
     Connector, Sink, SinkRequest, SinkSupport, WriteMode, WriteRequest, as_relation,
@@ -14,6 +15,7 @@ use firesteel_spark_session::errors::{invalid_stream, sink_is_gone};
 use firesteel_spark_settings::Direction;
 use firesteel_spark_tree::{Condition, Options};
 use firesteel_state::OutputMode;
+use firesteel_stream::Timeline;
 
 pub enum SinkTarget {
     /// The first batch creates the table, if there is none.
@@ -103,6 +105,7 @@ impl LakeSink {
         cx: &StatementContext<'_>,
         request: SinkRequest,
         query_id: &str,
+        timeline: &Timeline,
         target: impl FnOnce(&SinkRequest) -> Result<SinkTarget, Condition>,
     ) -> Result<Box<dyn Sink>, Condition> {
         let own = ["txnAppId", "txnVersion", "replaceWhere", "partitionOverwriteMode"];
@@ -130,8 +133,34 @@ impl LakeSink {
             partition_by,
             options,
         };
-        sink.check_same_table(&cx.renewed(Locals::default()))?;
+
+        let cx = cx.renewed(Locals::default());
+        sink.check_same_table(&cx)?;
+        sink.check_not_ahead(&cx, timeline)?;
         Ok(Box::new(sink))
+    }
+
+    /// How many batches of this query the table has a record of.
+    fn written_batches(&self, cx: &StatementContext<'_>) -> Result<u64, Condition> {
+        let Some(open) = self.target.find(cx)? else { return Ok(0) };
+        let last = cx.wait(open.table.write_version(&self.options["txnappid"]))??;
+        Ok(last.map_or(0, |last| last.unsigned_abs() + 1))
+    }
+
+    /// New batches would get ids that the table has, and be skipped. Spark loses their rows.
+    fn check_not_ahead(&self, cx: &StatementContext<'_>, timeline: &Timeline) -> Result<(), Condition> {
+        let logged = timeline.next_id() + u64::from(timeline.unfinished().is_some());
+        let written = self.written_batches(cx)?;
+        if written <= logged {
+            return Ok(());
+        }
+
+        let message = format!(
+            "{} has {written} batches of this query, and the checkpoint only {logged}; use the newer checkpoint, \
+             or put a new UUID into the checkpoint's file `metadata` to write the later rows again",
+            self.description()
+        );
+        Err(invalid_stream("STREAMING_SINK_CHECKPOINT_MISMATCH", message))
     }
 
     fn check_same_table(&mut self, cx: &StatementContext<'_>) -> Result<(), Condition> {
@@ -176,12 +205,7 @@ impl LakeSink {
 
     /// It is no error, because Spark allows a checkpoint to go on with another table.
     fn report_missing_batches(&self, cx: &StatementContext<'_>, id: u64) -> Result<(), Condition> {
-        let written = match self.target.find(cx)? {
-            Some(open) => cx.wait(open.table.write_version(&self.options["txnappid"]))??,
-            None => None,
-        };
-
-        let first_missing = written.map_or(0, |written| written.unsigned_abs() + 1);
+        let first_missing = self.written_batches(cx)?;
         if first_missing < id {
             cx.record_event(format!(
                 "{} has no record of this query's batches {first_missing} to {}; if it is new or was restored, \
@@ -197,9 +221,12 @@ impl LakeSink {
         as_relation(cx, rows, |input| {
             let request = WriteRequest::saved(input, self.mode.clone(), self.partition_by.clone(), options);
             match &self.target {
-                SinkTarget::Directory { connector, path, .. } => {
-                    connector.save(cx, connector.name(), Some(path), request)
-                }
+                SinkTarget::Directory { connector, path, .. } => connector.save(
+                    cx,
+                    connector.name(),
+                    Some(path),
+                    WriteRequest { columns: ColumnMatch::ByName, ..request },
+                ),
                 SinkTarget::Table(name) => cx.open_named(name, Privilege::Modify)?.write(cx, request),
             }
         })
