@@ -135,9 +135,7 @@ pub fn details_for_jvm(condition: &Condition) -> Error {
     const ANY_MESSAGE: &str = "_LEGACY_ERROR_TEMP_3100";
 
     let mut error = details(condition);
-    // Parameters are given to those conditions that Spark has, too.
-    let has_template = !condition.parameters.is_empty() && condition.name != "UNSUPPORTED_FEATURE";
-    if !has_template
+    if !fills_template(condition)
         && classes(condition).iter().any(|class| TEMPLATED.contains(class))
         && let Some(throwable) = &mut error.spark_throwable
     {
@@ -145,6 +143,13 @@ pub fn details_for_jvm(condition: &Condition) -> Error {
         throwable.message_parameters = BTreeMap::from([("message".to_owned(), error.message.clone())]);
     }
     error
+}
+
+fn fills_template(condition: &Condition) -> bool {
+    include_str!("../protocol/condition_parameters.txt").lines().any(|line| {
+        let mut words = line.split(' ');
+        words.next() == Some(&condition.name) && words.all(|name| condition.parameters.contains_key(name))
+    })
 }
 
 const PARSE: &str = "org.apache.spark.sql.catalyst.parser.ParseException";
