@@ -120,6 +120,12 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
     let mut ignored_flags = submission.foreign.check(submission.is_jar())?;
     if submission.is_jar() {
         submission.conf.extend(submission.foreign.jvm_settings());
+
+        // The jars are sent along, so they have to be known before the other settings.
+        let Sources { file, defaults, .. } = sources(&common, &submission)?;
+        if let Some(jars) = defaults.iter().chain(&file).rfind(|property| property.key == "spark.jars") {
+            submission.foreign.default_jars(&jars.value, &submission.conf);
+        }
     }
 
     let mut application = application::of(&submission)?;

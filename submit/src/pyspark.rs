@@ -27,16 +27,23 @@ pub fn flag_for_scripts(flags: &Submission) -> Option<&'static str> {
 pub fn shipped(flags: &Submission) -> Result<(Vec<PathBuf>, PySpark), Failure> {
     let name_of = crate::application::name_of;
     let mut libraries = flags.py_files.clone();
+    let mut files = [&flags.files[..], &libraries].concat();
     let main = flags.words.first().map(PathBuf::from);
+
+    // Commands often name one jar in several places.
     for jar in flags.foreign.local_jars(&flags.conf, flags.is_jar()) {
-        // Commands often name one jar in several places.
-        let mut known = libraries.iter().chain(&flags.files).chain(&main);
-        if !known.any(|other| other.canonicalize().ok() == jar.canonicalize().ok()) {
-            libraries.push(jar);
+        let is_it = |other: &PathBuf| other.canonicalize().ok() == jar.canonicalize().ok();
+        if libraries.iter().chain(&main).any(is_it) {
+            continue;
         }
+
+        let sent = files.iter().find(|file| is_it(file)).cloned();
+        if sent.is_none() {
+            files.push(jar.clone());
+        }
+        libraries.push(sent.unwrap_or(jar));
     }
 
-    let mut files = [&flags.files[..], &libraries].concat();
     let py_files = libraries.iter().map(|file| name_of(file)).collect::<Result<_, _>>()?;
     let mut script = PySpark { py_files, ..PySpark::default() };
     for archive in &flags.archives {

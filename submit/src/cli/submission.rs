@@ -214,13 +214,20 @@ impl ForeignFlags {
             .collect()
     }
 
+    /// They count if the command line names none.
+    pub fn default_jars(&mut self, jars: &str, conf: &[String]) {
+        if !conf.iter().any(|pair| pair.starts_with("spark.jars=")) {
+            self.jars.get_or_insert_with(|| jars.into());
+        }
+    }
+
     fn libraries(&self, conf: &[String]) -> Vec<String> {
         let lists = [&self.jars, &self.packages].into_iter().flatten().map(|list| list.to_string_lossy());
         let of_conf = conf.iter().filter_map(|pair| {
             pair.strip_prefix("spark.jars.packages=").or(pair.strip_prefix("spark.jars="))
         });
         let lists = Vec::from_iter(lists.chain(of_conf.map(Into::into))).join(",");
-        lists.split(',').filter(|library| !library.is_empty()).map(str::to_owned).collect()
+        lists.split(',').map(str::trim).filter(|library| !library.is_empty()).map(str::to_owned).collect()
     }
 
     /// Those that are sent along. A jar may call a JDBC driver itself, which a script cannot.

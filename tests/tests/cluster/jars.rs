@@ -39,7 +39,12 @@ impl Site {
 
     fn command(&self, flags: &[&str], application: &Path) -> Command {
         let client = format!("--conf=firesteel.jvm.clientJars={}", self.client_jars);
-        let mut command = submit(&self.cluster, &[&[client.as_str()], flags].concat(), application);
+        // The second compiler would take more time than these programs run.
+        let [driver, executor] = ["driver", "executor"]
+            .map(|side| format!("--conf=spark.{side}.extraJavaOptions=-XX:TieredStopAtLevel=1"));
+
+        let mut command =
+            submit(&self.cluster, &[&[client.as_str(), &driver, &executor], flags].concat(), application);
         command.env("XDG_CACHE_HOME", target_dir().join("jvm-programs"));
         command
     }
@@ -111,6 +116,22 @@ fn a_jar_has_its_arguments_and_exit_code_or_is_refused_before_its_start() {
 }
 
 #[test]
+fn a_library_comes_from_the_properties_and_has_its_name_alone() {
+    let Some(site) = Site::start(0) else { return };
+    let jar = site.jar.to_str().unwrap();
+    let properties = site.cluster.script("job.conf", &format!("spark.jars {jar}"));
+    let without_classes = Path::new(&site.client_jars).join("spark-tags_2.13-4.3.0.jar");
+
+    let flags = [LOCAL, "--class=Ends", "--files", jar, "--properties-file", properties.to_str().unwrap()];
+    let run = Run::of(site.command(&flags, &without_classes).output().unwrap());
+    assert_eq!(run.code, 7, "{run:?}");
+
+    let namesake = site.cluster.script(site.jar.file_name().unwrap().to_str().unwrap(), "");
+    let run = site.run(&[LOCAL, "--jars", namesake.to_str().unwrap()], &[]);
+    assert!(run.code != 0 && run.stderr.contains("programs-"), "{run:?}");
+}
+
+#[test]
 fn a_jar_from_the_http_api_fails_with_the_users_line() {
     const UPLOAD: &str = "import json, sys, urllib.request as web
 request = web.Request(sys.argv[1], open(sys.argv[2], 'rb').read(), {'Content-Type': 'application/octet-stream'})
@@ -150,6 +171,29 @@ print(spark.sql(\"SELECT twice(shout('a'))\").first()[0])";
 
     let flags = [LOCAL, "--jars", site.jar.to_str().unwrap()];
     assert_eq!(printed(&mut site.command(&flags, &site.cluster.script("job.py", script))), "A!A!\n");
+}
+
+#[test]
+fn a_plain_jvm_client_gets_a_condition_only_with_all_its_parameters() {
+    let Some(cluster) = with_workers(Cluster::start(0, 1), 0) else { return };
+    let script = "import contextlib
+from pyspark.sql import SparkSession
+spark = SparkSession.builder.getOrCreate()
+fetch = spark.client._stub.FetchErrorDetails
+
+def as_jvm(request, **options):
+    request.client_type = 'spark/4.3 scala/2.13'
+    answer = fetch(request, **options)
+    print(answer.errors[0].spark_throwable.error_class)
+    return answer
+
+spark.client._stub.FetchErrorDetails = as_jvm
+for query in ['TABLE nothing', 'SELECT 1 UNION SELECT 1, 2']:
+    with contextlib.suppress(Exception):
+        spark.sql(query).collect()";
+
+    let output = printed(&mut submit(&cluster, &[LOCAL], &cluster.script("job.py", script)));
+    assert_eq!(output, "TABLE_OR_VIEW_NOT_FOUND\n_LEGACY_ERROR_TEMP_3100\n");
 }
 
 #[test]
