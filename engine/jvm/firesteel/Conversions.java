@@ -12,6 +12,7 @@ import org.apache.spark.sql.connect.client.arrow.ArrowDeserializers.Deserializer
 import org.apache.spark.sql.connect.client.arrow.ArrowSerializer$;
 import org.apache.spark.sql.connect.client.arrow.ArrowSerializer.Serializer;
 import org.apache.spark.sql.util.ArrowUtils;
+import org.sparkproject.org.apache.arrow.vector.BaseIntVector;
 import org.sparkproject.org.apache.arrow.vector.DecimalVector;
 import org.sparkproject.org.apache.arrow.vector.FieldVector;
 import scala.Option;
@@ -61,6 +62,16 @@ public final class Conversions {
             return deserializer(row -> Option.apply(vector.isNull(row) ? null : element.get(row)));
         }
 
+        // Spark casts a whole number to the encoder's DECIMAL, whose scale shows.
+        if (encoder instanceof AgnosticEncoders.ScalaDecimalEncoder decimal && vector instanceof BaseIntVector) {
+            var inJava = deserializerFor(self, new AgnosticEncoders.JavaDecimalEncoder(decimal.dt(), false), vector, zone);
+            return deserializer(row -> vector.isNull(row) ? null : scala.math.BigDecimal.exact((BigDecimal) inJava.get(row)));
+        }
+        if (encoder instanceof AgnosticEncoders.JavaDecimalEncoder decimal && vector instanceof BaseIntVector numbers) {
+            int scale = decimal.dt().scale();
+            return deserializer(row -> vector.isNull(row) ? null : BigDecimal.valueOf(numbers.getValueAsLong(row)).setScale(scale));
+        }
+
         var plain = self.deserializerForOriginal(encoder, vector, zone);
         if (!encoder.isPrimitive()) {
             return plain;
@@ -92,6 +103,8 @@ public final class Conversions {
 
         boolean hasLenientKind = encoder instanceof AgnosticEncoders.DateEncoder
                 || encoder instanceof AgnosticEncoders.TimestampEncoder
+                || encoder instanceof AgnosticEncoders.LocalDateEncoder
+                || encoder instanceof AgnosticEncoders.InstantEncoder
                 || encoder instanceof AgnosticEncoders.JavaDecimalEncoder;
         AgnosticEncoder<?> lenient = hasLenientKind ? RowEncoder$.MODULE$.encoderForDataType(encoder.dataType(), true) : encoder;
 

@@ -86,6 +86,12 @@ object Types {
     for (encoder <- Seq(Encoders.kryo[Shop], Encoders.javaSerialization[Shop])) {
       println(shops.map((shop: Shop) => shop)(encoder).filter(_.name == "a").first().name)
     }
+    println(spark.sql("SELECT 3").as[BigDecimal].first())
+
+    spark.conf.set("spark.sql.datetime.java8API.enabled", true)
+    val day = spark.sql("SELECT DATE '2026-01-02'")
+    println((day.first().get(0).getClass, day.map(_.get(0).getClass.getName).first()))
+    spark.conf.unset("spark.sql.datetime.java8API.enabled")
   }
 }
 
@@ -137,6 +143,32 @@ object Aggregators {
   }
 }
 
+/** Its result says whether buffers were merged. */
+object Summed extends Aggregator[Long, (Long, Boolean), String] {
+  def zero = (0L, false)
+  def reduce(buffer: (Long, Boolean), value: Long) = (buffer._1 + value, buffer._2)
+  def merge(one: (Long, Boolean), other: (Long, Boolean)) = (one._1 + other._1, true)
+  def finish(buffer: (Long, Boolean)) = buffer.toString
+  def bufferEncoder = Encoders.product[(Long, Boolean)]
+  def outputEncoder = Encoders.STRING
+}
+
+object LargeGroups {
+  def main(arguments: Array[String]): Unit = {
+    // So these rows count as many.
+    spark.conf.set("spark.sql.files.openCostInBytes", 1)
+    val numbers = spark.range(30000)
+    val summed = udaf(Summed).apply($"id").as("summed")
+
+    sorted(numbers.agg(summed, count("*")))
+    sorted(numbers.groupBy(expr("nullif(string(id % 3), '1')").as("key")).agg(summed, countDistinct($"id" % 7).as("kinds")))
+    sorted(numbers.rollup(($"id" % 2).as("key")).agg(summed))
+    sorted(numbers.as[Long].groupByKey(id => (id % 2, "a")).reduceGroups(_ + _).toDF("key", "sum"))
+    sorted(numbers.where("id * id = 2").agg(udaf(Multiplied).apply($"id").as("none")))
+    spark.conf.unset("spark.sql.files.openCostInBytes")
+  }
+}
+
 object Joins {
   def main(arguments: Array[String]): Unit = {
     val (left, right) = (sales, shops)
@@ -165,6 +197,7 @@ object Errors {
     failure(spark.sql("SELEC 1"))
     failure(spark.sql("SELECT 1 / id FROM range(1)").collect())
     failure(spark.range(1).as[Int].map(_ + 1))
+    println(Try(sales.groupBy(udf((shop: String) => shop).apply(col("*")), $"day").count().collect()).isFailure)
     failure(sales.select(udf((day: Int) => 1 / (day - 1)).apply($"day")).collect())
 
     val amounts = sales.select("amount").as[Double]

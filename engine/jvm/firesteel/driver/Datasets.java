@@ -13,6 +13,7 @@ import org.apache.spark.sql.connect.ColumnNodeToProtoConverter$;
 import org.apache.spark.sql.connect.Dataset;
 import org.apache.spark.sql.connect.KeyValueGroupedDatasetImpl;
 import org.apache.spark.sql.connect.UdfToProtoUtils$;
+import org.apache.spark.sql.connect.common.DataTypeProtoConverter;
 import org.apache.spark.sql.expressions.SparkUserDefinedFunction;
 import org.apache.spark.sql.expressions.UserDefinedAggregator;
 import org.apache.spark.sql.expressions.UserDefinedFunction;
@@ -76,10 +77,19 @@ public final class Datasets {
     public static CommonInlineUserDefinedFunction toProto(
             UdfToProtoUtils$ self, UserDefinedFunction udf, Seq<Expression> arguments, boolean isDistinct) {
         var call = self.toProtoOriginal(withAllEncoders(udf), arguments, isDistinct);
-        if (!call.getFunctionName().isEmpty() || !(udf instanceof UserDefinedAggregator<?, ?, ?> udaf)) {
+        if (!(udf instanceof UserDefinedAggregator<?, ?, ?> udaf)) {
             return call;
         }
-        return call.toBuilder().setFunctionName(udaf.aggregator().getClass().getSimpleName().toLowerCase(Locale.ROOT)).build();
+
+        var completed = call.toBuilder();
+        if (call.getFunctionName().isEmpty()) {
+            completed.setFunctionName(udaf.aggregator().getClass().getSimpleName().toLowerCase(Locale.ROOT));
+        }
+
+        // With this type the driver can plan a partial aggregate.
+        var buffer = AgnosticEncoders.agnosticEncoderFor(udaf.aggregator().bufferEncoder()).dataType();
+        completed.getScalarScalaUdfBuilder().addInputTypes(DataTypeProtoConverter.toConnectProtoType(buffer.asNullable(), false));
+        return completed.build();
     }
 
     /** The client fails where only some arguments have an encoder. That of NULL stands for any type. */

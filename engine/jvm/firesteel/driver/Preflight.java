@@ -49,7 +49,8 @@ final class Preflight {
             if (instruction instanceof LineNumberNode number) {
                 line = number.line;
             }
-            if (!(instruction instanceof MethodInsnNode call)) {
+            // Scala asks for a default argument before the call itself, which says more.
+            if (!(instruction instanceof MethodInsnNode call) || call.name.contains("$default$")) {
                 continue;
             }
 

@@ -2,19 +2,16 @@ package firesteel.worker;
 
 import firesteel.Conversions;
 import java.io.IOException;
-import java.lang.reflect.Array;
 import java.util.ArrayDeque;
 import java.util.NoSuchElementException;
 import java.util.Optional;
 import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 import org.apache.spark.sql.connect.client.arrow.ArrowDeserializers.Deserializer;
-import org.apache.spark.sql.expressions.Aggregator;
 import org.apache.spark.sql.types.NullType;
 import org.sparkproject.org.apache.arrow.vector.BitVector;
 import org.sparkproject.org.apache.arrow.vector.FieldVector;
 import org.sparkproject.org.apache.arrow.vector.IntVector;
-import org.sparkproject.org.apache.arrow.vector.complex.ListVector;
 import scala.collection.IterableOnce;
 import scala.collection.Iterator;
 import scala.jdk.javaapi.CollectionConverters;
@@ -48,7 +45,7 @@ final class Call {
     }
 
     void answerGroup() throws Throwable {
-        if (input.hasRow() && readers == null) {
+        if (input.hasRow() && readers == null && function.kind != Kind.Aggregate) {
             bind();
         }
 
@@ -70,9 +67,6 @@ final class Call {
         readers = new Deserializer<?>[columns.length - first - (function.isGuarded ? 1 : 0)];
         for (int at = 0; at < readers.length; at++) {
             FieldVector vector = columns[first + at];
-            if (function.kind == Kind.Aggregate) {
-                vector = ((ListVector) vector).getDataVector().getChildrenFromFields().get(0);
-            }
             boolean hasEncoder = at < function.inputs.size() && !(function.inputs.get(at).dataType() instanceof NullType);
             readers[at] = input.reader(hasEncoder ? function.inputs.get(at) : Conversions.argumentEncoder(vector), vector);
         }
@@ -98,24 +92,10 @@ final class Call {
         }
     }
 
-    /** Each row is a group, as a list. */
-    @SuppressWarnings("unchecked")
     private void aggregate() throws IOException {
-        var aggregator = (Aggregator<Object, Object, Object>) function.body;
-        var groups = (ListVector) columns[0];
-        FieldVector values = groups.getDataVector().getChildrenFromFields().get(0);
-
-        // Spark gives a udaf 0 for a NULL in a primitive argument.
-        Class<?> type = function.inputs.get(0).clsTag().runtimeClass();
-        Object zero = function.isTyped ? null : Array.get(Array.newInstance(type, 1), 0);
-
         while (input.hasRow()) {
-            int row = input.takeRow();
-            Object buffer = aggregator.zero();
-            for (int at = groups.getElementStartIndex(row); at < groups.getElementEndIndex(row); at++) {
-                buffer = aggregator.reduce(buffer, zero != null && values.isNull(at) ? zero : readers[0].get(at));
-            }
-            output.add(aggregator.finish(buffer));
+            new Aggregation(function, input).answerBatch(output);
+            input.skipBatch();
         }
     }
 

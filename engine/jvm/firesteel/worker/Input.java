@@ -47,9 +47,13 @@ final class Input implements AutoCloseable {
         return row++;
     }
 
+    void skipBatch() {
+        row = rows;
+    }
+
     void skipGroup() {
         while (hasRow()) {
-            row = rows;
+            skipBatch();
         }
     }
 

@@ -59,7 +59,7 @@ final class Task implements Runnable {
     }
 
     private void run(UserFunction function, JsonNode request) throws Throwable {
-        Thread.currentThread().setContextClassLoader(function.loader);
+        function.enter();
         boolean isRound = request.get("is_round").asBoolean();
         long began = System.nanoTime();
 

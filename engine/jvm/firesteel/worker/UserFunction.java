@@ -1,6 +1,7 @@
 package firesteel.worker;
 
 import com.fasterxml.jackson.databind.JsonNode;
+import firesteel.Settings;
 import java.io.IOException;
 import java.lang.invoke.MethodHandle;
 import java.lang.invoke.MethodHandles;
@@ -16,10 +17,14 @@ import java.util.List;
 import java.util.Map;
 import org.apache.spark.SparkFiles;
 import org.apache.spark.sql.catalyst.encoders.AgnosticEncoder;
+import org.apache.spark.sql.catalyst.encoders.AgnosticEncoders;
 import org.apache.spark.sql.catalyst.encoders.RowEncoder$;
 import org.apache.spark.sql.connect.common.UdfPacket;
+import org.apache.spark.sql.expressions.Aggregator;
 import org.apache.spark.sql.types.DataType;
+import org.apache.spark.sql.types.Metadata;
 import org.apache.spark.util.SparkSerDeUtils$;
+import scala.Option;
 import scala.jdk.javaapi.CollectionConverters;
 
 /** A function as the executor has defined it. Each partition has its own copy of what it has closed over. */
@@ -28,10 +33,12 @@ final class UserFunction {
     private static final Map<List<URL>, ClassLoader> LOADERS = new HashMap<>();
 
     final Call.Kind kind;
+    final Aggregation.Mode mode;
     final boolean isTyped;
     /** The last column says for which rows it is called. */
     final boolean isGuarded;
     final String timeZone;
+    final boolean hasJava8Api;
     final ClassLoader loader;
     final Object body;
     /** Empty for a Java UDF. */
@@ -47,13 +54,15 @@ final class UserFunction {
         JsonNode environment = definition.get("environment");
         name = definition.get("name").asText();
         kind = Call.Kind.valueOf(call.get("kind").asText());
+        mode = Aggregation.Mode.valueOf(call.path("mode").asText("Complete"));
         isTyped = call.get("is_typed").asBoolean();
         isGuarded = call.get("is_guarded").asBoolean();
         isClass = call.hasNonNull("class");
         timeZone = environment.get("settings").path("spark.sql.session.timeZone").asText("UTC");
+        hasJava8Api = Boolean.parseBoolean(environment.get("settings").path(Settings.JAVA_8_API).asText());
 
         loader = prepareFiles(environment);
-        Thread.currentThread().setContextClassLoader(loader);
+        enter();
 
         if (isClass) {
             body = loader.loadClass(call.get("class").asText()).getConstructor().newInstance();
@@ -66,9 +75,25 @@ final class UserFunction {
         body = packet.function();
         inputs = CollectionConverters.asJava(packet.inputEncoders());
 
+        if (mode == Aggregation.Mode.Partial) {
+            var field = new AgnosticEncoders.EncoderField("buffer", bufferEncoder(), true, Metadata.empty(), Option.empty(), Option.empty());
+            output = new AgnosticEncoders.RowEncoder(CollectionConverters.asScala(List.of(field)).toList());
+            return;
+        }
+
         // Where only a DataType was declared, Spark takes any class that fits it.
         DataType returns = packet.outputEncoder().dataType();
         output = packet.outputEncoder().equals(rowEncoder(returns, false)) ? rowEncoder(returns, true) : packet.outputEncoder();
+    }
+
+    /** Gives this thread the function's classes and settings. */
+    void enter() {
+        Thread.currentThread().setContextClassLoader(loader);
+        Settings.setInTask(hasJava8Api);
+    }
+
+    AgnosticEncoder<?> bufferEncoder() {
+        return AgnosticEncoders.agnosticEncoderFor(((Aggregator<?, ?, ?>) body).bufferEncoder());
     }
 
     private static AgnosticEncoder<?> rowEncoder(DataType type, boolean isLenient) {

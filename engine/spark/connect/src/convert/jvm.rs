@@ -78,7 +78,7 @@ fn alias(child: Expression, name: &str) -> Expression {
 /// The client writes a function of a Dataset's objects as a UDF of `*`.
 fn is_typed(call: &Expression) -> bool {
     let Expression::Python { function, arguments } = call else { return false };
-    function.jvm.as_ref().is_some_and(|jvm| jvm.inputs.len() == 1)
+    function.jvm.as_ref().is_some_and(|jvm| jvm.inputs.len() == 1 || jvm.call == JvmCall::Aggregate)
         && matches!(arguments[..], [Expression::Star { .. }])
 }
 
@@ -109,10 +109,16 @@ fn keys(mut grouping: Vec<Expression>) -> Vec<Expression> {
     if grouping.len() > 1 { grouping.split_off(1) } else { grouping.into_iter().map(typed).collect() }
 }
 
+/// A serialized lambda has the name of its method.
+fn is_no_op(function: &PythonFunction) -> bool {
+    const METHOD: &[u8] = b"$anonfun$noOp$";
+    function.command.windows(METHOD.len()).any(|bytes| bytes == METHOD)
+}
+
 /// An aggregate of a `KeyValueGroupedDataset` has its key in one column.
 pub fn aggregate_keys(grouping: Vec<Expression>) -> Vec<Expression> {
     let Some(first @ Expression::Python { function, .. }) = grouping.first() else { return grouping };
-    if !is_typed(first) {
+    if !is_typed(first) || (grouping.len() > 1 && !is_no_op(function)) {
         return grouping;
     }
 

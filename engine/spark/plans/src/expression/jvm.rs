@@ -19,11 +19,12 @@ impl Resolver<'_> {
         over: Option<Over>,
     ) -> Result<Typed> {
         let is_aggregate = jvm.call == JvmCall::Aggregate;
+        // An aggregator's second type is that of its buffer.
+        let inputs = jvm.inputs.get(..1).filter(|_| is_aggregate).unwrap_or(&jvm.inputs);
         let has_primitive_null = |(value, to): (&Value, &DataType)| value.typed.nullable && is_primitive(to);
-        let nullable =
-            jvm.nullable || (!jvm.is_typed && values.iter().zip(&jvm.inputs).any(has_primitive_null));
+        let nullable = jvm.nullable || (!jvm.is_typed && values.iter().zip(inputs).any(has_primitive_null));
 
-        let mut arguments = match &jvm.inputs[..] {
+        let mut arguments = match inputs {
             [to] if jvm.is_typed => vec![self.object(&values, to)?],
             // A `udaf` takes the fields of its input one by one.
             [DataType::Struct(fields)] if is_aggregate && !fields.is_empty() => {

@@ -18,6 +18,14 @@ use firesteel_spark_tree::{Condition, DataType, Expression, PythonFunction, Pyth
 use std::hash::{Hash, Hasher};
 use std::sync::{Arc, LazyLock};
 
+/// What a JVM's aggregator does: rows to a result, rows to buffers, or buffers to a result.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub enum AggregateMode {
+    Complete,
+    Partial,
+    Final,
+}
+
 #[derive(Debug, Clone, PartialEq)]
 pub struct PythonCall {
     pub function: Arc<PythonFunction>,
@@ -30,6 +38,7 @@ pub struct PythonCall {
     pub window_keys: Option<usize>,
     /// The last argument says for which rows the function is called.
     pub is_guarded: bool,
+    pub mode: AggregateMode,
     /// Tells apart calls that look alike and may answer differently.
     occasion: Option<String>,
 }
@@ -262,6 +271,7 @@ pub(super) fn mark(
         returns: returns.clone(),
         window_keys,
         is_guarded: false,
+        mode: AggregateMode::Complete,
         occasion,
     };
     Typed { expr: ScalarUDF::new_from_impl(call).call(arguments), data_type: returns, nullable: true }

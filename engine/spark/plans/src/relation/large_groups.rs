@@ -36,6 +36,7 @@ impl Resolver<'_> {
             return Ok(());
         }
         if let Some(keys) = keys {
+            self.split_jvm_aggregates(rows, exprs, keys)?;
             self.unpivot_percentiles(rows, exprs, keys)?;
         }
 

@@ -7,6 +7,7 @@ mod grouping_sets;
 mod guards;
 mod join;
 pub(crate) mod join_hints;
+mod jvm_aggregates;
 mod large_groups;
 mod layout;
 mod many_percentiles;

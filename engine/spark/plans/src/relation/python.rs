@@ -62,7 +62,13 @@ impl Resolver<'_> {
         let (language, call) = match &function.jvm {
             Some(jvm) => (
                 Language::Jvm,
-                json!({"kind": format!("{:?}", jvm.call), "is_typed": jvm.is_typed, "class": jvm.class_name, "is_guarded": call["is_guarded"]}),
+                json!({
+                    "kind": format!("{:?}", jvm.call),
+                    "is_typed": jvm.is_typed,
+                    "class": jvm.class_name,
+                    "is_guarded": call["is_guarded"],
+                    "mode": call["mode"],
+                }),
             ),
             None => (
                 Language::Python,
@@ -108,7 +114,13 @@ impl Resolver<'_> {
             (Some(PythonKind::Scalar | PythonKind::Aggregate), None) => Flow::Batches,
             _ => Flow::Rows,
         };
-        let how = json!({"keywords": call.keywords, "is_window": call.window_keys.is_some(), "is_lateral": true, "is_guarded": call.is_guarded});
+        let how = json!({
+            "keywords": call.keywords,
+            "is_window": call.window_keys.is_some(),
+            "is_lateral": true,
+            "is_guarded": call.is_guarded,
+            "mode": format!("{:?}", call.mode),
+        });
         let mut work = self.work(function, how, flow)?;
         let mut first = 0;
         if let Some(keys) = call.window_keys {
