@@ -295,6 +295,12 @@ def test_a_batch_that_spark_has_written_to_iceberg_is_not_repeated(home):
     same(copy_one(home, "iceberg", 2), [1, 2])
 
 
+def test_a_delta_sink_takes_no_number_for_a_time(home):
+    spark.sql(f"CREATE TABLE delta.`{home}/t` (id TIMESTAMP) USING delta")
+    with refused("DELTA_FAILED_TO_MERGE_FIELDS"):
+        copy_one(home, "delta", 1)
+
+
 def test_a_delta_sink_casts_what_fits(home):
     spark.sql(f"CREATE TABLE delta.`{home}/t` (id INT) USING delta")
     same(copy_one(home, "delta", 1), [1])

@@ -40,6 +40,8 @@ pub enum OtherTypes {
     Unrounded,
     /// The same, but the table takes a wider type.
     Widened,
+    /// `Unrounded` between numbers, and otherwise `Refused`.
+    Numbers,
 }
 
 /// The table's columns, with the columns and fields that only the rows have behind them. The error is
@@ -63,6 +65,13 @@ fn merge_types(
 ) -> Result<(), String> {
     use DataType as T;
     let width = |t: &T| [T::Byte, T::Short, T::Integer, T::Long].iter().position(|known| known == t);
+    let is_number = |t: &T| width(t).is_some() || matches!(t, T::Float | T::Double | T::Decimal { .. });
+    let may_cast = match other_types {
+        OtherTypes::Refused => false,
+        OtherTypes::Numbers => is_number(table) && is_number(&rows),
+        _ => true,
+    };
+
     match (table, rows) {
         (T::Struct(table), T::Struct(rows)) => *table = merged(table, &rows, other_types)?,
         (T::Array { element: table, .. }, T::Array { element: rows, .. }) => {
@@ -74,7 +83,7 @@ fn merge_types(
         }
         (table @ T::Null, rows) => *table = rows,
         (table, rows) if *table == rows || rows == T::Null || other_types == OtherTypes::Cast => {}
-        (table, rows) if other_types != OtherTypes::Refused => {
+        (table, rows) if may_cast => {
             if other_types == OtherTypes::Widened && is_widened(table, &rows) {
                 *table = rows;
             } else if rows.may_round_to(table) {

@@ -33,7 +33,7 @@ pub struct DeltaWrite<'a> {
     pub comment: Option<String>,
     /// Whether the columns and properties of a table that exists go, as in `CREATE OR REPLACE TABLE`.
     pub replaces_table: bool,
-    /// Whether a column of another type is cast to the table's, as in a stream.
+    /// Whether a number of another type is cast to the table's, as in a stream.
     pub casts: bool,
 }
 
@@ -191,7 +191,7 @@ fn fit_metadata(
             flag(write.options, "mergeschema")?.unwrap_or(Delta.evolves_by_default(&cx.functions.conf));
         let merged = match merged(&old.stored, given, OtherTypes::Refused) {
             Ok(all) if evolves => Ok(all),
-            _ if write.casts => merged(&old.stored, given, OtherTypes::Unrounded),
+            _ if write.casts => merged(&old.stored, given, OtherTypes::Numbers),
             strict => strict,
         };
         let merged = merged.map_err(|message| Delta.condition(LakeError::IncompatibleTypes, message))?;

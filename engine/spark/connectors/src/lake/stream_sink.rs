@@ -187,7 +187,10 @@ impl LakeSink {
 
         if let Some(before) = self.recorded.filter(|before| found < Some(before.id)) {
             let has_gone_on = self.last_snapshot > after_snapshot;
-            if !has_gone_on || !before.may_have_expired(cx, open, found)? {
+            // Spark's record is in a snapshot, which expires. Ours is a property.
+            let may_be_sparks = !self.has_written && open.table.format().name() == firesteel_iceberg::FORMAT;
+            let is_excused = may_be_sparks || (has_gone_on && before.may_have_expired(cx, open, found)?);
+            if !is_excused {
                 let message = format!(
                     "{} has lost the batch {} while the query ran, as after a restore; bring the newer table back, \
                  or start the query again to go on without the lost rows",
