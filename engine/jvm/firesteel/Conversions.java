@@ -17,6 +17,7 @@ import org.sparkproject.org.apache.arrow.vector.DecimalVector;
 import org.sparkproject.org.apache.arrow.vector.FieldVector;
 import scala.Option;
 import scala.collection.immutable.ArraySeq;
+import scala.collection.immutable.VectorMap;
 import scala.jdk.javaapi.CollectionConverters;
 import scala.reflect.ClassTag;
 
@@ -108,14 +109,18 @@ public final class Conversions {
                 || encoder instanceof AgnosticEncoders.JavaDecimalEncoder;
         AgnosticEncoder<?> lenient = hasLenientKind ? RowEncoder$.MODULE$.encoderForDataType(encoder.dataType(), true) : encoder;
 
-        Serializer plain = self.serializerForOriginal(lenient, vector);
-        if (encoder.clsTag().runtimeClass() != scala.collection.Map.class) {
-            return plain;
+        if (!(encoder instanceof AgnosticEncoders.MapEncoder<?, ?, ?> maps) || Map.class.isAssignableFrom(maps.clsTag().runtimeClass())) {
+            return self.serializerForOriginal(lenient, vector);
         }
+
+        // The client casts each map to an immutable one.
+        Serializer plain = self.serializerForOriginal(encoder, vector);
         return new Serializer() {
             @Override
             public void write(int row, Object value) {
-                plain.write(row, value instanceof Map<?, ?> map ? CollectionConverters.asScala(map) : value);
+                var entries = value instanceof Map<?, ?> map ? CollectionConverters.asScala(map) : (scala.collection.Map<?, ?>) value;
+                boolean fits = entries == null || entries instanceof scala.collection.immutable.Map;
+                plain.write(row, fits ? entries : VectorMap.from(entries));
             }
         };
     }

@@ -86,6 +86,7 @@ object Types {
     for (encoder <- Seq(Encoders.kryo[Shop], Encoders.javaSerialization[Shop])) {
       println(shops.map((shop: Shop) => shop)(encoder).filter(_.name == "a").first().name)
     }
+    spark.range(1).map(_ => Tuple1(scala.collection.mutable.Map(1 -> 2))).show()
     println(spark.sql("SELECT 3").as[BigDecimal].first())
 
     spark.conf.set("spark.sql.datetime.java8API.enabled", true)
@@ -149,7 +150,7 @@ object Summed extends Aggregator[Long, (Long, Boolean), String] {
   def reduce(buffer: (Long, Boolean), value: Long) = (buffer._1 + value, buffer._2)
   def merge(one: (Long, Boolean), other: (Long, Boolean)) = (one._1 + other._1, true)
   def finish(buffer: (Long, Boolean)) = buffer.toString
-  def bufferEncoder = Encoders.product[(Long, Boolean)]
+  def bufferEncoder = newProductEncoder[(Long, Boolean)]
   def outputEncoder = Encoders.STRING
 }
 
@@ -164,6 +165,8 @@ object LargeGroups {
     sorted(numbers.groupBy(expr("nullif(string(id % 3), '1')").as("key")).agg(summed, countDistinct($"id" % 7).as("kinds")))
     sorted(numbers.rollup(($"id" % 2).as("key")).agg(summed))
     sorted(numbers.as[Long].groupByKey(id => (id % 2, "a")).reduceGroups(_ + _).toDF("key", "sum"))
+    sorted(numbers.toDF().groupByKey(_.getLong(0) % 2).reduceGroups((one, other) => Row(one.getLong(0) + other.getLong(0))).toDF("key", "sum"))
+    println(numbers.toDF().reduce((one, other) => Row(one.getLong(0) + other.getLong(0))))
     sorted(numbers.where("id * id = 2").agg(udaf(Multiplied).apply($"id").as("none")))
     spark.conf.unset("spark.sql.files.openCostInBytes")
   }

@@ -6,18 +6,22 @@ import org.apache.spark.connect.proto.CommonInlineUserDefinedFunction;
 import org.apache.spark.connect.proto.Expression;
 import org.apache.spark.sql.Column;
 import org.apache.spark.sql.Encoder;
+import org.apache.spark.sql.Encoders;
 import org.apache.spark.sql.TypedColumn;
 import org.apache.spark.sql.catalyst.encoders.AgnosticEncoder;
 import org.apache.spark.sql.catalyst.encoders.AgnosticEncoders;
 import org.apache.spark.sql.connect.ColumnNodeToProtoConverter$;
 import org.apache.spark.sql.connect.Dataset;
+import org.apache.spark.sql.connect.KeyValueGroupedDataset;
 import org.apache.spark.sql.connect.KeyValueGroupedDatasetImpl;
 import org.apache.spark.sql.connect.UdfToProtoUtils$;
 import org.apache.spark.sql.connect.common.DataTypeProtoConverter;
+import org.apache.spark.sql.connect.common.UdfPacket;
 import org.apache.spark.sql.expressions.SparkUserDefinedFunction;
 import org.apache.spark.sql.expressions.UserDefinedAggregator;
 import org.apache.spark.sql.expressions.UserDefinedFunction;
 import org.apache.spark.sql.internal.InvokeInlineUserDefinedFunction;
+import scala.Function1;
 import scala.Function2;
 import scala.Option;
 import scala.collection.immutable.Seq;
@@ -34,10 +38,21 @@ public final class Datasets {
 
     public static <T> T reduce(Dataset<T> self, Function2<T, T, T> function) {
         try {
-            return self.reduceOriginal(function);
+            return withBoundRows(self).reduceOriginal(function);
         } catch (AssertionError noRow) {
             throw new UnsupportedOperationException("empty collection");
         }
+    }
+
+    public static <K, T> KeyValueGroupedDataset<K, T> groupByKey(Dataset<T> self, Function1<T, K> key, Encoder<K> encoder) {
+        return withBoundRows(self).groupByKeyOriginal(key, encoder);
+    }
+
+    /** A DataFrame's encoder has no columns, so it cannot write the rows that a reduction gives. */
+    @SuppressWarnings("unchecked")
+    private static <T> Dataset<T> withBoundRows(Dataset<T> rows) {
+        boolean isUnbound = rows.encoder().equals(AgnosticEncoders.UnboundRowEncoder$.MODULE$);
+        return isUnbound ? (Dataset<T>) rows.as(Encoders.row(rows.schema())) : rows;
     }
 
     /** After {@code mapValues} the driver cannot tell the key from any other UDF. */
@@ -86,9 +101,15 @@ public final class Datasets {
             completed.setFunctionName(udaf.aggregator().getClass().getSimpleName().toLowerCase(Locale.ROOT));
         }
 
-        // With this type the driver can plan a partial aggregate.
-        var buffer = AgnosticEncoders.agnosticEncoderFor(udaf.aggregator().bufferEncoder()).dataType();
-        completed.getScalarScalaUdfBuilder().addInputTypes(DataTypeProtoConverter.toConnectProtoType(buffer.asNullable(), false));
+        // A partial aggregate needs the buffer's encoder, and making it may need a session. So it travels as a second input.
+        AgnosticEncoder<?> input = AgnosticEncoders.agnosticEncoderFor(udaf.inputEncoder());
+        AgnosticEncoder<?> buffer = AgnosticEncoders.agnosticEncoderFor(udaf.aggregator().bufferEncoder());
+        AgnosticEncoder<?> output = AgnosticEncoders.agnosticEncoderFor(udaf.aggregator().outputEncoder());
+        var packet = new UdfPacket(udaf.aggregator(), CollectionConverters.asScala(List.of(input, buffer)).toList(), output);
+
+        completed.getScalarScalaUdfBuilder()
+                .setPayload(packet.toByteString())
+                .addInputTypes(DataTypeProtoConverter.toConnectProtoType(buffer.dataType().asNullable(), false));
         return completed.build();
     }
 

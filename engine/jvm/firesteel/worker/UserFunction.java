@@ -20,7 +20,6 @@ import org.apache.spark.sql.catalyst.encoders.AgnosticEncoder;
 import org.apache.spark.sql.catalyst.encoders.AgnosticEncoders;
 import org.apache.spark.sql.catalyst.encoders.RowEncoder$;
 import org.apache.spark.sql.connect.common.UdfPacket;
-import org.apache.spark.sql.expressions.Aggregator;
 import org.apache.spark.sql.types.DataType;
 import org.apache.spark.sql.types.Metadata;
 import org.apache.spark.util.SparkSerDeUtils$;
@@ -93,7 +92,7 @@ final class UserFunction {
     }
 
     AgnosticEncoder<?> bufferEncoder() {
-        return AgnosticEncoders.agnosticEncoderFor(((Aggregator<?, ?, ?>) body).bufferEncoder());
+        return inputs.get(1);
     }
 
     private static AgnosticEncoder<?> rowEncoder(DataType type, boolean isLenient) {
