@@ -295,6 +295,20 @@ def test_a_batch_that_spark_has_written_to_iceberg_is_not_repeated(home):
     same(copy_one(home, "iceberg", 2), [1, 2])
 
 
+def test_a_restore_before_the_first_batch_of_a_run_ends_it(home):
+    copy_one(home, "iceberg", 1)
+    shutil.copytree(f"{home}/t", f"{home}/backup")
+    copy_one(home, "iceberg", 2)
+    writer = spark.readStream.load(f"{home}/in", "delta").writeStream
+    query = writer.start(f"{home}/t", "iceberg", checkpointLocation=f"{home}/checkpoint")
+
+    shutil.rmtree(f"{home}/t")
+    os.rename(f"{home}/backup", f"{home}/t")
+    spark.range(1).write.save(f"{home}/in", "delta", "append")
+    with refused("STREAMING_SINK_BATCHES_LOST"):
+        query.processAllAvailable()
+
+
 def test_a_delta_sink_takes_no_number_for_a_time(home):
     spark.sql(f"CREATE TABLE delta.`{home}/t` (id TIMESTAMP) USING delta")
     with refused("DELTA_FAILED_TO_MERGE_FIELDS"):

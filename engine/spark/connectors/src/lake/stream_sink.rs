@@ -188,7 +188,9 @@ impl LakeSink {
         if let Some(before) = self.recorded.filter(|before| found < Some(before.id)) {
             let has_gone_on = self.last_snapshot > after_snapshot;
             // Spark's record is in a snapshot, which expires. Ours is a property.
-            let may_be_sparks = !self.has_written && open.table.format().name() == firesteel_iceberg::FORMAT;
+            let may_be_sparks = found.is_none()
+                && !self.has_written
+                && open.table.format().name() == firesteel_iceberg::FORMAT;
             let is_excused = may_be_sparks || (has_gone_on && before.may_have_expired(cx, open, found)?);
             if !is_excused {
                 let message = format!(
