@@ -11,6 +11,7 @@ import org.apache.spark.sql.connect.client.arrow.ArrowDeserializers$;
 import org.apache.spark.sql.connect.client.arrow.ArrowDeserializers.Deserializer;
 import org.apache.spark.sql.connect.client.arrow.ArrowSerializer$;
 import org.apache.spark.sql.connect.client.arrow.ArrowSerializer.Serializer;
+import org.apache.spark.sql.connect.client.arrow.ScalaCollectionUtils;
 import org.apache.spark.sql.util.ArrowUtils;
 import org.sparkproject.org.apache.arrow.vector.BaseIntVector;
 import org.sparkproject.org.apache.arrow.vector.DecimalVector;
@@ -61,6 +62,15 @@ public final class Conversions {
         if (encoder instanceof AgnosticEncoders.OptionEncoder<?> option) {
             var element = deserializerFor(self, option.elementEncoder(), vector, zone);
             return deserializer(row -> Option.apply(vector.isNull(row) ? null : element.get(row)));
+        }
+
+        // The client casts each map to an immutable one.
+        if (encoder instanceof AgnosticEncoders.MapEncoder<?, ?, ?> map
+                && scala.collection.mutable.Map.class.isAssignableFrom(map.clsTag().runtimeClass())) {
+            var immutable = map.copy(ClassTag.apply(VectorMap.class), map.keyEncoder(), map.valueEncoder(), true);
+            var entries = deserializerFor(self, immutable, vector, zone);
+            scala.collection.MapFactory<?> factory = ScalaCollectionUtils.getMapCompanion(map.clsTag());
+            return deserializer(row -> vector.isNull(row) ? null : factory.from((VectorMap<?, ?>) entries.get(row)));
         }
 
         // Spark casts a whole number to the encoder's DECIMAL, whose scale shows.

@@ -86,7 +86,9 @@ object Types {
     for (encoder <- Seq(Encoders.kryo[Shop], Encoders.javaSerialization[Shop])) {
       println(shops.map((shop: Shop) => shop)(encoder).filter(_.name == "a").first().name)
     }
-    spark.range(1).map(_ => Tuple1(scala.collection.mutable.Map(1 -> 2))).show()
+    spark.range(1).map(_ => Tuple1(scala.collection.mutable.Map(1 -> 2))).filter(_._1.nonEmpty).show()
+    println(spark.range(4).selectExpr("1.5").reduce((one, other) => Row(one.getDecimal(0).multiply(other.getDecimal(0)))))
+    println(spark.range(2).select("id", "id").groupByKey(_.getLong(1)).count().count())
     println(spark.sql("SELECT 3").as[BigDecimal].first())
 
     spark.conf.set("spark.sql.datetime.java8API.enabled", true)

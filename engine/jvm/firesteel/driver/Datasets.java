@@ -1,7 +1,10 @@
 package firesteel.driver;
 
+import java.io.Serializable;
 import java.util.List;
 import java.util.Locale;
+import java.util.stream.Stream;
+import org.apache.spark.api.java.function.MapPartitionsFunction;
 import org.apache.spark.connect.proto.CommonInlineUserDefinedFunction;
 import org.apache.spark.connect.proto.Expression;
 import org.apache.spark.sql.Column;
@@ -21,6 +24,7 @@ import org.apache.spark.sql.expressions.SparkUserDefinedFunction;
 import org.apache.spark.sql.expressions.UserDefinedAggregator;
 import org.apache.spark.sql.expressions.UserDefinedFunction;
 import org.apache.spark.sql.internal.InvokeInlineUserDefinedFunction;
+import org.apache.spark.sql.types.StructType;
 import scala.Function1;
 import scala.Function2;
 import scala.Option;
@@ -37,11 +41,29 @@ public final class Datasets {
     }
 
     public static <T> T reduce(Dataset<T> self, Function2<T, T, T> function) {
+        if (Serializable.class.isAssignableFrom(self.encoder().clsTag().runtimeClass())) {
+            return reduceAsObjects(self, function);
+        }
+
         try {
-            return withBoundRows(self).reduceOriginal(function);
+            return self.reduceOriginal(function);
         } catch (AssertionError noRow) {
             throw new UnsupportedOperationException("empty collection");
         }
+    }
+
+    /** As in Spark, results do not pass the Dataset's encoder, which would round them to its schema. */
+    @SuppressWarnings("unchecked")
+    private static <T> T reduceAsObjects(Dataset<T> rows, Function2<T, T, T> function) {
+        MapPartitionsFunction<T, Object> reducePartition =
+                partition -> List.<Object>of(CollectionConverters.asScala(partition).reduceOption(function)).iterator();
+        List<Object> partial = rows.mapPartitions(reducePartition, Encoders.javaSerialization(Object.class)).collectAsList();
+
+        Option<T> result = CollectionConverters.asScala(partial).iterator().flatMap(one -> (Option<T>) one).reduceOption(function);
+        if (result.isEmpty()) {
+            throw new UnsupportedOperationException("empty collection");
+        }
+        return result.get();
     }
 
     public static <K, T> KeyValueGroupedDataset<K, T> groupByKey(Dataset<T> self, Function1<T, K> key, Encoder<K> encoder) {
@@ -52,7 +74,13 @@ public final class Datasets {
     @SuppressWarnings("unchecked")
     private static <T> Dataset<T> withBoundRows(Dataset<T> rows) {
         boolean isUnbound = rows.encoder().equals(AgnosticEncoders.UnboundRowEncoder$.MODULE$);
-        return isUnbound ? (Dataset<T>) rows.as(Encoders.row(rows.schema())) : rows;
+        return isUnbound && hasUniqueNames(rows.schema()) ? (Dataset<T>) rows.as(Encoders.row(rows.schema())) : rows;
+    }
+
+    /** A bound encoder finds fields by name. */
+    private static boolean hasUniqueNames(StructType schema) {
+        return !schema.existsRecursively(type -> type instanceof StructType struct
+                && Stream.of(struct.fieldNames()).map(name -> name.toLowerCase(Locale.ROOT)).distinct().count() < struct.size());
     }
 
     /** After {@code mapValues} the driver cannot tell the key from any other UDF. */
