@@ -41,7 +41,9 @@ public final class Datasets {
     }
 
     public static <T> T reduce(Dataset<T> self, Function2<T, T, T> function) {
-        if (Serializable.class.isAssignableFrom(self.encoder().clsTag().runtimeClass())) {
+        // Collections are serializable, although their traits do not say so.
+        Class<?> type = self.encoder().clsTag().runtimeClass();
+        if (Serializable.class.isAssignableFrom(type) || scala.collection.Iterable.class.isAssignableFrom(type)) {
             return reduceAsObjects(self, function);
         }
 
