@@ -13,6 +13,8 @@ use std::process::Command;
 use std::time::Duration;
 
 const LOCAL: &str = "--master=local[2]";
+/// The second compiler would take more time than these programs run.
+const QUICK_JIT: &str = "-XX:TieredStopAtLevel=1";
 
 fn file(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("jvm").join(name)
@@ -39,9 +41,8 @@ impl Site {
 
     fn command(&self, flags: &[&str], application: &Path) -> Command {
         let client = format!("--conf=firesteel.jvm.clientJars={}", self.client_jars);
-        // The second compiler would take more time than these programs run.
-        let [driver, executor] = ["driver", "executor"]
-            .map(|side| format!("--conf=spark.{side}.extraJavaOptions=-XX:TieredStopAtLevel=1"));
+        let [driver, executor] =
+            ["driver", "executor"].map(|side| format!("--conf=spark.{side}.extraJavaOptions={QUICK_JIT}"));
 
         let mut command =
             submit(&self.cluster, &[&[client.as_str(), &driver, &executor], flags].concat(), application);
@@ -144,7 +145,13 @@ print(json.load(web.build_opener(web.ProxyHandler({})).open(request))['sha256'])
         "action": "CreateSubmissionRequest",
         "appResource": format!("sha256:{}", hash.trim()),
         "mainClass": "Throws",
-        "sparkProperties": {"spark.app.name": "posted", "spark.executor.instances": "1", "firesteel.jvm.clientJars": client_jars},
+        "sparkProperties": {
+            "spark.app.name": "posted",
+            "spark.executor.instances": "1",
+            "spark.driver.extraJavaOptions": QUICK_JIT,
+            "spark.executor.extraJavaOptions": QUICK_JIT,
+            "firesteel.jvm.clientJars": client_jars,
+        },
     });
     let answer =
         web::ask(&cluster.ui(), "/v1/submissions/create", web::Ask::Json("POST", &request.to_string()), None)
