@@ -1,4 +1,6 @@
+import static org.apache.xbean.asm9.Opcodes.ACC_ABSTRACT;
 import static org.apache.xbean.asm9.Opcodes.ACC_BRIDGE;
+import static org.apache.xbean.asm9.Opcodes.ACC_INTERFACE;
 import static org.apache.xbean.asm9.Opcodes.ACC_PUBLIC;
 import static org.apache.xbean.asm9.Opcodes.INVOKESTATIC;
 import static org.apache.xbean.asm9.Opcodes.V17;
@@ -19,6 +21,7 @@ import org.apache.xbean.asm9.tree.MethodNode;
 public final class Build {
     private static final Path CLASSES = Path.of("classes");
     private static final String SPARK = "org/apache/spark/";
+    private static final String NEEDS_HADOOP = "firesteel/hadoop/";
 
     /**
      * The client's method calls the static one of the same name in {@code hooks}, with its object first. What it did
@@ -66,16 +69,22 @@ public final class Build {
             apply(redirect);
         }
         for (String name : EMPTY_CLASSES) {
-            var writer = new ClassWriter(0);
-            writer.visit(V17, ACC_PUBLIC, SPARK + name, null, "java/lang/Object", null);
-            write(SPARK + name, writer);
+            writeEmpty(SPARK + name, ACC_PUBLIC);
+        }
+
+        // A full Spark has Hadoop's client, and the dependencies of the Connect client do not.
+        boolean hasHadoop = ClassLoader.getSystemResource("org/apache/hadoop/conf/Configuration.class") != null;
+        if (!hasHadoop) {
+            writeEmpty(NEEDS_HADOOP + "HasHadoopConfiguration", ACC_PUBLIC | ACC_INTERFACE | ACC_ABSTRACT);
         }
 
         var javac = new ArrayList<>(List.of("-source", "17", "-target", "17", "-proc:none", "-nowarn"));
         javac.addAll(List.of("-d", CLASSES.toString(), "-cp", CLASSES + ":" + System.getProperty("java.class.path")));
         for (String root : List.of("firesteel", "org")) {
             try (var files = Files.walk(Path.of(root))) {
-                files.filter(Files::isRegularFile).forEach(file -> javac.add(file.toString()));
+                files.filter(Files::isRegularFile)
+                        .filter(file -> hasHadoop || !file.startsWith(NEEDS_HADOOP))
+                        .forEach(file -> javac.add(file.toString()));
             }
         }
         run("javac", javac);
@@ -113,6 +122,12 @@ public final class Build {
         var writer = new ClassWriter(ClassWriter.COMPUTE_MAXS);
         node.accept(writer);
         write(owner, writer);
+    }
+
+    private static void writeEmpty(String name, int access) throws IOException {
+        var writer = new ClassWriter(0);
+        writer.visit(V17, access, name, null, "java/lang/Object", null);
+        write(name, writer);
     }
 
     private static void write(String name, ClassWriter writer) throws IOException {

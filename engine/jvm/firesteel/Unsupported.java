@@ -16,11 +16,9 @@ public final class Unsupported {
         if (name.contains("RDD") || name.contains(".rdd") || name.contains("spark.streaming.")) {
             return "a jar cannot use RDDs; Datasets have map, flatMap, filter, groupByKey and reduce";
         }
-        if (name.contains("ccumulator")) {
-            return "a jar cannot use accumulators; Dataset.observe counts beside a query";
-        }
         if (name.contains("hadoop")) {
-            return "Hadoop's classes are not here; set spark.hadoop.* with --conf, and use DataFrames or java.nio for files";
+            return "Hadoop's classes are those of hadoop-client-api and hadoop-client-runtime, where these are beside Spark's client;"
+                    + " --jars adds others, such as hadoop-aws";
         }
         if (name.contains("delta.")) {
             return "DeltaTable is not here; use MERGE, UPDATE and DELETE in spark.sql";

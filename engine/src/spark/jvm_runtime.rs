@@ -27,6 +27,7 @@ const LIBRARIES: &[&str] = &[
     "gson-",
     "guava-",
     "failureaccess-",
+    "hadoop-client-",
     "icu4j-",
     "jackson-",
     "joda-time-",

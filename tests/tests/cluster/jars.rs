@@ -117,6 +117,15 @@ fn a_jar_has_its_arguments_and_exit_code_or_is_refused_before_its_start() {
 }
 
 #[test]
+fn a_function_fails_at_a_val_that_only_an_apps_main_sets() {
+    let Some(site) = Site::start(0) else { return };
+    let run = site.run(&[LOCAL, "--class=ExtendsApp"], &[]);
+
+    assert_eq!((run.code, &*run.stdout), (1, "6\n"), "{run:?}");
+    assert!(run.stderr.contains("ExtendsApp.factor has no value in an executor"), "{run:?}");
+}
+
+#[test]
 fn a_library_comes_from_the_properties_and_has_its_name_alone() {
     let Some(site) = Site::start(0) else { return };
     let jar = site.jar.to_str().unwrap();

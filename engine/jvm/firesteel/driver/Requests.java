@@ -1,21 +1,29 @@
 package firesteel.driver;
 
+import firesteel.Accumulators;
 import java.util.regex.Pattern;
 import org.apache.spark.SparkContext;
 import org.apache.spark.connect.proto.ConfigRequest;
 import org.apache.spark.connect.proto.ExecutePlanRequest;
+import org.apache.spark.connect.proto.ExecutePlanResponse;
 import org.apache.spark.connect.proto.FetchErrorDetailsRequest;
 import org.sparkproject.io.grpc.CallOptions;
 import org.sparkproject.io.grpc.Channel;
 import org.sparkproject.io.grpc.ClientCall;
 import org.sparkproject.io.grpc.ClientInterceptor;
 import org.sparkproject.io.grpc.ForwardingClientCall.SimpleForwardingClientCall;
+import org.sparkproject.io.grpc.ForwardingClientCallListener.SimpleForwardingClientCallListener;
+import org.sparkproject.io.grpc.Metadata;
 import org.sparkproject.io.grpc.MethodDescriptor;
 
-/** Adds to requests what our driver reads beyond Spark's protocol. */
+/** What our driver reads from requests beyond Spark's protocol, and what it adds to responses. */
 final class Requests implements ClientInterceptor {
+    /** The metric in which the driver sends what functions have added to accumulators (observed.rs). */
+    private static final String ACCUMULATORS = "firesteel.accumulators";
     private static final Pattern LIBRARY =
             Pattern.compile("(firesteel|java|jdk|scala|org\\.sparkproject|org\\.apache\\.spark\\.(connect|sql|util))\\.");
+
+    private final ClassLoader userClasses = Thread.currentThread().getContextClassLoader();
 
     @Override
     public <Q, A> ClientCall<Q, A> interceptCall(MethodDescriptor<Q, A> method, CallOptions options, Channel next) {
@@ -25,7 +33,30 @@ final class Requests implements ClientInterceptor {
             public void sendMessage(Q request) {
                 super.sendMessage((Q) completed(request));
             }
+
+            @Override
+            public void start(Listener<A> listener, Metadata headers) {
+                var merging = new SimpleForwardingClientCallListener<>(listener) {
+                    @Override
+                    @SuppressWarnings("unchecked")
+                    public void onMessage(A response) {
+                        super.onMessage((A) withoutAccumulators(response));
+                    }
+                };
+                super.start(merging, headers);
+            }
         };
+    }
+
+    private Object withoutAccumulators(Object response) {
+        if (!(response instanceof ExecutePlanResponse part)
+                || part.getObservedMetricsCount() != 1
+                || !part.getObservedMetrics(0).getName().equals(ACCUMULATORS)) {
+            return response;
+        }
+
+        Accumulators.mergeUpdates(part.getObservedMetrics(0).getValues(0).getBinary().toByteArray(), userClasses);
+        return part.toBuilder().clearObservedMetrics().build();
     }
 
     private static Object completed(Object request) {

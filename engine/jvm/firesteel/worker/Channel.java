@@ -22,6 +22,7 @@ final class Channel implements Closeable {
     static final byte GROUP = 'G';
     static final byte FIRST_BATCH = 'F';
     static final byte BATCH = 'B';
+    static final byte UPDATES = 'U';
     static final byte END = 'E';
     static final byte RAISED = 'X';
 

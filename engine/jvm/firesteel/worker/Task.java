@@ -1,6 +1,7 @@
 package firesteel.worker;
 
 import com.fasterxml.jackson.databind.JsonNode;
+import firesteel.Accumulators;
 import firesteel.Unsupported;
 import java.io.IOException;
 import java.sql.SQLException;
@@ -81,6 +82,10 @@ final class Task implements Runnable {
             }
         }
 
+        byte[] updates = Accumulators.takeUpdates(function.accumulators);
+        if (updates.length > 0) {
+            channel.send(Channel.UPDATES, updates);
+        }
         channel.send(Channel.END);
         channel.flush();
     }

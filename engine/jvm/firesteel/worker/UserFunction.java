@@ -1,13 +1,13 @@
 package firesteel.worker;
 
 import com.fasterxml.jackson.databind.JsonNode;
+import firesteel.Accumulators;
 import firesteel.Settings;
 import java.io.IOException;
 import java.lang.invoke.MethodHandle;
 import java.lang.invoke.MethodHandles;
 import java.lang.invoke.MethodType;
 import java.net.URL;
-import java.net.URLClassLoader;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.Path;
@@ -22,6 +22,7 @@ import org.apache.spark.sql.catalyst.encoders.RowEncoder$;
 import org.apache.spark.sql.connect.common.UdfPacket;
 import org.apache.spark.sql.types.DataType;
 import org.apache.spark.sql.types.Metadata;
+import org.apache.spark.util.AccumulatorV2;
 import org.apache.spark.util.SparkSerDeUtils$;
 import scala.Option;
 import scala.jdk.javaapi.CollectionConverters;
@@ -43,6 +44,7 @@ final class UserFunction {
     /** Empty for a Java UDF. */
     final List<AgnosticEncoder<?>> inputs;
     final AgnosticEncoder<?> output;
+    final List<AccumulatorV2<?, ?>> accumulators = new ArrayList<>();
 
     private final String name;
     private final boolean isClass;
@@ -70,7 +72,7 @@ final class UserFunction {
             return;
         }
 
-        UdfPacket packet = SparkSerDeUtils$.MODULE$.deserialize(payload, loader);
+        UdfPacket packet = Accumulators.collectCopies(accumulators, () -> SparkSerDeUtils$.MODULE$.deserialize(payload, loader));
         body = packet.function();
         inputs = CollectionConverters.asJava(packet.inputEncoders());
 
@@ -115,7 +117,7 @@ final class UserFunction {
         for (JsonNode name : environment.get("includes")) {
             jars.add(shelf.resolve(parcels.get(name.asText()).asText()).toUri().toURL());
         }
-        return LOADERS.computeIfAbsent(jars, urls -> new URLClassLoader(urls.toArray(URL[]::new)));
+        return LOADERS.computeIfAbsent(jars, urls -> new JarLoader(urls.toArray(URL[]::new)));
     }
 
     Object apply(Object... arguments) throws Throwable {

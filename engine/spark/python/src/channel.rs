@@ -34,7 +34,7 @@ pub const GROUP: u8 = b'G';
 pub const FIRST_BATCH: u8 = b'F';
 /// One more batch of that stream.
 pub const BATCH: u8 = b'B';
-/// From Python before the end: what the function has added to accumulators, pickled.
+/// From the worker before the end: what the function has added to accumulators, serialized.
 pub const UPDATES: u8 = b'U';
 pub const END: u8 = b'E';
 /// From Python instead of the end, as JSON.

@@ -14,7 +14,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 /// A pickle with an accumulator names this function of `firesteel/rdd/accumulators.py`.
-const ACCUMULATOR: &[u8] = b"accumulator_in_function";
+const PYTHON_ACCUMULATOR: &[u8] = b"accumulator_in_function";
+/// Java's serialization names each superclass of an object.
+const JVM_ACCUMULATOR: &[u8] = b"org.apache.spark.util.AccumulatorV2";
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Language {
@@ -168,7 +170,11 @@ impl PlansItself for Work {
     }
 
     fn has_accumulators(&self) -> bool {
-        memchr::memmem::find(&self.command, ACCUMULATOR).is_some()
+        let name = match self.environment.language {
+            Language::Python => PYTHON_ACCUMULATOR,
+            Language::Jvm => JVM_ACCUMULATOR,
+        };
+        memchr::memmem::find(&self.command, name).is_some()
     }
 
     fn operator(&self, input: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {

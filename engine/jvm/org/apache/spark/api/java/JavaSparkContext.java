@@ -1,12 +1,14 @@
 package org.apache.spark.api.java;
 
+import firesteel.hadoop.HasHadoopConfiguration;
 import java.io.Closeable;
 import org.apache.spark.SparkConf;
 import org.apache.spark.SparkContext;
 import org.apache.spark.broadcast.Broadcast;
+import org.apache.spark.sql.connect.SparkSession;
 
 /** SparkContext as Java code knows it. */
-public class JavaSparkContext implements Closeable {
+public class JavaSparkContext implements Closeable, HasHadoopConfiguration {
     private final SparkContext context;
 
     public JavaSparkContext(SparkContext context) {
@@ -17,12 +19,20 @@ public class JavaSparkContext implements Closeable {
         this(new SparkContext(conf));
     }
 
+    public JavaSparkContext(String master, String appName) {
+        this(new SparkContext(master, appName));
+    }
+
     public static JavaSparkContext fromSparkContext(SparkContext context) {
         return new JavaSparkContext(context);
     }
 
     public SparkContext sc() {
         return context;
+    }
+
+    public SparkSession session() {
+        return context.session();
     }
 
     public SparkConf getConf() {
@@ -41,6 +51,18 @@ public class JavaSparkContext implements Closeable {
         return context.version();
     }
 
+    public Boolean isLocal() {
+        return context.isLocal();
+    }
+
+    public String sparkUser() {
+        return context.sparkUser();
+    }
+
+    public Long startTime() {
+        return context.startTime();
+    }
+
     public Integer defaultParallelism() {
         return context.defaultParallelism();
     }
@@ -51,6 +73,30 @@ public class JavaSparkContext implements Closeable {
 
     public void setJobDescription(String description) {
         context.setJobDescription(description);
+    }
+
+    public void setJobGroup(String group, String description) {
+        context.setJobGroup(group, description, false);
+    }
+
+    public void clearJobGroup() {
+        context.clearJobGroup();
+    }
+
+    public void cancelAllJobs() {
+        context.cancelAllJobs();
+    }
+
+    public void setLocalProperty(String key, String value) {
+        context.setLocalProperty(key, value);
+    }
+
+    public String getLocalProperty(String key) {
+        return context.getLocalProperty(key);
+    }
+
+    public void setCheckpointDir(String directory) {
+        context.setCheckpointDir(directory);
     }
 
     public <T> Broadcast<T> broadcast(T value) {
