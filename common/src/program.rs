@@ -8,6 +8,7 @@ pub const MAX_FILES: usize = 100;
 pub const MAX_ARGUMENT_BYTES: usize = 128 << 10;
 /// What a file system takes.
 const MAX_NAME_BYTES: usize = 255;
+const MAX_PATH_BYTES: usize = 4096;
 
 /// An executable file that is its application's driver.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,6 +41,8 @@ pub enum InvalidProgram {
     SameName(String),
     #[error("{0} files are shipped, and {MAX_FILES} are the most")]
     TooManyFiles(usize),
+    #[error("{0:?} is not the absolute path of the script, the jar or one of its files")]
+    WorkerPath(String),
     #[error("an argument holds a zero byte")]
     ZeroByte,
     #[error("the arguments are longer than {} KiB", MAX_ARGUMENT_BYTES >> 10)]
@@ -50,6 +53,15 @@ impl Program {
     /// The name of the directory that one of its files becomes, if that is an archive.
     pub fn unpacked_as(&self, file: &ShippedFile) -> Option<&String> {
         self.pyspark.as_ref()?.archives.get(&file.name)
+    }
+
+    /// Where a worker has the program, or the file of this name, if it is not uploaded.
+    pub fn worker_path(&self, name: &str) -> Option<&str> {
+        Some(self.pyspark.as_ref()?.worker_paths.get(name)?)
+    }
+
+    pub fn has_worker_paths(&self) -> bool {
+        self.pyspark.as_ref().is_some_and(|script| !script.worker_paths.is_empty())
     }
 
     /// Names are checked because they become paths on workers, whoever sent them.
@@ -66,6 +78,12 @@ impl Program {
             }
             if !names.insert(name) {
                 return Err(InvalidProgram::SameName(name.clone()));
+            }
+        }
+        for (name, path) in self.pyspark.iter().flat_map(|script| &script.worker_paths) {
+            let is_path = path.starts_with('/') && path.len() <= MAX_PATH_BYTES && !path.contains('\0');
+            if !is_path || !names.contains(name) {
+                return Err(InvalidProgram::WorkerPath(path.chars().take(MAX_NAME_BYTES).collect()));
             }
         }
         if self.arguments.iter().any(|argument| argument.contains('\0')) {

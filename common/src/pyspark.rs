@@ -18,6 +18,9 @@ pub struct PySpark {
     /// The program is a jar. Empty where its manifest names the class. Of feature level 15.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub main_class: Option<String>,
+    /// Spark's `local:` URIs: by name, the paths of those files that are on the workers and are not uploaded. Of feature level 16.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub worker_paths: BTreeMap<String, String>,
 }
 
 /// The Python of a worker. Versions are empty for what it lacks.

@@ -220,11 +220,17 @@ pub fn application_spec(wire: Option<v1::ApplicationSpec>) -> Result<Application
         kind: application_kind(wire.program),
     };
     if spec.deploy_mode == DeployMode::Cluster {
-        if !(spec.is_session() && spec.artifact.is_empty()) {
+        let program = spec.program();
+        let is_on_worker = |name: &str| program.and_then(|program| program.worker_path(name)).is_some();
+
+        let needs_none = spec.is_session() || program.is_some_and(|program| is_on_worker(&program.name));
+        if !(needs_none && spec.artifact.is_empty()) {
             sha256(&spec.artifact)?;
         }
-        for file in spec.program().into_iter().flat_map(|program| &program.files) {
-            sha256(&file.sha256)?;
+        for file in program.into_iter().flat_map(|program| &program.files) {
+            if !(is_on_worker(&file.name) && file.sha256.is_empty()) {
+                sha256(&file.sha256)?;
+            }
         }
     }
     spec.validate()?;
@@ -238,8 +244,12 @@ pub fn application_kind(wire: Option<v1::Program>) -> ApplicationKind {
 
 fn program(wire: v1::Program) -> Program {
     let file = |file: v1::ShippedFile| ShippedFile { name: file.name, sha256: file.sha256 };
-    let pyspark = wire.pyspark.map(|v1::PySpark { py_files, archives, is_interactive, main_class }| {
-        firesteel_common::PySpark { py_files, archives, is_interactive, main_class }
+    let pyspark = wire.pyspark.map(|script| firesteel_common::PySpark {
+        py_files: script.py_files,
+        archives: script.archives,
+        is_interactive: script.is_interactive,
+        main_class: script.main_class,
+        worker_paths: script.worker_paths,
     });
     Program {
         pyspark,
@@ -261,6 +271,7 @@ impl From<&Program> for v1::Program {
                 archives: script.archives,
                 is_interactive: script.is_interactive,
                 main_class: script.main_class,
+                worker_paths: script.worker_paths,
             }),
             files: program.files.iter().map(file).collect(),
         }

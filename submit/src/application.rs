@@ -2,6 +2,7 @@
 
 use crate::cli::commands;
 use crate::exit::Failure;
+use crate::file_uris::on_worker;
 use crate::pyspark;
 use crate::spark_commands::SparkCommand;
 use firesteel_common::conf_lines::{self, ConfLines};
@@ -88,7 +89,10 @@ impl Application {
         let text = match &self.work {
             Work::Script { text } => text.to_ascii_lowercase(),
             Work::Program { .. }
-                if self.kind().is_interactive() || self.is_gateway() || self.kind().is_jar() =>
+                if self.kind().is_interactive()
+                    || self.is_gateway()
+                    || self.kind().is_jar()
+                    || on_worker(&self.path).is_some() =>
             {
                 return true;
             }
@@ -101,13 +105,15 @@ impl Application {
         crate::keys::names_s3(&text)
     }
 
-    /// The script or program first, then its files.
+    /// The script or program first, then its files. Those on the workers are left out.
     pub fn sources(&self) -> Vec<Source<'_>> {
         match &self.work {
             Work::Script { text } => vec![Source::Text(text)],
             Work::Shell => Vec::new(),
             Work::Program { files, .. } => {
-                std::iter::once(&self.path).chain(files).map(|path| Source::File(path)).collect()
+                let uploaded =
+                    std::iter::once(&self.path).chain(files).filter(|path| on_worker(path).is_none());
+                uploaded.map(|path| Source::File(path)).collect()
             }
         }
     }
@@ -122,7 +128,16 @@ impl Application {
             return Err(Failure::usage("the shell runs in client mode")
                 .hint("SparkSession.builder.remote(\"sc://MASTER:15002\") has its driver under a worker"));
         }
-        let Work::Program { not_here, .. } = &self.work else { return Ok(()) };
+        let Work::Program { not_here, files, .. } = &self.work else { return Ok(()) };
+        let elsewhere = std::iter::once(&self.path).chain(files).find(|path| on_worker(path).is_some());
+        if let Some(uri) = elsewhere.filter(|_| mode == DeployMode::Client) {
+            return Err(Failure::usage(format!(
+                "{} is a file of the workers, and the driver would run here",
+                uri.display()
+            ))
+            .hint("use --deploy-mode cluster, or name a file on this machine"));
+        }
+
         match (mode, not_here) {
             (DeployMode::Client, Some(why)) => Err(not_executable(&self.resource, why)),
             (DeployMode::Client, None) => Ok(()),
@@ -175,9 +190,11 @@ pub fn of(flags: &crate::cli::Submission) -> Result<Application, Failure> {
         && Path::new(first).extension().is_some_and(|extension| extension.eq_ignore_ascii_case("py"))
     {
         let (path, resource) = (PathBuf::from(first), first.to_string_lossy().into_owned());
-        look(&path, &resource, "not a script")?;
-        if pyspark::is_pyspark(&beginning(&path)?, rustix::fs::access(&path, Access::EXEC_OK).is_ok(), flags)
-        {
+        let is_pyspark = on_worker(&path).is_some() || {
+            look(&path, &resource, "not a script")?;
+            pyspark::is_pyspark(&beginning(&path)?, rustix::fs::access(&path, Access::EXEC_OK).is_ok(), flags)
+        };
+        if is_pyspark {
             let (files, script) = pyspark::shipped(flags)?;
             let program = described(&path, arguments, &files, Some(script))?;
             return Ok(Application {
@@ -197,7 +214,9 @@ pub fn of(flags: &crate::cli::Submission) -> Result<Application, Failure> {
 fn jar(file: &OsStr, arguments: &[OsString], flags: &crate::cli::Submission) -> Result<Application, Failure> {
     let resource = file.to_string_lossy().into_owned();
     let path = resource.strip_prefix("file:").map_or_else(|| PathBuf::from(file), PathBuf::from);
-    look(&path, &resource, "not a jar")?;
+    if on_worker(&path).is_none() {
+        look(&path, &resource, "not a jar")?;
+    }
 
     let (files, mut shipped) = pyspark::shipped(flags)?;
     shipped.main_class = Some(flags.foreign.class.clone().unwrap_or_default());
@@ -324,13 +343,22 @@ fn described(
     path: &Path,
     arguments: &[OsString],
     files: &[PathBuf],
-    pyspark: Option<firesteel_common::PySpark>,
+    mut pyspark: Option<firesteel_common::PySpark>,
 ) -> Result<Program, Failure> {
+    if let Some(script) = &mut pyspark {
+        for file in files.iter().map(PathBuf::as_path).chain([path]) {
+            if let Some(worker_path) = on_worker(file) {
+                script.worker_paths.insert(name_of(file)?, worker_path.to_owned());
+            }
+        }
+    }
+
     let mut shipped = Vec::new();
     for file in files {
-        let shown = file.to_string_lossy();
-        look(file, &shown, "and cannot be sent along")?;
-        File::open(file).map_err(|error| cannot_read(file, &error))?;
+        if pyspark.is_none() || on_worker(file).is_none() {
+            look(file, &file.to_string_lossy(), "and cannot be sent along")?;
+            File::open(file).map_err(|error| cannot_read(file, &error))?;
+        }
         shipped.push(ShippedFile { name: name_of(file)?, sha256: String::new() });
     }
     let program = Program {

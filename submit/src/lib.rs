@@ -7,6 +7,7 @@ mod cli;
 mod commands;
 mod display;
 mod exit;
+mod file_uris;
 mod inline;
 mod keys;
 mod log;
@@ -129,7 +130,7 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
     }
 
     let mut application = application::of(&submission)?;
-    for warning in submission.foreign.warnings(&submission.conf, application.kind().uses_spark_connect()) {
+    for warning in submission.foreign.warnings(&submission.conf, &application.kind()) {
         exit::warn(&display::one_line(&warning), "an application fails only where it uses its classes");
     }
     let lines = application.take_conf_lines()?;

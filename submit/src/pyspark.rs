@@ -2,6 +2,7 @@
 
 use crate::cli::Submission;
 use crate::exit::Failure;
+use crate::file_uris;
 use firesteel_common::settings::{self, Property};
 use firesteel_common::{ApplicationSpec, DeployMode, PySpark};
 use std::path::{Path, PathBuf};
@@ -32,7 +33,8 @@ pub fn shipped(flags: &Submission) -> Result<(Vec<PathBuf>, PySpark), Failure> {
 
     // Commands often name one jar in several places.
     for jar in flags.foreign.local_jars(&flags.conf, flags.is_jar()) {
-        let is_it = |other: &PathBuf| other.canonicalize().ok() == jar.canonicalize().ok();
+        let identity = |path: &PathBuf| path.canonicalize().unwrap_or_else(|_| path.clone());
+        let is_it = |other: &PathBuf| identity(other) == identity(&jar);
         if libraries.iter().chain(&main).any(is_it) {
             continue;
         }
@@ -49,6 +51,13 @@ pub fn shipped(flags: &Submission) -> Result<(Vec<PathBuf>, PySpark), Failure> {
     for archive in &flags.archives {
         let (path, directory) =
             archive.rsplit_once('#').map_or((archive.as_str(), None), |(path, name)| (path, Some(name)));
+        if file_uris::on_worker(Path::new(path)).is_some() {
+            return Err(Failure::usage(format!(
+                "the archive {path} is not sent along, so it cannot be unpacked"
+            ))
+            .hint("name an archive on this machine, without local:"));
+        }
+
         let name = name_of(Path::new(path))?;
         script.archives.insert(name.clone(), directory.map_or(name, str::to_owned));
         files.push(path.into());

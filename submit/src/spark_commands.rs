@@ -78,14 +78,6 @@ pub fn sql_arguments(arguments: impl IntoIterator<Item = OsString>) -> Result<Ve
     Ok(translated)
 }
 
-/// Spark takes `file:` and `local:` before the path of a script.
-pub fn without_scheme(script: &OsStr) -> OsString {
-    let path = script
-        .to_str()
-        .and_then(|text| ["file:", "local:"].iter().find_map(|scheme| text.strip_prefix(scheme)));
-    path.map_or_else(|| script.to_owned(), |path| path.strip_prefix("//").unwrap_or(path).into())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -104,12 +96,5 @@ mod tests {
         assert_eq!(translated(&["-e", "-f"]).unwrap(), "-e -f");
         assert_eq!(translated(&["-f"]).unwrap_err(), "-f needs a value");
         assert!(translated(&["a.sql"]).is_err() && translated(&["-i", "a.sql"]).is_err());
-    }
-
-    #[test]
-    fn a_script_may_be_a_uri() {
-        for script in ["/a/job.py", "file:/a/job.py", "file:///a/job.py", "local:///a/job.py"] {
-            assert_eq!(without_scheme(OsStr::new(script)), "/a/job.py");
-        }
     }
 }

@@ -108,12 +108,15 @@ async fn program(
     program: &Program,
     scratch: &Path,
 ) -> Result<Payload, String> {
-    let path = scratch.join(&program.name);
-    if !spec.is_session() {
+    // Only the driver opens a file of this machine, inside its sandbox.
+    let on_worker = program.worker_path(&program.name);
+    let path = on_worker.map_or_else(|| scratch.join(&program.name), PathBuf::from);
+    if !spec.is_session() && on_worker.is_none() {
         fetch(context, &spec.artifact, &path).await?;
     }
+
     let mut archives = Vec::new();
-    for file in &program.files {
+    for file in program.files.iter().filter(|file| program.worker_path(&file.name).is_none()) {
         match program.unpacked_as(file) {
             None => fetch(context, &file.sha256, &scratch.join(&file.name)).await?,
             Some(directory) => {

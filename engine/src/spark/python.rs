@@ -28,6 +28,8 @@ pub async fn run(launch: PythonLaunch) -> Result<u8, Box<dyn Error>> {
     }
     // Ctrl-C reaches a shell's whole group, and is meant for Python.
     let _ignored = is_interactive.then(|| signal(SignalKind::interrupt())).transpose()?;
+    link_worker_files(&launch)?;
+
     let Socket { directory, listener } = Socket::bind(&launch.application.scratch_dir)?;
     let command = match super::jar::main_class(&launch) {
         Some(main_class) => super::jar::command(&launch, main_class, &directory)?,
@@ -47,6 +49,24 @@ pub async fn run(launch: PythonLaunch) -> Result<u8, Box<dyn Error>> {
     let failure = fs::read_to_string(directory.join("failure")).ok();
     server.stop(failure.map(|failure| firesteel_common::redacted(&failure).into_owned())).await;
     Ok(status.code().unwrap_or_else(|| 128 + status.signal().unwrap_or(0)) as u8)
+}
+
+/// Puts the files of `local:` URIs where uploaded ones are.
+fn link_worker_files(launch: &PythonLaunch) -> Result<(), String> {
+    for (name, path) in launch.program.pyspark.iter().flat_map(|script| &script.worker_paths) {
+        let link = || {
+            fs::File::open(path)?;
+            std::os::unix::fs::symlink(path, launch.application.scratch_dir.join(name))
+        };
+
+        link().map_err(|error| {
+            format!(
+                "cannot read {path} on the driver's worker: {error}\n\
+                 hint: a local: file has to be on every worker, and readable for applications"
+            )
+        })?;
+    }
+    Ok(())
 }
 
 pub(super) fn start(mut command: Command, is_shell: bool) -> Result<Child, String> {

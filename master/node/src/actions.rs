@@ -8,10 +8,10 @@ use crate::owners::Owned;
 use crate::peers::artifacts::{obtain, replicate};
 use crate::services::artifact_status;
 use firesteel_common::settings::WORKING_DIRECTORY;
-use firesteel_common::{ApplicationId, ApplicationSpec, DeployMode, Secret, with_hint};
+use firesteel_common::{ApplicationId, ApplicationSpec, DeployMode, Program, Secret, with_hint};
 use firesteel_master_core::{
     ClusterState, Command, JARS_LEVEL, MAX_ACTIVE_APPLICATIONS, Outcome, PYSPARK_LEVEL, QUEUES_LEVEL,
-    Rejection, SESSIONS_LEVEL, TIME_LIMIT_LEVEL, Worker,
+    Rejection, SESSIONS_LEVEL, TIME_LIMIT_LEVEL, WORKER_PATHS_LEVEL, Worker,
 };
 use firesteel_proto::refusal::refused;
 use firesteel_proto::v1::Reason;
@@ -145,6 +145,9 @@ pub(crate) async fn check_launchable(cluster: &Cluster, spec: &ApplicationSpec) 
     }
     if spec.kind.is_jar() {
         level::require(cluster, JARS_LEVEL, "jars").await?;
+    }
+    if spec.program().is_some_and(Program::has_worker_paths) {
+        level::require(cluster, WORKER_PATHS_LEVEL, "local: URIs").await?;
     }
     if spec.kind.is_interactive() {
         level::require(cluster, SESSIONS_LEVEL, "notebooks and shells").await?;

@@ -13,11 +13,12 @@ pub use submission::{DeployModeArg, ResultFormat, Submission};
 pub use syncs::{SourceCommand, SyncCommand};
 
 use crate::commands::spark::application_id;
-use crate::spark_commands::{SparkCommand, without_scheme};
+use crate::file_uris;
+use crate::spark_commands::SparkCommand;
 use clap::parser::ValueSource;
 use clap::{Args, CommandFactory, FromArgMatches, Parser, ValueEnum};
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 const EXIT_CODES: &str = "\
 Exit codes: 0 success, 1 application failed, 2 usage, 3 master unreachable or unauthorised, 4 unschedulable, 5 killed, \
@@ -159,7 +160,12 @@ pub fn as_spark_command(mut cli: Cli, command: SparkCommand) -> Cli {
         SparkCommand::Sql => submission.shell = submission.words.is_empty() && submission.execute.is_none(),
         SparkCommand::PySpark => submission.python_shell = true,
         SparkCommand::Submit => {
-            submission.words.iter_mut().take(1).for_each(|word| *word = without_scheme(word))
+            if let Some(main) = submission.words.first_mut() {
+                *main = file_uris::resolved(Path::new(main), Path::exists).into();
+            }
+            for file in submission.files.iter_mut().chain(&mut submission.py_files) {
+                *file = file_uris::resolved(file, Path::exists);
+            }
         }
     }
     cli.command = match cli.command {

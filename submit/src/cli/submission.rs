@@ -2,15 +2,17 @@
 
 use super::values::{parse_duration, parse_key, parse_start};
 use crate::exit::Failure;
+use crate::file_uris;
 use crate::spark_commands::SparkCommand;
 use clap::{Args, ValueEnum};
+use firesteel_common::ApplicationKind;
 use firesteel_common::MemorySize;
 use firesteel_common::settings::{
     DEPLOY_MODE, DRIVER_CORES, DRIVER_MEMORY, EXECUTOR_CORES, EXECUTOR_MEMORY, EXECUTORS, NAME, QUEUE,
     SUPERVISE, TOTAL_CORES,
 };
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -133,7 +135,7 @@ pub struct Submission {
 
 impl Submission {
     pub fn is_jar(&self) -> bool {
-        let extension = self.words.first().and_then(|first| std::path::Path::new(first).extension());
+        let extension = self.words.first().and_then(|first| Path::new(first).extension());
         extension.is_some_and(|extension| extension.eq_ignore_ascii_case("jar"))
     }
 }
@@ -233,13 +235,14 @@ impl ForeignFlags {
     /// Those that are sent along. A jar may call a JDBC driver itself, which a script cannot.
     pub fn local_jars(&self, conf: &[String], is_jar: bool) -> Vec<PathBuf> {
         let needed = self.libraries(conf).into_iter().filter(|library| is_jar || !is_built_in(library));
-        needed.filter_map(|library| local_jar(&library)).collect()
+        needed.filter_map(|library| local_jar(&library, is_jar)).collect()
     }
 
     /// One for each jar or package that is neither built in nor sent along.
-    pub fn warnings(&self, conf: &[String], sends_jars: bool) -> Vec<String> {
+    pub fn warnings(&self, conf: &[String], kind: &ApplicationKind) -> Vec<String> {
         let libraries = self.libraries(conf);
-        let is_sent = |library: &str| sends_jars && local_jar(library).is_some();
+        let is_sent =
+            |library: &str| kind.uses_spark_connect() && local_jar(library, kind.is_jar()).is_some();
         let unknown = libraries.iter().filter(|library| !is_built_in(library) && !is_sent(library));
 
         // The rest of an address may hold a password.
@@ -248,9 +251,12 @@ impl ForeignFlags {
     }
 }
 
-fn local_jar(library: &str) -> Option<PathBuf> {
-    let path = library.strip_prefix("file:").or(library.strip_prefix("local:")).unwrap_or(library);
-    Some(PathBuf::from(path)).filter(|path| library.ends_with(".jar") && path.is_file())
+/// A script seldom needs its jars, so only a jar's are looked for on the worker.
+fn local_jar(library: &str, is_for_jar: bool) -> Option<PathBuf> {
+    let path = file_uris::resolved(Path::new(library), Path::is_file);
+    let is_on_worker = is_for_jar && !is_built_in(library) && file_uris::on_worker(&path).is_some();
+
+    (library.ends_with(".jar") && (is_on_worker || path.is_file())).then_some(path)
 }
 
 /// Whether a Maven coordinate or the path of a jar is that of something that is built in.

@@ -8,7 +8,7 @@ use crate::exit::{Exit, Failure, is_worth_repeating};
 use crate::master::{self, Client};
 use crate::output::Reporter;
 use crate::refusal::is_not_uploaded;
-use firesteel_common::{ApplicationKind, ApplicationSpec, DeployMode, with_hint};
+use firesteel_common::{ApplicationKind, ApplicationSpec, DeployMode, Program, with_hint};
 use firesteel_proto::channel::CHUNK_BYTES;
 use firesteel_proto::masters::Leader;
 use firesteel_proto::v1::{
@@ -95,12 +95,15 @@ fn timeout_ms(run: &Run) -> u64 {
 
 /// An older leader would take a jar for a PySpark script.
 const JARS_LEVEL: u32 = 15;
+const WORKER_PATHS_LEVEL: u32 = 16;
 
 /// A leader of 0.1.0 would take a PySpark script for a program, and start at once what has a time.
 fn check_understood(spec: &ApplicationSpec, leader: &Leader) -> Result<(), Status> {
     let unknown = spec.kind.is_pyspark().then_some("PySpark").or_else(|| spec.scheduling_setting());
     let jars = (spec.kind.is_jar() && leader.feature_level < JARS_LEVEL).then_some("jars");
-    match unknown.filter(|_| leader.feature_level == 0).or(jars) {
+    let has_worker_paths = spec.program().is_some_and(Program::has_worker_paths);
+    let uris = (has_worker_paths && leader.feature_level < WORKER_PATHS_LEVEL).then_some("local: URIs");
+    match unknown.filter(|_| leader.feature_level == 0).or(jars).or(uris) {
         Some(what) => Err(Status::failed_precondition(with_hint(
             format!("the master at {} is of an older build, which does not know {what}", leader.address),
             "it is taken once all masters have the new build",
@@ -161,9 +164,14 @@ impl<'a> Submission<'a> {
     fn spec(&self) -> ApplicationSpec {
         let mut spec = self.run.settings.spec.clone();
         let mut hashes = self.hashes.iter().cloned();
-        spec.artifact = hashes.next().unwrap_or_default();
+        let program = self.run.settings.spec.program();
+        let is_uploaded = |name: &str| program.and_then(|program| program.worker_path(name)).is_none();
+
+        if program.is_none_or(|program| is_uploaded(&program.name)) {
+            spec.artifact = hashes.next().unwrap_or_default();
+        }
         if let ApplicationKind::Program(program) = &mut spec.kind {
-            for (file, hash) in program.files.iter_mut().zip(hashes) {
+            for (file, hash) in program.files.iter_mut().filter(|file| is_uploaded(&file.name)).zip(hashes) {
                 file.sha256 = hash;
             }
         }

@@ -77,6 +77,45 @@ fn a_script_that_names_yarn_hears_that_it_runs_locally() {
     }
 }
 
+#[test]
+fn the_driver_reads_a_local_uri_on_its_worker() {
+    const SCRIPT: &str = "import library, sibling
+from pyspark import SparkFiles
+from pyspark.sql import SparkSession
+numbers = SparkSession.builder.getOrCreate().sparkContext.parallelize([1])
+print(numbers.map(lambda _: library.A + sibling.B + open(SparkFiles.get('c.txt')).read()).first() + open('d.txt').read())";
+
+    let Some(cluster) = with_workers(Cluster::start(0, 1), 1) else { return };
+    std::fs::create_dir(cluster.dir().join("image")).unwrap();
+    let uri = |name: &str, text: &str| format!("local://{}", cluster.script(name, text).display());
+    let script = uri("image/job.py", SCRIPT);
+    cluster.script("image/sibling.py", "B = 'b'");
+    let library = format!("--py-files={}", uri("library.py", "A = 'a'"));
+    let files = format!("--files={},{}", uri("c.txt", "c"), cluster.script("d.txt", "d").display());
+
+    // Unlike spark-submit, submit does not look for them on its own machine.
+    let run = |mode: &str, script: &str| {
+        let mut command =
+            firesteel_tests::pyspark::submit(&cluster, &[mode, &library, &files], Path::new(script));
+        Run::of(command.output().unwrap())
+    };
+
+    let found = run("--deploy-mode=cluster", &script);
+    assert_eq!(found.stdout, "abcd\n", "{found:?}");
+
+    let missing = run("--deploy-mode=cluster", "local:///nowhere/job.py");
+    assert!(
+        missing.code == 1 && missing.stderr.contains("cannot read /nowhere/job.py on the driver's"),
+        "{missing:?}"
+    );
+
+    let in_client_mode = run("--deploy-mode=client", &script);
+    assert!(
+        in_client_mode.code == 2 && in_client_mode.stderr.contains("--deploy-mode cluster"),
+        "{in_client_mode:?}"
+    );
+}
+
 /// Airflow's `SparkSubmitHook` takes the first match of `driver-[0-9-]+` in both streams.
 fn driver_id(run: &Run) -> String {
     let output = format!("{}{}", run.stdout, run.stderr);
