@@ -2,6 +2,7 @@
 
 import base64
 import datetime
+import shutil
 from decimal import Decimal
 from pathlib import Path
 
@@ -191,3 +192,64 @@ def test_a_misspelled_topic():
     create("spelled")
     submit("source", "create", "typo", "--servers", SERVERS, "--topic", "spellde")
     assert "did you mean spelled?" in submit("source", "sample", "typo", fails=True)
+
+
+class BackedUpSync:
+    """Its backup has the message 1, and its table the messages 2, "bad" and 3 as well, each of a batch of its own."""
+
+    def __init__(self, name, form):
+        self.name = name
+        self.table = Path(home, name)
+        self.backup = Path(home, f"{name}-backup")
+
+        send(name, {"n": 1})
+        start(name, f"USING {form} LOCATION '{self.table}'")
+        until(name, messages=1)
+        submit("sync", "stop", name)
+        shutil.copytree(self.table, self.backup)
+
+        submit("sync", "start", name)
+        for count, message in enumerate([{"n": 2}, "bad", {"n": 3}], 1):
+            send(name, message)
+            until(name, messages=count)
+
+    def restore(self, part=""):
+        (self.table / part).rename(Path(home, f"{self.name}-away"))
+        (self.backup / part).rename(self.table / part)
+
+    def numbers(self):
+        return [n for (n,) in rows(f"SELECT n FROM db.{self.name} ORDER BY n")]
+
+
+def test_restored_while_running(name):
+    sync = BackedUpSync(name, "delta")
+    sync.restore()
+
+    send(name, "worse", {"n": 4})
+    until(name, messages=5)
+    same(sync.numbers(), [1, 2, 3, 4])
+    assert ("worse",) in rows(f"SELECT string(value) FROM db.{name}__errors")
+
+
+def test_older_checkpoint(name):
+    sync = BackedUpSync(name, "iceberg")
+    submit("sync", "stop", name)
+    sync.restore("_sync")
+
+    submit("sync", "start", name)
+    assert "and the checkpoint only 1" in until(name, "failed")["problem"]
+
+
+def test_older_table(name):
+    sync = BackedUpSync(name, "delta")
+    submit("sync", "stop", name)
+    sync.restore("_delta_log")
+
+    submit("sync", "start", name)
+    assert "older than its checkpoint" in until(name, "failed")["problem"]
+
+    next(sync.table.glob("_sync/*/sequence-number")).unlink()
+    send(name, {"n": 4})
+    submit("sync", "start", name)
+    until(name, messages=1)
+    same(sync.numbers(), [1, 4])

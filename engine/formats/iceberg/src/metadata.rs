@@ -278,13 +278,16 @@ impl TableMetadata {
 
     /// The last `txnVersion` of this id, or the last batch that Spark has written for it.
     pub fn write_version(&self, app_id: &str, snapshot_id: Option<i64>) -> Option<i64> {
-        let own = self.properties.get(&format!("{WRITE_ID}{app_id}"));
         let of_spark = self
             .ancestors(snapshot_id)
             .find(|snapshot| snapshot.summary.get(QUERY_ID).is_some_and(|id| id == app_id))
-            .and_then(|snapshot| snapshot.summary.get(EPOCH_ID));
+            .and_then(|snapshot| snapshot.summary.get(EPOCH_ID)?.parse().ok());
 
-        own.into_iter().chain(of_spark).filter_map(|version| version.parse().ok()).max()
+        self.own_write_version(app_id).max(of_spark)
+    }
+
+    pub fn own_write_version(&self, app_id: &str) -> Option<i64> {
+        self.properties.get(&format!("{WRITE_ID}{app_id}"))?.parse().ok()
     }
 
     /// The main branch, moved to this snapshot.

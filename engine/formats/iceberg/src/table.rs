@@ -423,8 +423,16 @@ impl LakeTable for IcebergTable {
         })
     }
 
+    fn sequence_number(&self) -> i64 {
+        self.metadata.last_sequence_number
+    }
+
     async fn write_version(&self, app_id: &str) -> Result<Option<i64>> {
         Ok(self.metadata.write_version(app_id, self.snapshot_id()))
+    }
+
+    fn is_write_version_sparks(&self, app_id: &str) -> bool {
+        self.metadata.write_version(app_id, self.snapshot_id()) != self.metadata.own_write_version(app_id)
     }
 
     fn next_snapshot_id(&self, commit_id: uuid::Uuid) -> i64 {

@@ -118,6 +118,11 @@ pub trait LakeTable: Any + Debug + Send + Sync {
 
     fn snapshot_id(&self) -> Option<i64>;
 
+    /// Grows with each snapshot, so a backup of the table has a lower one.
+    fn sequence_number(&self) -> i64 {
+        self.snapshot_id().unwrap_or(0)
+    }
+
     /// The snapshots that lead to this version, the newest first.
     async fn history(&self, limit: usize) -> Result<Vec<SnapshotInfo>>;
 
@@ -168,6 +173,11 @@ pub trait LakeTable: Any + Debug + Send + Sync {
 
     /// The highest `txnVersion` that was committed with this `txnAppId`.
     async fn write_version(&self, app_id: &str) -> Result<Option<i64>>;
+
+    /// Whether that version stands only in a snapshot of Spark's, and so expires with it.
+    fn is_write_version_sparks(&self, _app_id: &str) -> bool {
+        false
+    }
 
     /// The id of the snapshot that this commit would add.
     fn next_snapshot_id(&self, commit_id: uuid::Uuid) -> i64;

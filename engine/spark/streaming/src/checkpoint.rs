@@ -70,8 +70,26 @@ impl Checkpoint {
     }
 
     pub fn log(&self, batch: &Batch) -> Result<(), Condition> {
+        if let Some(previous) = batch.id.checked_sub(1) {
+            self.check_still_there(&self.commits, previous)?;
+        }
+
         self.offsets
             .create(batch.id, OffsetEntry { ends: self.by_scan(&batch.entry.ends), ..batch.entry }.text())
+    }
+
+    /// Later entries would hide the gap in a checkpoint that was restored under its query. A sync's is in its table.
+    fn check_still_there(&self, log: &Directory, id: u64) -> Result<(), Condition> {
+        if log.read(id)?.is_some() {
+            return Ok(());
+        }
+
+        let message = format!(
+            "{} has lost the batch {id} while the query ran, as after a restore; the next run goes on from what is there",
+            self.directory.address()
+        );
+        Err(Condition::new("STREAMING_CHECKPOINT_BATCH_LOST", "40001", message)
+            .raised_as("org.apache.spark.SparkException"))
     }
 
     fn by_scan(&self, of_sources: &[Offset]) -> Vec<Offset> {
@@ -90,6 +108,7 @@ impl Checkpoint {
     }
 
     pub fn commit(&self, id: u64, entry: CommitEntry) -> Result<(), Condition> {
+        self.check_still_there(&self.offsets, id)?;
         self.commits.create(id, entry.text())?;
         if let Some(old) = id.checked_sub(self.retained) {
             self.commits.delete(old);

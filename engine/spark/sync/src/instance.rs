@@ -3,12 +3,48 @@
 //! The checkpoint lies in the first table, and is restored with it. Each further table records its last batch.
 
 use super::columns::TableColumns;
+use super::statements::fresh;
 use firesteel_jdbc::error::CONFLICT;
+use firesteel_spark_connectors::LakeSink;
+use firesteel_spark_session::StatementContext;
+use firesteel_spark_session::errors::invalid_stream;
 use firesteel_spark_streaming::last_committed_batch;
 use firesteel_spark_tree::Condition;
 
 const INSTANCE: &str = "instance";
 const LAST_BATCH: &str = "last-batch";
+/// The table's sequence number after the last batch.
+const SEQUENCE_NUMBER: &str = "sequence-number";
+
+fn new_instance() -> String {
+    uuid::Uuid::new_v4().to_string()
+}
+
+pub fn record_sequence_number(cx: &StatementContext<'_>, table: &TableColumns) -> Result<(), Condition> {
+    let Some(number) = LakeSink::sequence_number(&fresh(cx), &table.table.name)? else { return Ok(()) };
+    table.directory.overwrite(SEQUENCE_NUMBER, number.to_string().into_bytes())
+}
+
+/// At the start of a run. A backup of a running sync may have copied the table's log before its checkpoint.
+pub fn check_not_behind(cx: &StatementContext<'_>, table: &TableColumns) -> Result<(), Condition> {
+    let recorded = table.directory.text(SEQUENCE_NUMBER)?.and_then(|text| text.parse::<i64>().ok());
+    if LakeSink::sequence_number(&fresh(cx), &table.table.name)? >= recorded {
+        return Ok(());
+    }
+
+    if table.is_of_database {
+        table.directory.overwrite(INSTANCE, new_instance().into_bytes())?;
+        return record_sequence_number(cx, table);
+    }
+
+    let message = format!(
+        "{} is older than its checkpoint, and lacks rows that the sync has read; restore a backup that was made \
+         while the sync was stopped, or delete {} to go on without them",
+        table.sync.table,
+        table.directory.below(SEQUENCE_NUMBER).address()
+    );
+    Err(invalid_stream("SYNC_TABLE_BEHIND_CHECKPOINT", message))
+}
 
 /// A table gets a batch before the checkpoint commits it.
 fn is_current(written: Option<u64>, committed: Option<u64>) -> bool {
@@ -21,8 +57,6 @@ pub fn last_batch(table: &TableColumns) -> Result<Option<u64>, Condition> {
 
 /// At the start of a run. A table that has come back from a backup or from `UNDROP TABLE` gets a new one.
 pub fn instances(tables: &[TableColumns]) -> Result<Vec<String>, Condition> {
-    let new_instance = || uuid::Uuid::new_v4().to_string();
-
     // A new checkpoint counts its batches from 0 again, so no older backup may pass.
     let is_new_checkpoint = tables[0].directory.text(INSTANCE)?.is_none();
     let committed = last_committed_batch(&tables[0].directory)?;

@@ -91,6 +91,10 @@ pub fn run(
     };
     let tables = targets.into_iter().map(open).collect::<Result<Vec<_>, _>>()?;
 
+    for table in &tables {
+        instance::check_not_behind(cx, table)?;
+    }
+
     let (format, registry) = if database.is_some() {
         options.insert(replication::INSTANCES.to_owned(), instance::instances(&tables)?.join(","));
         options.insert(replication::TASK.to_owned(), DriverTask::Sync(task.clone()).script());
@@ -111,8 +115,8 @@ pub fn run(
         directory: tables[0].directory.clone(),
         callbacks: None,
     };
-    let query = launch.start(cx, session, |query_id, _, _| {
-        Ok(Box::new(sink::SyncSink::open(cx, tables, database, registry, query_id, task.copies)?))
+    let query = launch.start(cx, session, |query_id, _, timeline| {
+        Ok(Box::new(sink::SyncSink::open(cx, tables, database, registry, query_id, timeline, task.copies)?))
     })?;
     cx.wait(query.ended())?;
     query.status.borrow().cause.clone().map_or(Ok(()), Err)

@@ -17,6 +17,7 @@ use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::connector::{InputCounts, Sink};
 use firesteel_spark_session::errors::invalid_stream;
 use firesteel_spark_tree::Condition;
+use firesteel_stream::Timeline;
 
 /// Of so many messages or more, at most a tenth may be bad.
 const JUDGED_MESSAGES_MIN: u64 = 1000;
@@ -26,6 +27,9 @@ const BAD_BATCH: &str = "bad-batch";
 
 /// The file with the position of the last truncation in a topic.
 const TRUNCATED: &str = "truncated";
+
+/// The file with the `txnAppId` of the table of bad messages, where that is not the query's id.
+const ERRORS_ID: &str = "errors-id";
 
 const CHANGES: &str = "__changes__";
 
@@ -43,23 +47,47 @@ impl SyncSink {
         database: Option<Database>,
         registry: Option<SchemaRegistry>,
         query_id: &str,
+        timeline: &Timeline,
         copies: u32,
     ) -> Result<Self, Condition> {
         let open = |mut columns: TableColumns| {
+            let rows = LakeSink::of_table(&columns.table.name, query_id);
+            rows.check_not_ahead(&fresh(cx), timeline)?;
+
             let upkeep = Schedule::load(cx, &columns.table, columns.directory.clone())?;
             columns.follow_definition(cx)?;
             Ok(TableSink {
                 last_batch: instance::last_batch(&columns)?,
                 truncated_at: columns.directory.text(TRUNCATED)?,
+                errors: errors_sink(cx, &columns, query_id, timeline)?,
+                rows,
                 columns,
                 upkeep,
-                query_id: query_id.to_owned(),
                 copies,
             })
         };
         let tables = tables.into_iter().map(open).collect::<Result<_, Condition>>()?;
         Ok(Self { tables, database, registry, counts: InputCounts::default() })
     }
+}
+
+/// That table lies apart, so a restore of the sync's own leaves it ahead of the checkpoint. It would skip new batches.
+fn errors_sink(
+    cx: &StatementContext<'_>,
+    columns: &TableColumns,
+    query_id: &str,
+    timeline: &Timeline,
+) -> Result<LakeSink, Condition> {
+    let name = columns.table.errors_name();
+    let id = columns.directory.text(ERRORS_ID)?;
+    let sink = LakeSink::of_table(&name, id.as_deref().unwrap_or(query_id));
+    if !sink.is_ahead(&fresh(cx), timeline)? {
+        return Ok(sink);
+    }
+
+    let new_id = uuid::Uuid::new_v4().to_string();
+    columns.directory.overwrite(ERRORS_ID, new_id.clone().into_bytes())?;
+    Ok(LakeSink::of_table(&name, &new_id))
 }
 
 impl Sink for SyncSink {
@@ -116,7 +144,8 @@ struct TableSink {
     columns: TableColumns,
     upkeep: Schedule,
     truncated_at: Option<String>,
-    query_id: String,
+    rows: LakeSink,
+    errors: LakeSink,
     /// Grows with each `COPY AGAIN`.
     copies: u32,
 }
@@ -154,6 +183,7 @@ impl TableSink {
         messages.define_view(cx, self.columns.layout())?;
         self.write(cx, id, &survey)?;
         self.note_truncation(&survey)?;
+        instance::record_sequence_number(cx, &self.columns)?;
         self.upkeep.after_batch(cx, &self.columns.table);
         Ok(InputCounts { rows, ..survey.counts })
     }
@@ -213,7 +243,8 @@ impl TableSink {
         let InputCounts { rows, bad_rows, rescued_rows } = survey.counts;
         let name = &sync.table;
         if bad_rows > 0 {
-            self.append(cx, &table.errors(cx, sync)?, id, sql::ERRORS)?;
+            table.create_errors(cx, sync)?;
+            append(cx, &self.errors, id, sql::ERRORS)?;
             cx.record_event(format!(
                 "bad messages are in {name}__errors, such as one because {}",
                 survey.reason
@@ -230,7 +261,7 @@ impl TableSink {
             return Ok(());
         }
         if sync.format == MessageFormat::Json {
-            return self.append(cx, &table.name, id, &sql::rows(sync, mapping, bad_rows > 0));
+            return append(cx, &self.rows, id, &sql::rows(sync, mapping, bad_rows > 0));
         }
 
         let mut changes = self.columns.change_batch(survey);
@@ -251,15 +282,9 @@ impl TableSink {
         define_view(cx, CHANGES, select(&fresh(cx), &changes.source())?)?;
         execute(cx, &changes.merge(CHANGES)).map(drop)
     }
+}
 
-    fn append(
-        &self,
-        cx: &StatementContext<'_>,
-        table: &[String],
-        id: u64,
-        query: &str,
-    ) -> Result<(), Condition> {
-        let cx = fresh(cx);
-        LakeSink::append(&cx, table, &self.query_id, id, select(&cx, query)?)
-    }
+fn append(cx: &StatementContext<'_>, sink: &LakeSink, id: u64, query: &str) -> Result<(), Condition> {
+    let cx = fresh(cx);
+    sink.write(&cx, id, select(&cx, query)?)
 }

@@ -162,8 +162,8 @@ impl SyncedTable {
         name
     }
 
-    /// The name of the table of bad messages, which is made if it is not there.
-    pub fn errors(&self, cx: &StatementContext<'_>, sync: &SyncDefinition) -> Result<Vec<String>, Condition> {
+    /// Makes the table of bad messages, if it is not there.
+    pub fn create_errors(&self, cx: &StatementContext<'_>, sync: &SyncDefinition) -> Result<(), Condition> {
         let name = self.errors_name();
         let (table, format, location) =
             (table_name(&name), self.format.as_str(), location(sync, SYNC_ERRORS_SUFFIX));
@@ -171,6 +171,6 @@ impl SyncedTable {
             cx,
             &format!("CREATE TABLE IF NOT EXISTS {table} ({}) USING {format}{location}", sql::ERROR_COLUMNS),
         )?;
-        Ok(name)
+        Ok(())
     }
 }

@@ -32,7 +32,13 @@ impl SinkTarget {
     fn find(&self, cx: &StatementContext<'_>) -> Result<Option<OpenTable>, Condition> {
         match self {
             Self::Directory { format, path, .. } => find_by_path(cx, *format, path),
-            Self::Table(name) => cx.find(name)?.map_or(Ok(None), |table| lake_table(cx, &table)),
+            Self::Table(name) => {
+                let Some(table) = cx.find(name)? else { return Ok(None) };
+                match table.files().filter(|files| files.format == firesteel_delta::FORMAT) {
+                    Some(files) => find_by_path(cx, &firesteel_delta::Delta, &files.location),
+                    None => lake_table(cx, &table),
+                }
+            }
         }
     }
 }
@@ -42,6 +48,8 @@ struct RecordedBatch {
     id: i64,
     /// Its commit came after this snapshot.
     after_snapshot: Option<i64>,
+    /// Spark's record in Iceberg is in a snapshot, which expires. Ours is a property, too.
+    is_sparks: bool,
 }
 
 impl RecordedBatch {
@@ -52,6 +60,9 @@ impl RecordedBatch {
         open: &OpenTable,
         found: Option<i64>,
     ) -> Result<bool, Condition> {
+        if self.is_sparks {
+            return Ok(true);
+        }
         if open.table.format().name() != firesteel_paimon::FORMAT {
             let properties = &open.table.definition().properties;
             return Ok(found.is_none() && properties.contains_key("delta.setTransactionRetentionDuration"));
@@ -70,6 +81,7 @@ pub struct LakeSink {
     /// The last batch that this run has seen in the table.
     recorded: Option<RecordedBatch>,
     last_snapshot: Option<i64>,
+    last_sequence_number: i64,
     mode: WriteMode,
     partition_by: Vec<String>,
     options: Options,
@@ -79,25 +91,24 @@ impl LakeSink {
     pub const SUPPORT: SinkSupport =
         SinkSupport { output_modes: &[OutputMode::Append, OutputMode::Complete], writes_files: true };
 
-    /// One batch into a lake table that exists.
-    pub fn append(
-        cx: &StatementContext<'_>,
-        name: &[String],
-        query_id: &str,
-        id: u64,
-        rows: Rows,
-    ) -> Result<(), Condition> {
-        let sink = Self {
+    /// For a sync, which appends to a lake table that exists.
+    pub fn of_table(name: &[String], query_id: &str) -> Self {
+        Self {
             target: SinkTarget::Table(name.to_vec()),
             table_id: None,
             has_written: false,
             recorded: None,
             last_snapshot: None,
+            last_sequence_number: 0,
             mode: WriteMode::Append,
             partition_by: Vec::new(),
             options: Options::from([("txnappid".to_owned(), query_id.to_owned())]),
-        };
-        sink.write(cx, id, rows)
+        }
+    }
+
+    /// `None` if there is no table.
+    pub fn sequence_number(cx: &StatementContext<'_>, name: &[String]) -> Result<Option<i64>, Condition> {
+        Ok(SinkTarget::Table(name.to_vec()).find(cx)?.map(|open| open.table.sequence_number()))
     }
 
     /// `target` is called once the options are checked, and may create the table.
@@ -129,6 +140,7 @@ impl LakeSink {
             has_written: false,
             recorded: None,
             last_snapshot: None,
+            last_sequence_number: 0,
             mode,
             partition_by,
             options,
@@ -147,9 +159,14 @@ impl LakeSink {
         Ok(last.map_or(0, |last| last.unsigned_abs() + 1))
     }
 
-    /// New batches would get ids that the table has, and be skipped. Spark loses their rows.
-    fn check_not_ahead(&self, cx: &StatementContext<'_>, timeline: &Timeline) -> Result<(), Condition> {
-        let logged = timeline.next_id() + u64::from(timeline.unfinished().is_some());
+    /// Whether new batches would get ids that the table has, and be skipped.
+    pub fn is_ahead(&self, cx: &StatementContext<'_>, timeline: &Timeline) -> Result<bool, Condition> {
+        Ok(self.written_batches(cx)? > logged_batches(timeline))
+    }
+
+    /// Spark loses the rows of those batches.
+    pub fn check_not_ahead(&self, cx: &StatementContext<'_>, timeline: &Timeline) -> Result<(), Condition> {
+        let logged = logged_batches(timeline);
         let written = self.written_batches(cx)?;
         if written <= logged {
             return Ok(());
@@ -166,7 +183,8 @@ impl LakeSink {
     fn check_same_table(&mut self, cx: &StatementContext<'_>) -> Result<(), Condition> {
         let open = self.target.find(cx)?;
         let found = open.as_ref().map(|open| open.table.id());
-        if self.table_id.is_some() && found != self.table_id {
+        // Spark's REPLACE gives a Delta table a new id, and keeps the record of this query's batches.
+        if self.table_id.is_some() && found != self.table_id && self.written_batches(cx)? == 0 {
             return Err(sink_is_gone(&self.description()));
         }
 
@@ -181,21 +199,17 @@ impl LakeSink {
         let found = cx.wait(open.table.write_version(&self.options["txnappid"]))??;
 
         let after_snapshot = std::mem::replace(&mut self.last_snapshot, open.table.snapshot_id());
+        let has_gone_back = open.table.sequence_number() < self.last_sequence_number;
+        self.last_sequence_number = open.table.sequence_number();
         if found == self.recorded.map(|before| before.id) {
             return Ok(());
         }
 
         if let Some(before) = self.recorded.filter(|before| found < Some(before.id)) {
-            let has_gone_on = self.last_snapshot > after_snapshot;
-            // Spark's record is in a snapshot, which expires. Ours is a property.
-            let may_be_sparks = found.is_none()
-                && !self.has_written
-                && open.table.format().name() == firesteel_iceberg::FORMAT;
-            let is_excused = may_be_sparks || (has_gone_on && before.may_have_expired(cx, open, found)?);
-            if !is_excused {
+            if has_gone_back || !before.may_have_expired(cx, open, found)? {
                 let message = format!(
                     "{} has lost the batch {} while the query ran, as after a restore; bring the newer table back, \
-                 or start the query again to go on without the lost rows",
+                     or start the query again to go on without the lost rows",
                     self.description(),
                     before.id
                 );
@@ -204,7 +218,8 @@ impl LakeSink {
             self.report_missing_batches(cx, before.id.unsigned_abs() + 1)?;
         }
 
-        self.recorded = found.map(|id| RecordedBatch { id, after_snapshot });
+        let is_sparks = open.table.is_write_version_sparks(&self.options["txnappid"]);
+        self.recorded = found.map(|id| RecordedBatch { id, after_snapshot, is_sparks });
         Ok(())
     }
 
@@ -220,7 +235,7 @@ impl LakeSink {
         Ok(())
     }
 
-    fn write(&self, cx: &StatementContext<'_>, id: u64, rows: Rows) -> Result<(), Condition> {
+    pub fn write(&self, cx: &StatementContext<'_>, id: u64, rows: Rows) -> Result<(), Condition> {
         let mut options = self.options.clone();
         options.insert("txnversion".to_owned(), id.to_string());
         as_relation(cx, rows, |input| {
@@ -236,6 +251,10 @@ impl LakeSink {
             }
         })
     }
+}
+
+fn logged_batches(timeline: &Timeline) -> u64 {
+    timeline.next_id() + u64::from(timeline.unfinished().is_some())
 }
 
 impl Sink for LakeSink {
