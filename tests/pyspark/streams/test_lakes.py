@@ -42,6 +42,11 @@ def test_delta_source(home):
     append(7)
     same(batches(stream(startingVersion="latest"), f"{home}/latest"), [[(7, 1)]])
 
+    # Other options count until a batch has been logged.
+    same(batches(stream(startingVersion="latest"), f"{home}/changed"), [])
+    same(batches(stream(startingVersion=7), f"{home}/changed"), [[(7, 1)]])
+    same(batches(stream(startingVersion=0), f"{home}/changed"), [])
+
 
 def lake_source(home, form):
     table = f"{form}.`{home}/t`"
@@ -293,6 +298,45 @@ def test_a_batch_that_spark_has_written_to_iceberg_is_not_repeated(home):
     del metadata["properties"][f"firesteel.txn.{query_id}"]
     newest.with_name(f"v{int(newest.name[1]) + 1}.metadata.json").write_text(json.dumps(metadata))
     same(copy_one(home, "iceberg", 2), [1, 2])
+
+
+def test_sparks_record_in_iceberg_may_expire_under_a_query(home):
+    copy_one(home, "iceberg", 1)
+    copy_one(home, "iceberg", 2)
+
+    # Spark has written the second batch, so the property is of the first.
+    newest = max(Path(home, "t/metadata").glob("v*.metadata.json"))
+    metadata = json.loads(newest.read_text())
+    query_id = metadata["snapshots"][-1]["summary"]["spark.sql.streaming.queryId"]
+    metadata["properties"][f"firesteel.txn.{query_id}"] = "0"
+    newest.with_name(f"v{int(newest.name[1]) + 1}.metadata.json").write_text(json.dumps(metadata))
+
+    writer = spark.readStream.load(f"{home}/in", "delta").writeStream
+    query = writer.start(f"{home}/t", "iceberg", checkpointLocation=f"{home}/checkpoint")
+    spark.sql(f"INSERT INTO iceberg.`{home}/t` VALUES (3)")
+    spark.sql(f"CALL system.expire_snapshots('iceberg.`{home}/t`', TIMESTAMP '2999-01-01', 1)")
+
+    spark.range(4, 5).write.save(f"{home}/in", "delta", "append")
+    query.processAllAvailable()
+    query.stop()
+    same(rows(spark.read.load(f"{home}/t", "iceberg")), [(1,), (2,), (3,), (4,)])
+
+
+def test_a_delta_sink_may_get_a_new_id_from_sparks_replace(home):
+    copy_one(home, "delta", 1)
+    writer = spark.readStream.load(f"{home}/in", "delta").writeStream
+    query = writer.start(f"{home}/t", "delta", checkpointLocation=f"{home}/checkpoint")
+
+    commits = sorted(Path(home, "t/_delta_log").glob("*.json"))
+    actions = map(json.loads, commits[0].read_text().splitlines())
+    metadata = next(action["metaData"] for action in actions if "metaData" in action)
+    Path(home, "replace").write_text(json.dumps({"metaData": metadata | {"id": str(uuid.uuid4())}}))
+    Path(home, "replace").rename(commits[0].with_name(f"{len(commits):020}.json"))
+
+    spark.range(2, 3).write.save(f"{home}/in", "delta", "append")
+    query.processAllAvailable()
+    query.stop()
+    same(rows(spark.read.load(f"{home}/t", "delta")), [(1,), (2,)])
 
 
 def test_a_restore_before_the_first_batch_of_a_run_ends_it(home):

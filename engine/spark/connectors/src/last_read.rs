@@ -42,6 +42,11 @@ impl LastRead {
         if self.commit.is_some() { Ok(()) } else { self.advance(version, time_of) }
     }
 
+    pub fn forget(&mut self) {
+        self.directory.delete(FILE);
+        self.commit = None;
+    }
+
     /// An idle query does not read the commit again at each poll.
     pub fn check_once(&mut self, time_of: impl Fn(i64) -> Option<i64>) -> Result<(), Condition> {
         if self.is_checked { Ok(()) } else { self.check(time_of) }

@@ -28,6 +28,9 @@ use std::sync::Arc;
 
 /// The default of `maxFilesPerTrigger`.
 const FILES_MAX: u64 = 1000;
+/// Files of the source's directory: where the first batch begins, and the options that have said so.
+const STARTING_VERSION: &str = "startingVersion";
+const STARTING_OPTIONS: &str = "starting-options";
 
 #[derive(Clone)]
 struct DeltaFormat {
@@ -92,6 +95,14 @@ impl DeltaFormat {
     fn starts_at_latest(&self) -> bool {
         self.options.get("startingversion").is_some_and(|version| version.eq_ignore_ascii_case("latest"))
     }
+
+    fn starting_options(&self) -> String {
+        json!(["startingversion", "startingtimestamp"].map(|name| self.options.get(name))).to_string()
+    }
+
+    fn first_commit(&self, cx: &StatementContext<'_>, table: &DeltaTable) -> Result<Option<u64>, Condition> {
+        cx.with_files(async |files| starting_version(table, &files, &self.options).await)
+    }
 }
 
 impl SourceFormat for DeltaFormat {
@@ -102,29 +113,23 @@ impl SourceFormat for DeltaFormat {
     fn open(&self, cx: &StatementContext<'_>, directory: Directory) -> Result<Box<dyn Source>, Condition> {
         let table = open_delta(cx, &self.path)?;
         // `latest` means another version at each start.
-        let first = || {
-            Ok(json!(cx.with_files(async |files| starting_version(&table, &files, &self.options).await)?)
-                .to_string())
-        };
-        let first_commit: Option<u64> = serde_json::from_str(&directory.pinned("startingVersion", first)?)
-            .map_err(|error| directory.unusable(error))?;
+        let first =
+            directory.pinned(STARTING_VERSION, || Ok(json!(self.first_commit(cx, &table)?).to_string()))?;
+        let options = directory.pinned(STARTING_OPTIONS, || Ok(self.starting_options()))?;
 
-        let mut last_read = LastRead::load(&directory, &self.path)?;
-        if let Some(first) = first_commit.filter(|_| self.starts_at_latest()) {
-            last_read.begin_after(first.saturating_sub(1).cast_signed(), |version| {
-                commit_time(cx, &table, version)
-            })?;
-        }
-
-        Ok(Box::new(DeltaSource {
+        let mut source = DeltaSource {
             format: self.clone(),
             table,
-            first_commit,
+            first_commit: serde_json::from_str(&first).map_err(|error| directory.unusable(error))?,
+            has_new_start: options != self.starting_options(),
             pinned: None,
             checked_version: None,
             files: BTreeMap::new(),
-            last_read,
-        }))
+            last_read: LastRead::load(&directory, &self.path)?,
+            directory,
+        };
+        source.note_latest(cx)?;
+        Ok(Box::new(source))
     }
 }
 
@@ -151,7 +156,10 @@ struct DeltaSource {
     format: DeltaFormat,
     /// As it was when the query started. Its columns are the stream's.
     table: Arc<DeltaTable>,
+    directory: Directory,
     first_commit: Option<u64>,
+    /// The options are others than those which `first_commit` is of. They count unless a batch has been logged.
+    has_new_start: bool,
     pinned: Option<u64>,
     /// The last one whose columns are known to be readable.
     checked_version: Option<u64>,
@@ -160,6 +168,22 @@ struct DeltaSource {
 }
 
 impl DeltaSource {
+    fn note_latest(&mut self, cx: &StatementContext<'_>) -> Result<(), Condition> {
+        let Some(first) = self.first_commit.filter(|_| self.format.starts_at_latest()) else { return Ok(()) };
+        let before = first.saturating_sub(1).cast_signed();
+        self.last_read.begin_after(before, |version| commit_time(cx, &self.table, version))
+    }
+
+    fn follow_new_start(&mut self, cx: &StatementContext<'_>) -> Result<(), Condition> {
+        self.first_commit = self.format.first_commit(cx, &self.table)?;
+        self.directory.overwrite(STARTING_VERSION, json!(self.first_commit).to_string().into_bytes())?;
+        self.directory.overwrite(STARTING_OPTIONS, self.format.starting_options().into_bytes())?;
+        self.has_new_start = false;
+
+        self.last_read.forget();
+        self.note_latest(cx)
+    }
+
     fn replaced(&self) -> Condition {
         let message = format!(
             "{} is another table than the query has read so far; start anew with another checkpointLocation",
@@ -296,6 +320,10 @@ impl Source for DeltaSource {
         start: &Offset,
         is_capped: bool,
     ) -> Result<Offset, Condition> {
+        if start.is_none() && self.has_new_start {
+            self.follow_new_start(cx)?;
+        }
+
         let latest = self.pinned.map_or_else(|| self.latest(cx), Ok)?;
         self.last_read.check_once(|version| commit_time(cx, &self.table, version))?;
         let start = self.position(start)?;
