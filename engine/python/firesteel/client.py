@@ -270,9 +270,11 @@ def _failed(
         own.tb_next = None
     show(kind, error, trace)
     message = _headline(error)[:500]
+    # The masters know a user's exception, whose text is private, by a capital or a module (privacy.rs).
+    name = kind.__name__ if kind.__name__[:1].isupper() else f"{kind.__module__}.{kind.__name__}"
     try:
         with open(os.path.join(driver.directory, "failure"), "w", encoding="utf-8", errors="replace") as file:
-            file.write(f"{kind.__name__}: {message}{place}")
+            file.write(f"{name}: {message}{place}")
     except OSError:
         pass  # The traceback has said it all.
 

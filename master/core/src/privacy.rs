@@ -42,12 +42,17 @@ fn condition(message: &str) -> Option<&str> {
 
 /// All that follows the class of a user's exception is the user's text.
 fn ends_with_users_exception(text: &str) -> bool {
-    let class = text.rsplit([' ', '.']).next().unwrap_or_default();
+    let class = text.rsplit(' ').next().unwrap_or_default();
+    // A place in a script has a colon, as in `report.sql:3:7`.
+    if class.contains('.') && !class.contains(':') {
+        return !class.starts_with("org.apache.spark.") && !class.starts_with("pyspark.");
+    }
+
     let is_sparks = class.starts_with("Spark") && class.ends_with("Exception")
         || class.starts_with("PySpark")
         || class.strip_suffix("Exception").is_some_and(|name| SPARK_EXCEPTIONS.contains(&name));
 
-    class.trim_start_matches('_').starts_with(char::is_uppercase) && !is_sparks
+    class.trim_start_matches('_').starts_with(char::is_uppercase) && !class.contains(':') && !is_sparks
 }
 
 fn hide_spec(spec: &mut Arc<ApplicationSpec>) {
@@ -122,6 +127,11 @@ mod tests {
             ("ValueError: [ADA_LOVELACE] x", None),
             ("ValueError: unknown customer: [ADA_LOVELACE] x", None),
             ("SparkJobError: [ADA_LOVELACE] x", None),
+            ("java.lang.IllegalArgumentException: [ADA_LOVELACE] x", None),
+            ("shop.errors$Refused: [ADA_LOVELACE] x", None),
+            ("struct.error: [ADA_LOVELACE] x", None),
+            ("org.apache.spark.sql.AnalysisException: [A_B] x", Some("A_B")),
+            ("Report.sql:3:7: [A_B] x", Some("A_B")),
             ("[ADA] x", None),
             ("[DE_8937] x", None),
         ] {
