@@ -255,6 +255,12 @@ impl<'r, 'a> Case<'r, 'a> {
                 self.step.executors, PER_WORKER.about.name
             );
         }
+        if !rooms().any(|room| self.terms.has_python(room.worker)) {
+            return format!(
+                "No worker with the labels {} has a Python with PySpark 4; pip install pyspark-client there, or start it with --python.",
+                self.terms.selector
+            );
+        }
         let (need, flags) = (self.step.first(), self.flags());
         let largest_cores = self.offers().map(|offer| offer.capacity.cores).max().unwrap_or(0);
         let largest_mib = self.offers().map(|offer| offer.capacity.memory_mib).max().unwrap_or(0);
