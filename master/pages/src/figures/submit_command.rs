@@ -2,6 +2,7 @@
 
 use firesteel_common::shell::{COMMAND_LINE, SHELL, STANDARD_INPUT};
 use firesteel_proto::v1;
+use std::collections::BTreeMap;
 use v1::application_spec::Executors;
 
 /// As it would be typed into a shell; `spec` comes without secrets. What has its default value is left out.
@@ -46,10 +47,7 @@ pub fn submit_command(master_url: &str, spec: &v1::ApplicationSpec) -> String {
         words.push("--supervise".into());
     }
     if let Some(program) = &spec.program {
-        let files: Vec<&str> = program.files.iter().map(|file| file.name.as_str()).collect();
-        if !files.is_empty() {
-            words.extend(["--files".to_owned(), files.join(",")]);
-        }
+        words.extend(program_flags(program));
     }
     let what = match (spec.resource.as_str(), &spec.program) {
         (COMMAND_LINE | STANDARD_INPUT, None) => "-",
@@ -59,6 +57,29 @@ pub fn submit_command(master_url: &str, spec: &v1::ApplicationSpec) -> String {
     words.push(what.to_owned());
     words.extend(spec.program.iter().flat_map(|program| program.arguments.iter().cloned()));
     words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ")
+}
+
+/// The class, and each file behind the flag that has sent it.
+fn program_flags(program: &v1::Program) -> Vec<String> {
+    let script = program.pyspark.clone().unwrap_or_default();
+    let mut by_flag = BTreeMap::<&str, Vec<String>>::new();
+    if let Some(class) = script.main_class.filter(|class| !class.is_empty()) {
+        by_flag.insert("--class", vec![class]);
+    }
+
+    for v1::ShippedFile { name, .. } in &program.files {
+        let path =
+            script.worker_paths.get(name).map_or_else(|| name.clone(), |path| format!("local://{path}"));
+        let (flag, value) = match script.archives.get(name) {
+            Some(directory) => ("--archives", format!("{path}#{directory}")),
+            None if !script.py_files.contains(name) => ("--files", path),
+            None if name.ends_with(".jar") => ("--jars", path),
+            None => ("--py-files", path),
+        };
+        by_flag.entry(flag).or_default().push(value);
+    }
+
+    by_flag.into_iter().flat_map(|(flag, values)| [flag.to_owned(), values.join(",")]).collect()
 }
 
 pub fn memory(mib: u64) -> String {
@@ -72,4 +93,28 @@ pub fn quoted(word: &str) -> String {
         return word.to_owned();
     }
     format!("'{}'", word.replace('\'', r"'\''"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_file_has_its_own_flag() {
+        let script = v1::PySpark {
+            py_files: vec!["rates.jar".into()],
+            archives: [("env.zip".into(), "env".into())].into(),
+            main_class: Some("Report".into()),
+            worker_paths: [("rates.jar".into(), "/opt/rates.jar".into())].into(),
+            ..Default::default()
+        };
+        let file = |name: &str| v1::ShippedFile { name: name.into(), ..Default::default() };
+        let files = ["a.txt", "rates.jar", "env.zip"].map(file).into();
+        let program = v1::Program { files, pyspark: Some(script), ..Default::default() };
+
+        assert_eq!(
+            program_flags(&program).join(" "),
+            "--archives env.zip#env --class Report --files a.txt --jars local:///opt/rates.jar"
+        );
+    }
 }
