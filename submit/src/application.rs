@@ -2,7 +2,7 @@
 
 use crate::cli::commands;
 use crate::exit::Failure;
-use crate::file_uris::on_worker;
+use crate::file_uris::{on_worker, split_alias};
 use crate::pyspark;
 use crate::spark_commands::SparkCommand;
 use firesteel_common::conf_lines::{self, ConfLines};
@@ -129,7 +129,9 @@ impl Application {
                 .hint("SparkSession.builder.remote(\"sc://MASTER:15002\") has its driver under a worker"));
         }
         let Work::Program { not_here, files, .. } = &self.work else { return Ok(()) };
-        let elsewhere = std::iter::once(&self.path).chain(files).find(|path| on_worker(path).is_some());
+        // The driver skips a jar that is missing.
+        let needed = files.iter().filter(|path| path.extension().is_none_or(|extension| extension != "jar"));
+        let elsewhere = std::iter::once(&self.path).chain(needed).find(|path| on_worker(path).is_some());
         if let Some(uri) = elsewhere.filter(|_| mode == DeployMode::Client) {
             return Err(Failure::usage(format!(
                 "{} is a file of the workers, and the driver would run here",
@@ -165,6 +167,16 @@ impl Application {
 
 /// What the command line names.
 pub fn of(flags: &crate::cli::Submission) -> Result<Application, Failure> {
+    let mut application = named_by(flags)?;
+    if let Work::Program { files, .. } = &mut application.work {
+        for file in files {
+            *file = split_alias(file).0.to_owned();
+        }
+    }
+    Ok(application)
+}
+
+fn named_by(flags: &crate::cli::Submission) -> Result<Application, Failure> {
     if flags.python_shell {
         return python_shell(flags);
     }
@@ -345,22 +357,24 @@ fn described(
     files: &[PathBuf],
     mut pyspark: Option<firesteel_common::PySpark>,
 ) -> Result<Program, Failure> {
-    if let Some(script) = &mut pyspark {
-        for file in files.iter().map(PathBuf::as_path).chain([path]) {
-            if let Some(worker_path) = on_worker(file) {
-                script.worker_paths.insert(name_of(file)?, worker_path.to_owned());
-            }
-        }
+    if let Some((script, worker_path)) = pyspark.as_mut().zip(on_worker(path)) {
+        script.worker_paths.insert(name_of(path)?, worker_path.to_owned());
     }
 
     let mut shipped = Vec::new();
     for file in files {
-        if pyspark.is_none() || on_worker(file).is_none() {
+        let (file, alias) = split_alias(file);
+        let name = alias.map_or_else(|| name_of(file), |alias| Ok(alias.to_owned()))?;
+
+        if let Some((script, worker_path)) = pyspark.as_mut().zip(on_worker(file)) {
+            script.worker_paths.insert(name.clone(), worker_path.to_owned());
+        } else {
             look(file, &file.to_string_lossy(), "and cannot be sent along")?;
             File::open(file).map_err(|error| cannot_read(file, &error))?;
         }
-        shipped.push(ShippedFile { name: name_of(file)?, sha256: String::new() });
+        shipped.push(ShippedFile { name, sha256: String::new() });
     }
+
     let program = Program {
         name: name_of(path)?,
         arguments: arguments.iter().map(|argument| utf8(argument)).collect::<Result<_, _>>()?,

@@ -14,8 +14,17 @@ pub fn on_worker(uri: &Path) -> Option<&str> {
 
 /// The plain path of a file on this machine. Any other URI stays as it is.
 pub fn resolved(uri: &Path, exists: impl Fn(&Path) -> bool) -> PathBuf {
-    let local = after_scheme(uri, "local:").filter(|path| exists(Path::new(path)));
+    let local = after_scheme(uri, "local:").filter(|path| exists(split_alias(Path::new(path)).0));
     after_scheme(uri, "file:").or(local).map_or_else(|| uri.to_owned(), PathBuf::from)
+}
+
+/// `FILE#NAME` gives a file another name, unless the `#` is part of its own.
+pub fn split_alias(uri: &Path) -> (&Path, Option<&str>) {
+    let parts = uri.to_str().and_then(|text| text.rsplit_once('#'));
+    match parts.filter(|(_, alias)| !alias.contains('/') && !uri.exists()) {
+        Some((path, alias)) => (Path::new(path), Some(alias)),
+        None => (uri, None),
+    }
 }
 
 #[cfg(test)]

@@ -119,17 +119,12 @@ fn execute(cli: Cli, started: Instant) -> Result<Exit, Failure> {
 
 fn submit(common: Common, mut submission: Submission, started: Instant) -> Result<Exit, Failure> {
     let mut ignored_flags = submission.foreign.check(submission.is_jar())?;
-    if submission.is_jar() {
-        submission.conf.extend(submission.foreign.jvm_settings());
-
-        // The jars are sent along, so they have to be known before the other settings.
-        let Sources { file, defaults, .. } = sources(&common, &submission)?;
-        if let Some(jars) = defaults.iter().chain(&file).rfind(|property| property.key == "spark.jars") {
-            submission.foreign.default_jars(&jars.value, &submission.conf);
-        }
+    let mut application = application::of(&submission)?;
+    if application.kind().uses_spark_connect() {
+        follow_file_settings(&common, &mut submission)?;
+        application = application::of(&submission)?;
     }
 
-    let mut application = application::of(&submission)?;
     for warning in submission.foreign.warnings(&submission.conf, &application.kind()) {
         exit::warn(&display::one_line(&warning), "an application fails only where it uses its classes");
     }
@@ -239,6 +234,28 @@ fn submit(common: Common, mut submission: Submission, started: Instant) -> Resul
             outcome
         }
     }
+}
+
+/// What is sent along has to be known before the other settings.
+fn follow_file_settings(common: &Common, submission: &mut Submission) -> Result<(), Failure> {
+    let Sources { file, defaults, .. } = sources(common, submission)?;
+    let properties = [defaults, file].concat();
+
+    if submission.is_jar() {
+        submission.conf.extend(submission.foreign.jvm_settings());
+        if let Some(jars) = properties.iter().rfind(|property| property.key == "spark.jars") {
+            submission.foreign.default_jars(&jars.value, &submission.conf);
+        }
+    }
+
+    for entry in pyspark::take_files_from_settings(submission, &properties) {
+        let warning = format!("{entry} is ignored: it is no file on this machine");
+        exit::warn(
+            &display::one_line(&warning),
+            "--files and --py-files also take a local: file of the workers",
+        );
+    }
+    Ok(())
 }
 
 /// Within the limits of a container.

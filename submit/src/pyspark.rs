@@ -24,6 +24,39 @@ pub fn flag_for_scripts(flags: &Submission) -> Option<&'static str> {
     given.into_iter().find(|(_, is_given)| *is_given).map(|(flag, _)| flag)
 }
 
+/// Takes `spark.files`, `spark.submit.pyFiles` and `spark.archives` for flags that are not given. `properties` has the weakest first.
+/// Returns the entries that cannot be sent: shared defaults may name some that no script needs.
+pub fn take_files_from_settings(flags: &mut Submission, properties: &[Property]) -> Vec<String> {
+    let mut skipped = Vec::new();
+    let mut listed = |key: &str, is_given: bool| {
+        let of_conf = flags.conf.iter().rev().find_map(|pair| pair.strip_prefix(key)?.strip_prefix('='));
+        let of_file = properties.iter().rfind(|property| property.key == key);
+        let list = of_conf.or(of_file.map(|property| property.value.as_str())).filter(|_| !is_given);
+
+        let mut paths = Vec::new();
+        for entry in list.unwrap_or_default().split(',').map(str::trim).filter(|entry| !entry.is_empty()) {
+            let path = file_uris::resolved(Path::new(entry), Path::is_file);
+            if file_uris::split_alias(&path).0.is_file() {
+                paths.push(path);
+            } else {
+                // The rest of an address may hold a password.
+                let name = entry.split('?').next().and_then(|path| path.rsplit('/').next());
+                skipped.push(format!("{} of {key}", name.unwrap_or_default()));
+            }
+        }
+        paths
+    };
+
+    let files = listed("spark.files", !flags.files.is_empty());
+    let py_files = listed("spark.submit.pyFiles", !flags.py_files.is_empty() || flags.is_jar());
+    let archives = listed("spark.archives", !flags.archives.is_empty());
+
+    flags.files.extend(files);
+    flags.py_files.extend(py_files);
+    flags.archives.extend(archives.iter().map(|path| path.display().to_string()));
+    skipped
+}
+
 /// All files that go along, and what the script makes of them.
 pub fn shipped(flags: &Submission) -> Result<(Vec<PathBuf>, PySpark), Failure> {
     let name_of = crate::application::name_of;

@@ -7,6 +7,7 @@ use firesteel_common::PythonLaunch;
 use rustix::process::{self, Pid, Signal};
 use std::error::Error;
 use std::os::unix::process::ExitStatusExt;
+use std::path::Path;
 use std::process::ExitStatus;
 use std::time::Duration;
 use std::{fs, io};
@@ -18,7 +19,7 @@ use tokio::time::timeout;
 const GRACE: Duration = Duration::from_secs(3);
 
 /// Returns the script's exit code. Has to run on a thread that lives as long as the process: Python's death signal follows it.
-pub async fn run(launch: PythonLaunch) -> Result<u8, Box<dyn Error>> {
+pub async fn run(mut launch: PythonLaunch) -> Result<u8, Box<dyn Error>> {
     let is_interactive = launch.program.pyspark.as_ref().is_some_and(|script| script.is_interactive);
     if is_interactive && launch.worker.is_some() {
         return super::session::run(launch).await;
@@ -28,13 +29,14 @@ pub async fn run(launch: PythonLaunch) -> Result<u8, Box<dyn Error>> {
     }
     // Ctrl-C reaches a shell's whole group, and is meant for Python.
     let _ignored = is_interactive.then(|| signal(SignalKind::interrupt())).transpose()?;
-    link_worker_files(&launch)?;
-
     let Socket { directory, listener } = Socket::bind(&launch.application.scratch_dir)?;
-    let command = match super::jar::main_class(&launch) {
-        Some(main_class) => super::jar::command(&launch, main_class, &directory)?,
-        None => super::interpreter::command(&launch, &directory)
-            .map_err(|error| format!("cannot prepare Python: {error}"))?,
+    let command = match prepare(&mut launch, &directory).map_err(|error| error.to_string()) {
+        Ok(command) => command,
+        Err(message) => {
+            // So `submit list` has the cause, too.
+            Server::start(launch, listener)?.stop(message.lines().next().map(str::to_owned)).await;
+            return Err(message.into());
+        }
     };
     let mut python = start(command, is_interactive)?;
     let server = Server::start(launch, listener)?;
@@ -51,22 +53,14 @@ pub async fn run(launch: PythonLaunch) -> Result<u8, Box<dyn Error>> {
     Ok(status.code().unwrap_or_else(|| 128 + status.signal().unwrap_or(0)) as u8)
 }
 
-/// Puts the files of `local:` URIs where uploaded ones are.
-fn link_worker_files(launch: &PythonLaunch) -> Result<(), String> {
-    for (name, path) in launch.program.pyspark.iter().flat_map(|script| &script.worker_paths) {
-        let link = || {
-            fs::File::open(path)?;
-            std::os::unix::fs::symlink(path, launch.application.scratch_dir.join(name))
-        };
+fn prepare(launch: &mut PythonLaunch, directory: &Path) -> Result<Command, Box<dyn Error>> {
+    super::worker_files::provide(launch)?;
 
-        link().map_err(|error| {
-            format!(
-                "cannot read {path} on the driver's worker: {error}\n\
-                 hint: a local: file has to be on every worker, and readable for applications"
-            )
-        })?;
+    match super::jar::main_class(launch) {
+        Some(main_class) => super::jar::command(launch, main_class, directory),
+        None => super::interpreter::command(launch, directory)
+            .map_err(|error| format!("cannot prepare Python: {error}").into()),
     }
-    Ok(())
 }
 
 pub(super) fn start(mut command: Command, is_shell: bool) -> Result<Child, String> {

@@ -164,7 +164,10 @@ pub fn as_spark_command(mut cli: Cli, command: SparkCommand) -> Cli {
                 *main = file_uris::resolved(Path::new(main), Path::exists).into();
             }
             for file in submission.files.iter_mut().chain(&mut submission.py_files) {
-                *file = file_uris::resolved(file, Path::exists);
+                *file = file_uris::resolved(file, Path::is_file);
+            }
+            for archive in &mut submission.archives {
+                *archive = file_uris::resolved(Path::new(archive), Path::is_file).display().to_string();
             }
         }
     }

@@ -254,7 +254,7 @@ impl ForeignFlags {
 /// A script seldom needs its jars, so only a jar's are looked for on the worker.
 fn local_jar(library: &str, is_for_jar: bool) -> Option<PathBuf> {
     let path = file_uris::resolved(Path::new(library), Path::is_file);
-    let is_on_worker = is_for_jar && !is_built_in(library) && file_uris::on_worker(&path).is_some();
+    let is_on_worker = is_for_jar && file_uris::on_worker(&path).is_some();
 
     (library.ends_with(".jar") && (is_on_worker || path.is_file())).then_some(path)
 }

@@ -63,7 +63,9 @@ impl Driver {
         let Work::Program { program, files, .. } = &run.application.work else {
             return Err(Failure::usage(format!("{} is no program", run.application.resource)));
         };
-        for (file, path) in program.files.iter().zip(files) {
+        for (file, path) in
+            program.files.iter().zip(files).filter(|(file, _)| program.worker_path(&file.name).is_none())
+        {
             match program.unpacked_as(file) {
                 Some(directory) => {
                     firesteel_archives::unpack(path, &scratch.path().join(directory), u64::MAX)

@@ -83,7 +83,8 @@ fn the_driver_reads_a_local_uri_on_its_worker() {
 from pyspark import SparkFiles
 from pyspark.sql import SparkSession
 numbers = SparkSession.builder.getOrCreate().sparkContext.parallelize([1])
-print(numbers.map(lambda _: library.A + sibling.B + open(SparkFiles.get('c.txt')).read()).first() + open('d.txt').read())";
+print(numbers.map(lambda _: library.A + sibling.B + open(SparkFiles.get('c.txt')).read()).first() + open('d.txt').read())
+open('c.txt', 'a').write('changed')";
 
     let Some(cluster) = with_workers(Cluster::start(0, 1), 1) else { return };
     std::fs::create_dir(cluster.dir().join("image")).unwrap();
@@ -91,7 +92,7 @@ print(numbers.map(lambda _: library.A + sibling.B + open(SparkFiles.get('c.txt')
     let script = uri("image/job.py", SCRIPT);
     cluster.script("image/sibling.py", "B = 'b'");
     let library = format!("--py-files={}", uri("library.py", "A = 'a'"));
-    let files = format!("--files={},{}", uri("c.txt", "c"), cluster.script("d.txt", "d").display());
+    let files = format!("--files={},{}#d.txt", uri("c.txt", "c"), cluster.script("other.txt", "d").display());
 
     // Unlike spark-submit, submit does not look for them on its own machine.
     let run = |mode: &str, script: &str| {
@@ -102,6 +103,7 @@ print(numbers.map(lambda _: library.A + sibling.B + open(SparkFiles.get('c.txt')
 
     let found = run("--deploy-mode=cluster", &script);
     assert_eq!(found.stdout, "abcd\n", "{found:?}");
+    assert_eq!(std::fs::read_to_string(cluster.dir().join("c.txt")).unwrap(), "c");
 
     let missing = run("--deploy-mode=cluster", "local:///nowhere/job.py");
     assert!(
@@ -109,11 +111,35 @@ print(numbers.map(lambda _: library.A + sibling.B + open(SparkFiles.get('c.txt')
         "{missing:?}"
     );
 
+    let listed = cluster.run(["list", "-o", "json"]).stdout;
+    assert!(listed.contains("cannot read /nowhere/job.py"), "{listed}");
+
     let in_client_mode = run("--deploy-mode=client", &script);
     assert!(
         in_client_mode.code == 2 && in_client_mode.stderr.contains("--deploy-mode cluster"),
         "{in_client_mode:?}"
     );
+}
+
+#[test]
+fn settings_name_files_as_flags_do() {
+    const SCRIPT: &str = "import library
+from pyspark import SparkFiles
+from pyspark.sql import SparkSession
+SparkSession.builder.getOrCreate()
+print(library.A + open(SparkFiles.get('b.txt')).read())";
+
+    let Some(cluster) = with_workers(Cluster::start(0, 1), 0) else { return };
+    std::fs::create_dir(cluster.dir().join("lib")).unwrap();
+    cluster.script("lib/library.py", "A = 'a'");
+    cluster.script("lib/b.txt", "b");
+    cluster.script("job.conf", "spark.submit.pyFiles lib/library.py");
+
+    let flags =
+        ["--master=local", "--properties-file=job.conf", "--conf=spark.files=lib/b.txt,hdfs:///c.txt"];
+    let mut command = firesteel_tests::pyspark::submit(&cluster, &flags, &cluster.script("job.py", SCRIPT));
+    let run = Run::of(command.output().unwrap());
+    assert!(run.stdout == "ab\n" && run.stderr.contains("c.txt of spark.files is ignored"), "{run:?}");
 }
 
 /// Airflow's `SparkSubmitHook` takes the first match of `driver-[0-9-]+` in both streams.
