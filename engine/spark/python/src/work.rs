@@ -116,6 +116,8 @@ pub struct Work {
     pub key_is_partition: bool,
     /// Whether rows that a later step drops may as well be dropped before.
     pub is_pure: bool,
+    /// It is a JVM's function in a filter, and so keeps rows from later conditions that would fail for them.
+    pub is_condition: bool,
 }
 
 impl Work {
@@ -154,7 +156,11 @@ impl PlansItself for Work {
     }
 
     fn lets_filter_pass(&self, _column: &str) -> bool {
-        self.is_pure
+        self.is_pure && !self.is_condition
+    }
+
+    fn lets_safe_filter_pass(&self) -> bool {
+        self.is_pure && self.is_condition && !self.has_accumulators()
     }
 
     fn lets_limit_pass(&self) -> bool {

@@ -38,6 +38,8 @@ pub struct PythonCall {
     pub window_keys: Option<usize>,
     /// The last argument says for which rows the function is called.
     pub is_guarded: bool,
+    /// A JVM's function in the condition of a filter.
+    pub is_condition: bool,
     pub mode: AggregateMode,
     /// Tells apart calls that look alike and may answer differently.
     occasion: Option<String>,
@@ -271,6 +273,7 @@ pub(super) fn mark(
         returns: returns.clone(),
         window_keys,
         is_guarded: false,
+        is_condition: false,
         mode: AggregateMode::Complete,
         occasion,
     };

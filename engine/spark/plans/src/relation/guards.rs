@@ -19,6 +19,24 @@ fn is_unguarded(expr: &Expr) -> bool {
     })
 }
 
+/// `where(isNumber(s)).where(s.cast("int") > 0)`: the function of a filter is a guard itself, for the conditions behind it.
+pub fn with_conditions_marked(condition: Expr) -> Result<Expr> {
+    if !has(&condition, is_unguarded) {
+        return Ok(condition);
+    }
+
+    let marked = condition.transform_up(|part| {
+        let Some((call, arguments)) = PythonCall::of(&part).filter(|_| is_unguarded(&part)) else {
+            return Ok(Transformed::no(part));
+        };
+
+        let mut call = call.clone();
+        call.is_condition = true;
+        Ok(Transformed::yes(ScalarUDF::new_from_impl(call).call(arguments.to_vec())))
+    });
+    Ok(marked?.data)
+}
+
 /// NULL for the other rows, where it might fail.
 fn only_where(rows: &Rows, guard: Option<&Expr>, value: Expr) -> Expr {
     let Some(guard) = guard.filter(|_| !matches!(value, Expr::Column(_) | Expr::Literal(..))) else {

@@ -90,6 +90,7 @@ impl Resolver<'_> {
             keys: Vec::new(),
             key_is_partition: false,
             is_pure: false,
+            is_condition: false,
         })
     }
 
@@ -132,7 +133,12 @@ impl Resolver<'_> {
                 rows.order_by(ascending(&ids[..first]));
             }
         } else {
-            work.is_pure = function.is_deterministic && function.kind() != Some(PythonKind::Table);
+            // Spark moves nothing below a typed filter.
+            let is_typed_filter = call.is_condition && function.jvm.as_ref().is_some_and(|jvm| jvm.is_typed);
+            work.is_pure =
+                function.is_deterministic && function.kind() != Some(PythonKind::Table) && !is_typed_filter;
+            work.is_condition = call.is_condition;
+
             let is_dealt = matches!(rows.layout, Some(Layout { count: Some(2..), ref by, .. }) if !matches!(by, Dealing::Merged));
             // `repartition(8)` of few rows says that the function is slow.
             if is_dealt && self.is_small(rows) && self.outer.is_empty() {
