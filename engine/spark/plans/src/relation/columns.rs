@@ -1,12 +1,12 @@
 //! Steps that add, rename and drop columns.
 
-use crate::expression::{Names, Value, null, text};
-use crate::faults::{Fault, Result, quoted};
+use crate::expression::{Names, Value, null};
+use crate::faults::{Fault, Result};
 use crate::resolve::Resolver;
 use crate::rows::Rows;
 use crate::scope::{Column, find_in, same_name};
 use firesteel_spark_functions::{self as functions, Typed};
-use firesteel_spark_tree::{Condition, DataType, Expression, Field, Generator, Options};
+use firesteel_spark_tree::{DataType, Expression, Field, Generator};
 use std::sync::Arc;
 
 pub fn all_of(rows: &Rows) -> Vec<Value> {
@@ -161,64 +161,5 @@ impl Resolver<'_> {
             Arc::make_mut(column).qualifiers = Vec::from_iter(generator.table.clone());
         }
         Ok(rows)
-    }
-
-    /// The type that all lines of JSON have in common. One line of each type stands for the others.
-    fn schema_of_lines(&self, rows: &Rows) -> Result<DataType> {
-        let line = rows.scope.columns[0].typed();
-        let (own, mut rows) =
-            (Typed { nullable: true, ..self.call("schema_of_json", [line.clone()])? }, rows.clone());
-        self.filter(&mut rows, self.call("startswith", [own.clone(), text("STRUCT")])?.expr)?;
-        let kinds = self.aggregate(
-            rows,
-            vec![Value::named(own, "type")],
-            vec![Value::named(self.total("min", [line])?, "line")],
-        )?;
-        let all = self
-            .call("concat_ws", [text(","), self.total("collect_list", [kinds.scope.columns[1].typed()])?])?;
-        let common = self.call("schema_of_json", [self.call("concat", [text("["), all, text("]")])?])?;
-        let found = self.fetch(self.aggregate(kinds, Vec::new(), vec![Value::named(common, "type")])?, 1)?;
-        let found = found
-            .into_iter()
-            .flatten()
-            .flatten()
-            .next()
-            .map(|value| self.text_of(value))
-            .transpose()?
-            .flatten();
-        match DataType::from_ddl(&found.unwrap_or_default())? {
-            DataType::Array { element, .. } if matches!(*element, DataType::Struct(_)) => Ok(*element),
-            _ => Err(Fault::new("UNABLE_TO_INFER_SCHEMA", "42KD9", "no line is an object of JSON")),
-        }
-    }
-
-    /// `spark.read.json(lines)`
-    pub(super) fn parse(
-        &self,
-        rows: Rows,
-        format: &str,
-        schema: Option<&DataType>,
-        options: &Options,
-    ) -> Result<Rows> {
-        let [lines] = rows.scope.columns.as_slice() else {
-            let names = quoted(rows.scope.columns.iter().map(|column| &column.name)).replace("`.`", "`, `");
-            return Err(Fault::new(
-                "DATAFRAME_INPUT_NOT_SINGLE_COLUMN",
-                "42K09",
-                format!("lines are one column, not {names}"),
-            ));
-        };
-        let seen = (schema.is_none() && format == "json").then(|| self.schema_of_lines(&rows)).transpose()?;
-        let Some(schema) = schema.or(seen.as_ref()) else {
-            let what = format!("reading {format} from a DataFrame without a schema");
-            return Err(Condition::unsupported(what).instead("spark.read.schema(…)").into());
-        };
-        let options = options.iter().flat_map(|(key, value)| [text(key), text(value)]).collect::<Vec<_>>();
-        let options = (!options.is_empty()).then(|| self.call("map", options)).transpose()?;
-        let parsed = self.call(
-            &format!("from_{format}"),
-            [lines.typed(), text(&schema.ddl())].into_iter().chain(options),
-        )?;
-        self.project(rows, self.fields_of(&parsed)?)
     }
 }

@@ -12,6 +12,7 @@ mod large_groups;
 mod layout;
 mod many_percentiles;
 mod missing;
+mod parse;
 mod python;
 mod python_tables;
 mod ranges;
@@ -23,6 +24,7 @@ mod sets;
 mod sources;
 mod statistics;
 
+pub(crate) use guards::with_conditions_marked;
 pub(crate) use python::Calls;
 
 use crate::expression::Names;

@@ -1,0 +1,224 @@
+//! `spark.read.json(lines)` and `csv(lines)`, where the lines are a Dataset.
+
+use crate::expression::{Value, null, text};
+use crate::faults::{Fault, Result, quoted};
+use crate::resolve::Resolver;
+use crate::rows::Rows;
+use firesteel_spark_functions::Typed;
+use firesteel_spark_tree::{Condition, DataType, Field, Options};
+
+impl Resolver<'_> {
+    /// The type that all lines of JSON have in common. One line of each type stands for the others.
+    fn schema_of_lines(&self, rows: &Rows) -> Result<DataType> {
+        let line = rows.scope.columns[0].typed();
+        let (own, mut rows) =
+            (Typed { nullable: true, ..self.call("schema_of_json", [line.clone()])? }, rows.clone());
+        self.filter(&mut rows, self.call("startswith", [own.clone(), text("STRUCT")])?.expr)?;
+        let kinds = self.aggregate(
+            rows,
+            vec![Value::named(own, "type")],
+            vec![Value::named(self.total("min", [line])?, "line")],
+        )?;
+        let all = self
+            .call("concat_ws", [text(","), self.total("collect_list", [kinds.scope.columns[1].typed()])?])?;
+        let common = self.call("schema_of_json", [self.call("concat", [text("["), all, text("]")])?])?;
+        let found = self.fetch(self.aggregate(kinds, Vec::new(), vec![Value::named(common, "type")])?, 1)?;
+        let found = found
+            .into_iter()
+            .flatten()
+            .flatten()
+            .next()
+            .map(|value| self.text_of(value))
+            .transpose()?
+            .flatten();
+        match DataType::from_ddl(&found.unwrap_or_default())? {
+            DataType::Array { element, .. } if matches!(*element, DataType::Struct(_)) => Ok(*element),
+            _ => Err(Fault::new("UNABLE_TO_INFER_SCHEMA", "42KD9", "no line is an object of JSON")),
+        }
+    }
+
+    /// `spark.read.json(lines)`
+    pub(super) fn parse(
+        &self,
+        mut rows: Rows,
+        format: &str,
+        schema: Option<&DataType>,
+        options: &Options,
+    ) -> Result<Rows> {
+        let [lines] = rows.scope.columns.as_slice() else {
+            let names = quoted(rows.scope.columns.iter().map(|column| &column.name)).replace("`.`", "`, `");
+            return Err(Fault::new(
+                "DATAFRAME_INPUT_NOT_SINGLE_COLUMN",
+                "42K09",
+                format!("lines are one column, not {names}"),
+            ));
+        };
+        let lines = lines.typed();
+
+        let seen = match (format, schema) {
+            ("csv", None) => Some(self.schema_of_csv_lines(&mut rows, options)?),
+            ("csv", Some(_)) => self.keep_csv_records(&mut rows, options).map(|_| None)?,
+            ("json", None) => Some(self.schema_of_lines(&rows)?),
+            _ => None,
+        };
+        let Some(schema) = schema.or(seen.as_ref()) else {
+            let what = format!("reading {format} from a DataFrame without a schema");
+            return Err(Condition::unsupported(what).instead("spark.read.schema(…)").into());
+        };
+        if matches!(schema, DataType::Struct(fields) if fields.is_empty()) {
+            return self.project(rows, Vec::new());
+        }
+
+        let parsed =
+            self.call_with_options(&format!("from_{format}"), [lines, text(&schema.ddl())], options)?;
+        self.project(rows, self.fields_of(&parsed)?)
+    }
+
+    fn call_with_options(
+        &self,
+        name: &str,
+        arguments: impl IntoIterator<Item = Typed>,
+        options: &Options,
+    ) -> Result<Typed> {
+        let options = Vec::from_iter(options.iter().flat_map(|(key, value)| [text(key), text(value)]));
+        let options = (!options.is_empty()).then(|| self.call("map", options)).transpose()?;
+        self.call(name, arguments.into_iter().chain(options))
+    }
+
+    /// Drops blank lines and comments, and with a header each line that equals the first. Returns that header.
+    fn keep_csv_records(&self, rows: &mut Rows, options: &Options) -> Result<Option<String>> {
+        let line = rows.scope.columns[0].typed();
+        self.filter(rows, self.call("trim", [line.clone()])?.expr.not_eq(text("").expr))?;
+        if let Some(comment) = option(options, "comment").filter(|comment| !comment.is_empty()) {
+            self.filter(rows, !self.call("startswith", [line.clone(), text(comment)])?.expr)?;
+        }
+
+        let header = if is_on(options, "header") { self.first_line(rows)? } else { None };
+        if let Some(header) = &header {
+            self.filter(rows, line.expr.not_eq(text(header).expr))?;
+        }
+        Ok(header)
+    }
+
+    fn first_line(&self, rows: &Rows) -> Result<Option<String>> {
+        let mut first = rows.clone();
+        first.limit(0, Some(1), &self.session.conf)?;
+
+        let line = self.fetch(first, 1)?.into_iter().flatten().flatten().next();
+        Ok(line.map(|line| self.text_of(line)).transpose()?.flatten())
+    }
+
+    fn schema_of_csv_lines(&self, rows: &mut Rows, options: &Options) -> Result<DataType> {
+        let header = self.keep_csv_records(rows, options)?;
+        let first = if header.is_some() { header.clone() } else { self.first_line(rows)? };
+        let Some(first) = first else { return Ok(DataType::Struct(Vec::new())) };
+
+        let count = self.csv_types(self.call_with_options("schema_of_csv", [text(&first)], options)?)?.len();
+        let strings = Vec::from_iter((0..count).map(|at| format!("_c{at} STRING"))).join(", ");
+        let cells = |line: Typed| {
+            self.fields_of(&self.call_with_options("from_csv", [line, text(&strings)], options)?)
+        };
+
+        let mut names = vec![None; count];
+        if header.is_some() {
+            names = cells(text(&first))?
+                .into_iter()
+                .map(|cell| self.text_of(cell.typed))
+                .collect::<Result<_>>()?;
+        }
+        let mut types = vec![DataType::String; count];
+        if is_on(options, "inferschema") {
+            types = self.types_of_cells(rows, cells(rows.scope.columns[0].typed())?, options)?;
+        }
+
+        let field = |(name, data_type)| Field { name, data_type, nullable: true, metadata: None };
+        Ok(DataType::Struct(safe_names(&names).into_iter().zip(types).map(field).collect()))
+    }
+
+    /// For each column, the type that all of its values have in common.
+    fn types_of_cells(&self, rows: &Rows, cells: Vec<Value>, options: &Options) -> Result<Vec<DataType>> {
+        // Each value is a line of its own, whatever it holds.
+        let mut whole = options.clone();
+        whole.retain(|key, _| {
+            !["sep", "delimiter", "quote", "comment"].contains(&key.to_lowercase().as_str())
+        });
+        whole.extend(
+            [("sep", "\u{1}"), ("quote", "\u{2}")].map(|(key, value)| (key.to_owned(), value.to_owned())),
+        );
+
+        let mut totals = Vec::new();
+        for cell in cells {
+            let own = self.call_with_options("schema_of_csv", [cell.typed.clone()], &whole)?;
+            let known = self.call("nvl2", [cell.typed, own, null(&DataType::String)?])?;
+            let all = self.call("concat_ws", [text(";"), self.total("collect_set", [known])?])?;
+            totals.push(Value::named(all, "types"));
+        }
+
+        let found = self.fetch(self.aggregate(rows.clone(), Vec::new(), totals)?, 1)?;
+        let mut types = Vec::new();
+        for listed in found.into_iter().flatten().flatten() {
+            let listed = self.text_of(listed)?.unwrap_or_default();
+            let each = listed
+                .split_terminator(';')
+                .map(|ddl| self.csv_types(text(ddl)))
+                .collect::<Result<Vec<_>>>()?;
+            types.push(each.concat().into_iter().reduce(common_csv_type).unwrap_or(DataType::String));
+        }
+        Ok(types)
+    }
+
+    /// Of what `schema_of_csv` gives.
+    fn csv_types(&self, ddl: Typed) -> Result<Vec<DataType>> {
+        match DataType::from_ddl(&self.text_of(ddl)?.unwrap_or_default())? {
+            DataType::Struct(fields) => Ok(fields.into_iter().map(|field| field.data_type).collect()),
+            _ => Ok(Vec::new()),
+        }
+    }
+}
+
+fn option<'o>(options: &'o Options, name: &str) -> Option<&'o str> {
+    options.iter().find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value.as_str())
+}
+
+fn is_on(options: &Options, name: &str) -> bool {
+    option(options, name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+}
+
+/// As Spark's `makeSafeHeader`: a missing name and one that is there twice get their column's index.
+fn safe_names(header: &[Option<String>]) -> Vec<String> {
+    let count = |name: &str| {
+        header.iter().flatten().filter(|other| other.to_lowercase() == name.to_lowercase()).count()
+    };
+    let safe = |(index, name): (usize, &Option<String>)| match name.as_deref() {
+        None | Some("") => format!("_c{index}"),
+        Some(name) if count(name) > 1 => format!("{name}{index}"),
+        Some(name) => name.to_owned(),
+    };
+    header.iter().enumerate().map(safe).collect()
+}
+
+fn common_csv_type(one: DataType, other: DataType) -> DataType {
+    // Only a whole number beyond BIGINT is taken for a decimal.
+    let rank = |data_type: &DataType| match data_type {
+        DataType::Integer => Some(0),
+        DataType::Long => Some(1),
+        DataType::Decimal { precision, .. } => Some(2 + u32::from(*precision)),
+        DataType::Double => Some(u32::MAX),
+        _ => None,
+    };
+
+    match (rank(&one), rank(&other), one, other) {
+        (Some(own), Some(others), one, other) => {
+            if own >= others {
+                one
+            } else {
+                other
+            }
+        }
+        (_, _, one, other) if one == other => one,
+        (_, _, DataType::Date, DataType::Timestamp) | (_, _, DataType::Timestamp, DataType::Date) => {
+            DataType::Timestamp
+        }
+        _ => DataType::String,
+    }
+}
