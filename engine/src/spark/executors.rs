@@ -1,6 +1,7 @@
 //! What Spark's clients ask runs on an application's executors.
 
 use super::environment::Surroundings;
+use super::job_claims::JobClaims;
 use super::private_files;
 use crate::client;
 use crate::driver::Attached;
@@ -181,6 +182,7 @@ impl Engine for Executors {
                 python: self.python.clone(),
                 has_python: Arc::default(),
                 last_job: Arc::default(),
+                claims: Arc::default(),
                 looping: Arc::default(),
             }) as _)
         })
@@ -224,6 +226,7 @@ struct OnExecutors {
     has_python: Arc<AtomicBool>,
     /// Of the operation that this is for, since its last commit.
     last_job: Arc<Mutex<Option<u32>>>,
+    claims: Arc<JobClaims>,
     looping: Arc<Mutex<Looping>>,
 }
 
@@ -253,7 +256,8 @@ impl OnExecutors {
 
 impl EngineSession for OnExecutors {
     fn for_operation(self: Arc<Self>) -> Arc<dyn EngineSession> {
-        Arc::new(Self { last_job: Arc::default(), looping: Arc::default(), ..Self::clone(&self) })
+        let claims = Arc::new(self.claims.for_operation());
+        Arc::new(Self { claims, last_job: Arc::default(), looping: Arc::default(), ..Self::clone(&self) })
     }
 
     fn context(&self) -> &SessionContext {
@@ -292,6 +296,7 @@ impl EngineSession for OnExecutors {
         let session = Arc::clone(self.session(&query));
         let (label, private) = (firesteel_common::redacted(label).into_owned(), self.private.clone());
         let (source_line, last_job) = (source_line.to_owned(), Arc::clone(&self.last_job));
+        let claims = Arc::clone(&self.claims);
         let loop_job = self.loop_job(&label, &source_line);
         let printer = self.has_python.load(Ordering::Relaxed).then(|| Arc::clone(&session));
         let show = move || {
@@ -309,6 +314,7 @@ impl EngineSession for OnExecutors {
                 None => session.query_from(plan, &label, &source_line),
             };
             *lock(&last_job) = Some(job);
+            claims.claim(job);
             let rows = rows.await;
             show().await;
             let rows = rows.map_err(external)?;
@@ -354,9 +360,12 @@ impl EngineSession for OnExecutors {
     }
 
     fn accumulator_updates(&self, owner: UpdateOwner) -> BoxFuture<'_, Vec<Vec<u8>>> {
-        match matches!(owner, UpdateOwner::Metrics(_)) || self.has_python.load(Ordering::Relaxed) {
-            true => self.spread.accumulator_updates(owner),
-            false => Box::pin(ready(Vec::new())),
+        match owner {
+            UpdateOwner::Metrics(_) => self.spread.accumulator_updates(owner, Box::new(|_| true)),
+            UpdateOwner::Script if self.has_python.load(Ordering::Relaxed) => {
+                self.spread.accumulator_updates(owner, self.claims.not_of_others())
+            }
+            UpdateOwner::Script => Box::pin(ready(Vec::new())),
         }
     }
 

@@ -5,6 +5,7 @@ mod executors;
 mod gateway;
 mod interpreter;
 mod jar;
+mod job_claims;
 mod jvm_runtime;
 mod private_files;
 mod progress;
@@ -14,6 +15,7 @@ mod session;
 pub mod sql;
 mod stream_function;
 mod streams;
+mod worker_files;
 
 use datafusion::execution::SessionStateBuilder;
 use firesteel_common::settings::{CONNECTION, TIME_ZONE, WORKING_DIRECTORY, WRITE_ID};

@@ -42,7 +42,7 @@ pub use recursion::{RecursionLimit, count_levels, limit_recursion, without_row_l
 pub use sample::Sample;
 pub use time_slices::{TimeSlices, in_time_slices};
 pub use unread::UnreadSteps;
-pub use updates::{AccumulatorUpdates, UpdateOwner};
+pub use updates::{AccumulatorUpdates, JobFilter, UpdateOwner};
 pub use window_keys::few_partition_keys;
 
 use datafusion::execution::TaskContext;

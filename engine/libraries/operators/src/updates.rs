@@ -10,6 +10,9 @@ const BYTES_MAX: usize = 16 << 20;
 /// Begins the updates that are the engine's own. Their id follows.
 const METRICS: &str = "firesteel metrics ";
 
+/// Says by a job's number whether its updates are wanted.
+pub type JobFilter = Box<dyn Fn(u32) -> bool + Send>;
+
 /// Who asks for updates, and knows what their bytes say.
 #[derive(Debug)]
 pub enum UpdateOwner {

@@ -170,6 +170,10 @@ impl Run {
             let is_behind =
                 self.settings.catches_up && self.sources.iter().any(|(_, source)| source.is_behind());
             let delay = Duration::from_millis((next_ms - now_ms()).try_into().unwrap_or(0));
+            // Updates of accumulators reach the script only once their operation has ended.
+            drop(cx);
+            let cx = new_planner();
+
             let due = Instant::now() + if is_behind { Duration::ZERO } else { delay.min(DELAY_MAX) };
             while Instant::now() < due {
                 self.measure_lag(&cx);

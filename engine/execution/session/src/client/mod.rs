@@ -21,7 +21,7 @@ use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
 use firesteel_common::settings::is_of_application;
 use firesteel_common::{InvalidMasterUrl, PROGRAM_ENVIRONMENT, ProgramLaunch, redacted};
-use firesteel_operators::UpdateOwner;
+use firesteel_operators::{JobFilter, UpdateOwner};
 use firesteel_runtime::network::Network;
 use firesteel_runtime::settings::{InvalidSetting, SCHEDULER_POOL, Settings};
 use firesteel_runtime::transport::InvalidToken;
@@ -235,8 +235,8 @@ impl Session {
     }
 
     #[doc(hidden)]
-    pub fn accumulator_updates(&self, owner: UpdateOwner) -> BoxFuture<'_, Vec<Vec<u8>>> {
-        Box::pin(self.session.backend.accumulator_updates(owner))
+    pub fn accumulator_updates(&self, owner: UpdateOwner, jobs: JobFilter) -> BoxFuture<'_, Vec<Vec<u8>>> {
+        Box::pin(self.session.backend.accumulator_updates(owner, jobs))
     }
 
     /// Removes what cancelled queries have written, as far as there is time. For a program that is about to end.

@@ -29,7 +29,7 @@ use datafusion::prelude::SessionContext;
 use datafusion_distributed::DistributedMetricsFormat;
 use firesteel_common::ApplicationId;
 use firesteel_engine_core::{Policy, Speculation};
-use firesteel_operators::UpdateOwner;
+use firesteel_operators::{JobFilter, UpdateOwner};
 use firesteel_runtime::error_text::friendly;
 use firesteel_runtime::notices::Notices;
 use firesteel_runtime::parcels::{Outbox, Parcel};
@@ -163,9 +163,9 @@ impl ClusterBackend {
     }
 
     /// What queries have added to accumulators that have ended since the last call.
-    pub async fn accumulator_updates(&self, owner: UpdateOwner) -> Vec<Vec<u8>> {
+    pub async fn accumulator_updates(&self, owner: UpdateOwner, jobs: JobFilter) -> Vec<Vec<u8>> {
         let (taken, updates) = tokio::sync::oneshot::channel();
-        self.jobs.send(Command::TakeUpdates(owner, taken));
+        self.jobs.send(Command::TakeUpdates(owner, jobs, taken));
         updates.await.unwrap_or_default()
     }
 

@@ -24,7 +24,7 @@ use firesteel_common::ApplicationId;
 use firesteel_engine_core::{
     Action, AttemptId, Event, ExecutorId, Failure, JobId, JobSpec, Policy, Scheduler, TaskId,
 };
-use firesteel_operators::UpdateOwner;
+use firesteel_operators::{JobFilter, UpdateOwner};
 use firesteel_runtime::settings::{Compression, Settings};
 use firesteel_runtime::transport::ApplicationChannels;
 use outputs::query_name;
@@ -66,7 +66,7 @@ pub enum Command {
     /// The query has ended; answered once its last picture has been taken.
     Release(JobId, Option<oneshot::Sender<()>>),
     /// Answered with what the jobs have added to accumulators that have ended since the last time.
-    TakeUpdates(UpdateOwner, oneshot::Sender<Vec<Vec<u8>>>),
+    TakeUpdates(UpdateOwner, JobFilter, oneshot::Sender<Vec<Vec<u8>>>),
     Delivered(TaskId),
     /// These attempts' outputs were read and are the result, if they belong together: answered with one that was replaced since.
     Confirm(Vec<AttemptId>, oneshot::Sender<Option<AttemptId>>),
@@ -180,7 +180,7 @@ struct Runner {
     /// Workers being looked at.
     absences: HashMap<String, Absence>,
     /// Of accumulators, from jobs that have ended.
-    updates: Vec<Vec<u8>>,
+    updates: Vec<(Option<u32>, Vec<u8>)>,
     own: mpsc::WeakUnboundedSender<Command>,
 }
 
@@ -236,16 +236,23 @@ impl Runner {
             Command::Release(job, done) => {
                 self.show(job);
                 self.tell(Event::Release { job });
-                self.updates.extend(self.jobs.remove(&job).into_iter().flat_map(Job::into_updates));
+                if let Some(ended) = self.jobs.remove(&job) {
+                    let statement = ended.statement;
+                    self.updates.extend(ended.into_updates().map(|update| (statement, update)));
+                }
                 self.allocating.ran_on.remove(&job);
                 if let Some(done) = done {
                     let _ = done.send(());
                 }
             }
-            Command::TakeUpdates(owner, taken) => {
-                let own = self.updates.iter().filter_map(|update| owner.payload(update));
-                let _ = taken.send(own.map(<[u8]>::to_vec).collect());
-                self.updates.retain(|update| owner.payload(update).is_none());
+            Command::TakeUpdates(owner, is_wanted, taken) => {
+                let mut own = Vec::new();
+                self.updates.retain(|(statement, update)| {
+                    let payload = owner.payload(update).filter(|_| statement.is_none_or(&is_wanted));
+                    own.extend(payload.map(<[u8]>::to_vec));
+                    payload.is_none()
+                });
+                let _ = taken.send(own);
             }
             Command::Delivered(task) => self.tell(Event::Delivered { task }),
             Command::Confirm(attempts, replaced) => {
