@@ -30,11 +30,12 @@ use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// How the settings begin that PySpark reads when it converts a function's values.
-const FOR_FUNCTIONS: [&str; 5] = [
+const FOR_FUNCTIONS: [&str; 6] = [
     "spark.sql.datetime.java8API.enabled",
     "spark.sql.execution.",
     "spark.sql.legacy.execution.",
     "spark.sql.session.timeZone",
+    "spark.executor.extraClassPath",
     "spark.executor.extraJavaOptions",
 ];
 

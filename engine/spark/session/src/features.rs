@@ -71,10 +71,31 @@ impl StatementContext<'_> {
                 options.entry(name.to_lowercase()).or_insert_with(|| value.clone());
             }
         }
+        self.check_hadoop_settings(direction, &format)?;
+
         for warning in check_options(&format, direction, &options)? {
             self.engine.notify(warning);
         }
         self.guard.check(|| vec![(direction.name(), format)])
+    }
+
+    /// A filter of paths would change the rows, and the others only names and sizes of files.
+    fn check_hadoop_settings(&self, direction: Direction, format: &str) -> Result<(), Condition> {
+        const PLAIN_FILES: [&str; 8] = ["avro", "binaryfile", "csv", "json", "orc", "parquet", "text", "xml"];
+        if !PLAIN_FILES.iter().any(|plain| plain.eq_ignore_ascii_case(format)) {
+            return Ok(());
+        }
+
+        let refusal = |scope| firesteel_common::hadoop::refusal(scope, self.functions.conf.all());
+        if matches!(direction, Direction::Read) {
+            return refusal("reads")
+                .map_or(Ok(()), |message| Err(Condition::new("UNSUPPORTED_FEATURE", "0A000", message)));
+        }
+
+        if let Some(message) = refusal("writes") {
+            self.engine.notify(message);
+        }
+        Ok(())
     }
 
     fn format_name(&self, format: Option<&str>) -> String {

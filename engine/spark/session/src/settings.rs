@@ -12,9 +12,8 @@ use std::sync::Arc;
 pub const WORKING_DIRECTORY: &str = "firesteel.submit.workingDirectory";
 
 /// They describe what the application runs on, and are fixed once it does.
-const OF_APPLICATION: [&str; 8] = [
+const OF_APPLICATION: [&str; 7] = [
     "firesteel.",
-    "spark.hadoop.fs.",
     "spark.executor.",
     "spark.driver.",
     "spark.cores.",
@@ -175,8 +174,10 @@ impl Settings {
                 .with("key", format!("\"{key}\"")));
         }
         let is_of_session = key == WRITE_ID.about.name || key.starts_with(CONNECTION);
+        let name = hadoop::bare_name(key);
         let is_of_application = OF_APPLICATION.iter().any(|prefix| key.starts_with(prefix))
-            || hadoop::is_for_stores(hadoop::bare_name(key));
+            || hadoop::is_for_stores(name)
+            || key.starts_with("spark.hadoop.fs.") && (hadoop::has_effect(name) || hadoop::is_for_hdfs(name));
         let is_fixed = self.begun || key == SPARK_VERSION && self.set.contains_key(key);
         if is_fixed && !is_of_session && is_of_application {
             let message = format!(
