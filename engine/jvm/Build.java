@@ -21,7 +21,6 @@ import org.apache.xbean.asm9.tree.MethodNode;
 public final class Build {
     private static final Path CLASSES = Path.of("classes");
     private static final String SPARK = "org/apache/spark/";
-    private static final String NEEDS_HADOOP = "firesteel/hadoop/";
 
     /**
      * The client's method calls the static one of the same name in {@code hooks}, with its object first. What it did
@@ -36,6 +35,7 @@ public final class Build {
             new Redirect("sql/connect/SparkSession", "sparkContext", "", "driver/Sessions"),
             new Redirect("sql/connect/SparkSession", "newDataset", "Seq;", "driver/Binding"),
             new Redirect("sql/connect/client/SparkConnectClient$Configuration", "toSparkConnectClient", "", "driver/Connection"),
+            new Redirect("sql/connect/client/SparkConnectClient", "isSessionValid", "", "driver/Connection"),
             new Redirect("sql/connect/client/GrpcExceptionConverter$", "errorsToThrowable", "", "driver/Errors"),
             new Redirect("SparkThrowableHelper$", "getMessage", "Map;Ljava/lang/String;)", "driver/Errors"),
             new Redirect("sql/connect/ColumnNodeToProtoConverter$", "toTypedExpr", "", "driver/Datasets"),
@@ -75,16 +75,18 @@ public final class Build {
         // A full Spark has Hadoop's client, and the dependencies of the Connect client do not.
         boolean hasHadoop = ClassLoader.getSystemResource("org/apache/hadoop/conf/Configuration.class") != null;
         if (!hasHadoop) {
-            writeEmpty(NEEDS_HADOOP + "HasHadoopConfiguration", ACC_PUBLIC | ACC_INTERFACE | ACC_ABSTRACT);
+            writeEmpty("firesteel/hadoop/HasHadoopConfiguration", ACC_PUBLIC | ACC_INTERFACE | ACC_ABSTRACT);
         }
 
         var javac = new ArrayList<>(List.of("-source", "17", "-target", "17", "-proc:none", "-nowarn"));
         javac.addAll(List.of("-d", CLASSES.toString(), "-cp", CLASSES + ":" + System.getProperty("java.class.path")));
         for (String root : List.of("firesteel", "org")) {
             try (var files = Files.walk(Path.of(root))) {
-                files.filter(Files::isRegularFile)
-                        .filter(file -> hasHadoop || !file.startsWith(NEEDS_HADOOP))
-                        .forEach(file -> javac.add(file.toString()));
+                for (Path file : files.filter(Files::isRegularFile).toList()) {
+                    if (hasHadoop || !Files.readString(file).contains("import org.apache.hadoop.")) {
+                        javac.add(file.toString());
+                    }
+                }
             }
         }
         run("javac", javac);

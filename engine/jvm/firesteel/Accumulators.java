@@ -10,6 +10,7 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Supplier;
 import org.apache.spark.util.AccumulatorV2;
 import org.apache.spark.util.SparkSerDeUtils$;
+import org.slf4j.LoggerFactory;
 
 /** Both ends of accumulators' updates. The engine carries their bytes, and lets one attempt of each task count. */
 public final class Accumulators {
@@ -45,14 +46,20 @@ public final class Accumulators {
 
     /** In an executor: what has been added since the last call. It is empty if nothing has. */
     public static byte[] takeUpdates(List<AccumulatorV2<?, ?>> copies) {
+        // Spark does not ask a user's class whether it is zero, so that may be wrong.
         var changed = new ArrayList<>(copies);
-        changed.removeIf(AccumulatorV2::isZero);
+        changed.removeIf(copy -> copy.getClass().getPackageName().equals("org.apache.spark.util") && copy.isZero());
         if (changed.isEmpty()) {
             return new byte[0];
         }
 
         byte[] updates = SparkSerDeUtils$.MODULE$.serialize(changed);
-        changed.forEach(AccumulatorV2::reset);
+        for (var copy : changed) {
+            copy.reset();
+            if (!copy.isZero()) {
+                throw new IllegalStateException(copy.getClass().getName() + " is not zero after reset(), so its values would count twice");
+            }
+        }
         return updates;
     }
 
@@ -63,8 +70,13 @@ public final class Accumulators {
 
         for (var copy : copies) {
             var original = (AccumulatorV2<Object, Object>) ORIGINALS.get(copy.id()).get();
-            if (original != null) {
-                original.merge(copy);
+            try {
+                if (original != null) {
+                    original.merge(copy);
+                }
+            } catch (RuntimeException error) {
+                // As in Spark, the action goes on.
+                LoggerFactory.getLogger(Accumulators.class).error("Failed to update the accumulator " + copy.id(), error);
             }
         }
     }

@@ -64,6 +64,12 @@ public final class Conversions {
             return deserializer(row -> Option.apply(vector.isNull(row) ? null : element.get(row)));
         }
 
+        // The client looks for the enumeration without the user's jars.
+        if (encoder instanceof AgnosticEncoders.ScalaEnumEncoder<?, ?> named) {
+            var values = ScalaValues.enumeration(named.parent());
+            return deserializer(row -> vector.isNull(row) ? null : values.withName(vector.getObject(row).toString()));
+        }
+
         // The client casts each map to an immutable one.
         if (encoder instanceof AgnosticEncoders.MapEncoder<?, ?, ?> map
                 && scala.collection.mutable.Map.class.isAssignableFrom(map.clsTag().runtimeClass())) {
@@ -110,6 +116,9 @@ public final class Conversions {
     public static Serializer serializerFor(ArrowSerializer$ self, AgnosticEncoder<?> encoder, Object vector) {
         if (encoder instanceof AgnosticEncoders.JavaBeanEncoder<?> bean) {
             return Beans.serializer(bean, vector);
+        }
+        if (encoder instanceof AgnosticEncoders.ProductEncoder<?> product) {
+            return ScalaValues.unboxing(product, self.serializerForOriginal(encoder, vector));
         }
 
         boolean hasLenientKind = encoder instanceof AgnosticEncoders.DateEncoder

@@ -1,11 +1,14 @@
 package firesteel;
 
 import java.io.IOException;
+import java.net.URL;
 import java.net.UnixDomainSocketAddress;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.stream.Stream;
 
 /** What the JVMs of drivers and executors both do first. */
@@ -33,6 +36,24 @@ public final class Startup {
             }
         }
         return UnixDomainSocketAddress.of(directory.resolve(name));
+    }
+
+    /** Of entries with colons between them, which may end in {@code *}. */
+    public static List<URL> classPath(String entries) throws IOException {
+        var urls = new ArrayList<URL>();
+        for (String entry : Stream.of(entries.split(":")).filter(text -> !text.isEmpty()).toList()) {
+            Path path = Path.of(entry).toAbsolutePath();
+            if (!path.endsWith("*")) {
+                urls.add(path.toUri().toURL());
+            } else if (Files.isDirectory(path.getParent())) {
+                try (var jars = Files.newDirectoryStream(path.getParent(), "*.jar")) {
+                    for (Path jar : jars) {
+                        urls.add(jar.toUri().toURL());
+                    }
+                }
+            }
+        }
+        return urls;
     }
 
     /** The application's own lines appear as under Spark, and the client's only from WARN on. */

@@ -16,7 +16,7 @@ public final class Unsupported {
         if (name.contains("RDD") || name.contains(".rdd") || name.contains("spark.streaming.")) {
             return "a jar cannot use RDDs; Datasets have map, flatMap, filter, groupByKey and reduce";
         }
-        if (name.contains("hadoop")) {
+        if (name.contains("hadoop") || name.matches(".*Serializable(Configuration|Writable).*")) {
             return "Hadoop's classes are those of hadoop-client-api and hadoop-client-runtime, where these are beside Spark's client;"
                     + " --jars adds others, such as hadoop-aws";
         }

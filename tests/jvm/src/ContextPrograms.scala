@@ -1,8 +1,10 @@
 import java.io.ByteArrayInputStream
 import org.apache.hadoop.fs.{FileSystem, Path}
+import org.apache.spark.sql.SparkSession
 import org.apache.spark.sql.functions._
-import org.apache.spark.util.AccumulatorV2
+import org.apache.spark.util.{AccumulatorV2, SerializableConfiguration}
 import scala.collection.mutable
+import scala.collection.parallel.CollectionConverters._
 import scala.jdk.CollectionConverters._
 import scala.util.{Try, Using}
 
@@ -52,6 +54,13 @@ object Accumulators {
     val cached = checked.cache()
     println((cached.count(), cached.collect().length, rejected.value.asScala, words.value.toSeq.sorted))
 
+    val atOnce = (1 to 12).par.map { _ =>
+      val own = context.longAccumulator
+      spark.range(10).as[Long].foreach((_: Long) => own.add(1))
+      own.value
+    }
+    println(atOnce.seq.distinct)
+
     val unregistered = new DistinctWords
     println(Try(sales.foreach((sale: Sale) => unregistered.add(sale.shop))).isFailure)
   }
@@ -76,6 +85,63 @@ object HadoopFiles {
     val site = "<configuration><property><name>shop.city</name><value>Ulm</value></property></configuration>"
     configuration.addResource(new ByteArrayInputStream(site.getBytes))
     println(Seq("shop.rate", "shop.city").map(spark.sparkContext.hadoopConfiguration.get))
+
+    val sent = new SerializableConfiguration(spark.newSession().sparkContext.hadoopConfiguration)
+    println(spark.range(1).map(_ => sent.value.get("shop.city")).first())
+  }
+}
+
+/** A function in a filter sees all rows, and keeps some from the conditions behind it. */
+object FilterOrder {
+  def main(arguments: Array[String]): Unit = {
+    Seq("1", "x", "22", "y").toDF("text").coalesce(1).write.mode("overwrite").parquet("texts")
+    val texts = spark.read.parquet("texts")
+    val isNumber = udf((text: String) => text.forall(_.isDigit))
+    val isLarge = $"text".cast("int") > 5
+
+    sorted(texts.as[String].filter(_.forall(_.isDigit)).where(isLarge))
+    sorted(texts.where(isNumber($"text")).where(isLarge).where($"text" =!= "1"))
+    sorted(texts.where(isNumber($"text") && isLarge))
+
+    val seen = spark.sparkContext.longAccumulator
+    val counted = spark.range(100).as[Long].filter { id => seen.add(1); id % 2 == 0 }
+    println((counted.where($"id" < 10).count(), seen.value))
+  }
+}
+
+object Status extends Enumeration {
+  val Open, Paid = Value
+}
+
+case class Sku(number: Long) extends AnyVal
+case class Order(sku: Sku, status: Status.Value, others: Seq[Sku])
+
+object ScalaValues {
+  def main(arguments: Array[String]): Unit = {
+    val orders = Seq(Order(Sku(1), Status.Open, Seq(Sku(2))), Order(Sku(3), null, Nil)).toDS()
+    orders.map(order => order.copy(sku = Sku(order.sku.number + 1))).show()
+    println(orders.collect().toSeq)
+  }
+}
+
+object CsvLines {
+  def main(arguments: Array[String]): Unit = {
+    val lines = Seq("# a title", "id,price,,ID,day", "1,2,\"a,b\",7,2026-01-02", " ", "id,price,,ID,day", "3000000000,2.5,3,,").toDS()
+    def reader = spark.read.option("comment", "#")
+
+    sorted(reader.csv(lines))
+    sorted(reader.option("header", true).option("inferSchema", true).csv(lines))
+    sorted(reader.option("header", true).schema("a long, b double, c string, d int, e date").csv(lines))
+    println(reader.csv(lines.limit(0)).columns.length)
+  }
+}
+
+/** It has no recording, because it stops the session that the others share. */
+object Restarts {
+  def main(arguments: Array[String]): Unit = {
+    spark.stop()
+    println(Try(spark.range(1).count()).isFailure)
+    println(SparkSession.builder().getOrCreate().range(3).count())
   }
 }
 
@@ -84,5 +150,5 @@ object ExtendsApp extends App {
   val factor = 5
 
   println(spark.range(3).as[Long].map(_ + 1).reduce(_ + _))
-  println(spark.range(3).as[Long].map(_ * factor).reduce(_ max _))
+  println(spark.range(3).as[Long].map(id => Try(id * factor).getOrElse(-1L)).reduce(_ max _))
 }

@@ -126,6 +126,13 @@ fn a_function_fails_at_a_val_that_only_an_apps_main_sets() {
 }
 
 #[test]
+fn a_session_follows_one_that_was_stopped() {
+    let Some(site) = Site::start(0) else { return };
+    let run = site.run(&[LOCAL, "--class=Restarts"], &[]);
+    assert_eq!(run.stdout, "true\n3\n", "{run:?}");
+}
+
+#[test]
 fn a_library_comes_from_the_properties_and_has_its_name_alone() {
     let Some(site) = Site::start(0) else { return };
     let jar = site.jar.to_str().unwrap();
@@ -135,6 +142,13 @@ fn a_library_comes_from_the_properties_and_has_its_name_alone() {
     let flags = [LOCAL, "--class=Ends", "--files", jar, "--properties-file", properties.to_str().unwrap()];
     let run = Run::of(site.command(&flags, &without_classes).output().unwrap());
     assert_eq!(run.code, 7, "{run:?}");
+
+    // A local: jar is used if the driver finds it, whatever its name, and skipped if not.
+    let driver = site.cluster.dir().join("postgresql-42.jar");
+    std::fs::copy(jar, &driver).unwrap();
+    let jars = format!("--jars=local://{},local:///nowhere/agent.jar", driver.display());
+    let run = Run::of(site.command(&[LOCAL, "--class=Ends", &jars], &without_classes).output().unwrap());
+    assert!(run.code == 7 && run.stderr.contains("no /nowhere/agent.jar"), "{run:?}");
 
     let namesake = site.cluster.script(site.jar.file_name().unwrap().to_str().unwrap(), "");
     let run = site.run(&[LOCAL, "--jars", namesake.to_str().unwrap()], &[]);
@@ -185,8 +199,13 @@ spark.udf.registerJavaFunction('shout', 'Shout', 'string')
 spark.udf.register('twice', lambda text: text * 2)
 print(spark.sql(\"SELECT twice(shout('a'))\").first()[0])";
 
-    let flags = [LOCAL, "--jars", site.jar.to_str().unwrap()];
-    assert_eq!(printed(&mut site.command(&flags, &site.cluster.script("job.py", script))), "A!A!\n");
+    for flag in ["--jars", "--conf=spark.executor.extraClassPath"] {
+        let flag = format!("{flag}={}", site.jar.display());
+        assert_eq!(
+            printed(&mut site.command(&[LOCAL, &flag], &site.cluster.script("job.py", script))),
+            "A!A!\n"
+        );
+    }
 }
 
 #[test]

@@ -5,6 +5,8 @@ import java.io.IOException;
 import java.net.SocketAddress;
 import java.net.UnixDomainSocketAddress;
 import java.nio.file.Path;
+import java.util.logging.Level;
+import java.util.logging.Logger;
 import org.apache.spark.sql.connect.client.SparkConnectClient;
 import org.sparkproject.io.grpc.ManagedChannel;
 import org.sparkproject.io.grpc.netty.NettyChannelBuilder;
@@ -19,6 +21,9 @@ import scala.Option;
 public final class Connection {
     private static final String HOST = "driver.invalid";
 
+    /** It complains of each session that is not stopped, which classic Spark allows. The field keeps its level alive. */
+    private static final Logger ORPHANS = Logger.getLogger("org.sparkproject.io.grpc.internal.ManagedChannelOrphanWrapper");
+
     private static SocketAddress address;
     private static EventLoopGroup threads;
 
@@ -26,6 +31,7 @@ public final class Connection {
 
     static void prepare(Path directory) throws IOException {
         address = Startup.socketAddress(directory, "session");
+        ORPHANS.setLevel(Level.OFF);
         System.setProperty("spark.remote", "sc://" + HOST);
     }
 
@@ -53,18 +59,25 @@ public final class Connection {
         return client;
     }
 
+    /** So {@code getOrCreate} makes a new session after {@code stop}. */
+    public static boolean isSessionValid(SparkConnectClient self) {
+        return !self.channel().isShutdown() && self.isSessionValidOriginal();
+    }
+
     private static synchronized ManagedChannel channel() {
         if (threads == null) {
             threads = new MultiThreadIoEventLoopGroup(1, new DefaultThreadFactory("driver", true), NioIoHandler.newFactory());
         }
 
-        return NettyChannelBuilder.forAddress(address)
+        var requests = new Requests();
+        requests.channel = NettyChannelBuilder.forAddress(address)
                 .channelType(NioDomainSocketChannel.class, UnixDomainSocketAddress.class)
                 .eventLoopGroup(threads)
                 .overrideAuthority(HOST)
                 .usePlaintext()
                 .maxInboundMessageSize(Integer.MAX_VALUE)
-                .intercept(new Requests())
+                .intercept(requests)
                 .build();
+        return requests.channel;
     }
 }

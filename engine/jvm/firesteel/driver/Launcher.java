@@ -10,7 +10,6 @@ import java.net.URL;
 import java.net.URLClassLoader;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.jar.JarFile;
 import java.util.jar.Manifest;
@@ -25,7 +24,8 @@ public final class Launcher {
     public static void main(String[] arguments) throws IOException, IllegalAccessException {
         Path directory = Path.of(arguments[0]);
         String[] classPath = arguments[1].split(":");
-        ClassLoader loader = loader(classPath);
+        // As in Spark, the client's classes come before those of a jar that has its own copy.
+        ClassLoader loader = new URLClassLoader(Startup.classPath(arguments[1]).toArray(URL[]::new));
 
         Startup.configureLogging(directory);
         Connection.prepare(directory);
@@ -51,24 +51,6 @@ public final class Launcher {
     private static void fail(Path directory, String message, int code) throws IOException {
         Files.write(directory.resolve("failure"), message.lines().findFirst().orElse("").getBytes());
         System.exit(code);
-    }
-
-    /** As in Spark, the client's classes come before those of a jar that has its own copy. */
-    private static ClassLoader loader(String[] classPath) throws IOException {
-        var urls = new ArrayList<URL>();
-        for (String entry : classPath) {
-            Path path = Path.of(entry).toAbsolutePath();
-            if (!path.endsWith("*")) {
-                urls.add(path.toUri().toURL());
-            } else if (Files.isDirectory(path.getParent())) {
-                try (var jars = Files.newDirectoryStream(path.getParent(), "*.jar")) {
-                    for (Path jar : jars) {
-                        urls.add(jar.toUri().toURL());
-                    }
-                }
-            }
-        }
-        return new URLClassLoader(urls.toArray(URL[]::new));
     }
 
     private static String mainClass(Path jar, String named) throws Refusal {

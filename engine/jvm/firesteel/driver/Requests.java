@@ -13,6 +13,7 @@ import org.sparkproject.io.grpc.ClientCall;
 import org.sparkproject.io.grpc.ClientInterceptor;
 import org.sparkproject.io.grpc.ForwardingClientCall.SimpleForwardingClientCall;
 import org.sparkproject.io.grpc.ForwardingClientCallListener.SimpleForwardingClientCallListener;
+import org.sparkproject.io.grpc.ManagedChannel;
 import org.sparkproject.io.grpc.Metadata;
 import org.sparkproject.io.grpc.MethodDescriptor;
 
@@ -25,8 +26,15 @@ final class Requests implements ClientInterceptor {
 
     private final ClassLoader userClasses = Thread.currentThread().getContextClassLoader();
 
+    volatile ManagedChannel channel;
+
     @Override
     public <Q, A> ClientCall<Q, A> interceptCall(MethodDescriptor<Q, A> method, CallOptions options, Channel next) {
+        // The client would try again for ten minutes.
+        if (channel.isShutdown() && !method.getBareMethodName().startsWith("Release")) {
+            throw new IllegalStateException("this SparkSession was stopped; SparkSession.builder().getOrCreate() makes a new one");
+        }
+
         return new SimpleForwardingClientCall<>(next.newCall(method, options)) {
             @Override
             @SuppressWarnings("unchecked")

@@ -2,9 +2,7 @@ package firesteel.hadoop;
 
 import java.io.InputStream;
 import java.net.URL;
-import java.util.Map;
 import java.util.Properties;
-import java.util.concurrent.ConcurrentHashMap;
 import org.apache.hadoop.conf.Configuration;
 import org.apache.hadoop.fs.Path;
 import org.apache.spark.sql.connect.SparkSession;
@@ -13,9 +11,12 @@ import scala.jdk.javaapi.CollectionConverters;
 /** Hadoop's own Configuration, with a session's {@code spark.hadoop.*}. Its changes go to that session, so queries follow them. */
 final class SessionConfiguration extends Configuration {
     private static final String PREFIX = "spark.hadoop.";
-    private static final Map<String, Configuration> BY_SESSION = new ConcurrentHashMap<>();
 
-    private final SparkSession session;
+    /** As in Spark, all sessions have the same, until they are stopped. */
+    private static SessionConfiguration shared;
+
+    /** The last that has asked for it. */
+    private volatile SparkSession session;
 
     private SessionConfiguration(SparkSession session) {
         CollectionConverters.asJava(session.conf().getAll()).forEach((key, value) -> {
@@ -26,8 +27,13 @@ final class SessionConfiguration extends Configuration {
         this.session = session;
     }
 
-    static Configuration of(SparkSession session) {
-        return BY_SESSION.computeIfAbsent(session.sessionId(), id -> new SessionConfiguration(session));
+    static synchronized Configuration of(SparkSession session) {
+        if (shared == null || !shared.session.isUsable()) {
+            shared = new SessionConfiguration(session);
+        }
+
+        shared.session = session;
+        return shared;
     }
 
     /** Every setter ends here. The session comes first, because it may refuse. */

@@ -33,9 +33,11 @@ public final class AppValues {
         }
 
         Set<String> delayed = delayedFields(node);
-        if (delayed.isEmpty()) {
+        if (!node.interfaces.contains("scala/App") && delayed.isEmpty()) {
             return Optional.empty();
         }
+
+        delayed.add("scala$App$$_args");
 
         for (MethodNode method : node.methods) {
             for (AbstractInsnNode instruction : method.instructions.toArray()) {
@@ -70,8 +72,9 @@ public final class AppValues {
         return Optional.empty();
     }
 
+    /** It is an Error, so that neither Try nor a catch of Exception hides it. */
     public static void refuse(String name) {
-        throw new IllegalStateException(
+        throw new LinkageError(
                 name + " has no value in an executor, because its object extends App; move the code into `def main`");
     }
 }

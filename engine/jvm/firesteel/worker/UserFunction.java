@@ -3,6 +3,7 @@ package firesteel.worker;
 import com.fasterxml.jackson.databind.JsonNode;
 import firesteel.Accumulators;
 import firesteel.Settings;
+import firesteel.Startup;
 import java.io.IOException;
 import java.lang.invoke.MethodHandle;
 import java.lang.invoke.MethodHandles;
@@ -117,6 +118,7 @@ final class UserFunction {
         for (JsonNode name : environment.get("includes")) {
             jars.add(shelf.resolve(parcels.get(name.asText()).asText()).toUri().toURL());
         }
+        jars.addAll(Startup.classPath(environment.get("settings").path("spark.executor.extraClassPath").asText()));
         return LOADERS.computeIfAbsent(jars, urls -> new JarLoader(urls.toArray(URL[]::new)));
     }
 
