@@ -116,6 +116,32 @@ def typed(name):
             follows(name, ["id", "due"])
 
 
+def restored_while_idle(name):
+    table, backup = Path(home, name), Path(home, f"{name}-backup")
+    run(f"CREATE TABLE {name} (id int PRIMARY KEY, n int); INSERT INTO {name} VALUES (1)")
+    start(name, f"USING delta LOCATION '{table}' ON LOSS STOP")
+    until(name, messages=1)
+    sql(f"STOP SYNC {name}")
+    shutil.copytree(table, backup)
+
+    run(f"INSERT INTO {name} VALUES (2)")
+    sql(f"START SYNC {name}")
+    follows(name, ["id", "n"])
+    eventually(lambda: len(list(table.glob("_sync/*/commits/*"))), 2)
+
+    # The idle sync confirms another table's log, and notes that in the restored checkpoint.
+    table.rename(Path(home, f"{name}-away"))
+    backup.rename(table)
+    run(f"CREATE TABLE {name}_other AS SELECT 1")
+    ((lsn,),) = run("SELECT pg_current_wal_flush_lsn()")
+    eventually(lambda: run(f"SELECT confirmed_flush_lsn >= '{lsn}' FROM pg_replication_slots"), [(True,)])
+
+    run(f"INSERT INTO {name} VALUES (3)")
+    assert "COPY AGAIN" in until(name, "failed")["problem"]
+    sql(f"ALTER SYNC {name} COPY AGAIN; START SYNC {name}")
+    follows(name, ["id", "n"])
+
+
 def latest(name):
     run(f"CREATE TABLE {name} (id int PRIMARY KEY); INSERT INTO {name} VALUES (1)")
     sql(f"CREATE SYNC {name} FROM {name} INTO db.{name} USING paimon START AT latest ON LOSS STOP EVERY '1 day'")

@@ -242,14 +242,17 @@ def test_older_checkpoint(name):
 
 def test_older_table(name):
     sync = BackedUpSync(name, "delta")
-    submit("sync", "stop", name)
     sync.restore("_delta_log")
 
-    submit("sync", "start", name)
+    send(name, {"n": 4})
     assert "older than its checkpoint" in until(name, "failed")["problem"]
 
     next(sync.table.glob("_sync/*/sequence-number")).unlink()
-    send(name, {"n": 4})
     submit("sync", "start", name)
     until(name, messages=1)
     same(sync.numbers(), [1, 4])
+
+    submit("sync", "stop", name)
+    (sync.table / "_sync").rename(Path(home, f"{name}-checkpoint"))
+    submit("sync", "start", name)
+    assert "has rows of this sync" in until(name, "failed")["problem"]

@@ -15,7 +15,7 @@ fn a_lake_table_follows_a_table_of_postgresql() {
 
 #[test]
 fn changes_that_the_log_lacks_are_copied() {
-    assert_checks_pass(&["altered"]);
+    assert_checks_pass(&["altered", "restored_while_idle"]);
 }
 
 #[test]

@@ -3,47 +3,19 @@
 //! The checkpoint lies in the first table, and is restored with it. Each further table records its last batch.
 
 use super::columns::TableColumns;
-use super::statements::fresh;
 use firesteel_jdbc::error::CONFLICT;
-use firesteel_spark_connectors::LakeSink;
-use firesteel_spark_session::StatementContext;
-use firesteel_spark_session::errors::invalid_stream;
 use firesteel_spark_streaming::last_committed_batch;
 use firesteel_spark_tree::Condition;
 
 const INSTANCE: &str = "instance";
 const LAST_BATCH: &str = "last-batch";
-/// The table's sequence number after the last batch.
-const SEQUENCE_NUMBER: &str = "sequence-number";
 
 fn new_instance() -> String {
     uuid::Uuid::new_v4().to_string()
 }
 
-pub fn record_sequence_number(cx: &StatementContext<'_>, table: &TableColumns) -> Result<(), Condition> {
-    let Some(number) = LakeSink::sequence_number(&fresh(cx), &table.table.name)? else { return Ok(()) };
-    table.directory.overwrite(SEQUENCE_NUMBER, number.to_string().into_bytes())
-}
-
-/// At the start of a run. A backup of a running sync may have copied the table's log before its checkpoint.
-pub fn check_not_behind(cx: &StatementContext<'_>, table: &TableColumns) -> Result<(), Condition> {
-    let recorded = table.directory.text(SEQUENCE_NUMBER)?.and_then(|text| text.parse::<i64>().ok());
-    if LakeSink::sequence_number(&fresh(cx), &table.table.name)? >= recorded {
-        return Ok(());
-    }
-
-    if table.is_of_database {
-        table.directory.overwrite(INSTANCE, new_instance().into_bytes())?;
-        return record_sequence_number(cx, table);
-    }
-
-    let message = format!(
-        "{} is older than its checkpoint, and lacks rows that the sync has read; restore a backup that was made \
-         while the sync was stopped, or delete {} to go on without them",
-        table.sync.table,
-        table.directory.below(SEQUENCE_NUMBER).address()
-    );
-    Err(invalid_stream("SYNC_TABLE_BEHIND_CHECKPOINT", message))
+pub fn renew(table: &TableColumns) -> Result<(), Condition> {
+    table.directory.overwrite(INSTANCE, new_instance().into_bytes())
 }
 
 /// A table gets a batch before the checkpoint commits it.
@@ -63,7 +35,7 @@ pub fn instances(tables: &[TableColumns]) -> Result<Vec<String>, Condition> {
 
     for table in &tables[1..] {
         if is_new_checkpoint || !is_current(last_batch(table)?, committed) {
-            table.directory.overwrite(INSTANCE, new_instance().into_bytes())?;
+            renew(table)?;
         }
     }
 

@@ -9,6 +9,7 @@ mod merge;
 mod messages;
 mod postgres;
 mod replication;
+mod restores;
 mod retype;
 mod sample;
 mod sink;
@@ -90,10 +91,7 @@ pub fn run(
         columns::TableColumns::load(cx, id, table::open(cx, id, &target.sync, &target.mapping)?, target)
     };
     let tables = targets.into_iter().map(open).collect::<Result<Vec<_>, _>>()?;
-
-    for table in &tables {
-        instance::check_not_behind(cx, table)?;
-    }
+    restores::check_at_start(cx, task, &tables)?;
 
     let (format, registry) = if database.is_some() {
         options.insert(replication::INSTANCES.to_owned(), instance::instances(&tables)?.join(","));

@@ -4,6 +4,7 @@ use super::columns::TableColumns;
 use super::instance;
 use super::messages::Messages;
 use super::postgres::Database;
+use super::restores;
 use super::sql;
 use super::statements::{counts, define_view, execute, fresh, select};
 use super::survey::Survey;
@@ -110,6 +111,8 @@ impl Sink for SyncSink {
 
         for (index, table) in self.tables.iter_mut().enumerate() {
             let columns = &mut table.columns;
+            restores::check_before_batch(cx, columns)?;
+
             let mut messages = match &described {
                 Some(described) => {
                     columns.follow_source(cx, described[index].fields.clone())?;
@@ -183,7 +186,7 @@ impl TableSink {
         messages.define_view(cx, self.columns.layout())?;
         self.write(cx, id, &survey)?;
         self.note_truncation(&survey)?;
-        instance::record_sequence_number(cx, &self.columns)?;
+        restores::record(cx, &self.columns, self.copies)?;
         self.upkeep.after_batch(cx, &self.columns.table);
         Ok(InputCounts { rows, ..survey.counts })
     }

@@ -23,7 +23,7 @@ pub struct SyncedTable {
     pub is_made_by_a_sync: bool,
 }
 
-fn is_made_by(table: &Table, id: &str) -> bool {
+pub fn is_made_by(table: &Table, id: &str) -> bool {
     table.metadata().is_some_and(|metadata| metadata.properties.get(PROPERTY).is_some_and(|own| own == id))
 }
 

@@ -116,12 +116,14 @@ impl SourceFormat for DeltaFormat {
         let first =
             directory.pinned(STARTING_VERSION, || Ok(json!(self.first_commit(cx, &table)?).to_string()))?;
         let options = directory.pinned(STARTING_OPTIONS, || Ok(self.starting_options()))?;
+        // Release 0.3 has not recorded its options, and only `latest` changes its meaning.
+        let has_new_start = options != self.starting_options() || !self.starts_at_latest();
 
         let mut source = DeltaSource {
             format: self.clone(),
             table,
             first_commit: serde_json::from_str(&first).map_err(|error| directory.unusable(error))?,
-            has_new_start: options != self.starting_options(),
+            has_new_start,
             pinned: None,
             checked_version: None,
             files: BTreeMap::new(),
@@ -158,7 +160,7 @@ struct DeltaSource {
     table: Arc<DeltaTable>,
     directory: Directory,
     first_commit: Option<u64>,
-    /// The options are others than those which `first_commit` is of. They count unless a batch has been logged.
+    /// `first_commit` may be of other options. The present ones count unless a batch has been logged.
     has_new_start: bool,
     pinned: Option<u64>,
     /// The last one whose columns are known to be readable.

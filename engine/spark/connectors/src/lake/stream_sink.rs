@@ -185,7 +185,10 @@ impl LakeSink {
         let found = open.as_ref().map(|open| open.table.id());
         // Spark's REPLACE gives a Delta table a new id, and keeps the record of this query's batches.
         if self.table_id.is_some() && found != self.table_id && self.written_batches(cx)? == 0 {
-            return Err(sink_is_gone(&self.description()));
+            let had_batches = self.has_written || self.recorded.is_some();
+            if found.is_none() || had_batches {
+                return Err(sink_is_gone(&self.description()));
+            }
         }
 
         self.table_id = found;

@@ -31,7 +31,7 @@ pub const TASK: &str = "task";
 pub const INSTANCES: &str = "instances";
 /// The file with the offset after which changes were lost. It outlives a run that ends between a new slot and its snapshot.
 const LOST: &str = "lost";
-/// How far the slot was confirmed without a batch.
+/// How far the slot was confirmed without a batch, and after which offset.
 const CONFIRMED: &str = "confirmed";
 const LOG_IS_LOST: &str = "has lost its replication slot or its publication, or was restored";
 /// A batch's files are in `events/NUMBER/ID`, by the count of earlier events. Further tables have `ID-INDEX`.
@@ -215,7 +215,11 @@ impl PostgresSource {
         if confirmed <= start.lsn || Some(confirmed) <= self.idle_lsn || start.first.identity.is_none() {
             return Ok(false);
         }
-        Ok(Some(confirmed) > self.directory.text(CONFIRMED)?.and_then(|text| text.parse::<u64>().ok()))
+
+        // A run that was idle during a restore has written into an older checkpoint.
+        let text = self.directory.text(CONFIRMED)?.unwrap_or_default();
+        let (lsn, offset) = text.split_once(' ').unwrap_or((&text, &start.directory));
+        Ok(offset != start.directory || Some(confirmed) > lsn.parse::<u64>().ok())
     }
 
     fn identify(
@@ -396,7 +400,8 @@ impl Source for PostgresSource {
         if end.tables().eq(start.tables()) && !plans.iter().any(|plan| plan.begins) {
             // Other tables' log must not pile up behind one that is quiet.
             if self.idle_lsn != Some(end.lsn) {
-                self.directory.overwrite(CONFIRMED, end.lsn.to_string().into_bytes())?;
+                let text = format!("{} {}", end.lsn, start.directory);
+                self.directory.overwrite(CONFIRMED, text.into_bytes())?;
                 self.idle_lsn = Some(end.lsn);
             }
             return self.ask(cx, async |server| server.confirm(end.lsn).await).map(|()| None);
