@@ -116,8 +116,8 @@ pub struct Work {
     pub key_is_partition: bool,
     /// Whether rows that a later step drops may as well be dropped before.
     pub is_pure: bool,
-    /// It is a JVM's function in a filter, and so keeps rows from later conditions that would fail for them.
-    pub is_condition: bool,
+    /// Conditions on these columns stay above it, although it is pure.
+    pub held_columns: Vec<String>,
 }
 
 impl Work {
@@ -155,12 +155,8 @@ impl PlansItself for Work {
         self.flow != Flow::Groups
     }
 
-    fn lets_filter_pass(&self, _column: &str) -> bool {
-        self.is_pure && !self.is_condition
-    }
-
-    fn lets_safe_filter_pass(&self) -> bool {
-        self.is_pure && self.is_condition && !self.has_accumulators()
+    fn lets_filter_pass(&self, column: &str) -> bool {
+        self.is_pure && !self.held_columns.iter().any(|held| held == column)
     }
 
     fn lets_limit_pass(&self) -> bool {

@@ -38,8 +38,8 @@ pub struct PythonCall {
     pub window_keys: Option<usize>,
     /// The last argument says for which rows the function is called.
     pub is_guarded: bool,
-    /// A JVM's function in the condition of a filter.
-    pub is_condition: bool,
+    /// Of a JVM's function in the condition of a filter: the columns that its arguments read.
+    pub checked_columns: Option<Vec<String>>,
     pub mode: AggregateMode,
     /// Tells apart calls that look alike and may answer differently.
     occasion: Option<String>,
@@ -273,7 +273,7 @@ pub(super) fn mark(
         returns: returns.clone(),
         window_keys,
         is_guarded: false,
-        is_condition: false,
+        checked_columns: None,
         mode: AggregateMode::Complete,
         occasion,
     };

@@ -9,8 +9,12 @@ use crate::resolve::Resolver;
 use crate::rows::Rows;
 use crate::scope::by_id;
 use arrow::datatypes::DataType as Arrow;
+use datafusion::common::Column;
 use datafusion::common::tree_node::{Transformed, TreeNode};
-use datafusion::logical_expr::{BinaryExpr, Case, Expr, ExprSchemable, Operator, ScalarUDF, cast, lit};
+use datafusion::logical_expr::{
+    BinaryExpr, Case, Expr, ExprSchemable, LogicalPlan, Operator, ScalarUDF, TableProviderFilterPushDown,
+    cast, lit,
+};
 use firesteel_spark_tree::{DataType, JvmCall};
 
 fn is_unguarded(expr: &Expr) -> bool {
@@ -31,10 +35,49 @@ pub fn with_conditions_marked(condition: Expr) -> Result<Expr> {
         };
 
         let mut call = call.clone();
-        call.is_condition = true;
+        let columns = arguments.iter().flat_map(Expr::column_refs);
+        call.checked_columns = Some(columns.map(|column| column.name.clone()).collect());
         Ok(Transformed::yes(ScalarUDF::new_from_impl(call).call(arguments.to_vec())))
     });
     Ok(marked?.data)
+}
+
+/// The columns whose conditions have to wait for such a function: those that it checks, or all if it counts rows.
+/// As in Spark, conditions on partition columns come first all the same.
+pub(super) fn held_columns(input: &LogicalPlan, checked: &[String], has_accumulators: bool) -> Vec<String> {
+    let all = input.schema().fields().iter().map(|field| field.name());
+    let held = all.filter(|name| has_accumulators || checked.contains(name));
+    held.filter(|name| !is_partition_column(input, name)).cloned().collect()
+}
+
+/// Whether a scan below decides conditions on this column by itself.
+fn is_partition_column<'p>(mut plan: &'p LogicalPlan, mut name: &'p str) -> bool {
+    let index_in =
+        |plan: &LogicalPlan, name: &str| plan.schema().fields().iter().position(|field| field.name() == name);
+
+    loop {
+        match plan {
+            LogicalPlan::TableScan(scan) => {
+                let condition = Expr::Column(Column::new_unqualified(name)).is_not_null();
+                let support = scan.source.supports_filters_pushdown(&[&condition]);
+                return support.is_ok_and(|support| support == [TableProviderFilterPushDown::Exact]);
+            }
+            LogicalPlan::Projection(projection) => {
+                let source = match index_in(plan, name).map(|index| &projection.expr[index]) {
+                    Some(Expr::Alias(alias)) => Some(alias.expr.as_ref()),
+                    other => other,
+                };
+                let Some(Expr::Column(column)) = source else { return false };
+                name = &column.name;
+            }
+            _ => {}
+        }
+
+        let Some(input) = plan.inputs().into_iter().find(|input| index_in(input, name).is_some()) else {
+            return false;
+        };
+        plan = input;
+    }
 }
 
 /// NULL for the other rows, where it might fail.

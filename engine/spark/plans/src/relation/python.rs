@@ -90,7 +90,7 @@ impl Resolver<'_> {
             keys: Vec::new(),
             key_is_partition: false,
             is_pure: false,
-            is_condition: false,
+            held_columns: Vec::new(),
         })
     }
 
@@ -134,10 +134,13 @@ impl Resolver<'_> {
             }
         } else {
             // Spark moves nothing below a typed filter.
-            let is_typed_filter = call.is_condition && function.jvm.as_ref().is_some_and(|jvm| jvm.is_typed);
+            let is_typed_filter =
+                call.checked_columns.is_some() && function.jvm.as_ref().is_some_and(|jvm| jvm.is_typed);
             work.is_pure =
                 function.is_deterministic && function.kind() != Some(PythonKind::Table) && !is_typed_filter;
-            work.is_condition = call.is_condition;
+            if let Some(checked) = &call.checked_columns {
+                work.held_columns = super::guards::held_columns(&rows.plan, checked, work.has_accumulators());
+            }
 
             let is_dealt = matches!(rows.layout, Some(Layout { count: Some(2..), ref by, .. }) if !matches!(by, Dealing::Merged));
             // `repartition(8)` of few rows says that the function is slow.
