@@ -103,6 +103,14 @@ object FilterOrder {
     sorted(texts.where(isNumber($"text")).where(isLarge).where($"text" =!= "1"))
     sorted(texts.where(isNumber($"text") && isLarge))
 
+    // Conditions on partition columns come first.
+    Seq(("1", 1), ("x", 2)).toDF("text", "day").write.mode("overwrite").partitionBy("day").parquet("days")
+    val days = spark.read.parquet("days")
+    val calls = spark.sparkContext.longAccumulator
+    val isPositive = udf((text: String, day: Int) => text.toInt * day > 0).apply($"text", $"day")
+    val isCounted = udf((text: String) => { calls.add(1); text.nonEmpty }).apply($"text")
+    println((days.where(isPositive).where(isCounted).where($"day" * 10 === 10).count(), calls.value))
+
     val seen = spark.sparkContext.longAccumulator
     val counted = spark.range(100).as[Long].filter { id => seen.add(1); id % 2 == 0 }
     println((counted.where($"id" < 10).count(), seen.value))
@@ -124,7 +132,7 @@ object ScalaValues {
   }
 }
 
-object CsvLines {
+object TextLines {
   def main(arguments: Array[String]): Unit = {
     val lines = Seq("# a title", "id,price,,ID,day", "1,2,\"a,b\",7,2026-01-02", " ", "id,price,,ID,day", "3000000000,2.5,3,,").toDS()
     def reader = spark.read.option("comment", "#")
@@ -133,6 +141,18 @@ object CsvLines {
     sorted(reader.option("header", true).option("inferSchema", true).csv(lines))
     sorted(reader.option("header", true).schema("a long, b double, c string, d int, e date").csv(lines))
     println(reader.csv(lines.limit(0)).columns.length)
+
+    val pairs = Seq("b,a", "1,2", "x,3").toDS()
+    def declared = spark.read.option("header", true).schema("a int, b int")
+    sorted(declared.option("mode", "DROPMALFORMED").csv(pairs))
+    println(Try(declared.option("enforceSchema", false).csv(pairs).collect()).isFailure)
+
+    val documents = Seq("""[{"a": 1}, {"a": 2, "b c": 0.5}]""", " ", "[]", """{"a": 3}""")
+    sorted(spark.read.json(documents.toDS()))
+    sorted(spark.read.option("primitivesAsString", true).json(documents.toDS()))
+    for (mode <- Seq("PERMISSIVE", "DROPMALFORMED")) {
+      sorted(spark.read.option("mode", mode).schema("a int").json((documents :+ "[{" :+ "{").toDS()))
+    }
   }
 }
 

@@ -4,16 +4,22 @@ use crate::expression::{Value, null, text};
 use crate::faults::{Fault, Result, quoted};
 use crate::resolve::Resolver;
 use crate::rows::Rows;
+use crate::scope::new_id;
+use datafusion::logical_expr::Expr;
+use datafusion::logical_expr::expr::Unnest;
 use firesteel_spark_functions::Typed;
 use firesteel_spark_tree::{Condition, DataType, Field, Options};
 
 impl Resolver<'_> {
     /// The type that all lines of JSON have in common. One line of each type stands for the others.
-    fn schema_of_lines(&self, rows: &Rows) -> Result<DataType> {
+    fn schema_of_json_lines(&self, rows: &Rows, options: &Options) -> Result<DataType> {
         let line = rows.scope.columns[0].typed();
-        let (own, mut rows) =
-            (Typed { nullable: true, ..self.call("schema_of_json", [line.clone()])? }, rows.clone());
-        self.filter(&mut rows, self.call("startswith", [own.clone(), text("STRUCT")])?.expr)?;
+        let (own, mut rows) = (
+            Typed { nullable: true, ..self.call_with_options("schema_of_json", [line.clone()], options)? },
+            rows.clone(),
+        );
+        self.filter(&mut rows, self.call("rlike", [own.clone(), text("^(ARRAY<)?STRUCT")])?.expr)?;
+        let line = self.call("regexp_replace", [line, text(r"^\s*\[|\]\s*$"), text("")])?;
         let kinds = self.aggregate(
             rows,
             vec![Value::named(own, "type")],
@@ -21,7 +27,11 @@ impl Resolver<'_> {
         )?;
         let all = self
             .call("concat_ws", [text(","), self.total("collect_list", [kinds.scope.columns[1].typed()])?])?;
-        let common = self.call("schema_of_json", [self.call("concat", [text("["), all, text("]")])?])?;
+        let common = self.call_with_options(
+            "schema_of_json",
+            [self.call("concat", [text("["), all, text("]")])?],
+            options,
+        )?;
         let found = self.fetch(self.aggregate(kinds, Vec::new(), vec![Value::named(common, "type")])?, 1)?;
         let found = found
             .into_iter()
@@ -55,10 +65,18 @@ impl Resolver<'_> {
         };
         let lines = lines.typed();
 
+        // The functions that parse one value know no such mode.
+        let drops_malformed =
+            option(options, "mode").is_some_and(|mode| mode.eq_ignore_ascii_case("DROPMALFORMED"));
+        let options =
+            &if drops_malformed { with_option(options, "mode", "PERMISSIVE") } else { options.clone() };
+
+        if format != "xml" {
+            self.filter(&mut rows, self.call("rlike", [lines.clone(), text(r"\S")])?.expr)?;
+        }
         let seen = match (format, schema) {
-            ("csv", None) => Some(self.schema_of_csv_lines(&mut rows, options)?),
-            ("csv", Some(_)) => self.keep_csv_records(&mut rows, options).map(|_| None)?,
-            ("json", None) => Some(self.schema_of_lines(&rows)?),
+            ("csv", _) => Some(self.schema_of_csv_lines(&mut rows, schema, options)?),
+            ("json", None) => Some(self.schema_of_json_lines(&rows, options)?),
             _ => None,
         };
         let Some(schema) = schema.or(seen.as_ref()) else {
@@ -69,9 +87,59 @@ impl Resolver<'_> {
             return self.project(rows, Vec::new());
         }
 
-        let parsed =
-            self.call_with_options(&format!("from_{format}"), [lines, text(&schema.ddl())], options)?;
-        self.project(rows, self.fields_of(&parsed)?)
+        self.parse_records(rows, format, schema, options, drops_malformed)
+    }
+
+    fn parse_records(
+        &self,
+        rows: Rows,
+        format: &str,
+        schema: &DataType,
+        options: &Options,
+        drops_malformed: bool,
+    ) -> Result<Rows> {
+        let DataType::Struct(fields) = schema else {
+            return Err(Fault::new(
+                "INVALID_SCHEMA.NON_STRUCT_TYPE",
+                "42K07",
+                "lines need a struct as their schema",
+            ));
+        };
+        let corrupt = corrupt_column(options);
+        let mut parsed_fields = fields.clone();
+        if drops_malformed && !fields.iter().any(|field| field.name == corrupt) {
+            parsed_fields.push(Field::new(corrupt, DataType::String, true));
+        }
+        let corrupt_at = parsed_fields.iter().position(|field| field.name == corrupt);
+
+        let lines = rows.scope.columns[0].typed();
+        let ddl = DataType::Struct(parsed_fields).ddl();
+        let mut record =
+            self.call_with_options(&format!("from_{format}"), [lines.clone(), text(&ddl)], options)?;
+        if format == "json" {
+            record = self.json_records(lines, record, options)?;
+        }
+
+        let mut rows = self.project(rows, vec![Value::named(record, "record")])?;
+        let mut columns = self.fields_of(&rows.scope.columns[0].typed())?;
+        if let Some(at) = corrupt_at.filter(|_| drops_malformed) {
+            self.filter(&mut rows, columns[at].typed.expr.clone().is_null())?;
+        }
+
+        columns.truncate(fields.len());
+        self.project(rows, columns)
+    }
+
+    /// A line with an array gives a row for each element. Any other gives `record`, as does a malformed array.
+    fn json_records(&self, line: Typed, record: Typed, options: &Options) -> Result<Typed> {
+        let is_array = self.call("rlike", [line.clone(), text(r"^\s*\[")])?;
+        let array = self.call("if", [is_array, line, null(&DataType::String)?])?;
+        let ddl = format!("ARRAY<{}>", record.data_type.sql());
+
+        let elements = self.call_with_options("from_json", [array, text(&ddl)], options)?;
+        let all = self.call("coalesce", [elements, self.call("array", [record.clone()])?])?;
+        let list = Unnest { expr: Box::new(all.expr.alias(new_id("records"))), outer: false };
+        Ok(Typed { expr: Expr::Unnest(list), nullable: true, ..record })
     }
 
     fn call_with_options(
@@ -85,15 +153,14 @@ impl Resolver<'_> {
         self.call(name, arguments.into_iter().chain(options))
     }
 
-    /// Drops blank lines and comments, and with a header each line that equals the first. Returns that header.
+    /// Drops comments, and with a header each line that equals the first. Returns that header.
     fn keep_csv_records(&self, rows: &mut Rows, options: &Options) -> Result<Option<String>> {
         let line = rows.scope.columns[0].typed();
-        self.filter(rows, self.call("trim", [line.clone()])?.expr.not_eq(text("").expr))?;
         if let Some(comment) = option(options, "comment").filter(|comment| !comment.is_empty()) {
             self.filter(rows, !self.call("startswith", [line.clone(), text(comment)])?.expr)?;
         }
 
-        let header = if is_on(options, "header") { self.first_line(rows)? } else { None };
+        let header = if flag(options, "header", false)? { self.first_line(rows)? } else { None };
         if let Some(header) = &header {
             self.filter(rows, line.expr.not_eq(text(header).expr))?;
         }
@@ -108,8 +175,18 @@ impl Resolver<'_> {
         Ok(line.map(|line| self.text_of(line)).transpose()?.flatten())
     }
 
-    fn schema_of_csv_lines(&self, rows: &mut Rows, options: &Options) -> Result<DataType> {
+    fn schema_of_csv_lines(
+        &self,
+        rows: &mut Rows,
+        declared: Option<&DataType>,
+        options: &Options,
+    ) -> Result<DataType> {
         let header = self.keep_csv_records(rows, options)?;
+        let checks_header = header.is_some() && !flag(options, "enforceSchema", true)?;
+        if let Some(declared) = declared.filter(|_| !checks_header) {
+            return Ok(declared.clone());
+        }
+
         let first = if header.is_some() { header.clone() } else { self.first_line(rows)? };
         let Some(first) = first else { return Ok(DataType::Struct(Vec::new())) };
 
@@ -121,13 +198,17 @@ impl Resolver<'_> {
 
         let mut names = vec![None; count];
         if header.is_some() {
-            names = cells(text(&first))?
+            names = cells(text(first.trim_start_matches('\u{feff}')))?
                 .into_iter()
                 .map(|cell| self.text_of(cell.typed))
                 .collect::<Result<_>>()?;
         }
+        if let Some(declared) = declared {
+            return check_header(&names, declared, options).map(|()| declared.clone());
+        }
+
         let mut types = vec![DataType::String; count];
-        if is_on(options, "inferschema") {
+        if flag(options, "inferSchema", false)? {
             types = self.types_of_cells(rows, cells(rows.scope.columns[0].typed())?, options)?;
         }
 
@@ -162,7 +243,12 @@ impl Resolver<'_> {
                 .split_terminator(';')
                 .map(|ddl| self.csv_types(text(ddl)))
                 .collect::<Result<Vec<_>>>()?;
-            types.push(each.concat().into_iter().reduce(common_csv_type).unwrap_or(DataType::String));
+            types.push(
+                each.concat()
+                    .into_iter()
+                    .reduce(|one, other| common_csv_type(one, other, options))
+                    .unwrap_or(DataType::String),
+            );
         }
         Ok(types)
     }
@@ -180,8 +266,39 @@ fn option<'o>(options: &'o Options, name: &str) -> Option<&'o str> {
     options.iter().find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value.as_str())
 }
 
-fn is_on(options: &Options, name: &str) -> bool {
-    option(options, name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+fn with_option(options: &Options, name: &str, value: &str) -> Options {
+    let mut changed = options.clone();
+    changed.retain(|key, _| !key.eq_ignore_ascii_case(name));
+    changed.insert(name.to_owned(), value.to_owned());
+    changed
+}
+
+fn flag(options: &Options, name: &str, default: bool) -> Result<bool> {
+    let Some(value) = option(options, name) else { return Ok(default) };
+    let wrong = |_| {
+        Fault::new("INVALID_OPTIONS", "42K06", format!("the option {name} is true or false, not {value}"))
+    };
+    value.to_lowercase().parse().map_err(wrong)
+}
+
+fn corrupt_column(options: &Options) -> &str {
+    option(options, "columnNameOfCorruptRecord").unwrap_or("_corrupt_record")
+}
+
+fn check_header(header: &[Option<String>], schema: &DataType, options: &Options) -> Result<()> {
+    let DataType::Struct(fields) = schema else { return Ok(()) };
+    let declared =
+        fields.iter().map(|field| field.name.as_str()).filter(|name| *name != corrupt_column(options));
+    let declared = Vec::from_iter(declared).join(", ");
+    let found = Vec::from_iter(header.iter().map(|name| name.as_deref().unwrap_or_default())).join(", ");
+    if found.to_lowercase() == declared.to_lowercase() {
+        return Ok(());
+    }
+
+    let message = format!(
+        "the CSV header ({found}) does not conform to the schema ({declared}), and enforceSchema is false"
+    );
+    Err(Fault::new("INVALID_OPTIONS", "42K06", message))
 }
 
 /// As Spark's `makeSafeHeader`: a missing name and one that is there twice get their column's index.
@@ -197,7 +314,10 @@ fn safe_names(header: &[Option<String>]) -> Vec<String> {
     header.iter().enumerate().map(safe).collect()
 }
 
-fn common_csv_type(one: DataType, other: DataType) -> DataType {
+fn common_csv_type(one: DataType, other: DataType, options: &Options) -> DataType {
+    // Otherwise a date is no timestamp.
+    let has_default_formats = option(options, "dateFormat").or(option(options, "timestampFormat")).is_none();
+
     // Only a whole number beyond BIGINT is taken for a decimal.
     let rank = |data_type: &DataType| match data_type {
         DataType::Integer => Some(0),
@@ -216,7 +336,9 @@ fn common_csv_type(one: DataType, other: DataType) -> DataType {
             }
         }
         (_, _, one, other) if one == other => one,
-        (_, _, DataType::Date, DataType::Timestamp) | (_, _, DataType::Timestamp, DataType::Date) => {
+        (_, _, DataType::Date, DataType::Timestamp) | (_, _, DataType::Timestamp, DataType::Date)
+            if has_default_formats =>
+        {
             DataType::Timestamp
         }
         _ => DataType::String,
