@@ -5,6 +5,8 @@ use crate::exit::Failure;
 use crate::file_uris;
 use firesteel_common::settings::{self, Property};
 use firesteel_common::{ApplicationSpec, DeployMode, PySpark};
+use std::collections::HashSet;
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 /// Whether a `.py` file is one. In 0.1.0 an executable one was a program, and one that has nothing to do with Spark still is.
@@ -60,24 +62,25 @@ pub fn take_files_from_settings(flags: &mut Submission, properties: &[Property])
 /// All files that go along, and what the script makes of them.
 pub fn shipped(flags: &Submission) -> Result<(Vec<PathBuf>, PySpark), Failure> {
     let name_of = crate::application::name_of;
-    let mut libraries = flags.py_files.clone();
-    let mut files = [&flags.files[..], &libraries].concat();
     let main = flags.words.first().map(PathBuf::from);
-
-    // Commands often name one jar in several places.
-    for jar in flags.foreign.local_jars(&flags.conf, flags.is_jar()) {
-        let identity = |path: &PathBuf| path.canonicalize().unwrap_or_else(|_| path.clone());
-        let is_it = |other: &PathBuf| identity(other) == identity(&jar);
-        if libraries.iter().chain(&main).any(is_it) {
-            continue;
-        }
-
-        let sent = files.iter().find(|file| is_it(file)).cloned();
-        if sent.is_none() {
-            files.push(jar.clone());
-        }
-        libraries.push(sent.unwrap_or(jar));
+    if let Some(file) = flags.py_files.iter().find(|file| file_uris::split_alias(file).1.is_some()) {
+        return Err(Failure::usage(format!("{} cannot get another name", file.display()))
+            .hint("only --files and --archives take #NAME"));
     }
+
+    // Commands and settings often name one file in several places.
+    let identity = |path: &Path| {
+        (path.canonicalize().unwrap_or_else(|_| path.to_owned()), path.file_name().map(OsStr::to_owned))
+    };
+    let archives = flags.archives.iter().map(|archive| file_uris::split_alias(Path::new(archive)).0);
+    let mut seen = HashSet::<_>::from_iter(main.as_deref().into_iter().chain(archives).map(identity));
+
+    let jars = flags.foreign.local_jars(&flags.conf, flags.is_jar());
+    let libraries = flags.py_files.iter().chain(&jars).filter(|path| seen.insert(identity(path)));
+    let libraries = Vec::from_iter(libraries.cloned());
+
+    let mut files = Vec::from_iter(flags.files.iter().filter(|path| seen.insert(identity(path))).cloned());
+    files.extend(libraries.iter().cloned());
 
     let py_files = libraries.iter().map(|file| name_of(file)).collect::<Result<_, _>>()?;
     let mut script = PySpark { py_files, ..PySpark::default() };

@@ -133,10 +133,13 @@ print(library.A + open(SparkFiles.get('b.txt')).read())";
     std::fs::create_dir(cluster.dir().join("lib")).unwrap();
     cluster.script("lib/library.py", "A = 'a'");
     cluster.script("lib/b.txt", "b");
-    cluster.script("job.conf", "spark.submit.pyFiles lib/library.py");
+    cluster.script("job.conf", "spark.submit.pyFiles lib/library.py,job.py");
 
-    let flags =
-        ["--master=local", "--properties-file=job.conf", "--conf=spark.files=lib/b.txt,hdfs:///c.txt"];
+    let flags = [
+        "--master=local",
+        "--properties-file=job.conf",
+        "--conf=spark.files=lib/b.txt,lib/library.py,hdfs:///c.txt",
+    ];
     let mut command = firesteel_tests::pyspark::submit(&cluster, &flags, &cluster.script("job.py", SCRIPT));
     let run = Run::of(command.output().unwrap());
     assert!(run.stdout == "ab\n" && run.stderr.contains("c.txt of spark.files is ignored"), "{run:?}");

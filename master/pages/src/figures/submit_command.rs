@@ -72,6 +72,9 @@ fn program_flags(program: &v1::Program) -> Vec<String> {
             script.worker_paths.get(name).map_or_else(|| name.clone(), |path| format!("local://{path}"));
         let (flag, value) = match script.archives.get(name) {
             Some(directory) => ("--archives", format!("{path}#{directory}")),
+            None if !script.py_files.contains(name) && path.rsplit('/').next() != Some(name) => {
+                ("--files", format!("{path}#{name}"))
+            }
             None if !script.py_files.contains(name) => ("--files", path),
             None if name.ends_with(".jar") => ("--jars", path),
             None => ("--py-files", path),
