@@ -48,6 +48,10 @@ fn ends_with_users_exception(text: &str) -> bool {
         return !class.starts_with("org.apache.spark.") && !class.starts_with("pyspark.");
     }
 
+    if class.contains('$') {
+        return true;
+    }
+
     let is_sparks = class.starts_with("Spark") && class.ends_with("Exception")
         || class.starts_with("PySpark")
         || class.strip_suffix("Exception").is_some_and(|name| SPARK_EXCEPTIONS.contains(&name));
@@ -129,6 +133,7 @@ mod tests {
             ("SparkJobError: [ADA_LOVELACE] x", None),
             ("java.lang.IllegalArgumentException: [ADA_LOVELACE] x", None),
             ("shop.errors$Refused: [ADA_LOVELACE] x", None),
+            ("job$Refused: [ADA_LOVELACE] x", None),
             ("struct.error: [ADA_LOVELACE] x", None),
             ("org.apache.spark.sql.AnalysisException: [A_B] x", Some("A_B")),
             ("Report.sql:3:7: [A_B] x", Some("A_B")),

@@ -43,7 +43,9 @@ public final class Launcher {
             System.err.print("Exception in thread \"main\" ");
             error.printStackTrace();
             Unsupported.hint(error).ifPresent(hint -> System.err.println("hint: " + hint));
-            fail(directory, error.toString(), 1);
+
+            // The masters know a user's text by the class before it, which a toString may leave out.
+            fail(directory, error.getClass().getName() + (error.getMessage() == null ? "" : ": " + error.getMessage()), 1);
         }
     }
 
