@@ -3,6 +3,7 @@ package firesteel;
 import java.io.Serializable;
 import java.lang.ref.WeakReference;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
@@ -15,6 +16,34 @@ import org.slf4j.LoggerFactory;
 /** Both ends of accumulators' updates. The engine carries their bytes, and lets one attempt of each task count. */
 public final class Accumulators {
     public record Registration(long id, String name) implements Serializable {}
+
+    /** An accumulator in a function. Its bytes tell whether it has changed: Spark never asks a user's isZero there, so that may be wrong. */
+    public static final class Copy {
+        private final AccumulatorV2<?, ?> accumulator;
+        private byte[] whenReset;
+
+        private Copy(AccumulatorV2<?, ?> accumulator) {
+            this.accumulator = accumulator;
+            whenReset = bytes();
+        }
+
+        private byte[] bytes() {
+            return SparkSerDeUtils$.MODULE$.serialize(accumulator);
+        }
+
+        private boolean hasChanged() {
+            return !Arrays.equals(whenReset, bytes());
+        }
+
+        private void reset() {
+            accumulator.reset();
+            if (!accumulator.isZero()) {
+                throw new IllegalStateException(
+                        accumulator.getClass().getName() + " is not zero after reset(), so its values would count twice");
+            }
+            whenReset = bytes();
+        }
+    }
 
     private static final AtomicLong NEXT_ID = new AtomicLong();
     private static final Map<Long, WeakReference<AccumulatorV2<?, ?>>> ORIGINALS = new ConcurrentHashMap<>();
@@ -29,10 +58,12 @@ public final class Accumulators {
     }
 
     /** Adds the accumulators that {@code deserialize} meets to {@code copies}. */
-    public static <T> T collectCopies(List<AccumulatorV2<?, ?>> copies, Supplier<T> deserialize) {
-        COPIES.set(copies);
+    public static <T> T collectCopies(List<Copy> copies, Supplier<T> deserialize) {
+        COPIES.set(new ArrayList<>());
         try {
-            return deserialize.get();
+            T value = deserialize.get();
+            COPIES.get().forEach(accumulator -> copies.add(new Copy(accumulator)));
+            return value;
         } finally {
             COPIES.remove();
         }
@@ -45,21 +76,14 @@ public final class Accumulators {
     }
 
     /** In an executor: what has been added since the last call. It is empty if nothing has. */
-    public static byte[] takeUpdates(List<AccumulatorV2<?, ?>> copies) {
-        // Spark does not ask a user's class whether it is zero, so that may be wrong.
-        var changed = new ArrayList<>(copies);
-        changed.removeIf(copy -> copy.getClass().getPackageName().equals("org.apache.spark.util") && copy.isZero());
+    public static byte[] takeUpdates(List<Copy> copies) {
+        List<Copy> changed = copies.stream().filter(Copy::hasChanged).toList();
         if (changed.isEmpty()) {
             return new byte[0];
         }
 
-        byte[] updates = SparkSerDeUtils$.MODULE$.serialize(changed);
-        for (var copy : changed) {
-            copy.reset();
-            if (!copy.isZero()) {
-                throw new IllegalStateException(copy.getClass().getName() + " is not zero after reset(), so its values would count twice");
-            }
-        }
+        byte[] updates = SparkSerDeUtils$.MODULE$.serialize(changed.stream().map(copy -> copy.accumulator).toList());
+        changed.forEach(Copy::reset);
         return updates;
     }
 

@@ -23,7 +23,6 @@ import org.apache.spark.sql.catalyst.encoders.RowEncoder$;
 import org.apache.spark.sql.connect.common.UdfPacket;
 import org.apache.spark.sql.types.DataType;
 import org.apache.spark.sql.types.Metadata;
-import org.apache.spark.util.AccumulatorV2;
 import org.apache.spark.util.SparkSerDeUtils$;
 import scala.Option;
 import scala.jdk.javaapi.CollectionConverters;
@@ -45,7 +44,7 @@ final class UserFunction {
     /** Empty for a Java UDF. */
     final List<AgnosticEncoder<?>> inputs;
     final AgnosticEncoder<?> output;
-    final List<AccumulatorV2<?, ?>> accumulators = new ArrayList<>();
+    final List<Accumulators.Copy> accumulators = new ArrayList<>();
 
     private final String name;
     private final boolean isClass;
