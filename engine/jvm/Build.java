@@ -33,6 +33,7 @@ public final class Build {
             new Redirect("sql/connect/SparkSession$Builder", "handleBuilderConfig", "", "driver/Sessions"),
             new Redirect("sql/connect/SparkSession$Builder", "applyOptions", "", "driver/Sessions"),
             new Redirect("sql/connect/SparkSession", "sparkContext", "", "driver/Sessions"),
+            new Redirect("sql/connect/SparkSession", "newSession", "", "driver/Sessions"),
             new Redirect("sql/connect/SparkSession", "newDataset", "Seq;", "driver/Binding"),
             new Redirect("sql/connect/client/SparkConnectClient$Configuration", "toSparkConnectClient", "", "driver/Connection"),
             new Redirect("sql/connect/client/SparkConnectClient", "isSessionValid", "", "driver/Connection"),

@@ -48,6 +48,17 @@ public final class Sessions {
         return new SparkContext(self);
     }
 
+    /** In Spark, Hadoop's settings are those of the context. */
+    public static SparkSession newSession(SparkSession self) {
+        SparkSession session = self.newSessionOriginal();
+        CollectionConverters.asJava(self.conf().getAll()).forEach((key, value) -> {
+            if (key.startsWith("spark.hadoop.")) {
+                session.conf().set(key, value);
+            }
+        });
+        return session;
+    }
+
     /** The settings of the submission. They may hold secrets, so they come over the socket. */
     public static synchronized Map<String, String> submittedSettings() {
         if (!Connection.hasDriver()) {

@@ -71,7 +71,7 @@ impl StatementContext<'_> {
                 options.entry(name.to_lowercase()).or_insert_with(|| value.clone());
             }
         }
-        self.check_hadoop_settings(direction, &format)?;
+        self.check_hadoop_settings(direction, &format, &options)?;
 
         for warning in check_options(&format, direction, &options)? {
             self.engine.notify(warning);
@@ -80,13 +80,22 @@ impl StatementContext<'_> {
     }
 
     /// A filter of paths would change the rows, and the others only names and sizes of files.
-    fn check_hadoop_settings(&self, direction: Direction, format: &str) -> Result<(), Condition> {
+    fn check_hadoop_settings(
+        &self,
+        direction: Direction,
+        format: &str,
+        options: &Options,
+    ) -> Result<(), Condition> {
         const PLAIN_FILES: [&str; 8] = ["avro", "binaryfile", "csv", "json", "orc", "parquet", "text", "xml"];
         if !PLAIN_FILES.iter().any(|plain| plain.eq_ignore_ascii_case(format)) {
             return Ok(());
         }
 
-        let refusal = |scope| firesteel_common::hadoop::refusal(scope, self.functions.conf.all());
+        let refusal = |scope| {
+            [options, self.functions.conf.all()]
+                .into_iter()
+                .find_map(|given| firesteel_common::hadoop::refusal(scope, given))
+        };
         if matches!(direction, Direction::Read) {
             return refusal("reads")
                 .map_or(Ok(()), |message| Err(Condition::new("UNSUPPORTED_FEATURE", "0A000", message)));
