@@ -7,7 +7,7 @@ from decimal import Decimal
 from pathlib import Path
 
 from broker import SERVERS, create, expire, grow, recreate, send
-from managed import home, rows, same, sql, start, submit, until
+from managed import home, rows, same, spark, sql, start, submit, until
 
 NOON = 1_700_000_000_000
 
@@ -229,6 +229,17 @@ def test_restored_while_running(name):
     until(name, messages=5)
     same(sync.numbers(), [1, 2, 3, 4])
     assert ("worse",) in rows(f"SELECT string(value) FROM db.{name}__errors")
+
+
+def test_dropped_while_running(name):
+    send(name, {"n": 1})
+    start(name, "USING delta")
+    until(name, messages=1)
+    spark.sql(f"DROP TABLE db.{name}")
+
+    send(name, {"n": 2}, {"n": 3})
+    until(name, messages=3)
+    same(rows(f"SELECT n FROM db.{name} ORDER BY n"), [(1,), (2,), (3,)])
 
 
 def test_older_checkpoint(name):

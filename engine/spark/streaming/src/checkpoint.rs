@@ -83,9 +83,6 @@ impl Checkpoint {
         if log.read(id)?.is_some() {
             return Ok(());
         }
-        if self.directory.read("metadata")?.is_none() {
-            return Err(self.directory.unusable("it was deleted while the query ran"));
-        }
 
         let message = format!(
             "{} has lost the batch {id} while the query ran, as after a restore; the next run goes on from what is there",
