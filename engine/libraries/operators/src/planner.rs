@@ -44,6 +44,11 @@ pub trait PlansItself: std::any::Any + fmt::Debug + Send + Sync {
         false
     }
 
+    /// Whether a condition that cannot fail may be applied below it, on whatever column.
+    fn lets_safe_filter_pass(&self) -> bool {
+        false
+    }
+
     /// Whether its first rows are the same with only the first rows of its input.
     fn lets_limit_pass(&self) -> bool {
         self.keeps_rows()

@@ -159,6 +159,10 @@ impl PlansItself for Work {
         self.is_pure && !self.held_columns.iter().any(|held| held == column)
     }
 
+    fn lets_safe_filter_pass(&self) -> bool {
+        self.is_pure && !self.held_columns.is_empty() && !self.has_accumulators()
+    }
+
     fn lets_limit_pass(&self) -> bool {
         self.is_pure
     }

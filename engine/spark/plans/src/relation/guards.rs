@@ -43,40 +43,42 @@ pub fn with_conditions_marked(condition: Expr) -> Result<Expr> {
 }
 
 /// The columns whose conditions have to wait for such a function: those that it checks, or all if it counts rows.
-/// As in Spark, conditions on partition columns come first all the same.
+/// As in Spark, conditions on partition columns come first, unless the function is one of them.
 pub(super) fn held_columns(input: &LogicalPlan, checked: &[String], has_accumulators: bool) -> Vec<String> {
-    let all = input.schema().fields().iter().map(|field| field.name());
-    let held = all.filter(|name| has_accumulators || checked.contains(name));
-    held.filter(|name| !is_partition_column(input, name)).cloned().collect()
+    let checks_partitions = checked.iter().all(|name| is_partition_column(input, name));
+    let is_held = |name: &&String| {
+        if checked.contains(name) {
+            checks_partitions || !is_partition_column(input, name)
+        } else {
+            has_accumulators && !is_partition_column(input, name)
+        }
+    };
+
+    input.schema().fields().iter().map(|field| field.name()).filter(is_held).cloned().collect()
 }
 
-/// Whether a scan below decides conditions on this column by itself.
-fn is_partition_column<'p>(mut plan: &'p LogicalPlan, mut name: &'p str) -> bool {
-    let index_in =
-        |plan: &LogicalPlan, name: &str| plan.schema().fields().iter().position(|field| field.name() == name);
+/// Whether each scan below decides conditions on this column by itself.
+fn is_partition_column(plan: &LogicalPlan, name: &str) -> bool {
+    let index_in = |plan: &LogicalPlan| plan.schema().fields().iter().position(|field| field.name() == name);
+    let Some(index) = index_in(plan) else { return false };
 
-    loop {
-        match plan {
-            LogicalPlan::TableScan(scan) => {
-                let condition = Expr::Column(Column::new_unqualified(name)).is_not_null();
-                let support = scan.source.supports_filters_pushdown(&[&condition]);
-                return support.is_ok_and(|support| support == [TableProviderFilterPushDown::Exact]);
-            }
-            LogicalPlan::Projection(projection) => {
-                let source = match index_in(plan, name).map(|index| &projection.expr[index]) {
-                    Some(Expr::Alias(alias)) => Some(alias.expr.as_ref()),
-                    other => other,
-                };
-                let Some(Expr::Column(column)) = source else { return false };
-                name = &column.name;
-            }
-            _ => {}
+    match plan {
+        LogicalPlan::TableScan(scan) => {
+            let condition = Expr::Column(Column::new_unqualified(name)).is_not_null();
+            let support = scan.source.supports_filters_pushdown(&[&condition]);
+            support.is_ok_and(|support| support == [TableProviderFilterPushDown::Exact])
         }
-
-        let Some(input) = plan.inputs().into_iter().find(|input| index_in(input, name).is_some()) else {
-            return false;
-        };
-        plan = input;
+        LogicalPlan::Projection(projection) => {
+            let source = match &projection.expr[index] {
+                Expr::Alias(alias) => alias.expr.as_ref(),
+                other => other,
+            };
+            source.try_as_col().is_some_and(|column| is_partition_column(&projection.input, &column.name))
+        }
+        LogicalPlan::Union(union) => {
+            union.inputs.iter().all(|input| is_partition_column(input, input.schema().field(index).name()))
+        }
+        _ => plan.inputs().into_iter().any(|input| is_partition_column(input, name)),
     }
 }
 

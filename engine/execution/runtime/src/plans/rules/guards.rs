@@ -62,7 +62,7 @@ fn may_fail(expr: &Expr, schema: &DFSchema) -> bool {
 }
 
 /// Whether an operation by itself may fail.
-fn fails(expr: &Expr, schema: &DFSchema) -> bool {
+pub(super) fn fails(expr: &Expr, schema: &DFSchema) -> bool {
     match expr {
         Expr::BinaryExpr(BinaryExpr { left, op: Operator::Divide | Operator::Modulo, right }) => {
             let is_float = left.get_type(schema).is_ok_and(|kind| kind.is_floating());

@@ -22,6 +22,7 @@ pub mod subqueries;
 pub mod sum;
 
 mod promised;
+mod safe_filters;
 pub mod unsure;
 mod wide;
 pub mod withheld;
@@ -68,6 +69,7 @@ pub fn with_rules(mut builder: SessionStateBuilder) -> SessionStateBuilder {
         .with_analyzer_rule(Arc::new(casts::LossyCasts))
         .with_analyzer_rule(Arc::new(null_safe::NullSafeKeys))
         .with_analyzer_rule(Arc::new(in_lists::ComputedInLists))
+        .with_optimizer_rule(Arc::new(safe_filters::PushDownSafeFilters))
         .with_optimizer_rule(Arc::new(guards::Guards))
 }
 
