@@ -72,8 +72,7 @@ pub fn shipped(flags: &Submission) -> Result<(Vec<PathBuf>, PySpark), Failure> {
     let identity = |path: &Path| {
         (path.canonicalize().unwrap_or_else(|_| path.to_owned()), path.file_name().map(OsStr::to_owned))
     };
-    let archives = flags.archives.iter().map(|archive| file_uris::split_alias(Path::new(archive)).0);
-    let mut seen = HashSet::<_>::from_iter(main.as_deref().into_iter().chain(archives).map(identity));
+    let mut seen = HashSet::<_>::from_iter(main.as_deref().map(identity));
 
     let jars = flags.foreign.local_jars(&flags.conf, flags.is_jar());
     let libraries = flags.py_files.iter().chain(&jars).filter(|path| seen.insert(identity(path)));
@@ -95,6 +94,11 @@ pub fn shipped(flags: &Submission) -> Result<(Vec<PathBuf>, PySpark), Failure> {
         }
 
         let name = name_of(Path::new(path))?;
+        if files.iter().any(|file| file.file_name() == Some(OsStr::new(&name))) {
+            return Err(Failure::usage(format!("{name} is named as an archive, and once more"))
+                .hint("it is either unpacked or sent as it is; a copy under another name can be the other"));
+        }
+
         script.archives.insert(name.clone(), directory.map_or(name, str::to_owned));
         files.push(path.into());
     }
