@@ -111,6 +111,12 @@ object FilterOrder {
     val isCounted = udf((text: String) => { calls.add(1); text.nonEmpty }).apply($"text")
     println((days.where(isPositive).where(isCounted).where($"day" * 10 === 10).count(), calls.value))
 
+    // A function of partition columns guards them, and a check for NULL comes before any function.
+    Seq(("a", "7"), (null, "7"), ("c", "unknown")).toDF("text", "day").write.mode("overwrite").partitionBy("day").parquet("names")
+    val names = spark.read.parquet("names")
+    println(names.where(isNumber($"day")).where($"day".cast("int") > 5).count())
+    println(names.where(isNumber($"text") || $"day" === "7").where(!isNumber($"text")).where($"text" =!= "c").count())
+
     val seen = spark.sparkContext.longAccumulator
     val counted = spark.range(100).as[Long].filter { id => seen.add(1); id % 2 == 0 }
     println((counted.where($"id" < 10).count(), seen.value))
@@ -150,7 +156,11 @@ object TextLines {
     val documents = Seq("""[{"a": 1}, {"a": 2, "b c": 0.5}]""", " ", "[]", """{"a": 3}""")
     sorted(spark.read.json(documents.toDS()))
     sorted(spark.read.option("primitivesAsString", true).json(documents.toDS()))
+    sorted(spark.read.json(Seq("""{"zip": null}""", """{"zip": "SW1A"}""", """{"zip": 10115}""", null).toDS()))
+    sorted(spark.read.schema("n decimal(30, 20)").json(Seq("""[{"n": 0.12345678901234567891}]""").toDS()))
+    sorted(spark.read.option("sep", "\t").csv(Seq("1\t2", "\t").toDS()))
     for (mode <- Seq("PERMISSIVE", "DROPMALFORMED")) {
+      sorted(spark.read.option("mode", mode).json(Seq(documents.last, "oops").toDS()))
       sorted(spark.read.option("mode", mode).schema("a int").json((documents :+ "[{" :+ "{").toDS()))
     }
   }

@@ -86,7 +86,19 @@ impl<'a> Json<'a> {
 
     /// As Spark's functions copy JSON: `1.50` becomes `1.5`.
     pub fn write(&self, out: &mut String) {
+        self.write_with(out, false);
+    }
+
+    /// Unlike [`Self::write`], it rounds no number to a double.
+    pub fn exact_text(&self) -> String {
+        let mut text = String::new();
+        self.write_with(&mut text, true);
+        text
+    }
+
+    fn write_with(&self, out: &mut String, keeps_digits: bool) {
         match self {
+            Self::Number(digits) if keeps_digits => out.push_str(digits),
             Self::Null => out.push_str("null"),
             Self::Boolean(value) => out.push_str(if *value { "true" } else { "false" }),
             Self::Number(digits) => match (digits.parse::<i64>(), digits.parse::<f64>()) {
@@ -104,7 +116,7 @@ impl<'a> Json<'a> {
                 out.push('[');
                 for (at, value) in values.iter().enumerate() {
                     out.push_str(if at == 0 { "" } else { "," });
-                    value.write(out);
+                    value.write_with(out, keeps_digits);
                 }
                 out.push(']');
             }
@@ -114,7 +126,7 @@ impl<'a> Json<'a> {
                     out.push_str(if at == 0 { "" } else { "," });
                     quote(name, out);
                     out.push(':');
-                    value.write(out);
+                    value.write_with(out, keeps_digits);
                 }
                 out.push('}');
             }

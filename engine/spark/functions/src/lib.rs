@@ -41,7 +41,8 @@ pub use build::{
 pub use cast::{cast, written_cast};
 pub use coerce::{common_type, common_type_by_position, is_floating, is_integral, is_number};
 pub use conform::conform;
-pub use documents::infer::json_fields;
+pub use documents::infer::{RAW_FIELDS, json_fields, merge_raw_fields};
+pub use documents::json::RAW_ELEMENTS;
 pub use documents::messages::{
     Encoding, Hint, MessageDecoder, MessageLayout, RegistrySchemas, SEVERAL_DOCUMENTS, message_columns,
     message_documents, message_fields, schema_id,

@@ -52,6 +52,32 @@ pub fn json_fields<'a>(texts: impl Iterator<Item = &'a str>) -> Vec<Field> {
     }
 }
 
+/// With this option `schema_of_json` gives a line for each field of a record, which [`merge_raw_fields`] reads.
+/// What is only NULL there has no type yet.
+pub const RAW_FIELDS: &str = "firesteel raw fields";
+
+/// `found` is `None` for a text that is no JSON. The result is `None` where that has to fail.
+pub(super) fn raw_fields(found: Option<DataType>, options: &DocumentOptions) -> Option<String> {
+    let record = found.map(|found| match found {
+        DataType::Array { element, .. } => *element,
+        other => other,
+    });
+    let fields = match (record, options.text("mode").unwrap_or_default().to_lowercase().as_str()) {
+        (Some(DataType::Struct(fields)), _) => fields,
+        (Some(DataType::Null), _) | (_, "dropmalformed") => Vec::new(),
+        (_, "failfast") => return None,
+        _ => vec![Field::new(options.corrupt_column(), DataType::String, true)],
+    };
+
+    Some(Vec::from_iter(fields.into_iter().map(|field| DataType::Struct(vec![field]).json())).join("\n"))
+}
+
+pub fn merge_raw_fields(lines: &str, drops_nulls: bool) -> DataType {
+    let each = lines.lines().filter_map(|line| DataType::from_json(line).ok());
+    let empty = || DataType::Struct(Vec::new());
+    canonical(each.fold(empty(), merged), drops_nulls).unwrap_or_else(empty)
+}
+
 pub(super) fn array(element: DataType) -> DataType {
     DataType::Array { element: Box::new(element), contains_null: true }
 }

@@ -1,7 +1,7 @@
 //! `from_json`, `to_json`, `schema_of_json`
 
 use super::columns::records;
-use super::infer::{canonical, decimal_type, timestamp_type, type_of};
+use super::infer::{RAW_FIELDS, canonical, decimal_type, raw_fields, timestamp_type, type_of};
 use super::options::DocumentOptions;
 use super::values::{Shape, Values, Writer};
 use crate::call::{Call, rows};
@@ -13,12 +13,16 @@ use arrow::array::{ArrayRef, AsArray};
 use arrow::datatypes::{DataType, Date32Type, TimestampMicrosecondType};
 use firesteel_spark_tree::DataType as Spark;
 
+/// With this option `from_json` gives the elements of an array as JSON texts, with all their digits.
+pub const RAW_ELEMENTS: &str = "firesteel raw elements";
+
 /// A text that is no JSON gives a struct of NULLs, and one of spaces alone gives NULL.
 pub(crate) fn from_json(call: &Call<'_>) -> Result<ArrayRef> {
     let options = DocumentOptions::of(call)?;
     let grammar = Grammar::of(&options.all)?;
     let (mut tape, variant_column) = (Tape::default(), options.text("singlevariantcolumn"));
     let gives_variant = crate::variant::is_variant(call.result);
+    let gives_raw_elements = options.flag(RAW_ELEMENTS, false)?;
     records(call, &options, |text| {
         if text.trim().is_empty() {
             return (None, true);
@@ -27,6 +31,10 @@ pub(crate) fn from_json(call: &Call<'_>) -> Result<ArrayRef> {
         let is_whole = json.is_some();
         match (json, variant_column, call.result) {
             (json, ..) if gives_variant => (json, is_whole),
+            (Some(Json::List(elements)), ..) if gives_raw_elements => {
+                let texts = elements.iter().map(|element| Json::Text(element.exact_text().into()));
+                (Some(Json::List(texts.collect())), true)
+            }
             (Some(json), Some(column), _) => (Some(Json::Object(vec![(column.into(), json)])), true),
             // One object may stand for an array of one.
             (Some(object @ Json::Object(_)), _, DataType::List(item))
@@ -47,6 +55,7 @@ pub(crate) fn schema_of_json(call: &Call<'_>) -> Result<ArrayRef> {
     let (prefers_decimal, infers_timestamp) =
         (options.flag("prefersdecimal", false)?, options.flag("infertimestamp", false)?);
     let is_all_text = options.flag("primitivesasstring", false)?;
+    let gives_raw_fields = options.flag(RAW_FIELDS, false)?;
     let scalar = |json: &Json| -> Result<Spark> {
         Ok(match json {
             Json::Text(text) if text.is_empty() => Spark::Null,
@@ -66,7 +75,14 @@ pub(crate) fn schema_of_json(call: &Call<'_>) -> Result<ArrayRef> {
         let json = Json::parse_first(text, grammar)
             .map(|(json, _)| json)
             .or(text.trim().is_empty().then_some(Json::Null));
-        let json = json.ok_or_else(|| {
+        if gives_raw_fields
+            && let Some(fields) =
+                raw_fields(json.as_ref().map(|json| type_of(json, &scalar)).transpose()?, &options)
+        {
+            return Ok(Some(fields));
+        }
+
+        let json = json.filter(|_| !gives_raw_fields).ok_or_else(|| {
             runtime("MALFORMED_RECORD_IN_PARSING.WITHOUT_SUGGESTION", "22023", format!("{text} is no JSON"))
         })?;
         let (found, empty) = (type_of(&json, &scalar)?, Spark::Struct(Vec::new()));

@@ -7,44 +7,24 @@ use crate::rows::Rows;
 use crate::scope::new_id;
 use datafusion::logical_expr::Expr;
 use datafusion::logical_expr::expr::Unnest;
-use firesteel_spark_functions::Typed;
+use firesteel_spark_functions::{RAW_ELEMENTS, RAW_FIELDS, Typed, merge_raw_fields};
 use firesteel_spark_tree::{Condition, DataType, Field, Options};
 
+const CORRUPT_OPTION: &str = "columnNameOfCorruptRecord";
+
 impl Resolver<'_> {
-    /// The type that all lines of JSON have in common. One line of each type stands for the others.
+    /// Only the distinct types of each field reach the driver.
     fn schema_of_json_lines(&self, rows: &Rows, options: &Options) -> Result<DataType> {
-        let line = rows.scope.columns[0].typed();
-        let (own, mut rows) = (
-            Typed { nullable: true, ..self.call_with_options("schema_of_json", [line.clone()], options)? },
-            rows.clone(),
-        );
-        self.filter(&mut rows, self.call("rlike", [own.clone(), text("^(ARRAY<)?STRUCT")])?.expr)?;
-        let line = self.call("regexp_replace", [line, text(r"^\s*\[|\]\s*$"), text("")])?;
-        let kinds = self.aggregate(
-            rows,
-            vec![Value::named(own, "type")],
-            vec![Value::named(self.total("min", [line])?, "line")],
-        )?;
-        let all = self
-            .call("concat_ws", [text(","), self.total("collect_list", [kinds.scope.columns[1].typed()])?])?;
-        let common = self.call_with_options(
-            "schema_of_json",
-            [self.call("concat", [text("["), all, text("]")])?],
-            options,
-        )?;
-        let found = self.fetch(self.aggregate(kinds, Vec::new(), vec![Value::named(common, "type")])?, 1)?;
-        let found = found
-            .into_iter()
-            .flatten()
-            .flatten()
-            .next()
-            .map(|value| self.text_of(value))
-            .transpose()?
-            .flatten();
-        match DataType::from_ddl(&found.unwrap_or_default())? {
-            DataType::Array { element, .. } if matches!(*element, DataType::Struct(_)) => Ok(*element),
-            _ => Err(Fault::new("UNABLE_TO_INFER_SCHEMA", "42KD9", "no line is an object of JSON")),
-        }
+        // Spark takes NULL for a malformed line.
+        let line = self.call("nvl", [rows.scope.columns[0].typed(), text("{")])?;
+        let raw =
+            self.call_with_options("schema_of_json", [line], &with_option(options, RAW_FIELDS, "true"))?;
+        let fields = self.project(rows.clone(), vec![exploded(self.call("split", [raw, text("\n")])?)])?;
+
+        let distinct = self.total("collect_set", [fields.scope.columns[0].typed()])?;
+        let all = Value::named(self.call("concat_ws", [text("\n"), distinct])?, "fields");
+        let found = self.first_line(&self.aggregate(fields, Vec::new(), vec![all])?)?;
+        Ok(merge_raw_fields(&found.unwrap_or_default(), flag(options, "dropFieldIfAllNull", false)?))
     }
 
     /// `spark.read.json(lines)`
@@ -65,20 +45,24 @@ impl Resolver<'_> {
         };
         let lines = lines.typed();
 
+        let corrupt =
+            option(options, CORRUPT_OPTION).or(self.session.conf.get("spark.sql.columnNameOfCorruptRecord"));
+        let given = &with_option(options, CORRUPT_OPTION, corrupt.unwrap_or("_corrupt_record"));
+
         // The functions that parse one value know no such mode.
         let drops_malformed =
-            option(options, "mode").is_some_and(|mode| mode.eq_ignore_ascii_case("DROPMALFORMED"));
-        let options =
-            &if drops_malformed { with_option(options, "mode", "PERMISSIVE") } else { options.clone() };
+            option(given, "mode").is_some_and(|mode| mode.eq_ignore_ascii_case("DROPMALFORMED"));
+        let options = &if drops_malformed { with_option(given, "mode", "PERMISSIVE") } else { given.clone() };
 
-        if format != "xml" {
-            self.filter(&mut rows, self.call("rlike", [lines.clone(), text(r"\S")])?.expr)?;
+        let mut seen = None;
+        if format == "csv" {
+            self.filter(&mut rows, self.call("trim", [lines])?.expr.not_eq(text("").expr))?;
+            seen = Some(self.schema_of_csv_lines(&mut rows, schema, options)?);
+        } else if format == "json" {
+            self.filter(&mut rows, self.call("rlike", [lines, text(r"\S")])?.expr.is_not_false())?;
+            seen = schema.is_none().then(|| self.schema_of_json_lines(&rows, given)).transpose()?;
         }
-        let seen = match (format, schema) {
-            ("csv", _) => Some(self.schema_of_csv_lines(&mut rows, schema, options)?),
-            ("json", None) => Some(self.schema_of_json_lines(&rows, options)?),
-            _ => None,
-        };
+
         let Some(schema) = schema.or(seen.as_ref()) else {
             let what = format!("reading {format} from a DataFrame without a schema");
             return Err(Condition::unsupported(what).instead("spark.read.schema(…)").into());
@@ -112,13 +96,9 @@ impl Resolver<'_> {
         }
         let corrupt_at = parsed_fields.iter().position(|field| field.name == corrupt);
 
-        let lines = rows.scope.columns[0].typed();
-        let ddl = DataType::Struct(parsed_fields).ddl();
-        let mut record =
-            self.call_with_options(&format!("from_{format}"), [lines.clone(), text(&ddl)], options)?;
-        if format == "json" {
-            record = self.json_records(lines, record, options)?;
-        }
+        let rows = if format == "json" { self.json_records(rows, options)? } else { rows };
+        let arguments = [rows.scope.columns[0].typed(), text(&DataType::Struct(parsed_fields).ddl())];
+        let record = self.call_with_options(&format!("from_{format}"), arguments, options)?;
 
         let mut rows = self.project(rows, vec![Value::named(record, "record")])?;
         let mut columns = self.fields_of(&rows.scope.columns[0].typed())?;
@@ -130,16 +110,16 @@ impl Resolver<'_> {
         self.project(rows, columns)
     }
 
-    /// A line with an array gives a row for each element. Any other gives `record`, as does a malformed array.
-    fn json_records(&self, line: Typed, record: Typed, options: &Options) -> Result<Typed> {
+    /// A line with an array becomes a line for each element. Any other stays, as does a malformed array.
+    fn json_records(&self, rows: Rows, options: &Options) -> Result<Rows> {
+        let line = rows.scope.columns[0].typed();
         let is_array = self.call("rlike", [line.clone(), text(r"^\s*\[")])?;
-        let array = self.call("if", [is_array, line, null(&DataType::String)?])?;
-        let ddl = format!("ARRAY<{}>", record.data_type.sql());
+        let array = self.call("if", [is_array, line.clone(), null(&DataType::String)?])?;
 
-        let elements = self.call_with_options("from_json", [array, text(&ddl)], options)?;
-        let all = self.call("coalesce", [elements, self.call("array", [record.clone()])?])?;
-        let list = Unnest { expr: Box::new(all.expr.alias(new_id("records"))), outer: false };
-        Ok(Typed { expr: Expr::Unnest(list), nullable: true, ..record })
+        let raw = with_option(options, RAW_ELEMENTS, "true");
+        let elements = self.call_with_options("from_json", [array, text("ARRAY<STRING>")], &raw)?;
+        let all = self.call("coalesce", [elements, self.call("array", [line])?])?;
+        self.project(rows, vec![exploded(all)])
     }
 
     fn call_with_options(
@@ -262,6 +242,12 @@ impl Resolver<'_> {
     }
 }
 
+/// Of an array of strings.
+fn exploded(array: Typed) -> Value {
+    let list = Unnest { expr: Box::new(array.expr.alias(new_id("lines"))), outer: false };
+    Value::named(Typed { expr: Expr::Unnest(list), data_type: DataType::String, nullable: true }, "line")
+}
+
 fn option<'o>(options: &'o Options, name: &str) -> Option<&'o str> {
     options.iter().find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value.as_str())
 }
@@ -282,7 +268,7 @@ fn flag(options: &Options, name: &str, default: bool) -> Result<bool> {
 }
 
 fn corrupt_column(options: &Options) -> &str {
-    option(options, "columnNameOfCorruptRecord").unwrap_or("_corrupt_record")
+    option(options, CORRUPT_OPTION).unwrap_or_default()
 }
 
 fn check_header(header: &[Option<String>], schema: &DataType, options: &Options) -> Result<()> {
