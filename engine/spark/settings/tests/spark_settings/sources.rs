@@ -5,12 +5,14 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 /// How the keys begin that look like settings, and are in the metadata of files or of a metastore's tables.
-const NO_SETTINGS: [&str; 5] = [
+const NO_SETTINGS: [&str; 7] = [
     "spark.sql.catalyst.type",
     "spark.sql.create.version",
     "spark.sql.partitionProvider",
     "spark.sql.sources.provider",
     "spark.sql.sources.schema.",
+    "spark.sql.streaming.epochId",
+    "spark.sql.streaming.queryId",
 ];
 /// Read for a part of what they mean.
 const PARTLY_FOLLOWED: [&str; 1] = ["spark.sql.ansi.enforceReservedKeywords"];
