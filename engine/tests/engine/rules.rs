@@ -162,7 +162,30 @@ async fn what_a_condition_keeps_out_is_not_computed() {
             "SELECT v FROM (VALUES ('n', '5'), ('t', 'x')) AS t(k, v) WHERE k = 'n' AND CAST(v AS INT) > 4",
             "5",
         ),
+        ("SELECT a FROM p WHERE b <> 0 AND CASE WHEN a IS NULL THEN 0 ELSE 10 / b END > 2", "1"),
+        ("SELECT a FROM p WHERE b <> 0 AND (a = 3 OR 10 / b > 2)", "- 1 3 3"),
+        ("SELECT a, a < 5 AND (b = 0 OR 10 / b > 2) FROM p", "-,- 1,true 2,- 2,true 3,false 3,false 5,false"),
+        (
+            "SELECT a, a > 4 OR (b <> 0 AND 10 / b > 3) FROM p",
+            "-,- 1,true 2,- 2,false 3,false 3,false 5,true",
+        ),
         ("SELECT 10 / b FROM p", "error: Divide by zero"),
+    ])
+    .await;
+}
+
+/// A CASE for each level would take memory that doubles with each.
+#[tokio::test]
+async fn deeply_nested_conditions_are_guarded() {
+    let nest = |inner: String, level: i32| format!("b <> -{level} AND (b = 10{level} OR {inner})");
+    let nested = (1..=14).fold("10 / b > 2".to_owned(), nest);
+
+    check(&[
+        (&format!("SELECT a FROM p WHERE b <> 0 AND {nested}"), "- 1"),
+        (
+            &format!("SELECT a, b <> 0 AND {nested} FROM p"),
+            "-,true 1,true 2,- 2,false 3,false 3,false 5,false",
+        ),
     ])
     .await;
 }

@@ -48,11 +48,11 @@ impl OptimizerRule for Guards {
     }
 }
 
-/// Whether evaluating an expression may fail for some rows, but for what it leaves to a CASE.
+/// Whether evaluating an expression may fail for some rows, but for what is behind a guard already.
 fn may_fail(expr: &Expr, schema: &DFSchema) -> bool {
     let mut found = false;
     let looked = expr.apply(|part| {
-        if matches!(part, Expr::Case(_)) {
+        if matches!(part, Expr::Case(case) if is_guard(case)) {
             return Ok(TreeNodeRecursion::Jump);
         }
         found = fails(part, schema);
@@ -105,12 +105,13 @@ fn guarded(expr: Expr, schema: &DFSchema, only_true: bool, is_whole: bool) -> Re
             if !may_fail(&expr, schema) {
                 return inside(expr, schema);
             }
-            let mut parts = Vec::new();
+            // A part's own guards keep none of the rows from it that the other parts reject.
+            let mut risky = Vec::new();
+            let mut safe = Vec::new();
             for part in split_binary_owned(expr, op) {
-                parts.push(guarded(part, schema, only_true, false)?.data);
+                let kind = if may_fail(&part, schema) { &mut risky } else { &mut safe };
+                kind.push(guarded(part, schema, only_true, false)?.data);
             }
-            let (risky, safe): (Vec<Expr>, Vec<Expr>) =
-                parts.into_iter().partition(|part| may_fail(part, schema));
             let safe = safe.into_iter().reduce(|all, part| binary_expr(all, op, part));
             if risky.is_empty() {
                 return Ok(Transformed::yes(safe.unwrap_or_else(|| lit(op == Operator::And))));
@@ -148,24 +149,39 @@ fn inside(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
 /// All of them, or one of them: each for the rows that those before it have not decided. In one CASE, because DataFusion keeps each
 /// twice, and so would keep the innermost of twenty a million times.
 fn in_turn(mut parts: Vec<Expr>, op: Operator, only_true: bool) -> Expr {
-    let all = || parts.iter().cloned().reduce(|all, part| binary_expr(all, op, part));
-    let (otherwise, decides): (_, fn(Expr) -> Expr) = match (op, only_true) {
-        (Operator::And, true) => (None, Expr::is_not_true),
-        (Operator::And, false) => (all(), Expr::is_false),
-        (_, true) => (None, Expr::is_true),
-        (_, false) => (all(), Expr::is_true),
+    let decides: fn(Expr) -> Expr = match (op, only_true) {
+        (Operator::And, true) => Expr::is_not_true,
+        (Operator::And, false) => Expr::is_false,
+        _ => Expr::is_true,
     };
     let Some(last) = parts.pop() else { return lit(op == Operator::And) };
     if parts.is_empty() {
         return last;
     }
+
+    // A part that has not decided may still be NULL.
+    let undecided = parts.iter().filter(|_| !only_true).cloned();
+    let undecided = undecided.reduce(|all, part| binary_expr(all, op, part));
+    let result = |value: Expr| match &undecided {
+        Some(undecided) => Box::new(binary_expr(undecided.clone(), op, value)),
+        None => Box::new(value),
+    };
+
     let decided = lit(op != Operator::And);
-    let branches = parts.into_iter().map(|part| (Box::new(decides(part)), Box::new(decided.clone())));
-    Expr::Case(Case::new(
-        Some(Box::new(lit(true))),
-        branches.collect(),
-        Some(Box::new(otherwise.unwrap_or(last))),
-    ))
+    let mut branches =
+        Vec::from_iter(parts.into_iter().map(|part| (Box::new(decides(part)), Box::new(decided.clone()))));
+
+    // So `a OR (b AND (c OR …))` is one CASE, too.
+    let otherwise = match last {
+        Expr::Case(Case { expr: Some(operand), when_then_expr, else_expr: Some(otherwise) })
+            if is_true(&operand) =>
+        {
+            branches.extend(when_then_expr.into_iter().map(|(when, then)| (when, result(*then))));
+            *otherwise
+        }
+        last => last,
+    };
+    Expr::Case(Case::new(Some(Box::new(lit(true))), branches, Some(result(otherwise))))
 }
 
 fn when_true(condition: Expr, then: Expr) -> Expr {
@@ -173,8 +189,11 @@ fn when_true(condition: Expr, then: Expr) -> Expr {
     Expr::Case(Case::new(Some(Box::new(condition)), branches, None))
 }
 
+fn is_true(expr: &Expr) -> bool {
+    matches!(expr, Expr::Literal(ScalarValue::Boolean(Some(true)), _))
+}
+
 fn is_guard(case: &Case) -> bool {
-    let is_true = |expr: &Expr| matches!(expr, Expr::Literal(ScalarValue::Boolean(Some(true)), _));
     case.expr.as_ref().is_some_and(|expr| {
         is_true(expr) || matches!(case.when_then_expr.as_slice(), [(when, _)] if is_true(when))
     })
