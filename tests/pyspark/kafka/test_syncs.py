@@ -6,6 +6,7 @@ import shutil
 from decimal import Decimal
 from pathlib import Path
 
+import pytest
 from broker import SERVERS, create, expire, grow, recreate, send
 from managed import home, rows, same, spark, sql, start, submit, until
 
@@ -231,14 +232,16 @@ def test_restored_while_running(name):
     assert ("worse",) in rows(f"SELECT string(value) FROM db.{name}__errors")
 
 
-def test_dropped_while_running(name):
+@pytest.mark.parametrize("kind", ["managed", "external"])
+def test_dropped_while_running(name, kind):
     send(name, {"n": 1})
-    start(name, "USING delta")
+    start(name, "USING delta" + (f" LOCATION '{home}/{name}'" if kind == "external" else ""))
     until(name, messages=1)
     spark.sql(f"DROP TABLE db.{name}")
 
     send(name, {"n": 2}, {"n": 3})
-    until(name, messages=3)
+    # An external table keeps its files and its checkpoint.
+    until(name, messages=2 if kind == "external" else 3)
     same(rows(f"SELECT n FROM db.{name} ORDER BY n"), [(1,), (2,), (3,)])
 
 

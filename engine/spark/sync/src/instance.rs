@@ -3,7 +3,9 @@
 //! The checkpoint lies in the first table, and is restored with it. Each further table records its last batch.
 
 use super::columns::TableColumns;
+use super::statements::fresh;
 use firesteel_jdbc::error::CONFLICT;
+use firesteel_spark_session::StatementContext;
 use firesteel_spark_streaming::last_committed_batch;
 use firesteel_spark_tree::Condition;
 
@@ -42,12 +44,21 @@ pub fn instances(tables: &[TableColumns]) -> Result<Vec<String>, Condition> {
     tables.iter().map(|table| table.directory.pinned(INSTANCE, || Ok(new_instance()))).collect()
 }
 
+fn dropped(name: &str) -> Condition {
+    let message = format!("{name} was dropped while the sync ran; the next run begins it anew");
+    Condition::new("SYNC_TABLE_DROPPED", CONFLICT, message)
+}
+
+/// After a failure: a drop in the middle of a batch shows as any error.
+pub fn dropped_table(cx: &StatementContext<'_>, names: &[Vec<String>]) -> Option<Condition> {
+    let missing = names.iter().find(|name| fresh(cx).find(name).is_ok_and(|table| table.is_none()))?;
+    Some(dropped(&missing.join(".")))
+}
+
 /// Of a further table, after its write. `previous` is its last batch as this run knows it.
 pub fn record_batch(table: &TableColumns, previous: Option<u64>, batch: u64) -> Result<(), Condition> {
     if table.directory.text(INSTANCE)?.is_none() {
-        let message =
-            format!("{} was dropped while the sync ran; the next run begins it anew", table.sync.table);
-        return Err(Condition::new("SYNC_TABLE_DROPPED", CONFLICT, message));
+        return Err(dropped(&table.sync.table));
     }
     if last_batch(table)? != previous {
         let message =

@@ -93,6 +93,8 @@ pub fn run(
     let tables = targets.into_iter().map(open).collect::<Result<Vec<_>, _>>()?;
     restores::check_at_start(cx, task, &tables)?;
 
+    let names = Vec::from_iter(tables.iter().map(|table| table.table.name.clone()));
+
     let (format, registry) = if database.is_some() {
         options.insert(replication::INSTANCES.to_owned(), instance::instances(&tables)?.join(","));
         options.insert(replication::TASK.to_owned(), DriverTask::Sync(task.clone()).script());
@@ -117,7 +119,8 @@ pub fn run(
         Ok(Box::new(sink::SyncSink::open(cx, tables, database, registry, query_id, timeline, task.copies)?))
     })?;
     cx.wait(query.ended())?;
-    query.status.borrow().cause.clone().map_or(Ok(()), Err)
+    let cause = query.status.borrow().cause.clone();
+    cause.map_or(Ok(()), |cause| Err(instance::dropped_table(cx, &names).unwrap_or(cause)))
 }
 
 fn read_options(
