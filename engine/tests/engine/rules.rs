@@ -151,6 +151,8 @@ async fn what_a_condition_keeps_out_is_not_computed() {
     check(&[
         ("SELECT a FROM p WHERE CASE WHEN b = 0 THEN true ELSE 10 / b > 2 END", "- 1 2 5"),
         ("SELECT a, sum(60 / b) FILTER (WHERE b <> 0) FROM p GROUP BY a", "-,20 1,60 2,- 3,30 5,-"),
+        ("SELECT sum(CASE WHEN b <> 0 AND 10 / b > 2 THEN 1 END) FILTER (WHERE a <> 3) FROM p", "1"),
+        ("SELECT sum(60 / b) FILTER (WHERE b <> 0 AND 10 / b > 2) FROM p", "80"),
         ("SELECT a FROM p WHERE b <> 0 AND 10 / b > 2", "- 1"),
         ("SELECT a FROM p WHERE 10 / b > 2 AND b <> 0", "- 1"),
         ("SELECT a FROM p WHERE b = 0 OR 10 / b > 2", "- 1 2 5"),
@@ -180,7 +182,13 @@ async fn deeply_nested_conditions_are_guarded() {
     let nest = |inner: String, level: i32| format!("b <> -{level} AND (b = 10{level} OR {inner})");
     let nested = (1..=14).fold("10 / b > 2".to_owned(), nest);
 
+    let append = |inner: String, level: i32| {
+        format!("({inner} OR 10 / (b + {level}) > 10) AND 10 / (b + {level}) >= 0")
+    };
+    let appended = (1..=14).fold("10 / (b + 1) > 2".to_owned(), append);
+
     check(&[
+        (&format!("SELECT a, {appended} FROM p"), "-,false 1,true 2,- 2,true 3,false 3,false 5,true"),
         (&format!("SELECT a FROM p WHERE b <> 0 AND {nested}"), "- 1"),
         (
             &format!("SELECT a, b <> 0 AND {nested} FROM p"),

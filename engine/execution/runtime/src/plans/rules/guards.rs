@@ -16,6 +16,9 @@ use datafusion::logical_expr::{
 };
 use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 
+/// A guard in the condition of another one doubles the time of planning. Conditions around so many are left unguarded.
+const NESTED_GUARDS_MAX: usize = 4;
+
 #[derive(Debug)]
 pub struct Guards;
 
@@ -116,7 +119,14 @@ fn guarded(expr: Expr, schema: &DFSchema, only_true: bool, is_whole: bool) -> Re
             if risky.is_empty() {
                 return Ok(Transformed::yes(safe.unwrap_or_else(|| lit(op == Operator::And))));
             }
-            let both = in_turn(safe.iter().cloned().chain(risky).collect(), op, only_true);
+
+            let parts = Vec::from_iter(safe.iter().cloned().chain(risky));
+            if parts.iter().any(|part| nested_guards(part) >= NESTED_GUARDS_MAX) {
+                let all = parts.into_iter().reduce(|all, part| binary_expr(all, op, part));
+                return Ok(Transformed::yes(all.unwrap_or_else(|| lit(op == Operator::And))));
+            }
+
+            let both = in_turn(parts, op, only_true);
             // By itself, too, it can be looked up in statistics.
             Ok(Transformed::yes(match safe {
                 Some(safe) if is_whole && op == Operator::And => safe.and(both),
@@ -133,7 +143,9 @@ fn inside(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
             if let Some(filter) = &call.params.filter {
                 for argument in &mut call.params.args {
                     if may_fail(argument, schema) {
-                        *argument = when_true(Expr::clone(filter), argument.clone());
+                        let value = guarded(argument.clone(), schema, false, false)?.data;
+                        let filter = guarded(Expr::clone(filter), schema, true, false)?.data;
+                        *argument = when_true(filter, value);
                     }
                 }
             }
@@ -187,6 +199,15 @@ fn in_turn(mut parts: Vec<Expr>, op: Operator, only_true: bool) -> Expr {
 fn when_true(condition: Expr, then: Expr) -> Expr {
     let branches = vec![(Box::new(lit(true)), Box::new(then))];
     Expr::Case(Case::new(Some(Box::new(condition)), branches, None))
+}
+
+fn nested_guards(expr: &Expr) -> usize {
+    let mut deepest = 0;
+    let _never_fails = expr.apply_children(|part| {
+        deepest = deepest.max(nested_guards(part));
+        Ok(TreeNodeRecursion::Continue)
+    });
+    deepest + usize::from(matches!(expr, Expr::Case(case) if is_guard(case)))
 }
 
 fn is_true(expr: &Expr) -> bool {
