@@ -45,7 +45,7 @@ pub fn instances(tables: &[TableColumns]) -> Result<Vec<String>, Condition> {
 }
 
 fn dropped(name: &str) -> Condition {
-    let message = format!("{name} was dropped while the sync ran; the next run begins it anew");
+    let message = format!("{name} was dropped or renamed while the sync ran; the next run creates it again");
     Condition::new("SYNC_TABLE_DROPPED", CONFLICT, message)
 }
 
