@@ -20,6 +20,11 @@ pub enum Json<'a> {
 /// Deeper values are refused, as they would need stack in proportion.
 const DEPTH_MAX: usize = 500;
 
+/// A bare `NaN` or `Infinity`.
+fn is_not_number(digits: &str) -> bool {
+    digits.ends_with(|last: char| last.is_ascii_alphabetic())
+}
+
 impl<'a> Json<'a> {
     /// The first value in a text, and what follows.
     pub fn parse_first(text: &'a str, grammar: Grammar) -> Option<(Self, &'a str)> {
@@ -41,7 +46,7 @@ impl<'a> Json<'a> {
             (Kind::True, _) => *self = Self::Boolean(true),
             (Kind::False, _) => *self = Self::Boolean(false),
             (Kind::Array | Kind::Object, _) => self.fill_container(tape, text, at, depth + 1)?,
-            (Kind::Number, digits) => *self = Self::Number(digits?.into()),
+            (Kind::Number | Kind::NotNumber, digits) => *self = Self::Number(digits?.into()),
             (_, Some(plain)) => *self = Self::Text(plain.into()),
             (_, None) => *self = Self::Text(tape.str(text, at)),
         }
@@ -101,6 +106,7 @@ impl<'a> Json<'a> {
             Self::Number(digits) if keeps_digits => out.push_str(digits),
             Self::Null => out.push_str("null"),
             Self::Boolean(value) => out.push_str(if *value { "true" } else { "false" }),
+            Self::Number(word) if is_not_number(word) => quote(word, out),
             Self::Number(digits) => match (digits.parse::<i64>(), digits.parse::<f64>()) {
                 (Ok(whole), _) => write!(out, "{whole}").unwrap_or_default(),
                 (_, Ok(value)) if digits.contains(['.', 'e', 'E']) => {
@@ -140,7 +146,7 @@ impl<'a> Json<'a> {
         }
         if let Self::Number(digits) = self
             && !digits.starts_with('0')
-            && digits.bytes().all(|byte| byte.is_ascii_digit())
+            && (digits.bytes().all(|byte| byte.is_ascii_digit()) || is_not_number(digits))
         {
             return digits.clone();
         }

@@ -177,7 +177,7 @@ impl Scan<'_> {
 
     #[inline(never)]
     fn other_value(&mut self, text: &[u8], at: usize) -> Option<usize> {
-        const NOT_NUMBERS: [&str; 7] = ["NaN", "Infinity", "+Infinity", "-Infinity", "+INF", "-INF", "INF"];
+        const NOT_NUMBERS: [&str; 6] = ["NaN", "Infinity", "+Infinity", "-Infinity", "+INF", "-INF"];
         let (kind, length) = match &text[at..] {
             [b'-', b'0'..=b'9', ..] => return self.number(text, at, at + 1),
             [b'\'', ..] if self.grammar.single_quotes => return self.quoted(text, at, b'\''),
