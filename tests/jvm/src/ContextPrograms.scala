@@ -102,6 +102,9 @@ object FilterOrder {
     sorted(texts.as[String].filter(_.forall(_.isDigit)).where(isLarge))
     sorted(texts.where(isNumber($"text")).where(isLarge).where($"text" =!= "1"))
     sorted(texts.where(isNumber($"text") && isLarge))
+    sorted(texts.where(isNumber($"text")).where("coalesce(int(text), 0) > 5"))
+    sorted(texts.where($"text".rlike("^[0-9]+$")).where("CASE WHEN text IS NULL THEN 0 ELSE int(text) END > 5"))
+    sorted(texts.where(isNumber($"text")).where(isLarge || $"text" === "1"))
 
     // Conditions on partition columns come first.
     Seq(("1", 1), ("x", 2)).toDF("text", "day").write.mode("overwrite").partitionBy("day").parquet("days")
@@ -158,9 +161,12 @@ object TextLines {
     sorted(spark.read.option("primitivesAsString", true).json(documents.toDS()))
     sorted(spark.read.json(Seq("""{"zip": null}""", """{"zip": "SW1A"}""", """{"zip": 10115}""", null).toDS()))
     sorted(spark.read.schema("n decimal(30, 20)").json(Seq("""[{"n": 0.12345678901234567891}]""").toDS()))
+    sorted(spark.read.json(Seq("""{"a": 1.5}""", """{"a": NaN}""", """[{"a": -Infinity}]""").toDS()))
+    println(Seq("[]", "[{}, {}]").map(line => spark.read.json(Seq(line).toDS()).count()))
+    sorted(spark.read.option("header", true).option("inferSchema", true).csv(Seq("a,b\n", "1,2\n").toDS()))
     sorted(spark.read.option("sep", "\t").csv(Seq("1\t2", "\t").toDS()))
     for (mode <- Seq("PERMISSIVE", "DROPMALFORMED")) {
-      sorted(spark.read.option("mode", mode).json(Seq(documents.last, "oops").toDS()))
+      sorted(spark.read.option("mode", mode).json(Seq(documents.last, "oops", null).toDS()))
       sorted(spark.read.option("mode", mode).schema("a int").json((documents :+ "[{" :+ "{").toDS()))
     }
   }

@@ -57,6 +57,9 @@ impl Resolver<'_> {
         let mut seen = None;
         if format == "csv" {
             self.filter(&mut rows, self.call("trim", [lines])?.expr.not_eq(text("").expr))?;
+
+            let line = self.call("rtrim", [text("\n"), rows.scope.columns[0].typed()])?;
+            rows = self.project(rows, vec![Value::named(line, "line")])?;
             seen = Some(self.schema_of_csv_lines(&mut rows, schema, options)?);
         } else if format == "json" {
             self.filter(&mut rows, self.call("rlike", [lines, text(r"\S")])?.expr.is_not_false())?;
@@ -67,9 +70,6 @@ impl Resolver<'_> {
             let what = format!("reading {format} from a DataFrame without a schema");
             return Err(Condition::unsupported(what).instead("spark.read.schema(…)").into());
         };
-        if matches!(schema, DataType::Struct(fields) if fields.is_empty()) {
-            return self.project(rows, Vec::new());
-        }
 
         self.parse_records(rows, format, schema, options, drops_malformed)
     }
@@ -91,13 +91,21 @@ impl Resolver<'_> {
         };
         let corrupt = corrupt_column(options);
         let mut parsed_fields = fields.clone();
-        if drops_malformed && !fields.iter().any(|field| field.name == corrupt) {
+        // Parsing needs a column.
+        if (drops_malformed || fields.is_empty()) && !fields.iter().any(|field| field.name == corrupt) {
             parsed_fields.push(Field::new(corrupt, DataType::String, true));
         }
         let corrupt_at = parsed_fields.iter().position(|field| field.name == corrupt);
 
         let rows = if format == "json" { self.json_records(rows, options)? } else { rows };
-        let arguments = [rows.scope.columns[0].typed(), text(&DataType::Struct(parsed_fields).ddl())];
+        let mut line = rows.scope.columns[0].typed();
+        // Spark takes NULL for a malformed line, and has no text to keep of it.
+        let fails_fast = option(options, "mode").is_some_and(|mode| mode.eq_ignore_ascii_case("FAILFAST"));
+        if format == "json" && (drops_malformed || fails_fast) {
+            line = self.call("nvl", [line, text("NULL")])?;
+        }
+
+        let arguments = [line, text(&DataType::Struct(parsed_fields).ddl())];
         let record = self.call_with_options(&format!("from_{format}"), arguments, options)?;
 
         let mut rows = self.project(rows, vec![Value::named(record, "record")])?;
