@@ -58,7 +58,8 @@ impl Resolver<'_> {
         if format == "csv" {
             self.filter(&mut rows, self.call("trim", [lines])?.expr.not_eq(text("").expr))?;
 
-            let line = self.call("rtrim", [text("\n"), rows.scope.columns[0].typed()])?;
+            let separator = option(options, "lineSep").unwrap_or("\n");
+            let line = self.call("rtrim", [text(separator), rows.scope.columns[0].typed()])?;
             rows = self.project(rows, vec![Value::named(line, "line")])?;
             seen = Some(self.schema_of_csv_lines(&mut rows, schema, options)?);
         } else if format == "json" {
