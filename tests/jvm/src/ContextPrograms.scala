@@ -164,6 +164,8 @@ object TextLines {
     sorted(spark.read.json(Seq("""{"a": 1.5}""", """{"a": NaN}""", """[{"a": -Infinity}]""").toDS()))
     println(Seq("[]", "[{}, {}]").map(line => spark.read.json(Seq(line).toDS()).count()))
     sorted(spark.read.option("header", true).option("inferSchema", true).csv(Seq("a,b\n", "1,2\n").toDS()))
+    sorted(spark.read.option("lineSep", "a.").csv(Seq("1,xa", "2,yab", "3,za.").toDS()))
+    sorted(spark.read.option("lineSep", "\r\n").csv(Seq("1,x\n", "2,y\r\n").toDS()))
     sorted(spark.read.option("sep", "\t").csv(Seq("1\t2", "\t").toDS()))
     for (mode <- Seq("PERMISSIVE", "DROPMALFORMED")) {
       sorted(spark.read.option("mode", mode).json(Seq(documents.last, "oops", null).toDS()))

@@ -58,8 +58,8 @@ impl Resolver<'_> {
         if format == "csv" {
             self.filter(&mut rows, self.call("trim", [lines])?.expr.not_eq(text("").expr))?;
 
-            let separator = option(options, "lineSep").unwrap_or("\n");
-            let line = self.call("rtrim", [text(separator), rows.scope.columns[0].typed()])?;
+            let line_end = text(&line_end_pattern(options)?);
+            let line = self.call("regexp_replace", [rows.scope.columns[0].typed(), line_end, text("")])?;
             rows = self.project(rows, vec![Value::named(line, "line")])?;
             seen = Some(self.schema_of_csv_lines(&mut rows, schema, options)?);
         } else if format == "json" {
@@ -249,6 +249,16 @@ impl Resolver<'_> {
             _ => Ok(Vec::new()),
         }
     }
+}
+
+/// A regular expression for the separators at the end of a CSV line.
+fn line_end_pattern(options: &Options) -> Result<String> {
+    let separator: String = match option(options, "lineSep").unwrap_or("\n") {
+        "" => return Err(Fault::new("INVALID_LINE_SEPARATOR.EMPTY", "22023", "lineSep cannot be empty")),
+        "\r\n" => r"\r?\n".to_owned(),
+        other => other.chars().map(|letter| format!(r"\x{{{:x}}}", u32::from(letter))).collect(),
+    };
+    Ok(format!(r"(?:{separator})+\z"))
 }
 
 /// Of an array of strings.
