@@ -10,6 +10,9 @@ SELECT from_json('{"a":1.50,"b":[1e3]}', 'a string, b string') a, from_json('[1,
   from_json('{"a":"5. März 2024"}', 'a date', map('dateFormat', 'd. MMMM yyyy', 'locale', 'de-DE')) h,
   from_json('{"a":"2024-01-05","b":"05.01.2024"}', 'a timestamp, b timestamp_ntz',
 map('timestampFormat', 'dd.MM.yyyy', 'timestampNTZFormat', 'dd.MM.yyyy', 'enableDateTimeParsingFallback', 'true')) i;
+SELECT j, from_json(j, 'a double') AS a, from_json(j, 'a float') AS b, from_json(j, 'a string') AS c FROM VALUES
+  ('{"a":NaN}'), ('{"a":+Infinity}'), ('{"a":-INF}'), ('{"a":INF}'), ('{"a":"INF"}'), ('{"a":"+INF"}'), ('{"a":[NaN,+INF]}')
+t(j);
 SELECT to_json(named_struct('a', array(1, 2), 'b', named_struct('c', 1), 'e', array(), 'n', array(map(1, 2))), map('pretty', 'true')) a,
   to_json(map('é', '😀', 'a', NULL), map('writeNonAsciiCharacterAsCodePoint', 'true', 'sortKeys', 'true')) b,
   to_json(named_struct('a', 0.00000001, 'c', float('nan'), 'i', INTERVAL 1 DAY, 'y', INTERVAL 2 MONTHS)) c,

@@ -74,6 +74,7 @@ read("csv", QUOTES, "a string, b string", unescapedQuoteHandling="STOP_AT_CLOSIN
 write("json", "map(1, 2) m, array(struct(1 a), NULL) l, array() e, struct(NULL n) s", pretty=True)
 write("json", "map('b', 1, 'a', 2) m, map(DATE'2024-01-05', 1) d, array(parse_json('{\"x\":1}')) v", sortKeys=True)
 DOCUMENTS = '{"v":{"a":[1.5,"x"]}}\n{"v":"t"}\n{"v":null}\n{}\n[1]\n{bad\n'
+read("json", '{"a":"INF"}\n{"a":"+INF"}\n{"a":"-INF"}\n{"a":NaN}', "a double")
 read("json", DOCUMENTS, "v variant")
 read("json", DOCUMENTS, singleVariantColumn="all")
 read("json", DOCUMENTS, "all variant, _corrupt_record string", singleVariantColumn="all")

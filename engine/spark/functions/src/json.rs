@@ -20,9 +20,14 @@ pub enum Json<'a> {
 /// Deeper values are refused, as they would need stack in proportion.
 const DEPTH_MAX: usize = 500;
 
-/// A bare `NaN` or `Infinity`.
-fn is_not_number(digits: &str) -> bool {
-    digits.ends_with(|last: char| last.is_ascii_alphabetic())
+/// Java's spelling of a bare `NaN` or infinity.
+fn non_finite(digits: &str) -> Option<&'static str> {
+    match digits {
+        "NaN" => Some("NaN"),
+        "Infinity" | "+Infinity" | "+INF" => Some("Infinity"),
+        "-Infinity" | "-INF" => Some("-Infinity"),
+        _ => None,
+    }
 }
 
 impl<'a> Json<'a> {
@@ -106,17 +111,19 @@ impl<'a> Json<'a> {
             Self::Number(digits) if keeps_digits => out.push_str(digits),
             Self::Null => out.push_str("null"),
             Self::Boolean(value) => out.push_str(if *value { "true" } else { "false" }),
-            Self::Number(word) if is_not_number(word) => quote(word, out),
-            Self::Number(digits) => match (digits.parse::<i64>(), digits.parse::<f64>()) {
-                (Ok(whole), _) => write!(out, "{whole}").unwrap_or_default(),
-                (_, Ok(value)) if digits.contains(['.', 'e', 'E']) => {
-                    let quote = if value.is_finite() { "" } else { "\"" };
-                    out.push_str(quote);
-                    crate::text::number::double(value, out);
-                    out.push_str(quote);
+            Self::Number(digits) => {
+                match (non_finite(digits), digits.parse::<i64>(), digits.parse::<f64>()) {
+                    (Some(word), ..) => quote(word, out),
+                    (_, Ok(whole), _) => write!(out, "{whole}").unwrap_or_default(),
+                    (.., Ok(value)) if digits.contains(['.', 'e', 'E']) => {
+                        let quote = if value.is_finite() { "" } else { "\"" };
+                        out.push_str(quote);
+                        crate::text::number::double(value, out);
+                        out.push_str(quote);
+                    }
+                    _ => out.push_str(digits),
                 }
-                _ => out.push_str(digits),
-            },
+            }
             Self::Text(text) => quote(text, out),
             Self::List(values) => {
                 out.push('[');
@@ -146,7 +153,7 @@ impl<'a> Json<'a> {
         }
         if let Self::Number(digits) = self
             && !digits.starts_with('0')
-            && (digits.bytes().all(|byte| byte.is_ascii_digit()) || is_not_number(digits))
+            && digits.bytes().all(|byte| byte.is_ascii_digit())
         {
             return digits.clone();
         }

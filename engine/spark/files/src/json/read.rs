@@ -288,7 +288,7 @@ impl Values<'_> {
         }
         match text {
             "NaN" => Some(f64::NAN),
-            "Infinity" | "+Infinity" | "INF" | "+INF" => Some(f64::INFINITY),
+            "Infinity" | "+Infinity" | "+INF" => Some(f64::INFINITY),
             "-Infinity" | "-INF" => Some(f64::NEG_INFINITY),
             _ => None,
         }

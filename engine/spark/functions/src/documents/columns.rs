@@ -112,7 +112,7 @@ fn floating<T: std::str::FromStr>(json: &Json, reads_words: bool) -> Option<T> {
         Json::Number(digits) => digits,
         Json::Text(text) if reads_words => match text.as_ref() {
             "NaN" => "NaN",
-            "Infinity" | "+Infinity" | "INF" | "+INF" => "inf",
+            "Infinity" | "+Infinity" | "+INF" => "inf",
             "-Infinity" | "-INF" => "-inf",
             _ => return None,
         },
