@@ -19,6 +19,11 @@ SELECT stddev(n > 0) FROM v;
 SELECT percentile(v, 1.5) FROM v;
 SELECT percentile(v, 0.5, -n) FROM v;
 SELECT mode(v) WITHIN GROUP (ORDER BY v) FROM v;
+SELECT sort_array(collect_list(v div n) FILTER (WHERE n <> 0)) AS a, sort_array(collect_set(6 div n > 2) FILTER (WHERE n <> 0)) AS b,
+  median(v / n) FILTER (WHERE n <> 0) AS c, mode(6 div n) FILTER (WHERE n <> 0) AS d, approx_count_distinct(6 div n) FILTER (WHERE n > 1) AS e,
+  percentile_cont(0.5) WITHIN GROUP (ORDER BY v div n) FILTER (WHERE n <> 0) AS f, percentile_approx(v div n, 1 / 2) FILTER (WHERE n > 5) AS g,
+  listagg(string(6 div n), ',') WITHIN GROUP (ORDER BY v) FILTER (WHERE n <> 0) AS h
+FROM v;
 SET spark.sql.legacy.statisticalAggregate=true;
 SELECT n, stddev(v) AS a, corr(v, v) AS b, kurtosis(v) AS c FROM v WHERE n <> 1 OR v IS NULL GROUP BY n;
 SET spark.sql.legacy.percentileDiscCalculation=true;

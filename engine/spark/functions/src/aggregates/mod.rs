@@ -106,6 +106,22 @@ impl Aggregation<'_> {
         Ok(())
     }
 
+    /// Evaluates arguments that may fail only for the rows that pass the `FILTER`. Many aggregates repeat an argument in
+    /// a condition of their own, and DataFusion would then compute it once, for all rows.
+    fn guard_arguments(&mut self) -> Result<(), Condition> {
+        let Some(filter) = self.filter.as_ref().filter(|filter| !filter.expr.is_volatile()) else {
+            return Ok(());
+        };
+
+        let sort_keys = self.order.iter_mut().map(|order| &mut order.value);
+        for value in self.arguments.iter_mut().chain(sort_keys) {
+            if value.expr.any_column_refs() && logic::can_fail(&value.expr) {
+                *value = logic::when(vec![filter.clone(), value.clone()], self.session)?;
+            }
+        }
+        Ok(())
+    }
+
     fn count(&self, least: usize, most: usize) -> Result<(), Condition> {
         if (least..=most).contains(&self.arguments.len()) {
             return Ok(());
@@ -250,6 +266,7 @@ pub(crate) fn has_window(name: &str) -> bool {
 /// An aggregate by the name that a user wrote, in lower case.
 pub(crate) fn aggregate(mut call: Aggregation<'_>) -> Built {
     let build = find(call.name).ok_or_else(|| crate::unresolved(call.name))?;
+    call.guard_arguments()?;
     if call.distinct {
         call.arguments = call.arguments.into_iter().map(keys::normalized).collect();
     }

@@ -27,7 +27,7 @@ pub(crate) fn connect(operator: Operator, arguments: Vec<Typed>, session: &Sessi
 }
 
 /// Whether it has a function of ours, most of which fail for some value.
-fn can_fail(expr: &Expr) -> bool {
+pub(crate) fn can_fail(expr: &Expr) -> bool {
     expr.exists(|part| Ok(matches!(part, Expr::ScalarFunction(call) if call.name().starts_with("spark_"))))
         .unwrap_or(true)
 }
