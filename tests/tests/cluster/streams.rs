@@ -47,6 +47,18 @@ fn tables_have_each_row_once_although_the_driver_is_killed() {
     assert_eq!(printed(&mut script()), "each row once\n");
 }
 
+#[test]
+fn rows_that_a_query_leaves_out_are_reported() {
+    let Some(cluster) = with_workers(Cluster::start(0, 1), 1) else { return };
+    let mut script = submit(&cluster, &["--master", "local"], &file("streams/notices.py"));
+    let run = Started::of(script.arg(cluster.dir().join("notices"))).finish();
+
+    assert_eq!(run.code, 0, "{}", run.stderr);
+    assert_eq!(run.stderr.matches("startingVersion is").count(), 1, "{}", run.stderr);
+    assert!(run.stderr.contains("is at version 1: the query skips all commits before 9"), "{}", run.stderr);
+    assert!(run.stderr.contains("has no record of this query's batches 0 to 0"), "{}", run.stderr);
+}
+
 /// With these, a few thousand keys are a large state, and only a batch of a few rows is a small one.
 const SMALL_TASKS: [&str; 4] =
     ["--conf", "spark.sql.files.openCostInBytes=4k", "--conf", "spark.sql.files.maxPartitionBytes=64k"];

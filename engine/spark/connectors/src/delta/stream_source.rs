@@ -182,6 +182,14 @@ impl DeltaSource {
         self.directory.overwrite(STARTING_OPTIONS, self.format.starting_options().into_bytes())?;
         self.has_new_start = false;
 
+        let latest = self.latest(cx)?;
+        if let Some(first) = self.first_commit.filter(|first| *first > latest + 1) {
+            cx.record_event(format!(
+                "startingVersion is {first}, but {} is at version {latest}: the query skips all commits before {first}",
+                self.format.path
+            ));
+        }
+
         self.last_read.forget();
         self.note_latest(cx)
     }
