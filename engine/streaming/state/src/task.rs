@@ -8,7 +8,7 @@ use crate::hash::{HashRanges, hash_keys};
 use crate::input::SortedInput;
 use crate::manifest::{Changes, StoreChanges, StoreManifest};
 use crate::operators::{Emit, Epoch, OperatorRun, Scan, StatefulOperator};
-use crate::run::{RunWriter, StoreReader};
+use crate::run::{BlockCache, RunWriter, StoreReader};
 use crate::store::Store;
 use arrow::array::RecordBatch;
 use datafusion::common::internal_err;
@@ -39,8 +39,10 @@ impl<'a> RangeTask<'a> {
             return internal_err!("{} got the state of another operator", operator.name());
         }
 
+        let is_cached = files.cache().is_some() && BlockCache::holds(manifests);
         let reader = |store: &'a StoreManifest| {
             StoreReader::new(&store.schema, &store.runs, files, operator.scan(epoch), sizes)
+                .map(|reader| reader.with_cached_blocks(is_cached))
         };
         Ok(Self {
             operator,

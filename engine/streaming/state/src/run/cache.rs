@@ -1,7 +1,7 @@
 //! Decoded blocks, from batch to batch. Each batch would otherwise decode most of a small state.
 
 use super::file::Block;
-use crate::manifest::Run;
+use crate::manifest::{Run, StoreManifest};
 use datafusion::error::Result;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -20,9 +20,10 @@ struct Cached {
 }
 
 impl BlockCache {
-    /// Leaves room for the blocks of runs that have been compacted.
-    pub(super) fn holds(runs: &[Run]) -> bool {
-        runs.iter().map(Run::bytes).sum::<u64>() <= BYTES_MAX as u64 / 2
+    /// Whether all stores of an operator fit, with room for the blocks of runs that have been compacted.
+    pub(crate) fn holds(stores: &[StoreManifest]) -> bool {
+        let runs = stores.iter().flat_map(|store| &store.runs);
+        runs.map(Run::bytes).sum::<u64>() <= BYTES_MAX as u64 / 2
     }
 
     pub(super) fn get_or_decode(
@@ -38,7 +39,7 @@ impl BlockCache {
         }
 
         let block = Arc::new(decode()?);
-        cached.bytes += block.entry_bytes * block.hashes.len();
+        cached.bytes += block.bytes;
         cached.blocks.insert(key, Arc::clone(&block));
         if cached.bytes > BYTES_MAX {
             *cached = Cached::default();

@@ -14,7 +14,7 @@ pub(super) struct EntryCursor<'a> {
     unopened: std::slice::Iter<'a, RunFile>,
     current: Option<FileCursor<'a>>,
     /// A cached block is searched sooner than its fingerprints are read.
-    is_cached: bool,
+    pub is_cached: bool,
 }
 
 struct FileCursor<'a> {
@@ -63,8 +63,8 @@ impl FileCursor<'_> {
 }
 
 impl<'a> EntryCursor<'a> {
-    pub fn new(files: &'a dyn StateFiles, run: &'a Run, is_cached: bool) -> Self {
-        Self { files, unopened: run.files.iter(), current: None, is_cached }
+    pub fn new(files: &'a dyn StateFiles, run: &'a Run) -> Self {
+        Self { files, unopened: run.files.iter(), current: None, is_cached: false }
     }
 
     /// Goes to the first block that may have one of these hashes.

@@ -12,10 +12,15 @@ use datafusion::error::{DataFusionError, Result};
 use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
+/// An estimate of what a column's field and array take beside the values.
+const COLUMN_OVERHEAD: usize = 256;
+
 pub(super) struct Block {
     pub rows: RecordBatch,
     pub hashes: ScalarBuffer<u64>,
-    /// The average, in memory.
+    /// What it takes in memory.
+    pub bytes: usize,
+    /// The average size of an entry that is read from it.
     pub entry_bytes: usize,
 }
 
@@ -67,11 +72,13 @@ impl<'a> OpenFile<'a> {
         let Section { start, end, .. } = self.sections[index];
         let stream = lz4_flex::block::decompress_size_prepended(&self.read(start..end)?);
         let mut stream = Buffer::from_vec(stream.map_err(|error| self.damaged(&error.to_string()))?);
-        let bytes = stream.len();
+        let stream_bytes = stream.len();
 
         let block = StreamDecoder::new().decode(&mut stream)?.and_then(|rows| {
             let hashes = rows.columns().last()?.as_primitive_opt::<UInt64Type>()?.values().clone();
-            Some(Block { entry_bytes: ENTRY_OVERHEAD + bytes.checked_div(hashes.len())?, rows, hashes })
+            let bytes = stream_bytes + rows.num_columns() * COLUMN_OVERHEAD;
+            let entry_bytes = ENTRY_OVERHEAD + stream_bytes.checked_div(hashes.len())?;
+            Some(Block { rows, hashes, bytes, entry_bytes })
         });
         block.ok_or_else(|| self.damaged("a block has no entries"))
     }

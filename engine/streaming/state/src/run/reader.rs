@@ -1,6 +1,5 @@
 //! Reads all runs of a store as one, hash by hash in ascending order.
 
-use super::cache::BlockCache;
 use super::cursor::{EntryCursor, ExpiryCursor};
 use super::file::Block;
 use crate::files::{Sizes, StateFiles};
@@ -76,15 +75,20 @@ impl<'a> StoreReader<'a> {
         };
         let codec = RecordCodec::new(schema)?;
         let found = Found { codec, blocks: Vec::new(), rows: Vec::new(), records: Vec::new(), bytes: 0 };
-        let is_cached = files.cache().is_some() && BlockCache::holds(runs);
 
         Ok(Self {
-            runs: runs.iter().map(|run| EntryCursor::new(files, run, is_cached)).collect(),
+            runs: runs.iter().map(|run| EntryCursor::new(files, run)).collect(),
             expiries,
             scan,
             sizes,
             found,
         })
+    }
+
+    /// Look-ups in a store whose blocks stay in the cache skip the fingerprints.
+    pub fn with_cached_blocks(mut self, is_cached: bool) -> Self {
+        self.runs.iter_mut().for_each(|run| run.is_cached = is_cached);
+        self
     }
 
     /// The least of these hashes that the scan asks for.
