@@ -480,14 +480,19 @@ def test_a_thread_works_for_its_query_after_its_end_until_another_feeds_it(home)
     assert [found.get(timeout=100), found.get(timeout=100)] == [True, False]
 
 
-def test_rows_keep_their_order_through_deduplication(home):
-    prices = spark.range(0, 200_000, 1, 1).selectExpr(
+@pytest.mark.parametrize("count", [20_000, 200_000])
+def test_rows_keep_their_order_through_deduplication(home, count):
+    prices = spark.range(0, count, 1, 1).selectExpr(
         "pmod(hash(id), 1000) price", "id", "id % 4 k", "md5(string(id)) pad"
     )
     prices.write.parquet(f"{home}/in")
     stream = spark.readStream.schema(prices.schema).parquet(f"{home}/in")
     last = stream.dropDuplicates(["pad"]).groupBy("k").agg({"price": "last"})
-    same(batches(last, home, "update"), [rows(prices.where("id >= 199996").select("k", "price"))])
+    same(batches(last, home, "update"), [rows(prices.where(f"id >= {count - 4}").select("k", "price"))])
+
+    finish(stream.dropDuplicates(["price"]).writeStream.queryName(f"kept_{count}"), f"{home}/kept", format="memory")
+    first_ids = prices.groupBy("price").agg({"id": "min"}).drop("price")
+    same([(row.id,) for row in spark.table(f"kept_{count}").collect()], rows(first_ids))
 
 
 def test_coalesce_in_the_condition_of_a_join(home):

@@ -33,8 +33,8 @@ pub use rows::Rows;
 pub use size::{DATABASE_SCAN, is_small, runs_in_order, small_bytes};
 pub use sql_objects::{Evaluation, ResolveBody, SqlFunction, SqlObjects, Variable, evaluation};
 pub use stream::{
-    BatchTimes, Clock, EventTimeWatermark, MetricsId, MicroBatchScan, StateInput, StateNotes, Stream,
-    StreamContext, filtered_event_times, scan_of, watermark_filters,
+    BatchTimes, Clock, EventTimeWatermark, MetricsId, MicroBatchScan, StateInput, StateNotes, StateOutput,
+    Stream, StreamContext, filtered_event_times, scan_of, watermark_filters,
 };
 
 /// The metadata of a column that a statement has added for its own work. `hash(*)` and `struct(*)` leave it out.

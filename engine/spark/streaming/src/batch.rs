@@ -11,8 +11,8 @@ use datafusion::execution::SessionState;
 use datafusion::functions_aggregate::expr_fn::{avg, max, min};
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, col, union};
 use firesteel_spark_plans::{
-    BatchTimes, Clock, MetricsId, Resolved, Rows, StateInput, StreamContext, filtered_event_times, is_small,
-    scan_of,
+    BatchTimes, Clock, MetricsId, Resolved, Rows, StateInput, StateOutput, StreamContext,
+    filtered_event_times, is_small, scan_of,
 };
 use firesteel_spark_session::batches::fit;
 use firesteel_spark_session::connector::{MicroBatch, SourceDefinition};
@@ -230,12 +230,12 @@ impl StreamContext for ResolvingBatch<'_> {
         inputs: Vec<StateInput>,
         clock: Clock,
         lag_micros: i64,
-    ) -> Result<LogicalPlan, Condition> {
+    ) -> Result<StateOutput, Condition> {
         let parts = &mut *self.context.parts.borrow_mut();
         let Some(batch) = &self.context.batch else {
             parts.schemas.push(OperatorSchema { name: operator.name(), clock, stores: operator.stores() });
-            return scan_of(RecordBatch::new_empty(Arc::new(schema_of(&operator.output_types()))))
-                .map_err(failed);
+            let no_rows = RecordBatch::new_empty(Arc::new(schema_of(&operator.output_types())));
+            return Ok(StateOutput { scan: scan_of(no_rows).map_err(failed)?, is_in_input_order: false });
         };
         inputs.iter().try_for_each(|input| self.follow_filters(&input.plan))?;
 

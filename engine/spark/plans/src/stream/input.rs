@@ -5,7 +5,8 @@ use crate::faults::Result;
 use crate::rows::{Key, Rows, project};
 use crate::scope::{by_id, new_id};
 use crate::size::input_bytes;
-use datafusion::logical_expr::{Expr, LogicalPlan};
+use datafusion::common::ScalarValue;
+use datafusion::logical_expr::{Expr, LogicalPlan, cast, lit};
 use firesteel_spark_tree::{Condition, SqlConf};
 use firesteel_state::InputColumns;
 
@@ -14,18 +15,31 @@ pub struct StateInput {
     pub plan: LogicalPlan,
     /// What the plan is made of, if the operator observes the order.
     ordered: Option<(Rows, Vec<Expr>)>,
+    /// Takes the place of `ordered` in the driver.
+    in_driver: Option<(Rows, Vec<Expr>)>,
 }
 
 impl StateInput {
     pub(super) fn unordered(plan: LogicalPlan) -> Self {
-        Self { plan, ordered: None }
+        Self { plan, ordered: None, in_driver: None }
     }
 
     pub(super) fn ordered(rows: &Rows, columns: Vec<Expr>) -> Result<Self> {
         Ok(Self {
             plan: project(rows.plan.clone(), columns.clone())?,
             ordered: Some((rows.clone(), columns)),
+            in_driver: None,
         })
+    }
+
+    /// The driver keeps the order of the rows, so it needs no sort keys, and planning them is much of a small
+    /// batch's time. It gets these `columns` of `rows`, which lack the keys, and NULL in the columns behind them.
+    pub(super) fn without_sort_keys_in_driver(self, rows: Rows, mut columns: Vec<Expr>) -> Self {
+        let key_types = types_of(&self.plan).split_off(columns.len());
+        let null_of = |data_type| cast(lit(ScalarValue::Null), data_type).alias(new_id("order"));
+        columns.extend(key_types.into_iter().map(null_of));
+
+        Self { in_driver: Some((rows, columns)), ..self }
     }
 
     /// What it reads, if its tables tell.
@@ -35,7 +49,8 @@ impl StateInput {
 
     /// For the driver, to which the rows come in their order.
     pub fn in_order(&self, conf: &SqlConf) -> std::result::Result<LogicalPlan, Condition> {
-        let Some((mut rows, columns)) = self.ordered.clone() else { return Ok(self.plan.clone()) };
+        let ordered = self.in_driver.as_ref().or(self.ordered.as_ref());
+        let Some((mut rows, columns)) = ordered.cloned() else { return Ok(self.plan.clone()) };
         rows.put_in_order(conf)?;
         Ok(project(rows.plan, columns)?)
     }

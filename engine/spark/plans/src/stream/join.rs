@@ -210,6 +210,7 @@ impl Resolver<'_> {
         stream.lag_micros = stream.lag_micros.saturating_add(reach.into_iter().flatten().fold(0, i64::max));
         let [left, _] = sides;
         let scope = if kind == JoinType::LeftSemi { left.scope } else { both };
-        Ok(Rows { scope, stream: Some(stream), ..Rows::new(renamed(output, ids.concat())?, Vec::new()) })
+        let plan = renamed(output.scan, ids.concat())?;
+        Ok(Rows { scope, stream: Some(stream), ..Rows::new(plan, Vec::new()) })
     }
 }

@@ -45,19 +45,26 @@ pub trait StreamContext {
     /// Plans the expressions of operators.
     fn session_state(&self) -> SessionState;
 
-    /// Gives the rows of `inputs` to an operator, and returns a scan of its output. `lag_micros` is that of [`Stream`].
+    /// Gives the rows of `inputs` to an operator, and returns its output. `lag_micros` is that of [`Stream`].
     fn stateful(
         &self,
         operator: &dyn StatefulOperator,
         inputs: Vec<StateInput>,
         clock: Clock,
         lag_micros: i64,
-    ) -> std::result::Result<LogicalPlan, Condition>;
+    ) -> std::result::Result<StateOutput, Condition>;
 
     fn times(&self) -> BatchTimes;
 
     /// Runs a plan, and gives all its rows.
     fn all_rows_of(&self, plan: LogicalPlan) -> std::result::Result<RecordBatch, Condition>;
+}
+
+/// What a stateful operator gives in one batch.
+pub struct StateOutput {
+    pub scan: LogicalPlan,
+    /// The operator got the rows of [`StateInput::in_order`], and not by their hashes.
+    pub is_in_input_order: bool,
 }
 
 /// The time by which an operator's state changes without new rows.

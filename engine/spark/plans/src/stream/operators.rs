@@ -104,7 +104,7 @@ impl Resolver<'_> {
 
         let stream = rows.stream.unwrap_or_default();
         let clock = Clock::event_time_if(stream.has_watermark && mode != OutputMode::Complete);
-        let output = query.stateful(&operator, vec![input], clock, stream.lag_micros)?;
+        let output = query.stateful(&operator, vec![input], clock, stream.lag_micros)?.scan;
         let results: Vec<String> = calls.iter().map(|_| new_id("aggregate")).collect();
         let ids = keys.iter().map(|(_, id)| (*id).clone()).chain(results.clone());
         Ok((renamed(output, ids)?, results.iter().map(|id| by_id(id)).collect()))
@@ -137,6 +137,7 @@ impl Resolver<'_> {
         check_input(query, rows.stream)?;
 
         // Tasks give the rows by their hashes. `last` and a Kafka sink need them as they came.
+        let without_sort_keys = rows.clone();
         let order = sort_keys(&mut rows, &self.session.conf)?;
         let mut ids: Vec<String> = columns.iter().map(|column| column.id.clone()).collect();
         for key in &order {
@@ -146,7 +147,11 @@ impl Resolver<'_> {
         }
 
         let inputs = keys.iter().map(|key| equality_key(&key.typed()).alias(new_id("key")));
-        let input = StateInput::ordered(&rows, inputs.chain(ids.iter().map(|id| by_id(id))).collect())?;
+        let inputs = Vec::from_iter(inputs.chain(ids.iter().map(|id| by_id(id))));
+        let own_inputs = inputs[..keys.len() + columns.len()].to_vec();
+        let input =
+            StateInput::ordered(&rows, inputs)?.without_sort_keys_in_driver(without_sort_keys, own_inputs);
+
         let mut key_types = types_of(&input.plan);
         let types = key_types.split_off(keys.len());
         let operator = Deduplicate {
@@ -163,7 +168,11 @@ impl Resolver<'_> {
             stream.lag_micros,
         )?;
         rows.scope.close();
-        let plan = renamed(output, ids)?;
+
+        let plan = renamed(output.scan, ids)?;
+        if output.is_in_input_order {
+            return Ok(Rows { scope: rows.scope, ..Rows::new(plan, Vec::new()) });
+        }
         Ok(Rows { scope: rows.scope, order, is_sorted_within: true, ..Rows::new(plan, Vec::new()) })
     }
 

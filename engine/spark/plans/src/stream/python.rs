@@ -200,7 +200,7 @@ impl Resolver<'_> {
         let initial = initial.filter(|_| batch.is_first).map(|initial| initial.rows);
         let output = query.stateful(&operator, [input.rows].into_iter().chain(initial).collect(), clock, 0);
         let output = output.map_err(|error| failure.take().unwrap_or_else(|| error.into()))?;
-        let plan = renamed(output, columns.iter().map(|column| column.id.clone()))?;
+        let plan = renamed(output.scan, columns.iter().map(|column| column.id.clone()))?;
         let is_aggregated = updates && notes.state_schema.is_some();
         Ok(Rows { stream: Some(Stream { is_aggregated, ..stream }), ..Rows::new(plan, columns) })
     }

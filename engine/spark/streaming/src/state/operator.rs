@@ -11,8 +11,7 @@ use super::placement::{Estimate, Limits};
 use super::recovery::OperatorSchema;
 use crate::batch::{changed_plan, failed};
 use arrow::array::RecordBatch;
-use datafusion::logical_expr::LogicalPlan;
-use firesteel_spark_plans::{Clock, StateInput, scan_of};
+use firesteel_spark_plans::{Clock, StateInput, StateOutput, scan_of};
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_tree::Condition;
 use firesteel_state::{Changes, Epoch, HashRanges, StatefulOperator, StoreManifest};
@@ -60,6 +59,7 @@ pub(super) struct Collected {
 }
 
 enum Output {
+    InInputOrder(Collected),
     Collected(Collected),
     Kept(Box<KeptOutput>),
 }
@@ -96,14 +96,13 @@ impl OperatorState {
         self.stores.iter().map(|store| store.bytes).sum()
     }
 
-    /// Returns a scan of the output.
     pub fn run(
         &mut self,
         cx: &StatementContext<'_>,
         operator: &dyn StatefulOperator,
         inputs: &[StateInput],
         epoch: Epoch,
-    ) -> Result<LogicalPlan, Condition> {
+    ) -> Result<StateOutput, Condition> {
         if self.stores.iter().map(|store| &store.schema).ne(&operator.stores()) {
             return Err(changed_plan());
         }
@@ -118,13 +117,15 @@ impl OperatorState {
         };
         self.metrics.time = began.elapsed();
 
-        match output {
-            Output::Collected(Collected { rows, changes }) => {
-                self.apply(&changes);
-                scan_of(rows).map_err(failed)
+        let is_in_input_order = matches!(output, Output::InInputOrder(_));
+        let scan = match output {
+            Output::InInputOrder(collected) | Output::Collected(collected) => {
+                self.apply(&collected.changes);
+                scan_of(collected.rows).map_err(failed)?
             }
-            Output::Kept(kept) => self.kept.insert(*kept).rows(),
-        }
+            Output::Kept(kept) => self.kept.insert(*kept).rows()?,
+        };
+        Ok(StateOutput { scan, is_in_input_order })
     }
 
     fn place(&mut self, batch: &OperatorBatch<'_>) -> Result<Output, Condition> {
@@ -143,15 +144,17 @@ impl OperatorState {
         };
 
         if estimate.looks_small(limits, self.wrong_estimate) {
-            let collected = match &encoded {
-                None => InDriver::new(batch, self).run_unsorted(u64::MAX)?,
+            let output = match &encoded {
+                None => InDriver::new(batch, self).run_unsorted(u64::MAX)?.map(Output::InInputOrder),
                 Some(_) if estimate.state <= limits.driver_bytes => {
-                    InDriver::new(batch, self).run_unsorted(limits.driver_bytes)?
+                    InDriver::new(batch, self).run_unsorted(limits.driver_bytes)?.map(Output::InInputOrder)
                 }
-                Some(encoded) => job(self, encoded.clone(), true)?.collect(cx, limits.driver_bytes)?,
+                Some(encoded) => {
+                    job(self, encoded.clone(), true)?.collect(cx, limits.driver_bytes)?.map(Output::Collected)
+                }
             };
-            match collected {
-                Some(collected) => return Ok(Output::Collected(collected)),
+            match output {
+                Some(output) => return Ok(output),
                 None => self.wrong_estimate = Some(estimate),
             }
         }
