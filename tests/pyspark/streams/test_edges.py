@@ -495,6 +495,22 @@ def test_rows_keep_their_order_through_deduplication(home, count):
     same([(row.id,) for row in spark.table(f"kept_{count}").collect()], rows(first_ids))
 
 
+def test_rows_keep_their_order_under_computed_keys(home):
+    # Too large for one task, and small enough for the driver.
+    events = spark.range(0, 150_000, 1, 1).selectExpr("id", "double(id % 50000) x", "md5(string(id)) pad")
+    events.write.parquet(f"{home}/in")
+    stream = spark.readStream.schema(events.schema).parquet(f"{home}/in").where("id % 7 > 0")
+    ids = [id for id in range(150_000) if id % 7]
+
+    first_ids = {id % 50_000: id for id in reversed(ids)}
+    kept = stream.dropDuplicates(["x"]).select("id")
+    assert batches(kept, f"{home}/first") == [[(id,) for id in sorted(first_ids.values())]]
+
+    lists = stream.groupBy(stream.id % 2).agg({"id": "collect_list"})
+    expected = [(rest, [id for id in ids if id % 2 == rest]) for rest in (0, 1)]
+    assert batches(lists, f"{home}/lists", "update") == [expected]
+
+
 def test_coalesce_in_the_condition_of_a_join(home):
     spark.range(4).write.parquet(f"{home}/in")
     stream = spark.readStream.schema("id long").parquet(f"{home}/in")

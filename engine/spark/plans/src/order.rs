@@ -6,7 +6,7 @@ use crate::faults::Result;
 use crate::position::{
     self, JoinStrategy, Positioned, Side, State, Tracer, densified, hash_of, index_among, single_key,
 };
-use crate::rows::{Key, Rows};
+use crate::rows::{Key, Rows, project};
 use crate::scope::{by_id, new_id};
 use crate::size::{FEW_BYTES, input_bytes, is_small, only_filters_a_database, only_reads};
 use arrow::datatypes::DataType as Arrow;
@@ -131,16 +131,30 @@ impl Rows {
 
     /// The output in its order, for a client.
     pub(crate) fn result(mut self, conf: &SqlConf) -> Result<LogicalPlan> {
-        self.put_in_order(conf)?;
+        self.fix_order_of_result(conf)?;
+        self.sort()?;
         self.output(&[])
     }
 
-    /// For the last step of a plan.
-    pub(crate) fn put_in_order(&mut self, conf: &SqlConf) -> Result<()> {
-        if !self.comes_in_order(conf)? {
-            self.fix_order(conf)?;
+    /// The same for other columns. They are computed below the sort: above it, DataFusion would deal the sorted
+    /// batches out to several partitions.
+    pub(crate) fn result_of(mut self, mut columns: Vec<Expr>, conf: &SqlConf) -> Result<LogicalPlan> {
+        self.fix_order_of_result(conf)?;
+
+        let count = columns.len();
+        for key in &mut self.order {
+            let source = std::mem::replace(&mut key.id, new_id("order"));
+            columns.push(by_id(&source).alias(&key.id));
         }
-        self.sort()
+        self.plan = project(self.plan, columns)?;
+        self.sort()?;
+
+        let wanted = self.plan.schema().columns().into_iter().take(count);
+        project(self.plan, wanted.map(Expr::Column).collect())
+    }
+
+    fn fix_order_of_result(&mut self, conf: &SqlConf) -> Result<()> {
+        if self.comes_in_order(conf)? { Ok(()) } else { self.fix_order(conf) }
     }
 
     pub(crate) fn limit(&mut self, skip: usize, fetch: Option<usize>, conf: &SqlConf) -> Result<()> {

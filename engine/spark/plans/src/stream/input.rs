@@ -50,9 +50,8 @@ impl StateInput {
     /// For the driver, to which the rows come in their order.
     pub fn in_order(&self, conf: &SqlConf) -> std::result::Result<LogicalPlan, Condition> {
         let ordered = self.in_driver.as_ref().or(self.ordered.as_ref());
-        let Some((mut rows, columns)) = ordered.cloned() else { return Ok(self.plan.clone()) };
-        rows.put_in_order(conf)?;
-        Ok(project(rows.plan, columns)?)
+        let Some((rows, columns)) = ordered.cloned() else { return Ok(self.plan.clone()) };
+        Ok(rows.result_of(columns, conf)?)
     }
 
     /// For an exchange: more columns say what the order is.
