@@ -32,14 +32,22 @@ def start(name, rest="", into=None):
     sql(f"CREATE SYNC {name} FROM {name} INTO {into or 'db.' + name} {rest} EVERY '100 ms'; START SYNC {name}")
 
 
+def polls():
+    """Yields without end. It rests longer than a poll has taken, so that the sync gets most of a busy machine."""
+    while True:
+        begin = time.monotonic()
+        yield
+        time.sleep(max(0.1, 2 * (time.monotonic() - begin)))
+
+
 def until(name, state="running", **wanted):
-    for _ in range(1800):
+    deadline = time.monotonic() + 240
+    for _ in polls():
         (status,) = json.loads(submit("sync", "status", name, "-o", "json"))
         if status["state"] == state and wanted.items() <= status.items():
             return status
         assert status["state"] != "failed", status
-        time.sleep(0.1)
-    raise AssertionError((state, wanted, status))
+        assert time.monotonic() < deadline, (state, wanted, status)
 
 
 def page(path, **form):

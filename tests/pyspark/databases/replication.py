@@ -11,7 +11,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 import database
-from managed import home, page, rows, same, spark, sql, start, submit, until
+from managed import home, page, polls, rows, same, spark, sql, start, submit, until
 
 SERVER, LOGIN = urlsplit(database.URL.removeprefix("jdbc:")).netloc, database.credentials()
 # Too long and too random to stay in its row.
@@ -28,11 +28,17 @@ def kill(victim):
     sys.stdin.readline()
 
 
+def enable_logical_replication():
+    run("ALTER SYSTEM SET wal_level = logical")
+    kill("database")
+
+
 def eventually(look, expected):
     deadline = time.monotonic() + 180
-    while (found := look()) != expected:
+    for _ in polls():
+        if (found := look()) == expected:
+            return
         assert time.monotonic() < deadline, (str(found)[:2000], str(expected)[:2000], submit("sync"))
-        time.sleep(0.3)
 
 
 def follows(name, columns):
@@ -52,8 +58,7 @@ def fails(name, words, rest=""):
 
 def mistakes(name):
     assert "wal_level = logical" in submit("source", "sample", name, fails=True)
-    run("ALTER SYSTEM SET wal_level = logical")
-    kill("database")
+    enable_logical_replication()
     assert "does not exist" in submit("source", "sample", name, fails=True)
     run(f"CREATE TABLE {name} (id int, card text)")
     fails(name, "primary key")
@@ -173,8 +178,6 @@ def altered(name):
             run("; ".join(steps))
         follows(name, ["id", "n", "mood"])
 
-    run("ALTER SYSTEM SET wal_level = logical")
-    kill("database")
     run(f"""CREATE TYPE mood AS ENUM ('sad');
             CREATE TABLE {name} (id int NOT NULL UNIQUE, n bigint, mood mood DEFAULT 'sad', card text DEFAULT 'private')
             PARTITION BY RANGE (id); CREATE TABLE low PARTITION OF {name} FOR VALUES FROM (0) TO (10);
@@ -239,8 +242,6 @@ def several(name):
         follows("prices", ["id", "a", "b"])
         follows("people", ["id", "n"])
 
-    run("ALTER SYSTEM SET wal_level = logical")
-    kill("database")
     run("""CREATE TABLE prices (id int PRIMARY KEY, a numeric(8, 2), b int); INSERT INTO prices VALUES (1, 1.5, 1);
            CREATE TABLE people (id int PRIMARY KEY, n int, card text DEFAULT 'private');
            INSERT INTO people VALUES (1, 1), (2, 2), (3, 3)""")
@@ -364,6 +365,10 @@ def killed(name):
 
 options = Path(home, "login.conf")
 options.write_text("".join(f"{option}={value}\n" for option, value in LOGIN.items()))
+# That check begins with a server that is not set up.
+if sys.argv[3] != "mistakes":
+    enable_logical_replication()
+
 for name in sys.argv[3:]:
     check = globals()[name]
     if check is typed:

@@ -10,7 +10,12 @@ use std::process::Stdio;
 
 #[test]
 fn a_lake_table_follows_a_table_of_postgresql() {
-    assert_checks_pass(&["mistakes", "typed", "latest", "killed"]);
+    assert_checks_pass(&["mistakes", "typed"]);
+}
+
+#[test]
+fn a_sync_starts_at_the_latest_change_and_survives_kills() {
+    assert_checks_pass(&["latest", "killed"]);
 }
 
 #[test]
@@ -20,7 +25,12 @@ fn changes_that_the_log_lacks_are_copied() {
 
 #[test]
 fn tables_share_a_slot_and_are_widened_and_verified() {
-    assert_checks_pass(&["several", "rekeyed"]);
+    assert_checks_pass(&["several"]);
+}
+
+#[test]
+fn a_sync_follows_changed_keys() {
+    assert_checks_pass(&["rekeyed"]);
 }
 
 fn assert_checks_pass(checks: &[&str]) {

@@ -9,11 +9,15 @@ use firesteel_tests::{Share, is_long, pytest};
 use std::process::Command;
 
 fn assert_passes(test_file: &str, prepare: impl FnOnce(&mut Command)) {
+    assert_share_passes(test_file, Share::ALL, prepare);
+}
+
+fn assert_share_passes(test_file: &str, share: Share, prepare: impl FnOnce(&mut Command)) {
     let Some(cluster) = with_workers(Cluster::start(0, 1), 0) else { return };
     let mut command = submit(&cluster, &["--master", "local[2]"], &pytest::runner());
     command.env("TZ", "UTC").envs(is_long().then_some(("FIRESTEEL_TEST_LONG", "1")));
     prepare(&mut command);
-    pytest::assert_passes(&mut command, test_file, Share::ALL);
+    pytest::assert_passes(&mut command, test_file, share);
 }
 
 #[test]
@@ -71,8 +75,13 @@ fn an_iceberg_catalog_in_postgres() {
 }
 
 #[test]
-fn paimon_and_hudi_tables_that_spark_has_changed() {
-    assert_passes("lake/keyed/test_keyed.py", |_| {});
+fn paimon_and_hudi_tables_that_spark_has_changed_part_1() {
+    assert_share_passes("lake/keyed/test_keyed.py", Share::part(0, 2), |_| {});
+}
+
+#[test]
+fn paimon_and_hudi_tables_that_spark_has_changed_part_2() {
+    assert_share_passes("lake/keyed/test_keyed.py", Share::part(1, 2), |_| {});
 }
 
 #[test]

@@ -9,17 +9,37 @@ use rustix::process::Signal;
 use std::path::Path;
 use std::time::Duration;
 
-#[test]
-fn sources_sinks_and_checkpoints() {
+/// No batch is small enough for one task.
+const DISTRIBUTED: [&str; 2] = ["--conf", "spark.sql.files.openCostInBytes=0"];
+
+fn assert_streams_pass(flags: &[&str], share: Share) {
     let Some(cluster) = with_workers(Cluster::start(0, 1), 1) else { return };
-    pytest::assert_passes(&mut submit(&cluster, &[], &pytest::runner()), "streams", Share::ALL);
+    pytest::assert_passes(&mut submit(&cluster, flags, &pytest::runner()), "streams", share);
 }
 
 #[test]
-fn sources_sinks_and_checkpoints_in_several_tasks() {
-    let Some(cluster) = with_workers(Cluster::start(0, 1), 1) else { return };
-    let mut command = submit(&cluster, &["--conf", "spark.sql.files.openCostInBytes=0"], &pytest::runner());
-    pytest::assert_passes(&mut command, "streams", Share::ALL);
+fn sources_sinks_and_checkpoints_part_1() {
+    assert_streams_pass(&[], Share::part(0, 2));
+}
+
+#[test]
+fn sources_sinks_and_checkpoints_part_2() {
+    assert_streams_pass(&[], Share::part(1, 2));
+}
+
+#[test]
+fn sources_sinks_and_checkpoints_in_several_tasks_part_1() {
+    assert_streams_pass(&DISTRIBUTED, Share::part(0, 3));
+}
+
+#[test]
+fn sources_sinks_and_checkpoints_in_several_tasks_part_2() {
+    assert_streams_pass(&DISTRIBUTED, Share::part(1, 3));
+}
+
+#[test]
+fn sources_sinks_and_checkpoints_in_several_tasks_part_3() {
+    assert_streams_pass(&DISTRIBUTED, Share::part(2, 3));
 }
 
 #[test]
@@ -66,7 +86,7 @@ const SMALL_TASKS: [&str; 4] =
 #[test]
 fn random_batches_end_alike_on_executors() {
     let Some(cluster) = with_workers(Cluster::start(0, 1), 2) else { return };
-    let flags = ["--num-executors", "2", "--conf", "spark.sql.files.openCostInBytes=0"];
+    let flags = [["--num-executors", "2"], DISTRIBUTED].concat();
     let mut script = submit(&cluster, &flags, &file("streams/random_batches.py"));
 
     assert_eq!(
