@@ -9,6 +9,7 @@ mod call;
 mod cast;
 mod coerce;
 mod conform;
+pub mod depth;
 mod documents;
 mod error;
 pub mod formats;

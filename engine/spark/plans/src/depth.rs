@@ -3,21 +3,9 @@
 use crate::faults::Result;
 use crate::rows::Rows;
 use crate::scope::{by_id, new_id};
-use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
-use datafusion::logical_expr::{BinaryExpr, Expr, Operator};
-
-/// In messages of the encoding. Its reader stops at 100, and the operators above an expression take up to 40.
-const DEPTH_MAX: usize = 40;
-
-fn own_depth(expr: &Expr) -> usize {
-    match expr {
-        Expr::Column(_) | Expr::Literal(..) | Expr::Alias(_) => 0,
-        // The engine balances chains of these.
-        Expr::BinaryExpr(BinaryExpr { op: Operator::And | Operator::Or, .. }) => 0,
-        Expr::Case(_) => 3,
-        _ => 2,
-    }
-}
+use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::logical_expr::Expr;
+use firesteel_spark_functions::depth::{DEPTH_MAX, depth_of, own_depth};
 
 /// Whether it evaluates its parts for some rows only. Computed beforehand, they could fail for the others.
 fn is_lazy(expr: &Expr) -> bool {
@@ -26,16 +14,7 @@ fn is_lazy(expr: &Expr) -> bool {
 
 impl Rows {
     pub(crate) fn depth_of(&self, expr: &Expr) -> usize {
-        if let Expr::Column(column) = expr {
-            return self.depths.get(&column.name).copied().unwrap_or(0);
-        }
-        let mut below = 0;
-        // The visitor itself never fails.
-        let _ = expr.apply_children(|part| {
-            below = self.depth_of(part).max(below);
-            Ok(TreeNodeRecursion::Continue)
-        });
-        own_depth(expr) + below
+        depth_of(expr, &|column| self.depths.get(column).copied().unwrap_or(0))
     }
 
     /// The same values, with what is too deep in them computed by the plan.

@@ -22,7 +22,7 @@ pub(crate) use windows::window;
 
 use crate::operators::logic;
 use crate::signature::{argument, unexpected};
-use crate::{Order, Over, Session, Typed, keys};
+use crate::{Order, Over, Session, Typed, depth, keys};
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::expr::{
     AggregateFunction, Case, NullTreatment, Sort, WindowFunction, WindowFunctionParams,
@@ -115,8 +115,14 @@ impl Aggregation<'_> {
 
         let sort_keys = self.order.iter_mut().map(|order| &mut order.value);
         for value in self.arguments.iter_mut().chain(sort_keys) {
-            if value.expr.any_column_refs() && logic::can_fail(&value.expr) {
-                *value = logic::when(vec![filter.clone(), value.clone()], self.session)?;
+            if !value.expr.any_column_refs() || !logic::can_fail(&value.expr) {
+                continue;
+            }
+
+            // A deep argument has to be cut into columns, which cannot be done inside a CASE.
+            let guarded = logic::when(vec![filter.clone(), value.clone()], self.session)?;
+            if depth::depth_of(&guarded.expr, &|_| 0) <= depth::DEPTH_MAX {
+                *value = guarded;
             }
         }
         Ok(())

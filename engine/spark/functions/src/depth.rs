@@ -1,0 +1,32 @@
+//! How deep an expression is when it is sent to an executor, in nested messages of the encoding.
+
+use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::logical_expr::{BinaryExpr, Expr, Operator};
+
+/// The reader stops at 100, and the operators above an expression take up to 40.
+pub const DEPTH_MAX: usize = 40;
+
+/// Without its children.
+pub fn own_depth(expr: &Expr) -> usize {
+    match expr {
+        Expr::Column(_) | Expr::Literal(..) | Expr::Alias(_) => 0,
+        // The engine balances chains of these.
+        Expr::BinaryExpr(BinaryExpr { op: Operator::And | Operator::Or, .. }) => 0,
+        Expr::Case(_) => 3,
+        _ => 2,
+    }
+}
+
+/// `column_depth` is the depth of the expression that the optimizer may put in a column's place.
+pub fn depth_of(expr: &Expr, column_depth: &dyn Fn(&str) -> usize) -> usize {
+    if let Expr::Column(column) = expr {
+        return column_depth(&column.name);
+    }
+
+    let mut below = 0;
+    let _never_fails = expr.apply_children(|part| {
+        below = depth_of(part, column_depth).max(below);
+        Ok(TreeNodeRecursion::Continue)
+    });
+    own_depth(expr) + below
+}
