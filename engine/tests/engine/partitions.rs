@@ -1,10 +1,16 @@
 //! Plans over few rows that several tasks are worth.
 
 use crate::encoding::tables;
+use arrow::datatypes::Schema;
+use datafusion::datasource::listing::PartitionedFile;
+use datafusion::datasource::physical_plan::{FileGroup, FileScanConfigBuilder, ParquetSource};
+use datafusion::datasource::source::DataSourceExec;
+use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion_distributed::{DistributedLeafExec, NetworkBoundaryExt, Stage};
 use firesteel_engine::driver::planning::Planned;
 use firesteel_engine::driver::stages::show_plan;
+use firesteel_runtime::plans::scan::{files, split_scan};
 use std::sync::Arc;
 
 /// Whether each scan is read by as many tasks as its stage has.
@@ -53,6 +59,31 @@ async fn every_part_of_a_table_has_a_task_that_reads_it() {
                 let plan = planned.spread(&mut ctx.state(), 3).await.unwrap();
                 assert!(is_read_whole(&plan, 1), "{sql}\n{}", show_plan(plan.as_ref()));
             }
+        }
+    }
+}
+
+/// A file of one row group has all its rows in its first range.
+#[test]
+fn the_first_ranges_of_files_go_to_different_tasks() {
+    for sizes in [[3000, 3000], [3300, 2300], [2300, 3300]] {
+        let groups = sizes.iter().enumerate().map(|(number, size)| {
+            FileGroup::new(vec![PartitionedFile::new(format!("{number}.parquet"), *size)])
+        });
+        let source = Arc::new(ParquetSource::new(Arc::new(Schema::empty())));
+        let config = FileScanConfigBuilder::new(ObjectStoreUrl::local_filesystem(), source)
+            .with_file_groups(groups.collect())
+            .build();
+        let scan: Arc<dyn ExecutionPlan> = DataSourceExec::from_data_source(config);
+
+        let tasks = split_scan(&scan).unwrap().split(2).unwrap();
+        assert_eq!(tasks.len(), 2);
+        for task in tasks {
+            let splits = Vec::from_iter(files(&task).unwrap().file_groups.iter().flat_map(FileGroup::iter));
+            let first_ranges = splits.iter().filter(|split| split.range().0 == 0).count();
+            let bytes: u64 = splits.iter().map(|split| split.effective_size()).sum();
+
+            assert_eq!((first_ranges, bytes), (1, (sizes[0] + sizes[1]) / 2), "{sizes:?}");
         }
     }
 }

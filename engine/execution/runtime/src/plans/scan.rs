@@ -126,7 +126,12 @@ impl SplitScan for FileScan<'_> {
             let shares = assign_splits(self.files, &splits, tasks, partitions).into_iter();
             return Ok(shares.map(|files| DataSourceExec::from_data_source(files) as _).collect());
         }
-        let groups = cut(self.plan, self.files, partitions * tasks)?;
+
+        // A row group is read with the range of its first byte, so the later ranges of a file may have no rows.
+        // Dealt in their order, the groups that have rows could all go to one task.
+        let mut groups = cut(self.plan, self.files, partitions * tasks)?;
+        groups.sort_by_cached_key(|group| !group.iter().any(begins_its_file));
+
         let mut template = self.files.clone();
         template.file_groups.clear();
         let mut variants = vec![template; tasks];
@@ -140,6 +145,10 @@ impl SplitScan for FileScan<'_> {
     fn is_repeatable(&self) -> bool {
         true
     }
+}
+
+fn begins_its_file(split: &PartitionedFile) -> bool {
+    split.range.as_ref().is_none_or(|range| range.start == 0)
 }
 
 /// Exactly `wanted` groups, which together are the files of the scan.
