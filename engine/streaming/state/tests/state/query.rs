@@ -6,7 +6,7 @@ use arrow::datatypes::{DataType, Int64Type, TimeUnit, UInt64Type};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::{SessionState, SessionStateBuilder};
 use firesteel_state::{
-    Changes, EncodedOperator, Epoch, HashRanges, InputColumns, InputLayout, Manifest, OutputMode,
+    BlockCache, Changes, EncodedOperator, Epoch, HashRanges, InputColumns, InputLayout, Manifest, OutputMode,
     PartialAggregate, RangeTask, ReadAt, Sizes, SortedInput, StateFiles, StatefulOperator, StoreManifest,
     compact, schema_of,
 };
@@ -98,6 +98,8 @@ pub struct MicroBatch {
     pub compacts: Option<[usize; 2]>,
     /// Whether the stores are read back from the checkpoint afterwards.
     pub restarts: bool,
+    /// Whether it reads through the block cache, which keeps its blocks from batch to batch.
+    pub is_cached: bool,
 }
 
 impl MicroBatch {
@@ -129,12 +131,12 @@ pub fn streams() -> impl Strategy<Value = Vec<MicroBatch>> {
         slice,
         ..Sizes::default()
     });
-    let course = (weighted(0.7, 1..5u16), sizes, weighted(0.4, any::<[usize; 2]>()), any::<bool>());
+    let course = (weighted(0.7, 1..5u16), sizes, weighted(0.4, any::<[usize; 2]>()), any::<[bool; 2]>());
 
     vec((vec(chunk, 0..4), 0..5i64, course), 1..8).prop_map(|plans| {
         let mut batches = Vec::new();
         let mut late = -6;
-        for (mut chunks, advance, (ranges, sizes, compacts, restarts)) in plans {
+        for (mut chunks, advance, (ranges, sizes, compacts, [restarts, is_cached])) in plans {
             for event in chunks.iter_mut().flat_map(|chunk| &mut chunk.events) {
                 event.time = event.time.map(|offset| late + offset);
             }
@@ -146,6 +148,7 @@ pub fn streams() -> impl Strategy<Value = Vec<MicroBatch>> {
                 sizes,
                 compacts,
                 restarts,
+                is_cached,
             });
             late += advance;
         }
@@ -160,6 +163,8 @@ pub fn streams() -> impl Strategy<Value = Vec<MicroBatch>> {
 pub struct Files {
     pub contents: RefCell<Vec<Vec<u8>>>,
     pub bytes_read: Rc<std::cell::Cell<u64>>,
+    cache: BlockCache,
+    is_cached: bool,
 }
 
 struct Counted(Vec<u8>, Rc<std::cell::Cell<u64>>);
@@ -186,6 +191,10 @@ impl StateFiles for Files {
 
     fn damaged(&self, name: &str, cause: &str) -> DataFusionError {
         DataFusionError::Execution(format!("file {name}: {cause}"))
+    }
+
+    fn cache(&self) -> Option<&BlockCache> {
+        self.is_cached.then_some(&self.cache)
     }
 }
 
@@ -229,6 +238,7 @@ impl Query {
         batch: &MicroBatch,
         input: impl Fn(&[Event]) -> RecordBatch,
     ) -> Result<Output> {
+        self.files.is_cached = batch.is_cached;
         let epoch =
             Epoch { batch: self.next_batch, mode: self.mode, late: batch.late, evict: batch.watermark };
         let mut encoded = operator.encode()?;

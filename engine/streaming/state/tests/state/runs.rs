@@ -70,6 +70,22 @@ fn a_batch_reads_and_writes_only_what_it_touches() {
 }
 
 #[test]
+fn the_blocks_of_a_small_state_are_read_once() {
+    let operator = deduplicate::operator(1, Retention::Within(0));
+    let batch = MicroBatch { is_cached: true, ..batch_of((1..=5_000).map(|key| [key, key, 0])) };
+    let mut query = Query::new(&operator, OutputMode::Append);
+    query.run(&operator, &batch, deduplicate::input(1));
+
+    let [first, second] = [(); 2].map(|()| {
+        assert_eq!(query.run(&operator, &batch, deduplicate::input(1)).rows.num_rows(), 0);
+        query.files.bytes_read.take()
+    });
+
+    // Only the footer is read again.
+    assert!(second < first / 10, "{first}, then {second}");
+}
+
+#[test]
 fn compaction_keeps_runs_few_and_rewrites_a_row_few_times() {
     let file = |rows| RunFile {
         name: String::new(),
