@@ -67,7 +67,8 @@ struct Args {
     /// A directory with the programs to measure, instead of those beside this one.
     #[arg(long, value_name = "DIR", value_parser = programs::directory)]
     programs: Option<PathBuf>,
-    /// A directory with the programs of another build, which tpch, tpcds, wide and latency are compared with in turns.
+    /// A directory with the programs of another build, which tpch, tpcds, wide, latency and the small
+    /// batches of streams are compared with in turns.
     #[arg(long, value_name = "DIR", value_parser = programs::directory)]
     beside: Option<PathBuf>,
     /// Compare tpch, tpcds and wide in turns with DuckDB, which gets the cores and memory of all executors.
@@ -107,7 +108,7 @@ struct Args {
     #[arg(long, value_delimiter = ',')]
     queries: Vec<u32>,
     /// Only the jobs of `etl`, `store`, `etl-growth` and `heavy`, and the functions of `kernels` whose names match this.
-    /// For `streams`, `kafka` or `state`.
+    /// For `streams`, `kafka`, `state` or `small`.
     #[arg(long, value_name = "REGEX")]
     jobs: Option<String>,
     /// Data to use instead of made data (DIR/TABLE/*.parquet).

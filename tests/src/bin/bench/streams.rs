@@ -1,6 +1,7 @@
 //! Large state, micro-batches and a copy from Kafka, beside Spark in local mode. The scripts take the figures.
 
-use crate::Args;
+use crate::ratio::Ratio;
+use crate::{Args, median};
 use firesteel_tests::cluster::Cluster;
 use firesteel_tests::kafka::Broker;
 use firesteel_tests::pyspark::{self, printed};
@@ -10,6 +11,7 @@ use std::process::Command;
 
 const SCRIPT: &str = "kafka/speed.py";
 const STATE_SCRIPT: &str = "streams/state_speed.py";
+const SMALL_BATCHES_SCRIPT: &str = "streams/small_batches.py";
 const FEW_KEYS: u64 = 100_000;
 
 pub fn run(args: &Args) {
@@ -19,6 +21,9 @@ pub fn run(args: &Args) {
     }
     if is_wanted("state") {
         large_state(args);
+    }
+    if is_wanted("small") {
+        small_batches(args);
     }
 }
 
@@ -71,6 +76,34 @@ fn large_state(args: &Args) {
                 .map(|[few, many]| format!("{few:8.0}{many:8.0}{:8.1}", many / few));
             println!("  {engine:<18}{query:<18} {:7.0} s  {median}  {mean}", both("load")[1]);
         }
+    }
+}
+
+/// In local mode, in turns with the programs of `--beside`.
+fn small_batches(args: &Args) {
+    let builds = [None].into_iter().chain(args.beside.as_deref().map(Some));
+    let start = |programs| pyspark::with_workers(Cluster::start_from(programs, 0, 1, "16g"), 0);
+    let Some(clusters) = builds.map(start).collect::<Option<Vec<_>>>() else { std::process::exit(1) };
+    let master = format!("--master=local[{}]", args.all_cores());
+
+    let mut millis = BTreeMap::<String, [Vec<f64>; 2]>::new();
+    for _ in 0..args.rounds.max(1) {
+        for (build, cluster) in clusters.iter().enumerate() {
+            let mut script = pyspark::submit(cluster, &[&master], &pyspark::file(SMALL_BATCHES_SCRIPT));
+            script.env("PYTHONPATH", pyspark::file("checks")).env("PYTHONDONTWRITEBYTECODE", "1");
+
+            for (query, figure) in figures_of(script.arg(cluster.dir())) {
+                millis.entry(query).or_default()[build].push(figure);
+            }
+        }
+    }
+
+    println!("== streams: CPU time of a batch of 1,000 rows, medians in ms");
+    println!("  {:<28} {:>9}{}", "", "here", if args.beside.is_some() { "    beside  ratio" } else { "" });
+    for (query, [mut ours, mut theirs]) in millis {
+        let ratio = args.beside.is_some().then(|| Ratio::of(&ours, &theirs));
+        let beside = ratio.map(|ratio| format!(" {:9.1}  {ratio}", median(&mut theirs)));
+        println!("  {query:<28} {:9.1}{}", median(&mut ours), beside.unwrap_or_default());
     }
 }
 
