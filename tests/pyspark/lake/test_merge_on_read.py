@@ -70,6 +70,29 @@ def test_random_statements(lake, tmp_path):
     assert list(tmp_path.glob("marked/**/*delet*"))
 
 
+def test_large_rewrites_give_the_rows_and_changes_of_small_ones(tmp_path):
+    """A large one writes its copied rows by a query of their own."""
+
+    def results(name, open_cost):
+        session = spark.newSession()
+        session.conf.set("spark.sql.files.openCostInBytes", open_cost)
+        rows = session.range(300).selectExpr("id", "nullif(id % 5, 2) AS v")
+        table = create("delta", tmp_path / name, rows, "'delta.enableChangeDataFeed' = 'true'")
+        merge = f"MERGE INTO {table} t USING (SELECT id * 7 AS id, id AS v FROM range(60)) s ON t.id = s.id"
+        statements = [
+            f"{merge} WHEN MATCHED THEN UPDATE SET * WHEN NOT MATCHED THEN INSERT *",
+            f"{merge} WHEN NOT MATCHED BY SOURCE AND t.v = 3 THEN UPDATE SET v = NULL",
+            f"UPDATE {table} SET v = -v WHERE v > 20",
+            f"DELETE FROM {table} WHERE v = 1",
+        ]
+        counts = [session.sql(statement).first() for statement in statements]
+
+        changes = session.read.load(str(tmp_path / name), "delta", readChangeFeed=True, startingVersion=2)
+        return counts, digest(session.table(table)), digest(changes.drop("_commit_timestamp"))
+
+    assert results("large", "0") == results("small", "4m")
+
+
 def test_scattered_updates_write_little(lake, tmp_path):
     rows = spark.range(0, ROWS, 1, 4).selectExpr("id", "md5(string(id)) AS text")
     table = create(lake, tmp_path, rows, MERGE_ON_READ[lake])

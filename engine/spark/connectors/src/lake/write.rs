@@ -17,7 +17,8 @@ use firesteel_lake::definition::index_of;
 use firesteel_lake::evolution::{OtherTypes, merged};
 use firesteel_lake::row_deletes::{DeleteEncoding, RowDeletes};
 use firesteel_lake::{
-    DataFile, Definition, FileScanTask, LakeError, LakeTable, Location, Overwrite, Transaction, keys,
+    DataFile, Definition, FileEncoding, FileScanTask, LakeError, LakeTable, Location, Overwrite, Transaction,
+    keys,
 };
 use firesteel_operators::Arrangement;
 use firesteel_sources::authorization::Privilege;
@@ -398,6 +399,14 @@ impl RowLevelWrite for LakeWrite {
             .iter()
             .filter_map(|file| file.rows)
             .sum())
+    }
+
+    fn takes_several_writes(&self) -> Result<bool, Condition> {
+        // A shuffle by partition gives each partition one file for each write.
+        let definition = self.transaction.definition();
+        let encoding = self.open.table.layout(definition)?.encoding;
+        let shuffles = matches!(encoding, FileEncoding::Specified(spec) if spec.shuffles);
+        Ok(!shuffles || definition.partitioning.is_empty())
     }
 
     fn advance_identities(&mut self, names: &[String], rows: u64) -> Result<(), Condition> {

@@ -108,6 +108,11 @@ pub trait RowLevelWrite {
     /// Checks rows that have the table's columns, and writes them. Returns how many there were.
     fn write(&mut self, cx: &StatementContext<'_>, rows: Resolved, kind: FileKind) -> Result<u64, Condition>;
 
+    /// Whether rows may come in several calls of [`Self::write`], and make no more files than in one.
+    fn takes_several_writes(&self) -> Result<bool, Condition> {
+        Ok(false)
+    }
+
     /// So many values of these identity columns have been used.
     fn advance_identities(&mut self, names: &[String], rows: u64) -> Result<(), Condition> {
         Ok(())

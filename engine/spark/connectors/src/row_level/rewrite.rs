@@ -8,7 +8,7 @@ use arrow::datatypes::{DataType as Arrow, Int64Type};
 use firesteel_lake::definition::index_of;
 use firesteel_spark_files::{FILE_NUMBER, Scan};
 use firesteel_spark_lakes::lake::{CHANGE_TYPE, FileKind, ROW_INDEX, ROW_LINEAGE};
-use firesteel_spark_plans::{INTERNAL_COLUMN, Rows};
+use firesteel_spark_plans::{INTERNAL_COLUMN, Rows, small_bytes};
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::CachedRelation;
 use firesteel_spark_session::errors::internal;
@@ -68,7 +68,12 @@ impl Branch {
         has_feed: bool,
         copies: bool,
     ) -> Vec<Relation> {
-        let is = |at: i64| call("==", [Expression::column(CLAUSE), number(at)]);
+        // As a literal it lets the optimizer drop the old values that the clause replaces, so that they are not read.
+        let always_first = matches!(self.clauses.first(), Some((None, _)));
+        let is = |at: i64| match at {
+            0 if always_first => TRUE,
+            _ => call("==", [Expression::column(CLAUSE), number(at)]),
+        };
         let of_clauses = |kind: fn(&Effect) -> Option<&'static str>,
                           copies: bool,
                           values: Vec<Expression>| {
@@ -357,13 +362,33 @@ impl<'p> Rewrite<'p> {
             )?;
         }
 
+        // The inputs of a union get equal shares of a stage's tasks. Copied rows are most of the work, so they
+        // are written by a query of their own, in which they have all tasks.
+        let bytes: u64 = touched.iter().map(|at| self.files[*at].size).sum();
+        let is_large = bytes > small_bytes(&self.cx.functions.conf) as u64;
+        let copies_apart = copies && is_large && transaction.takes_several_writes()?;
+        let (copied, others): (Vec<_>, Vec<_>) =
+            branches.iter().partition(|branch| copies_apart && branch.clauses.is_empty());
+
+        // Readers of the feed take the files of a commit that only adds some for inserts.
+        let has_feed = transaction.has_change_feed() && !touched.is_empty();
+        let written = self.write_branches(transaction, &others, has_feed)?;
+        Ok(written + self.write_branches(transaction, &copied, false)?)
+    }
+
+    /// Returns how many rows the new data files have.
+    fn write_branches(
+        &self,
+        transaction: &mut dyn RowLevelWrite,
+        branches: &[&Branch],
+        has_feed: bool,
+    ) -> Result<u64, Condition> {
         let mut columns = self.columns.clone();
         if self.target_files.has_row_lineage() {
             columns.extend(ROW_LINEAGE.map(|name| Field::new(name, DataType::Long, true)));
         }
 
-        // Readers of the feed take the files of a commit that only adds some for inserts.
-        let has_feed = transaction.has_change_feed() && !touched.is_empty();
+        let copies = !self.target_files.merges_on_read();
         let outputs = branches
             .iter()
             .flat_map(|branch| branch.outputs(&columns, |field| self.old(&field.name), has_feed, copies));
