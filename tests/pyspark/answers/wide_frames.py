@@ -26,6 +26,12 @@ show("one of many totals", totals.select("c9"))
 long_sum = " + ".join(f"coalesce({name}, 0)" for name in names[:80])
 filtered = [f"sum({long_sum}) FILTER (WHERE id > 1) AS total", f"median({long_sum}) FILTER (WHERE id > 1) AS middle"]
 show("a long sum under FILTER", wide.selectExpr(*filtered))
+fails_for_zero = f"60 div id + {long_sum}"
+guarded = [f"{name}({fails_for_zero}) FILTER (WHERE id <> 0) AS {name}" for name in ("sum", "median", "mode")]
+show("a long sum that FILTER guards", wide.groupBy("c1").agg(*map(F.expr, guarded)).fillna(0))
+show("a long sum that CASE guards", wide.selectExpr(f"CASE WHEN {long_sum} > 0 THEN {fails_for_zero} END AS n"))
+long_filter = "id > 0 AND " + " + ".join(["id"] * 28) + " > 30"
+show("a long FILTER", wide.selectExpr(f"median(60 div id) FILTER (WHERE {long_filter})"))
 show("distinct", wide.drop("id").fillna(0).distinct())
 show("a join", wide.join(spark.range(3).withColumn("one", F.lit(1)), "id", "left"))
 show("a window", wide.withColumn("rank", F.rank().over(Window.partitionBy("c7").orderBy("id"))))

@@ -30,3 +30,16 @@ pub fn depth_of(expr: &Expr, column_depth: &dyn Fn(&str) -> usize) -> usize {
     });
     own_depth(expr) + below
 }
+
+/// Whether it evaluates its parts for some rows only. Computed beforehand, they could fail for the others.
+pub fn is_lazy(expr: &Expr) -> bool {
+    expr.short_circuits() || matches!(expr, Expr::Lambda(_))
+}
+
+/// Whether a part that cannot be cut into columns is so deep that one more level could be too much for executors.
+pub(crate) fn is_near_the_limit(expr: &Expr) -> bool {
+    const UNCUT_DEPTH_MAX: usize = 70;
+
+    let is_deep = |part: &Expr| Ok(is_lazy(part) && depth_of(part, &|_| 0) > UNCUT_DEPTH_MAX);
+    expr.exists(is_deep).unwrap_or(false)
+}

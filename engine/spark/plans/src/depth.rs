@@ -1,15 +1,20 @@
 //! Expressions that are deeper than executors read are cut into columns: a sum over 500 of them, a loop of `withColumn`s.
 
 use crate::faults::Result;
+use crate::lower::has_subquery;
 use crate::rows::Rows;
 use crate::scope::{by_id, new_id};
+use arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TreeNode};
-use datafusion::logical_expr::Expr;
-use firesteel_spark_functions::depth::{DEPTH_MAX, depth_of, own_depth};
+use datafusion::logical_expr::{Case, Expr, ExprSchemable, when};
+use firesteel_spark_functions::depth::{DEPTH_MAX, depth_of, is_lazy, own_depth};
 
-/// Whether it evaluates its parts for some rows only. Computed beforehand, they could fail for the others.
-fn is_lazy(expr: &Expr) -> bool {
-    expr.short_circuits() || matches!(expr, Expr::Lambda(_))
+/// The two parts of `CASE WHEN condition THEN value END`, if the condition may be evaluated again.
+fn guard_and_value(expr: &Expr) -> Option<(&Expr, &Expr)> {
+    let Expr::Case(Case { expr: None, when_then_expr, else_expr: None }) = expr else { return None };
+    let [(condition, value)] = when_then_expr.as_slice() else { return None };
+
+    (!condition.is_volatile() && !has_subquery(condition)).then_some((condition, value))
 }
 
 impl Rows {
@@ -22,8 +27,10 @@ impl Rows {
         while exprs.iter().any(|expr| self.depth_of(expr) > DEPTH_MAX) {
             if self.depths.is_empty() {
                 let mut parts = Vec::new();
-                exprs =
-                    exprs.into_iter().map(|expr| Ok(self.cut(expr, &mut parts)?.0)).collect::<Result<_>>()?;
+                exprs = exprs
+                    .into_iter()
+                    .map(|expr| Ok(self.cut(expr, None, &mut parts)?.0))
+                    .collect::<Result<_>>()?;
                 if parts.is_empty() {
                     break;
                 }
@@ -36,18 +43,32 @@ impl Rows {
     }
 
     /// Takes out the lowest parts that are as deep as may be. The depth that comes back is `None` above such a cut.
+    /// With a `guard`, the parts are computed only for the rows where it is true.
     fn cut(
         &self,
         expr: Expr,
+        guard: Option<&Expr>,
         parts: &mut Vec<(Expr, String)>,
     ) -> datafusion::error::Result<(Expr, Option<usize>)> {
-        let (expr, depth) = if is_lazy(&expr) {
+        let own = own_depth(&expr);
+        let (expr, depth) = if let Some((condition, value)) = guard_and_value(&expr)
+            && guard.is_none()
+        {
+            let (condition, condition_depth) = self.cut(condition.clone(), None, parts)?;
+            // The columns of a condition that was cut exist only in the next round.
+            let (value, value_depth) = match condition_depth {
+                Some(_) => self.cut(value.clone(), Some(&condition), parts)?,
+                None => (value.clone(), None),
+            };
+            let below = condition_depth.zip(value_depth).map(|(condition, value)| condition.max(value));
+            (when(condition, value).end()?, below.map(|below| below + own))
+        } else if is_lazy(&expr) {
             let depth = self.depth_of(&expr);
             (expr, Some(depth))
         } else {
-            let (own, mut below) = (own_depth(&expr), Some(0));
+            let mut below = Some(0);
             let expr = expr.map_children(|part| {
-                let (part, depth) = self.cut(part, parts)?;
+                let (part, depth) = self.cut(part, guard, parts)?;
                 below = below.zip(depth).map(|(others, depth): (usize, usize)| others.max(depth));
                 Ok(Transformed::yes(part))
             })?;
@@ -56,8 +77,17 @@ impl Rows {
         if depth.is_none_or(|depth| depth < DEPTH_MAX) || matches!(expr, Expr::Lambda(_)) {
             return Ok((expr, depth));
         }
+
+        let part = match guard {
+            None => expr,
+            // A guard would only make a lazy part deeper, and DataFusion turns one around a condition into an AND.
+            Some(_) if is_lazy(&expr) || expr.get_type(self.plan.schema())? == DataType::Boolean => {
+                return Ok((expr, depth));
+            }
+            Some(guard) => when(guard.clone(), expr).end()?,
+        };
         let id = new_id("part");
-        parts.push((expr, id.clone()));
+        parts.push((part, id.clone()));
         Ok((by_id(&id), None))
     }
 }

@@ -115,14 +115,9 @@ impl Aggregation<'_> {
 
         let sort_keys = self.order.iter_mut().map(|order| &mut order.value);
         for value in self.arguments.iter_mut().chain(sort_keys) {
-            if !value.expr.any_column_refs() || !logic::can_fail(&value.expr) {
-                continue;
-            }
-
-            // A deep argument has to be cut into columns, which cannot be done inside a CASE.
-            let guarded = logic::when(vec![filter.clone(), value.clone()], self.session)?;
-            if depth::depth_of(&guarded.expr, &|_| 0) <= depth::DEPTH_MAX {
-                *value = guarded;
+            let may_fail = value.expr.any_column_refs() && logic::can_fail(&value.expr);
+            if may_fail && !depth::is_near_the_limit(&value.expr) {
+                *value = logic::when(vec![filter.clone(), value.clone()], self.session)?;
             }
         }
         Ok(())

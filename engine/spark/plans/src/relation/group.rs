@@ -16,6 +16,7 @@ use datafusion::common::ScalarValue;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::logical_expr::expr::{AggregateFunction, Sort};
 use datafusion::logical_expr::{Aggregate, Expr, ExprSchemable, GroupingSet, LogicalPlan, cast, lit};
+use firesteel_spark_functions::depth::DEPTH_MAX;
 use firesteel_spark_functions::{Order, Typed, added_in_order};
 use firesteel_spark_tree::{Expression, GroupKind};
 use std::collections::{HashMap, HashSet};
@@ -176,6 +177,8 @@ impl Resolver<'_> {
                 None => **expr = grouping_sets::with_bits(std::mem::take(*expr), &keys, &set_id, sets)?,
             }
         }
+        self.compute_deep_arguments(&mut rows, &mut exprs)?;
+
         let is_large = self.is_large(&rows);
         let expanded = match sets {
             Some(sets) if is_large && keeps_values(&exprs, &rows) => {
@@ -254,6 +257,42 @@ impl Resolver<'_> {
         }
         grouped.scope.frames = rows.scope.frames;
         Ok(grouped)
+    }
+
+    /// Aggregates repeat an argument in their filter, and the filter in an argument, where neither could be cut into columns.
+    fn compute_deep_arguments(&self, rows: &mut Rows, exprs: &mut [&mut Expr]) -> Result<()> {
+        for call in parts(exprs.iter().map(|expr| &**expr), is_aggregate) {
+            if rows.depth_of(&call) <= DEPTH_MAX {
+                continue;
+            }
+
+            let shallow = self.with_columns_for(rows, call.clone(), |call| call.params.args.clone())?;
+            let shallow = self.with_columns_for(rows, shallow, |call| {
+                Vec::from_iter(call.params.filter.as_deref().cloned())
+            })?;
+
+            let change = [(call, shallow)];
+            for expr in exprs.iter_mut() {
+                **expr = replaced(vec![std::mem::take(*expr)], &change)?.remove(0);
+            }
+        }
+        Ok(())
+    }
+
+    /// The call with a column in place of each of these operands that is too deep.
+    fn with_columns_for(
+        &self,
+        rows: &mut Rows,
+        call: Expr,
+        operands: fn(&AggregateFunction) -> Vec<Expr>,
+    ) -> Result<Expr> {
+        let Expr::AggregateFunction(function) = &call else { return Ok(call) };
+        let mut deep = operands(function);
+        deep.retain(|operand| operand.any_column_refs() && rows.depth_of(operand) > DEPTH_MAX);
+
+        let ids = self.ids(rows, deep.clone())?;
+        let columns = Vec::from_iter(deep.into_iter().zip(ids.iter().map(|id| by_id(id))));
+        Ok(replaced(vec![call], &columns)?.remove(0))
     }
 
     fn in_order(&self, call: AggregateFunction, order: Vec<Sort>, rows: &Rows) -> Result<Expr> {
