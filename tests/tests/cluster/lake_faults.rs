@@ -422,9 +422,11 @@ fn merge_into_large_table(format: Format) {
         let listed = printed(&mut lake.sql(None, &format!("SELECT DISTINCT input_file_name() FROM {table}")));
         listed.lines().filter(|line| line.contains(".parquet")).map(str::to_owned).collect()
     };
+    // The update reads the old text, so that neither side of the join fits into memory.
+    let update = "UPDATE SET text = if(t.text = s.text, t.text, s.text), n = t.n + 1";
     let merge = |name: &str, source: &str| {
         let statements = format!(
-            "MERGE INTO {table} t USING ({source}) s ON t.id = s.id WHEN MATCHED THEN UPDATE SET text = s.text, n = t.n + 1;
+            "MERGE INTO {table} t USING ({source}) s ON t.id = s.id WHEN MATCHED THEN {update};
              SELECT count(*), count(DISTINCT id), sum(n), count_if(length(text) = 256) FROM {table}"
         );
         let memory = format!("--conf=firesteel.executor.memoryFraction={share}");
