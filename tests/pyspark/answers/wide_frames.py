@@ -32,6 +32,10 @@ show("a long sum that FILTER guards", wide.groupBy("c1").agg(*map(F.expr, guarde
 show("a long sum that CASE guards", wide.selectExpr(f"CASE WHEN {long_sum} > 0 THEN {fails_for_zero} END AS n"))
 long_filter = "id > 0 AND " + " + ".join(["id"] * 28) + " > 30"
 show("a long FILTER", wide.selectExpr(f"median(60 div id) FILTER (WHERE {long_filter})"))
+nested = "id"
+for k in range(24):
+    nested = f"if(id <> {k + 50}, {nested}, 0)"
+show("nested conditions below a median", wide.selectExpr(f"median({nested})"))
 show("distinct", wide.drop("id").fillna(0).distinct())
 show("a join", wide.join(spark.range(3).withColumn("one", F.lit(1)), "id", "left"))
 show("a window", wide.withColumn("rank", F.rank().over(Window.partitionBy("c7").orderBy("id"))))

@@ -42,7 +42,7 @@ pub fn folded(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
             || node.is::<FilterExec>()
             || node.is::<HashJoinExec>()
             || node.name() == "FenceExec";
-        match may_be_hidden && depth(&node) >= DEPTH_MAX {
+        match may_be_hidden && (depth(&node) >= DEPTH_MAX || has_deep_expression(&node)) {
             true => Ok(Transformed::yes(Arc::new(FoldedExec { input: node }) as _)),
             false => Ok(Transformed::no(node)),
         }
@@ -63,6 +63,18 @@ fn depth(node: &Arc<dyn ExecutionPlan>) -> usize {
         return 0;
     }
     1 + node.children().into_iter().map(depth).max().unwrap_or_default()
+}
+
+/// Folded, its expressions may be as deep as a message, however many operators are above it.
+fn has_deep_expression(node: &Arc<dyn ExecutionPlan>) -> bool {
+    fn is_deeper(expr: &Arc<dyn PhysicalExpr>, levels: usize) -> bool {
+        levels == 0 || expr.children().into_iter().any(|child| is_deeper(child, levels - 1))
+    }
+
+    if let Some(projection) = node.downcast_ref::<ProjectionExec>() {
+        return projection.expr().iter().any(|column| is_deeper(&column.expr, DEPTH_MAX));
+    }
+    node.downcast_ref::<FilterExec>().is_some_and(|filter| is_deeper(filter.predicate(), DEPTH_MAX))
 }
 
 /// Hands on its rows; what is below it travels as bytes.
