@@ -108,7 +108,7 @@ pub trait RowLevelWrite {
     /// Checks rows that have the table's columns, and writes them. Returns how many there were.
     fn write(&mut self, cx: &StatementContext<'_>, rows: Resolved, kind: FileKind) -> Result<u64, Condition>;
 
-    /// Whether rows may come in several calls of [`Self::write`], and make no more files than in one.
+    /// Whether rows may come in several calls of [`Self::write`]. Not where it would double each partition's files.
     fn takes_several_writes(&self) -> Result<bool, Condition> {
         Ok(false)
     }
