@@ -3,10 +3,11 @@
 use arrow::datatypes::{DataType, IntervalMonthDayNano, TimeUnit};
 use datafusion::common::ScalarValue;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::functions_aggregate::expr_fn::max;
 use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use datafusion::physical_planner::PhysicalPlanner;
-use datafusion::prelude::SessionContext;
+use datafusion::prelude::{SessionContext, abs, col, make_array};
 use datafusion_distributed::{DistributedCodec, DistributedLeafExec, NetworkBoundaryExt, Stage};
 use datafusion_proto::bytes::{
     physical_plan_from_bytes_with_proto_converter, physical_plan_to_bytes_with_proto_converter,
@@ -212,6 +213,31 @@ async fn a_plan_may_be_deeper_than_messages_can_be() {
     assert!(deepest > Some(25), "{deepest:?}");
     for fragment in fragments {
         assert_eq!(told(&arrived(&ctx, &fragment)), told(&fragment));
+    }
+}
+
+#[tokio::test]
+async fn a_deep_expression_may_be_in_any_operator_far_below_the_top_of_its_stage() {
+    let dir = tempfile::tempdir().unwrap();
+    let ctx = tables(dir.path()).await;
+    let deep = (0..21).fold(col("v"), |inner, _| abs(inner - col("id")));
+
+    let in_scan = ctx.table("t").await.unwrap().select([deep.clone().alias("w")]);
+    let shuffled = ctx.sql("SELECT k, max(id) AS id, max(v) AS v FROM t GROUP BY k").await.unwrap();
+    let in_aggregate = shuffled.aggregate(vec![col("k")], vec![max(deep).alias("w")]);
+
+    for frame in [in_scan, in_aggregate] {
+        let mut frame = frame.unwrap();
+        for _ in 0..6 {
+            let lists = frame.select([make_array(vec![col("w")]).alias("w")]).unwrap();
+            frame = lists.unnest_columns(&["w"]).unwrap();
+        }
+
+        let plan = frame.create_physical_plan().await.unwrap();
+        let plan = folded(keep_work_off_the_driver(plan, false).unwrap()).unwrap();
+        for fragment in fragments(&plan) {
+            assert_eq!(told(&arrived(&ctx, &fragment)), told(&fragment));
+        }
     }
 }
 

@@ -65,16 +65,23 @@ fn depth(node: &Arc<dyn ExecutionPlan>) -> usize {
     1 + node.children().into_iter().map(depth).max().unwrap_or_default()
 }
 
-/// Folded, its expressions may be as deep as a message, however many operators are above it.
+/// Whether the node has one, or a node below it that is encoded in the same message, such as a scan with a projection.
+/// Folded, the expression may be nearly as deep as a message, however many operators are above it.
 fn has_deep_expression(node: &Arc<dyn ExecutionPlan>) -> bool {
     fn is_deeper(expr: &Arc<dyn PhysicalExpr>, levels: usize) -> bool {
         levels == 0 || expr.children().into_iter().any(|child| is_deeper(child, levels - 1))
     }
 
-    if let Some(projection) = node.downcast_ref::<ProjectionExec>() {
-        return projection.expr().iter().any(|column| is_deeper(&column.expr, DEPTH_MAX));
+    if node.is::<FoldedExec>() || node.is_network_boundary() {
+        return false;
     }
-    node.downcast_ref::<FilterExec>().is_some_and(|filter| is_deeper(filter.predicate(), DEPTH_MAX))
+
+    let mut is_deep = false;
+    let _never_fails = node.apply_expressions(&mut |expr| {
+        is_deep |= is_deeper(expr, DEPTH_MAX);
+        Ok(TreeNodeRecursion::Continue)
+    });
+    is_deep || node.children().into_iter().any(has_deep_expression)
 }
 
 /// Hands on its rows; what is below it travels as bytes.
