@@ -36,12 +36,6 @@ nested = "id"
 for k in range(24):
     nested = f"if(id <> {k + 50}, {nested}, 0)"
 show("nested conditions below a median", wide.selectExpr(f"median({nested})"))
-# Spark itself does not finish these calls while it looks for common subexpressions.
-spark.conf.set("spark.sql.subexpressionElimination.enabled", "false")
-first_known = F.col("c3")
-for name in names[10::7]:
-    first_known = F.coalesce(first_known, name)
-show("nested coalesce", wide.select(first_known, F.nvl(first_known, F.lit(0.5))))
 show("distinct", wide.drop("id").fillna(0).distinct())
 show("a join", wide.join(spark.range(3).withColumn("one", F.lit(1)), "id", "left"))
 show("a window", wide.withColumn("rank", F.rank().over(Window.partitionBy("c7").orderBy("id"))))

@@ -138,16 +138,11 @@ pub(crate) fn coalesce(arguments: Vec<Typed>, session: &Session) -> Built {
     let values = together("coalesce", arguments, session)?;
     let data_type = values.first().map_or(DataType::Null, |value| value.data_type.clone());
     let nullable = values.iter().all(|value| value.nullable);
-    let alternatives = values.into_iter().flat_map(|value| coalesce_alternatives(value.expr));
-    Ok(Typed { expr: expr_fn::coalesce(alternatives.collect()), data_type, nullable })
-}
-
-/// DataFusion turns `coalesce` into a CASE that has each argument twice, so nested calls would double with every level.
-fn coalesce_alternatives(argument: Expr) -> Vec<Expr> {
-    match argument {
-        Expr::ScalarFunction(call) if call.name() == "coalesce" => call.args,
-        other => vec![other],
-    }
+    Ok(Typed {
+        expr: expr_fn::coalesce(values.into_iter().map(|value| value.expr).collect()),
+        data_type,
+        nullable,
+    })
 }
 
 /// `nvl2(a, b, c)`: `b` where there is an `a`.
