@@ -30,6 +30,10 @@ fails_for_zero = f"60 div id + {long_sum}"
 guarded = [f"{name}({fails_for_zero}) FILTER (WHERE id <> 0) AS {name}" for name in ("sum", "median", "mode")]
 show("a long sum that FILTER guards", wide.groupBy("c1").agg(*map(F.expr, guarded)).fillna(0))
 show("a long sum that CASE guards", wide.selectExpr(f"CASE WHEN {long_sum} > 0 THEN {fails_for_zero} END AS n"))
+by_subquery = f"sum({long_sum}) FILTER (WHERE id > (SELECT min(id) FROM range(1, 3)))"
+show("a long sum whose FILTER has a subquery", spark.sql(f"SELECT {by_subquery} FROM {{wide}}", wide=wide))
+by_key = [f"{name}(id, id / 10 + {long_sum}) FILTER (WHERE id <> 0)" for name in ("max_by", "min_by")]
+show("a long key under FILTER", wide.selectExpr(*by_key))
 long_filter = "id > 0 AND " + " + ".join(["id"] * 28) + " > 30"
 show("a long FILTER", wide.selectExpr(f"median(60 div id) FILTER (WHERE {long_filter})"))
 nested = "id"

@@ -1,7 +1,7 @@
 //! How deep an expression is when it is sent to an executor, in nested messages of the encoding.
 
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
-use datafusion::logical_expr::{BinaryExpr, Expr, Operator};
+use datafusion::logical_expr::{BinaryExpr, Case, Expr, Operator};
 
 /// The reader stops at 100, and the operators above an expression take up to 40.
 pub const DEPTH_MAX: usize = 40;
@@ -36,8 +36,28 @@ pub fn is_lazy(expr: &Expr) -> bool {
     expr.short_circuits() || matches!(expr, Expr::Lambda(_))
 }
 
+/// The two parts of `CASE WHEN condition THEN value END`, if the condition may be evaluated again.
+pub fn guard_and_value(expr: &Expr) -> Option<(&Expr, &Expr)> {
+    let Expr::Case(Case { expr: None, when_then_expr, else_expr: None }) = expr else { return None };
+    let [(condition, value)] = when_then_expr.as_slice() else { return None };
+
+    may_be_repeated(condition).then_some((condition, value))
+}
+
+fn may_be_repeated(condition: &Expr) -> bool {
+    let is_subquery =
+        |part: &Expr| Ok(matches!(part, Expr::ScalarSubquery(_) | Expr::Exists(_) | Expr::InSubquery(_)));
+
+    !condition.is_volatile() && !condition.exists(is_subquery).unwrap_or(true)
+}
+
+/// Whether executors can read `CASE WHEN guard THEN value END` if they can read the value.
+pub(crate) fn has_room_for_guard(value: &Expr, guard: &Expr) -> bool {
+    if may_be_repeated(guard) { !is_near_the_limit(value) } else { depth_of(value, &|_| 0) <= DEPTH_MAX }
+}
+
 /// Whether a part that cannot be cut into columns is so deep that one more level could be too much for executors.
-pub(crate) fn is_near_the_limit(expr: &Expr) -> bool {
+fn is_near_the_limit(expr: &Expr) -> bool {
     const UNCUT_DEPTH_MAX: usize = 70;
 
     let is_deep = |part: &Expr| Ok(is_lazy(part) && depth_of(part, &|_| 0) > UNCUT_DEPTH_MAX);

@@ -1,21 +1,12 @@
 //! Expressions that are deeper than executors read are cut into columns: a sum over 500 of them, a loop of `withColumn`s.
 
 use crate::faults::Result;
-use crate::lower::has_subquery;
 use crate::rows::Rows;
 use crate::scope::{by_id, new_id};
 use arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TreeNode};
-use datafusion::logical_expr::{Case, Expr, ExprSchemable, when};
-use firesteel_spark_functions::depth::{DEPTH_MAX, depth_of, is_lazy, own_depth};
-
-/// The two parts of `CASE WHEN condition THEN value END`, if the condition may be evaluated again.
-fn guard_and_value(expr: &Expr) -> Option<(&Expr, &Expr)> {
-    let Expr::Case(Case { expr: None, when_then_expr, else_expr: None }) = expr else { return None };
-    let [(condition, value)] = when_then_expr.as_slice() else { return None };
-
-    (!condition.is_volatile() && !has_subquery(condition)).then_some((condition, value))
-}
+use datafusion::logical_expr::{Expr, ExprSchemable, when};
+use firesteel_spark_functions::depth::{DEPTH_MAX, depth_of, guard_and_value, is_lazy, own_depth};
 
 impl Rows {
     pub(crate) fn depth_of(&self, expr: &Expr) -> usize {

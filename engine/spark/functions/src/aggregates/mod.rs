@@ -99,6 +99,8 @@ impl Aggregation<'_> {
     /// The same call of fewer rows.
     fn only_where(&mut self, condition: Typed) -> Result<(), Condition> {
         let filter = match self.filter.take() {
+            // The AND would add nothing, and a deep argument in it could not be cut into columns.
+            Some(filter) if implies_guard(&condition.expr, &filter.expr) => condition,
             Some(filter) => logic::connect(Operator::And, vec![filter, condition], self.session)?,
             None => condition,
         };
@@ -116,7 +118,7 @@ impl Aggregation<'_> {
         let sort_keys = self.order.iter_mut().map(|order| &mut order.value);
         for value in self.arguments.iter_mut().chain(sort_keys) {
             let may_fail = value.expr.any_column_refs() && logic::can_fail(&value.expr);
-            if may_fail && !depth::is_near_the_limit(&value.expr) {
+            if may_fail && depth::has_room_for_guard(&value.expr, &filter.expr) {
                 *value = logic::when(vec![filter.clone(), value.clone()], self.session)?;
             }
         }
@@ -130,6 +132,13 @@ impl Aggregation<'_> {
         let expected = if least == most { least.to_string() } else { format!("[{least}, {most}]") };
         Err(crate::signature::wrong_count(self.name, &expected, self.arguments.len()))
     }
+}
+
+/// Whether the condition is `CASE WHEN guard THEN … END IS NOT NULL`.
+fn implies_guard(condition: &Expr, guard: &Expr) -> bool {
+    let Expr::IsNotNull(value) = condition else { return false };
+
+    depth::guard_and_value(value).is_some_and(|(own, _)| own == guard)
 }
 
 impl Order {
