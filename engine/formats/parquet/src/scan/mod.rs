@@ -32,7 +32,7 @@ use datafusion::error::Result;
 use datafusion::execution::cache::cache_manager::FileMetadataCache;
 use datafusion::physical_expr::projection::ProjectionExprs;
 use datafusion::physical_expr::{EquivalenceProperties, PhysicalExpr, PhysicalSortExpr};
-use datafusion::physical_plan::filter_pushdown::FilterPushdownPropagation;
+use datafusion::physical_plan::filter_pushdown::{FilterPushdownPropagation, PushedDown};
 use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
 use datafusion::physical_plan::proto::ExecutionPlanEncodeCtx;
 use datafusion::physical_plan::{DisplayFormatType, ExecutionPlan, SortOrderPushdownResult};
@@ -154,7 +154,15 @@ impl FileSource for ParquetFileSource {
         filters: Vec<Arc<dyn PhysicalExpr>>,
         config: &ConfigOptions,
     ) -> Result<FilterPushdownPropagation<Arc<dyn FileSource>>> {
-        let mut pushed = self.library.try_pushdown_filters(filters, config)?;
+        // No file has the row index, so it would be NULL to a filter. A join on it has to do without.
+        let is_offered = Vec::from_iter(filters.iter().map(|filter| !row_index::is_in(filter)));
+        let offered = filters.into_iter().filter(|filter| !row_index::is_in(filter)).collect();
+        let mut pushed = self.library.try_pushdown_filters(offered, config)?;
+
+        let mut answers = pushed.filters.into_iter();
+        let answer =
+            |is_offered: bool| is_offered.then(|| answers.next()).flatten().unwrap_or(PushedDown::No);
+        pushed.filters = is_offered.into_iter().map(answer).collect();
         pushed.updated_node = pushed.updated_node.map(|changed| self.around(changed)).transpose()?;
         Ok(pushed)
     }

@@ -13,6 +13,10 @@ use std::sync::Arc;
 /// A BIGINT among a table's columns. DataFusion's own virtual columns do not survive a plan's encoding.
 pub const ROW_INDEX: &str = "index of the row in its file";
 
+pub(super) fn is_in(expr: &PhysicalExprRef) -> bool {
+    collect_columns(expr).iter().any(|column| column.name() == ROW_INDEX)
+}
+
 /// Its place among the table's columns, if the scan gives it.
 pub(super) fn column_of(source: &ParquetSource) -> Result<Option<usize>> {
     let Some((index, _)) = source.table_schema().file_schema().column_with_name(ROW_INDEX) else {
