@@ -344,8 +344,10 @@ impl SparkTable for LogTable {
     }
 
     fn change_rows(&self, cx: &StatementContext<'_>, change: RowChange) -> Result<Output, Condition> {
-        let transaction = LogRewrite { table: self.entry().clone(), mode: WriteMode::Append, rows: None };
-        row_level::change_rows(cx, Target::new(self.entry(), transaction), change)
+        row_level::change_rows(cx, &change, || {
+            let transaction = LogRewrite { table: self.entry().clone(), mode: WriteMode::Append, rows: None };
+            Ok(Target::new(self.entry(), transaction))
+        })
     }
 }
 

@@ -396,6 +396,10 @@ impl Cache for Cached {
     fn table(&self) -> Arc<dyn TableProvider> {
         Arc::new(self.0.0.clone())
     }
+
+    fn computations(&self) -> u32 {
+        self.0.0.computations()
+    }
 }
 
 fn external(error: client::ClientError) -> DataFusionError {

@@ -104,8 +104,12 @@ impl Lake {
     }
 
     fn python(&self, script: &Path, executors: &str) -> Command {
+        self.python_with(&[], script, executors)
+    }
+
+    fn python_with(&self, flags: &[&str], script: &Path, executors: &str) -> Command {
         let mut submit = self.submit(None);
-        submit.arg(format!("--python={}/bin/python", environment().display()));
+        submit.args(flags).arg(format!("--python={}/bin/python", environment().display()));
         submit.args(["--num-executors", executors]).arg(script);
         submit
     }
@@ -397,6 +401,17 @@ fn merge_on_read_gives_the_rows_of_copy_on_write() {
     command.env("MERGE_ROWS", rounds("50000", "5000000")).env("MERGE_ROUNDS", rounds("1", "10"));
 
     pytest::assert_passes(&mut command, "lake/test_merge_on_read.py", Share::ALL);
+}
+
+#[test]
+fn no_row_is_lost_or_doubled_when_the_inputs_of_a_change_differ_between_its_queries() {
+    let Some(lake) = Lake::on_disk(Format::Delta) else { return };
+    // Executors would otherwise remember the rows whose files the test deletes.
+    let flags = ["--conf", "firesteel.cache.memoryFraction=0"];
+    let mut command = lake.python_with(&flags, &pytest::runner(), "2");
+    command.env("CLUSTER_DIR", lake.cluster.dir());
+
+    pytest::assert_passes(&mut command, "lake/test_changing_inputs.py", Share::ALL);
 }
 
 #[test]

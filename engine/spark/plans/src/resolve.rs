@@ -8,8 +8,9 @@ use crate::show::Drawing;
 use crate::{Finish, Part, ResolverContext, Rows, Stream};
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::logical_expr::{Expr, LogicalPlan};
-use firesteel_operators::Arrangement;
+use firesteel_operators::{Arrangement, step_as};
 use firesteel_spark_functions::{Session, seed_position};
+use firesteel_spark_python::Work;
 use firesteel_spark_tree::{Condition, DataType, Field, Node, Relation, SqlConf};
 
 /// A query that can run.
@@ -64,6 +65,18 @@ impl Resolved {
         let is_nondeterministic = |expr: &&Expr| expr.is_volatile() || has(expr, is_seeded);
         let visited = self.plan()?.apply_with_subqueries(|node| {
             count += node.expressions().iter().filter(is_nondeterministic).count();
+            count += usize::from(step_as::<Work>(node).is_some_and(|call| call.is_nondeterministic));
+            Ok(TreeNodeRecursion::Continue)
+        });
+        visited.map_err(Fault::from)?;
+        Ok(count)
+    }
+
+    /// How many tables and other sources of rows it reads, with those of its subqueries.
+    pub fn leaves(&self) -> std::result::Result<usize, Condition> {
+        let mut count = 0;
+        let visited = self.plan()?.apply_with_subqueries(|node| {
+            count += usize::from(node.inputs().is_empty());
             Ok(TreeNodeRecursion::Continue)
         });
         visited.map_err(Fault::from)?;

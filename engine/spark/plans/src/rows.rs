@@ -199,6 +199,11 @@ impl Rows {
         self.without_dropped().stored(conf, keep)
     }
 
+    /// Whether they name a column of a query around them.
+    pub fn is_correlated(&self) -> bool {
+        !self.plan.all_out_ref_exprs().is_empty()
+    }
+
     pub fn without_dropped(mut self) -> Self {
         self.scope.dropped.clear();
         self

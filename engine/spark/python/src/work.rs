@@ -116,6 +116,8 @@ pub struct Work {
     pub key_is_partition: bool,
     /// Whether rows that a later step drops may as well be dropped before.
     pub is_pure: bool,
+    /// A scalar function that its author has marked with `asNondeterministic`.
+    pub is_nondeterministic: bool,
     /// Conditions on these columns stay above it, although it is pure.
     pub held_columns: Vec<String>,
 }

@@ -111,6 +111,9 @@ pub trait EngineSession: Send + Sync {
 /// Rows that the engine keeps until this is dropped.
 pub trait Cache: Send + Sync {
     fn table(&self) -> Arc<dyn TableProvider>;
+
+    /// How often the rows have been computed. Those that are lost with a worker are computed again.
+    fn computations(&self) -> u32;
 }
 
 /// A query's plans, a node on each line.

@@ -347,7 +347,7 @@ impl Subject {
 #[derive(Default)]
 struct SharedRows(Mutex<BTreeMap<(i64, FrameCaches), CachedScan>>);
 
-type CachedScan = (LogicalPlan, Arc<dyn Cache>);
+pub(crate) type CachedScan = (LogicalPlan, Arc<dyn Cache>);
 
 impl StatementContext<'_> {
     /// The same rows, cached until the statement ends.
@@ -375,6 +375,13 @@ impl StatementContext<'_> {
         if self.analysis.is_some() {
             return Ok(rows);
         }
+        if let Subject::DataFrame(plan_id) = subject
+            && matches!(self.frame_caches, FrameCaches::All | FrameCaches::AllWithDropped)
+            && self.is_pinned(*plan_id)
+        {
+            return self.pinned(*plan_id, rows);
+        }
+
         let mut remembered = self.session.cache();
         let Some(cached) = remembered.cached.get(subject) else { return Ok(rows) };
         let reads_frame = match self.frame_caches {

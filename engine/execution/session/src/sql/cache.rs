@@ -29,6 +29,7 @@ use firesteel_macros::outline_futures;
 use firesteel_runtime::panics::lock;
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
 /// How often one statement may find a cached table lost and have it made again.
@@ -104,6 +105,8 @@ struct Inner {
     /// The session that makes the rows, if not that of the query which needs them.
     maker: Option<SessionState>,
     rows: Mutex<Rows>,
+    /// How often the rows have been made.
+    computations: AtomicU32,
     /// Held while the rows are made: several statements may need them at once.
     making: tokio::sync::Mutex<()>,
     owner: Weak<OwnedTable>,
@@ -150,11 +153,17 @@ impl CachedTable {
             sources: BTreeSet::new(),
             maker: Some(maker.state()),
             rows: Mutex::default(),
+            computations: AtomicU32::default(),
             making: tokio::sync::Mutex::default(),
             owner: Weak::clone(owner),
             inputs: Mutex::new(inputs),
         };
         Ok(Arc::new_cyclic(|owner| OwnedTable(Self(Arc::new(inner(owner))))))
+    }
+
+    /// More than one if rows were lost. The second time, the query may have given others.
+    pub fn computations(&self) -> u32 {
+        self.0.computations.load(Ordering::SeqCst)
     }
 
     fn kept(&self) -> Option<Arc<dyn KeptResult>> {
@@ -373,6 +382,7 @@ async fn make<B: Backend>(
             Err(error) => return Err(error),
         }
     };
+    table.0.computations.fetch_add(1, Ordering::SeqCst);
     *lock(&table.0.rows) = Rows::Kept(kept.result);
     lock(&table.0.inputs).clear();
     Ok(Some((kept.rows, kept.bytes)))
@@ -483,6 +493,7 @@ impl CachedTables {
             sources,
             maker: None,
             rows,
+            computations: AtomicU32::default(),
             making,
             owner: Weak::new(),
             inputs: Mutex::default(),

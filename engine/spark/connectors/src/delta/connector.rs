@@ -299,7 +299,7 @@ impl SparkTable for DeltaEntry {
     }
 
     fn change_rows(&self, cx: &StatementContext<'_>, change: RowChange) -> Result<Output, Condition> {
-        row_level::change_rows(cx, self.target(cx, change.keyword())?, change).map_err(as_delta_error)
+        row_level::change_rows(cx, &change, || self.target(cx, change.keyword())).map_err(as_delta_error)
     }
 
     fn maintain(&self, cx: &StatementContext<'_>, task: TableMaintenance) -> Result<Output, Condition> {

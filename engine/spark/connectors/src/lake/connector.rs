@@ -271,7 +271,7 @@ impl SparkTable for LakeEntry {
     }
 
     fn change_rows(&self, cx: &StatementContext<'_>, change: RowChange) -> Result<Output, Condition> {
-        row_level::change_rows(cx, self.target(cx, change.keyword())?, change)
+        row_level::change_rows(cx, &change, || self.target(cx, change.keyword()))
     }
 
     fn maintain(&self, cx: &StatementContext<'_>, task: TableMaintenance) -> Result<Output, Condition> {

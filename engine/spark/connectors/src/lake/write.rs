@@ -17,8 +17,8 @@ use firesteel_lake::definition::index_of;
 use firesteel_lake::evolution::{OtherTypes, merged};
 use firesteel_lake::row_deletes::{DeleteEncoding, RowDeletes};
 use firesteel_lake::{
-    DataFile, Definition, FileEncoding, FileScanTask, LakeError, LakeTable, Location, Overwrite, Transaction,
-    keys,
+    DataFile, Definition, FileEncoding, FileFormat, FileScanTask, LakeError, LakeTable, Location, Overwrite,
+    Transaction, keys,
 };
 use firesteel_operators::Arrangement;
 use firesteel_sources::authorization::Privilege;
@@ -52,6 +52,7 @@ struct LakeFiles {
     open: OpenTable,
     scanner: LakeScanner,
     files: Arc<[FileScanTask]>,
+    merges_on_read: bool,
 }
 
 impl TargetFiles for LakeFiles {
@@ -83,6 +84,11 @@ impl TargetFiles for LakeFiles {
     }
 
     fn merges_on_read(&self) -> bool {
+        self.merges_on_read
+    }
+
+    fn add_row_index(&mut self) -> bool {
+        self.scanner.has_row_index |= self.files.iter().all(|task| task.file.format == FileFormat::Parquet);
         self.scanner.has_row_index
     }
 
@@ -187,8 +193,9 @@ impl LakeWrite {
     /// Once the rows that take their place are written.
     fn delete_replaced(&mut self, cx: &StatementContext<'_>, filter: Expression) -> Result<(), Condition> {
         let new = Vec::from_iter(self.transaction.added.iter().cloned().map(FileScanTask::new));
-        let rewrite = Rewrite::new(cx, trees::plain_target(), vec![self.open.table.name().to_owned()], self)?;
-        delete_rows(&rewrite, self, filter)?;
+        let mut rewrite =
+            Rewrite::new(cx, trees::plain_target(), vec![self.open.table.name().to_owned()], self)?;
+        delete_rows(&mut rewrite, self, filter)?;
         if self.transaction.change_files.is_empty() {
             return Ok(());
         }
@@ -306,13 +313,15 @@ impl RowLevelWrite for LakeWrite {
             self.files = with_moved_partitions(table.as_ref(), definition, &self.files)?;
         }
 
+        let merges_on_read = self.delete_encoding()?.is_some();
         let mut scanner = self.scanner(cx)?;
-        scanner.has_row_index = self.delete_encoding()?.is_some();
+        scanner.has_row_index = merges_on_read;
         Ok(Box::new(LakeFiles {
             definition: Arc::clone(definition),
             open: self.open.clone(),
             scanner,
             files: Arc::clone(&self.files),
+            merges_on_read,
         }))
     }
 

@@ -10,6 +10,7 @@ const REASON: &str = "rowLevelReason";
 pub enum RowLevelError {
     SeveralMatches,
     NonDeterministic,
+    InputLost,
     AssignedTwice,
     NestedInsert,
     NotInSource,
@@ -22,6 +23,7 @@ impl RowLevelError {
         let (name, state) = match self {
             Self::SeveralMatches => ("MERGE_CARDINALITY_VIOLATION", "23K01"),
             Self::NonDeterministic => ("INVALID_NON_DETERMINISTIC_EXPRESSIONS", "42K0E"),
+            Self::InputLost => ("QUERY_FAILED", "58000"),
             Self::AssignedTwice | Self::NestedInsert => {
                 ("DATATYPE_MISMATCH.INVALID_ROW_LEVEL_OPERATION_ASSIGNMENTS", "42K09")
             }
@@ -30,7 +32,7 @@ impl RowLevelError {
             Self::ExtraField => ("INCOMPATIBLE_DATA_FOR_TABLE.EXTRA_STRUCT_FIELDS", "KD000"),
         };
         let class = match self {
-            Self::SeveralMatches => "org.apache.spark.SparkRuntimeException",
+            Self::SeveralMatches | Self::InputLost => "org.apache.spark.SparkRuntimeException",
             _ => ANALYSIS,
         };
         Condition::new(name, state, message).raised_as(class).with(REASON, format!("{self:?}"))

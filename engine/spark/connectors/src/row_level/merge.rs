@@ -59,8 +59,9 @@ pub fn merge(cx: &StatementContext<'_>, table: Target, mut merge: Merge) -> Resu
     }
     let rewrite = Rewrite::new(cx, merge.target.clone(), name, transaction.as_mut())?;
     let merging = merging(cx, &rewrite, merge, &source_columns, evolves)?;
-    let Changed { updated, deleted, inserted } =
-        commit_after(cx, transaction.as_mut(), |transaction| merging.run(transaction))?;
+    let Changed { updated, deleted, inserted } = commit_after(cx, transaction.as_mut(), |transaction| {
+        rewrite.if_consistent(merging.run(transaction))
+    })?;
     transaction.output(&[
         ("num_affected_rows", updated + deleted + inserted),
         ("num_updated_rows", updated),
@@ -94,10 +95,15 @@ pub fn merge_branches(
 fn merging<'r>(
     cx: &StatementContext<'_>,
     rewrite: &'r Rewrite<'r>,
-    merge: Merge,
+    mut merge: Merge,
     source_columns: &[Field],
     evolves: bool,
 ) -> Result<Merging<'r>, Condition> {
+    let clauses =
+        merge.matched.iter_mut().chain(&mut merge.not_matched).chain(&mut merge.not_matched_by_source);
+    let conditions = clauses.filter_map(|clause| clause.condition.as_mut()).chain([&mut merge.condition]);
+    conditions.for_each(|holds| rewrite.pin_subqueries(holds));
+
     // Several queries read the source, which may give other rows each time.
     let (source, no_rows) = (rewrite.computed_once(merge.source), rewrite.only(&[])?);
     let stored = rewrite.target_files.stored_columns();

@@ -5,6 +5,7 @@ mod errors;
 pub mod generated;
 pub mod merge;
 pub mod new_rows;
+mod predicate;
 pub mod rewrite;
 mod row_changes;
 pub mod trees;
@@ -47,6 +48,11 @@ pub trait TargetFiles {
 
     /// Whether changed rows are marked as deleted and the others stay where they are. Scans then have `ROW_INDEX`.
     fn merges_on_read(&self) -> bool {
+        false
+    }
+
+    /// Gives scans `ROW_INDEX` from now on. False if the files do not allow that.
+    fn add_row_index(&mut self) -> bool {
         false
     }
 

@@ -136,7 +136,7 @@ pub struct Rewrite<'p> {
     pub columns: Vec<Field>,
     plan_id: i64,
     kept: RefCell<Vec<String>>,
-    persisted: RefCell<Vec<i64>>,
+    pinned: RefCell<Vec<i64>>,
     /// DataFrames of the target that the user has cached. The cache must not stand in for the files.
     suspended: Vec<Subject>,
 }
@@ -145,7 +145,7 @@ impl Drop for Rewrite<'_> {
     fn drop(&mut self) {
         let session = self.cx.session;
         session.forget(self.kept.take().iter().map(String::as_str));
-        self.persisted.take().into_iter().for_each(|id| session.cache().unpersist(&Subject::DataFrame(id)));
+        self.pinned.take().into_iter().for_each(|id| self.cx.unpin(id));
         self.suspended.drain(..).for_each(|subject| session.cache().persist(subject, MEMORY_AND_DISK));
     }
 }
@@ -172,8 +172,8 @@ impl<'p> Rewrite<'p> {
         suspended.retain(|subject| cx.session.cache().level(subject).is_some());
         suspended.iter().for_each(|subject| cx.session.cache().unpersist(subject));
         let (files, columns) = (target_files.facts(), target_files.columns());
-        let (plan_id, (kept, persisted)) = (new_plan_id(), Default::default());
-        Self { cx, target, name, target_files, files, columns, plan_id, kept, persisted, suspended }
+        let (plan_id, (kept, pinned)) = (new_plan_id(), Default::default());
+        Self { cx, target, name, target_files, files, columns, plan_id, kept, pinned, suspended }
     }
 
     /// The target with all its files. What is looked for in it decides which commits of others conflict.
@@ -226,9 +226,44 @@ impl<'p> Rewrite<'p> {
     /// The same rows, computed once however often they are read. The relation's `plan_id` names their columns.
     pub fn computed_once(&self, rows: Relation) -> Relation {
         let id = new_plan_id();
-        self.cx.session.cache().persist(Subject::DataFrame(id), MEMORY_AND_DISK);
-        self.persisted.borrow_mut().push(id);
+        self.cx.pin(id);
+        self.pinned.borrow_mut().push(id);
         with_plan_id(rows, id)
+    }
+
+    /// What the statement's queries have come to, unless they may have seen different rows of what was to be computed once.
+    pub fn if_consistent<T>(&self, outcome: Result<T, Condition>) -> Result<T, Condition> {
+        let has_other_cause =
+            outcome.as_ref().is_err_and(|error| !RowLevelError::NonDeterministic.is_reason_of(error));
+        if has_other_cause || !self.pinned.borrow().iter().any(|id| self.cx.was_recomputed(*id)) {
+            return outcome;
+        }
+
+        let message = "workers were lost with rows that the statement had stored, so nothing was changed; run it again when \
+                       the cluster is stable";
+        Err(RowLevelError::InputLost.condition(message))
+    }
+
+    /// Whether the condition reads other rows than the target's own.
+    pub fn has_subquery(&self, holds: &Expression) -> Result<bool, Condition> {
+        let rows = self.only(&[])?;
+        let leaves = |rows: &Relation| self.cx.resolve(rows)?.leaves();
+
+        Ok(leaves(&filter(rows.clone(), holds.clone()))? > leaves(&rows)?)
+    }
+
+    /// Has the uncorrelated subqueries of a condition computed once.
+    pub fn pin_subqueries(&self, holds: &mut Expression) {
+        match holds {
+            Expression::Subquery { relation, .. } => {
+                **relation = self.computed_once(relation.as_ref().clone())
+            }
+            Expression::Cast { child, .. } | Expression::Extract { child, .. } => self.pin_subqueries(child),
+            Expression::Function { arguments, .. } | Expression::Python { arguments, .. } => {
+                arguments.iter_mut().for_each(|argument| self.pin_subqueries(argument));
+            }
+            _ => {}
+        }
     }
 
     /// Several queries evaluate a condition. If they disagreed, rows would be lost and others doubled.

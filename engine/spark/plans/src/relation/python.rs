@@ -90,6 +90,7 @@ impl Resolver<'_> {
             keys: Vec::new(),
             key_is_partition: false,
             is_pure: false,
+            is_nondeterministic: false,
             held_columns: Vec::new(),
         })
     }
@@ -138,6 +139,8 @@ impl Resolver<'_> {
                 call.checked_columns.is_some() && function.jvm.as_ref().is_some_and(|jvm| jvm.is_typed);
             work.is_pure =
                 function.is_deterministic && function.kind() != Some(PythonKind::Table) && !is_typed_filter;
+            work.is_nondeterministic =
+                !function.is_deterministic && function.kind() != Some(PythonKind::Table);
             if let Some(checked) = &call.checked_columns {
                 work.held_columns = super::guards::held_columns(&rows.plan, checked, work.has_accumulators());
             }
@@ -158,8 +161,7 @@ impl Resolver<'_> {
                 // It may remember rows.
                 rows.fix_order(&self.session.conf)?;
                 work.order = sorted(&rows.order).collect();
-            } else if !function.is_deterministic
-                && function.kind() != Some(PythonKind::Table)
+            } else if work.is_nondeterministic
                 && rows.has_one_partition()
                 && rows.takes_any_step()
                 && !self.is_small(rows)

@@ -1,0 +1,149 @@
+"""Several queries make up a DELETE, an UPDATE or a MERGE. No row is lost or doubled if their inputs change between them."""
+
+import itertools
+import os
+import threading
+from pathlib import Path
+from xmlrpc.client import ServerProxy
+from xmlrpc.server import SimpleXMLRPCServer
+
+import pytest
+from pyspark.errors import AnalysisException, PySparkException
+from pyspark.sql import SparkSession
+from pyspark.sql import functions as F
+
+ROWS = 1000
+MODES = ", ".join(f"'write.{verb}.mode' = 'merge-on-read'" for verb in ("delete", "update", "merge"))
+LAYOUTS = {
+    "delta": ("delta", "'delta.enableChangeDataFeed' = 'true'"),
+    "deletion vectors": ("delta", "'delta.enableDeletionVectors' = 'true'"),
+    "iceberg": ("iceberg", "'format-version' = 3"),
+    "position deletes": ("iceberg", MODES),
+}
+CHANGING = "(SELECT explode(sequence(first, first + 9)) AS k FROM (SELECT ask('ten_more') AS first))"
+MERGE = "MERGE INTO {t} t USING {source} s ON {on} WHEN MATCHED THEN UPDATE SET v = {value}"
+
+
+@pytest.fixture
+def spark():
+    session = SparkSession.builder.getOrCreate().newSession()
+    # With this, every rewrite counts as large.
+    session.conf.set("spark.sql.files.openCostInBytes", "0")
+    return session
+
+
+@pytest.fixture
+def answers(spark):
+    """The SQL function `ask(name)` calls the function of that name here. `ten_more` stands for a database that changes."""
+    functions = {"ten_more": itertools.count(0, 10).__next__}
+
+    with SimpleXMLRPCServer(("127.0.0.1", 0), logRequests=False) as server:
+        server.register_function(lambda name: functions[name](), "ask")
+        address = f"http://127.0.0.1:{server.server_address[1]}"
+        spark.udf.register("ask", lambda name: ServerProxy(address).ask(name), "long")
+
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        yield functions
+        server.shutdown()
+
+
+def create(spark, directory, layout):
+    lake, properties = LAYOUTS[layout]
+    spark.range(0, ROWS, 1, 2).withColumn("v", F.lit(0)).write.save(str(directory), lake)
+    spark.sql(f"ALTER TABLE {lake}.`{directory}` SET TBLPROPERTIES ({properties})")
+    return f"{lake}.`{directory}`"
+
+
+def totals(spark, table):
+    return tuple(spark.sql(f"SELECT count(*), count(DISTINCT id), sum(v) FROM {table}").first())
+
+
+@pytest.mark.parametrize("layout", LAYOUTS)
+def test_a_subquery_that_gives_other_rows_each_time(spark, answers, tmp_path, layout):
+    table = create(spark, tmp_path, layout)
+
+    spark.sql(f"UPDATE {table} SET v = 1 WHERE id IN {CHANGING}")
+    assert totals(spark, table) == (ROWS, ROWS, 10)
+
+    spark.sql(f"UPDATE {table} t SET t.v = t.v + 1 WHERE EXISTS (SELECT 1 FROM {CHANGING} q WHERE q.k = t.id)")
+    assert totals(spark, table) == (ROWS, ROWS, 20)
+
+    spark.sql(MERGE.format(t=table, source=f"range({ROWS})", on=f"t.id = s.id AND t.id IN {CHANGING}", value=1))
+    assert totals(spark, table) == (ROWS, ROWS, 30)
+
+    spark.sql(f"DELETE FROM {table} WHERE id IN {CHANGING}")
+    assert totals(spark, table) == (ROWS - 10, ROWS - 10, 30)
+
+
+@pytest.mark.parametrize("layout", ["delta", "position deletes"])
+def test_subqueries_with_ties_nulls_and_no_rows(spark, tmp_path, layout):
+    table = create(spark, tmp_path, layout)
+    ranked = f"SELECT id, row_number() OVER (PARTITION BY id div 4 ORDER BY v) AS place FROM {table}"
+
+    spark.sql(f"DELETE FROM {table} WHERE id NOT IN (SELECT nullif(id, 1) FROM range(3))")
+    spark.sql(f"UPDATE {table} SET v = 1 WHERE id IN (SELECT id FROM range(0))")
+    assert totals(spark, table) == (ROWS, ROWS, 0)
+
+    correlated = "(SELECT count(*) FROM range(5) q WHERE q.id = t.id) = 0"
+    spark.sql(MERGE.format(t=table, source="range(8)", on=f"t.id = s.id AND {correlated}", value=1))
+    assert totals(spark, table) == (ROWS, ROWS, 3)
+
+    spark.sql(f"DELETE FROM {table} WHERE id IN (SELECT id FROM ({ranked}) WHERE place > 1)")
+    assert spark.sql(f"SELECT count(*), count(DISTINCT id div 4) FROM {table}").first() == (ROWS / 4, ROWS / 4)
+
+
+def test_a_nondeterministic_function_is_refused_in_conditions(spark, tmp_path):
+    table = create(spark, tmp_path, "iceberg")
+    spark.udf.register("chosen", F.udf(lambda id: id < 5, "boolean").asNondeterministic())
+
+    for statement in [
+        f"UPDATE {table} SET v = 1 WHERE chosen(id)",
+        f"DELETE FROM {table} WHERE chosen(id)",
+        MERGE.format(t=table, source="range(9)", on="t.id = s.id AND chosen(t.id)", value=1),
+    ]:
+        with pytest.raises(AnalysisException, match="has to be deterministic"):
+            spark.sql(statement)
+
+    spark.sql(MERGE.format(t=table, source="(SELECT id FROM range(9) WHERE chosen(id))", on="t.id = s.id", value=1))
+    assert totals(spark, table) == (ROWS, ROWS, 5)
+
+
+def lose_stored_rows():
+    for file in Path(os.environ["CLUSTER_DIR"]).glob("*/shuffle/**/*"):
+        if file.is_file():
+            file.unlink(missing_ok=True)
+    return 1
+
+
+@pytest.mark.parametrize("layout", ["delta", "iceberg"])
+def test_merge_starts_again_when_its_source_is_lost(spark, answers, tmp_path, layout):
+    """The source is lost while the updated rows are written, and before the others are copied."""
+    table = create(spark, tmp_path, layout)
+    losses = [lose_stored_rows]
+    answers["loss"] = lambda: losses.pop()() if losses else 1
+
+    spark.sql(MERGE.format(t=table, source=CHANGING, on="t.id = s.k", value="ask('loss')"))
+
+    assert not losses
+    assert totals(spark, table) == (ROWS, ROWS, 10)
+
+
+def test_merge_gives_up_when_its_source_is_always_lost(spark, answers, tmp_path):
+    table = create(spark, tmp_path, "delta")
+    files = set(tmp_path.rglob("*.parquet"))
+    computations = itertools.count()
+    losses = []
+
+    def source():
+        # Each attempt computes it twice: before its loss, and after.
+        if next(computations) % 2 == 0:
+            losses.append(lose_stored_rows)
+        return 0
+
+    answers.update(ten_more=source, loss=lambda: losses.pop()() if losses else 1)
+
+    with pytest.raises(PySparkException, match="workers were lost"):
+        spark.sql(MERGE.format(t=table, source=CHANGING, on="t.id = s.k", value="ask('loss')"))
+
+    assert totals(spark, table) == (ROWS, ROWS, 0)
+    assert set(tmp_path.rglob("*.parquet")) == files
