@@ -71,8 +71,12 @@ def test_a_subquery_that_gives_other_rows_each_time(spark, answers, tmp_path, la
     spark.sql(MERGE.format(t=table, source=f"range({ROWS})", on=f"t.id = s.id AND t.id IN {CHANGING}", value=1))
     assert totals(spark, table) == (ROWS, ROWS, 30)
 
+    in_operand = f"t.id = s.id AND t.id div 10 - (SELECT min(k) div 10 FROM {CHANGING}) IN (SELECT 0)"
+    spark.sql(MERGE.format(t=table, source=f"range({ROWS})", on=in_operand, value=1))
+    assert totals(spark, table) == (ROWS, ROWS, 40)
+
     spark.sql(f"DELETE FROM {table} WHERE id IN {CHANGING}")
-    assert totals(spark, table) == (ROWS - 10, ROWS - 10, 30)
+    assert totals(spark, table) == (ROWS - 10, ROWS - 10, 40)
 
 
 @pytest.mark.parametrize("layout", ["delta", "position deletes"])
@@ -85,11 +89,28 @@ def test_subqueries_with_ties_nulls_and_no_rows(spark, tmp_path, layout):
     assert totals(spark, table) == (ROWS, ROWS, 0)
 
     correlated = "(SELECT count(*) FROM range(5) q WHERE q.id = t.id) = 0"
-    spark.sql(MERGE.format(t=table, source="range(8)", on=f"t.id = s.id AND {correlated}", value=1))
+    unread = "EXISTS (SELECT 1 div id FROM range(2))"
+    spark.sql(MERGE.format(t=table, source="range(8)", on=f"t.id = s.id AND {correlated} AND {unread}", value=1))
     assert totals(spark, table) == (ROWS, ROWS, 3)
 
     spark.sql(f"DELETE FROM {table} WHERE id IN (SELECT id FROM ({ranked}) WHERE place > 1)")
     assert spark.sql(f"SELECT count(*), count(DISTINCT id div 4) FROM {table}").first() == (ROWS / 4, ROWS / 4)
+
+
+@pytest.mark.parametrize("open_cost", ["0", "4m"])
+@pytest.mark.parametrize("lake", ["delta", "iceberg"])
+def test_a_condition_with_a_subquery_reads_only_its_partition(spark, tmp_path, lake, open_cost):
+    spark.conf.set("spark.sql.files.openCostInBytes", open_cost)
+    spark.range(10).selectExpr("id", "int(id % 2) AS p").write.save(str(tmp_path), lake, partitionBy="p")
+    others = list(tmp_path.glob("**/p=0/*.parquet"))
+    assert others
+    for file in others:
+        file.unlink()
+
+    table = f"{lake}.`{tmp_path}`"
+    spark.sql(f"DELETE FROM {table} WHERE p = 1 AND id IN (SELECT id FROM range(6))")
+
+    assert sorted(row.id for row in spark.table(table).where("p = 1").collect()) == [7, 9]
 
 
 def test_a_nondeterministic_function_is_refused_in_conditions(spark, tmp_path):

@@ -199,6 +199,16 @@ impl Rows {
         self.without_dropped().stored(conf, keep)
     }
 
+    /// As [`Self::cached`], but without the rows' places. Counting those can keep filters out of a scan.
+    pub fn cached_unordered(
+        mut self,
+        keep: impl FnOnce(LogicalPlan) -> std::result::Result<LogicalPlan, Condition>,
+    ) -> std::result::Result<Self, Condition> {
+        self.shuffled();
+        self.scope.file = None;
+        self.without_dropped().stored_with(None, keep)
+    }
+
     /// Whether they name a column of a query around them.
     pub fn is_correlated(&self) -> bool {
         !self.plan.all_out_ref_exprs().is_empty()
@@ -216,6 +226,14 @@ impl Rows {
         keep: impl FnOnce(LogicalPlan) -> std::result::Result<LogicalPlan, Condition>,
     ) -> std::result::Result<Self, Condition> {
         let position = self.position_to_store(conf)?;
+        self.stored_with(position, keep)
+    }
+
+    fn stored_with(
+        mut self,
+        position: Option<String>,
+        keep: impl FnOnce(LogicalPlan) -> std::result::Result<LogicalPlan, Condition>,
+    ) -> std::result::Result<Self, Condition> {
         self.depths.clear();
         self.before_distinct = None;
         let mut ids = self.needed();

@@ -25,7 +25,7 @@ mod in_driver;
 pub mod inserts;
 pub mod ml;
 pub mod object_commands;
-mod pinned_rows;
+pub mod pinned_rows;
 mod python_sources;
 mod script;
 mod scripting;

@@ -12,14 +12,27 @@ use firesteel_spark_tree::Condition;
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
-/// By the `plan_id` of their relation. The last cache of each is in use. There are several if its columns have changed.
+#[derive(Debug, Clone, Copy)]
+pub enum RowOrder {
+    /// For rows that are written: they keep their order and partitions, as in a cached DataFrame.
+    Kept,
+    Any,
+}
+
+struct Pinned {
+    order: RowOrder,
+    /// The last one is in use. There are several if the relation's columns have changed.
+    caches: Vec<CachedScan>,
+}
+
+/// By the `plan_id` of their relation.
 #[derive(Default)]
-struct PinnedRows(Mutex<BTreeMap<i64, Vec<CachedScan>>>);
+struct PinnedRows(Mutex<BTreeMap<i64, Pinned>>);
 
 impl StatementContext<'_> {
     /// The first query that reads this relation stores its rows, and later ones read those.
-    pub fn pin(&self, plan_id: i64) {
-        lock(&self.extensions.get::<PinnedRows>().0).insert(plan_id, Vec::new());
+    pub fn pin(&self, plan_id: i64, order: RowOrder) {
+        lock(&self.extensions.get::<PinnedRows>().0).insert(plan_id, Pinned { order, caches: Vec::new() });
     }
 
     pub fn unpin(&self, plan_id: i64) {
@@ -30,7 +43,7 @@ impl StatementContext<'_> {
     pub fn was_recomputed(&self, plan_id: i64) -> bool {
         let pinned = self.extensions.get::<PinnedRows>();
         let pinned = lock(&pinned.0);
-        let caches = pinned.get(&plan_id).into_iter().flatten();
+        let caches = pinned.get(&plan_id).into_iter().flat_map(|pinned| &pinned.caches);
 
         caches.map(|(_, cache)| cache.computations()).sum::<u32>() > 1
     }
@@ -45,19 +58,24 @@ impl StatementContext<'_> {
             return Ok(rows);
         }
 
-        rows.cached(&self.functions.conf, |plan| {
-            let pinned = self.extensions.get::<PinnedRows>();
-            let mut pinned = lock(&pinned.0);
-            let caches = pinned.entry(plan_id).or_default();
+        let all = self.extensions.get::<PinnedRows>();
+        let mut all = lock(&all.0);
+        let Some(Pinned { order, caches }) = all.get_mut(&plan_id) else { return Ok(rows) };
+
+        let keep = |plan| {
             if let Some((scan, _)) = caches.last().filter(|(_, cache)| has_types_of(cache.as_ref(), &plan)) {
                 return Ok(scan.clone());
             }
 
-            let (scan, cache) =
-                self.cached_scan(&format!("statement input {}", plan_id.unsigned_abs()), plan)?;
+            let name = format!("statement input {}", plan_id.unsigned_abs());
+            let (scan, cache) = self.cached_scan(&name, plan)?;
             caches.push((scan.clone(), cache));
             Ok(scan)
-        })
+        };
+        match order {
+            RowOrder::Kept => rows.cached(&self.functions.conf, keep),
+            RowOrder::Any => rows.cached_unordered(keep),
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! `MERGE`. The new rows come from three joins: matched rows, target rows without a match, and source rows without one. So each kind of
 //! clause sees only the tables that it may name, and no join has to hold the target.
 
+use super::predicate::pin_subqueries;
 use super::rewrite::{
     Branch, CLAUSE, Effect, MissingFields, NO_CLAUSE, Rewrite, check_written, locate, qualifier,
 };
@@ -8,6 +9,7 @@ use super::trees::{self, TRUE, call, count, grouped, join, named};
 use super::{RowLevelError, RowLevelWrite, Target, commit_after, generated};
 use firesteel_lake::definition::index_of;
 use firesteel_spark_files::FILE_NUMBER;
+use firesteel_spark_session::pinned_rows::RowOrder;
 use firesteel_spark_session::{Output, StatementContext};
 use firesteel_spark_tree::{
     ColumnAssignment, Condition, Expression, Field, JoinKind, Merge, MergeAction, MergeClause, Node, Relation,
@@ -102,10 +104,10 @@ fn merging<'r>(
     let clauses =
         merge.matched.iter_mut().chain(&mut merge.not_matched).chain(&mut merge.not_matched_by_source);
     let conditions = clauses.filter_map(|clause| clause.condition.as_mut()).chain([&mut merge.condition]);
-    conditions.for_each(|holds| rewrite.pin_subqueries(holds));
+    conditions.for_each(|holds| pin_subqueries(rewrite, holds));
 
     // Several queries read the source, which may give other rows each time.
-    let (source, no_rows) = (rewrite.computed_once(merge.source), rewrite.only(&[])?);
+    let (source, no_rows) = (rewrite.computed_once(merge.source, RowOrder::Kept), rewrite.only(&[])?);
     let stored = rewrite.target_files.stored_columns();
     let star = |column: &Field, inserts: bool| match index_of(source_columns, &column.name) {
         Some(at) => {

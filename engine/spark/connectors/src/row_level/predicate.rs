@@ -1,14 +1,16 @@
-//! Which rows a `DELETE` or an `UPDATE` changes. Several queries ask, and have to get the same answer.
+//! Which rows a statement changes. Several queries ask, and have to get the same answer.
 
 use super::rewrite::Rewrite;
-use super::trees::{call, filter, is_not_true, join, named, project};
+use super::trees::{TRUE, call, filter, is_not_true, join, named, project};
 use firesteel_spark_files::FILE_NUMBER;
 use firesteel_spark_lakes::lake::ROW_INDEX;
-use firesteel_spark_tree::{Condition, Expression, JoinKind, Relation};
+use firesteel_spark_session::pinned_rows::RowOrder;
+use firesteel_spark_tree::{Condition, Expression, JoinKind, Literal, Node, Relation, SubqueryKind};
 
 const MATCHED_FILE: &str = "file of the match";
 const MATCHED_ROW: &str = "row of the match";
 
+/// The condition of a `DELETE` or an `UPDATE`.
 pub enum Predicate {
     /// Each query evaluates it.
     Condition(Expression),
@@ -25,7 +27,7 @@ impl Predicate {
         }
 
         if !rewrite.target_files.add_row_index() {
-            rewrite.pin_subqueries(&mut holds);
+            pin_subqueries(rewrite, &mut holds);
             return Ok(Self::Condition(holds));
         }
 
@@ -34,7 +36,7 @@ impl Predicate {
             named(Expression::column(ROW_INDEX), MATCHED_ROW),
         ];
         let positions = project(filter(rewrite.all()?, holds), position);
-        Ok(Self::Positions(rewrite.computed_once(positions)))
+        Ok(Self::Positions(rewrite.computed_once(positions, RowOrder::Any)))
     }
 
     /// A row with its `FILE_NUMBER` for each match in the table.
@@ -62,6 +64,55 @@ impl Predicate {
             Self::Positions(positions) => join(rows, positions.clone(), JoinKind::LeftAnti, &same_position()),
         }
     }
+}
+
+/// Has the uncorrelated subqueries of a condition computed once. It does not reach those in the bodies of SQL functions.
+pub fn pin_subqueries(rewrite: &Rewrite<'_>, holds: &mut Expression) {
+    let pin_in = |part: &mut Expression| pin_subqueries(rewrite, part);
+
+    match holds {
+        Expression::Subquery { relation, kind } => {
+            if let SubqueryKind::In(values) = kind {
+                values.iter_mut().for_each(pin_in);
+            }
+            if rewrite.resolves_alone(relation) {
+                **relation = rewrite.computed_once(needed_by(kind, relation.as_ref().clone()), RowOrder::Any);
+            }
+        }
+        Expression::Function { arguments, .. }
+        | Expression::Python { arguments, .. }
+        | Expression::Library { arguments, .. } => arguments.iter_mut().for_each(pin_in),
+        Expression::Cast { child, .. }
+        | Expression::Alias { child, .. }
+        | Expression::NamedArgument { value: child, .. }
+        | Expression::Lambda { body: child, .. } => pin_in(child),
+        Expression::Extract { child, extraction } => {
+            pin_in(child);
+            pin_in(extraction);
+        }
+        Expression::UpdateField { child, value, .. } => {
+            pin_in(child);
+            value.as_deref_mut().into_iter().for_each(pin_in);
+        }
+        // These have no parts, or cannot stand in a condition.
+        Expression::Literal(_)
+        | Expression::Column { .. }
+        | Expression::Star { .. }
+        | Expression::Regex { .. }
+        | Expression::LambdaVariable(_)
+        | Expression::Window { .. }
+        | Expression::Order(_) => {}
+    }
+}
+
+/// `EXISTS` needs one row, and none of its values.
+fn needed_by(kind: &SubqueryKind, rows: Relation) -> Relation {
+    if *kind != SubqueryKind::Exists {
+        return rows;
+    }
+
+    let input = Box::new(project(rows, vec![named(TRUE, "found")]));
+    Node::Limit { input, limit: Expression::Literal(Literal::Integer(1)) }.into()
 }
 
 fn same_position() -> Expression {

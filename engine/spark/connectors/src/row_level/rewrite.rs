@@ -12,6 +12,7 @@ use firesteel_spark_plans::{INTERNAL_COLUMN, Rows, small_bytes};
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::CachedRelation;
 use firesteel_spark_session::errors::internal;
+use firesteel_spark_session::pinned_rows::RowOrder;
 use firesteel_spark_session::session_cache::{MEMORY_AND_DISK, Subject};
 use firesteel_spark_session::tables::loosened;
 use firesteel_spark_tree::{ColumnAssignment, Condition, DataType, Expression, Field, Node, Relation};
@@ -224,9 +225,9 @@ impl<'p> Rewrite<'p> {
     }
 
     /// The same rows, computed once however often they are read. The relation's `plan_id` names their columns.
-    pub fn computed_once(&self, rows: Relation) -> Relation {
+    pub fn computed_once(&self, rows: Relation, order: RowOrder) -> Relation {
         let id = new_plan_id();
-        self.cx.pin(id);
+        self.cx.pin(id, order);
         self.pinned.borrow_mut().push(id);
         with_plan_id(rows, id)
     }
@@ -252,18 +253,9 @@ impl<'p> Rewrite<'p> {
         Ok(leaves(&filter(rows.clone(), holds.clone()))? > leaves(&rows)?)
     }
 
-    /// Has the uncorrelated subqueries of a condition computed once.
-    pub fn pin_subqueries(&self, holds: &mut Expression) {
-        match holds {
-            Expression::Subquery { relation, .. } => {
-                **relation = self.computed_once(relation.as_ref().clone())
-            }
-            Expression::Cast { child, .. } | Expression::Extract { child, .. } => self.pin_subqueries(child),
-            Expression::Function { arguments, .. } | Expression::Python { arguments, .. } => {
-                arguments.iter_mut().for_each(|argument| self.pin_subqueries(argument));
-            }
-            _ => {}
-        }
+    /// Whether the relation names no column of a query around it.
+    pub fn resolves_alone(&self, relation: &Relation) -> bool {
+        self.cx.analyze(|cx| cx.resolve(relation)).is_ok()
     }
 
     /// Several queries evaluate a condition. If they disagreed, rows would be lost and others doubled.
@@ -430,7 +422,7 @@ impl<'p> Rewrite<'p> {
         let Some(mut rows) = trees::union_all(outputs.collect()) else { return Ok(0) };
         let cx = self.cx;
         if has_feed {
-            let (all, kind) = (self.computed_once(rows), || Expression::column(CHANGE_TYPE));
+            let (all, kind) = (self.computed_once(rows, RowOrder::Kept), || Expression::column(CHANGE_TYPE));
             let of_feed =
                 self.columns.iter().map(|field| Expression::column(&field.name)).chain([kind()]).collect();
             let changes = cx.resolve(&project(filter(all.clone(), call("isnotnull", [kind()])), of_feed))?;
