@@ -79,6 +79,15 @@ def test_a_subquery_that_gives_other_rows_each_time(spark, answers, tmp_path, la
     assert totals(spark, table) == (ROWS - 10, ROWS - 10, 40)
 
 
+def test_a_source_with_a_lateral_join_is_read_once(spark, answers, tmp_path):
+    table = create(spark, tmp_path, "delta")
+    source = f"(SELECT id FROM {CHANGING} q, LATERAL (SELECT r.id FROM range({ROWS}) r WHERE r.id = q.k))"
+
+    spark.sql(MERGE.format(t=table, source=source, on="t.id = s.id", value=1))
+
+    assert totals(spark, table) == (ROWS, ROWS, 10)
+
+
 @pytest.mark.parametrize("layout", ["delta", "position deletes"])
 def test_subqueries_with_ties_nulls_and_no_rows(spark, tmp_path, layout):
     table = create(spark, tmp_path, layout)

@@ -209,9 +209,16 @@ impl Rows {
         self.without_dropped().stored_with(None, keep)
     }
 
-    /// Whether they name a column of a query around them.
+    /// Whether they name a column of a query around them. A lateral join in them names one of their own.
     pub fn is_correlated(&self) -> bool {
-        !self.plan.all_out_ref_exprs().is_empty()
+        let is_own = |reference: &Expr| {
+            let Expr::OuterReferenceColumn(_, column) = reference else { return false };
+            let has_it =
+                |node: &LogicalPlan| Ok(node.schema().has_column_with_unqualified_name(&column.name));
+            self.plan.exists(has_it).unwrap_or(false)
+        };
+
+        !self.plan.all_out_ref_exprs().iter().all(is_own)
     }
 
     pub fn without_dropped(mut self) -> Self {
