@@ -122,6 +122,16 @@ def test_a_condition_with_a_subquery_reads_only_its_partition(spark, tmp_path, l
     assert sorted(row.id for row in spark.table(table).where("p = 1").collect()) == [7, 9]
 
 
+def test_a_column_comes_before_a_variable_in_a_nested_subquery(spark, tmp_path):
+    table = create(spark, tmp_path, "delta")
+    spark.sql("DECLARE v INT DEFAULT 7")
+    nested = "EXISTS (SELECT 1 FROM range(1) WHERE EXISTS (SELECT 1 FROM range(1) r WHERE r.id = v))"
+
+    spark.sql(MERGE.format(t=table, source="range(4)", on=f"t.id = s.id AND {nested}", value=1))
+
+    assert totals(spark, table) == (ROWS, ROWS, 4)
+
+
 def test_a_nondeterministic_function_is_refused_in_conditions(spark, tmp_path):
     table = create(spark, tmp_path, "iceberg")
     spark.udf.register("chosen", F.udf(lambda id: id < 5, "boolean").asNondeterministic())

@@ -211,14 +211,21 @@ impl Rows {
 
     /// Whether they name a column of a query around them. A lateral join in them names one of their own.
     pub fn is_correlated(&self) -> bool {
-        let is_own = |reference: &Expr| {
-            let Expr::OuterReferenceColumn(_, column) = reference else { return false };
-            let has_it =
-                |node: &LogicalPlan| Ok(node.schema().has_column_with_unqualified_name(&column.name));
-            self.plan.exists(has_it).unwrap_or(false)
-        };
+        let mut references = HashSet::new();
+        let mut own = HashSet::new();
+        let _never_fails = self.plan.apply_with_subqueries(|node| {
+            own.extend(node.schema().fields().iter().map(|field| field.name().clone()));
+            node.apply_expressions(|expr| {
+                expr.apply(|part| {
+                    if let Expr::OuterReferenceColumn(_, column) = part {
+                        references.insert(column.name.clone());
+                    }
+                    Ok(TreeNodeRecursion::Continue)
+                })
+            })
+        });
 
-        !self.plan.all_out_ref_exprs().iter().all(is_own)
+        !references.is_subset(&own)
     }
 
     pub fn without_dropped(mut self) -> Self {
