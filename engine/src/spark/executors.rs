@@ -11,13 +11,14 @@ use datafusion::catalog::TableProvider;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::{SendableRecordBatchStream, SessionStateBuilder};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
-use datafusion::prelude::SessionContext;
+use datafusion::prelude::{SessionConfig, SessionContext};
 use firesteel_common::settings::{self, Property, Reader};
 use firesteel_common::{ProgramLaunch, PythonLaunch, local, pyspark};
 use firesteel_operators::UpdateOwner;
 use firesteel_runtime::notices::{self, Notices};
 use firesteel_runtime::panics::lock;
 use firesteel_runtime::plans::optimized::SplitsHotKeys;
+use firesteel_runtime::settings::StatementSettings;
 use firesteel_sources::file_counts::CommittedFiles;
 use firesteel_spark_python::{Environment, Language};
 use firesteel_spark_session::client::JobProgress;
@@ -172,7 +173,7 @@ impl Engine for Executors {
             check_same_stores(first, &said)?;
             said.retain(|key, _| is_of_engine(key) && !settings::is_of_application(key));
             let spread = first.new_session(&said).map_err(configuration)?;
-            spread.context().state_ref().write().config_mut().set_extension(Arc::new(SplitsHotKeys));
+            plan_for_spark(spread.context().state_ref().write().config_mut());
             Ok(Arc::new(OnExecutors {
                 in_order: Arc::new(spread.in_order()),
                 spread: Arc::new(spread),
@@ -399,6 +400,13 @@ impl Cache for Cached {
 
     fn computations(&self) -> u32 {
         self.0.0.computations()
+    }
+}
+
+fn plan_for_spark(config: &mut SessionConfig) {
+    config.set_extension(Arc::new(SplitsHotKeys));
+    if let Some(settings) = config.options_mut().extensions.get_mut::<StatementSettings>() {
+        settings.has_explicit_group_keys = true;
     }
 }
 

@@ -248,6 +248,18 @@ async fn conditions_stay_above_totals() {
 }
 
 #[tokio::test]
+async fn a_column_that_was_unique_before_a_join_is_no_key_of_its_groups() {
+    let groups = "(SELECT a, c FROM (SELECT a FROM n GROUP BY a) u JOIN q USING (a) GROUP BY a, c) g";
+
+    check(&[
+        (&format!("SELECT count(*) FROM (SELECT DISTINCT a FROM {groups}) d"), "2"),
+        (&format!("SELECT count(*) FROM n LEFT JOIN {groups} USING (a)"), "4"),
+        (&format!("SELECT a, count(*) FROM {groups} GROUP BY a"), "1,1 3,2"),
+    ])
+    .await;
+}
+
+#[tokio::test]
 async fn casts_that_lose_something_are_compared_as_they_are() {
     check(&[
         ("SELECT x FROM (VALUES (CAST(19.25 AS DECIMAL(10, 2)))) t(x) WHERE CAST(x AS INT) = 19", "19.25"),

@@ -6,6 +6,7 @@ pub mod casts;
 pub mod columns_first;
 mod distinct_sums;
 mod empty_sets;
+mod false_keys;
 mod forward_only;
 pub mod frames;
 pub mod guards;
@@ -59,6 +60,7 @@ pub fn with_rules(mut builder: SessionStateBuilder) -> SessionStateBuilder {
     let builder = distinct_sums::with_types_kept(builder);
     let builder =
         withheld::with_rules_withheld(columns_first::with_columns_first(wide::with_wide_plans(builder)));
+    let builder = false_keys::with_false_keys_hidden(builder);
     before_exchanges(firesteel_optimizer::with_settled_sides(builder), Arc::new(unsure::KnowLess))
         .with_analyzer_rule(Arc::new(empty_sets::EmptySets))
         .with_analyzer_rule(Arc::new(own_aggregates::OwnAggregates))
