@@ -248,13 +248,14 @@ async fn conditions_stay_above_totals() {
 }
 
 #[tokio::test]
-async fn a_column_that_was_unique_before_a_join_is_no_key_of_its_groups() {
+async fn a_column_that_was_unique_before_a_join_or_an_unnest_is_no_key_after_it() {
     let groups = "(SELECT a, c FROM (SELECT a FROM n GROUP BY a) u JOIN q USING (a) GROUP BY a, c) g";
 
     check(&[
         (&format!("SELECT count(*) FROM (SELECT DISTINCT a FROM {groups}) d"), "2"),
         (&format!("SELECT count(*) FROM n LEFT JOIN {groups} USING (a)"), "4"),
         (&format!("SELECT a, count(*) FROM {groups} GROUP BY a"), "1,1 3,2"),
+        ("SELECT count(*) FROM (SELECT DISTINCT a FROM (SELECT a, unnest([1, 2]) FROM (SELECT a FROM n GROUP BY a) u) e) d", "3"),
     ])
     .await;
 }

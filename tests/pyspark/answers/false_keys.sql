@@ -19,3 +19,13 @@ SELECT p FROM o WHERE EXISTS (SELECT DISTINCT id FROM r WHERE g = p);
 SELECT p FROM o WHERE EXISTS (SELECT id FROM r WHERE g = p GROUP BY id HAVING count(*) = 1);
 SELECT p FROM o WHERE EXISTS (SELECT g FROM r WHERE id > p + 3 GROUP BY g);
 SELECT p, (SELECT count(*) FROM (SELECT DISTINCT id FROM r WHERE g = p)) n FROM o;
+-- Nor is a key unique above a generator.
+CREATE TEMP VIEW k AS SELECT p, count(*) n FROM o GROUP BY p;
+CREATE TEMP VIEW e AS SELECT p, x FROM k LATERAL VIEW explode(array(1, 2, 2)) z AS x;
+SELECT count(*) FROM (SELECT DISTINCT p FROM e);
+SELECT p, count(*) FROM e GROUP BY p, x;
+SELECT count(*) FROM (SELECT p FROM e GROUP BY p, x);
+SELECT count(*) FROM o LEFT JOIN e USING (p);
+SELECT count(*) FROM (SELECT p FROM e INTERSECT SELECT p FROM o);
+SELECT p, (SELECT count(*) FROM (SELECT x FROM e WHERE e.p = o.p GROUP BY x, e.p)) n FROM o;
+SELECT count(*) FROM (SELECT DISTINCT p FROM k UNPIVOT (v FOR c IN (n AS n1, n AS n2)));

@@ -1,7 +1,9 @@
 //! Functional dependencies that do not hold.
 //!
-//! If `k` was unique in one side of a join, DataFusion takes it for unique after `GROUP BY k, id` too. Its rules then drop a
-//! `DISTINCT k`, a grouping key or a join above. Schemas are derived anew all the time, so the dependency is hidden from each rule.
+//! If `k` was unique in one side of a join, DataFusion takes it for unique after `GROUP BY k, id` too. It also keeps keys above an
+//! unnest, such as `explode`. Its rules then drop a `DISTINCT k`, a grouping key or a join above.
+//!
+//! Schemas are derived anew all the time, so the dependency is hidden from each rule.
 
 use crate::settings::StatementSettings;
 use datafusion::common::FunctionalDependencies;
@@ -112,13 +114,14 @@ fn has_node(plan: &LogicalPlan, is_it: impl Fn(&LogicalPlan) -> Result<bool>) ->
     Ok(end == TreeNodeRecursion::Stop)
 }
 
-/// Whether it has dependencies, and somewhere groups joined rows by several keys.
+/// Whether it has dependencies, and somewhere unnests rows or groups joined ones by several keys.
 fn may_have_false_key(plan: &LogicalPlan) -> Result<bool> {
     if plan.schema().functional_dependencies().is_empty() {
         return Ok(false);
     }
 
     plan.exists(|node| match node {
+        LogicalPlan::Unnest(_) => Ok(true),
         LogicalPlan::Aggregate(aggregate) if aggregate.group_expr.len() > 1 => {
             aggregate.input.exists(|below| Ok(matches!(below, LogicalPlan::Join(_))))
         }
