@@ -132,6 +132,16 @@ def test_a_column_comes_before_a_variable_in_a_nested_subquery(spark, tmp_path):
     assert totals(spark, table) == (ROWS, ROWS, 4)
 
 
+def test_a_scalar_subquery_has_several_rows_for_a_key_that_was_exploded(spark, tmp_path):
+    table = create(spark, tmp_path, "delta")
+    exploded = "SELECT id, explode(array(1, 2)) AS x FROM (SELECT id FROM range(3) GROUP BY id)"
+    value = f"(SELECT x FROM ({exploded}) WHERE id = 0)"
+
+    for statement in [f"SELECT {value}", f"DELETE FROM {table} WHERE id = {value}"]:
+        with pytest.raises(PySparkException, match="SCALAR_SUBQUERY_TOO_MANY_ROWS"):
+            spark.sql(statement).collect()
+
+
 def test_a_nondeterministic_function_is_refused_in_conditions(spark, tmp_path):
     table = create(spark, tmp_path, "iceberg")
     spark.udf.register("chosen", F.udf(lambda id: id < 5, "boolean").asNondeterministic())

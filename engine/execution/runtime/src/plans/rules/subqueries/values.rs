@@ -3,6 +3,7 @@
 //! It joins their rows to the query's, in filters and projections only. A second row would double the query's rows instead of being
 //! an error, so a subquery that may have several goes through [`single_value`]; and one that stands elsewhere gets a projection.
 
+use crate::plans::rules::false_keys::has_one_row_at_most;
 use datafusion::arrow::array::{Array, ArrayRef, AsArray};
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, UInt64Type};
 use datafusion::arrow::error::ArrowError;
@@ -44,7 +45,7 @@ fn is_value(expr: &Expr) -> bool {
 /// Lets a subquery fail that has more than one row.
 fn with_one_row(expr: Expr) -> Result<Transformed<Expr>> {
     let Expr::ScalarSubquery(subquery) = &expr else { return Ok(Transformed::no(expr)) };
-    if !is_value(&expr) || subquery.subquery.max_rows().is_some_and(|rows| rows <= 1) {
+    if !is_value(&expr) || has_one_row_at_most(&subquery.subquery)? {
         return Ok(Transformed::no(expr));
     }
     Ok(Transformed::yes(as_single_value(subquery)?))
