@@ -3,48 +3,34 @@
 //! There DataFusion merges those on one column. It takes `a = 5` and `5 = a` for two values, and so leaves no row; of `a >= 5` and `5 < a` it
 //! keeps the wrong one. Such pairs arise from joins and from `IN` with a constant.
 
+use super::wrapped::wrap_rules;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
 use datafusion::execution::SessionStateBuilder;
 use datafusion::logical_expr::{BinaryExpr, Expr, LogicalPlan};
-use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
-use std::sync::Arc;
+use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
-pub fn with_columns_first(mut builder: SessionStateBuilder) -> SessionStateBuilder {
-    for rule in &mut builder.optimizer().get_or_insert_default().rules {
-        if rule.name() == "push_down_filter" {
-            *rule = Arc::new(ColumnsFirst(Arc::clone(rule)));
-        }
-    }
-    builder
+pub fn with_columns_first(builder: SessionStateBuilder) -> SessionStateBuilder {
+    wrap_rules(builder, &[("push_down_filter", after_turning_conditions)])
 }
 
-#[derive(Debug)]
-struct ColumnsFirst(Arc<dyn OptimizerRule + Send + Sync>);
-
-impl OptimizerRule for ColumnsFirst {
-    fn name(&self) -> &str {
-        self.0.name()
-    }
-
-    fn apply_order(&self) -> Option<ApplyOrder> {
-        self.0.apply_order()
-    }
-
-    fn rewrite(&self, plan: LogicalPlan, config: &dyn OptimizerConfig) -> Result<Transformed<LogicalPlan>> {
-        let plan = match plan {
-            LogicalPlan::Filter(mut filter) => {
-                filter.predicate = turned(filter.predicate)?;
-                LogicalPlan::Filter(filter)
-            }
-            LogicalPlan::Join(mut join) => {
-                join.filter = join.filter.map(turned).transpose()?;
-                LogicalPlan::Join(join)
-            }
-            plan => plan,
-        };
-        self.0.rewrite(plan, config)
-    }
+fn after_turning_conditions(
+    rule: &dyn OptimizerRule,
+    plan: LogicalPlan,
+    config: &dyn OptimizerConfig,
+) -> Result<Transformed<LogicalPlan>> {
+    let plan = match plan {
+        LogicalPlan::Filter(mut filter) => {
+            filter.predicate = turned(filter.predicate)?;
+            LogicalPlan::Filter(filter)
+        }
+        LogicalPlan::Join(mut join) => {
+            join.filter = join.filter.map(turned).transpose()?;
+            LogicalPlan::Join(join)
+        }
+        plan => plan,
+    };
+    rule.rewrite(plan, config)
 }
 
 fn turned(condition: Expr) -> Result<Expr> {

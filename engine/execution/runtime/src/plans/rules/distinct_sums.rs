@@ -2,41 +2,29 @@
 //!
 //! DataFusion rewrites it as a sum of sums, which has ten digits more than the plan above it was typed for. So the result is cast back.
 
+use super::wrapped::wrap_rules;
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{Column, DFSchema};
 use datafusion::error::Result;
 use datafusion::execution::SessionStateBuilder;
 use datafusion::logical_expr::{Expr, LogicalPlan, Projection, cast};
 use datafusion::optimizer::single_distinct_to_groupby::SingleDistinctToGroupBy;
-use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
+use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 use std::sync::Arc;
 
-pub fn with_types_kept(mut builder: SessionStateBuilder) -> SessionStateBuilder {
-    let rules = &mut builder.optimizer().get_or_insert_default().rules;
-    for rule in rules.iter_mut().filter(|rule| rule.name() == SingleDistinctToGroupBy::new().name()) {
-        *rule = Arc::new(KeepTypes(Arc::clone(rule)));
-    }
-    builder
+pub fn with_types_kept(builder: SessionStateBuilder) -> SessionStateBuilder {
+    wrap_rules(builder, &[(SingleDistinctToGroupBy::new().name(), keeping_types)])
 }
 
-#[derive(Debug)]
-struct KeepTypes(Arc<dyn OptimizerRule + Send + Sync>);
-
-impl OptimizerRule for KeepTypes {
-    fn name(&self) -> &str {
-        self.0.name()
-    }
-
-    fn apply_order(&self) -> Option<ApplyOrder> {
-        self.0.apply_order()
-    }
-
-    fn rewrite(&self, plan: LogicalPlan, config: &dyn OptimizerConfig) -> Result<Transformed<LogicalPlan>> {
-        let schema = Arc::clone(plan.schema());
-        match self.0.rewrite(plan, config)? {
-            rewritten if rewritten.transformed => rewritten.map_data(|plan| cast_to(plan, &schema)),
-            unchanged => Ok(unchanged),
-        }
+fn keeping_types(
+    rule: &dyn OptimizerRule,
+    plan: LogicalPlan,
+    config: &dyn OptimizerConfig,
+) -> Result<Transformed<LogicalPlan>> {
+    let schema = Arc::clone(plan.schema());
+    match rule.rewrite(plan, config)? {
+        rewritten if rewritten.transformed => rewritten.map_data(|plan| cast_to(plan, &schema)),
+        unchanged => Ok(unchanged),
     }
 }
 

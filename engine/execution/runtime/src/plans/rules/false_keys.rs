@@ -5,48 +5,25 @@
 //!
 //! Schemas are derived anew all the time, so the dependency is hidden from each rule.
 
+use super::wrapped::wrap_rules;
 use crate::settings::StatementSettings;
 use datafusion::common::FunctionalDependencies;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
 use datafusion::execution::SessionStateBuilder;
 use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, Projection};
-use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
+use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 use std::sync::Arc;
 
-pub fn with_false_keys_hidden(mut builder: SessionStateBuilder) -> SessionStateBuilder {
-    for rule in &mut builder.optimizer().get_or_insert_default().rules {
-        let rewrite: Rewrite = match rule.name() {
-            "replace_distinct_aggregate" => keeping_distinct,
-            "optimize_projections" => keeping_group_keys,
-            "eliminate_join" => keeping_joins,
-            _ => continue,
-        };
-        *rule = Arc::new(Guarded { rule: Arc::clone(rule), rewrite });
-    }
-    builder
-}
-
-type Rewrite = fn(&dyn OptimizerRule, LogicalPlan, &dyn OptimizerConfig) -> Result<Transformed<LogicalPlan>>;
-
-#[derive(Debug)]
-struct Guarded {
-    rule: Arc<dyn OptimizerRule + Send + Sync>,
-    rewrite: Rewrite,
-}
-
-impl OptimizerRule for Guarded {
-    fn name(&self) -> &str {
-        self.rule.name()
-    }
-
-    fn apply_order(&self) -> Option<ApplyOrder> {
-        self.rule.apply_order()
-    }
-
-    fn rewrite(&self, plan: LogicalPlan, config: &dyn OptimizerConfig) -> Result<Transformed<LogicalPlan>> {
-        (self.rewrite)(self.rule.as_ref(), plan, config)
-    }
+pub fn with_false_keys_hidden(builder: SessionStateBuilder) -> SessionStateBuilder {
+    wrap_rules(
+        builder,
+        &[
+            ("replace_distinct_aggregate", keeping_distinct),
+            ("optimize_projections", keeping_group_keys),
+            ("eliminate_join", keeping_joins),
+        ],
+    )
 }
 
 fn keeping_distinct(

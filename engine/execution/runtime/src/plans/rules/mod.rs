@@ -27,6 +27,7 @@ mod safe_filters;
 pub mod unsure;
 mod wide;
 pub mod withheld;
+mod wrapped;
 
 use crate::session::before_exchanges;
 use datafusion::execution::SessionStateBuilder;

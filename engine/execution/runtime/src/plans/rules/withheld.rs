@@ -1,45 +1,25 @@
 //! DataFusion's own rules, kept from plans that they get wrong.
 
+use super::wrapped::wrap_rules;
 use datafusion::common::tree_node::Transformed;
 use datafusion::error::Result;
 use datafusion::execution::SessionStateBuilder;
 use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan};
-use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
-use std::sync::Arc;
+use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
-pub fn with_rules_withheld(mut builder: SessionStateBuilder) -> SessionStateBuilder {
-    for rule in &mut builder.optimizer().get_or_insert_default().rules {
-        let gets_wrong = match rule.name() {
-            "push_down_filter" => is_above_total,
-            "eliminate_duplicated_expr" => is_sort,
-            _ => continue,
-        };
-        *rule = Arc::new(Withheld { rule: Arc::clone(rule), gets_wrong });
-    }
-    builder
+pub fn with_rules_withheld(builder: SessionStateBuilder) -> SessionStateBuilder {
+    wrap_rules(
+        builder,
+        &[("push_down_filter", except_above_totals), ("eliminate_duplicated_expr", except_in_sorts)],
+    )
 }
 
-#[derive(Debug)]
-struct Withheld {
-    rule: Arc<dyn OptimizerRule + Send + Sync>,
-    gets_wrong: fn(&LogicalPlan) -> bool,
-}
-
-impl OptimizerRule for Withheld {
-    fn name(&self) -> &str {
-        self.rule.name()
-    }
-
-    fn apply_order(&self) -> Option<ApplyOrder> {
-        self.rule.apply_order()
-    }
-
-    fn rewrite(&self, plan: LogicalPlan, config: &dyn OptimizerConfig) -> Result<Transformed<LogicalPlan>> {
-        match (self.gets_wrong)(&plan) {
-            true => Ok(Transformed::no(plan)),
-            false => self.rule.rewrite(plan, config),
-        }
-    }
+fn except_above_totals(
+    rule: &dyn OptimizerRule,
+    plan: LogicalPlan,
+    config: &dyn OptimizerConfig,
+) -> Result<Transformed<LogicalPlan>> {
+    if is_above_total(&plan) { Ok(Transformed::no(plan)) } else { rule.rewrite(plan, config) }
 }
 
 /// A total has a row even where there is nothing to add up. DataFusion moves conditions on a group's keys below the aggregate, and takes one
@@ -57,6 +37,13 @@ fn is_above_total(plan: &LogicalPlan) -> bool {
 }
 
 /// `ORDER BY k, id` loses its `id` where `k` was unique in a table that has been joined since, and the rows are grouped by both.
-fn is_sort(plan: &LogicalPlan) -> bool {
-    matches!(plan, LogicalPlan::Sort(_))
+fn except_in_sorts(
+    rule: &dyn OptimizerRule,
+    plan: LogicalPlan,
+    config: &dyn OptimizerConfig,
+) -> Result<Transformed<LogicalPlan>> {
+    match plan {
+        LogicalPlan::Sort(_) => Ok(Transformed::no(plan)),
+        plan => rule.rewrite(plan, config),
+    }
 }

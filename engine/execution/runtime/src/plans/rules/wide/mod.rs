@@ -4,13 +4,14 @@
 mod coercion;
 mod pruning;
 
+use super::wrapped::wrap_rules;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{DFSchema, DFSchemaRef, TableReference};
 use datafusion::error::Result;
 use datafusion::execution::SessionStateBuilder;
 use datafusion::logical_expr::LogicalPlan;
-use datafusion::optimizer::{AnalyzerRule, ApplyOrder, OptimizerConfig, OptimizerRule};
+use datafusion::optimizer::{AnalyzerRule, OptimizerConfig, OptimizerRule};
 use std::sync::Arc;
 
 /// A node with more columns is wide.
@@ -24,15 +25,15 @@ pub fn with_wide_plans(mut builder: SessionStateBuilder) -> SessionStateBuilder 
             *rule = Arc::new(Coercion(Arc::clone(rule)));
         }
     }
-    for rule in &mut builder.optimizer().get_or_insert_default().rules {
-        let rewrite = match rule.name() {
-            "optimize_projections" => prune,
-            "eliminate_join" | "eliminate_duplicated_expr" => skip,
-            _ => continue,
-        };
-        *rule = Arc::new(IfWide { rule: Arc::clone(rule), rewrite });
-    }
-    builder
+
+    wrap_rules(
+        builder,
+        &[
+            ("optimize_projections", prune_if_wide),
+            ("eliminate_join", skip_if_wide),
+            ("eliminate_duplicated_expr", skip_if_wide),
+        ],
+    )
 }
 
 fn is_wide(node: &LogicalPlan) -> bool {
@@ -68,47 +69,25 @@ impl AnalyzerRule for Coercion {
     }
 }
 
-type Rewrite = fn(&dyn OptimizerRule, LogicalPlan, &dyn OptimizerConfig) -> Result<Transformed<LogicalPlan>>;
-
-#[derive(Debug)]
-struct IfWide {
-    rule: Arc<dyn OptimizerRule + Send + Sync>,
-    rewrite: Rewrite,
+/// A rule without an order walks the plan itself.
+fn meets_wide_node(rule: &dyn OptimizerRule, plan: &LogicalPlan) -> Result<bool> {
+    if rule.apply_order().is_none() { has_wide_node(plan) } else { Ok(is_wide(plan)) }
 }
 
-impl OptimizerRule for IfWide {
-    fn name(&self) -> &str {
-        self.rule.name()
-    }
-
-    fn apply_order(&self) -> Option<ApplyOrder> {
-        self.rule.apply_order()
-    }
-
-    fn rewrite(&self, plan: LogicalPlan, config: &dyn OptimizerConfig) -> Result<Transformed<LogicalPlan>> {
-        // A rule without an order walks the plan itself.
-        let applies = if self.apply_order().is_none() { has_wide_node(&plan)? } else { is_wide(&plan) };
-        match applies {
-            true => (self.rewrite)(self.rule.as_ref(), plan, config),
-            false => self.rule.rewrite(plan, config),
-        }
-    }
-}
-
-fn skip(
-    _: &dyn OptimizerRule,
-    plan: LogicalPlan,
-    _: &dyn OptimizerConfig,
-) -> Result<Transformed<LogicalPlan>> {
-    Ok(Transformed::no(plan))
-}
-
-fn prune(
+fn skip_if_wide(
     rule: &dyn OptimizerRule,
     plan: LogicalPlan,
     config: &dyn OptimizerConfig,
 ) -> Result<Transformed<LogicalPlan>> {
-    if !pruning::applies_to(&plan)? {
+    if meets_wide_node(rule, &plan)? { Ok(Transformed::no(plan)) } else { rule.rewrite(plan, config) }
+}
+
+fn prune_if_wide(
+    rule: &dyn OptimizerRule,
+    plan: LogicalPlan,
+    config: &dyn OptimizerConfig,
+) -> Result<Transformed<LogicalPlan>> {
+    if !meets_wide_node(rule, &plan)? || !pruning::applies_to(&plan)? {
         return rule.rewrite(plan, config);
     }
     let plan = pruning::prune(plan)?;
