@@ -36,6 +36,17 @@ by_key = [f"{name}(id, id / 10 + {long_sum}) FILTER (WHERE id <> 0)" for name in
 show("a long key under FILTER", wide.selectExpr(*by_key))
 long_filter = "id > 0 AND " + " + ".join(["id"] * 28) + " > 30"
 show("a long FILTER", wide.selectExpr(f"median(60 div id) FILTER (WHERE {long_filter})"))
+# Each has a dividend of its own: Spark would compute a shared part for all rows.
+too_long = [f"{dividend} div id + " + " + ".join(["id"] * 60) for dividend in range(60, 64)]
+show("a longer FILTER", wide.selectExpr(f"median(id) FILTER (WHERE id <> 0 AND {too_long[0]} > 150)"))
+conditions = {
+    "a": f"id <> 0 AND {too_long[0]} > 150",
+    "b": f"id = 0 OR {too_long[1]} > 150",
+    "c": f"id <> 0 AND (c1 = 2 OR {too_long[2]} > 200) AND {too_long[3]} < 300",
+    "d": f"c1 > 1 AND {long_sum} > 170",
+}
+show("long sums beside AND and OR", wide.select("id", *(F.expr(text).alias(name) for name, text in conditions.items())))
+show("a long WHERE", wide.where(conditions["c"]).select("id"))
 nested = "id"
 for k in range(24):
     nested = f"if(id <> {k + 50}, {nested}, 0)"

@@ -44,7 +44,8 @@ pub fn guard_and_value(expr: &Expr) -> Option<(&Expr, &Expr)> {
     may_be_repeated(condition).then_some((condition, value))
 }
 
-fn may_be_repeated(condition: &Expr) -> bool {
+/// Whether a second evaluation gives the same value, and runs no subquery again.
+pub fn may_be_repeated(condition: &Expr) -> bool {
     let is_subquery =
         |part: &Expr| Ok(matches!(part, Expr::ScalarSubquery(_) | Expr::Exists(_) | Expr::InSubquery(_)));
 

@@ -5,8 +5,14 @@ use crate::rows::Rows;
 use crate::scope::{by_id, new_id};
 use arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TreeNode};
-use datafusion::logical_expr::{Expr, ExprSchemable, when};
-use firesteel_spark_functions::depth::{DEPTH_MAX, depth_of, guard_and_value, is_lazy, own_depth};
+use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, Operator, binary_expr, when};
+use firesteel_spark_functions::depth::{
+    DEPTH_MAX, depth_of, guard_and_value, is_lazy, may_be_repeated, own_depth,
+};
+
+/// Up to this depth an AND or an OR becomes one column, in which the optimizer may still put the cheap conditions first.
+/// Executors read a little more.
+const WHOLE_CONDITION_MAX: usize = 88;
 
 impl Rows {
     pub(crate) fn depth_of(&self, expr: &Expr) -> usize {
@@ -53,6 +59,11 @@ impl Rows {
             };
             let below = condition_depth.zip(value_depth).map(|(condition, value)| condition.max(value));
             (when(condition, value).end()?, below.map(|below| below + own))
+        } else if let Expr::BinaryExpr(condition) = &expr
+            && matches!(condition.op, Operator::And | Operator::Or)
+            && self.depth_of(&expr) > WHOLE_CONDITION_MAX
+        {
+            self.cut_condition(condition, guard, parts)?
         } else if is_lazy(&expr) {
             let depth = self.depth_of(&expr);
             (expr, Some(depth))
@@ -80,5 +91,34 @@ impl Rows {
         let id = new_id("part");
         parts.push((part, id.clone()));
         Ok((by_id(&id), None))
+    }
+
+    /// Cuts both sides of an AND or an OR. The parts of the right side are computed only where the left side does not decide.
+    fn cut_condition(
+        &self,
+        condition: &BinaryExpr,
+        guard: Option<&Expr>,
+        parts: &mut Vec<(Expr, String)>,
+    ) -> datafusion::error::Result<(Expr, Option<usize>)> {
+        let BinaryExpr { left, op, right } = condition.clone();
+        let (left, left_depth) = self.cut(*left, guard, parts)?;
+        let Some(left_depth) = left_depth else { return Ok((binary_expr(left, op, *right), None)) };
+
+        let right_depth = self.depth_of(&right);
+        let (right, right_depth) = if right_depth > WHOLE_CONDITION_MAX && may_be_repeated(&left) {
+            let undecided = match op {
+                Operator::And => left.clone().is_not_false(),
+                _ => left.clone().is_not_true(),
+            };
+            let guard = match guard {
+                Some(outer) => outer.clone().and(undecided),
+                None => undecided,
+            };
+            self.cut(*right, Some(&guard), parts)?
+        } else {
+            (*right, Some(right_depth))
+        };
+
+        Ok((binary_expr(left, op, right), right_depth.map(|depth| depth.max(left_depth))))
     }
 }
