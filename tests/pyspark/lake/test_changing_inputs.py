@@ -106,6 +106,19 @@ def test_subqueries_with_ties_nulls_and_no_rows(spark, tmp_path, layout):
     assert spark.sql(f"SELECT count(*), count(DISTINCT id div 4) FROM {table}").first() == (ROWS / 4, ROWS / 4)
 
 
+def test_a_subquery_that_fails_counts_only_where_constants_leave_it(spark, tmp_path):
+    table = create(spark, tmp_path, "delta")
+    fails = "t.id IN (SELECT 8 div id FROM range(3))"
+
+    for holds in [f"('full' = 'full' OR {fails})", f"CASE WHEN true THEN t.id < 4 ELSE {fails} END"]:
+        spark.sql(MERGE.format(t=table, source="range(8)", on=f"t.id = s.id AND {holds}", value="t.v + 1"))
+    assert totals(spark, table) == (ROWS, ROWS, 12)
+
+    with pytest.raises(PySparkException, match="DIVIDE_BY_ZERO"):
+        spark.sql(MERGE.format(t=table, source="range(8)", on=f"t.id = s.id AND (1 = 0 OR {fails})", value=9))
+    assert totals(spark, table) == (ROWS, ROWS, 12)
+
+
 @pytest.mark.parametrize("open_cost", ["0", "4m"])
 @pytest.mark.parametrize("lake", ["delta", "iceberg"])
 def test_a_condition_with_a_subquery_reads_only_its_partition(spark, tmp_path, lake, open_cost):

@@ -27,6 +27,7 @@ use datafusion::sql::planner::object_name_to_table_reference;
 use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
 use firesteel_macros::outline_futures;
 use firesteel_runtime::panics::lock;
+use firesteel_runtime::plans::optimized::{Improved, Sharing, optimized};
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -276,6 +277,18 @@ fn read_by(query: &LogicalPlan) -> DfResult<Vec<CachedTable>> {
     Ok(tables)
 }
 
+/// Whether the optimizer removes every scan of the table, as in `true OR id IN (SELECT … FROM table)`.
+async fn is_optimized_away(ctx: &SessionContext, query: &LogicalPlan, table: &CachedTable) -> DfResult<bool> {
+    let Improved { plan, shared, .. } = optimized(&ctx.state(), query, Sharing::Required).await?;
+
+    for plan in shared.iter().map(|part| &part.plan).chain([&plan]) {
+        if read_by(plan)?.iter().any(|read| Arc::ptr_eq(&read.0, &table.0)) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
 /// The tables that a query reads.
 fn sources(query: &LogicalPlan, resolve: &Resolve) -> DfResult<BTreeSet<ResolvedTableReference>> {
     let mut names = BTreeSet::new();
@@ -306,19 +319,20 @@ impl Resolve {
 }
 
 /// The cached tables that a query reads, in place as long as this lives.
-pub struct Reading {
+pub struct Reading<'a> {
+    query: &'a LogicalPlan,
     tables: Vec<CachedTable>,
     /// The rows of each that the query reads. Other statements may replace them meanwhile; held, they stay.
     rows: Vec<Option<Arc<dyn KeptResult>>>,
     again: u32,
 }
 
-impl Reading {
-    pub fn of(query: &LogicalPlan) -> DfResult<Self> {
-        Ok(Self { tables: read_by(query)?, rows: Vec::new(), again: 0 })
+impl<'a> Reading<'a> {
+    pub fn of(query: &'a LogicalPlan) -> DfResult<Self> {
+        Ok(Self { query, tables: read_by(query)?, rows: Vec::new(), again: 0 })
     }
 
-    /// Makes those that are missing.
+    /// Makes those that are missing. One that fails does not fail a query which turns out not to read it.
     pub async fn begin<B: Backend>(
         &mut self,
         backend: &B,
@@ -328,7 +342,11 @@ impl Reading {
         // What is lost need not be kept while it is made again.
         self.rows.clear();
         for table in self.tables.iter().filter(|table| !table.is_filled()) {
-            make(backend, ctx, table, job).await?;
+            if let Err(error) = make(backend, ctx, table, job).await
+                && !is_optimized_away(ctx, self.query, table).await.unwrap_or(false)
+            {
+                return Err(error);
+            }
         }
         self.rows = self.tables.iter().map(CachedTable::kept).collect();
         Ok(())
