@@ -145,10 +145,19 @@ def test_a_column_comes_before_a_variable_in_a_nested_subquery(spark, tmp_path):
     assert totals(spark, table) == (ROWS, ROWS, 4)
 
 
-def test_a_scalar_subquery_has_several_rows_for_a_key_that_was_exploded(spark, tmp_path):
+@pytest.mark.parametrize(
+    "rows",
+    [
+        "SELECT x FROM (SELECT id, explode(array(1, 2)) AS x FROM (SELECT id FROM range(3) GROUP BY id)) WHERE id = 0",
+        "SELECT max(id) FROM range(3) UNION ALL SELECT 0",
+        "SELECT id * k FROM (SELECT id FROM range(3) LIMIT 3), (SELECT 2 AS k)",
+        "SELECT coalesce(a, b) FROM (SELECT max(id) a FROM range(9)) FULL JOIN (SELECT min(id) b FROM range(9)) ON a = b",
+        "SELECT count(*) FROM (SELECT max(id) AS a FROM range(9)) GROUP BY ROLLUP (a)",
+    ],
+)
+def test_a_scalar_subquery_with_several_rows_is_an_error(spark, tmp_path, rows):
     table = create(spark, tmp_path, "delta")
-    exploded = "SELECT id, explode(array(1, 2)) AS x FROM (SELECT id FROM range(3) GROUP BY id)"
-    value = f"(SELECT x FROM ({exploded}) WHERE id = 0)"
+    value = f"({rows})"
 
     for statement in [f"SELECT {value}", f"DELETE FROM {table} WHERE id = {value}"]:
         with pytest.raises(PySparkException, match="SCALAR_SUBQUERY_TOO_MANY_ROWS"):

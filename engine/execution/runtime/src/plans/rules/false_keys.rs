@@ -83,16 +83,6 @@ fn keeping_joins(
     if has_node(&plan, is_at_risk)? { Ok(Transformed::no(plan)) } else { rule.rewrite(plan, config) }
 }
 
-/// As `max_rows` says, unless that may rest on a filter by a false key.
-pub fn has_one_row_at_most(plan: &LogicalPlan) -> Result<bool> {
-    let is_at_risk = |node: &LogicalPlan| match node {
-        LogicalPlan::Filter(filter) => may_have_false_key(&filter.input),
-        _ => Ok(false),
-    };
-
-    Ok(plan.max_rows().is_some_and(|rows| rows <= 1) && !plan.exists(is_at_risk)?)
-}
-
 /// Looks into subqueries too.
 fn has_node(plan: &LogicalPlan, is_it: impl Fn(&LogicalPlan) -> Result<bool>) -> Result<bool> {
     let end = plan.apply_with_subqueries(|node| {

@@ -3,7 +3,6 @@
 //! It joins their rows to the query's, in filters and projections only. A second row would double the query's rows instead of being
 //! an error, so a subquery that may have several goes through [`single_value`]; and one that stands elsewhere gets a projection.
 
-use crate::plans::rules::false_keys::has_one_row_at_most;
 use datafusion::arrow::array::{Array, ArrayRef, AsArray};
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, UInt64Type};
 use datafusion::arrow::error::ArrowError;
@@ -14,8 +13,8 @@ use datafusion::error::Result;
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::function::{AccumulatorArgs, StateFieldsArgs};
 use datafusion::logical_expr::{
-    Accumulator, AggregateUDF, AggregateUDFImpl, Expr, LogicalPlan, LogicalPlanBuilder, Signature, Subquery,
-    Volatility, col,
+    Accumulator, AggregateUDF, AggregateUDFImpl, Expr, FetchType, JoinType, LogicalPlan, LogicalPlanBuilder,
+    Signature, Subquery, Volatility, col,
 };
 use datafusion::optimizer::AnalyzerRule;
 use std::sync::Arc;
@@ -45,10 +44,31 @@ fn is_value(expr: &Expr) -> bool {
 /// Lets a subquery fail that has more than one row.
 fn with_one_row(expr: Expr) -> Result<Transformed<Expr>> {
     let Expr::ScalarSubquery(subquery) = &expr else { return Ok(Transformed::no(expr)) };
-    if !is_value(&expr) || has_one_row_at_most(&subquery.subquery)? {
+    if !is_value(&expr) || has_one_row_at_most(&subquery.subquery) {
         return Ok(Transformed::no(expr));
     }
     Ok(Transformed::yes(as_single_value(subquery)?))
+}
+
+/// DataFusion's `max_rows` counts too few for `SELECT` without `FROM`, full joins, grouping sets, and filters by a false key.
+fn has_one_row_at_most(plan: &LogicalPlan) -> bool {
+    match plan {
+        LogicalPlan::EmptyRelation(_) => true,
+        LogicalPlan::Aggregate(aggregate) => aggregate.group_expr.is_empty(),
+        LogicalPlan::Limit(limit)
+            if matches!(limit.get_fetch_type(), Ok(FetchType::Literal(Some(0 | 1)))) =>
+        {
+            true
+        }
+        LogicalPlan::Join(join) if join.join_type == JoinType::Full => false,
+        LogicalPlan::Filter(_)
+        | LogicalPlan::Join(_)
+        | LogicalPlan::Limit(_)
+        | LogicalPlan::Projection(_)
+        | LogicalPlan::Sort(_)
+        | LogicalPlan::SubqueryAlias(_) => plan.inputs().into_iter().all(has_one_row_at_most),
+        _ => false,
+    }
 }
 
 /// Whether DataFusion takes the subquery for never NULL because its column is, although it may have no row.
