@@ -47,6 +47,13 @@ conditions = {
 }
 show("long sums beside AND and OR", wide.select("id", *(F.expr(text).alias(name) for name, text in conditions.items())))
 show("a long WHERE", wide.where(conditions["c"]).select("id"))
+ids = " + ".join(["id"] * 48)
+under_null = f"CASE WHEN nullif(id, 0) > 0 THEN 60 div id > 25 OR {ids} > 200 END"
+show("a long OR under a condition that is NULL", wide.selectExpr(f"{ids} AS total", f"{under_null} AS holds"))
+for condition in [f"coalesce({ids}, 0) > 50", f"id > (SELECT min(id) FROM range(1, 3)) AND {ids} > 50"]:
+    for beside in [f"sum({ids})", f"sum(c2) FILTER (WHERE {ids} > 100)"]:
+        query = f"SELECT sum(id) FILTER (WHERE {condition}), {beside} FROM {{wide}}"
+        show("a long sum that two aggregates share", spark.sql(query, wide=wide))
 nested = "id"
 for k in range(24):
     nested = f"if(id <> {k + 50}, {nested}, 0)"

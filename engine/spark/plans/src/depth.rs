@@ -110,8 +110,9 @@ impl Rows {
                 Operator::And => left.clone().is_not_false(),
                 _ => left.clone().is_not_true(),
             };
+            // `NULL AND x` would still evaluate x.
             let guard = match guard {
-                Some(outer) => outer.clone().and(undecided),
+                Some(outer) => outer.clone().is_true().and(undecided),
                 None => undecided,
             };
             self.cut(*right, Some(&guard), parts)?

@@ -261,38 +261,31 @@ impl Resolver<'_> {
 
     /// Aggregates repeat an argument in their filter, and the filter in an argument, where neither could be cut into columns.
     fn compute_deep_arguments(&self, rows: &mut Rows, exprs: &mut [&mut Expr]) -> Result<()> {
-        for call in parts(exprs.iter().map(|expr| &**expr), is_aggregate) {
-            if rows.depth_of(&call) <= DEPTH_MAX {
-                continue;
+        let calls = parts(exprs.iter().map(|expr| &**expr), is_aggregate);
+        let mut shallow = calls.clone();
+
+        // The second round is for the filters that repeated an argument.
+        for _ in 0..2 {
+            let deep = deep_operands(rows, &shallow);
+            if deep.is_empty() {
+                break;
             }
 
-            let shallow = self.with_columns_for(rows, call.clone(), |call| call.params.args.clone())?;
-            let shallow = self.with_columns_for(rows, shallow, |call| {
-                Vec::from_iter(call.params.filter.as_deref().cloned())
-            })?;
+            // In one step, so that DataFusion computes what they share once. A part that cannot be cut gets shallower by that.
+            let ids = self.ids(rows, deep.clone())?;
+            let columns = Vec::from_iter(deep.into_iter().zip(ids.iter().map(|id| by_id(id))));
+            shallow = replaced(shallow, &columns)?;
+        }
 
-            let change = [(call, shallow)];
-            for expr in exprs.iter_mut() {
-                **expr = replaced(vec![std::mem::take(*expr)], &change)?.remove(0);
-            }
+        let changes =
+            Vec::from_iter(calls.into_iter().zip(shallow).filter(|(call, shallow)| call != shallow));
+        if changes.is_empty() {
+            return Ok(());
+        }
+        for expr in exprs.iter_mut() {
+            **expr = replaced(vec![std::mem::take(*expr)], &changes)?.remove(0);
         }
         Ok(())
-    }
-
-    /// The call with a column in place of each of these operands that is too deep.
-    fn with_columns_for(
-        &self,
-        rows: &mut Rows,
-        call: Expr,
-        operands: fn(&AggregateFunction) -> Vec<Expr>,
-    ) -> Result<Expr> {
-        let Expr::AggregateFunction(function) = &call else { return Ok(call) };
-        let mut deep = operands(function);
-        deep.retain(|operand| operand.any_column_refs() && rows.depth_of(operand) > DEPTH_MAX);
-
-        let ids = self.ids(rows, deep.clone())?;
-        let columns = Vec::from_iter(deep.into_iter().zip(ids.iter().map(|id| by_id(id))));
-        Ok(replaced(vec![call], &columns)?.remove(0))
     }
 
     fn in_order(&self, call: AggregateFunction, order: Vec<Sort>, rows: &Rows) -> Result<Expr> {
@@ -351,6 +344,22 @@ impl Resolver<'_> {
         };
         written.iter().map(call).collect()
     }
+}
+
+/// The arguments that are too deep, and the filters that are too deep and hold none of these arguments.
+fn deep_operands(rows: &Rows, calls: &[Expr]) -> Vec<Expr> {
+    let is_deep = |operand: &&Expr| operand.any_column_refs() && rows.depth_of(operand) > DEPTH_MAX;
+    let params = calls.iter().filter_map(|call| match call {
+        Expr::AggregateFunction(function) => Some(&function.params),
+        _ => None,
+    });
+
+    let arguments = Vec::from_iter(params.clone().flat_map(|params| &params.args).filter(is_deep));
+    let filters = params
+        .filter_map(|params| params.filter.as_deref())
+        .filter(|filter| is_deep(filter) && !has(filter, |part| arguments.contains(&part)));
+
+    arguments.iter().copied().chain(filters).cloned().collect()
 }
 
 /// `first`, `last` and `collect_list` without an order of their own take that of the rows.
