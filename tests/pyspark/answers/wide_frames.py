@@ -54,6 +54,15 @@ for condition in [f"coalesce({ids}, 0) > 50", f"id > (SELECT min(id) FROM range(
     for beside in [f"sum({ids})", f"sum(c2) FILTER (WHERE {ids} > 100)"]:
         query = f"SELECT sum(id) FILTER (WHERE {condition}), {beside} FROM {{wide}}"
         show("a long sum that two aggregates share", spark.sql(query, wide=wide))
+branches = [
+    f"if(id > 0, {too_long[0]}, 0)",
+    f"CASE WHEN id = 0 THEN 1 WHEN {too_long[1]} > 200 THEN 2 WHEN c1 > 1 THEN {ids} ELSE {too_long[2]} END",
+    f"coalesce(nullif(id > 0, true)::long, {too_long[3]})",
+]
+show("long sums in branches", wide.select(*(F.expr(text).alias(f"b{at}") for at, text in enumerate(branches))))
+show("a long sum in its own FILTER", wide.selectExpr(f"sum({ids}) FILTER (WHERE coalesce({ids}, 0) > 50)"))
+after_subquery = f"CASE WHEN id = 0 THEN 1 WHEN id > (SELECT max(id) FROM range(3)) THEN {too_long[0]} END"
+show("a long sum that a subquery guards", spark.sql(f"SELECT {after_subquery} FROM {{wide}}", wide=wide))
 nested = "id"
 for k in range(24):
     nested = f"if(id <> {k + 50}, {nested}, 0)"

@@ -36,6 +36,49 @@ pub fn is_lazy(expr: &Expr) -> bool {
     expr.short_circuits() || matches!(expr, Expr::Lambda(_))
 }
 
+/// The lazy expressions of which it is known for which rows they evaluate each operand.
+#[derive(Debug, Clone, Copy)]
+pub enum LazyKind {
+    And,
+    Or,
+    Coalesce,
+    /// Its operands are a condition and a value for each `WHEN`, and then the `ELSE`.
+    SearchedCase,
+}
+
+impl LazyKind {
+    pub fn of(expr: &Expr) -> Option<Self> {
+        match expr {
+            Expr::BinaryExpr(BinaryExpr { op: Operator::And, .. }) => Some(Self::And),
+            Expr::BinaryExpr(BinaryExpr { op: Operator::Or, .. }) => Some(Self::Or),
+            Expr::ScalarFunction(call) if call.name() == "coalesce" => Some(Self::Coalesce),
+            Expr::Case(Case { expr: None, .. }) => Some(Self::SearchedCase),
+            _ => None,
+        }
+    }
+
+    /// Whether this operand decides which rows get to later ones.
+    pub fn is_guard(self, at: usize) -> bool {
+        !matches!(self, Self::SearchedCase) || at.is_multiple_of(2)
+    }
+
+    /// The conditions that hold for the rows which get to an operand. None of them is ever NULL.
+    pub fn guards_of(self, operands: &[Expr], at: usize) -> Vec<Expr> {
+        let guard = |(earlier_at, earlier): (usize, &Expr)| {
+            let test = match self {
+                Self::And => Expr::is_not_false,
+                Self::Or => Expr::is_not_true,
+                Self::Coalesce => Expr::is_null,
+                Self::SearchedCase if earlier_at + 1 == at => Expr::is_true,
+                Self::SearchedCase => Expr::is_not_true,
+            };
+            self.is_guard(earlier_at).then(|| test(earlier.clone()))
+        };
+
+        operands[..at].iter().enumerate().filter_map(guard).collect()
+    }
+}
+
 /// The two parts of `CASE WHEN condition THEN value END`, if the condition may be evaluated again.
 pub fn guard_and_value(expr: &Expr) -> Option<(&Expr, &Expr)> {
     let Expr::Case(Case { expr: None, when_then_expr, else_expr: None }) = expr else { return None };

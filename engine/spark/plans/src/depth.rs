@@ -5,14 +5,31 @@ use crate::rows::Rows;
 use crate::scope::{by_id, new_id};
 use arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TreeNode};
-use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, Operator, binary_expr, when};
+use datafusion::error::Result as DfResult;
+use datafusion::logical_expr::utils::conjunction;
+use datafusion::logical_expr::{Expr, ExprSchemable, when};
 use firesteel_spark_functions::depth::{
-    DEPTH_MAX, depth_of, guard_and_value, is_lazy, may_be_repeated, own_depth,
+    DEPTH_MAX, LazyKind, depth_of, guard_and_value, is_lazy, may_be_repeated, own_depth,
 };
 
-/// Up to this depth an AND or an OR becomes one column, in which the optimizer may still put the cheap conditions first.
+/// Up to this depth a lazy expression becomes one column, in which the optimizer may still put cheap conditions first.
 /// Executors read a little more.
-const WHOLE_CONDITION_MAX: usize = 88;
+const WHOLE_LAZY_MAX: usize = 84;
+
+/// The new columns, with their ids.
+type Parts = Vec<(Expr, String)>;
+
+/// An expression and its depth, which is `None` above a cut.
+type Cut = (Expr, Option<usize>);
+
+/// Where in a larger expression a part stands.
+#[derive(Default)]
+struct Place {
+    /// It is evaluated only for the rows where all of these are true, each of them where those before it are.
+    guards: Vec<Expr>,
+    /// Whether a lazy expression around it is too deep to stay whole.
+    is_in_opened: bool,
+}
 
 impl Rows {
     pub(crate) fn depth_of(&self, expr: &Expr) -> usize {
@@ -26,7 +43,7 @@ impl Rows {
                 let mut parts = Vec::new();
                 exprs = exprs
                     .into_iter()
-                    .map(|expr| Ok(self.cut(expr, None, &mut parts)?.0))
+                    .map(|expr| Ok(self.cut(expr, &Place::default(), &mut parts)?.0))
                     .collect::<Result<_>>()?;
                 if parts.is_empty() {
                     break;
@@ -39,87 +56,118 @@ impl Rows {
         Ok(exprs)
     }
 
-    /// Takes out the lowest parts that are as deep as may be. The depth that comes back is `None` above such a cut.
-    /// With a `guard`, the parts are computed only for the rows where it is true.
-    fn cut(
-        &self,
-        expr: Expr,
-        guard: Option<&Expr>,
-        parts: &mut Vec<(Expr, String)>,
-    ) -> datafusion::error::Result<(Expr, Option<usize>)> {
+    /// Takes out the lowest parts that are as deep as may be.
+    fn cut(&self, expr: Expr, place: &Place, parts: &mut Parts) -> DfResult<Cut> {
         let own = own_depth(&expr);
-        let (expr, depth) = if let Some((condition, value)) = guard_and_value(&expr)
-            && guard.is_none()
+        let (expr, below) = if let Some(kind) = LazyKind::of(&expr)
+            && (place.is_in_opened || self.depth_of(&expr) > WHOLE_LAZY_MAX)
         {
-            let (condition, condition_depth) = self.cut(condition.clone(), None, parts)?;
-            // The columns of a condition that was cut exist only in the next round.
-            let (value, value_depth) = match condition_depth {
-                Some(_) => self.cut(value.clone(), Some(&condition), parts)?,
-                None => (value.clone(), None),
-            };
-            let below = condition_depth.zip(value_depth).map(|(condition, value)| condition.max(value));
-            (when(condition, value).end()?, below.map(|below| below + own))
-        } else if let Expr::BinaryExpr(condition) = &expr
-            && matches!(condition.op, Operator::And | Operator::Or)
-            && self.depth_of(&expr) > WHOLE_CONDITION_MAX
+            self.cut_operands(expr, kind, place, parts)?
+        } else if let Some((condition, value)) = guard_and_value(&expr)
+            && place.guards.is_empty()
         {
-            self.cut_condition(condition, guard, parts)?
+            self.cut_guarded(condition, value, parts)?
         } else if is_lazy(&expr) {
-            let depth = self.depth_of(&expr);
-            (expr, Some(depth))
+            let below = self.depth_of(&expr) - own;
+            (expr, Some(below))
         } else {
             let mut below = Some(0);
             let expr = expr.map_children(|part| {
-                let (part, depth) = self.cut(part, guard, parts)?;
-                below = below.zip(depth).map(|(others, depth): (usize, usize)| others.max(depth));
+                let (part, depth) = self.cut(part, place, parts)?;
+                below = deeper(below, depth);
                 Ok(Transformed::yes(part))
             })?;
-            (expr.data, below.map(|below| below + own))
+            (expr.data, below)
         };
+
+        let depth = below.map(|below| below + own);
         if depth.is_none_or(|depth| depth < DEPTH_MAX) || matches!(expr, Expr::Lambda(_)) {
             return Ok((expr, depth));
         }
 
-        let part = match guard {
-            None => expr,
-            // A guard would only make a lazy part deeper, and DataFusion turns one around a condition into an AND.
-            Some(_) if is_lazy(&expr) || expr.get_type(self.plan.schema())? == DataType::Boolean => {
-                return Ok((expr, depth));
+        // A guard would only make a lazy part deeper, and DataFusion turns one around a condition into an AND.
+        if !place.guards.is_empty()
+            && (is_lazy(&expr) || expr.get_type(self.plan.schema())? == DataType::Boolean)
+        {
+            return Ok((expr, depth));
+        }
+        Ok((as_column(guarded(place.guards.clone(), expr)?, parts), None))
+    }
+
+    /// `CASE WHEN condition THEN value END`, with the depth of its operands.
+    fn cut_guarded(&self, condition: &Expr, value: &Expr, parts: &mut Parts) -> DfResult<Cut> {
+        let (condition, condition_depth) = self.cut(condition.clone(), &Place::default(), parts)?;
+
+        // The columns of a condition that was cut exist only in the next round.
+        let place = Place { guards: vec![condition.clone()], is_in_opened: false };
+        let (value, value_depth) = match condition_depth {
+            Some(_) => self.cut(value.clone(), &place, parts)?,
+            None => (value.clone(), None),
+        };
+        Ok((when(condition, value).end()?, deeper(condition_depth, value_depth)))
+    }
+
+    /// A lazy expression, with the depth of its operands. Each is cut under the conditions that lead to it.
+    fn cut_operands(&self, expr: Expr, kind: LazyKind, place: &Place, parts: &mut Parts) -> DfResult<Cut> {
+        let mut operands = Vec::new();
+        let emptied = expr.map_children(|operand| {
+            operands.push(operand);
+            Ok(Transformed::yes(Expr::default()))
+        })?;
+
+        let mut below = Some(0);
+        for at in 0..operands.len() {
+            let depth = self.depth_of(&operands[at]);
+            if depth < DEPTH_MAX {
+                below = deeper(below, Some(depth));
+                continue;
             }
-            Some(guard) => when(guard.clone(), expr).end()?,
-        };
-        let id = new_id("part");
-        parts.push((part, id.clone()));
-        Ok((by_id(&id), None))
-    }
 
-    /// Cuts both sides of an AND or an OR. The parts of the right side are computed only where the left side does not decide.
-    fn cut_condition(
-        &self,
-        condition: &BinaryExpr,
-        guard: Option<&Expr>,
-        parts: &mut Vec<(Expr, String)>,
-    ) -> datafusion::error::Result<(Expr, Option<usize>)> {
-        let BinaryExpr { left, op, right } = condition.clone();
-        let (left, left_depth) = self.cut(*left, guard, parts)?;
-        let Some(left_depth) = left_depth else { return Ok((binary_expr(left, op, *right), None)) };
-
-        let right_depth = self.depth_of(&right);
-        let (right, right_depth) = if right_depth > WHOLE_CONDITION_MAX && may_be_repeated(&left) {
-            let undecided = match op {
-                Operator::And => left.clone().is_not_false(),
-                _ => left.clone().is_not_true(),
+            let guards_of = |at| [place.guards.clone(), kind.guards_of(&operands, at)].concat();
+            let guards = guards_of(at);
+            let depth = if guards.iter().any(|guard| reads_any(guard, parts)) {
+                // These columns exist only in the next round.
+                None
+            } else if let Some(once) =
+                (0..at).find(|&at| kind.is_guard(at) && !may_be_repeated(&operands[at]))
+            {
+                // As a column, it can be a guard in the next round.
+                let part = guarded(guards_of(once), operands[once].clone())?;
+                operands[once] = as_column(part, parts);
+                None
+            } else {
+                let inner = Place { guards, is_in_opened: true };
+                let (operand, depth) = self.cut(std::mem::take(&mut operands[at]), &inner, parts)?;
+                operands[at] = operand;
+                depth
             };
-            // `NULL AND x` would still evaluate x.
-            let guard = match guard {
-                Some(outer) => outer.clone().is_true().and(undecided),
-                None => undecided,
-            };
-            self.cut(*right, Some(&guard), parts)?
-        } else {
-            (*right, Some(right_depth))
-        };
+            below = deeper(below, depth);
+        }
 
-        Ok((binary_expr(left, op, right), right_depth.map(|depth| depth.max(left_depth))))
+        let mut operands = operands.into_iter();
+        let expr =
+            emptied.data.map_children(|empty| Ok(Transformed::yes(operands.next().unwrap_or(empty))))?;
+        Ok((expr.data, below))
     }
+}
+
+fn deeper(one: Option<usize>, other: Option<usize>) -> Option<usize> {
+    Some(one?.max(other?))
+}
+
+fn guarded(guards: Vec<Expr>, value: Expr) -> DfResult<Expr> {
+    match conjunction(guards) {
+        Some(guard) => when(guard, value).end(),
+        None => Ok(value),
+    }
+}
+
+fn as_column(part: Expr, parts: &mut Parts) -> Expr {
+    let id = new_id("part");
+    parts.push((part, id.clone()));
+    by_id(&id)
+}
+
+fn reads_any(expr: &Expr, parts: &Parts) -> bool {
+    expr.column_refs().iter().any(|column| parts.iter().any(|(_, id)| *id == column.name))
 }
