@@ -60,6 +60,16 @@ branches = [
     f"coalesce(nullif(id > 0, true)::long, {too_long[3]})",
 ]
 show("long sums in branches", wide.select(*(F.expr(text).alias(f"b{at}") for at, text in enumerate(branches))))
+# The first is NULL for some rows, and the last would fail for the row that the one before it takes.
+many = ["c1 > 4", *(f"id = {k}" for k in range(100, 400)), "id = 0", "50 div id = 25"]
+whens = " ".join(f"WHEN {condition} THEN {at}" for at, condition in enumerate(many))
+firsts = ", ".join(f"if({condition}, {at}, NULL)" for at, condition in enumerate(many))
+branches = {
+    "otherwise": f"CASE {whens} ELSE {too_long[0]} END",
+    "last": f"CASE {whens} WHEN c1 < 2 THEN {too_long[1]} END",
+    "first": f"coalesce({firsts}, {too_long[2]})",
+}
+show("long sums after many branches", wide.select("id", *(F.expr(text).alias(name) for name, text in branches.items())))
 show("a long sum in its own FILTER", wide.selectExpr(f"sum({ids}) FILTER (WHERE coalesce({ids}, 0) > 50)"))
 after_subquery = f"CASE WHEN id = 0 THEN 1 WHEN id > (SELECT max(id) FROM range(3)) THEN {too_long[0]} END"
 show("a long sum that a subquery guards", spark.sql(f"SELECT {after_subquery} FROM {{wide}}", wide=wide))

@@ -7,7 +7,7 @@ use arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result as DfResult;
 use datafusion::logical_expr::utils::conjunction;
-use datafusion::logical_expr::{Expr, ExprSchemable, when};
+use datafusion::logical_expr::{Case, Expr, ExprSchemable, lit, when};
 use firesteel_spark_functions::depth::{
     DEPTH_MAX, LazyKind, depth_of, guard_and_value, is_lazy, may_be_repeated, own_depth,
 };
@@ -15,6 +15,9 @@ use firesteel_spark_functions::depth::{
 /// Up to this depth a lazy expression becomes one column, in which the optimizer may still put cheap conditions first.
 /// Executors read a little more.
 const WHOLE_LAZY_MAX: usize = 84;
+
+/// The optimizer compares each term of an `AND` with all others, so more guards than this are tested by a `CASE`, which is deeper.
+const AND_TERMS_MAX: usize = 8;
 
 /// The new columns, with their ids.
 type Parts = Vec<(Expr, String)>;
@@ -156,10 +159,26 @@ fn deeper(one: Option<usize>, other: Option<usize>) -> Option<usize> {
 }
 
 fn guarded(guards: Vec<Expr>, value: Expr) -> DfResult<Expr> {
-    match conjunction(guards) {
+    match all_true(guards) {
         Some(guard) => when(guard, value).end(),
         None => Ok(value),
     }
+}
+
+/// A condition that is true where all the guards are, or `None` if there are none.
+fn all_true(guards: Vec<Expr>) -> Option<Expr> {
+    if guards.len() <= AND_TERMS_MAX {
+        return conjunction(guards);
+    }
+
+    let is_failed = |guard| match guard {
+        Expr::IsNotTrue(condition) => condition,
+        guard => Box::new(guard.is_not_true()),
+    };
+
+    // The values are numbers because the optimizer turns a CASE of booleans into ANDs.
+    let branches = guards.into_iter().map(|guard| (is_failed(guard), Box::new(lit(1))));
+    Some(Expr::Case(Case::new(None, branches.collect(), None)).is_null())
 }
 
 fn as_column(part: Expr, parts: &mut Parts) -> Expr {
