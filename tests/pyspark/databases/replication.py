@@ -12,6 +12,7 @@ from urllib.parse import urlsplit
 
 import database
 from managed import home, page, polls, rows, same, spark, sql, start, submit, until
+from pyspark.errors import AnalysisException
 
 SERVER, LOGIN = urlsplit(database.URL.removeprefix("jdbc:")).netloc, database.credentials()
 # Too long and too random to stay in its row.
@@ -33,10 +34,20 @@ def enable_logical_replication():
     kill("database")
 
 
+def unless_altered(look):
+    """A sync may change a column between the analysis of a query and its run. The next poll reads the table again."""
+    try:
+        return look()
+    except AnalysisException as error:
+        if error.getCondition() != "INCOMPATIBLE_TABLE_CHANGE_AFTER_ANALYSIS.COLUMNS_MISMATCH":
+            raise
+        return error
+
+
 def eventually(look, expected):
     deadline = time.monotonic() + 180
     for _ in polls():
-        if (found := look()) == expected:
+        if (found := unless_altered(look)) == expected:
             return
         assert time.monotonic() < deadline, (str(found)[:2000], str(expected)[:2000], submit("sync"))
 
