@@ -70,13 +70,17 @@ struct EngineCrate {
     direct_dependencies: Vec<String>,
 }
 
-fn engine_crates() -> Vec<EngineCrate> {
+fn workspace_metadata() -> Value {
     let output = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
         .args(["metadata", "--locked", "--no-deps", "--format-version", "1"])
         .current_dir(env!("CARGO_MANIFEST_DIR"))
         .output()
         .expect("cargo metadata runs");
-    let metadata: Value = serde_json::from_slice(&output.stdout).expect("metadata");
+    serde_json::from_slice(&output.stdout).expect("metadata")
+}
+
+fn engine_crates() -> Vec<EngineCrate> {
+    let metadata = workspace_metadata();
     let text = |value: &Value| value.as_str().expect("a string").to_owned();
     let engine = text(&metadata["workspace_root"]) + "/engine/";
 
@@ -140,6 +144,27 @@ fn sources(dir: &Path) -> Vec<PathBuf> {
         }
     }
     found
+}
+
+/// Many libraries say `test = false`, to be compiled only once. A test inside one would never run.
+#[test]
+fn no_test_is_in_a_library_whose_tests_are_not_built() {
+    let metadata = workspace_metadata();
+    let packages = metadata["packages"].as_array().expect("packages");
+    let targets = packages.iter().flat_map(|package| package["targets"].as_array().expect("targets"));
+    let roots =
+        targets.filter(|target| target["test"] == false).filter_map(|target| target["src_path"].as_str());
+    let files = roots.filter_map(|root| root.strip_suffix("/lib.rs")).flat_map(|dir| sources(Path::new(dir)));
+
+    let mut files: Vec<PathBuf> =
+        files.filter(|file| file.extension().is_some_and(|end| end == "rs")).collect();
+    assert!(files.len() > 100, "only {} files were found", files.len());
+
+    files.retain(|file| {
+        let text = std::fs::read_to_string(file).expect("source");
+        ["#[test]", "#[tokio::test", "#[cfg(test)]"].iter().any(|attribute| text.contains(attribute))
+    });
+    assert!(files.is_empty(), "these have tests that never run: {files:?}");
 }
 
 /// What decides, in the master and in the driver.

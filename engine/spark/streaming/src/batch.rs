@@ -2,7 +2,7 @@
 //!
 //! Watermarks and operators are known by the order in which they are resolved. A first pass, in which nothing runs, finds them.
 
-use super::metrics::{Metrics, PendingMetrics};
+use super::metrics::PendingMetrics;
 use super::state::{OperatorSchema, OperatorState};
 use arrow::array::{AsArray, RecordBatch, RecordBatchOptions};
 use arrow::datatypes::{DataType, Float64Type, Int64Type, SchemaRef};
@@ -21,6 +21,7 @@ use firesteel_spark_session::{Query, StatementContext};
 use firesteel_spark_tree::{Condition, Node};
 use firesteel_state::{Epoch, OutputMode, StatefulOperator, schema_of};
 use firesteel_stream::Batch;
+use firesteel_stream::metrics::Metrics;
 use std::cell::RefCell;
 use std::sync::Arc;
 

@@ -1,6 +1,7 @@
 //! The decisions of a streaming query's micro-batch loop, and the texts of its checkpoint. Pure: no clock, no I/O.
 
 pub mod logs;
+pub mod metrics;
 mod timeline;
 mod trigger;
 

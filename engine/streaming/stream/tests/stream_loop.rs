@@ -1,6 +1,7 @@
 //! The loop, with crashes between any two of its steps.
 
 use firesteel_stream::logs::{CommitEntry, OffsetEntry};
+use firesteel_stream::metrics::{Metrics, Update, complete_pass};
 use firesteel_stream::{
     Batch, CheckpointError, LastBatch, Offset, Outcome, Timeline, Trigger, WatermarkPolicy,
 };
@@ -142,4 +143,20 @@ fn triggers() {
     assert_eq!(Trigger::AvailableNow.next_ms(7, Outcome::Ran, 10), Some(7));
     assert_eq!(Trigger::AvailableNow.next_ms(7, Outcome::Idle(1), 10), None);
     assert_eq!(Trigger::Once.next_ms(7, Outcome::Ran, 10), None);
+}
+
+fn rows_of(updates: &[(u64, Option<u64>)]) -> Option<u64> {
+    let update = |&(pass, rows): &(u64, Option<u64>)| Update {
+        pass,
+        metrics: rows.map(|rows| Metrics { rows, ..Metrics::default() }),
+    };
+    complete_pass(updates.iter().map(update).collect()).map(|metrics| metrics.rows)
+}
+
+#[test]
+fn one_complete_pass_counts() {
+    assert_eq!(rows_of(&[]), None);
+    assert_eq!(rows_of(&[(1, None), (1, None), (1, Some(2))]), None);
+    assert_eq!(rows_of(&[(1, None), (1, None), (1, Some(2)), (1, Some(3))]), Some(5));
+    assert_eq!(rows_of(&[(1, None), (1, Some(5)), (2, None), (2, Some(5)), (3, None)]), Some(5));
 }

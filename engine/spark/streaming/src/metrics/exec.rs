@@ -1,6 +1,5 @@
 //! Hands rows on, and reports their metrics with the task's result.
 
-use super::{Metrics, Update};
 use arrow::array::{Array, AsArray, RecordBatch};
 use arrow::compute::{cast, max, min};
 use arrow::datatypes::{DataType, Int64Type};
@@ -10,6 +9,7 @@ use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use firesteel_operators::{AccumulatorUpdates, PlansItself, one_input};
+use firesteel_stream::metrics::{Metrics, Update};
 use futures::{TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use std::fmt;

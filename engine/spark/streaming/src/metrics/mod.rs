@@ -15,38 +15,10 @@ use firesteel_spark_plans::{EventTimeWatermark, MetricsId, MicroBatchScan, water
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::errors::internal;
 use firesteel_spark_tree::Condition;
-use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use firesteel_stream::metrics::{Metrics, complete_pass};
 use std::sync::Arc;
 
 const EVENT_TIME: &str = "event time";
-
-/// Times are in microseconds.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
-pub struct Metrics {
-    /// Of event times: those that have one.
-    pub rows: u64,
-    pub min_time: Option<i64>,
-    pub max_time: Option<i64>,
-    pub time_sum: i128,
-}
-
-impl Metrics {
-    fn add(&mut self, other: Self) {
-        self.rows += other.rows;
-        self.min_time = self.min_time.into_iter().chain(other.min_time).min();
-        self.max_time = self.max_time.max(other.max_time);
-        self.time_sum += other.time_sum;
-    }
-}
-
-/// A partition sends one without metrics when it begins, and one with them at its end.
-#[derive(Serialize, Deserialize)]
-struct Update {
-    /// Tells the times apart that a batch is read, as by several actions of `foreachBatch`.
-    pass: u64,
-    metrics: Option<Metrics>,
-}
 
 /// Jobs collect them as long as this lives.
 pub struct PendingMetrics(Arc<String>);
@@ -66,18 +38,6 @@ impl PendingMetrics {
         let updates: Result<_, _> = updates.iter().map(|update| serde_json::from_slice(update)).collect();
         Ok(complete_pass(updates.map_err(|error| internal(error.to_string()))?))
     }
-}
-
-fn complete_pass(updates: Vec<Update>) -> Option<Metrics> {
-    let mut passes: BTreeMap<u64, (i64, Metrics)> = BTreeMap::new();
-    for Update { pass, metrics } in updates {
-        let (open_partitions, total) = passes.entry(pass).or_default();
-        *open_partitions += if metrics.is_none() { 1 } else { -1 };
-        total.add(metrics.unwrap_or_default());
-    }
-
-    let complete = passes.into_values().filter(|(open_partitions, _)| *open_partitions == 0);
-    complete.map(|(_, total)| total).max_by_key(|total| total.rows)
 }
 
 /// Lets a job's plan collect the metrics that are pending in it.
@@ -142,25 +102,4 @@ fn reads_input_once(node: &LogicalPlan) -> bool {
 /// It may become a join.
 fn has_subquery(node: &LogicalPlan) -> bool {
     matches!(node.apply_subqueries(|_| Ok(TreeNodeRecursion::Stop)), Ok(TreeNodeRecursion::Stop))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn rows_of(updates: &[(u64, Option<u64>)]) -> Option<u64> {
-        let update = |&(pass, rows): &(u64, Option<u64>)| Update {
-            pass,
-            metrics: rows.map(|rows| Metrics { rows, ..Metrics::default() }),
-        };
-        complete_pass(updates.iter().map(update).collect()).map(|metrics| metrics.rows)
-    }
-
-    #[test]
-    fn one_complete_pass_counts() {
-        assert_eq!(rows_of(&[]), None);
-        assert_eq!(rows_of(&[(1, None), (1, None), (1, Some(2))]), None);
-        assert_eq!(rows_of(&[(1, None), (1, None), (1, Some(2)), (1, Some(3))]), Some(5));
-        assert_eq!(rows_of(&[(1, None), (1, Some(5)), (2, None), (2, Some(5)), (3, None)]), Some(5));
-    }
 }
