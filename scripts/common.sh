@@ -101,6 +101,12 @@ require_toolchain() {
     [ "$code" = 0 ] || exit "$code"
 }
 
+require_python() {
+    require_program python3 "PySpark scripts need" python3-venv
+    python3 -c 'import sys; sys.exit(sys.version_info < (3, 10))' ||
+        fail "PySpark scripts need Python 3.10 or later, and this is $(python3 --version)" "put a newer python3 first on the PATH"
+}
+
 # has_pyspark PYTHON: whether it has PySpark 4 and what its client imports. Importing them would take seconds.
 has_pyspark() {
     "$1" -c '

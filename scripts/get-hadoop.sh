@@ -23,17 +23,8 @@ dir=$(cd "${CARGO_TARGET_DIR:-target}/hadoop" && pwd)
 temp=$(mktemp -d "$dir/.download.XXXXXX")
 trap 'rm -rf "$temp"' EXIT
 
-# need PROGRAM PACKAGE
-need() {
-    ! command -v "$1" >/dev/null || return 0
-    { [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; } || fail "there is no $1: install it, on Debian with apt-get install $2"
-    echo "get-hadoop: $2 from the configured Debian mirror"
-    { apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends "$2"; } >/dev/null ||
-        fail "$2 cannot be installed"
-}
-
 maven() {
-    need mvn maven
+    scripts/get-java.sh --maven
     timeout 900 mvn --batch-mode --quiet "$@" >"$temp/log" 2>&1 || fail "Maven has failed: $(grep -m 1 ERROR "$temp/log")"
 }
 
@@ -65,19 +56,17 @@ POM
 compile() {
     local source=tests/pyspark/hadoop/$1
     ! cmp --silent "$source" "$dir/loopback/$1" || return 0
-    need javac default-jdk-headless
     javac -proc:none -cp "$dir/$2/*" -d "$dir/loopback" "$source" || fail "$source cannot be compiled"
     cp "$source" "$dir/loopback"
 }
 
-need java default-jre-headless
+scripts/get-java.sh
 ln -sfn "../pyspark/releases/pyspark-$pyspark/pyspark/jars" "$dir/spark"
 [ -d "$dir/spark" ] || scripts/get-pyspark.sh "pyspark==$pyspark"
 
 fill hdfs "$(dependency org.apache.hadoop hadoop-client-minicluster $hadoop '*')"
 # Otherwise Jetty inflates the whole jar at each start, to find the web UI.
 if [ ! -d "$dir/hdfs/web" ]; then
-    need jar default-jdk-headless
     (mkdir "$temp/web" && cd "$temp/web" && jar --extract --file "$dir/hdfs/hadoop-client-minicluster-$hadoop.jar" webapps)
     mv "$temp/web" "$dir/hdfs"
 fi

@@ -13,19 +13,9 @@ mkdir -p "${CARGO_TARGET_DIR:-target}"
 # Where tests/src/kafka.rs looks.
 jars=$(cd "${CARGO_TARGET_DIR:-target}" && pwd)/kafka
 
-# need PROGRAM PACKAGE
-need() {
-    ! command -v "$1" >/dev/null || return 0
-    { [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; } || fail "there is no $1: install it, on Debian with apt-get install $2"
-    echo "get-kafka: $2 from the configured Debian mirror"
-    { apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends "$2"; } >/dev/null ||
-        fail "$2 cannot be installed"
-}
-
-# The tests of jars need the compiler.
-need javac default-jdk-headless
+scripts/get-java.sh
 [ ! -e "$jars/kafka_2.13-$version.jar" ] || exit 0
-need mvn maven
+scripts/get-java.sh --maven
 
 echo "get-kafka: Apache Kafka $version from the configured Maven repository"
 temp=$(mktemp -d "$jars.XXXXXX")

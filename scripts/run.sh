@@ -23,12 +23,6 @@ elif [ -z "${FIRESTEEL_BIN_DIR:-}" ] && ! is_built; then
     bin_dir=$target_dir/debug
 fi
 
-require_python() {
-    require_program python3 "PySpark scripts need" python3-venv
-    python3 -c 'import sys; sys.exit(sys.version_info < (3, 10))' ||
-        fail "PySpark scripts need Python 3.10 or later, and this is $(python3 --version)" "put a newer python3 first on the PATH"
-}
-
 # What is missing shows before the long build, not after it.
 case "${1:-}" in
     -*) ;;

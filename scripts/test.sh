@@ -1,120 +1,43 @@
 #!/usr/bin/env bash
-# Builds Firesteel, installs what its tests need into the build directory, and runs them.
+# Builds Firesteel and runs the core of its tests, which needs no Java, server, browser or root. The other tests are in
+# the suites of tests/suites.toml. Each suite installs its own tools into the build directory.
 #
-# usage: scripts/test.sh [OPTION...] [FILTER...]    a filter is a part of a test's name, such as sql::
+# usage: scripts/test.sh [OPTION...] [FILTER...]    a filter is a part of a test's name, such as sql::, in any suite
 #
-#   --case NAME   of the scripts, queries or pytest cases in these tests, only those with NAME in their names
-#   --long        more seeds and rounds, and every case in every configuration
-#   --lint        also clippy, Ruff, mypy and cargo-deny
-#   --release     tests optimised programs
+#   --suite NAME    this suite instead of the core; may be repeated, and `core` is a name too
+#   --changed       the core, and the suites whose paths have changes that are not pushed
+#   --since COMMIT  the same for the changes since this commit
+#   --all           every suite
+#   --list          describes the suites, and runs nothing
 #
-# Other options go to `cargo nextest run`, or to `cargo test` where nextest cannot be installed.
+#   --test NAME     only the tests of this test binary, such as engine
+#   --case NAME     of the scripts, queries or pytest cases in these tests, only those with NAME in their names
+#   --long          more seeds and rounds, and every case in every configuration
+#   --seed N        shifts which case runs in which configuration [0; with --all it changes daily]
+#   --lint          compiles with clippy, and also runs Ruff, mypy, cargo-deny and Helm's lint
+#   --record        writes the CPU time of each test that passes to tests/costs.tsv
+#   --release       tests optimised programs
+#
+# Other options go to `cargo nextest run`, or to the tests where nextest cannot be installed. Join their values with =.
 set -eu
 # conf/firesteel-env.sh describes the user's cluster, and must not reach those of the tests.
 FIRESTEEL_CONF_DIR=/nonexistent . "$(dirname "$0")/common.sh"
 cd "$root"
 
-cargo_flags=(--locked --workspace)
-runner_args=()
-is_long=
-has_lints=
-while [ $# -gt 0 ]; do
-    case "$1" in
-        -h | --help) print_help && exit 0 ;;
-        --case)
-            [ $# -ge 2 ] || fail "--case needs a name" "scripts/test.sh answers:: --case joins" 2
-            export FIRESTEEL_TEST_CASE=$2
-            shift
-            ;;
-        --long) is_long=1 ;;
-        --lint) has_lints=1 ;;
-        --release) cargo_flags+=(--release) ;;
-        --workspace) ;;
-        *) runner_args+=("$1") ;;
-    esac
-    shift
+for argument in "$@"; do
+    case "$argument" in -h | --help) print_help && exit 0 ;; esac
 done
 
-times=()
+code=0
+(require_toolchain) || code=1
+(require_python) || code=1
+(require_program pgrep "the tests need" procps) || code=1
+[ "$code" = 0 ] || exit "$code"
 
-# phase NAME COMMAND...
-phase() {
-    local name=$1 begin=$SECONDS code=0
-    shift
-    printf '\n== %s\n' "$name"
-    "$@" || code=$?
-    times+=("$(printf '%6d s  %s' $((SECONDS - begin)) "$name")")
-    return "$code"
-}
-
-print_times() {
-    printf '\n'
-    printf '%s\n' "${times[@]}"
-    printf '%6d s  in all\n' "$SECONDS"
-}
-
-# get TOOL [ARGUMENT...]
-get() {
-    "scripts/get-$1.sh" "${@:2}" && return 0
-    [ -z "${FIRESTEEL_REQUIRE_TOOLS:-}" ] || fail "the tests need $1, and it cannot be installed"
-    echo "test: going on without $1"
-}
-
-get_tools() {
-    get nextest
-    # It is a package of the system, which only a run that must be complete installs unasked.
-    [ -z "${FIRESTEEL_REQUIRE_TOOLS:-}" ] || get browser
-    for tool in axe databases duckdb kafka minio moto; do get "$tool"; done
-    get pyspark ${is_long:+--all}
-    get hadoop ${is_long:+--all}
-}
-
-# Always the whole workspace, because tests start the programs of other crates. The downloads run beside
-# it in a pipeline: behind &, they would not get Ctrl-C.
-build_and_get_tools() (
-    set -o pipefail
-    get_tools >&2 | cargo test "${cargo_flags[@]}" --no-run
-)
-
-lint() {
-    scripts/check-python.sh && scripts/check-dependencies.sh && scripts/check-chart.sh &&
-        cargo clippy --locked --workspace --all-targets --keep-going -- --deny warnings
-}
-
-run_tests() {
-    local nextest=$target_dir/conda/cargo-nextest/bin/cargo-nextest
-    [ -x "$nextest" ] || nextest=$(command -v cargo-nextest) || nextest=
-    # Many tests wait, for an election or a timeout.
-    export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$(($(nproc) + 2))}
-
-    # The threads of NumPy spin for a while in each Python that imports it.
-    export OPENBLAS_NUM_THREADS=1
-
-    if [ -z "$nextest" ]; then
-        echo "test: without cargo-nextest, no test is timed or has a time limit" >&2
-        cargo test "${cargo_flags[@]}" --no-fail-fast "${runner_args[@]}"
-        return
-    fi
-
-    local profile=default code=0
-    [ -z "$is_long" ] || profile=long
-    # nextest keeps its reports here, whatever CARGO_TARGET_DIR says.
-    local junit=target/nextest/$profile/junit.xml
-    rm -f "$junit"
-
-    NEXTEST_TEST_THREADS=${NEXTEST_TEST_THREADS:-$RUST_TEST_THREADS} \
-        "$nextest" nextest run "${cargo_flags[@]}" --profile "$profile" "${runner_args[@]}" || code=$?
-    [ ! -f "$junit" ] || python3 scripts/testing/report.py "$junit"
-    return "$code"
-}
-
-require_toolchain
-require_program python3 "the tests need" python3-venv
-require_program pgrep "the tests need" procps
-[ -z "$is_long" ] || export FIRESTEEL_TEST_LONG=1 PROPTEST_CASES=${PROPTEST_CASES:-10000}
-trap print_times EXIT
-
-[ ${#runner_args[@]} -gt 0 ] || phase "format" cargo fmt --all --check
-phase "build" build_and_get_tools
-[ -z "$has_lints" ] || phase "lints" lint
-phase "tests" run_tests
+python=python3
+# Python 3.10 reads no TOML by itself.
+if ! python3 -c 'import tomllib' 2>/dev/null; then
+    scripts/get-pyspark.sh client
+    python=$target_dir/pyspark/bin/python
+fi
+exec "$python" -B scripts/testing/run_tests.py "$@"

@@ -52,6 +52,9 @@ stop() {
 trap 'test=$!; show_processes_and_logs >&2; stop; exit 124' TERM
 trap 'test=$!; stop; exit 130' INT HUP QUIT
 
+# scripts/test.sh --record
+[ -z "${FIRESTEEL_TEST_COSTS:-}" ] || set -- "$FIRESTEEL_TEST_PYTHON" -I -S "${0%/*}/measure.py" "$@"
+
 # In a process group of its own, so that nextest's signal comes here alone.
 set -m
 TMPDIR=$dir "$@" &

@@ -1,7 +1,7 @@
 //! Looks for barriers on a page with axe-core: too little contrast, names that are missing, what a keyboard does not reach.
 
 use crate::chromium::Browser;
-use crate::missing_tool;
+use crate::{missing_tool, tools};
 use serde_json::Value;
 use std::path::PathBuf;
 
@@ -18,6 +18,7 @@ impl Axe {
     /// # Panics
     /// Without it where it is required.
     pub fn find() -> Option<Self> {
+        tools::declare_use("axe");
         let usual =
             || std::env::current_exe().unwrap_or_default().with_file_name("../../axe-core/axe.min.js");
         let path = std::env::var_os(AXE).map_or_else(usual, PathBuf::from);

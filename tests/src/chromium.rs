@@ -1,7 +1,7 @@
 //! A real browser, driven over its DevTools protocol through two pipes: no driver program, no port.
 //! <https://chromedevtools.github.io/devtools-protocol/>
 
-use crate::missing_tool;
+use crate::{missing_tool, tools};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -25,6 +25,7 @@ const DEADLINE: Duration = Duration::from_secs(90);
 /// # Panics
 /// Without a browser where one is required.
 pub fn program(test: &str) -> Option<PathBuf> {
+    tools::declare_use("browser");
     let named = std::env::var_os(BROWSER).map(PathBuf::from);
     let found = match &named {
         Some(path) => Some(path.clone()).filter(|path| path.is_file()),

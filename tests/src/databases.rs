@@ -1,9 +1,9 @@
 //! Real database servers of the tests' own: PostgreSQL and MariaDB, which `scripts/get-databases.sh` provides.
 
-use crate::missing_tool;
 use crate::port::Port;
 use crate::procs::{self, wait_for};
 use crate::programs::target_dir;
+use crate::tools;
 use firesteel_security::{Authority, Validity, new_token};
 use rustix::process::Signal;
 use std::fs::{self, File, Permissions};
@@ -68,11 +68,8 @@ impl Database {
     }
 
     pub fn start_with(kind: Kind, tuning: Tuning) -> Option<Self> {
-        let link = target_dir().join("databases").join(kind.name());
-        let Ok(root) = link.canonicalize() else {
-            missing_tool(&format!("{kind:?}: there is no {} (run scripts/get-databases.sh)", link.display()));
-            return None;
-        };
+        let link = tools::find("databases", target_dir().join("databases").join(kind.name()))?;
+        let root = link.canonicalize().expect("it exists");
         let home = tempfile::tempdir().expect("temporary directory");
         let password = new_token().expect("random bytes").expose().to_owned();
         let mut database = Self { kind, tuning, root, server: None, port: Port::take(), password, home };
@@ -123,6 +120,7 @@ impl Database {
 
     /// What the scripts in `tests/pyspark/databases` find the server by.
     pub fn variables(&self) -> [(&'static str, String); 3] {
+        tools::declare_use("pyspark drivers");
         [
             ("DATABASE_URL", self.url()),
             ("DATABASE_USER", USER.to_owned()),

@@ -1,7 +1,7 @@
 //! DuckDB's Python package, where `scripts/get-duckdb.sh` puts it, and the scripts in `tests/duckdb` that use it.
 
-use crate::missing_tool;
 use crate::programs::target_dir;
+use crate::tools;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -18,9 +18,7 @@ pub fn installed() -> Result<(), String> {
 
 /// Says so where it is not.
 pub fn is_there_for_tests() -> bool {
-    let Err(missing) = installed() else { return true };
-    missing_tool(&format!("whether DuckDB agrees: {missing}"));
-    false
+    tools::find("duckdb", packages()).is_some()
 }
 
 pub fn python(script: &str) -> Command {

@@ -1,10 +1,10 @@
 //! A real Apache Kafka of the tests' own, which `scripts/get-kafka.sh` provides.
 
-use crate::missing_tool;
 use crate::port::Port;
 use crate::procs::wait_for;
 use crate::programs::target_dir;
-use crate::pyspark::{environment, file};
+use crate::pyspark::{environment, file, library};
+use crate::tools;
 use firesteel_security::{Authority, Validity, new_token};
 use std::fs::{self, File, Permissions};
 use std::io::Write;
@@ -32,10 +32,7 @@ impl Broker {
     /// # Panics
     /// Without them where they are required.
     pub fn start() -> Option<Self> {
-        if !jars().is_dir() {
-            missing_tool(&format!("Kafka: there is no {} (run scripts/get-kafka.sh)", jars().display()));
-            return None;
-        }
+        tools::find("kafka", jars())?;
         let mut broker = Self {
             server: None,
             plain: Port::take(),
@@ -78,7 +75,7 @@ impl Broker {
 
     /// What the scripts in `tests/pyspark/kafka` find the broker and their libraries by.
     pub fn variables(&self) -> [(&'static str, String); 6] {
-        let libraries = ["kafka", "delta", "iceberg", "paimon"].map(|name| environment().join(name));
+        let libraries = ["kafka", "delta", "iceberg", "paimon"].map(library);
         let path = std::env::join_paths(libraries.into_iter().chain([file("kafka"), file("checks")]))
             .expect("paths without colons");
         [

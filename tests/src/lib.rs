@@ -33,6 +33,7 @@ pub mod statements;
 pub mod status;
 pub mod suite;
 pub mod terminal;
+pub mod tools;
 mod untested;
 pub mod web;
 mod wide;

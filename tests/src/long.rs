@@ -17,6 +17,11 @@ pub fn chosen_case() -> Option<String> {
     std::env::var("FIRESTEEL_TEST_CASE").ok().filter(|name| !name.is_empty())
 }
 
+/// The argument of `scripts/test.sh --seed`, which `--all` changes daily.
+fn seed() -> usize {
+    std::env::var("FIRESTEEL_TEST_SEED").map_or(0, |seed| seed.parse().expect("the seed is a number"))
+}
+
 /// Where several tests run the same cases in different configurations, each takes a share, so that every case runs once.
 #[derive(Debug, Clone, Copy)]
 pub struct Share {
@@ -27,16 +32,25 @@ pub struct Share {
 impl Share {
     pub const ALL: Self = Self { index: 0, count: 1 };
 
-    /// `index` is from 0. A long run takes all cases, and a chosen case runs in every configuration.
+    /// `index` is from 0, and the run's seed shifts it. A long run takes all cases, and a chosen case runs in
+    /// every configuration.
     pub fn of(index: usize, count: usize) -> Self {
         assert!(index < count);
-        if is_long() || chosen_case().is_some() { Self::ALL } else { Self { index, count } }
+        if is_long() || chosen_case().is_some() {
+            return Self::ALL;
+        }
+        Self { index: (index + seed() % count) % count, count }
     }
 
     /// Splits a test that would take too long. Unlike [`Share::of`], it stays a part in a long run.
     pub fn part(index: usize, count: usize) -> Self {
+        Self::ALL.split(index, count)
+    }
+
+    /// A [part](Share::part) of this share.
+    pub fn split(self, index: usize, count: usize) -> Self {
         assert!(index < count);
-        Self { index, count }
+        Self { index: self.index + index * self.count, count: self.count * count }
     }
 
     /// A case is named by its text.
@@ -57,5 +71,21 @@ impl Share {
 impl Display for Share {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}/{}", self.index, self.count)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Share;
+
+    #[test]
+    fn the_parts_of_a_share_have_each_of_its_cases_once() {
+        let cases = |share: Share| Vec::from_iter((0..20).filter(|case| case % share.count == share.index));
+        let share = Share::part(1, 3);
+
+        let mut parts = [0, 1].map(|index| cases(share.split(index, 2))).concat();
+        parts.sort_unstable();
+
+        assert_eq!(parts, cases(share));
     }
 }

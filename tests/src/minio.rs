@@ -1,10 +1,10 @@
 //! A real S3 server of the tests' own: MinIO, which `scripts/get-minio.sh` puts beside what is built. Unlike moto, it checks signatures
 //! and lets only one of several conditional puts win.
 
-use crate::cluster::binary;
-use crate::missing_tool;
 use crate::port::Port;
 use crate::procs::wait_for;
+use crate::programs::target_dir;
+use crate::tools;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
@@ -29,13 +29,7 @@ impl Minio {
     /// # Panics
     /// Without it where it is required.
     pub fn start() -> Option<Self> {
-        let engine = binary("firesteel-engine");
-        let target = engine.parent().and_then(Path::parent).expect("binaries lie in target/debug");
-        let program = target.join("conda/minio-server/bin/minio");
-        if !program.is_file() {
-            missing_tool(&format!("MinIO: there is no {} (run scripts/get-minio.sh)", program.display()));
-            return None;
-        }
+        let program = tools::find("minio", target_dir().join("conda/minio-server/bin/minio"))?;
         let (home, port) = (tempfile::tempdir().expect("temporary directory"), Port::take());
         std::fs::create_dir_all(home.path().join("data").join(BUCKET)).expect("a bucket");
         let log = std::fs::File::create(home.path().join("log")).expect("log file");

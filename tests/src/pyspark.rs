@@ -1,8 +1,8 @@
 //! Clusters whose workers and submitter have PySpark's client.
 
 use crate::cluster::{Cluster, Run};
-use crate::missing_tool;
 use crate::programs::target_dir;
+use crate::tools;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -28,13 +28,27 @@ pub fn scripts_in(folder: &str) -> Vec<String> {
     names
 }
 
+/// The tool of `tests/suites.toml` that brings a path below the [`environment`].
+fn tool_with(part: &str) -> String {
+    let argument = match part {
+        "versions" | "bin" | "bin/python" | "pytest" => "client",
+        "hatchling" | "py4j" => "wheel",
+        "releases" | "oldest" | "delta-3" => "releases",
+        _ if part.starts_with("releases/pyspark-4") => "full",
+        library => library,
+    };
+    format!("pyspark {argument}")
+}
+
 /// A part of the [`environment`]. `None`, and a word about it, where that is not installed.
 pub fn installed(part: &str) -> Option<PathBuf> {
-    let path = environment().join(part);
-    if !path.exists() {
-        missing_tool(&format!("PySpark: there is no {} (run scripts/get-pyspark.sh)", path.display()));
-    }
-    path.exists().then_some(path)
+    tools::find(&tool_with(part), environment().join(part))
+}
+
+/// A directory of the [`environment`] with packages, for `PYTHONPATH`.
+pub fn library(name: &str) -> PathBuf {
+    tools::declare_use(&tool_with(name));
+    environment().join(name)
 }
 
 /// The cluster with so many more workers, which have the client. `None`, and a word about it, where that is not installed.

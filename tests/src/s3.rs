@@ -1,10 +1,9 @@
 //! An S3 of the tests' own: moto, which `scripts/get-moto.sh` puts beside what is built. It is for right and wrong, not for speed.
 
-use crate::cluster::binary;
-use crate::missing_tool;
+use crate::programs::target_dir;
+use crate::tools;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
-use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 /// Ends with its standard input, and so with the tests, however they end.
@@ -29,13 +28,7 @@ impl S3 {
     /// # Panics
     /// Without it where it is required.
     pub fn start() -> Option<Self> {
-        let engine = binary("firesteel-engine");
-        let target = engine.parent().and_then(Path::parent).expect("binaries lie in target/release");
-        let moto = target.join("moto");
-        if !moto.is_dir() {
-            missing_tool(&format!("S3: there is no {} (run scripts/get-moto.sh)", moto.display()));
-            return None;
-        }
+        let moto = tools::find("moto", target_dir().join("moto"))?;
         let mut server = Command::new("python3")
             .args(["-c", SERVER])
             .env("PYTHONPATH", moto)

@@ -1,10 +1,10 @@
 //! MySQL itself and PgBouncer, which `scripts/get-databases.sh` provides. Both are only reached by scripts.
 
 use crate::databases::Database;
-use crate::missing_tool;
 use crate::port::Port;
 use crate::procs::wait_for;
 use crate::programs::target_dir;
+use crate::tools;
 use firesteel_security::new_token;
 use std::fs::{self, File};
 use std::path::PathBuf;
@@ -19,12 +19,7 @@ pub struct SideServer {
 }
 
 fn program(path: &str) -> Option<PathBuf> {
-    let path = target_dir().join(path);
-    if !path.is_file() {
-        missing_tool(&format!("there is no {} (run scripts/get-databases.sh)", path.display()));
-        return None;
-    }
-    Some(path)
+    tools::find("databases", target_dir().join(path))
 }
 
 impl SideServer {
@@ -108,6 +103,7 @@ impl SideServer {
 
     /// As [`Database::variables`].
     pub fn mysql_variables(&self) -> [(&'static str, String); 3] {
+        tools::declare_use("pyspark drivers");
         [
             ("DATABASE_URL", format!("jdbc:mysql://127.0.0.1:{}/test", self.port())),
             ("DATABASE_USER", "firesteel".to_owned()),

@@ -2,7 +2,7 @@
 
 use firesteel_tests::cluster::Cluster;
 use firesteel_tests::matrix::SPREAD;
-use firesteel_tests::pyspark::{environment, submit, with_workers};
+use firesteel_tests::pyspark::{library, submit, with_workers};
 use firesteel_tests::{Share, pytest};
 
 /// No input is small enough for one task.
@@ -16,7 +16,9 @@ fn assert_sparks_answers(folders: &[&str], flags: &[&str], share: Share) {
     let Some(cluster) = with_workers(Cluster::start(0, 1), 2) else { return };
 
     let mut command = submit(&cluster, flags, &pytest::runner());
-    command.env("PYTHONPATH", environment().join("delta"));
+    if folders.contains(&"delta") {
+        command.env("PYTHONPATH", library("delta"));
+    }
     command.args(folders.iter().map(|folder| format!("--answers={folder}")));
     pytest::assert_passes(&mut command, "checks/test_answers.py", share);
 }

@@ -2,7 +2,7 @@
 
 use firesteel_tests::cluster::{Cluster, Started};
 use firesteel_tests::matrix::SPREAD;
-use firesteel_tests::pyspark::{environment, file, installed, printed, submit, with_workers};
+use firesteel_tests::pyspark::{environment, file, installed, library, printed, submit, with_workers};
 use firesteel_tests::{Share, is_long, pytest, rounds};
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
@@ -18,7 +18,7 @@ fn cluster() -> Option<Cluster> {
 }
 
 fn with_package(mut command: Command) -> Command {
-    let path = std::env::join_paths([environment().join("graphframes"), file("checks")]).unwrap();
+    let path = std::env::join_paths([library("graphframes"), file("checks")]).unwrap();
     command.env("PYTHONPATH", path).env("PYTHONDONTWRITEBYTECODE", "1");
     command
 }
@@ -42,8 +42,8 @@ fn one_task_gives_the_answers_of_graphframes() {
 fn many_tasks_give_the_answers_of_graphframes() {
     let Some(cluster) = cluster() else { return };
     let runner = on_many_tasks(&cluster, &[], &pytest::runner());
-    // This share has messages and motifs. Random graphs try the algorithms on many tasks.
-    assert_answers(runner, Share::of(4, 5));
+    // This part has messages and motifs. Random graphs try the algorithms on many tasks.
+    assert_answers(runner, rounds(Share::part(4, 5), Share::ALL));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use firesteel_tests::cluster::Cluster;
 use firesteel_tests::pyspark::{environment, installed, submit, with_workers};
 use firesteel_tests::s3::{self, S3};
-use firesteel_tests::{Share, is_long, missing_tool, pytest};
+use firesteel_tests::{Share, is_long, pytest, tools};
 use std::process::Command;
 
 fn assert_passes(test_file: &str, prepare: impl FnOnce(&mut Command)) {
@@ -20,9 +20,8 @@ fn assert_passes(test_file: &str, prepare: impl FnOnce(&mut Command)) {
 #[test]
 fn spark_and_we_take_turns_on_a_metastore_over_hdfs() {
     let target = environment().with_file_name("");
-    let Ok(pyspark) = target.join("hadoop/spark/../..").canonicalize() else {
-        return missing_tool("Hadoop's jars (run scripts/get-hadoop.sh)");
-    };
+    let Some(jars) = tools::find("hadoop", target.join("hadoop/spark")) else { return };
+    let pyspark = jars.join("../..").canonicalize().unwrap();
 
     assert_passes("hadoop", |command| {
         command.env("FULL_PYSPARK", pyspark).env("CARGO_TARGET_DIR", target);

@@ -3,11 +3,10 @@
 use firesteel_tests::cluster::Cluster;
 use firesteel_tests::programs::target_dir;
 use firesteel_tests::status::{items, only_application, status};
-use firesteel_tests::{Share, duckdb, missing_tool, pyspark, pytest};
+use firesteel_tests::{Share, duckdb, pyspark, pytest};
 
 fn assert_passes(file: &str, cores: u32, settings: &[&str]) -> Option<Cluster> {
-    if let Err(missing) = duckdb::installed() {
-        missing_tool(&missing.to_string());
+    if !duckdb::is_there_for_tests() {
         return None;
     }
     let cluster = pyspark::with_workers(Cluster::start(0, cores), 2)?;

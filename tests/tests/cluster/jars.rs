@@ -28,6 +28,7 @@ struct Site {
 
 impl Site {
     fn start(workers: usize) -> Option<Self> {
+        firesteel_tests::tools::declare_use("java");
         let spark = installed("releases/pyspark-4.3.0/pyspark")?;
         let built =
             printed(Command::new(file("build.sh")).arg(&spark).arg(target_dir().join("jvm-programs")));

@@ -67,6 +67,7 @@ mod staged;
 mod statements;
 mod stores;
 mod streams;
+mod suites;
 mod tables;
 mod tpcds;
 mod tpch;

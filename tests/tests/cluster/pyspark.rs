@@ -2,7 +2,7 @@
 
 use firesteel_tests::cluster::Cluster;
 use firesteel_tests::matrix::{Query, SMALL, SPREAD};
-use firesteel_tests::pyspark::{environment, file, printed, scripts_in, submit, with_workers};
+use firesteel_tests::pyspark::{environment, file, library, printed, scripts_in, submit, with_workers};
 use firesteel_tests::suite::{Suite, TPCH};
 use firesteel_tests::{Share, chosen_case};
 use serde_json::{Value, json};
@@ -74,7 +74,7 @@ fn the_oldest_client_is_served() {
     for name in ["orders", "joins", "windows"] {
         let directory = tempfile::tempdir_in(cluster.dir()).unwrap();
         let mut command = submit(&cluster, &[], &file(&format!("{name}.py")));
-        let found = printed(command.arg(directory.path()).env("PYTHONPATH", environment().join("oldest")));
+        let found = printed(command.arg(directory.path()).env("PYTHONPATH", library("oldest")));
         assert_eq!(found, std::fs::read_to_string(file(&format!("{name}.txt"))).unwrap());
     }
 }

@@ -1,14 +1,14 @@
 //! Each release of PySpark, as the thin client and in full, against the same programs.
 
 use firesteel_tests::cluster::Cluster;
-use firesteel_tests::pyspark::{environment, file, printed, submit, with_workers};
+use firesteel_tests::pyspark::{environment, file, library, printed, submit, with_workers};
 use firesteel_tests::s3;
 use firesteel_tests::{Share, is_long, missing_tool, pytest, rounds};
 use std::path::PathBuf;
 
 /// The patches of a release that `scripts/get-pyspark.sh` has installed.
 fn patches(package: &str, release: &str) -> Vec<PathBuf> {
-    let all = std::fs::read_dir(environment().join("releases")).into_iter().flatten().flatten();
+    let all = std::fs::read_dir(library("releases")).into_iter().flatten().flatten();
     all.filter(|entry| entry.file_name().to_string_lossy().starts_with(&format!("{package}-{release}.")))
         .map(|entry| entry.path())
         .collect()
@@ -42,15 +42,17 @@ fn assert_served(package: &str, release: &str) {
             assert_eq!(run(&file(&format!("{name}.py"))), answers(name, release), "{name} with {patch:?}");
         }
 
-        let delta = environment().join(if release == "3.5" { "delta-3" } else { "delta" });
+        let delta = library(if release == "3.5" { "delta-3" } else { "delta" });
         let mut classic = submit(&cluster, &[], &pytest::runner());
         classic.env("PYTHONPATH", std::env::join_paths([patch, delta]).unwrap());
-        let runs_all = is_long() || release == "4.0" || package == "pyspark";
-        pytest::assert_passes(
-            &mut classic,
-            if runs_all { "classic" } else { "classic/test_classes.py" },
-            Share::ALL,
-        );
+        // The newest release has all cases. The two oldest differ most from it, and share them.
+        let (cases, share) = match (package, release) {
+            ("pyspark", "3.5") => ("classic", Share::of(0, 2)),
+            ("pyspark-client", "4.0") => ("classic", Share::of(1, 2)),
+            ("pyspark-client", _) if !is_long() => ("classic/test_classes.py", Share::ALL),
+            _ => ("classic", Share::ALL),
+        };
+        pytest::assert_passes(&mut classic, cases, share);
     }
     cluster.assert_clean();
 }
@@ -105,7 +107,7 @@ spark.range(3).write.format('delta').save('numbers')
 print(type(DeltaTable.forPath(spark, 'numbers')) is DeltaTable)";
 
     let mut script = submit(&cluster, &["--master", "local"], &cluster.script("job.py", text));
-    assert_eq!(printed(script.env("PYTHONPATH", environment().join("delta"))), "True\n");
+    assert_eq!(printed(script.env("PYTHONPATH", library("delta"))), "True\n");
 }
 
 #[test]

@@ -29,17 +29,17 @@ fn sources_sinks_and_checkpoints_part_2() {
 
 #[test]
 fn sources_sinks_and_checkpoints_in_several_tasks_part_1() {
-    assert_streams_pass(&DISTRIBUTED, Share::part(0, 3));
+    assert_streams_pass(&DISTRIBUTED, Share::of(0, 3).split(0, 3));
 }
 
 #[test]
 fn sources_sinks_and_checkpoints_in_several_tasks_part_2() {
-    assert_streams_pass(&DISTRIBUTED, Share::part(1, 3));
+    assert_streams_pass(&DISTRIBUTED, Share::of(0, 3).split(1, 3));
 }
 
 #[test]
 fn sources_sinks_and_checkpoints_in_several_tasks_part_3() {
-    assert_streams_pass(&DISTRIBUTED, Share::part(2, 3));
+    assert_streams_pass(&DISTRIBUTED, Share::of(0, 3).split(2, 3));
 }
 
 #[test]

@@ -1,0 +1,51 @@
+"""tests/suites.toml against tests/costs.tsv. No clock is read here, so a slow machine fails nothing."""
+
+import os
+from pathlib import Path
+
+import suites
+from costs import cost_of_suites, exceeded_budgets, parse_costs
+
+ROOT = Path(__file__).resolve().parents[2]
+TABLE = suites.SuiteTable((ROOT / "tests/suites.toml").read_text())
+COSTS = parse_costs((ROOT / "tests/costs.tsv").read_text())
+
+# Budgets may move between suites. These sums only go down.
+CORE_CPU_SECONDS = 840
+ALL_CPU_SECONDS = 7440
+
+
+def existing_tests():
+    """scripts/test.sh lists what it has built. A plain `cargo test` knows only the recorded tests."""
+    listing = os.environ.get("FIRESTEEL_TEST_LISTING")
+    if listing is None:
+        return list(COSTS)
+    return [suites.TestId(*line.split("\t")) for line in Path(listing).read_text().splitlines()]
+
+
+def test_each_suite_keeps_its_budget():
+    totals = cost_of_suites(TABLE.assign(existing_tests()), COSTS)
+
+    assert set(totals) == set(TABLE.suites), "a suite has no test"
+    assert not exceeded_budgets(totals), "make a test cheaper, or move its repetitions to --long"
+
+
+def test_the_budgets_fit_the_time_of_a_run():
+    assert TABLE.core.budget_cpu_seconds <= CORE_CPU_SECONDS
+    assert sum(suite.budget_cpu_seconds for suite in TABLE.suites) <= ALL_CPU_SECONDS
+
+
+def test_each_prefix_chooses_a_test():
+    """Otherwise a test that is renamed would leave the core unseen."""
+    assert set(TABLE.owners) - {TABLE.prefix_of(test) for test in existing_tests()} == set()
+
+
+def test_each_path_and_tool_exists():
+    for suite in TABLE.suites:
+        assert [path for path in suite.paths if not (ROOT / path).exists()] == []
+        scripts = [ROOT / f"scripts/get-{tool.split()[0]}.sh" for tool in suite.tools + suite.long_tools]
+        assert [script for script in scripts if not script.exists()] == []
+
+
+def test_the_core_needs_only_python_clients():
+    assert TABLE.tools_of([TABLE.core], is_long=True) == ["pyspark client", "pyspark graphframes"]
