@@ -5,7 +5,7 @@ use crate::driver::{Attached, DriverError, console, interruption, shell};
 use crate::output::{OutputError, ResultWriter, Results};
 use crate::registry::CONNECTORS;
 use firesteel_common::settings::DIALECT;
-use firesteel_common::{DriverLaunch, gives_access, names_a_secret, pyspark};
+use firesteel_common::{DriverLaunch, ProgramLaunch, gives_access, names_a_secret, pyspark};
 use firesteel_spark_session::{Batches, ScriptFault, ScriptSession};
 use firesteel_spark_tree::Condition;
 use std::io::{self, Write};
@@ -19,11 +19,16 @@ pub fn is_spark(launch: &DriverLaunch, script: &str) -> bool {
         || pyspark::names_spark_dialect(script)
 }
 
-pub async fn run(launch: &DriverLaunch, script: String, attached: Attached) -> Result<(), DriverError> {
-    let (application, interrupted) = (launch.application(), interruption(attached.view.clone()));
+/// A session without a client, and the executors that run its statements.
+pub fn open_session(application: ProgramLaunch, attached: Attached) -> (ScriptSession, Arc<Executors>) {
     let settings = super::initial_settings(&application);
-    let executors = Arc::new(Executors::new(application, attached.clone(), settings.clone()));
-    let session = ScriptSession::new(Arc::clone(&executors) as _, settings, CONNECTORS);
+    let executors = Arc::new(Executors::new(application, attached, settings.clone()));
+    (ScriptSession::new(Arc::clone(&executors) as _, settings, CONNECTORS), executors)
+}
+
+pub async fn run(launch: &DriverLaunch, script: String, attached: Attached) -> Result<(), DriverError> {
+    let interrupted = interruption(attached.view.clone());
+    let (session, executors) = open_session(launch.application(), attached.clone());
     let running = async {
         let failed = |fault: Box<ScriptFault>| error(&launch.resource, &fault);
         if let Some(database) = launch.conf.get(DATABASE).filter(|_| launch.is_spark_sql) {

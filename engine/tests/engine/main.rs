@@ -36,6 +36,7 @@ mod session;
 mod settings;
 mod shuffle;
 mod skew;
+mod spark_answers;
 mod spilling;
 mod sql;
 mod statements;

@@ -1,6 +1,6 @@
 """Runs pytest in a submitted script, so that the cases of a file share one session: run_pytest.py PYTEST_ARGUMENT…
 
-It adds the options --share and --answers, and exits with pytest's code. That is 5 if no case is chosen.
+It adds the options --share, --answers and --without-sql, and exits with pytest's code. That is 5 if no case is chosen.
 """
 
 import argparse
@@ -51,6 +51,7 @@ class Plugin:
         add = parser.addoption
         add("--share", type=parse_share, default="0/1", metavar="I/N", help="the cases whose name's CRC-32 mod N is I")
         add("--answers", action="append", default=[], metavar="FOLDER", help="for test_answers.py; may be repeated")
+        add("--without-sql", action="store_true", help="for test_answers.py: only the scripts of these folders")
 
     def pytest_collection_modifyitems(self, config: pytest.Config, items: list[pytest.Item]) -> None:
         share = config.getoption("share")

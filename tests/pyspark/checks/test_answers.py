@@ -16,10 +16,11 @@ def pytest_generate_tests(metafunc):
     """A file without recorded answers is a case too, and fails."""
     folders = metafunc.config.getoption("answers")
     assert folders, "name a folder with --answers"
+    suffixes = [".py"] if metafunc.config.getoption("without_sql") else [".py", ".sql"]
     paths = []
     for folder in folders:
-        found = sorted(path for path in (ROOT / folder).iterdir() if path.suffix in (".py", ".sql"))
-        assert found, f"{folder} has no .py or .sql file"
+        found = sorted(path for path in (ROOT / folder).iterdir() if path.suffix in suffixes)
+        assert found, f"{folder} has no file that ends in one of {suffixes}"
         paths += found
     metafunc.parametrize("path", paths, ids=[str(path.relative_to(ROOT)) for path in paths])
 

@@ -3,7 +3,7 @@
 use firesteel_tests::cluster::Cluster;
 use firesteel_tests::matrix::SPREAD;
 use firesteel_tests::pyspark::{library, submit, with_workers};
-use firesteel_tests::{Share, pytest};
+use firesteel_tests::{Share, is_long, pytest};
 
 /// No input is small enough for one task.
 const DISTRIBUTED: [&str; 2] = ["--conf", "spark.sql.files.openCostInBytes=0"];
@@ -20,6 +20,8 @@ fn assert_sparks_answers(folders: &[&str], flags: &[&str], share: Share) {
         command.env("PYTHONPATH", library("delta"));
     }
     command.args(folders.iter().map(|folder| format!("--answers={folder}")));
+    // On one task the SQL files run in the process, in `engine/tests/engine/spark_answers.rs`.
+    command.args((flags.is_empty() && !is_long()).then_some("--without-sql"));
     pytest::assert_passes(&mut command, "checks/test_answers.py", share);
 }
 
