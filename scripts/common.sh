@@ -124,6 +124,18 @@ build() {
     (cd "$root" && cargo build --locked --package firesteel --profile "$cargo_profile") || fail "the build failed"
 }
 
+has_programs() {
+    local program
+    for program in submit firesteel-{master,worker,supervisor,engine}; do [ -x "$bin_dir/$program" ] || return 1; done
+}
+
+# Chooses the build of the tests where no optimised one is there, so that nobody waits for two. Returns 1 if it does not.
+fall_back_to_dev_build() {
+    [ -z "${FIRESTEEL_BIN_DIR:-}" ] && ! has_programs || return 1
+    cargo_profile=dev
+    bin_dir=$target_dir/debug
+}
+
 # Builds all programs unless the named one is there.
 ensure_built() {
     [ ! -x "$bin_dir/$1" ] || return 0

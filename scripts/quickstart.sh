@@ -1,10 +1,13 @@
 #!/usr/bin/env bash
-# Builds Firesteel, starts a master and two workers on this machine, makes TPC-H sample data, and runs SQL and PySpark on it.
+# Starts a master and two workers on this machine, makes TPC-H sample data, and runs SQL and PySpark on it.
 #
 # usage: scripts/quickstart.sh [--scale N]   sample data of TPC-H scale N [default: 0.1, about 100 MB before compression]
+#        scripts/quickstart.sh --release     builds optimised programs first, which takes long
+#        scripts/quickstart.sh --any-port    leaves the ports 7077 and 8080 to another cluster
 #        scripts/quickstart.sh --once        stops everything at the end (FIRESTEEL_QUICKSTART_EXIT=1 does the same)
 #        scripts/quickstart.sh --stop        stops what an earlier run left running
 #
+# It takes optimised programs where they are built, and otherwise shares the build of scripts/run.sh and scripts/test.sh.
 # It may be run again: what runs is used, what is built is not built again. Everything it writes outside the build
 # directory is under ~/.firesteel/quickstart (FIRESTEEL_QUICKSTART_DIR).
 set -eu -o pipefail
@@ -20,11 +23,15 @@ scripts=$(cd "$(dirname "$0")" && pwd)
 
 scale=0.1
 once=${FIRESTEEL_QUICKSTART_EXIT:-}
+wants_release=
+wants_any_port=
 while [ $# -gt 0 ]; do
     case "$1" in
         -h | --help) print_help && exit 0 ;;
         --stop) exec "$scripts/stop-all.sh" ;;
         --once) once=1 ;;
+        --any-port) wants_any_port=1 ;;
+        --release) wants_release=1 ;;
         --scale)
             [ $# -ge 2 ] || fail "--scale needs a value" "" 2
             scale=$2
@@ -53,14 +60,29 @@ trap finish EXIT
 
 # port_or_any PORT: the port, or 0 (any free one) when something answers there.
 port_or_any() {
-    if (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; then echo 0; else echo "$1"; fi
+    if [ -n "$wants_any_port" ] || (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; then echo 0; else echo "$1"; fi
 }
 
-if [ -z "${FIRESTEEL_BIN_DIR:-}" ]; then
+if [ -n "$wants_release" ] && [ -z "${FIRESTEEL_BIN_DIR:-}" ]; then
     step "optimised programs"
     build
+elif fall_back_to_dev_build; then
+    step "the programs in $bin_dir"
+    echo "They are hardly optimised. For large data or timings: scripts/quickstart.sh --stop; scripts/quickstart.sh --release"
 fi
-ensure_built submit
+for program in submit firesteel-{master,worker,supervisor,engine}; do ensure_built "$program"; done
+# For the scripts that start the master and the workers.
+export FIRESTEEL_BIN_DIR=$bin_dir
+
+# The user's own PySpark, or else the one that scripts/run.sh or scripts/test.sh has installed.
+python=${PYSPARK_DRIVER_PYTHON:-${PYSPARK_PYTHON:-python3}}
+python_flags=()
+if [ "$python" = python3 ] && ! has_pyspark python3; then
+    for installed in "$target_dir"/{pyspark,python}/bin/python; do
+        ! has_pyspark "$installed" || python=$installed
+    done
+    [ "$python" = python3 ] || python_flags=(--python "$python")
+fi
 
 step "sample data: TPC-H at scale $scale"
 data=$here/data/scale-$scale
@@ -83,7 +105,7 @@ for name in 1 2; do
     if live_pid "worker-$name" >/dev/null; then
         echo "worker $name is running already"
     else
-        "$scripts/start-worker.sh" --name "$name" "$url" -c "$cores" -m 2g | sed -n '1p'
+        "$scripts/start-worker.sh" --name "$name" "$url" -c "$cores" -m 2g "${python_flags[@]}" | sed -n '1p'
     fi
 done
 
@@ -92,10 +114,9 @@ step "submit --master $url --deploy-mode cluster ${script#"$root/"}"
 (cd "$data" && "$bin_dir/submit" --master "$url" --deploy-mode cluster "$script")
 
 script=$scripts/examples/top-customers.py
-python=${PYSPARK_DRIVER_PYTHON:-${PYSPARK_PYTHON:-python3}}
 if has_pyspark "$python"; then
     step "submit --master $url ${script#"$root/"}"
-    (cd "$data" && "$bin_dir/submit" --master "$url" "$script")
+    (cd "$data" && "$bin_dir/submit" --master "$url" "${python_flags[@]}" "$script")
 else
     step "PySpark"
     cat <<END

@@ -8,19 +8,13 @@
 set -eu
 . "$(dirname "$0")/common.sh"
 
-is_built() {
-    [[ -x $bin_dir/submit && -x $bin_dir/firesteel-engine ]]
-}
-
 case "${1:---help}" in
     -h | --help) print_help && exit 0 ;;
 esac
 if [ "$1" = --release ]; then
     shift
-elif [ -z "${FIRESTEEL_BIN_DIR:-}" ] && ! is_built; then
+elif fall_back_to_dev_build; then
     echo "note: this build is hardly optimised; for large data or timings: scripts/run.sh --release …" >&2
-    cargo_profile=dev
-    bin_dir=$target_dir/debug
 fi
 
 # What is missing shows before the long build, not after it.
@@ -29,7 +23,7 @@ case "${1:-}" in
     *.py) [ -e "$1" ] || fail "there is no $1" "scripts/run.sh scripts/examples/orders.py runs an example" 2 ;;
 esac
 code=0
-[ -n "${FIRESTEEL_BIN_DIR:-}" ] || is_built || (require_toolchain) || code=1
+[ -n "${FIRESTEEL_BIN_DIR:-}" ] || has_programs || (require_toolchain) || code=1
 [ -n "${PYSPARK_PYTHON:-}" ] || (require_python) || code=1
 [ "$code" = 0 ] || exit "$code"
 

@@ -1,7 +1,8 @@
-//! The README's first command.
+//! The README's first command, and the quickstart.
 
 use firesteel_tests::cluster::{Run, binary};
-use firesteel_tests::pyspark::{installed, printed};
+use firesteel_tests::procs;
+use firesteel_tests::pyspark::{environment, installed, printed};
 use std::path::Path;
 use std::process::Command;
 
@@ -45,4 +46,32 @@ fn all_missing_tools_are_named_before_anything_is_built() {
         assert!(run.stderr.contains(&format!("there is no {tool},")), "{run:?}");
     }
     assert!(!home.path().join("target").exists());
+}
+
+#[test]
+fn the_quickstart_takes_the_programs_and_the_pyspark_that_are_there() {
+    let Some(_) = installed("versions") else { return };
+    let home = tempfile::tempdir().unwrap();
+    let target = home.path().join("target");
+    std::fs::create_dir(&target).unwrap();
+    std::os::unix::fs::symlink(binary("submit").parent().unwrap(), target.join("debug")).unwrap();
+    std::os::unix::fs::symlink(environment(), target.join("pyspark")).unwrap();
+
+    // A build would fail.
+    let tools = home.path().join("bin");
+    std::fs::create_dir(&tools).unwrap();
+    std::os::unix::fs::symlink("/bin/false", tools.join("cargo")).unwrap();
+
+    let mut command = Command::new(Path::new(REPOSITORY).join("scripts/quickstart.sh"));
+    command
+        .args(["--once", "--any-port", "--scale=0.01"])
+        .env_clear()
+        .env("HOME", home.path())
+        .env("CARGO_TARGET_DIR", target);
+    let shown = printed(command.env("PATH", format!("{}:/usr/bin:/bin", tools.display())));
+
+    for part in ["quickstart.sh --release", "l_returnflag", "|Customer#", "stopped master"] {
+        assert!(shown.contains(part), "{part}: {shown}");
+    }
+    assert_eq!(procs::under(home.path()), []);
 }
