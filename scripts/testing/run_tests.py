@@ -26,7 +26,7 @@ COSTS_FILE = ROOT / "tests/costs.tsv"
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 SCRATCH = TARGET / "tmp/test-run"
 
-LINTS = ("check-python.sh", "check-dependencies.sh", "check-chart.sh")
+LINTS = ("check-python.sh", "check-dependencies.sh", "check-chart.sh", "check-workflows.sh")
 
 
 def parse_options() -> tuple[argparse.Namespace, list[str]]:

@@ -1,0 +1,27 @@
+name: Set up
+description: Installs the Rust that Cargo.toml names and micromamba, and restores the compiled dependencies.
+
+runs:
+  using: composite
+  steps:
+    # There is no rust-toolchain.toml: with one, rustup downloads 1.95 even where `stable` is that very version.
+    - name: Install Rust
+      shell: bash
+      run: |
+        version=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
+        rustup toolchain install "$version" --profile minimal --component clippy,rustfmt
+        rustup default "$version"
+
+    - uses: mamba-org/setup-micromamba@v2
+      with:
+        init-shell: none
+
+    - uses: Swatinem/rust-cache@v2
+      with:
+        shared-key: dev
+        save-if: ${{ github.ref == 'refs/heads/main' }}
+
+    # Sandboxes and the tests of stored data need user namespaces, which Ubuntu restricts.
+    - name: Allow user namespaces
+      shell: bash
+      run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
