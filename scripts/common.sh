@@ -44,7 +44,7 @@ absolute() {
 
 # The comment at the top of a script is its help.
 print_help() {
-    sed -n '2,/^[^#]/{/^#/s/^# \{0,1\}//p}' "$0" |
+    sed -n '2,/^[^#]/{/^#/s/^# \{0,1\}//p;}' "$0" |
         if [ -n "$prefix" ]; then sed "s|scripts/||g; s|target/release/||g; s|^conf/|PREFIX/etc/firesteel/|"; else cat; fi
 }
 
@@ -188,6 +188,7 @@ give_up() {
 start_daemon() {
     local name=$1 program=$2 pid code log pid_file ready_file deadline
     shift 2
+    [ "$(uname -s)" = Linux ] || fail "masters and workers run on Linux only" "submit job.py runs a job here without a cluster"
     make_private_dir "$run_dir"
     make_private_dir "$log_dir"
     log=$log_dir/$name.log

@@ -125,9 +125,9 @@ fn run(command: Command, freed: FreedMemory) -> Result<u8, Box<dyn std::error::E
             // Descriptors are taken over before anything else opens one.
             let launch: DriverLaunch = launch::document(launch_fd)?;
             // SAFETY: the only other thread waits for this one.
-            unsafe { kerberos::use_tokens(&launch.conf) }?;
+            unsafe { kerberos::use_tokens(&launch.conf, &launch.scratch_dir) }?;
             log_to_stderr(&format!("warn,{}=info", driver::progress::LOG));
-            die_with_parent()?;
+            firesteel_os::die_with_parent()?;
             let run = driver::run(&launch, |launch, script, attached| {
                 match spark::sql::is_spark(launch, &script) {
                     true => Box::pin(spark::sql::run(launch, script, attached)),
@@ -142,16 +142,16 @@ fn run(command: Command, freed: FreedMemory) -> Result<u8, Box<dyn std::error::E
         Command::Python { launch_fd, .. } => {
             let launch: firesteel_common::PythonLaunch = launch::document(launch_fd)?;
             // SAFETY: the only other thread waits for this one.
-            unsafe { kerberos::use_tokens(&launch.application.conf) }?;
+            unsafe { kerberos::use_tokens(&launch.application.conf, &launch.application.scratch_dir) }?;
             log_to_stderr("warn");
-            die_with_parent()?;
+            firesteel_os::die_with_parent()?;
             until_the_end(spark::python::run(launch))?
         }
         Command::Executor { launch_fd, ready_fd, .. } => {
             let ready = ready_fd.map(launch::inherited).transpose()?;
             let launch: ExecutorLaunch = launch::document(launch_fd)?;
             // SAFETY: the only other thread waits for this one.
-            unsafe { kerberos::use_tokens(&launch.conf) }?;
+            unsafe { kerberos::use_tokens(&launch.conf, &launch.scratch_dir) }?;
             log_to_stderr("info");
             let threads = launch.cores.max(1) as usize;
             freed.manage(launch.memory_mib);
@@ -226,12 +226,6 @@ fn abort_uploads_when_terminated() -> std::io::Result<()> {
         unsafe { signal(Signal::TERM.as_raw(), SIG_DFL) };
         let _ = kill_process(getpid(), Signal::TERM);
     })?;
-    Ok(())
-}
-
-/// A driver started by `submit` ends with it. (Under a worker the supervisor has arranged the same already.)
-fn die_with_parent() -> std::io::Result<()> {
-    rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL))?;
     Ok(())
 }
 

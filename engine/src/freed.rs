@@ -1,8 +1,9 @@
 //! When an executor gives freed memory back to the system. The allocator would do so every second, and the kernel then spends a tenth of all
 //! queries' time on clearing the same pages again.
 
+use firesteel_os::MemoryGauge;
 use rustix::time::{ClockId, clock_gettime};
-use std::sync::OnceLock;
+use std::sync::{LazyLock, OnceLock};
 use std::time::Duration;
 
 const LOOK: Duration = Duration::from_secs(1);
@@ -97,9 +98,7 @@ impl FreedMemory {
     }
 }
 
-/// Without the pages of the program, which the kernel can take back.
 fn resident_mib() -> Option<u64> {
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let kib: u64 = status.split_once("RssAnon:")?.1.split_whitespace().next()?.parse().ok()?;
-    Some(kib >> 10)
+    static GAUGE: LazyLock<MemoryGauge> = LazyLock::new(MemoryGauge::of_this_process);
+    Some(GAUGE.bytes()? >> 20)
 }

@@ -5,12 +5,9 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use firesteel_common::hadoop::{self, DELEGATION_TOKENS};
 use firesteel_hive::ThriftClient;
 use hadoop_native::security::user::{Credentials, SerializedFormat, Token, User};
-use rustix::fs::{MemfdFlags, memfd_create};
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
-use std::fs::File;
-use std::io::Write;
-use std::os::fd::IntoRawFd;
+use std::path::Path;
 use url::Url;
 
 type Conf = BTreeMap<String, String>;
@@ -69,16 +66,14 @@ fn file_systems(conf: &Conf) -> BTreeSet<Url> {
     urls.filter(|url| url.scheme() == "hdfs" && url.has_host()).filter_map(|url| url.join("/").ok()).collect()
 }
 
-/// Shows the application's tokens to `hdfs-native`, which reads them only from the file that a variable names. That file is in memory.
+/// Shows the application's tokens to `hdfs-native`, which reads them only from the file that a variable names.
 ///
 /// # Safety
 /// No other thread may use the environment meanwhile.
-pub unsafe fn use_tokens(conf: &Conf) -> Result<(), Box<dyn Error>> {
+pub unsafe fn use_tokens(conf: &Conf, scratch_dir: &Path) -> Result<(), Box<dyn Error>> {
     let Some(tokens) = conf.get(DELEGATION_TOKENS) else { return Ok(()) };
-    let mut file = File::from(memfd_create("tokens", MemfdFlags::CLOEXEC)?);
-    file.write_all(&BASE64_STANDARD.decode(tokens)?)?;
+    let path = firesteel_os::secret_file(&BASE64_STANDARD.decode(tokens)?, scratch_dir)?;
 
-    let path = format!("/proc/{}/fd/{}", std::process::id(), file.into_raw_fd());
     // SAFETY: by the caller.
     unsafe { std::env::set_var("HADOOP_TOKEN_FILE_LOCATION", path) };
     Ok(())

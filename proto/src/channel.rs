@@ -382,10 +382,7 @@ pub fn is_loopback(host: &str) -> bool {
 
 /// Whether a client of `host` stays on the loopback interface, as it may by this machine's name. No other name is looked up.
 pub fn leads_to_loopback(host: &str) -> bool {
-    let is_own = || {
-        std::fs::read_to_string("/proc/sys/kernel/hostname")
-            .is_ok_and(|own| own.trim().eq_ignore_ascii_case(host))
-    };
+    let is_own = || rustix::system::uname().nodename().to_bytes().eq_ignore_ascii_case(host.as_bytes());
     let addresses = || std::net::ToSocketAddrs::to_socket_addrs(&(host, 0));
     is_loopback(host)
         || is_own() && addresses().is_ok_and(|mut all| all.all(|address| address.ip().is_loopback()))

@@ -25,8 +25,9 @@ class Programs(BuildHookInterface):  # type: ignore[misc]
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         if version == "editable":
             raise failure("an editable installation would hide PySpark behind engine/python/pyspark", "leave out -e")
-        if platform.system() != "Linux":
-            raise failure("Firesteel runs on Linux only", "pip install pyspark-client connects to a cluster elsewhere")
+        if platform.system() not in ("Linux", "Darwin"):
+            hint = "use WSL; or pip install pyspark-client, which connects to a cluster elsewhere"
+            raise failure("Firesteel builds on Linux and macOS only", hint)
         ready = os.environ.get("FIRESTEEL_BIN_DIR")
         programs = found_in(Path(self.root, ready)) if ready else built(self.root)
 

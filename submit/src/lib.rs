@@ -260,14 +260,9 @@ fn follow_file_settings(common: &Common, submission: &mut Submission) -> Result<
 
 /// Within the limits of a container.
 fn machine() -> settings::Machine {
-    let bytes = sysinfo::System::new().map_or(0, |mut system| {
-        system.refresh_memory();
-        let limit = system.cgroup_limits().map(|limits| limits.total_memory).filter(|bytes| *bytes > 0);
-        system.total_memory().min(limit.unwrap_or(u64::MAX))
-    });
     settings::Machine {
         cores: std::thread::available_parallelism().map_or(1, usize::from),
-        memory_mib: bytes >> 20,
+        memory_mib: firesteel_os::total_memory_bytes() >> 20,
     }
 }
 

@@ -15,13 +15,33 @@ import java.util.stream.Stream;
 public final class Startup {
     private static final String LOG_CONFIGURATION = "log4j2.configurationFile";
 
+    /** As in the crate firesteel-os. */
+    private static final boolean USES_LINUX_FORMS =
+            System.getProperty("os.name").equals("Linux") && System.getenv("FIRESTEEL_TEST_PORTABLE") == null;
+
     /** It stays open for as long as the address is used. */
     private static FileChannel socketDirectory;
 
+    /** The portable form has this link in its place, in a private directory. */
+    private static Path socketLink;
+
     private Startup() {}
 
-    /** The path of a socket has 107 bytes at most, so it leads through a descriptor. */
+    /** This process's directory in Linux's /proc, which may count in another namespace than its process id. */
+    public static String procDirectory() throws IOException {
+        return USES_LINUX_FORMS ? Path.of("/proc/self").toRealPath().toString() : "";
+    }
+
+    /** A socket's address has only about 100 bytes, so it leads through a descriptor, or through a link. */
     public static UnixDomainSocketAddress socketAddress(Path directory, String name) throws IOException {
+        if (!USES_LINUX_FORMS) {
+            Path holder = Files.createTempDirectory(Path.of("/tmp"), "firesteel-");
+            socketLink = Files.createSymbolicLink(holder.resolve("link"), directory.toAbsolutePath());
+            holder.toFile().deleteOnExit();
+            socketLink.toFile().deleteOnExit();
+            return UnixDomainSocketAddress.of(socketLink.resolve(name));
+        }
+
         socketDirectory = FileChannel.open(directory);
 
         try (var descriptors = Files.newDirectoryStream(Path.of("/proc/self/fd"))) {
@@ -36,6 +56,14 @@ public final class Startup {
             }
         }
         return UnixDomainSocketAddress.of(directory.resolve(name));
+    }
+
+    /** A JVM that has bound its socket needs the link no longer, and may be killed before it could remove it. */
+    public static void removeSocketLink() throws IOException {
+        if (socketLink != null) {
+            Files.delete(socketLink);
+            Files.delete(socketLink.getParent());
+        }
     }
 
     /** Of entries with colons between them, which may end in {@code *}. */

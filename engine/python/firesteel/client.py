@@ -24,7 +24,7 @@ from pyspark.sql.connect.client.core import DefaultChannelBuilder, SparkConnectC
 from pyspark.sql.connect.session import SparkSession
 from pyspark.version import __version__
 
-from firesteel import binding, classic, jvm, results, source_lines, streaming
+from firesteel import binding, classic, jvm, results, source_lines, streaming, system
 
 LIBRARIES: tuple[str, ...] = (os.path.dirname(pyspark.__file__) + os.sep, os.path.dirname(__file__) + os.sep)
 if "FIRESTEEL_DRIVER" in os.environ:
@@ -45,7 +45,7 @@ class Driver:
 
     def __init__(self, directory: str, host: str, aliases: Iterable[str | None] = ()) -> None:
         self.directory, self.host, self._hosts = directory, host, {host, *aliases}
-        self._descriptor = os.open(directory, os.O_PATH)
+        self._sockets = system.SocketDirectory(directory)
         self._script = os.path.join(directory, "script.json")
         self._described: list[str] | None = None
         self._lock = threading.Lock()
@@ -66,8 +66,7 @@ class Driver:
         builder.setChannelOption("grpc.default_authority", "localhost")
         # The next driver of this process may get the same descriptor.
         builder.setChannelOption("grpc.use_local_subchannel_pool", 1)
-        # The path of a socket has 107 bytes at most, so it leads through a descriptor.
-        return builder._insecure_channel(f"unix:/proc/self/fd/{self._descriptor}/session")
+        return builder._insecure_channel(f"unix:{self._sockets.path}/session")
 
     def describe_script(self) -> None:
         """Tells the driver what UDFs are to find in executors. pytest and scripts change `sys.path` as they go."""
@@ -87,7 +86,7 @@ class Driver:
             self._described = path
 
     def close(self) -> None:
-        os.close(self._descriptor)
+        self._sockets.close()
 
 
 _driver: Driver | None = None

@@ -38,8 +38,7 @@ pub fn for_executor(launch: &ExecutorLaunch) -> (TaskSetup, Shelf) {
 
 /// Here UDFs print straight to the user's standard error. As in Spark, the driver's memory does not bound theirs.
 pub fn for_local_executor(launch: &ExecutorLaunch) -> (TaskSetup, Shelf) {
-    let machine = rustix::system::sysinfo();
-    with_python(launch, "/dev/null".into(), machine.totalram.saturating_mul(machine.mem_unit.into()))
+    with_python(launch, "/dev/null".into(), firesteel_os::total_memory_bytes())
 }
 
 fn with_python(launch: &ExecutorLaunch, printed: PathBuf, memory_bytes: u64) -> (TaskSetup, Shelf) {

@@ -4,6 +4,7 @@
 use super::server::{Server, Socket};
 use crate::driver::interruption;
 use firesteel_common::PythonLaunch;
+use firesteel_os::TiedChild;
 use rustix::process::{self, Pid, Signal};
 use std::error::Error;
 use std::os::unix::process::ExitStatusExt;
@@ -63,21 +64,12 @@ fn prepare(launch: &mut PythonLaunch, directory: &Path) -> Result<Command, Box<d
     }
 }
 
-pub(super) fn start(mut command: Command, is_shell: bool) -> Result<Child, String> {
-    let parent = process::getpid();
-    // SAFETY: between fork and exec only async-signal-safe system calls are made, and nothing is allocated.
-    unsafe {
-        command.pre_exec(move || {
-            process::set_parent_process_death_signal(Some(Signal::KILL))?;
-            // The driver may have died before the line above took effect.
-            if process::getppid() == Some(parent) { Ok(()) } else { Err(io::ErrorKind::BrokenPipe.into()) }
-        });
-    }
+pub(super) fn start(mut command: Command, is_shell: bool) -> Result<TiedChild, String> {
     // A group of its own: the driver's SIGTERM would end it without a word. A shell has to stay in the terminal's.
     if !is_shell {
         command.process_group(0);
     }
-    command.kill_on_drop(true).spawn().map_err(|error| {
+    TiedChild::spawn(&mut command).map_err(|error| {
         let program = command.as_std().get_program().to_string_lossy();
         format!("cannot start {program}: {error}\nhint: --python names the Python that has PySpark")
     })

@@ -5,9 +5,8 @@ use crate::driver::Attached;
 use crate::registry::CONNECTORS;
 use firesteel_common::PythonLaunch;
 use firesteel_common::sessions::SOCKET;
-use rustix::process::{self, DumpableBehavior};
+use firesteel_os::SocketPath;
 use std::error::Error;
-use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,11 +28,9 @@ impl Socket {
         let [private, name] = SOCKET;
         let directory = scratch.join(private);
         fs::create_dir(&directory)?;
-        // The path of a socket has 107 bytes at most, so it leads through a descriptor.
-        let opened = fs::File::open(&directory)?;
-        let listener = UnixListener::bind(format!("/proc/self/fd/{}/{name}", opened.as_raw_fd()))?;
-        // Users' Python could read the application's token in /proc otherwise.
-        process::set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
+        let listener = UnixListener::bind(SocketPath::new(&directory, name)?.as_path())?;
+        // Users' Python could read the application's token otherwise.
+        firesteel_os::forbid_inspection()?;
         Ok(Self { directory, listener })
     }
 }

@@ -7,19 +7,19 @@ use crate::exit::{Exit, Failure};
 use crate::run::Run;
 use crate::spark_commands::SparkCommand;
 use firesteel_common::{ApplicationId, DriverLaunch, ProcessEnd, ProgramLaunch, Secret};
+use firesteel_os::{TiedChild, anonymous_file};
 use firesteel_proto::v1::SubmitApplicationResponse;
 use rustix::fs::OFlags;
 use rustix::process::{Pid, Signal};
 use std::collections::{BTreeMap, VecDeque};
-use std::fs::File;
-use std::io::{self, Seek, Write};
+use std::io;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
-use tokio::process::{Child, ChildStdout, Command};
+use tokio::process::{ChildStdout, Command};
 use tokio::task::JoinHandle;
 
 /// How long an ended or interrupted driver may take to leave by itself.
@@ -28,7 +28,7 @@ const STDERR_LINES: usize = 20;
 
 #[derive(Debug)]
 pub struct Driver {
-    child: Child,
+    child: TiedChild,
     /// Where the launch document goes; the driver waits for it.
     launch: Option<OwnedFd>,
     /// The driver's last lines on standard error, once that is closed.
@@ -42,8 +42,8 @@ impl Driver {
     pub fn spawn(run: &Run, stdin: Stdio, capture_stdout: bool) -> Result<Self, Failure> {
         let engine = engine()?;
         let scratch = scratch()?;
-        let (read, write) = rustix::pipe::pipe_with(rustix::pipe::PipeFlags::CLOEXEC)
-            .map_err(|error| local("cannot create a pipe for the driver", &error.into()))?;
+        let (read, write) =
+            io::pipe().map_err(|error| local("cannot create a pipe for the driver", &error))?;
         let mut command = Command::new(&engine);
         command
             .args(["driver", "--launch-fd", &read.as_raw_fd().to_string()])
@@ -54,7 +54,7 @@ impl Driver {
             .stderr(if run.verbose { Stdio::inherit() } else { Stdio::piped() });
         let child = start(command, &read, false)
             .map_err(|error| local(&format!("cannot start the driver {}", engine.display()), &error))?;
-        Ok(Self::of(child, Some(write), scratch))
+        Ok(Self::of(child, Some(write.into()), scratch))
     }
 
     /// Starts a program, which has to know its application from the beginning. It writes where we do.
@@ -98,7 +98,7 @@ impl Driver {
             return Self::spawn_python(run, &launch, scratch);
         }
         // Unlike a pipe it takes a document of any size, also if the program never reads it.
-        let document = memory_file(&serde_json::to_vec(&launch).map_err(indescribable)?)
+        let document = anonymous_file(&serde_json::to_vec(&launch).map_err(indescribable)?)
             .map_err(|error| local("cannot hold the launch document", &error))?;
         let path = std::path::absolute(&run.application.path)
             .map_err(|error| local("cannot find the program", &error))?;
@@ -121,7 +121,7 @@ impl Driver {
         launch: &firesteel_common::PythonLaunch,
         scratch: Scratch,
     ) -> Result<Self, Failure> {
-        let document = memory_file(&serde_json::to_vec(launch).map_err(indescribable)?)
+        let document = anonymous_file(&serde_json::to_vec(launch).map_err(indescribable)?)
             .map_err(|error| local("cannot hold the launch document", &error))?;
         let mut command = Command::new(engine()?);
         command
@@ -132,7 +132,7 @@ impl Driver {
         Ok(Self::of(child, None, scratch))
     }
 
-    fn of(mut child: Child, launch: Option<OwnedFd>, scratch: Scratch) -> Self {
+    fn of(mut child: TiedChild, launch: Option<OwnedFd>, scratch: Scratch) -> Self {
         let stderr = child.stderr.take().map(|stderr| tokio::spawn(last_lines(stderr)));
         Self { child, launch, stderr, scratch }
     }
@@ -252,9 +252,7 @@ impl Driver {
 
 /// Starts `command` with `inherited` left open in it. Must be called on the main thread, as the death signal follows the
 /// thread.
-fn start(mut command: Command, inherited: &OwnedFd, shares_terminal: bool) -> io::Result<Child> {
-    command.kill_on_drop(true);
-    let parent = rustix::process::getpid();
+fn start(mut command: Command, inherited: &impl AsRawFd, shares_terminal: bool) -> io::Result<TiedChild> {
     let inherited = inherited.as_raw_fd();
     // SAFETY: between fork and exec only async-signal-safe system calls are made, nothing is allocated, and
     // `inherited` stays open in the parent until after the spawn.
@@ -264,17 +262,12 @@ fn start(mut command: Command, inherited: &OwnedFd, shares_terminal: bool) -> io
             if !shares_terminal {
                 rustix::process::setsid()?;
             }
-            rustix::process::set_parent_process_death_signal(Some(Signal::KILL))?;
-            // submit may have died before the line above took effect.
-            if rustix::process::getppid() != Some(parent) {
-                return Err(io::ErrorKind::BrokenPipe.into());
-            }
             let fd = rustix::fd::BorrowedFd::borrow_raw(inherited);
             rustix::io::fcntl_setfd(fd, rustix::io::FdFlags::empty())?;
             Ok(())
         });
     }
-    command.spawn()
+    TiedChild::spawn(&mut command)
 }
 
 fn scratch() -> Result<Scratch, Failure> {
@@ -293,13 +286,6 @@ fn application_id(id: &str) -> Result<ApplicationId, Failure> {
 
 fn indescribable(error: serde_json::Error) -> Failure {
     Failure::new(Exit::ApplicationFailed, format!("cannot describe the launch: {error}"))
-}
-
-fn memory_file(content: &[u8]) -> io::Result<OwnedFd> {
-    let mut file = File::from(rustix::fs::memfd_create("launch", rustix::fs::MemfdFlags::CLOEXEC)?);
-    file.write_all(content)?;
-    file.rewind()?;
-    Ok(file.into())
 }
 
 /// Reads to the end, so that the driver never blocks on a full pipe, and keeps the last lines.

@@ -167,6 +167,40 @@ fn no_test_is_in_a_library_whose_tests_are_not_built() {
     assert!(files.is_empty(), "these have tests that never run: {files:?}");
 }
 
+/// Local mode builds on macOS. The nightly workflow shows that; this names the usual slips at once.
+#[test]
+fn local_mode_leaves_what_only_linux_has_to_one_crate() {
+    const LINUX_ONLY: [&str; 9] = [
+        "\"/proc/",
+        ":/proc/",
+        "memfd_create",
+        "set_parent_process_death_signal",
+        "set_dumpable",
+        "O_PATH",
+        "pipe_with",
+        "NOSIGNAL",
+        "os.waitid",
+    ];
+    const COUNTERPARTS: [&str; 2] = ["firesteel/system.py", "firesteel/Startup.java"];
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the repository");
+    let files = ["common", "engine", "proto", "submit"].into_iter().flat_map(|dir| sources(&root.join(dir)));
+
+    let mut found = Vec::new();
+    for file in files {
+        let name = file.strip_prefix(root).expect("a file of the repository");
+        let is_code = name.extension().is_some_and(|end| end == "rs" || end == "py" || end == "java");
+        let is_exempt = name.starts_with("common/os")
+            || COUNTERPARTS.iter().any(|counterpart| name.ends_with(counterpart))
+            || name.iter().any(|part| part == "tests");
+        if is_code && !is_exempt {
+            let text = std::fs::read_to_string(&file).expect("source");
+            let used = LINUX_ONLY.iter().filter(|word| text.contains(*word));
+            found.extend(used.map(|word| format!("{}: {word}", name.display())));
+        }
+    }
+    assert!(found.is_empty(), "these belong into firesteel-os: {found:?}");
+}
+
 /// What decides, in the master and in the driver.
 #[test]
 fn core_has_no_clock_no_random_no_io() {

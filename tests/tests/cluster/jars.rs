@@ -63,8 +63,10 @@ fn programs_print_what_spark_prints(third: usize, mode: &str) {
     let mut names = Vec::from_iter(recordings.map(|path| path.file_stem().unwrap().display().to_string()));
     names.sort();
 
-    let names = Share::of(third, 3).take(names);
-    let output = printed(site.command(&[mode], &site.jar).args(&names));
+    let names = Share::of(2 * third, 6).take(names);
+    // Local mode is what other systems have, so it tries their forms of sockets and child processes.
+    let portable = (mode == LOCAL).then_some(("FIRESTEEL_TEST_PORTABLE", "1"));
+    let output = printed(site.command(&[mode], &site.jar).envs(portable).args(&names));
     let parts = Vec::from_iter(output.split("== ").skip(1));
     assert_eq!(parts.len(), names.len(), "{output}");
 

@@ -9,12 +9,17 @@ use std::process::{Command, Stdio};
 
 /// Runs a program with `home` as its home, working and temporary directory, and checks that it leaves no process.
 pub fn run_alone(program: &Path, home: &Path, arguments: &[&str]) -> Run {
+    let run = Run::of(command_alone(program, home).args(arguments).output().unwrap());
+    assert_eq!(procs::under(home), []);
+    run
+}
+
+fn command_alone(program: &Path, home: &Path) -> Command {
     let mut command = Command::new(program);
     command.env_clear().envs([("HOME", home), ("TMPDIR", home)]).env("TZ", "UTC");
     command.env("PATH", format!("{}/bin:/usr/bin:/bin", environment().display()));
-    let run = Run::of(command.current_dir(home).args(arguments).stdin(Stdio::null()).output().unwrap());
-    assert_eq!(procs::under(home), []);
-    run
+    command.current_dir(home).stdin(Stdio::null());
+    command
 }
 
 #[test]
@@ -77,4 +82,33 @@ fn mistakes_and_time_limits_have_their_exit_codes() {
         let run = run_alone(&binary("submit"), home.path(), &[&["--master", "local"], arguments].concat());
         assert!(run.code == code && run.stderr.contains(words), "{arguments:?}: {run:?}");
     }
+}
+
+/// What macOS would run. The job ends by killing `submit`, and its output closes only when all below that have gone.
+#[test]
+fn the_portable_forms_run_a_job_and_end_it_with_submit() {
+    let Some(_) = installed("versions") else { return };
+    let home = tempfile::Builder::new().prefix(&"longer-than-a-socket-address-".repeat(4)).tempdir().unwrap();
+    let script = "import os, signal, subprocess, time
+from pyspark.sql import SparkSession, functions as F
+from firesteel import client, system
+spark = SparkSession.builder.getOrCreate()
+uses_linux_forms = F.udf(lambda n: __import__('firesteel.system').system.USES_LINUX_FORMS, 'boolean')
+print(system.USES_LINUX_FORMS, *spark.range(1000).groupBy(uses_linux_forms('id')).count().first())
+pairs = spark.sparkContext.parallelize(range(100), 3).map(lambda n: (n % 2, n))
+print(sorted(pairs.groupByKey().mapValues(sum).collect()), flush=True)
+client._driver.close()
+submit = int(subprocess.check_output(['ps', '-o', 'ppid=', str(os.getppid())]))
+os.kill(submit, signal.SIGKILL)
+time.sleep(60)
+print('the script has survived')";
+    std::fs::write(home.path().join("job.py"), script).unwrap();
+
+    let mut submit = command_alone(&binary("submit"), home.path());
+    submit.env("FIRESTEEL_TEST_PORTABLE", "1");
+    let output = submit.args(["--conf", "firesteel.execution.mode=staged", "job.py"]).output().unwrap();
+
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert_eq!(printed, "False False 1000\n[(0, 2450), (1, 2500)]\n", "{output:?}");
+    assert_eq!(output.status.code(), None);
 }

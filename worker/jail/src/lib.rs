@@ -10,6 +10,7 @@
 //! | [`boot`] | the clock of leases |
 
 pub mod boot;
+pub mod cli;
 pub mod log_files;
 pub mod records;
 pub mod sandbox;

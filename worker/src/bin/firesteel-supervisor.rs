@@ -1,40 +1,14 @@
 //! See [`firesteel_jail::supervisor`].
 
-use firesteel_jail::sandbox::inside;
-use std::io::IsTerminal;
-use std::path::Path;
 use std::process::ExitCode;
 
+#[cfg(target_os = "linux")]
 fn main() -> ExitCode {
-    let arguments: Vec<_> = std::env::args_os().skip(1).collect();
-    if let [flag, hidden, program] = arguments.as_slice()
-        && flag == inside::PROBE_FLAG
-    {
-        return look_around(hidden.as_ref(), program.as_ref());
-    }
-    if !arguments.is_empty() || std::io::stdin().is_terminal() {
-        eprintln!(
-            "firesteel-supervisor is started by firesteel-worker, one per driver and executor.\n\
-             It takes its orders from standard input and no arguments."
-        );
-        return ExitCode::from(2);
-    }
-    firesteel_jail::supervisor::run()
+    firesteel_jail::cli::main()
 }
 
-/// As a payload: says what of the isolation does not hold.
-fn look_around(hidden: &Path, program: &Path) -> ExitCode {
-    match inside::look_around(hidden, program).map(|complaints| serde_json::to_string(&complaints)) {
-        Ok(Ok(text)) => {
-            println!("{text}");
-            ExitCode::SUCCESS
-        }
-        Ok(Err(error)) => fail(&error),
-        Err(reason) => fail(&reason),
-    }
-}
-
-fn fail(reason: &dyn std::fmt::Display) -> ExitCode {
-    eprintln!("{reason}");
-    ExitCode::FAILURE
+#[cfg(not(target_os = "linux"))]
+fn main() -> ExitCode {
+    eprintln!("error: firesteel-supervisor is a part of the worker, which runs on Linux only");
+    ExitCode::from(2)
 }

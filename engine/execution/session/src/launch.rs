@@ -1,6 +1,6 @@
 //! Reads what the process was started with from the descriptors that its parent left open (see `common::launch`).
 
-use rustix::fd::{FromRawFd, OwnedFd};
+use rustix::fd::{BorrowedFd, FromRawFd, OwnedFd};
 use serde::de::DeserializeOwned;
 use std::fs::File;
 use std::io::{self, Read};
@@ -20,7 +20,8 @@ pub enum LaunchError {
 
 /// Takes over an inherited descriptor. Each may be taken once.
 pub fn inherited(fd: i32) -> Result<File, LaunchError> {
-    if fd < 3 || !std::path::Path::new(&format!("/proc/self/fd/{fd}")).exists() {
+    // SAFETY: the borrow only asks for the descriptor's flags, which fails without harm if it is not open.
+    if fd < 3 || rustix::io::fcntl_getfd(unsafe { BorrowedFd::borrow_raw(fd) }).is_err() {
         return Err(LaunchError::NotOpen { fd });
     }
     // SAFETY: the descriptor is open (checked above), was inherited for this purpose by the launch contract, and main

@@ -19,8 +19,9 @@ public final class Worker {
         Startup.configureLogging(directory);
         var listener = ServerSocketChannel.open(StandardProtocolFamily.UNIX);
         listener.bind(Startup.socketAddress(directory, "socket"));
+        Startup.removeSocketLink();
 
-        var hello = Map.of("pid", 0, "proc", Path.of("/proc/self").toRealPath().toString());
+        var hello = Map.of("pid", 0, "proc", Startup.procDirectory());
         System.out.println(Channel.JSON.writeValueAsString(hello));
         System.setOut(new PrintStream(new Printed(), true));
         System.setErr(System.out);

@@ -2,24 +2,19 @@
 
 from __future__ import annotations
 
-import os
 import tempfile
 from collections.abc import Iterable, Iterator
 from itertools import chain, islice
 from typing import Any
 
 from firesteel.rdd import pieces
+from firesteel.system import resident_bytes
 
 # So many elements pass between two looks at the process's size, at most.
 STRIDE_MAX = 8192
 
 # Offset and size of each block.
 Run = list[tuple[int, int]]
-
-
-def resident_bytes() -> int:
-    with open("/proc/self/statm", "rb", buffering=0) as file:
-        return int(file.read(128).split()[1]) * os.sysconf("SC_PAGE_SIZE")
 
 
 class Loads:

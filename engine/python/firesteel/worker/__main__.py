@@ -18,7 +18,7 @@ import sys
 import tempfile
 from typing import IO, Any, NoReturn
 
-from firesteel import import_thin_pyspark, paused_gc
+from firesteel import import_thin_pyspark, paused_gc, system
 
 STACK_BYTES_MAX = 2000
 
@@ -59,7 +59,7 @@ def _refusal(python_version: str, pyspark_version: str | None) -> str | None:
 
 
 def _hello() -> dict[str, Any]:
-    return {"pid": os.getpid(), "proc": os.path.realpath("/proc/self")}
+    return {"pid": os.getpid(), "proc": system.proc_directory()}
 
 
 def _say(control: socket.socket, message: dict[str, Any]) -> None:
@@ -89,17 +89,20 @@ def _serve(listener: socket.socket, control: socket.socket) -> None:
 
 
 def _reap(stacks: dict[int, IO[bytes]], control: socket.socket) -> None:
-    while stacks and (ended := os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT)):
-        # Its number is still its own, and what it has started goes with it.
-        _kill_group(ended.si_pid)
-        code = os.waitstatus_to_exitcode(os.waitpid(ended.si_pid, 0)[1])
+    while stacks:
+        pid, status = os.waitpid(-1, os.WNOHANG)
+        if pid == 0:
+            return
+        # What it has started goes with it. No other process gets its number while that group has a member.
+        _kill_group(pid)
+        code = os.waitstatus_to_exitcode(status)
         how = f"has exited with code {code}" if code >= 0 else f"died of signal {-code} ({signal.strsignal(-code)})"
-        if (file := stacks.pop(ended.si_pid, None)) is not None:
+        if (file := stacks.pop(pid, None)) is not None:
             with file:
                 lines = os.pread(file.fileno(), STACK_BYTES_MAX, 0).decode(errors="replace").splitlines()
             known = tuple(f'  File "{path}' for path in sys.modules["firesteel.worker.task"].LIBRARIES)
             own = [line for line in lines if line.startswith("  File") and not line.startswith(known)]
-            _say(control, {"pid": ended.si_pid, "how": how, "stack": "\n".join(own)})
+            _say(control, {"pid": pid, "how": how, "stack": "\n".join(own)})
 
 
 def _kill_group(pid: int) -> None:
@@ -122,8 +125,7 @@ def _work(connection: socket.socket, stack: IO[bytes], inherited: list[Any]) -> 
         # All workers would draw the same numbers.
         numpy.random.seed()
         # Where the kernel is faster than the executor, it is to end the same process.
-        with contextlib.suppress(OSError), open("/proc/self/oom_score_adj", "w", encoding="ascii") as score:
-            score.write("1000")
+        system.volunteer_for_oom_killer()
         line = channel.Channel(connection)
         line.send(channel.HELLO, json.dumps(_hello()).encode())
         line.receive_area()

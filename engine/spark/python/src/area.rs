@@ -2,8 +2,6 @@
 //!
 //! The function can write to it at any time, so no reference points into it: bytes are copied out, and checked afterwards.
 
-use rustix::fs::{self, MemfdFlags, SealFlags};
-use rustix::process::{Resource, getrlimit};
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::{io, ptr};
 
@@ -18,14 +16,7 @@ unsafe impl Send for Area {}
 impl Area {
     /// With the file for Python to map.
     pub fn new() -> io::Result<(Self, OwnedFd)> {
-        // The kernel would answer with a signal.
-        if getrlimit(Resource::Fsize).current.is_some_and(|bytes| bytes < AREA_BYTES as u64) {
-            return Err(io::ErrorKind::FileTooLarge.into());
-        }
-        let file = fs::memfd_create("frames", MemfdFlags::CLOEXEC | MemfdFlags::ALLOW_SEALING)?;
-        fs::ftruncate(&file, AREA_BYTES as u64)?;
-        // A page beyond the end of a shortened file would end the executor with SIGBUS.
-        fs::fcntl_add_seals(&file, SealFlags::SHRINK | SealFlags::GROW | SealFlags::SEAL)?;
+        let file = firesteel_os::sealed_memory(AREA_BYTES as u64)?;
         let (rights, fd) = (libc::PROT_READ | libc::PROT_WRITE, file.as_raw_fd());
         // SAFETY: a new mapping, at a place of the kernel's choice, changes no memory that is in use.
         match unsafe { libc::mmap(ptr::null_mut(), AREA_BYTES, rights, libc::MAP_SHARED, fd, 0) } {

@@ -159,8 +159,10 @@ pub fn open(socket: UnixStream, language: Language) -> io::Result<(Incoming, Own
     let files: Vec<_> = file.iter().map(AsFd::as_fd).collect();
     let mut room = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
     let mut ancillary = SendAncillaryBuffer::new(&mut room);
-    ancillary.push(SendAncillaryMessage::ScmRights(&files));
-    sendmsg(&socket, &[IoSlice::new(&[SHARED])], &mut ancillary, SendFlags::NOSIGNAL)?;
+    if !files.is_empty() {
+        ancillary.push(SendAncillaryMessage::ScmRights(&files));
+    }
+    sendmsg(&socket, &[IoSlice::new(&[SHARED])], &mut ancillary, SendFlags::empty())?;
     let (from, to) = socket.into_split();
     Ok((
         Incoming {

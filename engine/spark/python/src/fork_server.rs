@@ -4,14 +4,14 @@
 use crate::channel;
 use crate::failure::End;
 use crate::interpreter::Host;
-use crate::memory::Gauge;
 use crate::work::{Environment, Language};
-use rustix::process::{self, DumpableBehavior, Pid, Signal};
+use firesteel_os::{MemoryGauge, SocketPath};
+use rustix::process::{self, Pid, Signal};
 use serde::Deserialize;
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs;
 use std::io;
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::fd::OwnedFd;
 use std::os::unix::net;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -21,6 +21,9 @@ use tokio::net::UnixStream;
 use tokio::process::Command;
 use tokio::sync::watch;
 
+/// In a server's directory.
+const SOCKET: &str = "socket";
+
 pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -29,7 +32,7 @@ pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 #[derive(Debug)]
 pub struct Process {
     pid: Option<Pid>,
-    pub memory: Gauge,
+    pub memory: MemoryGauge,
     pub end: watch::Sender<Option<End>>,
     /// What it had when it was ended for its memory, or 0.
     pub killed_at_bytes: AtomicU64,
@@ -66,10 +69,9 @@ struct Hello {
 
 #[derive(Debug)]
 pub struct ForkServer {
-    /// The path of a socket has 107 bytes at most, so it leads through this.
-    directory: File,
+    directory: PathBuf,
     pub language: Language,
-    pub memory: Gauge,
+    pub memory: MemoryGauge,
     /// `None` once it is gone.
     workers: Mutex<Option<BTreeMap<i32, Weak<Process>>>>,
 }
@@ -79,9 +81,8 @@ impl ForkServer {
     pub async fn start(host: &Host, environment: &Environment, version: &str) -> Result<Arc<Self>, String> {
         static STARTED: AtomicU64 = AtomicU64::new(0);
         let own = host.directory.join(STARTED.fetch_add(1, Ordering::Relaxed).to_string());
-        // A function could read the application's token in /proc otherwise.
-        process::set_dumpable_behavior(DumpableBehavior::NotDumpable)
-            .map_err(io::Error::from)
+        // A function could read the application's token otherwise.
+        firesteel_os::forbid_inspection()
             .and_then(|()| fs::create_dir_all(own.join("files")))
             .map_err(|error| format!("functions cannot be prepared: {error}"))?;
 
@@ -121,9 +122,8 @@ impl ForkServer {
         environment: &Environment,
         own: &Path,
     ) -> io::Result<Arc<Self>> {
-        let directory = File::open(own)?;
-        let _ = fs::remove_file(own.join("socket"));
-        let listener = net::UnixListener::bind(socket(&directory))?;
+        let _ = fs::remove_file(own.join(SOCKET));
+        let listener = net::UnixListener::bind(SocketPath::new(own, SOCKET)?.as_path())?;
 
         command.stdin(OwnedFd::from(listener)).current_dir(own.join("files"));
         // Processes of several tasks share the cores.
@@ -142,7 +142,6 @@ impl ForkServer {
         language: Language,
         own: &Path,
     ) -> io::Result<Arc<Self>> {
-        let directory = File::open(own)?;
         let (ours, theirs) = net::UnixStream::pair()?;
         command.stdout(OwnedFd::from(theirs));
         command.env("FIRESTEEL_FILES", own.join("files")).env("FIRESTEEL_SHELF", &host.shelf);
@@ -163,7 +162,8 @@ impl ForkServer {
             return Err(io::Error::other(refusal));
         }
         let workers = Mutex::new(Some(BTreeMap::new()));
-        let server = Arc::new(Self { directory, language, memory: Gauge::of(&hello.proc), workers });
+        let memory = MemoryGauge::of(child.id().unwrap_or_default(), &hello.proc);
+        let server = Arc::new(Self { directory: own.to_owned(), language, memory, workers });
         let told = Arc::clone(&server);
         tokio::spawn(async move {
             while let Ok(Some(line)) = lines.next_line().await {
@@ -194,7 +194,7 @@ impl ForkServer {
     }
 
     pub async fn fork(&self) -> io::Result<(UnixStream, Arc<Process>)> {
-        let mut socket = UnixStream::connect(socket(&self.directory)).await?;
+        let mut socket = UnixStream::connect(SocketPath::new(&self.directory, SOCKET)?.as_path()).await?;
         let (channel::HELLO, length) = channel::receive_head(&mut socket).await? else {
             return Err(io::ErrorKind::InvalidData.into());
         };
@@ -203,12 +203,9 @@ impl ForkServer {
         let (end, killed_at_bytes) = (watch::Sender::new(None), AtomicU64::new(0));
         // The group 1 would be everybody.
         let group = (pid > 1).then(|| Pid::from_raw(pid)).flatten();
-        let process = Arc::new(Process { pid: group, memory: Gauge::of(&proc), end, killed_at_bytes });
+        let memory = MemoryGauge::of(pid.unsigned_abs(), &proc);
+        let process = Arc::new(Process { pid: group, memory, end, killed_at_bytes });
         lock(&self.workers).as_mut().ok_or(io::ErrorKind::BrokenPipe)?.insert(pid, Arc::downgrade(&process));
         Ok((socket, process))
     }
-}
-
-fn socket(directory: &File) -> String {
-    format!("/proc/self/fd/{}/socket", directory.as_raw_fd())
 }

@@ -3,40 +3,21 @@
 use crate::area::AREA_BYTES;
 use crate::fork_server::{ForkServer, Process};
 use crate::work::Language;
-use std::fs::File;
-use std::os::unix::fs::FileExt;
-use std::path::Path;
+use firesteel_os::MemoryGauge;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 /// A worker allows an executor at least 384 MiB beyond what it has asked for. The rest of that is for what happens between two looks.
 const OVERHEAD_BYTES: u64 = 128 << 20;
 
-/// A process's `statm`. It stays open: finding it costs more than reading it.
-#[derive(Debug)]
-pub struct Gauge(Option<File>);
-
-impl Gauge {
-    /// `proc` is the process's directory in `/proc`, which may count in another namespace.
-    pub fn of(proc: &Path) -> Self {
-        Self(File::open(proc.join("statm")).ok())
-    }
-
-    /// Resident, without what files back. 0 for a process that is gone.
-    fn anonymous_bytes(&self) -> u64 {
-        let mut text = [0; 160];
-        let length = self.0.as_ref().and_then(|file| file.read_at(&mut text, 0).ok()).unwrap_or(0);
-        let numbers = str::from_utf8(&text[..length]).unwrap_or_default().split(' ');
-        let mut pages = numbers.skip(1).map(|pages| pages.parse().unwrap_or(0u64));
-        let (resident, of_files) = (pages.next().unwrap_or(0), pages.next().unwrap_or(0));
-        // SAFETY: the call only answers.
-        resident.saturating_sub(of_files) * unsafe { libc::sysconf(libc::_SC_PAGESIZE) } as u64
-    }
+/// A process that is gone holds nothing.
+fn held_bytes(process: &MemoryGauge) -> u64 {
+    process.bytes().unwrap_or(0)
 }
 
 /// What a worker has beyond that which it shares with its fork server.
 pub fn own_bytes(server: &ForkServer, process: &Process) -> u64 {
-    process.memory.anonymous_bytes().saturating_sub(server.memory.anonymous_bytes())
+    held_bytes(&process.memory).saturating_sub(held_bytes(&server.memory))
 }
 
 pub struct Usage {
@@ -48,11 +29,11 @@ pub struct Usage {
 }
 
 impl Usage {
-    pub fn of(executor: &Gauge, servers: &[Arc<ForkServer>]) -> Self {
-        let (mut base, mut workers) = (executor.anonymous_bytes(), Vec::new());
+    pub fn of(executor: &MemoryGauge, servers: &[Arc<ForkServer>]) -> Self {
+        let (mut base, mut workers) = (held_bytes(executor), Vec::new());
         let mut jvms = 0;
         for server in servers {
-            let shared = server.memory.anonymous_bytes();
+            let shared = held_bytes(&server.memory);
             base += shared;
             if server.language == Language::Jvm {
                 jvms += shared;
@@ -61,9 +42,8 @@ impl Usage {
 
             let living = server.processes().into_iter();
             let living = living.filter(|process| !process.is_killed());
-            workers.extend(
-                living.map(|process| (process.memory.anonymous_bytes().saturating_sub(shared), process)),
-            );
+            workers
+                .extend(living.map(|process| (held_bytes(&process.memory).saturating_sub(shared), process)));
         }
         Self { base: base + (workers.len() * AREA_BYTES) as u64, jvms, workers }
     }

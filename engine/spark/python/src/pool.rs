@@ -3,13 +3,12 @@
 use crate::channel::{self, Incoming};
 use crate::fork_server::{ForkServer, Process, lock};
 use crate::interpreter::Host;
-use crate::memory::{self, Gauge, Usage};
+use crate::memory::{self, Usage};
 use crate::work::Work;
 use datafusion::common::exec_datafusion_err;
 use datafusion::error::Result;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryLimit, MemoryPool};
 use std::collections::VecDeque;
-use std::path::Path;
 use std::sync::{Arc, Condvar, Mutex, Once, PoisonError, Weak};
 use std::time::{Duration, Instant};
 use tokio::net::unix::OwnedWriteHalf;
@@ -128,7 +127,7 @@ impl Pool {
         // Sorts and joins spill earlier for it, but keep a half.
         let reserved = MemoryConsumer::new("Python").register(operators);
         let most = if let MemoryLimit::Finite(bytes) = operators.memory_limit() { bytes / 2 } else { 0 };
-        let executor = Gauge::of(Path::new("/proc/self"));
+        let executor = firesteel_os::MemoryGauge::of_this_process();
         loop {
             let mut state = lock(&self.state);
             state.idle.retain(|(since, worker)| since.elapsed() < IDLE_MAX || !worker.is_free_for(None));

@@ -221,8 +221,7 @@ impl TaskRunner {
 /// The boot id of this machine: who has the same can reach the same files. Without one no other worker's files are taken for
 /// local.
 pub fn machine() -> String {
-    let id = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
-    id.trim().to_owned()
+    firesteel_os::boot_id().unwrap_or_default()
 }
 
 fn compression(name: &str) -> Result<Option<CompressionType>> {

@@ -11,7 +11,7 @@ use std::ffi::{c_int, c_void};
 use std::ptr::null_mut;
 use std::sync::LazyLock;
 
-const LIBRARY: &str = "libgssapi_krb5.so.2";
+const LIBRARY: &str = if cfg!(target_os = "macos") { "libgssapi_krb5.dylib" } else { "libgssapi_krb5.so.2" };
 /// Mutual authentication, replay and sequence detection, confidentiality and integrity.
 const FLAGS: u32 = 2 | 4 | 8 | 16 | 32;
 const CONTINUE_NEEDED: u32 = 1;
