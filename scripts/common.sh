@@ -129,6 +129,23 @@ has_programs() {
     for program in submit firesteel-{master,worker,supervisor,engine}; do [ -x "$bin_dir/$program" ] || return 1; done
 }
 
+version() {
+    sed -n 's/^version = "\(.*\)"/\1/p' "$root/Cargo.toml"
+}
+
+# The processor that the programs are built for, from their ELF header. They need not run here.
+machine_of_programs() {
+    case $(od -An -tx1 -j18 -N2 "$bin_dir/submit" | tr -d ' ') in
+        3e00) echo x86_64 ;;
+        b700) echo aarch64 ;;
+        *) uname -m ;;
+    esac
+}
+
+image_builder() {
+    command -v buildah || command -v podman || command -v docker
+}
+
 # Chooses the build of the tests where no optimised one is there, so that nobody waits for two. Returns 1 if it does not.
 fall_back_to_dev_build() {
     [ -z "${FIRESTEEL_BIN_DIR:-}" ] && ! has_programs || return 1

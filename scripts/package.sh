@@ -21,14 +21,14 @@ for program in submit firesteel-{master,worker,supervisor,engine}; do
     ensure_built "$program"
     ln -s "$bin_dir/$program" "$staging/bin/"
 done
-version=$("$bin_dir/submit" --version)
-name=firesteel-${version##* }-$(uname -m)
+name=firesteel-$(version)-$(machine_of_programs)
 mkdir "$staging/$name"
 mv "$staging/bin" "$staging/$name/"
 ln -s "$root/scripts" "$root"/{LICENSE,README.md,CHANGELOG.md,docs} "$staging/$name/"
+[ -z "${FIRESTEEL_LICENSES:-}" ] || cp "$FIRESTEEL_LICENSES" "$staging/$name/THIRD-PARTY-LICENSES.txt"
 # What links lead to, without what needs the sources.
-tar -chf "$staging/all.tar" --exclude={package,make-wheel,run,test}.sh --exclude={check,get}'-*.sh' --exclude=scripts/{install,testing} \
-    -C "$staging" "$name"
+tar -chf "$staging/all.tar" --exclude={package,release,run,test}.sh --exclude={check,get,make,test}'-*.sh' \
+    --exclude=scripts/{Containerfile,install,testing} -C "$staging" "$name"
 # Spark's commands stay links.
 for command in spark-submit spark-sql pyspark; do
     ln -s submit "$staging/$name/bin/$command"

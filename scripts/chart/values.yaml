@@ -1,4 +1,4 @@
-# What scripts/make-image.sh has made, in your registry. Required.
+# The image of scripts/Containerfile, in your registry. Required.
 image: ""
 imagePullSecrets: []
 # The user and group of all pods.

@@ -19,6 +19,8 @@ PROGRAMS = ("submit", "firesteel-master", "firesteel-worker", "firesteel-supervi
 COMMANDS = ("start-all", "start-master", "start-worker", "restart-worker", "stop-all", "stop-master", "stop-worker")
 # launcher.sh looks for the scripts there.
 SHARED = "share/firesteel/scripts"
+# By the field e_machine of an ELF header.
+MACHINES = {0x3E: "x86_64", 0xB7: "aarch64"}
 
 
 class Programs(BuildHookInterface):  # type: ignore[misc]
@@ -39,6 +41,9 @@ class Programs(BuildHookInterface):  # type: ignore[misc]
         shared = [*commands, "common.sh", "alerts.yml", "logrotate.conf", "systemd"]
         build_data["shared_scripts"] = {str(path): path.name for path in programs + launchers}
         build_data["shared_data"] = {str(scripts / name): f"{SHARED}/{name}" for name in shared}
+        # scripts/release.sh has collected them.
+        if licenses := os.environ.get("FIRESTEEL_LICENSES"):
+            build_data["shared_data"][licenses] = "share/firesteel/THIRD-PARTY-LICENSES.txt"
         build_data["pure_python"] = False
         build_data["tag"] = f"py3-none-{platform_tag(programs)}"
 
@@ -75,8 +80,14 @@ def built(root: str) -> list[Path]:
 
 def platform_tag(programs: list[Path]) -> str:
     """Names the newest glibc that a program asks for, so that pip refuses a machine on which it would not start."""
+    with programs[0].open("rb") as file:
+        header = file.read(20)
+    if platform.system() == "Darwin" and not header.startswith(b"\x7fELF"):
+        return f"macosx_11_0_{platform.machine()}"
+    machine = MACHINES.get(int.from_bytes(header[18:], "little"), platform.machine())
+
     versions: list[int] = []
     for program in programs:
         with program.open("rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as content:
             versions += map(int, re.findall(rb"\0GLIBC_2\.(\d+)(?=[.\0])", content))
-    return (f"manylinux_2_{max(versions)}_" if versions else "linux_") + platform.machine()
+    return (f"manylinux_2_{max(versions)}_" if versions else "linux_") + machine

@@ -55,6 +55,7 @@ mod queues;
 mod random_programs;
 mod rdd;
 mod reference;
+mod release;
 mod released;
 mod replication;
 mod rights;
