@@ -33,3 +33,16 @@ jobs:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup
       - run: scripts/check-dependencies.sh advisories
+
+  # Local mode alone: workers and the tests need Linux.
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.12"
+      - uses: ./.github/actions/setup
+      - run: FIRESTEEL_BUILD_PROFILE=dev python3 -m pip wheel --no-deps --wheel-dir "$RUNNER_TEMP" .
+      - run: scripts/check-wheel.sh "$RUNNER_TEMP"/firesteel-*.whl

@@ -23,5 +23,6 @@ runs:
 
     # Sandboxes and the tests of stored data need user namespaces, which Ubuntu restricts.
     - name: Allow user namespaces
+      if: runner.os == 'Linux'
       shell: bash
       run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
