@@ -52,6 +52,10 @@ stop() {
 trap 'test=$!; show_processes_and_logs >&2; stop; exit 124' TERM
 trap 'test=$!; stop; exit 130' INT HUP QUIT
 
+# nextest adds a dozen directories that hold no shared library, and each start of a program would search them.
+LD_LIBRARY_PATH=${FIRESTEEL_TEST_LIBRARY_PATH:-}
+[ -n "$LD_LIBRARY_PATH" ] || unset LD_LIBRARY_PATH
+
 # scripts/test.sh --record
 [ -z "${FIRESTEEL_TEST_COSTS:-}" ] || set -- "$FIRESTEEL_TEST_PYTHON" -I -S "${0%/*}/measure.py" "$@"
 

@@ -156,6 +156,8 @@ class TestRun:
         os.environ.setdefault("NEXTEST_TEST_THREADS", threads)
         # The threads of NumPy spin for a while in each Python that imports it.
         os.environ["OPENBLAS_NUM_THREADS"] = "1"
+        # guard.sh gives it back to the tests, in the place of nextest's.
+        os.environ["FIRESTEEL_TEST_LIBRARY_PATH"] = os.environ.get("LD_LIBRARY_PATH", "")
 
         # The test of the budgets counts tests without a recorded cost, too.
         listing = SCRATCH / "tests.tsv"

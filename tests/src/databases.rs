@@ -4,10 +4,13 @@ use crate::port::Port;
 use crate::procs::{self, wait_for};
 use crate::programs::target_dir;
 use crate::tools;
+use base64::prelude::{BASE64_STANDARD, Engine};
 use firesteel_security::{Authority, Validity, new_token};
+use ring::{digest, hmac, pbkdf2};
 use rustix::process::Signal;
 use std::fs::{self, File, Permissions};
 use std::io::Write;
+use std::num::NonZeroU32;
 use std::os::unix::fs::{PermissionsExt, chown};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -214,6 +217,7 @@ impl Database {
             ("server.pem", issued.certificate.as_str(), 0o644),
             ("server.key", issued.key.as_str(), 0o600),
             ("password", password.as_str(), 0o600),
+            ("verifier", &scram_verifier(password, self.tuning), 0o600),
             ("accounts.sql", accounts.as_str(), 0o600),
         ] {
             self.write(name, text, mode)?;
@@ -237,7 +241,7 @@ impl Database {
         match self.kind {
             Kind::Postgres => {
                 command = self.server_command("initdb");
-                command.args(["--pgdata=data", "--username", USER, "--pwfile=password", "--no-sync"]);
+                command.args(["--pgdata=data", "--username", USER, "--pwfile=verifier", "--no-sync"]);
                 command.args(["--auth=scram-sha-256", "--encoding=UTF8", "--locale=C.UTF-8"]);
                 command.args(["--locale-provider=icu", "--icu-locale=en-US"]);
             }
@@ -401,4 +405,23 @@ fn subdirectories(directory: &Path) -> Vec<PathBuf> {
         fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path()).collect();
     found.sort();
     found
+}
+
+/// What PostgreSQL stores of a password (RFC 7677). Its usual 4,096 iterations cost a test's logins more than its queries.
+fn scram_verifier(password: &str, tuning: Tuning) -> String {
+    const SALT: &[u8] = b"firesteel-tests";
+    let iterations = match tuning {
+        Tuning::Tests => NonZeroU32::MIN,
+        Tuning::Benchmark => NonZeroU32::new(4096).expect("not zero"),
+    };
+
+    let mut salted = [0; digest::SHA256_OUTPUT_LEN];
+    pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA256, iterations, SALT, password.as_bytes(), &mut salted);
+    let key = hmac::Key::new(hmac::HMAC_SHA256, &salted);
+    let stored_key = digest::digest(&digest::SHA256, hmac::sign(&key, b"Client Key").as_ref());
+    let server_key = hmac::sign(&key, b"Server Key");
+
+    let [salt, stored_key, server_key] =
+        [SALT, stored_key.as_ref(), server_key.as_ref()].map(|bytes| BASE64_STANDARD.encode(bytes));
+    format!("SCRAM-SHA-256${iterations}:{salt}${stored_key}:{server_key}")
 }

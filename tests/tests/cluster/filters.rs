@@ -39,9 +39,9 @@ fn finish(cluster: &Cluster, child: Started) -> String {
 fn on_both(cluster: &Cluster, sql: &str, with: &[&str]) -> String {
     let signals = tempfile::tempdir_in(cluster.dir()).unwrap();
     // Text, which is cut into tasks wherever that may be; the rows of a small Parquet file are all in one.
-    let ones = cluster.script("ones.csv", &"1\n".repeat(1 << 20));
+    let ones = cluster.script("ones.csv", &format!("1,{}\n", "x".repeat(1021)).repeat(2048));
     let first = format!(
-        "CREATE EXTERNAL TABLE ones (k BIGINT) STORED AS CSV LOCATION '{}' OPTIONS ('format.has_header' 'false');
+        "CREATE EXTERNAL TABLE ones (k BIGINT, padding TEXT) STORED AS CSV LOCATION '{}' OPTIONS ('format.has_header' 'false');
          CACHE TABLE counted AS SELECT count(*) AS n FROM ones WHERE test_hold(k, 1, '{}') > 0;\n",
         ones.display(),
         signals.path().display()
