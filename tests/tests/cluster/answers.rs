@@ -25,6 +25,18 @@ fn assert_sparks_answers(folders: &[&str], flags: &[&str], share: Share) {
     pytest::assert_passes(&mut command, "checks/test_answers.py", share);
 }
 
+/// For the core: those scripts that take a second or two.
+#[test]
+fn short_scripts_give_sparks_answers() {
+    let Some(cluster) = with_workers(Cluster::start(0, 1), 0) else { return };
+    let names =
+        ["as_of_joins", "late_null", "nested_fields", "nested_keys", "partition_types", "repeated_paths"];
+
+    let mut command = submit(&cluster, &["--master", "local"], &pytest::runner());
+    command.args(["--answers=answers", "--without-sql", "-k", &names.join(" or ")]);
+    pytest::assert_passes(&mut command, "checks/test_answers.py", Share::ALL);
+}
+
 #[test]
 fn one_task_gives_sparks_answers_part_1() {
     assert_sparks_answers(PLAIN, &[], Share::part(0, 4));

@@ -17,6 +17,14 @@ fn assert_streams_pass(flags: &[&str], share: Share) {
     pytest::assert_passes(&mut submit(&cluster, flags, &pytest::runner()), "streams", share);
 }
 
+/// For the core: a stateful operator on executors.
+#[test]
+fn rows_keep_their_order_through_state_in_several_tasks() {
+    let Some(cluster) = with_workers(Cluster::start(0, 1), 1) else { return };
+    let case = "streams/test_edges.py::test_rows_keep_their_order_through_deduplication[20000]";
+    pytest::assert_passes(&mut submit(&cluster, &DISTRIBUTED, &pytest::runner()), case, Share::ALL);
+}
+
 #[test]
 fn sources_sinks_and_checkpoints_part_1() {
     assert_streams_pass(&[], Share::part(0, 2));
