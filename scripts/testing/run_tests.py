@@ -172,11 +172,14 @@ class TestRun:
 
         # By the day: nightly runs go through all shares in turn, and a second run repeats the first.
         seed = self.options.seed
-        if seed is None and self.options.all:
+        if seed is None and (self.options.all or self.options.suite or self.options.changed):
             seed = datetime.datetime.now(datetime.timezone.utc).date().toordinal()
         if seed is not None:
             os.environ["FIRESTEEL_TEST_SEED"] = str(seed)
-            self.closing_lines.append(f"--seed {seed} repeats this run's shares of the cases.")
+            self.closing_lines.append(
+                f"The costliest tests have run a share of their cases: --seed {seed} repeats it, "
+                f"and {seed + 1} takes the next."
+            )
 
     def run_with_nextest(self, nextest: str, assigned: dict[TestId, Suite], chosen: dict[TestId, Suite]) -> None:
         profile = "long" if self.options.long else "default"

@@ -17,7 +17,7 @@ pub fn chosen_case() -> Option<String> {
     std::env::var("FIRESTEEL_TEST_CASE").ok().filter(|name| !name.is_empty())
 }
 
-/// The argument of `scripts/test.sh --seed`, which `--all` changes daily.
+/// The argument of `scripts/test.sh --seed`, which changes daily for the suites.
 fn seed() -> usize {
     std::env::var("FIRESTEEL_TEST_SEED").map_or(0, |seed| seed.parse().expect("the seed is a number"))
 }
@@ -40,6 +40,11 @@ impl Share {
             return Self::ALL;
         }
         Self { index: (index + seed() % count) % count, count }
+    }
+
+    /// For a costly test with many cases of one kind. The next seed runs the other half.
+    pub fn half() -> Self {
+        Self::of(0, 2)
     }
 
     /// Splits a test that would take too long. Unlike [`Share::of`], it stays a part in a long run.

@@ -69,7 +69,7 @@ fn one_task_gives_sparks_answers_on_iceberg_and_paimon() {
 
 #[test]
 fn pipelined_tasks_give_sparks_answers() {
-    assert_sparks_answers(PLAIN, &[&SPREAD[..], &DISTRIBUTED].concat(), Share::of(0, 4));
+    assert_sparks_answers(PLAIN, &[&SPREAD[..], &DISTRIBUTED].concat(), Share::of(0, 8));
 }
 
 #[test]
@@ -80,5 +80,5 @@ fn pipelined_tasks_give_sparks_answers_on_lake_tables() {
 #[test]
 fn staged_tasks_give_sparks_answers() {
     let flags = [&SPREAD[..], &DISTRIBUTED, &STAGED].concat();
-    assert_sparks_answers(&[PLAIN, LAKES].concat(), &flags, Share::of(1, 4));
+    assert_sparks_answers(&[PLAIN, LAKES].concat(), &flags, Share::of(4, 8));
 }

@@ -2,7 +2,7 @@
 
 use firesteel_tests::cluster::{Cluster, Started};
 use firesteel_tests::databases::{Database, Kind};
-use firesteel_tests::{is_long, procs};
+use firesteel_tests::{Share, is_long, procs};
 use rustix::process::Signal;
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -252,14 +252,18 @@ fn nobody_sees_a_part(kind: Kind, replaces_tables: bool) {
                 [Victim::Executor, Victim::Driver, Victim::Database].map(|victim| (step, victim))
             })
             .collect(),
-        false => vec![
-            (first_chunk, Victim::Executor),
-            (first_chunk, Victim::Database),
-            ((1, decisive - 1), Victim::Driver),
-            ((1, decisive - 1), Victim::Database),
-            ((1, decisive), Victim::Driver),
-            ((1, decisive), Victim::Database),
-        ],
+        // The two tests of a database share the other kills.
+        false => {
+            let others = [
+                (first_chunk, Victim::Executor),
+                (first_chunk, Victim::Database),
+                ((1, decisive - 1), Victim::Driver),
+                ((1, decisive - 1), Victim::Database),
+                ((1, decisive), Victim::Database),
+            ];
+            let share = Share::of(usize::from(replaces_tables), 2).take(0..others.len());
+            share.into_iter().map(|index| others[index]).chain([((1, decisive), Victim::Driver)]).collect()
+        }
     };
     let mut has_outlived = false;
     for (step, victim) in kills {

@@ -5,7 +5,7 @@ use firesteel_tests::databases::{Database, Kind};
 use firesteel_tests::procs::wait_for;
 use firesteel_tests::pyspark::{file, printed, submit, with_workers};
 use firesteel_tests::status::{named_application, status};
-use firesteel_tests::{is_long, rounds};
+use firesteel_tests::{Share, is_long, rounds};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
@@ -98,8 +98,15 @@ on!(
 );
 on!(sqlite, None, reads_writes_and_keys, pushed_down_or_not_the_rows_are_the_same, the_examples_run_twice);
 
+/// The three databases share the scripts.
 fn reads_writes_and_keys(site: &Site) {
-    for (script, mode) in [("reads", "pipelined"), ("writes", "staged"), ("keys", "auto")] {
+    let third = site.server.as_ref().map_or(0, |server| if server.kind() == Kind::Postgres { 1 } else { 2 });
+    for script in Share::of(third, 3).take(["reads", "writes", "keys"]) {
+        let mode = match script {
+            "reads" => "pipelined",
+            "writes" => "staged",
+            _ => "auto",
+        };
         let mode = format!("firesteel.execution.mode={mode}");
         printed(&mut site.script_without_tls(&[&SPREAD[..], &["--conf", &mode]].concat(), script));
     }

@@ -34,7 +34,7 @@ fn last_rows(run: &Run) -> &str {
 #[test]
 fn deltalake_and_firesteel_change_a_table_in_turn_and_read_the_same_rows() {
     let Some(cluster) = with_workers(Cluster::start(0, 1), 1) else { return };
-    let steps = firesteel_tests::rounds("50", "100");
+    let steps = firesteel_tests::rounds("25", "100");
     assert_eq!(
         printed(check(&cluster, "in_turn").arg(cluster.dir()).args(["1", steps])),
         format!("{steps} steps agree\n")

@@ -8,6 +8,8 @@ use firesteel_tests::{Share, pytest, rounds};
 use std::path::Path;
 use std::process::Command;
 
+const ICEBERG_TABLES: [&str; 5] = ["plain", "positions", "equality", "vectors", "upgraded"];
+
 /// `submit` of a script that may import the format's Python library.
 fn check(cluster: &Cluster, format: Format, flags: &[&str], name: &str) -> Command {
     let mut command = submit(cluster, flags, &file(&format!("{}/checks/{name}.py", format.name())));
@@ -47,7 +49,7 @@ fn last_rows(run: Run) -> String {
 #[test]
 fn pyiceberg_and_firesteel_change_a_table_in_turn_and_read_the_same_rows() {
     let Some(cluster) = with_workers(Cluster::start(0, 1), 1) else { return };
-    for (catalog, steps) in [("sql", rounds("50", "100")), ("rest", "20")] {
+    for (catalog, steps) in [("sql", rounds("25", "100")), ("rest", rounds("12", "20"))] {
         let mut in_turn = check(&cluster, Format::Iceberg, &[], "in_turn");
         assert_eq!(
             printed(in_turn.arg(catalog).arg(cluster.dir()).args(["1", steps])),
@@ -60,7 +62,7 @@ fn pyiceberg_and_firesteel_change_a_table_in_turn_and_read_the_same_rows() {
 fn pypaimon_and_firesteel_change_a_table_in_turn_and_read_the_same_rows() {
     let Some(cluster) = with_workers(Cluster::start(0, 1), 1) else { return };
     let mut in_turn = check(&cluster, Format::Paimon, &[], "in_turn");
-    let steps = rounds("50", "100");
+    let steps = rounds("25", "100");
     assert_eq!(printed(in_turn.arg(cluster.dir()).args(["1", steps])), format!("{steps} steps agree\n"));
 }
 
@@ -69,7 +71,7 @@ fn sql_and_rest_catalogs_commit_several_tables_or_none() {
     let Some(cluster) = with_workers(Cluster::start(0, 1), 1) else { return };
     let mut command = submit(&cluster, &[], &pytest::runner());
     command.env("PYTHONPATH", installed("iceberg").expect("PySpark's environment has it"));
-    pytest::assert_passes(&mut command, "iceberg/checks/test_catalog.py", Share::ALL);
+    pytest::assert_passes(&mut command, "iceberg/checks/test_catalog.py", Share::half());
 }
 
 /// They have position deletes, equality deletes, deletion vectors and renamed columns. Every input is distributed.
@@ -88,9 +90,16 @@ fn iceberg_tables_that_spark_has_made_are_read_and_changed() {
     let flags =
         [&firesteel_tests::matrix::SPREAD[..], &["--conf", "spark.sql.files.openCostInBytes=0"]].concat();
     let mut exchange = check(&cluster, Format::Iceberg, &flags, "exchange");
+    let names = Share::of(0, 3).take(ICEBERG_TABLES);
+    exchange.env("EXCHANGE_TABLES", names.join(","));
     let shown =
         printed(s3::reach(&mut exchange, &s3.endpoint()).args(["s3://lake/made", "show", "change", "show"]));
-    assert_eq!(shown, recorded(Format::Iceberg));
+
+    // Each `show` prints six lines about a table, and the first begins with its name.
+    let recorded = recorded(Format::Iceberg);
+    let lines = Vec::from_iter(recorded.split_inclusive('\n'));
+    let of_share = lines.chunks(6).filter(|lines| names.iter().any(|name| lines[0].starts_with(name)));
+    assert_eq!(shown, String::from_iter(of_share.flatten().copied()));
 }
 
 #[test]

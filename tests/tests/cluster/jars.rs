@@ -56,7 +56,7 @@ impl Site {
     }
 }
 
-/// Each mode has a third of the programs, and with `--long` all.
+/// Each mode has a sixth of the programs, and with `--long` all.
 fn programs_print_what_spark_prints(third: usize, mode: &str) {
     let Some(site) = Site::start(if mode == LOCAL { 0 } else { 2 }) else { return };
     let recordings = std::fs::read_dir(file("expected")).unwrap().map(|entry| entry.unwrap().path());

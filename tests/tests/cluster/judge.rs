@@ -6,6 +6,7 @@ use firesteel_tests::judge::engine::{Distributed, OneProcess};
 use firesteel_tests::judge::reduce::Options;
 use firesteel_tests::judge::trial::{Other, Panel};
 use firesteel_tests::judge::world::Tables;
+use firesteel_tests::rounds;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -41,13 +42,13 @@ fn tested(mode: Distributed<'_>) -> Other<'_> {
 #[test]
 fn pipelined_queries_have_the_rows_of_one_process() {
     let cluster = RefCell::new(Cluster::start(2, 1));
-    agree(tested(Distributed::new(&cluster, "pipelined", &[])), Tables::Small, 0, 50);
+    agree(tested(Distributed::new(&cluster, "pipelined", &[])), Tables::Small, 0, rounds(25, 50));
 }
 
 #[test]
 fn staged_queries_have_the_rows_of_one_process() {
     let cluster = RefCell::new(Cluster::start(2, 1));
-    agree(tested(Distributed::new(&cluster, "staged", &[])), Tables::Small, 1, 40);
+    agree(tested(Distributed::new(&cluster, "staged", &[])), Tables::Small, 1, rounds(25, 40));
 }
 
 /// Batches of a few rows make window partitions large, too.
@@ -56,7 +57,7 @@ fn queries_that_spill_have_the_rows_of_one_process() {
     let cluster = RefCell::new(Cluster::start(2, 1));
     let settings =
         ["firesteel.test.spillAlways=true", "datafusion.execution.batch_size=4"].map(str::to_owned);
-    agree(tested(Distributed::new(&cluster, "auto", &settings)), Tables::Small, 5, 50);
+    agree(tested(Distributed::new(&cluster, "auto", &settings)), Tables::Small, 5, rounds(25, 50));
 }
 
 /// Among 44 statements, every one of eleven rules is the only one that is off.
@@ -72,7 +73,12 @@ fn rules_change_no_row() {
 fn executors_that_die_cost_no_row() {
     let cluster = RefCell::new(Cluster::start(2, 1));
     for (mode, seed) in [("pipelined", 4), ("staged", 5)] {
-        agree(tested(Distributed::new(&cluster, mode, &[]).with_kills(seed)), Tables::Small, seed, 30);
+        agree(
+            tested(Distributed::new(&cluster, mode, &[]).with_kills(seed)),
+            Tables::Small,
+            seed,
+            rounds(20, 30),
+        );
     }
 }
 

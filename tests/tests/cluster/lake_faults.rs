@@ -400,7 +400,7 @@ fn merge_on_read_gives_the_rows_of_copy_on_write() {
     let mut command = lake.python(&pytest::runner(), "2");
     command.env("MERGE_ROWS", rounds("50000", "5000000")).env("MERGE_ROUNDS", rounds("1", "10"));
 
-    pytest::assert_passes(&mut command, "lake/test_merge_on_read.py", Share::ALL);
+    pytest::assert_passes(&mut command, "lake/test_merge_on_read.py", Share::half());
 }
 
 #[test]
@@ -411,7 +411,7 @@ fn no_row_is_lost_or_doubled_when_the_inputs_of_a_change_differ_between_its_quer
     let mut command = lake.python_with(&flags, &pytest::runner(), "2");
     command.env("CLUSTER_DIR", lake.cluster.dir());
 
-    pytest::assert_passes(&mut command, "lake/test_changing_inputs.py", Share::ALL);
+    pytest::assert_passes(&mut command, "lake/test_changing_inputs.py", Share::half());
 }
 
 #[test]

@@ -28,24 +28,24 @@ fn assert_passes_in_local_mode(test_file: &str, share: Share) {
 /// Each operator also runs against Spark's answers, below.
 #[test]
 fn the_examples_in_pysparks_documentation_hold() {
-    assert_passes_in_local_mode("ml/test_doctests.py", Share::of(0, 2));
+    assert_passes_in_local_mode("ml/test_doctests.py", Share::of(0, 4));
 }
 
 #[test]
 fn one_task_gives_sparks_answers_and_exchanges_models_part_1() {
-    assert_passes_in_local_mode("ml/test_compare.py", Share::part(0, 2));
+    assert_passes_in_local_mode("ml/test_compare.py", Share::half().split(0, 2));
 }
 
 #[test]
 fn one_task_gives_sparks_answers_and_exchanges_models_part_2() {
-    assert_passes_in_local_mode("ml/test_compare.py", Share::part(1, 2));
+    assert_passes_in_local_mode("ml/test_compare.py", Share::half().split(1, 2));
 }
 
 #[test]
 fn many_tasks_give_sparks_answers() {
     let Some(cluster) = cluster(2) else { return };
     let mut command = submit(&cluster, &SPREAD, &pytest::runner());
-    pytest::assert_passes(command.env("ML_SPREAD", "1"), "ml/test_compare.py", Share::of(0, 6));
+    pytest::assert_passes(command.env("ML_SPREAD", "1"), "ml/test_compare.py", Share::of(1, 12));
 }
 
 #[test]

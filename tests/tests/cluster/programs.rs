@@ -158,7 +158,8 @@ fn a_program_asks_for_executors_and_gets_them_in_both_modes() {
         assert_eq!(listed["executor_target"], 2, "{listed}");
         assert_eq!(listed["executors"].as_array().unwrap().len(), 2, "{listed}");
         assert_eq!((&listed["state"], &listed["exit_code"]), (&"FINISHED".into(), &0.into()));
-
+    }
+    for mode in firesteel_tests::Share::half().take(MODES) {
         let run = submit(&cluster, &["--deploy-mode", mode], &total, &["1", "SELECT nope"]);
         assert_eq!(run.code, 9, "{mode}: {}", run.stderr);
         assert!(run.stderr.contains("nope"), "{mode}: {}", run.stderr);

@@ -59,7 +59,7 @@ fn in_the_middle(cluster: &Cluster, mode: &str) -> Started {
 #[test]
 fn exit_codes_and_tracebacks_are_pythons() {
     let Some(cluster) = cluster() else { return };
-    for mode in MODES {
+    for mode in firesteel_tests::Share::half().take(MODES) {
         for (text, code, words) in [
             ("sys.exit(7)", 7, "exited with code 7"),
             ("print(", 1, "SyntaxError"),

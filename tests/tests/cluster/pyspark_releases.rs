@@ -45,10 +45,10 @@ fn assert_served(package: &str, release: &str) {
         let delta = library(if release == "3.5" { "delta-3" } else { "delta" });
         let mut classic = submit(&cluster, &[], &pytest::runner());
         classic.env("PYTHONPATH", std::env::join_paths([patch, delta]).unwrap());
-        // The newest release has all cases. The two oldest differ most from it, and share them.
+        // The newest release has all cases. The two oldest differ most from it, and share half of them.
         let (cases, share) = match (package, release) {
-            ("pyspark", "3.5") => ("classic", Share::of(0, 2)),
-            ("pyspark-client", "4.0") => ("classic", Share::of(1, 2)),
+            ("pyspark", "3.5") => ("classic", Share::of(0, 4)),
+            ("pyspark-client", "4.0") => ("classic", Share::of(2, 4)),
             ("pyspark-client", _) if !is_long() => ("classic/test_classes.py", Share::ALL),
             _ => ("classic", Share::ALL),
         };

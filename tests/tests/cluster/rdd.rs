@@ -51,12 +51,12 @@ fn people_s_scripts(flags: &[&str], share: Share) {
 
 #[test]
 fn scripts_print_what_spark_prints_in_client_mode() {
-    people_s_scripts(&[], Share::of(0, 2));
+    people_s_scripts(&[], Share::of(0, 4));
 }
 
 #[test]
 fn scripts_print_what_spark_prints_in_cluster_mode() {
-    people_s_scripts(&CLUSTER_MODE, Share::of(1, 2));
+    people_s_scripts(&CLUSTER_MODE, Share::of(2, 4));
 }
 
 fn assert_says(name: &str, expected: &str) {

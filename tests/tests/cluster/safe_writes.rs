@@ -27,7 +27,7 @@ fn postgres_with_rights_triggers_a_subscriber_and_a_pooler() {
     server.restart();
     let Some(pooler) = SideServer::pgbouncer(&server) else { return };
 
-    assert_passes("databases/test_postgres.py", |command| {
+    assert_share_passes("databases/test_postgres.py", Share::half(), |command| {
         command.envs(server.variables()).env("PGBOUNCER_PORT", pooler.port().to_string());
     });
 }
@@ -76,18 +76,18 @@ fn an_iceberg_catalog_in_postgres() {
 
 #[test]
 fn paimon_and_hudi_tables_that_spark_has_changed_part_1() {
-    assert_share_passes("lake/keyed/test_keyed.py", Share::part(0, 2), |_| {});
+    assert_share_passes("lake/keyed/test_keyed.py", Share::half().split(0, 2), |_| {});
 }
 
 #[test]
 fn paimon_and_hudi_tables_that_spark_has_changed_part_2() {
-    assert_share_passes("lake/keyed/test_keyed.py", Share::part(1, 2), |_| {});
+    assert_share_passes("lake/keyed/test_keyed.py", Share::half().split(1, 2), |_| {});
 }
 
 #[test]
 fn s3_behind_a_faulty_proxy() {
     let Some(minio) = Minio::start() else { return };
-    assert_passes("lake/test_proxy.py", |command| {
+    assert_share_passes("lake/test_proxy.py", Share::half(), |command| {
         command.env("MINIO_PORT", minio.port().to_string());
     });
 }

@@ -6,52 +6,52 @@ use firesteel_tests::pyspark::{environment, file, installed, printed, submit, wi
 use firesteel_tests::{Share, pytest};
 use std::process::Command;
 
-fn assert_sparks_answers(format: &str) {
+fn assert_sparks_answers(format: &str, share: Share) {
     let Some(cluster) = with_workers(Cluster::start(0, 1), 0) else { return };
 
     let mut command = submit(&cluster, &["--master", "local"], &pytest::runner());
     command.env("STATEMENT_FORMAT", format);
-    pytest::assert_passes(&mut command, "statements/test_statements.py", Share::ALL);
+    pytest::assert_passes(&mut command, "statements/test_statements.py", share);
 }
 
 #[test]
 fn parquet_gives_sparks_answers() {
-    assert_sparks_answers("parquet");
+    assert_sparks_answers("parquet", Share::ALL);
 }
 
 #[test]
 fn delta_gives_sparks_answers() {
-    assert_sparks_answers("delta");
+    assert_sparks_answers("delta", Share::ALL);
 }
 
 #[test]
 fn iceberg_gives_sparks_answers() {
-    assert_sparks_answers("iceberg");
+    assert_sparks_answers("iceberg", Share::of(0, 2));
 }
 
 #[test]
 fn paimon_gives_sparks_answers() {
-    assert_sparks_answers("paimon");
+    assert_sparks_answers("paimon", Share::of(1, 2));
 }
 
 #[test]
 fn jdbc_gives_sparks_answers() {
-    assert_sparks_answers("jdbc");
+    assert_sparks_answers("jdbc", Share::ALL);
 }
 
 #[test]
 fn csv_gives_sparks_answers() {
-    assert_sparks_answers("csv");
+    assert_sparks_answers("csv", Share::ALL);
 }
 
 #[test]
 fn json_gives_sparks_answers() {
-    assert_sparks_answers("json");
+    assert_sparks_answers("json", Share::ALL);
 }
 
 #[test]
 fn orc_gives_sparks_answers() {
-    assert_sparks_answers("orc");
+    assert_sparks_answers("orc", Share::ALL);
 }
 
 fn assert_programs_leave_sparks_rows(format: &str, server: Option<&Database>) {
@@ -59,7 +59,7 @@ fn assert_programs_leave_sparks_rows(format: &str, server: Option<&Database>) {
     let mut command = submit(&cluster, &["--master", "local"], &pytest::runner());
     command.env("STATEMENT_FORMAT", format).envs(server.into_iter().flat_map(Database::variables));
     command.envs(firesteel_tests::is_long().then_some(("FIRESTEEL_TEST_LONG", "1")));
-    pytest::assert_passes(&mut command, "statements/test_programs.py", Share::ALL);
+    pytest::assert_passes(&mut command, "statements/test_programs.py", Share::half());
 }
 
 #[test]

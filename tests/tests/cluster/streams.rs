@@ -27,12 +27,12 @@ fn rows_keep_their_order_through_state_in_several_tasks() {
 
 #[test]
 fn sources_sinks_and_checkpoints_part_1() {
-    assert_streams_pass(&[], Share::part(0, 2));
+    assert_streams_pass(&[], Share::half().split(0, 2));
 }
 
 #[test]
 fn sources_sinks_and_checkpoints_part_2() {
-    assert_streams_pass(&[], Share::part(1, 2));
+    assert_streams_pass(&[], Share::half().split(1, 2));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The 99 TPC-DS queries, in every mode of execution, over one to three executors.
 //!
-//! Each runs once in Spark's dialect, against Spark's recorded answers. A quarter of them also runs in the
-//! default dialect, against one process. A long run has all of them everywhere.
+//! Half of them run in Spark's dialect, against Spark's recorded answers, and the next seed takes the other half. An eighth also
+//! runs in the default dialect, against one process. A long run has all of them everywhere.
 
 use crate::pyspark::assert_sparks_answers;
 use firesteel_tests::Share;
@@ -32,13 +32,13 @@ macro_rules! configuration {
 
             #[test]
             fn results_equal_sparks() {
-                assert_sparks_answers(TPCDS, $executors, &flags(), Share::of($quarter, 4));
+                assert_sparks_answers(TPCDS, $executors, &flags(), Share::of(2 * $quarter, 8));
             }
 
             /// With other queries than the test above.
             #[test]
             fn results_equal_single_process_datafusion() {
-                assert_equals_one_process($executors, &flags(), Share::of($quarter + 1, 16));
+                assert_equals_one_process($executors, &flags(), Share::of(2 * $quarter + 1, 32));
             }
         }
     };

@@ -70,7 +70,7 @@ fn results_equal_single_process_datafusion_when_memory_is_short() {
         let setting = format!("firesteel.execution.mode={mode}");
         let memory = ["--executor-memory", "256m", "--conf", "firesteel.executor.memoryFraction=0.02"];
         let spread = ["--conf", "firesteel.staged.maxShuffleTasks=2", "--conf", &setting];
-        Matrix::new(TPCH, 0.1, Share::of(half, 2))
+        Matrix::new(TPCH, 0.1, Share::of(2 * half, 4))
             .assert_equal(&cluster, &[&memory[..], &spread[..]].concat());
         // Whether one of the 22 has to spill hangs by a hair; this one, whose groups are some 40 MiB, must.
         let groups = "SELECT count(*) AS n, sum(n) AS m FROM (SELECT l_comment, count(*) AS n FROM lineitem GROUP BY l_comment);\n";

@@ -5,6 +5,7 @@ What `show` prints must not depend on which engine has run the steps before it, 
 
 import io
 import itertools
+import os
 import sys
 
 import pyarrow as pa
@@ -106,5 +107,6 @@ def show(name, table):
         print(sorted(row.id for row in spark.table(table).where(holds).collect()))
 
 
-for step, name in itertools.product(steps, TABLES):
+chosen = os.environ["EXCHANGE_TABLES"].split(",") if "EXCHANGE_TABLES" in os.environ else TABLES
+for step, name in itertools.product(steps, chosen):
     {"make": make, "change": change, "show": show}[step](name, f"lake.db.{name}")
