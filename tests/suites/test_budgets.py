@@ -12,7 +12,7 @@ COSTS = parse_costs((ROOT / "tests/costs.tsv").read_text())
 
 # Budgets may move between suites. These sums only go down.
 CORE_CPU_SECONDS = 840
-ALL_CPU_SECONDS = 7440
+ALL_CPU_SECONDS = 6520
 
 
 def existing_tests():
