@@ -40,7 +40,6 @@ esac
 name=firesteel-$(version)-$machine
 
 build_for_old_glibc() {
-    local zig="cargo-zigbuild zig" flags="-target $machine-linux-gnu.2.$glibc_minor -fno-sanitize=all"
     [ -d "$(cd "$root" && rustc --print target-libdir --target "$triple")" ] ||
         fail "Rust's standard library for $machine is not installed" "rustup target add $triple"
     CARGO_TARGET_DIR=$target_dir "$root/scripts/get-zig.sh" >&2
@@ -49,7 +48,8 @@ build_for_old_glibc() {
 
     echo "building for $machine; the first time takes a while (docs/start/installing.md says how long) ..." >&2
     # cargo-zigbuild names the compiler in CC_<target>, but librdkafka's configure script reads only CC.
-    (cd "$root" && CC="$zig cc -- $flags" CXX="$zig c++ -- $flags" HOST_CC=cc HOST_CXX=c++ OPENSSL_NO_VENDOR=0 \
+    (cd "$root" && PATH=$root/scripts/install:$PATH CC="zig-cc.sh cc" CXX="zig-cc.sh c++" HOST_CC=cc HOST_CXX=c++ \
+        FIRESTEEL_ZIG_TARGET=$machine-linux-gnu.2.$glibc_minor OPENSSL_NO_VENDOR=0 \
         cargo-zigbuild zigbuild --locked --package firesteel --profile "$cargo_profile" --target "$triple.2.$glibc_minor") ||
         fail "the build failed"
     bin_dir=$target_dir/$triple/${cargo_profile/#dev/debug}
