@@ -42,8 +42,8 @@ fn one_task_gives_the_answers_of_graphframes() {
 fn many_tasks_give_the_answers_of_graphframes() {
     let Some(cluster) = cluster() else { return };
     let runner = on_many_tasks(&cluster, &[], &pytest::runner());
-    // This part has the motifs. Random graphs try the algorithms on many tasks.
-    assert_answers(runner, rounds(Share::part(9, 20), Share::ALL));
+    // This part has messages and motifs. Random graphs try the algorithms on many tasks.
+    assert_answers(runner, rounds(Share::part(4, 5), Share::ALL));
 }
 
 #[test]
