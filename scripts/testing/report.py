@@ -12,6 +12,7 @@ from xml.etree import ElementTree
 from suites import Suite, SuiteTable, TestId
 
 SLOWEST = 10
+FILES_NAMED = 5
 # tests/src/tools.rs and untested.rs write these lines. nextest hides them with the output of a test that passes.
 USES_TOOL = "USES TOOL: "
 NOT_TESTED = "NOT TESTED: "
@@ -62,6 +63,14 @@ def undeclared_tools(
             if tool not in declared:
                 lines.append(f"{outcome.test} uses `{tool}`, which is not among the tools of {suite.name}")
     return lines
+
+
+def without_suite(changed: Sequence[str]) -> list[str]:
+    if not changed:
+        return []
+    more = f" and {len(changed) - FILES_NAMED} more" if len(changed) > FILES_NAMED else ""
+    files = ", ".join(changed[:FILES_NAMED]) + more
+    return [f"No suite is chosen by the changes of {files}. Add those that they concern with --suite, or --all."]
 
 
 def left_out(assigned: dict[TestId, Suite], chosen: Collection[TestId], is_long: bool) -> list[str]:

@@ -48,6 +48,7 @@ def parse_options() -> tuple[argparse.Namespace, list[str]]:
         parser.error("--seed takes a number from 0")
     if options.record and (options.long or options.release or options.case):
         parser.error("--record measures the usual run: leave out --long, --release and --case")
+    options.changed |= options.since is not None
     return options, runner_arguments
 
 
@@ -69,12 +70,12 @@ def changed_files(since: str | None) -> list[str]:
     raise RunError(f"Git cannot compare with {candidates[-1]}", "--since takes a commit of this clone")
 
 
-def select(options: argparse.Namespace, table: SuiteTable) -> Selection:
+def select(options: argparse.Namespace, table: SuiteTable, changed: Sequence[str]) -> Selection:
     suites = [table.named(name) for names in options.suite for name in names.split(",")]
 
-    if options.changed or options.since:
+    if options.changed:
         suites.append(table.core)
-        for name, file in table.touched_by(changed_files(options.since)).items():
+        for name, file in table.touched_by(changed).items():
             print(f"test: {name}, because of {file}")
             suites.append(table.named(name))
 
@@ -89,14 +90,15 @@ class TestRun:
         self.options = options
         self.runner_arguments = runner_arguments
         self.table = table
-        self.selection = select(options, table)
+        changed = changed_files(options.since) if options.changed else []
+        self.selection = select(options, table, changed)
         self.cargo_flags = ["--locked", "--workspace", *(["--release"] if options.release else [])]
 
         self.began = time.monotonic()
         self.times: list[str] = []
         # These end the run with exit code 1, but only after the tests have run.
         self.failures: list[str] = []
-        self.closing_lines: list[str] = []
+        self.closing_lines = report.without_suite(table.without_suite(changed))
         self.tried_tools: set[str] = set()
 
     @contextmanager

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from fnmatch import fnmatchcase
 from typing import Any, NamedTuple
 
 if sys.version_info >= (3, 11):
@@ -56,13 +57,15 @@ def parse_suite(name: str, keys: dict[str, Any]) -> Suite:
 
     cluster = keys.get("cluster", [])
     own_sources = {f"{CLUSTER_SOURCES}/{prefix.partition('::')[0]}.rs" for prefix in cluster}
+    tools = keys.get("tools", [])
+    own_sources |= {f"scripts/get-{tool.split()[0]}.sh" for tool in tools}
     return Suite(
         name=name,
         about=keys["about"],
         budget_cpu_seconds=keys["budget"],
         prefixes=(*keys.get("tests", []), *(f"{CLUSTER_BINARY} {prefix}" for prefix in cluster)),
         paths=(*keys.get("paths", []), *sorted(own_sources)),
-        tools=tuple(keys.get("tools", [])),
+        tools=tuple(tools),
         long_tools=tuple(keys.get("long_tools", [])),
     )
 
@@ -113,6 +116,10 @@ class SuiteTable:
                 touched[suite.name] = found[0]
         return touched
 
+    def without_suite(self, files: Sequence[str]) -> list[str]:
+        """The files for which no suite is chosen, such as helpers that all tests share. The core checks Markdown."""
+        return [file for file in files if not file.endswith(".md") and not self.touched_by([file])]
+
     def tools_of(self, suites: Iterable[Suite], is_long: bool) -> list[str]:
         """Every suite may use the tools of the core."""
         tools = list(self.core.tools)
@@ -123,7 +130,9 @@ class SuiteTable:
 
 
 def is_below(file: str, path: str) -> bool:
-    return file == path or file.startswith(f"{path}/")
+    names = file.split("/")
+    patterns = path.split("/")
+    return len(names) >= len(patterns) and all(map(fnmatchcase, names, patterns))
 
 
 @dataclass(frozen=True)

@@ -42,9 +42,19 @@ def test_each_prefix_chooses_a_test():
 
 def test_each_path_and_tool_exists():
     for suite in TABLE.suites:
-        assert [path for path in suite.paths if not (ROOT / path).exists()] == []
+        assert [path for path in suite.paths if not any(ROOT.glob(path))] == []
         scripts = [ROOT / f"scripts/get-{tool.split()[0]}.sh" for tool in suite.tools + suite.long_tools]
         assert [script for script in scripts if not script.exists()] == []
+
+
+def test_each_folder_of_sources_or_scripts_chooses_a_suite():
+    patterns = [f"{folder}/**/*.rs" for folder in ("common", "engine", "master", "proto", "submit", "worker")]
+    patterns += ["engine/**/*.py", "tests/pyspark/**/*.py"]
+    one_of_each_folder = {file.parent: file for pattern in patterns for file in ROOT.glob(pattern)}
+    files = [str(file.relative_to(ROOT)) for file in one_of_each_folder.values()]
+
+    only_for_benchmarks = "tests/pyspark/store/"
+    assert [file for file in TABLE.without_suite(files) if not file.startswith(only_for_benchmarks)] == []
 
 
 def test_the_core_needs_only_python_clients():

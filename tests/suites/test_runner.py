@@ -24,7 +24,7 @@ about = "lake tables"
 budget = 100
 tests = ["firesteel-engine::engine lakes::slow"]
 cluster = ["delta::"]
-paths = ["engine/formats/delta"]
+paths = ["engine/formats/delta", "tests/*.py"]
 tools = ["minio"]
 long_tools = ["hadoop --all"]
 """)
@@ -73,7 +73,16 @@ def test_filters_and_binaries_narrow_the_suites():
 def test_a_change_touches_a_suite_by_its_paths_and_its_own_tests():
     assert TABLE.touched_by(["README.md", "engine/formats/delta-sharing/a.rs"]) == {}
     assert TABLE.touched_by(["README.md", "engine/formats/delta/a.rs"]) == {"lakes": "engine/formats/delta/a.rs"}
-    assert "lakes" in TABLE.touched_by(["tests/tests/cluster/delta.rs"])
+    for file in ("tests/tests/cluster/delta.rs", "scripts/get-minio.sh", "tests/merge.py"):
+        assert "lakes" in TABLE.touched_by([file])
+    assert TABLE.touched_by(["tests/rdd/merge.py"]) == {}
+
+
+def test_a_change_that_touches_no_suite_is_named():
+    files = TABLE.without_suite(["README.md", "engine/formats/delta/a.rs", "tests/src/lib.rs"])
+
+    assert files == ["tests/src/lib.rs"]
+    assert "tests/src/lib.rs" in report.without_suite(files)[0]
 
 
 def test_a_suite_installs_its_own_tools_and_those_of_the_core():
