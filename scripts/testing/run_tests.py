@@ -29,7 +29,7 @@ SCRATCH = TARGET / "tmp/test-run"
 LINTS = ("check-python.sh", "check-dependencies.sh", "check-chart.sh", "check-workflows.sh")
 
 
-def parse_options() -> tuple[argparse.Namespace, list[str]]:
+def parse_options(arguments: Sequence[str]) -> tuple[argparse.Namespace, list[str]]:
     """The help is the comment at the top of scripts/test.sh."""
     parser = argparse.ArgumentParser(
         prog="scripts/test.sh", usage="%(prog)s --help", add_help=False, allow_abbrev=False
@@ -43,7 +43,7 @@ def parse_options() -> tuple[argparse.Namespace, list[str]]:
     for flag in ("--all", "--changed", "--lint", "--list", "--long", "--record", "--release", "--workspace"):
         parser.add_argument(flag, action="store_true")
 
-    options, runner_arguments = parser.parse_known_intermixed_args()
+    options, runner_arguments = parser.parse_known_intermixed_args(arguments)
     if options.seed is not None and options.seed < 0:
         parser.error("--seed takes a number from 0")
     if options.record and (options.long or options.release or options.case):
@@ -83,6 +83,18 @@ def select(options: argparse.Namespace, table: SuiteTable, changed: Sequence[str
     if options.all or (is_narrowed and not suites):
         suites = table.suites
     return Selection(tuple(suites or [table.core]), tuple(options.filters), tuple(options.test))
+
+
+def seed_of_shares(options: argparse.Namespace, today: datetime.date) -> int | None:
+    """None takes all cases, so that a test that is run by its name repeats a failure of any share."""
+    if options.long or options.case:
+        return None
+    if options.seed is not None:
+        return int(options.seed)
+    if (options.filters or options.test) and not options.record:
+        return None
+    # By the day: nightly runs go through all shares in turn, and a second run repeats the first.
+    return today.toordinal() if options.all or options.suite or options.changed else 0
 
 
 class TestRun:
@@ -172,12 +184,9 @@ class TestRun:
             os.environ["FIRESTEEL_TEST_LONG"] = "1"
             os.environ.setdefault("PROPTEST_CASES", "10000")
 
-        # By the day: nightly runs go through all shares in turn, and a second run repeats the first.
-        seed = self.options.seed
-        if seed is None and (self.options.all or self.options.suite or self.options.changed):
-            seed = datetime.datetime.now(datetime.timezone.utc).date().toordinal()
+        seed = seed_of_shares(self.options, datetime.datetime.now(datetime.timezone.utc).date())
+        os.environ["FIRESTEEL_TEST_SEED"] = "all" if seed is None else str(seed)
         if seed is not None:
-            os.environ["FIRESTEEL_TEST_SEED"] = str(seed)
             self.closing_lines.append(
                 f"The costliest tests have run a share of their cases: --seed {seed} repeats it, "
                 f"and {seed + 1} takes the next."
@@ -273,7 +282,7 @@ class TestRun:
 def main() -> int:
     # The lines of this process and of its children stay in order in a log.
     sys.stdout.reconfigure(line_buffering=True)  # type: ignore[union-attr]
-    options, runner_arguments = parse_options()
+    options, runner_arguments = parse_options(sys.argv[1:])
     table = SuiteTable((ROOT / "tests/suites.toml").read_text())
 
     if options.list:

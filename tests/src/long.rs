@@ -17,9 +17,13 @@ pub fn chosen_case() -> Option<String> {
     std::env::var("FIRESTEEL_TEST_CASE").ok().filter(|name| !name.is_empty())
 }
 
-/// The argument of `scripts/test.sh --seed`, which changes daily for the suites.
-fn seed() -> usize {
-    std::env::var("FIRESTEEL_TEST_SEED").map_or(0, |seed| seed.parse().expect("the seed is a number"))
+/// The argument of `scripts/test.sh --seed`, which changes daily for the suites. A run of all cases has none.
+fn seed() -> Option<usize> {
+    match std::env::var("FIRESTEEL_TEST_SEED").as_deref() {
+        Ok("all") => None,
+        Ok(seed) => Some(seed.parse().expect("the seed is a number")),
+        Err(_) => (!is_long() && chosen_case().is_none()).then_some(0),
+    }
 }
 
 /// Where several tests run the same cases in different configurations, each takes a share, so that every case runs once.
@@ -32,14 +36,11 @@ pub struct Share {
 impl Share {
     pub const ALL: Self = Self { index: 0, count: 1 };
 
-    /// `index` is from 0, and the run's seed shifts it. A long run takes all cases, and a chosen case runs in
-    /// every configuration.
+    /// `index` is from 0, and the run's seed shifts it. A long run takes all cases, as does a run of tests or cases
+    /// that are chosen by name.
     pub fn of(index: usize, count: usize) -> Self {
         assert!(index < count);
-        if is_long() || chosen_case().is_some() {
-            return Self::ALL;
-        }
-        Self { index: (index + seed() % count) % count, count }
+        seed().map_or(Self::ALL, |seed| Self { index: (index + seed % count) % count, count })
     }
 
     /// For a costly test with many cases of one kind. The next seed runs the other half.

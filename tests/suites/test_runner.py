@@ -1,5 +1,6 @@
 """The decisions of scripts/testing, over a small table."""
 
+import datetime
 import os
 import subprocess
 import sys
@@ -9,6 +10,7 @@ import costs
 import measure
 import pytest
 import report
+import run_tests
 import suites
 
 TABLE = suites.SuiteTable("""
@@ -83,6 +85,25 @@ def test_a_change_that_touches_no_suite_is_named():
 
     assert files == ["tests/src/lib.rs"]
     assert "tests/src/lib.rs" in report.without_suite(files)[0]
+
+
+@pytest.mark.parametrize(
+    ("arguments", "seed"),
+    [
+        ("", 0),
+        ("--all", 32),
+        ("--since HEAD", 32),
+        ("delta::", None),
+        ("--suite lakes delta::", None),
+        ("delta:: --seed 7", 7),
+        ("delta:: --record", 0),
+        ("--all --long", None),
+    ],
+)
+def test_a_test_that_is_chosen_by_name_runs_all_its_cases(arguments, seed):
+    options, _ = run_tests.parse_options(arguments.split())
+
+    assert run_tests.seed_of_shares(options, datetime.date.fromordinal(32)) == seed
 
 
 def test_a_suite_installs_its_own_tools_and_those_of_the_core():
