@@ -80,6 +80,11 @@ require_program() {
     command -v "$1" >/dev/null || fail "there is no $1, which $2" "install it, for instance: apt-get install $3"
 }
 
+# require_linux WHO_NEEDS_IT
+require_linux() {
+    [ "$(uname -s)" = Linux ] || fail "$1 Linux" "scripts/run.sh job.py runs a job here without a cluster"
+}
+
 require_rust() {
     local needed found
     command -v cargo >/dev/null || fail "there is no cargo, which the build needs" "https://rustup.rs installs Rust"

@@ -13,9 +13,10 @@ dir="${CARGO_TARGET_DIR:-target}/duckdb"
 fail() { echo "get-duckdb: $*" >&2 && exit 1; }
 
 [ ! -d "$dir/duckdb-$version.dist-info" ] || exit 0
-python3 -m pip --version >/dev/null 2>&1 || fail "Python has no pip"
+# That environment has the pip which Debian's python3 lacks.
+scripts/get-pyspark.sh client
 echo "get-duckdb: DuckDB $version"
 rm -rf "$dir" "$dir.part"
-timeout 300 python3 -m pip install --quiet --no-deps --only-binary :all: --target "$dir.part" "duckdb==$version" ||
+timeout 300 "${dir%/*}/pyspark/bin/python" -m pip install --quiet --no-deps --only-binary :all: --target "$dir.part" "duckdb==$version" ||
     fail "it could not be installed"
 mv "$dir.part" "$dir"

@@ -13,12 +13,13 @@ target="${CARGO_TARGET_DIR:-target}"
 fail() { echo "get-moto: $*" >&2 && exit 1; }
 
 [ ! -d "$target/moto/moto-$version.dist-info" ] || [ ! -d "$target/moto/pyparsing" ] || exit 0
-python3 -m pip --version >/dev/null 2>&1 || fail "there is no python3 with pip"
+# That environment has the pip which Debian's python3 lacks.
+scripts/get-pyspark.sh client
 echo "get-moto: moto $version from the Python registry"
 mkdir -p "$target"
 temp="$(mktemp -d "$target/moto.XXXXXX")"
 trap 'rm -rf "$temp"' EXIT
-timeout 300 python3 -m pip install --quiet --no-input --disable-pip-version-check --only-binary :all: --target "$temp/moto" \
+timeout 300 "$target/pyspark/bin/python" -m pip install --quiet --no-input --disable-pip-version-check --only-binary :all: --target "$temp/moto" \
     "moto[glue,s3]==$version" flask flask-cors >"$temp/log" 2>&1 || fail "the registry has not sent it: $(tail -n 1 "$temp/log")"
 rm -rf "$target/moto"
 mv "$temp/moto" "$target/moto"

@@ -23,7 +23,9 @@ while [ $# -gt 0 ]; do
     case "$1" in
         -h | --help) print_help && exit 0 ;;
         --target=* | --base=* | --profile=*) set -- "${1%%=*}" "${1#*=}" "${@:2}" && continue ;;
-        --target | --base | --profile) [ $# -ge 2 ] || fail "$1 needs a value" "scripts/release.sh --help" 2 ;;&
+        --target | --base | --profile) [ $# -ge 2 ] || fail "$1 needs a value" "scripts/release.sh --help" 2 ;;
+    esac
+    case "$1" in
         --target) machine=${2%-unknown-linux-gnu} && shift ;;
         --base) base=$2 && shift ;;
         --profile) cargo_profile=$2 && shift ;;
@@ -56,6 +58,7 @@ build_for_old_glibc() {
 }
 
 # What is missing shows before the long build, not after it.
+require_linux "making a release needs"
 require_rust
 require_python
 [ -n "${FIRESTEEL_BIN_DIR:-}" ] || require_toolchain

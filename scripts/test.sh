@@ -29,6 +29,7 @@ for argument in "$@"; do
     case "$argument" in -h | --help) print_help && exit 0 ;; esac
 done
 
+require_linux "the tests start workers, which need"
 code=0
 (require_toolchain) || code=1
 (require_python) || code=1

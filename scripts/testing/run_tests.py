@@ -97,6 +97,10 @@ def seed_of_shares(options: argparse.Namespace, today: datetime.date) -> int | N
     return today.toordinal() if options.all or options.suite or options.changed else 0
 
 
+def find_nextest() -> str | None:
+    return shutil.which("cargo-nextest", path=TARGET / "conda/cargo-nextest/bin") or shutil.which("cargo-nextest")
+
+
 class TestRun:
     def __init__(self, options: argparse.Namespace, runner_arguments: list[str], table: SuiteTable) -> None:
         self.options = options
@@ -140,6 +144,20 @@ class TestRun:
             if is_complete_run or tool in self.table.core.tools:
                 raise RunError(f"the tests need {tool}, and it cannot be installed", "the message above says why")
             print(f"test: going on without {tool}")
+            if tool != "nextest":
+                self.closing_lines.append(f"{report.NOT_TESTED}what needs {tool}, which could not be installed")
+
+    def check_runner_arguments(self) -> None:
+        """nextest reads its arguments up to --help, so a typo shows before the build."""
+        nextest = find_nextest()
+        if not (nextest and self.runner_arguments):
+            return
+        command = [nextest, "nextest", "run", *self.runner_arguments, "--help"]
+        if subprocess.run(command, capture_output=True, check=False).returncode != 0:
+            raise RunError(
+                f"neither scripts/test.sh nor nextest takes {shlex.join(self.runner_arguments)}",
+                "scripts/test.sh --help lists the options; join a value to its option with =",
+            )
 
     def build(self) -> cargo.Build:
         if self.options.lint:
@@ -148,6 +166,10 @@ class TestRun:
             if clippy is None:
                 raise RunError("there is no clippy-driver, which --lint needs", "rustup component add clippy")
             os.environ["RUSTC_WORKSPACE_WRAPPER"] = clippy
+
+        # What ends the run does so before the long build.
+        self.install([self.table.core])
+        self.check_runner_arguments()
 
         # Only the built tests tell in which suites a filter finds some.
         known_suites = [] if self.selection.is_narrowed else self.selection.suites
@@ -237,8 +259,7 @@ class TestRun:
         SCRATCH.mkdir(parents=True, exist_ok=True)
         self.set_environment(list(assigned))
 
-        own_nextest = shutil.which("cargo-nextest", path=TARGET / "conda/cargo-nextest/bin")
-        nextest = own_nextest or shutil.which("cargo-nextest")
+        nextest = find_nextest()
         if nextest and self.options.record:
             with self.recording(assigned):
                 self.run_with_nextest(nextest, assigned, chosen)
