@@ -26,13 +26,15 @@ mkdir "$staging/$name"
 mv "$staging/bin" "$staging/$name/"
 ln -s "$root/scripts" "$root"/{LICENSE,README.md,CHANGELOG.md,docs} "$staging/$name/"
 [ -z "${FIRESTEEL_LICENSES:-}" ] || cp "$FIRESTEEL_LICENSES" "$staging/$name/THIRD-PARTY-LICENSES.txt"
+# Unpacked by root, the programs must not belong to whoever has the builder's user id there.
+tar=(tar --owner=0 --group=0 --numeric-owner)
 # What links lead to, without what needs the sources.
-tar -chf "$staging/all.tar" --exclude={package,release,run,test}.sh --exclude={check,get,make,test}'-*.sh' \
+"${tar[@]}" -chf "$staging/all.tar" --exclude={package,release,run,test}.sh --exclude={check,get,make,test}'-*.sh' \
     --exclude=scripts/{Containerfile,install,testing} -C "$staging" "$name"
 # Spark's commands stay links.
 for command in spark-submit spark-sql pyspark; do
     ln -s submit "$staging/$name/bin/$command"
-    tar -rf "$staging/all.tar" -C "$staging" "$name/bin/$command"
+    "${tar[@]}" -rf "$staging/all.tar" -C "$staging" "$name/bin/$command"
 done
 gzip <"$staging/all.tar" >"$to/$name.tar.gz.new"
 mv "$to/$name.tar.gz.new" "$to/$name.tar.gz"

@@ -60,6 +60,8 @@ fn a_release_has_its_files_with_checksums_and_licences() {
 
     let packed = format!("{NAME}-aarch64/THIRD-PARTY-LICENSES.txt");
     assert!(output_of("tar", &["-xzOf", &archive, &packed]) == text);
+    let entries = output_of("tar", &["-tvzf", &archive]);
+    assert!(entries.lines().all(|entry| entry.contains(" 0/0 ")), "{entries}");
     let listed = output_of("python3", &["-m", "zipfile", "--list", &wheel]);
     assert!(listed.contains("share/firesteel/THIRD-PARTY-LICENSES.txt"), "{listed}");
 }
