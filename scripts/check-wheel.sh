@@ -3,7 +3,8 @@
 #
 # usage: scripts/check-wheel.sh WHEEL     pip fetches PySpark's client from the configured Python registry
 set -eu
-case "${1:---help}" in -h | --help) sed -n '2,4s/^# \{0,1\}//p' "$0" && exit 0 ;; esac
+case "${1:-}" in -h | --help) sed -n '2,4s/^# \{0,1\}//p' "$0" && exit 0 ;; esac
+[ -f "${1:-}" ] || { echo "error: expected the file of a wheel; --help says more" >&2 && exit 2; }
 
 home=$(mktemp -d)
 trap 'rm -rf "$home"' EXIT

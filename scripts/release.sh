@@ -92,6 +92,7 @@ for file in "$staging"/*; do
     mv "$file" "$to/"
     echo "$to/${file##*/}"
 done
-# Also of the other machine's files, if they are in the same directory.
-(cd "$to" && sha256sum "firesteel-$(version)"-* >SHA256SUMS)
+# Also of the other machine's files, if they are in the same directory. A wheel spells a version such as 1.0.0-rc.1 its own way.
+wheel_prefix=$(basename "${wheel%-py3-*}")
+(cd "$to" && sha256sum "firesteel-$(version)"-* "$wheel_prefix"-* | sort --unique --key=2 >SHA256SUMS)
 echo "$to/SHA256SUMS"
