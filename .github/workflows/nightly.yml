@@ -32,6 +32,8 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup
+        with:
+          cache: false
       - run: scripts/check-dependencies.sh advisories
 
   # Local mode alone: workers and the tests need Linux.

@@ -20,6 +20,8 @@ jobs:
       - name: The tag is the version of Cargo.toml
         run: grep --fixed-strings --line-regexp "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
       - uses: ./.github/actions/setup
+        with:
+          cache: false
       - run: scripts/release.sh "$RUNNER_TEMP/dist"
       - run: scripts/check-wheel.sh "$RUNNER_TEMP"/dist/*.whl
       - uses: actions/upload-artifact@v4

@@ -1,6 +1,11 @@
 name: Set up
 description: Installs the Rust that Cargo.toml names and micromamba, and restores the compiled dependencies.
 
+inputs:
+  cache:
+    description: Whether the job builds the tests. Any other would save a cache without their dependencies.
+    default: "true"
+
 runs:
   using: composite
   steps:
@@ -17,6 +22,7 @@ runs:
         init-shell: none
 
     - uses: Swatinem/rust-cache@v2
+      if: inputs.cache == 'true'
       with:
         shared-key: dev
         save-if: ${{ github.ref == 'refs/heads/main' }}
