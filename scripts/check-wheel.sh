@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs a wheel into a new environment outside the checkout, as a user does, and runs a job with a shuffle and a UDF there.
+# Installs a wheel into a new environment outside the checkout, as a user does, and runs a job with a shuffle, a UDF and an RDD.
 #
 # usage: scripts/check-wheel.sh WHEEL     pip fetches PySpark's client from the configured Python registry
 set -eu
@@ -19,6 +19,9 @@ spark = SparkSession.builder.getOrCreate()
 parity = F.udf(lambda n: "odd" if n % 2 else "even")
 sums = dict(spark.range(1000).groupBy(parity("id")).sum("id").collect())
 assert sums == {"even": 249500, "odd": 250000}, sums
+
+pairs = spark.sparkContext.parallelize(range(100), 3).map(lambda n: (n % 2, n))
+assert dict(pairs.groupByKey().mapValues(sum).collect()) == {0: 2450, 1: 2500}
 JOB
 env -i HOME="$home" PATH=/usr/bin:/bin env/bin/python job.py
 echo "$1 runs a job with a UDF"

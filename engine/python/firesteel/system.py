@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import contextlib
 import os
-import resource
 import sys
 import tempfile
 import weakref
 
 USES_LINUX_FORMS = sys.platform == "linux" and "FIRESTEEL_TEST_PORTABLE" not in os.environ
+# Of macOS's <sys/proc_info.h>.
+PROC_PIDTASKINFO = 4
 
 
 class SocketDirectory:
@@ -42,13 +43,23 @@ def _remove_link(link: str, owner: int) -> None:
 
 
 def resident_bytes() -> int:
-    """The size of this process. The portable form knows only the largest size so far."""
-    if USES_LINUX_FORMS:
-        with open("/proc/self/statm", "rb", buffering=0) as file:
-            return int(file.read(128).split()[1]) * os.sysconf("SC_PAGE_SIZE")
+    """The present size of this process. POSIX knows only the peak, by which each task would get a higher limit."""
+    if sys.platform == "darwin":
+        return _resident_bytes_on_macos()
 
-    unit_bytes = 1 if sys.platform == "darwin" else 1024
-    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * unit_bytes
+    with open("/proc/self/statm", "rb", buffering=0) as file:
+        return int(file.read(128).split()[1]) * os.sysconf("SC_PAGE_SIZE")
+
+
+def _resident_bytes_on_macos() -> int:
+    import ctypes
+
+    # `struct proc_taskinfo` has 96 bytes, and begins with the virtual and the resident size.
+    task_info = (ctypes.c_uint64 * 12)()
+    library = ctypes.CDLL(None, use_errno=True)
+    if library.proc_pidinfo(os.getpid(), PROC_PIDTASKINFO, ctypes.c_uint64(0), task_info, ctypes.sizeof(task_info)) <= 0:
+        raise OSError(ctypes.get_errno(), "proc_pidinfo does not tell the size of this process")
+    return int(task_info[1])
 
 
 def proc_directory() -> str:
