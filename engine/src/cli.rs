@@ -106,6 +106,8 @@ fn key_value(text: &str) -> Result<(String, String), String> {
 pub fn main(freed: FreedMemory) -> ExitCode {
     freed.register();
     let cli = Cli::parse();
+    // In local and client mode the limit is the shell's, 256 on macOS. A JVM raises it, too.
+    firesteel_security::raise_open_files_limit();
     // The first thread has the stack that the shell allows.
     let main = std::thread::Builder::new().name("main".to_owned()).stack_size(STACK_BYTES);
     let ended = main.spawn(move || run(cli.command, freed).map_err(|error| error.to_string()));

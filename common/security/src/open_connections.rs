@@ -7,12 +7,16 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Where the limit of open files allows for more.
 const CONNECTIONS_MAX: usize = 16_384;
+/// macOS has no hard limit of open files, and refuses a soft one above this.
+const MACOS_OPEN_MAX: u64 = 10_240;
 
 /// Lets this process open as many files as it may; a launcher's limit of 1024 is soon reached by connections. What it starts sets
 /// limits of its own.
 pub fn raise_open_files_limit() {
     let limit = getrlimit(Resource::Nofile);
-    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }) {
+    let highest = limit.maximum.unwrap_or(MACOS_OPEN_MAX);
+    let current = limit.current.map(|current| current.max(highest));
+    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current, ..limit }) {
         tracing::warn!("cannot raise the limit of open files: {error}");
     }
 }

@@ -84,6 +84,20 @@ fn mistakes_and_time_limits_have_their_exit_codes() {
     }
 }
 
+#[test]
+fn a_low_soft_limit_of_open_files_is_raised() {
+    let Some(_) = installed("versions") else { return };
+    let home = tempfile::tempdir().unwrap();
+    let script = "import resource\nprint(resource.getrlimit(resource.RLIMIT_NOFILE)[0] > 256)";
+    std::fs::write(home.path().join("job.py"), script).unwrap();
+
+    let submit = binary("submit");
+    let arguments = ["-c", "ulimit -Sn 256 && exec \"$0\" job.py", submit.to_str().unwrap()];
+    let run = run_alone(Path::new("sh"), home.path(), &arguments);
+
+    assert_eq!(run.stdout, "True\n", "{run:?}");
+}
+
 /// What macOS would run. The job ends by killing `submit`, and its output closes only when all below that have gone.
 #[test]
 fn the_portable_forms_run_a_job_and_end_it_with_submit() {
