@@ -82,7 +82,7 @@ require_program() {
 
 # require_linux WHO_NEEDS_IT
 require_linux() {
-    [ "$(uname -s)" = Linux ] || fail "$1 Linux" "scripts/run.sh job.py runs a job here without a cluster"
+    [ "$(uname -s)" = Linux ] || fail "$1 Linux" "local mode does not: docs/start/local-mode.md"
 }
 
 require_rust() {
@@ -210,7 +210,7 @@ give_up() {
 start_daemon() {
     local name=$1 program=$2 pid code log pid_file ready_file deadline
     shift 2
-    [ "$(uname -s)" = Linux ] || fail "masters and workers run on Linux only" "submit job.py runs a job here without a cluster"
+    require_linux "masters and workers need"
     make_private_dir "$run_dir"
     make_private_dir "$log_dir"
     log=$log_dir/$name.log
