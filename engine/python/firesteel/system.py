@@ -56,8 +56,8 @@ def _resident_bytes_on_macos() -> int:
 
     # `struct proc_taskinfo` has 96 bytes, and begins with the virtual and the resident size.
     task_info = (ctypes.c_uint64 * 12)()
-    library = ctypes.CDLL(None, use_errno=True)
-    if library.proc_pidinfo(os.getpid(), PROC_PIDTASKINFO, ctypes.c_uint64(0), task_info, ctypes.sizeof(task_info)) <= 0:
+    proc_pidinfo = ctypes.CDLL(None, use_errno=True).proc_pidinfo
+    if proc_pidinfo(os.getpid(), PROC_PIDTASKINFO, ctypes.c_uint64(0), task_info, ctypes.sizeof(task_info)) <= 0:
         raise OSError(ctypes.get_errno(), "proc_pidinfo does not tell the size of this process")
     return int(task_info[1])
 
