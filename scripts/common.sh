@@ -106,10 +106,12 @@ require_toolchain() {
     [ "$code" = 0 ] || exit "$code"
 }
 
+# require_python [WHO_NEEDS_IT MINOR_VERSION]
 require_python() {
-    require_program python3 "PySpark scripts need" python3-venv
-    python3 -c 'import sys; sys.exit(sys.version_info < (3, 10))' ||
-        fail "PySpark scripts need Python 3.10 or later, and this is $(python3 --version)" "put a newer python3 first on the PATH"
+    local who=${1:-PySpark scripts need} minor=${2:-10}
+    require_program python3 "$who" python3-venv
+    python3 -c "import sys; sys.exit(sys.version_info < (3, $minor))" ||
+        fail "$who Python 3.$minor or later, and this is $(python3 --version)" "put a newer python3 first on the PATH"
 }
 
 # has_pyspark PYTHON: whether it has PySpark 4 and what its client imports. Importing them would take seconds.

@@ -65,8 +65,7 @@ get_client() {
         echo "get-pyspark: an environment with pyspark-client $newest"
         rm -rf "$dir"
         python3 -m venv "$dir" || fail "Python cannot make a virtual environment"
-        # tomli is for scripts/testing.
-        pip install "pyspark-client==$newest" "pandas<3" 'tomli; python_version < "3.11"' || fail "it could not be installed"
+        pip install "pyspark-client==$newest" "pandas<3" || fail "it could not be installed"
         echo "$newest $oldest" >"$dir/versions"
     fi
     fill "$dir/pytest" install "pytest>=8,<10" "pytest-xdist>=3,<4" --target

@@ -32,14 +32,9 @@ done
 require_linux "the tests start workers, which need"
 code=0
 (require_toolchain) || code=1
-(require_python) || code=1
+# The newest PySpark, whose answers they compare, takes no older one.
+(require_python "the tests need" 11) || code=1
 (require_program pgrep "the tests need" procps) || code=1
 [ "$code" = 0 ] || exit "$code"
 
-python=python3
-# Python 3.10 reads no TOML by itself.
-if ! python3 -c 'import tomllib' 2>/dev/null; then
-    scripts/get-pyspark.sh client
-    python=$target_dir/pyspark/bin/python
-fi
-exec "$python" -B scripts/testing/run_tests.py "$@"
+exec python3 -B scripts/testing/run_tests.py "$@"
