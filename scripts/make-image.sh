@@ -25,7 +25,7 @@ trap 'rm -rf "$context"' EXIT
 machine=$(machine_of_programs)
 platform=""
 [ "$machine" = "$(uname -m)" ] || platform=linux/$(sed 's/x86_64/amd64/; s/aarch64/arm64/' <<<"$machine")
-"$builder" build --file "$root/scripts/Containerfile" --build-arg WHEEL=ready --tag "$1" ${2:+--build-arg "BASE=$2"} \
+"$builder" build --file "$root/scripts/Containerfile" --build-context "wheel=$context" --tag "$1" ${2:+--build-arg "BASE=$2"} \
     ${platform:+--platform "$platform"} "$context" ||
     fail "the image could not be built" "an image for another processor needs its emulation: apt-get install qemu-user-static"
 
