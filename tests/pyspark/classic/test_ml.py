@@ -20,10 +20,12 @@ def points(spark):
     return spark.createDataFrame(rows, ["label", "x", "features", "fold"])
 
 
-def test_a_new_threshold_counts_for_every_method(points):
+def test_a_new_threshold_counts_for_every_method_after_a_transform_or_a_copy(points):
     model = LogisticRegression().fit(points)
     assert model.predict(Vectors.dense(0)) == 0
-    model.setThreshold(0.01).transform(points)
+    model.setThreshold(0.01)
+    assert (model.predict(Vectors.dense(0)), model.copy().predict(Vectors.dense(0))) == (0, 1)
+    model.transform(points)
     assert (model.predict(Vectors.dense(0)), model.evaluate(points).accuracy) == (1, 0.5)
     assert model.summary.roc.columns == ["FPR", "TPR"]
 

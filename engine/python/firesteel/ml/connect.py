@@ -96,15 +96,15 @@ def _load_calls(load: Any, module: Any) -> None:
 
 
 def _with_params(plain: Any, identifier: str) -> Any:
-    """The client sends a model's parameters only with `transform`, so `predict` would miss a new threshold."""
+    """The client sends a model's parameters for one `transform`, but a classic session's model keeps them."""
     from pyspark.ml.connect.serialize import serialize
     from pyspark.ml.wrapper import JavaModel
 
-    from firesteel.ml.defaults import sent_params
+    from firesteel.ml.defaults import transferred_params
 
     methods, reference = plain(identifier)
     model, session = _called.get(None), own_session()
     if session is not None and isinstance(model, JavaModel) and str(model._java_obj) == identifier:
-        pairs = [part for param, value in sent_params(model).items() for part in (param.name, value)]
+        pairs = transferred_params(model)
         methods.insert(0, proto.Fetch.Method(method="withParams", args=serialize(session.client, *pairs)))
     return methods, reference

@@ -17,6 +17,7 @@ from firesteel.release import IS_SPARK_3
 def install() -> None:
     wrap(JavaParams, "clear", _clear)
     wrap(JavaParams, "_setDefault", _set_default)
+    wrap(JavaParams, "copy", _copy)
     if not IS_SPARK_3:
         on_import("pyspark.ml.connect.serialize", _load_serialize)
 
@@ -27,9 +28,23 @@ def _load_serialize(load: Any, module: Any) -> None:
 
 
 def sent_params(stage: Any) -> dict[Any, Any]:
+    """For a call with which Spark transfers them to the JVM, such as `transform`."""
     names = vars(stage).get("_sent_defaults", ())
     defaults = {param: value for param, value in stage._defaultParamMap.items() if param.name in names}
-    return {**defaults, **stage._paramMap}
+    params = {**defaults, **stage._paramMap}
+    stage._transferred_params = {param.name: value for param, value in params.items()}
+    return params
+
+
+def transferred_params(model: Any) -> list[Any]:
+    """Names and values in turn. In Spark, `predict` and `evaluate` see a new threshold only after a transfer."""
+    return [part for pair in vars(model).get("_transferred_params", {}).items() for part in pair]
+
+
+def _copy(plain: Any, self: Any, *args: Any, **kwargs: Any) -> Any:
+    copied = plain(self, *args, **kwargs)
+    sent_params(copied)
+    return copied
 
 
 def _send_defaults(stage: Any, names: Iterable[str]) -> None:

@@ -22,7 +22,7 @@ from pyspark.sql.connect.functions import _invoke_function
 from firesteel import protocol
 from firesteel.jvm.objects import no_jvm
 from firesteel.ml.classic import ModelId
-from firesteel.ml.defaults import sent_params
+from firesteel.ml.defaults import sent_params, transferred_params
 from firesteel.patching import wrap
 from firesteel.spark3.ml_values import from_literal, to_literal
 
@@ -138,8 +138,7 @@ def _fetch(session: Any, target: Any, name: str, args: tuple[Any, ...]) -> Messa
 
     methods = [{"method": name, "args": list(map(argument, args))}]
     if isinstance(target, JavaModel):
-        pairs = [part for param, value in target._paramMap.items() for part in (param.name, value)]
-        methods.insert(0, {"method": "withParams", "args": list(map(argument, pairs))})
+        methods.insert(0, {"method": "withParams", "args": list(map(argument, transferred_params(target)))})
     return {"obj_ref": {"id": str(target._java_obj)}, "methods": methods}
 
 
