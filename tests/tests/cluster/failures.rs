@@ -165,16 +165,20 @@ fn an_application_stopped_while_it_writes_leaves_nothing_beside_its_target() {
         let flags = ["--deploy-mode", mode, "--num-executors", "1"];
         let flags = flags.into_iter().chain(["--conf", "firesteel.test.functions=true"]);
         let mut child = Started::of(cluster.submit(flags).arg(script));
-        hold::wait(&cluster, &signals, 1);
+        let held = hold::wait(&cluster, &signals, 1);
         let there = || std::fs::read_dir(&home).unwrap().count();
         assert_eq!(there(), 1, "{mode}: the staging directory");
+        // An executor that is being ended may not get to it.
+        let executor = cluster.executor(*held.first().unwrap()).pid;
         if mode == "client" {
+            procs::kill(executor, Signal::STOP);
             procs::kill(child.pid(), Signal::INT);
         } else {
             let id = named_application(&cluster, "cluster.sql")["id"].as_str().unwrap().to_owned();
             assert_eq!(cluster.run(["kill", &id]).code, 0);
         }
         child.finish();
+        procs::kill(executor, Signal::CONT);
         wait_for("nothing beside the target", LIMIT, || match there() {
             0 => Ok(()),
             n => Err(format!("{mode}: {n} things; {}", cluster.logs())),

@@ -50,7 +50,6 @@ const ABORT_UPLOADS_TIMEOUT: Duration = Duration::from_secs(2);
 const DROP_POLL: Duration = Duration::from_millis(10);
 
 /// A write whose own files have not been deleted yet.
-#[derive(Clone)]
 struct Unfinished {
     directory: Directory,
     /// Whether its statement is still under way.
@@ -156,8 +155,7 @@ impl Writes {
 
     /// Ends writes that were dropped, or whose executors died before they could do it.
     pub async fn clear_up(&self, runtime: &RuntimeEnv) {
-        let left: Vec<_> = self.unfinished().iter().filter(|write| !write.is_open).cloned().collect();
-        for Unfinished { directory, .. } in &left {
+        for directory in &self.dropped() {
             self.finish(runtime, directory).await;
             // Not before: whoever ends the process waits for it.
             self.forget(directory);
@@ -167,12 +165,31 @@ impl Writes {
     /// As [`Self::clear_up`], until no write is under way either: another thread may be about to drop its statement.
     pub async fn clear_up_all(&self, runtime: &RuntimeEnv) {
         loop {
+            self.abandon_here(runtime).await;
             self.clear_up(runtime).await;
             if self.are_clear() {
                 return;
             }
             tokio::time::sleep(DROP_POLL).await;
         }
+    }
+
+    /// Ends the dropped writes on disks that the driver may write to. Executors may be ending too, and one that is killed in
+    /// its last steps would leave an empty target.
+    async fn abandon_here(&self, runtime: &RuntimeEnv) {
+        for directory in self.dropped().iter().filter(|directory| directory.is_local()) {
+            if directory::renew(runtime, directory).await.unwrap_or(false) {
+                directory::abandon(runtime, directory).await;
+                if !directory::is_prepared(runtime, directory).await.unwrap_or(true) {
+                    self.forget(directory);
+                }
+            }
+        }
+    }
+
+    fn dropped(&self) -> Vec<Directory> {
+        let unfinished = self.unfinished();
+        unfinished.iter().filter(|write| !write.is_open).map(|write| write.directory.clone()).collect()
     }
 
     /// Whether nothing is left to [clear up](Self::clear_up), nor will be when the statements under way are dropped.
