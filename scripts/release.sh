@@ -49,6 +49,8 @@ build_for_old_glibc() {
     PATH=$target_dir/zig/bin:$PATH
 
     echo "building for $machine; the first time takes a while (docs/start/installing.md says how long) ..." >&2
+    # Zig forbids 512-bit registers even in OpenSSL's functions that ask for AVX-512. The flag changes no other function.
+    export CFLAGS_x86_64_unknown_linux_gnu=-mevex512
     # cargo-zigbuild names the compiler in CC_<target>, but librdkafka's configure script reads only CC.
     (cd "$root" && PATH=$root/scripts/install:$PATH CC="zig-cc.sh cc" CXX="zig-cc.sh c++" HOST_CC=cc HOST_CXX=c++ \
         FIRESTEEL_ZIG_TARGET=$machine-linux-gnu.2.$glibc_minor OPENSSL_NO_VENDOR=0 \
