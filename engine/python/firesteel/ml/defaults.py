@@ -38,7 +38,9 @@ def sent_params(stage: Any) -> dict[Any, Any]:
 
 def transferred_params(model: Any) -> list[Any]:
     """Names and values in turn. In Spark, `predict` and `evaluate` see a new threshold only after a transfer."""
-    return [part for pair in vars(model).get("_transferred_params", {}).items() for part in pair]
+    # New names of columns count at once. Spark would miss such a column, but scripts for 0.4 may rely on it.
+    columns = {param.name: value for param, value in model._paramMap.items() if param.name.endswith(("Col", "Cols"))}
+    return [part for pair in (vars(model).get("_transferred_params", {}) | columns).items() for part in pair]
 
 
 def _copy(plain: Any, self: Any, *args: Any, **kwargs: Any) -> Any:
