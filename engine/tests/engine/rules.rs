@@ -387,3 +387,64 @@ async fn a_sum_of_decimals_keeps_its_type_beside_a_distinct_count() {
     )])
     .await;
 }
+
+#[tokio::test]
+async fn two_lists_of_one_value_are_both_asked() {
+    check(&[
+        ("SELECT a FROM p WHERE a IN (b, 7) AND a IN (1, 6)", "1"),
+        ("SELECT a FROM p WHERE a IN (1, 2, 3, 7) AND a NOT IN (2, 4, 6, NULL)", ""),
+        ("SELECT a FROM p WHERE a NOT IN (b, 8, 9, 10) AND a IN (1, 5, 11, 12)", "5"),
+        ("SELECT count(*) FROM p WHERE a NOT IN (1, 3, 5, 9) OR a NOT IN (2, 4, 6, 8)", "6"),
+        ("SELECT DISTINCT a IN (1, 2, 7, 8) AND a IN (3, 4, 5, 6) FROM p", "- false"),
+        ("SELECT DISTINCT (a = 1 OR a = 2) AND (a = 3 OR a = 4) FROM p", "- false"),
+        ("SELECT DISTINCT NOT (a <> 1 AND a <> 2) AND NOT (a <> 3 AND a <> 4) FROM p", "- false"),
+        ("SELECT count(*) FROM p WHERE NOT (a IN (1, 2, 7, 8) AND a IN (3, 4, 5, 6))", "6"),
+        ("SELECT count(*) FILTER (WHERE a IN (b, 7) AND a IN (1, 6)) FROM p", "1"),
+        ("SELECT sum(b + 1), sum(b + 2), bool_or(a IN (b, 7) AND a IN (1, 6)) FROM p", "18,24,true"),
+        ("SELECT count(*) FROM p GROUP BY ROLLUP (a IN (b, 7) AND a IN (1, 6))", "1 1 5 7"),
+        ("SELECT p.a FROM p JOIN n ON p.a IN (n.a, n.d) AND p.a IN (2, 9)", "2 2"),
+    ])
+    .await;
+}
+
+#[tokio::test]
+async fn lists_still_merge_and_common_conditions_still_leave_an_or() {
+    let ctx = session().await;
+    let plan = rows(&ctx, "EXPLAIN SELECT b FROM p WHERE a = 1 OR a = 2 OR a = 3 OR a = 4").await;
+    assert!(plan.contains(" IN (") && !plan.contains("mask"), "{plan}");
+
+    let either = "(p.a = q.a AND b IN (1, 2, 3, 4)) OR (p.a = q.a AND b IN (5, 6, 7, 8) AND c = 1)";
+    let plan = rows(&ctx, &format!("EXPLAIN SELECT s FROM p, q WHERE {either}")).await;
+    assert!(plan.contains("HashJoinExec") && !plan.contains("mask"), "{plan}");
+}
+
+#[tokio::test]
+async fn bits_and_remainders_keep_their_values() {
+    let six = "(SELECT value AS x FROM generate_series(6, 6)) AS t";
+    check(&[
+        (&format!("SELECT x & -x, x | -x, -(x & 3), -(x | 1) FROM {six}"), "2,-2,-2,-7"),
+        (&format!("SELECT CAST(x AS DECIMAL(5, 1)) * 0.25 % 1 = 0.5 FROM {six}"), "true"),
+        ("SELECT DISTINCT a ^ a FROM p", "- 0"),
+        ("SELECT 6 & 3, -(6 | 1)", "2,-7"),
+    ])
+    .await;
+}
+
+#[tokio::test]
+async fn a_limit_reaches_a_grouping_only_through_what_keeps_its_rows_and_its_key() {
+    let keys = "(SELECT value % 300 AS k FROM generate_series(1, 900)) AS t";
+    let groups = format!("(SELECT DISTINCT k FROM {keys}) AS g");
+    let largest = "SELECT k, max(value) AS m FROM (SELECT value % 300 AS k, value FROM generate_series(1, 900)) AS t \
+                   GROUP BY k ORDER BY m DESC NULLS LAST LIMIT 2";
+    check(&[
+        (&format!("SELECT k, count(*) OVER () FROM {keys} GROUP BY k ORDER BY k LIMIT 2"), "0,300 1,300"),
+        (&format!("SELECT k, max(k) OVER () FROM {groups} ORDER BY k LIMIT 2"), "0,299 1,299"),
+        (&format!("SELECT k FROM (SELECT abs(k - 150) AS k FROM {groups}) AS d ORDER BY k LIMIT 2"), "0 1"),
+        (&format!("SELECT k FROM {groups} ORDER BY k DESC LIMIT 2"), "298 299"),
+        (largest, "0,900 299,899"),
+    ])
+    .await;
+
+    let plan = rows(&session().await, &format!("EXPLAIN {largest}")).await;
+    assert_eq!(plan.matches("lim=[2]").count(), 2, "{plan}");
+}

@@ -24,6 +24,8 @@ pub mod sum;
 
 mod promised;
 mod safe_filters;
+mod simplifier;
+mod top_groups;
 pub mod unsure;
 mod wide;
 pub mod withheld;
@@ -52,6 +54,7 @@ pub fn with_functions(mut builder: SessionStateBuilder) -> SessionStateBuilder {
 pub fn with_rules(mut builder: SessionStateBuilder) -> SessionStateBuilder {
     let physical = &mut builder.physical_optimizers().get_or_insert_default().rules;
     *physical = offsets::apart(join_lambdas::guarded(same_names::guarded(std::mem::take(physical))));
+    *physical = top_groups::replaced(std::mem::take(physical));
     physical.insert(0, Arc::new(lambda_variables::RenumberLambdaVariables));
     let check = physical.iter().position(|rule| rule.name() == "SanityCheckPlan").unwrap_or(physical.len());
     physical.insert(check, Arc::new(orders::RestoreSorts));
@@ -62,6 +65,7 @@ pub fn with_rules(mut builder: SessionStateBuilder) -> SessionStateBuilder {
     let builder =
         withheld::with_rules_withheld(columns_first::with_columns_first(wide::with_wide_plans(builder)));
     let builder = false_keys::with_false_keys_hidden(builder);
+    let builder = wrapped::wrap_rules(builder, &[("simplify_expressions", simplifier::simplify_with_masks)]);
     before_exchanges(firesteel_optimizer::with_settled_sides(builder), Arc::new(unsure::KnowLess))
         .with_analyzer_rule(Arc::new(empty_sets::EmptySets))
         .with_analyzer_rule(Arc::new(own_aggregates::OwnAggregates))
