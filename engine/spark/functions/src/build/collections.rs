@@ -164,11 +164,13 @@ fn cannot_extract(found: &DataType) -> Condition {
         .with("other", format!("\"{}\"", found.sql()))
 }
 
+fn has_name(field: &Field, name: &str, session: &Session) -> bool {
+    field.name == name || !session.case_sensitive && field.name.to_lowercase() == name.to_lowercase()
+}
+
 /// A field by its name, and where it stands.
 fn find<'a>(fields: &'a [Field], name: &str, session: &Session) -> Result<(i32, &'a Field), Condition> {
-    let same = |field: &Field| {
-        field.name == name || !session.case_sensitive && field.name.to_lowercase() == name.to_lowercase()
-    };
+    let same = |field: &Field| has_name(field, name, session);
     let mut found = fields.iter().enumerate().filter(|(_, field)| same(field));
     match (found.next(), found.next()) {
         (Some((at, field)), None) => Ok((at as i32, field)),
@@ -190,39 +192,63 @@ fn find<'a>(fields: &'a [Field], name: &str, session: &Session) -> Result<(i32, 
 }
 
 /// A struct with a field set (`withField`) or dropped. `a.b` is the field `b` inside the field `a`.
+///
+/// The struct stands once in the result, so that a chain of these calls grows evenly.
 pub fn update_field(child: Typed, name: &str, value: Option<Typed>, session: &Session) -> Built {
-    let DataType::Struct(fields) = child.data_type.clone() else {
-        return Err(unexpected("update_fields", 0, "\"STRUCT\"", &child.data_type));
-    };
-    let (name, rest) = name.split_once('.').map_or((name, None), |(name, rest)| (name, Some(rest)));
-    let found = find(&fields, name, session).ok().map(|(at, _)| at as usize);
-    let mut parts = Vec::with_capacity(fields.len() + 1);
-    for (at, field) in fields.iter().enumerate() {
-        let nullable = child.nullable || field.nullable;
-        let index = constant(at as i32)?;
-        let part =
-            table::call("field", vec![child.clone(), index], (field.data_type.clone(), nullable), session)?;
-        match (found == Some(at), rest, &value) {
-            (true, Some(rest), value) => {
-                parts.push((field.name.clone(), update_field(part, rest, value.clone(), session)?))
-            }
-            (true, None, Some(value)) => parts.push((name.to_owned(), value.clone())),
-            (true, None, None) => {}
-            (false, ..) => parts.push((field.name.clone(), part)),
+    let whole = Field::new("", child.data_type.clone(), child.nullable);
+    let update = FieldUpdate::of(&whole, name, value.as_ref(), session)?;
+
+    let kernel = if value.is_some() { "with_field" } else { "drop_fields" };
+    let mut arguments = Vec::from_iter([child].into_iter().chain(value));
+    for number in [update.path.len()].into_iter().chain(update.path).chain(update.indexes) {
+        arguments.push(constant(number as i32)?);
+    }
+    table::call(kernel, arguments, (update.data_type, whole.nullable), session)
+}
+
+struct FieldUpdate {
+    data_type: DataType,
+    /// The indexes of the fields that lead to the struct which changes.
+    path: Vec<usize>,
+    /// Its fields of that name. A new one has the index after the last.
+    indexes: Vec<usize>,
+}
+
+impl FieldUpdate {
+    fn of(whole: &Field, name: &str, value: Option<&Typed>, session: &Session) -> Result<Self, Condition> {
+        let DataType::Struct(fields) = &whole.data_type else {
+            return Err(unexpected("update_fields", 0, "\"STRUCT\"", &whole.data_type));
+        };
+        let read = |field: &Field| {
+            Field::new(field.name.clone(), field.data_type.clone(), whole.nullable || field.nullable)
+        };
+        let mut fields = Vec::from_iter(fields.iter().map(read));
+
+        if let Some((name, rest)) = name.split_once('.') {
+            let index = find(&fields, name, session)?.0 as usize;
+            let mut inner = Self::of(&fields[index], rest, value, session)?;
+            fields[index] = Field::new(name, inner.data_type, fields[index].nullable);
+            inner.path.insert(0, index);
+            return Ok(Self { data_type: DataType::Struct(fields), ..inner });
         }
+
+        let mut indexes =
+            Vec::from_iter((0..fields.len()).filter(|&at| has_name(&fields[at], name, session)));
+        match value.map(|value| Field::new(name, value.data_type.clone(), value.nullable)) {
+            Some(new) if indexes.is_empty() => {
+                indexes.push(fields.len());
+                fields.push(new);
+            }
+            Some(new) => indexes.iter().for_each(|&at| fields[at] = new.clone()),
+            None => fields.retain(|field| !has_name(field, name, session)),
+        }
+
+        if fields.is_empty() {
+            let message = "a struct needs a field; this drops the last one";
+            return Err(Condition::new("DATATYPE_MISMATCH.CANNOT_DROP_ALL_FIELDS", "42K09", message));
+        }
+        Ok(Self { data_type: DataType::Struct(fields), path: Vec::new(), indexes })
     }
-    match (found, rest, value) {
-        (None, None, Some(value)) => parts.push((name.to_owned(), value)),
-        (None, Some(_), _) => find(&fields, name, session).map(|_| ())?,
-        _ => {}
-    }
-    if parts.is_empty() {
-        let message = "a struct needs a field; this drops the last one";
-        return Err(Condition::new("DATATYPE_MISMATCH.CANNOT_DROP_ALL_FIELDS", "42K09", message));
-    }
-    let changed = of_parts(parts, session)?;
-    let (data_type, nullable) = (changed.data_type.clone(), child.nullable);
-    table::call("keep_nulls", vec![changed, child], (data_type, nullable), session)
 }
 
 fn of_parts(parts: Vec<(String, Typed)>, session: &Session) -> Built {
