@@ -8,6 +8,7 @@ pub mod freed;
 mod kerberos;
 mod local_executor;
 pub mod registry;
+pub mod rules;
 pub mod sample_data;
 pub mod spark;
 mod test_format;

@@ -1,13 +1,12 @@
-//! The one place that names every table format, connector, codec, function library and rule. Drivers, executors, programs and the single process all
-//! build their sessions from it.
+//! The one place that names every table format, connector, codec and function library. Drivers, executors, programs and the single
+//! process all build their sessions from it. [`crate::rules`] has the rules of planning.
 
 use crate::spark;
 use datafusion::execution::SessionStateBuilder;
 use datafusion_distributed::DistributedExt;
 use firesteel_common::settings::{TEST_FUNCTIONS, TEST_SPILL_ALWAYS};
 use firesteel_jdbc::JdbcFormat;
-use firesteel_jdbc::read::PushDownAggregates;
-use firesteel_operators::{OperatorCodec, UnreadSteps};
+use firesteel_operators::OperatorCodec;
 use firesteel_parquet::ParquetCodec;
 use firesteel_runtime::codec::PlanCodec;
 use firesteel_runtime::tables::write::FileType;
@@ -15,7 +14,7 @@ use firesteel_runtime::{session, tables, test_functions};
 use firesteel_sources::Registry;
 use firesteel_sources::columnar::ArrowFiles;
 use firesteel_spark_connectors as connectors;
-use firesteel_spark_files::{FILES_CODEC, FileFormat, KeysAsViews, PruneNestedFields};
+use firesteel_spark_files::{FILES_CODEC, FileFormat};
 use firesteel_spark_functions as functions;
 use firesteel_spark_lakes::lake;
 use firesteel_spark_python::{PythonCodec, python_tasks};
@@ -64,9 +63,10 @@ pub fn registry(conf: &BTreeMap<String, String>) -> Arc<Registry> {
     registry.add_codec(firesteel_spark_lakes::hudi::LOG_CODEC);
     registry.add_functions(session::with_extensions);
     registry.add_task_functions(spark_functions);
-    registry.add_rules(tables::factory::register);
-    registry.add_rules(spark_rules);
-    registry.add_rules(crate::catalog::install);
+    registry.add_planning(tables::factory::register);
+    registry.add_planning(spark_task_counts);
+    registry.add_planning(crate::catalog::install);
+    registry.set_rules(crate::rules::with_rules);
     if TEST_FUNCTIONS.read(conf) == Ok(true) {
         registry.add_functions(test_functions::with_all);
         registry.add_format(crate::test_format::TestLog);
@@ -92,14 +92,8 @@ fn spark_functions(mut builder: SessionStateBuilder) -> SessionStateBuilder {
     builder
 }
 
-fn spark_rules(builder: SessionStateBuilder) -> SessionStateBuilder {
+fn spark_task_counts(builder: SessionStateBuilder) -> SessionStateBuilder {
     builder
-        .with_optimizer_rule(Arc::new(UnreadSteps))
-        .with_optimizer_rule(Arc::new(KeysAsViews))
-        .with_optimizer_rule(Arc::new(firesteel_spark_graph::FieldsOfStructs))
-        .with_optimizer_rule(Arc::new(functions::SharedJsonParse))
-        .with_optimizer_rule(Arc::new(PruneNestedFields))
-        .with_optimizer_rule(Arc::new(PushDownAggregates))
         .with_distributed_desired_task_count_handler(python_tasks)
         .with_distributed_desired_task_count_handler(firesteel_spark_streaming::state_tasks)
 }

@@ -19,6 +19,7 @@ use firesteel_runtime::notices::{self, Notices};
 use firesteel_runtime::panics::lock;
 use firesteel_runtime::plans::optimized::SplitsHotKeys;
 use firesteel_runtime::settings::StatementSettings;
+use firesteel_sources::PlanTarget;
 use firesteel_sources::file_counts::CommittedFiles;
 use firesteel_spark_python::{Environment, Language};
 use firesteel_spark_session::client::JobProgress;
@@ -198,7 +199,7 @@ impl Engine for Executors {
             .with_config(crate::session::config(&settings, 2)?)
             .with_runtime_env(crate::session::runtime(&settings, None, &self.launch.scratch_dir)?);
         let context = SessionContext::new_with_state(
-            registry(&conf).for_planning(crate::session::with_extensions(builder)).build(),
+            registry(&conf).for_planning(builder, PlanTarget::ThisProcess).build(),
         );
         let board = self.attached.board.clone();
         Notices::attach(&context, move |notice| board.notice(notice));

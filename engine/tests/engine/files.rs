@@ -10,9 +10,11 @@ use datafusion_proto::bytes::{
 use firesteel_engine::codec::PlanCodec;
 use firesteel_engine::files::with_formats;
 use firesteel_engine::notices::Notices;
+use firesteel_engine::rules::with_rules;
 use firesteel_engine::session::config;
 use firesteel_engine::settings::Settings;
 use firesteel_runtime::error_text::friendly;
+use firesteel_sources::PlanTarget;
 use std::io::Write;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
@@ -31,7 +33,7 @@ impl Files {
             .set_usize("datafusion.optimizer.repartition_file_min_size", 1);
         let builder = SessionStateBuilder::new().with_default_features().with_config(config);
         let ctx = SessionContext::new_with_state(
-            with_formats(firesteel_runtime::plans::rules::with_rules(builder)).build(),
+            with_formats(with_rules(builder, PlanTarget::ThisProcess)).build(),
         );
         let told = Arc::<Mutex<Vec<String>>>::default();
         let tell = Arc::clone(&told);

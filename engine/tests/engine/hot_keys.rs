@@ -9,11 +9,13 @@ use datafusion::execution::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::collect;
 use datafusion::physical_planner::PhysicalPlanner;
+use firesteel_engine::rules::with_rules;
 use firesteel_operators::physical_planner;
 use firesteel_runtime::plans::optimized::{
     Prelude, Shared, Sharing, SkewPlanner, SplitsHotKeys, Splittable, optimized,
 };
-use firesteel_runtime::plans::rules::{with_functions, with_rules};
+use firesteel_runtime::plans::rules::with_functions;
+use firesteel_sources::PlanTarget;
 use std::sync::Arc;
 
 /// Two hot keys, of which one is NULL, and many others.
@@ -29,7 +31,13 @@ impl InProcess {
         let mut state = context().state();
         state.config_mut().set_extension(Arc::new(SplitsHotKeys));
         state.config_mut().options_mut().optimizer.hash_join_single_partition_threshold = 0;
-        Self(with_rules(with_functions(SessionStateBuilder::new_from_existing(state))).build())
+        Self(
+            with_rules(
+                with_functions(SessionStateBuilder::new_from_existing(state)),
+                PlanTarget::ThisProcess,
+            )
+            .build(),
+        )
     }
 
     async fn rows(&self, plan: &LogicalPlan) -> Vec<RecordBatch> {

@@ -16,6 +16,7 @@ use firesteel_proto::v1::task_failure::Kind;
 use firesteel_runtime::error_text::friendly;
 use firesteel_runtime::store::Stores;
 use firesteel_runtime::tasks::classify;
+use firesteel_sources::PlanTarget;
 use firesteel_sources::files::compression::decompress;
 use firesteel_sources::files::error::{PERMANENT, is_transient};
 use firesteel_sources::files::pinned::PinnedStore;
@@ -54,7 +55,7 @@ impl Tables {
             SessionStateBuilder::new().with_default_features().with_config(config).with_runtime_env(runtime);
         Self {
             context: SessionContext::new_with_state(
-                registry(&Default::default()).for_planning(builder).build(),
+                registry(&Default::default()).for_planning(builder, PlanTarget::ThisProcess).build(),
             ),
             directory,
             bucket: None,

@@ -1,6 +1,29 @@
 //! What SQL means, whatever DataFusion plans: in one process, without an executor.
 
 use crate::sql::{check, rows, session};
+use datafusion::optimizer::{Analyzer, Optimizer};
+use datafusion::physical_optimizer::optimizer::PhysicalOptimizer;
+use firesteel_engine::rules::{analyzer_rules, optimizer_rules, physical_rules};
+use firesteel_sources::PlanTarget;
+
+/// After an upgrade of DataFusion, this shows which of its rules are new, gone or moved.
+#[test]
+fn our_lists_have_datafusions_rules_in_its_order() {
+    macro_rules! assert_same_order {
+        ($ours:expr, $theirs:expr) => {
+            let (ours, theirs) = ($ours, $theirs);
+            let theirs = Vec::from_iter(theirs.iter().map(|rule| rule.name()));
+            let ours = ours.iter().map(|rule| rule.name());
+            assert_eq!(Vec::from_iter(ours.filter(|name| theirs.contains(name))), theirs);
+        };
+    }
+
+    assert_same_order!(optimizer_rules(), Optimizer::new().rules);
+    for target in [PlanTarget::ThisProcess, PlanTarget::Executors] {
+        assert_same_order!(analyzer_rules(target), Analyzer::new().rules);
+        assert_same_order!(physical_rules(target), PhysicalOptimizer::new().rules);
+    }
+}
 
 #[tokio::test]
 async fn sets_with_all_count_how_often_a_row_is_there() {

@@ -3,11 +3,12 @@
 use arrow::util::display::{ArrayFormatter, FormatOptions};
 use datafusion::execution::SessionStateBuilder;
 use datafusion::prelude::SessionContext;
+use firesteel_engine::rules::with_rules;
 use firesteel_engine::session::{config, with_extensions};
 use firesteel_engine::settings::Settings;
 use firesteel_engine::sql::script::{Parsed, parse};
 use firesteel_engine::sql::statement::{logical_plan, with_planners};
-use firesteel_runtime::plans::rules::with_rules;
+use firesteel_sources::PlanTarget;
 
 const TABLES: [&str; 4] = [
     "CREATE VIEW p AS SELECT * FROM (VALUES (1, 1, 'x'), (2, 0, 'y'), (2, NULL, NULL), (NULL, 3, 'x'), (3, 4, 'z'), (3, 4, 'z'), \
@@ -20,7 +21,9 @@ const TABLES: [&str; 4] = [
 pub async fn session() -> SessionContext {
     let config = config(&Settings::default(), 2).unwrap();
     let builder = SessionStateBuilder::new().with_default_features().with_config(config);
-    let ctx = SessionContext::new_with_state(with_extensions(with_rules(with_planners(builder))).build());
+    let ctx = SessionContext::new_with_state(
+        with_extensions(with_rules(with_planners(builder), PlanTarget::ThisProcess)).build(),
+    );
     for table in TABLES {
         ctx.sql(table).await.unwrap().collect().await.unwrap();
     }

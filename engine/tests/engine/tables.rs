@@ -8,6 +8,7 @@ use datafusion::prelude::{SessionConfig, SessionContext};
 use firesteel_engine::notices::Notices;
 use firesteel_engine::registry::registry;
 use firesteel_runtime::error_text::friendly;
+use firesteel_sources::PlanTarget;
 use firesteel_sources::files::hive::NULL_NAME;
 use std::fs;
 use std::path::Path;
@@ -33,8 +34,9 @@ impl Tables {
         let tell = Arc::clone(&told);
         let config = SessionConfig::new().with_target_partitions(2);
         let builder = SessionStateBuilder::new().with_default_features().with_config(config);
-        let session =
-            SessionContext::new_with_state(registry(&Default::default()).for_planning(builder).build());
+        let session = SessionContext::new_with_state(
+            registry(&Default::default()).for_planning(builder, PlanTarget::ThisProcess).build(),
+        );
         Notices::attach(&session, move |notice| tell.lock().unwrap().push(notice));
         Self { session, directory, told }
     }

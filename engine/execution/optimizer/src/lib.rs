@@ -16,7 +16,7 @@ mod statistics;
 
 pub use sampled::with_sampled_inputs_shared;
 pub use shared::{Shared, SharedRows, materialized, materialized_parts};
-pub use sides::with_settled_sides;
+pub use sides::SettledSides;
 pub use skew::{Prelude, SkewPlanner, SplitsHotKeys, Splittable};
 
 use datafusion::catalog::Session;
@@ -60,7 +60,7 @@ impl Improved {
 }
 
 /// Applies the rules that are on to a plan that DataFusion has optimized. The result is for [`firesteel_operators::physical_planner`], in a
-/// session [`with_settled_sides`].
+/// session with the rule [`SettledSides`].
 pub async fn improve(
     plan: LogicalPlan,
     session: &dyn Session,

@@ -6,7 +6,7 @@ use crate::estimate::Estimates;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
-use datafusion::execution::{SendableRecordBatchStream, SessionStateBuilder, TaskContext};
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::logical_expr::{Join, JoinType, LogicalPlan};
 use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
@@ -108,16 +108,9 @@ impl PlansItself for Settled {
     }
 }
 
-/// For a builder that has DataFusion's rules.
-pub fn with_settled_sides(mut builder: SessionStateBuilder) -> SessionStateBuilder {
-    let rules = &mut builder.physical_optimizers().get_or_insert_default().rules;
-    let at = rules.iter().position(|rule| rule.name() == "join_selection").map_or(0, |at| at + 1);
-    rules.insert(at, Arc::new(SettledSides));
-    builder
-}
-
+/// Runs after DataFusion's `JoinSelection`, and makes joins of the settled ones.
 #[derive(Debug)]
-struct SettledSides;
+pub struct SettledSides;
 
 impl PhysicalOptimizerRule for SettledSides {
     fn optimize(&self, plan: Plan, _config: &ConfigOptions) -> Result<Plan> {

@@ -2,13 +2,8 @@
 
 use crate::files;
 use crate::memory::ThresholdPool;
-use crate::plans::limits::LimitBelowBroadcast;
-use crate::plans::nested_keys;
-use crate::plans::partitions::CutLargeFiles;
-use crate::plans::rules::subqueries::values::{ValueSubqueries, single_value};
-use crate::plans::rules::{self, with_functions};
-use crate::plans::series::with_whole_series;
-use crate::serde::{CarryDropped, FilterOfWindows};
+use crate::plans::rules::subqueries::values::single_value;
+use crate::plans::rules::with_functions;
 use crate::settings::{Settings, StatementSettings};
 use crate::store::Stores;
 use datafusion::config::{ConfigNonZeroUsize, ConfigOptions};
@@ -17,9 +12,7 @@ use datafusion::execution::cache::cache_manager::{CacheManagerConfig, FileMetada
 use datafusion::execution::memory_pool::{MemoryPool, UnboundedMemoryPool};
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
 use datafusion::execution::{SessionState, SessionStateBuilder};
-use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::prelude::SessionConfig;
-use firesteel_operators::UnionsInTurn;
 use firesteel_sources::columnar::ArrowFiles;
 use firesteel_sources::files::read_ahead;
 use std::path::Path;
@@ -85,29 +78,6 @@ pub fn with_extensions(builder: SessionStateBuilder) -> SessionStateBuilder {
 /// Completes the session of a task: with the registry, and what only an executor has. The engine's program passes it in, so that this
 /// crate knows no front end.
 pub type TaskSetup = Arc<dyn Fn(SessionStateBuilder) -> SessionStateBuilder + Send + Sync>;
-
-/// What planning for several executors does beyond DataFusion's own rules.
-pub fn with_rules(builder: SessionStateBuilder) -> SessionStateBuilder {
-    let mut builder =
-        before_exchanges(rules::with_rules(with_whole_series(builder)), Arc::new(CutLargeFiles));
-    nested_keys::guard(&mut builder.physical_optimizers().get_or_insert_default().rules);
-    before_exchanges(builder, Arc::new(UnionsInTurn))
-        .with_analyzer_rule(Arc::new(ValueSubqueries))
-        .with_analyzer_rule(Arc::new(FilterOfWindows))
-        .with_physical_optimizer_rule(Arc::new(LimitBelowBroadcast))
-        .with_physical_optimizer_rule(Arc::new(CarryDropped))
-}
-
-/// Has a rule run before DataFusion plans exchanges and sorts, which rest on what it then knows.
-pub fn before_exchanges(
-    mut builder: SessionStateBuilder,
-    rule: Arc<dyn PhysicalOptimizerRule + Send + Sync>,
-) -> SessionStateBuilder {
-    let rules = &mut builder.physical_optimizers().get_or_insert_default().rules;
-    let at = rules.iter().position(|rule| rule.name() == "EnsureRequirements").unwrap_or(0);
-    rules.insert(at, rule);
-    builder
-}
 
 /// The options that planning starts from: information schema on, the application's `datafusion.*` settings applied.
 pub fn config(settings: &Settings, target_partitions: usize) -> Result<SessionConfig> {

@@ -24,8 +24,8 @@ use firesteel_operators::physical_planner;
 use firesteel_runtime::notices::Notices;
 use firesteel_runtime::panics::lock;
 use firesteel_runtime::plans::optimized::{Sharing, after_shared, logical_text, optimized, with_rule_names};
-use firesteel_runtime::plans::rules::with_rules;
 use firesteel_runtime::settings::Settings;
+use firesteel_sources::PlanTarget;
 use firesteel_sources::Registry;
 use futures::TryStreamExt;
 use std::io;
@@ -151,7 +151,7 @@ async fn run_statements(mut run: LocalRun) -> Result<Timings, String> {
     let config = session::config(&run.settings, run.cores).map_err(|e| e.to_string())?;
     let builder =
         SessionStateBuilder::new().with_default_features().with_config(config).with_runtime_env(runtime);
-    let state = run.registry.for_planning(with_rules(with_planners(builder))).build();
+    let state = run.registry.for_planning(with_planners(builder), PlanTarget::ThisProcess).build();
     let ctx = SessionContext::new_with_state(state);
     Notices::attach(&ctx, |notice| eprintln!("notice: {notice}"));
     let backend = Arc::new(LocalBackend::default());

@@ -1,7 +1,7 @@
 //! Parquet as a file format of DataFusion's. The library still writes; what it would learn from footers comes from [`crate::file`].
 
 use crate::file::{FileLoader, ParquetFile, ReadOptions, named};
-use crate::scan::{AdoptLibraryScans, ParquetFileSource};
+use crate::scan::ParquetFileSource;
 use crate::statistics::FileStatistics;
 use arrow::datatypes::{Fields, Schema, SchemaRef};
 use async_trait::async_trait;
@@ -27,12 +27,12 @@ use object_store::{ObjectMeta, ObjectStore};
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// Has a session read all Parquet files through this crate. Executors need [`crate::ParquetCodec`], too.
+/// Has a session read all Parquet files through this crate. Planning needs [`crate::AdoptLibraryScans`] too, and executors
+/// [`crate::ParquetCodec`].
 pub fn register(mut builder: SessionStateBuilder) -> SessionStateBuilder {
     let formats = builder.file_formats().get_or_insert_default();
     formats.retain(|format| format.get_ext() != Factory.get_ext());
     formats.push(Arc::new(Factory));
-    builder.physical_optimizers().get_or_insert_default().rules.insert(0, Arc::new(AdoptLibraryScans));
     builder
 }
 

@@ -24,4 +24,4 @@ pub mod write;
 
 pub use error::SourceError;
 pub use format::{Context, LoadedTable, SaveMode, TableFormat, TableSpec};
-pub use registry::Registry;
+pub use registry::{PlanTarget, Registry};

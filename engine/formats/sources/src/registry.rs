@@ -16,6 +16,16 @@ use std::sync::Arc;
 /// Adds something to a session that is being built.
 pub type Extension = fn(SessionStateBuilder) -> SessionStateBuilder;
 
+/// Who runs the plans that a session makes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PlanTarget {
+    ThisProcess,
+    Executors,
+}
+
+/// Gives a session all its analyzer and optimizer rules.
+pub type Rules = fn(SessionStateBuilder, PlanTarget) -> SessionStateBuilder;
+
 /// Drivers and executors build their sessions from the same registry. They have to: DataFusion finds a codec by its position in the list.
 #[derive(Default)]
 pub struct Registry {
@@ -23,7 +33,8 @@ pub struct Registry {
     codecs: Vec<Arc<dyn PhysicalExtensionCodec>>,
     functions: Vec<Extension>,
     task_functions: Vec<Extension>,
-    rules: Vec<Extension>,
+    planning: Vec<Extension>,
+    rules: Option<Rules>,
     settings: BTreeMap<String, String>,
 }
 
@@ -51,14 +62,26 @@ impl Registry {
         self.task_functions.push(functions);
     }
 
-    /// Rules and handlers of planning.
-    pub fn add_rules(&mut self, rules: Extension) {
-        self.rules.push(rules);
+    /// What only planning needs: table factories, catalogs and handlers.
+    pub fn add_planning(&mut self, extension: Extension) {
+        self.planning.push(extension);
+    }
+
+    pub fn set_rules(&mut self, rules: Rules) {
+        self.rules = Some(rules);
     }
 
     /// For a session that plans queries.
-    pub fn for_planning(self: &Arc<Self>, builder: SessionStateBuilder) -> SessionStateBuilder {
-        self.rules.iter().fold(self.install(builder), |builder, add| add(builder))
+    pub fn for_planning(
+        self: &Arc<Self>,
+        builder: SessionStateBuilder,
+        target: PlanTarget,
+    ) -> SessionStateBuilder {
+        let builder = self.planning.iter().fold(self.install(builder), |builder, add| add(builder));
+        match self.rules {
+            Some(with_rules) => with_rules(builder, target),
+            None => builder,
+        }
     }
 
     /// For the session of a task.

@@ -2,6 +2,7 @@
 //!
 //! Such a filter has bounds on the key. `min`, `max` and sorts do not order the NULLs inside a value as `>=` does, so it would drop rows.
 
+use crate::plans::rules::Rule;
 use datafusion::common::tree_node::TreeNode;
 use datafusion::config::ConfigOptions;
 use datafusion::error::Result;
@@ -12,17 +13,9 @@ use datafusion::physical_plan::joins::HashJoinExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use std::sync::Arc;
 
-type Rule = Arc<dyn PhysicalOptimizerRule + Send + Sync>;
-
 /// Wraps the rule that pushes dynamic filters down.
-pub fn guard(rules: &mut [Rule]) {
-    for rule in rules.iter_mut().filter(|rule| rule.name() == "FilterPushdown(Post)") {
-        *rule = Arc::new(NoFiltersOnNestedKeys(Arc::clone(rule)));
-    }
-}
-
 #[derive(Debug)]
-struct NoFiltersOnNestedKeys(Rule);
+pub struct NoFiltersOnNestedKeys(pub Rule);
 
 impl PhysicalOptimizerRule for NoFiltersOnNestedKeys {
     fn optimize(

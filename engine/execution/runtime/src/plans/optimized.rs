@@ -1,6 +1,8 @@
 //! From a query to the plans that one process would run.
 
-pub use firesteel_optimizer::{Improved, Prelude, Shared, SkewPlanner, SplitsHotKeys, Splittable};
+pub use firesteel_optimizer::{
+    Improved, Prelude, SettledSides, Shared, SkewPlanner, SplitsHotKeys, Splittable,
+};
 
 use super::rules::rules_after_materializing;
 use crate::settings::{Rule, is_on};
@@ -44,7 +46,7 @@ fn add_materialized(state: &SessionState, plan: &LogicalPlan, shared: &mut Vec<S
         if shared.iter().any(|known| Arc::ptr_eq(&known.rows, &rows)) {
             continue;
         }
-        let analyzer = rules_after_materializing(state.analyzer());
+        let analyzer = rules_after_materializing(state.analyzer())?;
         let plan = analyzer.execute_and_check(plan, state.config_options(), |_, _| {})?;
         let plan = state.optimizer().optimize(plan, state, |_, _| {})?;
         add_materialized(state, &plan, shared)?;

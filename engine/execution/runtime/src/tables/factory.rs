@@ -3,7 +3,6 @@
 use crate::notices;
 use crate::store::address;
 use crate::tables::columns::SchemaInference;
-use crate::tables::copy::CopyAsInsert;
 use crate::tables::error::TableError;
 use crate::tables::listing::Unsaid;
 use crate::tables::members::{Members, TableLocation};
@@ -42,7 +41,7 @@ pub fn register(mut builder: SessionStateBuilder) -> SessionStateBuilder {
     );
     let formats = builder.file_formats().get_or_insert_default();
     formats.extend(others.iter().map(|name| Arc::new(RegisteredFormat(name.to_string())) as _));
-    builder.with_analyzer_rule(Arc::new(CopyAsInsert))
+    builder
 }
 
 pub(super) fn state_of(session: &dyn Session) -> Result<&SessionState> {

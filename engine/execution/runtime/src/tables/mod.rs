@@ -4,7 +4,7 @@
 //! writing the files themselves is the formats' part, as there.
 
 mod columns;
-mod copy;
+pub mod copy;
 mod demux;
 pub mod error;
 pub mod factory;

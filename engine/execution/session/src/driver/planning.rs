@@ -2,7 +2,7 @@
 //! costs little and is done again when that changes.
 
 use crate::driver::stages;
-use crate::session::{self, with_rules};
+use crate::session;
 use crate::sql::statement::with_planners;
 use datafusion::catalog::Session;
 use datafusion::common::plan_err;
@@ -21,10 +21,11 @@ use firesteel_macros::outline_futures;
 use firesteel_operators::{physical_planner, range_tasks};
 use firesteel_runtime::panics::lock;
 use firesteel_runtime::plans::optimized::{Improved, Sharing, optimized};
+use firesteel_runtime::plans::series::with_whole_series;
 use firesteel_runtime::plans::{partitions, scan};
 use firesteel_runtime::settings::{MIN_TARGET_PARTITIONS, Rule, Settings};
-use firesteel_sources::Registry;
 use firesteel_sources::write::{CommitExec, CommitProtocol};
+use firesteel_sources::{PlanTarget, Registry};
 use std::sync::{Arc, Mutex};
 use url::Url;
 
@@ -149,13 +150,13 @@ pub fn planning_session(
         .with_config(config)
         .with_runtime_env(runtime)
         .with_query_planner(Arc::new(OncePlanner));
-    let builder = with_rules(with_planners(builder))
+    let builder = with_whole_series(with_planners(builder))
         .with_distributed_worker_resolver(PlannedTasks::new(tasks)?)
         .with_distributed_desired_task_count_handler(partitions::one_task)
         .with_distributed_desired_task_count_handler(scan::tasks)
         .with_distributed_desired_task_count_handler(range_tasks);
     let state = registry
-        .for_planning(builder)
+        .for_planning(builder, PlanTarget::Executors)
         .with_distributed_scale_up_leaf_node_handler(scan::spread)
         .with_distributed_metrics_collection(false)?
         .with_distributed_file_scan_config_bytes_per_partition(scan_bytes.max(1))?

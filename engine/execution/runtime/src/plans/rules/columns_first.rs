@@ -3,18 +3,12 @@
 //! There DataFusion merges those on one column. It takes `a = 5` and `5 = a` for two values, and so leaves no row; of `a >= 5` and `5 < a` it
 //! keeps the wrong one. Such pairs arise from joins and from `IN` with a constant.
 
-use super::wrapped::wrap_rules;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
-use datafusion::execution::SessionStateBuilder;
 use datafusion::logical_expr::{BinaryExpr, Expr, LogicalPlan};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
-pub fn with_columns_first(builder: SessionStateBuilder) -> SessionStateBuilder {
-    wrap_rules(builder, &[("push_down_filter", after_turning_conditions)])
-}
-
-fn after_turning_conditions(
+pub fn after_turning_conditions(
     rule: &dyn OptimizerRule,
     plan: LogicalPlan,
     config: &dyn OptimizerConfig,

@@ -2,21 +2,14 @@
 //!
 //! DataFusion rewrites it as a sum of sums, which has ten digits more than the plan above it was typed for. So the result is cast back.
 
-use super::wrapped::wrap_rules;
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{Column, DFSchema};
 use datafusion::error::Result;
-use datafusion::execution::SessionStateBuilder;
 use datafusion::logical_expr::{Expr, LogicalPlan, Projection, cast};
-use datafusion::optimizer::single_distinct_to_groupby::SingleDistinctToGroupBy;
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 use std::sync::Arc;
 
-pub fn with_types_kept(builder: SessionStateBuilder) -> SessionStateBuilder {
-    wrap_rules(builder, &[(SingleDistinctToGroupBy::new().name(), keeping_types)])
-}
-
-fn keeping_types(
+pub fn keeping_types(
     rule: &dyn OptimizerRule,
     plan: LogicalPlan,
     config: &dyn OptimizerConfig,

@@ -5,28 +5,15 @@
 //!
 //! Schemas are derived anew all the time, so the dependency is hidden from each rule.
 
-use super::wrapped::wrap_rules;
 use crate::settings::StatementSettings;
 use datafusion::common::FunctionalDependencies;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
-use datafusion::execution::SessionStateBuilder;
 use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, Projection};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 use std::sync::Arc;
 
-pub fn with_false_keys_hidden(builder: SessionStateBuilder) -> SessionStateBuilder {
-    wrap_rules(
-        builder,
-        &[
-            ("replace_distinct_aggregate", keeping_distinct),
-            ("optimize_projections", keeping_group_keys),
-            ("eliminate_join", keeping_joins),
-        ],
-    )
-}
-
-fn keeping_distinct(
+pub fn keeping_distinct(
     rule: &dyn OptimizerRule,
     plan: LogicalPlan,
     config: &dyn OptimizerConfig,
@@ -39,7 +26,7 @@ fn keeping_distinct(
     }
 }
 
-fn keeping_group_keys(
+pub fn keeping_group_keys(
     rule: &dyn OptimizerRule,
     plan: LogicalPlan,
     config: &dyn OptimizerConfig,
@@ -70,7 +57,7 @@ fn keeping_group_keys(
     hidden.transform_data(|plan| rule.rewrite(plan, config))
 }
 
-fn keeping_joins(
+pub fn keeping_joins(
     rule: &dyn OptimizerRule,
     plan: LogicalPlan,
     config: &dyn OptimizerConfig,

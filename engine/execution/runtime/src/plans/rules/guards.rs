@@ -2,8 +2,7 @@
 //!
 //! DataFusion evaluates both sides of AND and OR for all rows of a batch, makes ANDs and ORs of a CASE that is a condition, and the
 //! arguments of an aggregate before its FILTER. So what may fail becomes a branch of `CASE true WHEN …`, which it leaves as it is and
-//! evaluates for the rows that get there. This is the last of its rules: by then, conditions of subqueries and views are beside those of
-//! the query around them.
+//! evaluates for the rows that get there.
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};

@@ -14,18 +14,9 @@ use datafusion::physical_plan::joins::NestedLoopJoinExec;
 use datafusion::physical_plan::projection::remove_unnecessary_projections;
 use std::sync::Arc;
 
-const PUSHDOWN: &str = "ProjectionPushdown";
-
-pub fn guarded(rules: Vec<Rule>) -> Vec<Rule> {
-    let guarded = |rule: Rule| match rule.name() == PUSHDOWN {
-        true => Arc::new(WholeLambdas(rule)) as Rule,
-        false => rule,
-    };
-    rules.into_iter().map(guarded).collect()
-}
-
+/// Wraps the rule that pushes projections down.
 #[derive(Debug)]
-struct WholeLambdas(Rule);
+pub struct WholeLambdas(pub Rule);
 
 fn joins_by_lambda(node: &Arc<dyn ExecutionPlan>) -> Result<bool> {
     match node.downcast_ref::<NestedLoopJoinExec>().and_then(|join| join.filter()) {

@@ -22,22 +22,11 @@ use datafusion::physical_plan::{
 use std::fmt;
 use std::sync::Arc;
 
-/// Where sorts are planned.
-const SORTS: &str = "EnsureRequirements";
-
-/// The rules, of which the one that plans sorts leaves each `OFFSET` to a run of its own.
-pub fn apart(rules: Vec<Rule>) -> Vec<Rule> {
-    let apart = |rule: Rule| match rule.name() == SORTS {
-        true => Arc::new(Apart(rule)) as Rule,
-        false => rule,
-    };
-    rules.into_iter().map(apart).collect()
-}
-
+/// Wraps the rule that plans sorts, and leaves each `OFFSET` to a run of its own.
 #[derive(Debug)]
-struct Apart(Rule);
+pub struct OffsetsApart(pub Rule);
 
-impl Apart {
+impl OffsetsApart {
     /// A projection between an `OFFSET` and its sort may leave out the keys. DataFusion would then see no need for the sort, so only what
     /// lies below is planned, as a query of its own.
     fn offset(
@@ -63,7 +52,7 @@ impl Apart {
     }
 }
 
-impl PhysicalOptimizerRule for Apart {
+impl PhysicalOptimizerRule for OffsetsApart {
     fn optimize(
         &self,
         plan: Arc<dyn ExecutionPlan>,

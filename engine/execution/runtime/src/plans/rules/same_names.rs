@@ -22,19 +22,9 @@ use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::sync::Arc;
 
-const PUSHDOWN: &str = "FilterPushdown";
-
-/// The rules, with guards around those that push filters down.
-pub fn guarded(rules: Vec<Rule>) -> Vec<Rule> {
-    let guarded = |rule: Rule| match rule.name().starts_with(PUSHDOWN) {
-        true => Arc::new(ByUniqueNames(rule)) as Rule,
-        false => rule,
-    };
-    rules.into_iter().map(guarded).collect()
-}
-
+/// Wraps a rule that pushes filters down.
 #[derive(Debug)]
-struct ByUniqueNames(Rule);
+pub struct ByUniqueNames(pub Rule);
 
 impl PhysicalOptimizerRule for ByUniqueNames {
     fn optimize(

@@ -3,7 +3,6 @@
 //! DataFusion's `TopKAggregation` looks for that grouping through each operator that keeps the number of rows, a window too, and follows
 //! the sort key by its name, also where a projection computes it. So we look for the grouping, and ask that rule only about the two.
 
-use crate::plans::rules::Rule;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
@@ -22,14 +21,9 @@ use std::sync::Arc;
 
 type Plan = Arc<dyn ExecutionPlan>;
 
-/// The rules, with ours in the place of DataFusion's.
-pub fn replaced(rules: Vec<Rule>) -> Vec<Rule> {
-    let replaced = |rule: Rule| if rule.name() == TopGroups.name() { Arc::new(TopGroups) } else { rule };
-    rules.into_iter().map(replaced).collect()
-}
-
+/// Takes the place of DataFusion's rule.
 #[derive(Debug)]
-struct TopGroups;
+pub struct TopGroups;
 
 impl PhysicalOptimizerRule for TopGroups {
     fn optimize(&self, plan: Plan, config: &ConfigOptions) -> Result<Plan> {

@@ -1,20 +1,11 @@
 //! DataFusion's own rules, kept from plans that they get wrong.
 
-use super::wrapped::wrap_rules;
 use datafusion::common::tree_node::Transformed;
 use datafusion::error::Result;
-use datafusion::execution::SessionStateBuilder;
 use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
-pub fn with_rules_withheld(builder: SessionStateBuilder) -> SessionStateBuilder {
-    wrap_rules(
-        builder,
-        &[("push_down_filter", except_above_totals), ("eliminate_duplicated_expr", except_in_sorts)],
-    )
-}
-
-fn except_above_totals(
+pub fn except_above_totals(
     rule: &dyn OptimizerRule,
     plan: LogicalPlan,
     config: &dyn OptimizerConfig,
@@ -37,7 +28,7 @@ fn is_above_total(plan: &LogicalPlan) -> bool {
 }
 
 /// `ORDER BY k, id` loses its `id` where `k` was unique in a table that has been joined since, and the rows are grouped by both.
-fn except_in_sorts(
+pub fn except_in_sorts(
     rule: &dyn OptimizerRule,
     plan: LogicalPlan,
     config: &dyn OptimizerConfig,

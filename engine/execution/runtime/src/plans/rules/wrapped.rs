@@ -1,8 +1,7 @@
-//! One of DataFusion's optimizer rules, called through a function of ours. It keeps its name and its place.
+//! One of DataFusion's optimizer rules, called through a function of ours. It keeps its name.
 
 use datafusion::common::tree_node::Transformed;
 use datafusion::error::Result;
-use datafusion::execution::SessionStateBuilder;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 use std::sync::Arc;
@@ -11,19 +10,17 @@ use std::sync::Arc;
 pub type Rewrite =
     fn(&dyn OptimizerRule, LogicalPlan, &dyn OptimizerConfig) -> Result<Transformed<LogicalPlan>>;
 
-/// Wraps the rules of these names. A later wrapper stands around an earlier one.
-pub fn wrap_rules(mut builder: SessionStateBuilder, wrappers: &[(&str, Rewrite)]) -> SessionStateBuilder {
-    for rule in &mut builder.optimizer().get_or_insert_default().rules {
-        if let Some(&(_, rewrite)) = wrappers.iter().find(|(name, _)| *name == rule.name()) {
-            *rule = Arc::new(Wrapped { rule: Arc::clone(rule), rewrite });
-        }
-    }
-    builder
+pub type LogicalRule = Arc<dyn OptimizerRule + Send + Sync>;
+
+/// A later wrapper stands around an earlier one.
+pub fn wrapped(rule: impl OptimizerRule + Send + Sync + 'static, wrappers: &[Rewrite]) -> LogicalRule {
+    let wrap = |rule, &rewrite: &Rewrite| Arc::new(Wrapped { rule, rewrite }) as LogicalRule;
+    wrappers.iter().fold(Arc::new(rule) as LogicalRule, wrap)
 }
 
 #[derive(Debug)]
 struct Wrapped {
-    rule: Arc<dyn OptimizerRule + Send + Sync>,
+    rule: LogicalRule,
     rewrite: Rewrite,
 }
 

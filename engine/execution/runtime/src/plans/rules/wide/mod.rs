@@ -4,12 +4,10 @@
 mod coercion;
 mod pruning;
 
-use super::wrapped::wrap_rules;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{DFSchema, DFSchemaRef, TableReference};
 use datafusion::error::Result;
-use datafusion::execution::SessionStateBuilder;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::optimizer::{AnalyzerRule, OptimizerConfig, OptimizerRule};
 use std::sync::Arc;
@@ -18,23 +16,6 @@ use std::sync::Arc;
 const NARROW_MAX: usize = 256;
 
 type QualifiedField = (Option<TableReference>, arrow::datatypes::FieldRef);
-
-pub fn with_wide_plans(mut builder: SessionStateBuilder) -> SessionStateBuilder {
-    for rule in &mut builder.analyzer().get_or_insert_default().rules {
-        if rule.name() == "type_coercion" {
-            *rule = Arc::new(Coercion(Arc::clone(rule)));
-        }
-    }
-
-    wrap_rules(
-        builder,
-        &[
-            ("optimize_projections", prune_if_wide),
-            ("eliminate_join", skip_if_wide),
-            ("eliminate_duplicated_expr", skip_if_wide),
-        ],
-    )
-}
 
 fn is_wide(node: &LogicalPlan) -> bool {
     node.schema().fields().len() > NARROW_MAX
@@ -53,10 +34,11 @@ fn schema_of(fields: Vec<QualifiedField>, like: &DFSchema) -> Result<DFSchemaRef
     DFSchema::new_with_metadata(fields, like.metadata().clone()).map(Arc::new)
 }
 
+/// Wraps DataFusion's type coercion.
 #[derive(Debug)]
-struct Coercion(Arc<dyn AnalyzerRule + Send + Sync>);
+pub struct WideCoercion(pub Arc<dyn AnalyzerRule + Send + Sync>);
 
-impl AnalyzerRule for Coercion {
+impl AnalyzerRule for WideCoercion {
     fn name(&self) -> &str {
         self.0.name()
     }
@@ -74,7 +56,7 @@ fn meets_wide_node(rule: &dyn OptimizerRule, plan: &LogicalPlan) -> Result<bool>
     if rule.apply_order().is_none() { has_wide_node(plan) } else { Ok(is_wide(plan)) }
 }
 
-fn skip_if_wide(
+pub fn skip_if_wide(
     rule: &dyn OptimizerRule,
     plan: LogicalPlan,
     config: &dyn OptimizerConfig,
@@ -82,7 +64,7 @@ fn skip_if_wide(
     if meets_wide_node(rule, &plan)? { Ok(Transformed::no(plan)) } else { rule.rewrite(plan, config) }
 }
 
-fn prune_if_wide(
+pub fn prune_if_wide(
     rule: &dyn OptimizerRule,
     plan: LogicalPlan,
     config: &dyn OptimizerConfig,
