@@ -74,6 +74,8 @@ pub fn registry(conf: &BTreeMap<String, String>) -> Arc<Registry> {
     if TEST_SPILL_ALWAYS.read(conf) == Ok(true) {
         registry.add_task_functions(test_functions::spill_always);
     }
+    // After all the functions that a program may call.
+    registry.add_task_functions(firesteel_expressions::register_for_tasks);
     Arc::new(registry)
 }
 

@@ -1,18 +1,20 @@
 //! Every rule of planning in the order in which it runs, DataFusion's own included. A test fails when DataFusion's lists change.
 //!
-//! A wrapper repairs the rule inside it, and its module says what goes wrong without it. The rules that go by estimates run between the
-//! logical and the physical ones, in `firesteel_optimizer::improve`.
+//! A wrapper repairs the rule inside it, and its module says what goes wrong without it. Between the logical and the physical rules
+//! come those that go by estimates (`firesteel_optimizer::improve`), and then `firesteel_expressions::lowered`.
 
 use datafusion::execution::SessionStateBuilder;
 use datafusion::optimizer::AnalyzerRule;
 use datafusion::optimizer::analyzer::resolve_grouping_function::ResolveGroupingFunction;
 use datafusion::optimizer::analyzer::type_coercion::TypeCoercion;
 use datafusion::{optimizer as logical, physical_optimizer as physical};
+use firesteel_expressions::{FoldDeepExpressions, Guards, LazyConditionals};
+use firesteel_runtime::plans::physical::LocalPlanner;
 use firesteel_runtime::plans::rules::wrapped::{LogicalRule, wrapped};
 use firesteel_runtime::plans::rules::{
     Rule as PhysicalRule, arithmetic, balanced, casts, columns_first, distinct_sums, empty_sets, false_keys,
-    guards, in_lists, join_lambdas, lambda_variables, null_safe, offsets, orders, own_aggregates,
-    safe_filters, same_names, set_operations, simplifier, subqueries, top_groups, unsure, wide, withheld,
+    in_lists, lambda_variables, null_safe, offsets, orders, own_aggregates, projections, safe_filters,
+    same_names, set_operations, simplifier, subqueries, top_groups, unsure, wide, withheld,
 };
 use firesteel_runtime::plans::{limits, nested_keys, optimized, partitions};
 use firesteel_runtime::{files, serde, tables};
@@ -20,6 +22,10 @@ use firesteel_sources::PlanTarget;
 use std::sync::Arc;
 
 pub fn with_rules(builder: SessionStateBuilder, target: PlanTarget) -> SessionStateBuilder {
+    let builder = match target {
+        PlanTarget::ThisProcess => builder.with_query_planner(Arc::new(LocalPlanner)),
+        PlanTarget::Executors => builder,
+    };
     builder
         .with_analyzer_rules(analyzer_rules(target))
         .with_optimizer_rules(optimizer_rules())
@@ -31,6 +37,7 @@ pub fn analyzer_rules(target: PlanTarget) -> Vec<Arc<dyn AnalyzerRule + Send + S
     let mut rules: Vec<Arc<dyn AnalyzerRule + Send + Sync>> = vec![
         // Before all others, which would take long.
         Arc::new(balanced::BalancedConditions),
+        Arc::new(FoldDeepExpressions),
         Arc::new(ResolveGroupingFunction::new()),
         Arc::new(wide::WideCoercion(Arc::new(TypeCoercion::new()))),
         Arc::new(empty_sets::EmptySets),
@@ -48,6 +55,7 @@ pub fn analyzer_rules(target: PlanTarget) -> Vec<Arc<dyn AnalyzerRule + Send + S
         rules.push(Arc::new(subqueries::values::ValueSubqueries));
         rules.push(Arc::new(serde::FilterOfWindows));
     }
+    rules.push(Arc::new(LazyConditionals));
     rules.push(Arc::new(tables::copy::CopyAsInsert));
     rules
 }
@@ -103,7 +111,7 @@ pub fn optimizer_rules() -> Vec<LogicalRule> {
         ),
         Arc::new(safe_filters::PushDownSafeFilters),
         // By now, the conditions of subqueries and views are beside those of the query around them.
-        Arc::new(guards::Guards),
+        Arc::new(Guards),
         Arc::new(firesteel_operators::UnreadSteps),
         Arc::new(firesteel_spark_files::KeysAsViews),
         Arc::new(firesteel_spark_graph::FieldsOfStructs),
@@ -119,9 +127,6 @@ pub fn physical_rules(target: PlanTarget) -> Vec<PhysicalRule> {
     use physical::output_requirements::OutputRequirements;
 
     let push_down_filters = |rule: FilterPushdown| Arc::new(same_names::ByUniqueNames(Arc::new(rule)));
-    let push_down_projections = Arc::new(join_lambdas::WholeLambdas(Arc::new(
-        physical::projection_pushdown::ProjectionPushdown::new(),
-    )));
 
     // Exchanges and sorts rest on what these leave.
     let mut rules: Vec<PhysicalRule> = vec![
@@ -146,14 +151,14 @@ pub fn physical_rules(target: PlanTarget) -> Vec<PhysicalRule> {
         Arc::new(offsets::OffsetsApart(Arc::new(physical::ensure_requirements::EnsureRequirements::new()))),
         Arc::new(physical::combine_partial_final_agg::CombinePartialFinalAggregate::new()),
         Arc::new(physical::update_aggr_exprs::OptimizeAggregateOrder::new()),
-        Arc::clone(&push_down_projections) as _,
+        Arc::new(projections::PushDownProjections),
         Arc::new(OutputRequirements::new_remove_mode()),
         Arc::new(top_groups::TopGroups),
         Arc::new(physical::limit_pushdown_past_window::LimitPushPastWindows::new()),
         Arc::new(physical::hash_join_buffering::HashJoinBuffering::new()),
         Arc::new(physical::limit_pushdown::LimitPushdown::new()),
         Arc::new(physical::topk_repartition::TopKRepartition::new()),
-        push_down_projections,
+        Arc::new(projections::PushDownProjections),
         Arc::new(physical::pushdown_sort::PushdownSort::new()),
         Arc::new(physical::ensure_coop::EnsureCooperative::new()),
         Arc::new(nested_keys::NoFiltersOnNestedKeys(push_down_filters(

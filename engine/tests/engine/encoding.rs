@@ -6,7 +6,6 @@ use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::functions_aggregate::expr_fn::max;
 use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
-use datafusion::physical_planner::PhysicalPlanner;
 use datafusion::prelude::{SessionContext, abs, col, make_array};
 use datafusion_distributed::{DistributedCodec, DistributedLeafExec, NetworkBoundaryExt, Stage};
 use datafusion_proto::bytes::{
@@ -19,7 +18,7 @@ use firesteel_engine::registry::registry;
 use firesteel_engine::serde::{folded, with_knowledge};
 use firesteel_engine::session;
 use firesteel_engine::settings::Settings;
-use firesteel_operators::physical_planner;
+use firesteel_runtime::plans::physical::physical_plan;
 use firesteel_sources::write::CommitExec;
 use std::path::Path;
 use std::sync::Arc;
@@ -170,12 +169,7 @@ async fn what_arrives_is_what_was_sent() {
     for sql in statements {
         let optimized = ctx.sql(&sql).await.unwrap().into_optimized_plan().unwrap();
         let plan = match sql.starts_with("COPY") {
-            true => {
-                CommitExec::take_off(
-                    physical_planner().create_physical_plan(&optimized, &ctx.state()).await.unwrap(),
-                )
-                .0
-            }
+            true => CommitExec::take_off(physical_plan(&optimized, &ctx.state()).await.unwrap()).0,
             false => ctx.state().create_physical_plan(&optimized).await.unwrap(),
         };
         for fragment in fragments(&keep_work_off_the_driver(plan, false).unwrap()) {

@@ -8,12 +8,11 @@ use datafusion::error::Result;
 use datafusion::execution::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::collect;
-use datafusion::physical_planner::PhysicalPlanner;
 use firesteel_engine::rules::with_rules;
-use firesteel_operators::physical_planner;
 use firesteel_runtime::plans::optimized::{
     Prelude, Shared, Sharing, SkewPlanner, SplitsHotKeys, Splittable, optimized,
 };
+use firesteel_runtime::plans::physical::physical_plan;
 use firesteel_runtime::plans::rules::with_functions;
 use firesteel_sources::PlanTarget;
 use std::sync::Arc;
@@ -41,7 +40,7 @@ impl InProcess {
     }
 
     async fn rows(&self, plan: &LogicalPlan) -> Vec<RecordBatch> {
-        let plan = physical_planner().create_physical_plan(plan, &self.0).await.unwrap();
+        let plan = physical_plan(plan, &self.0).await.unwrap();
         collect(plan, self.0.task_ctx()).await.unwrap()
     }
 

@@ -6,19 +6,7 @@ use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{Column, DFSchema};
 use datafusion::error::Result;
 use datafusion::logical_expr::{BinaryExpr, Cast, Expr, ExprSchemable, Operator};
-
-/// Functions that have an answer for all arguments.
-const TOTAL: [&str; 9] = [
-    "upper",
-    "lower",
-    "btrim",
-    "character_length",
-    "starts_with",
-    "nullif",
-    "date_part",
-    "concat",
-    "spark_long_as_decimal",
-];
+use firesteel_expressions::operation_may_fail;
 
 /// Whether its value follows from its columns alone, however often and wherever it is evaluated.
 pub fn is_movable(expr: &Expr) -> bool {
@@ -92,12 +80,7 @@ impl Input<'_> {
                 };
                 expr.get_type(self.schema).is_ok_and(is_widened) || fits()
             }
-            Expr::ScalarFunction(call) if call.name() == "substr" => call
-                .args
-                .iter()
-                .skip(1)
-                .all(|at| at.as_literal().and_then(number).is_some_and(|at| at >= 0.0)),
-            Expr::ScalarFunction(call) => TOTAL.contains(&call.name()) || fits(),
+            Expr::ScalarFunction(_) => !operation_may_fail(expr, self.schema) || fits(),
             Expr::Like(like) => like.pattern.as_literal().is_some(),
             Expr::Column(_)
             | Expr::Literal(..)

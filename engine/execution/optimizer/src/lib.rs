@@ -59,7 +59,7 @@ impl Improved {
     }
 }
 
-/// Applies the rules that are on to a plan that DataFusion has optimized. The result is for [`firesteel_operators::physical_planner`], in a
+/// Applies the rules that are on to a plan that DataFusion has optimized. The result is for the physical planner, in a
 /// session with the rule [`SettledSides`].
 pub async fn improve(
     plan: LogicalPlan,

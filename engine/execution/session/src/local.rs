@@ -17,13 +17,12 @@ use datafusion::error::DataFusionError;
 use datafusion::execution::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::{ExecutionPlan, collect_partitioned, execute_stream};
-use datafusion::physical_planner::PhysicalPlanner;
 use datafusion::prelude::SessionContext;
 use firesteel_common::OutputFormat;
-use firesteel_operators::physical_planner;
 use firesteel_runtime::notices::Notices;
 use firesteel_runtime::panics::lock;
 use firesteel_runtime::plans::optimized::{Sharing, after_shared, logical_text, optimized, with_rule_names};
+use firesteel_runtime::plans::physical::physical_plan;
 use firesteel_runtime::settings::Settings;
 use firesteel_sources::PlanTarget;
 use firesteel_sources::Registry;
@@ -55,14 +54,17 @@ struct LocalBackend {
 impl KeptResult for MemTable {}
 
 /// The plan of a query whose shared parts have been computed.
-async fn ready(state: &SessionState, query: &LogicalPlan) -> Result<Arc<dyn ExecutionPlan>, DataFusionError> {
+pub async fn ready(
+    state: &SessionState,
+    query: &LogicalPlan,
+) -> Result<Arc<dyn ExecutionPlan>, DataFusionError> {
     let improved = optimized(state, query, Sharing::On).await?;
     for part in &improved.shared {
-        let plan = physical_planner().create_physical_plan(&part.plan, state).await?;
+        let plan = physical_plan(&part.plan, state).await?;
         let (schema, rows) = (plan.schema(), collect_partitioned(plan, state.task_ctx()).await?);
         part.rows.are(Arc::new(MemTable::try_new(schema, rows)?));
     }
-    physical_planner().create_physical_plan(&improved.plan, state).await
+    physical_plan(&improved.plan, state).await
 }
 
 impl Backend for LocalBackend {
@@ -94,11 +96,11 @@ impl Backend for LocalBackend {
         let improved = optimized(&state, query, Sharing::On).await?;
         let mut parts = Vec::new();
         for part in &improved.shared {
-            let plan = physical_planner().create_physical_plan(&part.plan, &state).await?;
+            let plan = physical_plan(&part.plan, &state).await?;
             parts.push(show_plan(plan.as_ref()));
             part.rows.are(Arc::new(MemTable::try_new(plan.schema(), vec![Vec::new()])?));
         }
-        let plan = physical_planner().create_physical_plan(&improved.plan, &state).await?;
+        let plan = physical_plan(&improved.plan, &state).await?;
         let plan = with_rule_names(show_plan(plan.as_ref()), &improved.rules);
         Ok(Plans { logical: logical_text(&improved), physical: after_shared(&improved.shared, parts, &plan) })
     }

@@ -1,6 +1,6 @@
 //! A step that optimizers do not look through.
 //!
-//! They merge projections, so that 500 small steps become one expression of 500 levels. Executors read no more than some forty.
+//! They merge projections, so that 500 small steps become one expression of 500 levels. That takes them time in the cube of its depth.
 
 use crate::{PlansItself, one_input, same_rows};
 use datafusion::error::Result;

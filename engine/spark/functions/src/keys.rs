@@ -20,10 +20,10 @@ use datafusion::logical_expr::{
 use firesteel_spark_tree::DataType;
 use std::sync::{Arc, LazyLock};
 
-/// They cannot fail, so their names lack the prefix by which the engine guards our functions.
 pub(crate) static FUNCTIONS: LazyLock<[Arc<ScalarUDF>; 2]> = LazyLock::new(|| {
     [false, true].map(|encodes| {
-        Arc::new(KeyFunction { encodes, signature: Signature::any(1, Volatility::Immutable) }.into())
+        let function = KeyFunction { encodes, signature: Signature::any(1, Volatility::Immutable) };
+        Arc::new(firesteel_expressions::Infallible(function.into()).into())
     })
 });
 

@@ -9,7 +9,6 @@ mod call;
 mod cast;
 mod coerce;
 mod conform;
-pub mod depth;
 mod documents;
 mod error;
 pub mod formats;
@@ -22,6 +21,7 @@ mod lambdas;
 mod literal;
 mod lookup;
 mod operators;
+mod repeats;
 mod shared_json_parse;
 mod signature;
 mod table;
@@ -187,7 +187,7 @@ pub fn kind(name: &str) -> Option<Kind> {
 
 /// A function or operator (`+`, `==`, `in`, `when`, `upper`) over values.
 pub fn scalar(name: &str, arguments: Vec<Typed>, session: &Session) -> Result<Typed, Condition> {
-    table::scalar(&name.to_lowercase(), arguments, session)
+    repeats::scalar(&name.to_lowercase(), arguments, session)
 }
 
 /// An aggregate. It may be an expression *over* aggregate functions: who builds the plan collects those in it (`find_aggregate_exprs`).

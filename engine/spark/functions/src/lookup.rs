@@ -5,6 +5,7 @@ use crate::table::{Does, Entry, HELPERS, OWN, REFUSED, SKETCHES, TABLE};
 use crate::udf::Udf;
 use crate::{Session, Typed, udf};
 use datafusion::logical_expr::ScalarUDF;
+use firesteel_expressions::Infallible;
 use firesteel_spark_tree::Condition;
 use std::collections::HashMap;
 use std::sync::{Arc, LazyLock};
@@ -28,8 +29,30 @@ static FUNCTIONS: LazyLock<HashMap<&'static str, Arc<ScalarUDF>>> = LazyLock::ne
         }
     });
     let all = OWN.iter().map(|(name, kernel)| (*name, *kernel, false)).chain(listed);
-    all.map(|(name, kernel, volatile)| (name, Arc::new(Udf::new(name, kernel, volatile).into()))).collect()
+    let function = |(name, kernel, volatile)| {
+        let function = ScalarUDF::from(Udf::new(name, kernel, volatile));
+        (name, Arc::new(if INFALLIBLE.contains(&name) { Infallible(function).into() } else { function }))
+    };
+    all.map(function).collect()
 });
+
+/// The kernels that have an answer for all arguments, and are cheap: a filter evaluates what cannot fail first, and may do so twice.
+const INFALLIBLE: [&str; 14] = [
+    "btrim",
+    "char_length",
+    "concat",
+    "contains",
+    "endswith",
+    "field",
+    "isnan",
+    "left",
+    "long_as_decimal",
+    "right",
+    "startswith",
+    "substring",
+    "trim_end",
+    "trim_start",
+];
 
 static KNOWN: LazyLock<Known> = LazyLock::new(|| {
     let mut known = Known { entries: HashMap::new(), helpers: HashMap::new() };

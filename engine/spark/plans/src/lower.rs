@@ -103,7 +103,8 @@ impl Resolver<'_> {
         for expr in exprs.iter_mut().filter(|expr| has(expr, |part| matches!(part, Expr::Lambda(_)))) {
             *expr = with_list_views(std::mem::take(expr))?;
         }
-        rows.shallow(exprs)
+        rows.fence_for(&exprs)?;
+        Ok(exprs)
     }
 
     /// The ids of columns with these values.

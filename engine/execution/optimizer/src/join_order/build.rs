@@ -6,9 +6,8 @@ use super::search::Tree;
 use datafusion::common::{Column, NullEquality};
 use datafusion::error::Result;
 use datafusion::logical_expr::utils::conjunction;
-use datafusion::logical_expr::{
-    Case, Expr, Filter, Join, JoinConstraint, JoinType, LogicalPlan, Projection, lit,
-};
+use datafusion::logical_expr::{Expr, Filter, Join, JoinConstraint, JoinType, LogicalPlan, Projection};
+use firesteel_expressions::LazyKind;
 use std::sync::Arc;
 
 /// `outputs`: columns of the region, and what they are called above it.
@@ -106,11 +105,5 @@ fn with_keys(plan: LogicalPlan, mut keys: Vec<Expr>, name: &str) -> Result<(Arc<
 
 /// All of the conditions, each evaluated for the rows that those before it have let pass.
 fn in_turn(mut conditions: Vec<Expr>) -> Option<Expr> {
-    let last = conditions.pop()?;
-    if conditions.is_empty() {
-        return Some(last);
-    }
-    let branches =
-        conditions.into_iter().map(|condition| (Box::new(condition.is_not_true()), Box::new(lit(false))));
-    Some(Expr::Case(Case::new(Some(Box::new(lit(true))), branches.collect(), Some(Box::new(last)))))
+    if conditions.len() < 2 { conditions.pop() } else { Some(LazyKind::AllTrue.call(conditions)) }
 }

@@ -7,6 +7,7 @@ pub mod limits;
 pub mod nested_keys;
 pub mod optimized;
 pub mod partitions;
+pub mod physical;
 pub mod rules;
 pub mod scan;
 pub mod series;

@@ -135,7 +135,7 @@ impl Members {
         let fields: Vec<Field> =
             columns.iter().map(|(name, kind)| Field::new(name, kind.clone(), true)).collect();
         let schema = DFSchema::from_unqualified_fields(fields.into(), HashMap::new())?;
-        let filter = session.create_physical_expr(filter, &schema)?;
+        let filter = firesteel_expressions::physical_expr(session, filter, &schema)?;
         let mut holds = Vec::with_capacity(self.partitions.len());
         for partitions in self.partitions.chunks(PARTITIONS_AT_ONCE) {
             let column =

@@ -14,13 +14,13 @@ use datafusion::execution::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::streaming::StreamingTableExec;
-use datafusion::physical_planner::PhysicalPlanner;
 use datafusion::prelude::SessionContext;
 use datafusion_distributed::{DistributedExt, SessionStateBuilderExt, WorkerResolver};
 use firesteel_macros::outline_futures;
-use firesteel_operators::{physical_planner, range_tasks};
+use firesteel_operators::range_tasks;
 use firesteel_runtime::panics::lock;
 use firesteel_runtime::plans::optimized::{Improved, Sharing, optimized};
+use firesteel_runtime::plans::physical::physical_plan;
 use firesteel_runtime::plans::series::with_whole_series;
 use firesteel_runtime::plans::{partitions, scan};
 use firesteel_runtime::settings::{MIN_TARGET_PARTITIONS, Rule, Settings};
@@ -56,7 +56,7 @@ impl Planned {
     pub async fn of_optimized(state: &SessionState, query: LogicalPlan, rules: Vec<Rule>) -> Result<Self> {
         let tasks_max =
             if is_recursive(&query)? || state.config().target_partitions() == 1 { 1 } else { usize::MAX };
-        let plan = physical_planner().create_physical_plan(&query, state).await?;
+        let plan = physical_plan(&query, state).await?;
         let (plan, commit) = match stages::is_local(&plan)? {
             true => (plan, None),
             false => CommitExec::take_off(check_executors_can_run(plan)?),
@@ -128,7 +128,7 @@ impl QueryPlanner for OncePlanner {
         let known = session.config().get_extension::<Known>().and_then(|known| lock(&known.0).take());
         match known {
             Some(plan) => Ok(plan),
-            None => physical_planner().create_physical_plan(query, session).await,
+            None => physical_plan(query, session).await,
         }
     }
 }

@@ -14,7 +14,7 @@ use std::str::Chars;
 /// Brackets, subqueries and functions in each other. Programs that write SQL put each of a thousand conditions into a bracket more; what
 /// is deeper is refused before it takes all of a thread's stack.
 const NESTED_MAX: usize = 3000;
-/// Functions in functions, whose planning takes the cube of their number. (Executors take about 45, and say so.)
+/// Functions in functions, whose planning takes the cube of their number.
 const CALLS_NESTED_MAX: usize = 200;
 /// A line may be a script.
 const EXCERPT_CHARS: usize = 160;

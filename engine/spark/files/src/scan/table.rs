@@ -278,7 +278,7 @@ impl FilesTable {
                 other => Transformed::no(other),
             })
         })?;
-        let filter = session.create_physical_expr(filter.data, &known)?;
+        let filter = firesteel_expressions::physical_expr(session, filter.data, &known)?;
         let (schema, mut kept) = (Arc::new(schema), Vec::new());
         let mut last: Option<(&Arc<Vec<ScalarValue>>, bool)> = None;
         for entry in files {

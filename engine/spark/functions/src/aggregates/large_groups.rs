@@ -6,7 +6,7 @@ use crate::{Session, Typed, table};
 use arrow::datatypes::DataType as Arrow;
 use datafusion::common::DFSchema;
 use datafusion::functions_aggregate::array_agg::array_agg_udaf;
-use datafusion::logical_expr::expr::{AggregateFunction, Case};
+use datafusion::logical_expr::expr::AggregateFunction;
 use datafusion::logical_expr::{Expr, ExprSchemable, lit};
 use firesteel_spark_tree::{Condition, DataType};
 use std::sync::Arc;
@@ -111,7 +111,7 @@ pub fn with_ranked_values(
 fn counted_value(gather: &AggregateFunction) -> Expr {
     let value = gather.params.args[0].clone();
     match &gather.params.filter {
-        Some(filter) => Expr::Case(Case::new(None, vec![(filter.clone(), Box::new(value))], None)),
+        Some(filter) => firesteel_expressions::only_where(Expr::clone(filter), value),
         None => value,
     }
 }

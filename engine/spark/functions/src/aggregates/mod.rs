@@ -22,12 +22,13 @@ pub(crate) use windows::window;
 
 use crate::operators::logic;
 use crate::signature::{argument, unexpected};
-use crate::{Order, Over, Session, Typed, depth, keys};
-use datafusion::common::ScalarValue;
+use crate::{Order, Over, Session, Typed, keys};
+use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::logical_expr::expr::{
-    AggregateFunction, Case, NullTreatment, Sort, WindowFunction, WindowFunctionParams,
+    AggregateFunction, NullTreatment, Sort, WindowFunction, WindowFunctionParams,
 };
 use datafusion::logical_expr::{AggregateUDF, Expr, Operator, WindowFrame, WindowFunctionDefinition};
+use firesteel_expressions::{LazyKind, may_fail, only_where};
 use firesteel_spark_tree::{Condition, DataType};
 use std::sync::Arc;
 
@@ -55,7 +56,7 @@ impl Aggregation<'_> {
             && let Some(kept) =
                 filter.take_if(|_| self.over.is_some() && function.name().starts_with("spark_"))
         {
-            *first = Expr::Case(Case::new(None, vec![(kept, Box::new(std::mem::take(first)))], None));
+            *first = only_where(*kept, std::mem::take(first));
         }
         let nulls = self.ignore_nulls.map(|ignore| match ignore {
             true => NullTreatment::IgnoreNulls,
@@ -99,7 +100,6 @@ impl Aggregation<'_> {
     /// The same call of fewer rows.
     fn only_where(&mut self, condition: Typed) -> Result<(), Condition> {
         let filter = match self.filter.take() {
-            // The AND would add nothing, and a deep argument in it could not be cut into columns.
             Some(filter) if implies_guard(&condition.expr, &filter.expr) => condition,
             Some(filter) => logic::connect(Operator::And, vec![filter, condition], self.session)?,
             None => condition,
@@ -117,8 +117,7 @@ impl Aggregation<'_> {
 
         let sort_keys = self.order.iter_mut().map(|order| &mut order.value);
         for value in self.arguments.iter_mut().chain(sort_keys) {
-            let may_fail = value.expr.any_column_refs() && logic::can_fail(&value.expr);
-            if may_fail && depth::has_room_for_guard(&value.expr, &filter.expr) {
+            if value.expr.any_column_refs() && may_fail(&value.expr, &DFSchema::empty()) {
                 *value = logic::when(vec![filter.clone(), value.clone()], self.session)?;
             }
         }
@@ -137,8 +136,9 @@ impl Aggregation<'_> {
 /// Whether the condition is `CASE WHEN guard THEN … END IS NOT NULL`.
 fn implies_guard(condition: &Expr, guard: &Expr) -> bool {
     let Expr::IsNotNull(value) = condition else { return false };
+    let Expr::ScalarFunction(call) = value.as_ref() else { return false };
 
-    depth::guard_and_value(value).is_some_and(|(own, _)| own == guard)
+    LazyKind::of(value) == Some(LazyKind::Case) && matches!(&call.args[..], [own, _] if own == guard)
 }
 
 impl Order {

@@ -108,7 +108,7 @@ pub fn evaluate(expr: &Expr) -> datafusion::error::Result<ScalarValue> {
         return Ok(scalar.clone());
     }
     let schema = DFSchema::empty();
-    // Some of DataFusion's functions, such as coalesce, exist only until they are simplified.
+    // Some of DataFusion's functions exist only until they are simplified.
     let simplifier = ExprSimplifier::new(SimplifyContext::default());
     let expr = create_physical_expr(
         &simplifier.simplify(simplifier.coerce(expr.clone(), &schema)?)?,
@@ -122,7 +122,7 @@ pub fn evaluate(expr: &Expr) -> datafusion::error::Result<ScalarValue> {
         Vec::new(),
         &options,
     );
-    match expr?.evaluate(&row?)? {
+    match firesteel_expressions::with_lazy_operands(expr?)?.evaluate(&row?)? {
         ColumnarValue::Scalar(scalar) => Ok(scalar),
         ColumnarValue::Array(array) => ScalarValue::try_from_array(&array, 0),
     }

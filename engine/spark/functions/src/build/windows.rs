@@ -83,8 +83,8 @@ pub(crate) fn session_window(arguments: Vec<Typed>, session: &Session) -> Built 
 /// The type of a session's window, if the key is one.
 fn session_type(key: &Expr) -> Option<DataType> {
     let Expr::Unnest(list) = key else { return None };
-    let Expr::Case(case) = &*list.expr else { return None };
-    let Expr::ScalarFunction(array) = &*case.when_then_expr.first()?.1 else { return None };
+    let Expr::ScalarFunction(case) = &*list.expr else { return None };
+    let Expr::ScalarFunction(array) = case.args.last()? else { return None };
     let Expr::ScalarFunction(window) = array.args.last()? else { return None };
     crate::spark_type(&window.args.first()?.as_literal()?.data_type())
         .ok()

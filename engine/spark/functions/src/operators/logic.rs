@@ -3,12 +3,10 @@
 use super::{Built, binary, one, two};
 use crate::coerce::common_type;
 use crate::{Session, Typed, cast};
-use arrow::datatypes::DataType as Arrow;
 use datafusion::common::ScalarValue;
-use datafusion::common::tree_node::TreeNode;
-use datafusion::functions::core::expr_fn;
-use datafusion::logical_expr::expr::{Case, Cast, Like};
-use datafusion::logical_expr::{BinaryExpr, Expr, Operator, lit};
+use datafusion::logical_expr::expr::Like;
+use datafusion::logical_expr::{Expr, Operator};
+use firesteel_expressions::LazyKind;
 use firesteel_spark_tree::{CastMode, Condition, DataType};
 
 fn boolean(value: Typed, session: &Session) -> Built {
@@ -24,20 +22,6 @@ pub(crate) fn connect(operator: Operator, arguments: Vec<Typed>, session: &Sessi
     let [left, right] = two(&operator.to_string(), arguments)?;
     let (left, right) = (boolean(left, session)?, boolean(right, session)?);
     Ok(binary(left, operator, right, DataType::Boolean))
-}
-
-/// Whether it has a function of ours, most of which fail for some value.
-pub(crate) fn can_fail(expr: &Expr) -> bool {
-    expr.exists(|part| Ok(matches!(part, Expr::ScalarFunction(call) if call.name().starts_with("spark_"))))
-        .unwrap_or(true)
-}
-
-/// A `CASE` of truth values that stays one. DataFusion makes `AND` and `OR` of it, which ask every branch for every row; of numbers it does not.
-fn lazily(branches: Vec<(Box<Expr>, Box<Expr>)>, otherwise: Option<Box<Expr>>) -> Expr {
-    let number = |value: Box<Expr>| Box::new(Expr::Cast(Cast::new(value, Arrow::Int8)));
-    let branches = branches.into_iter().map(|(when, then)| (when, number(then))).collect();
-    let case = Expr::Case(Case::new(None, branches, otherwise.map(number)));
-    Expr::BinaryExpr(BinaryExpr::new(Box::new(case), Operator::Eq, Box::new(lit(1i8))))
 }
 
 pub(crate) fn not(arguments: Vec<Typed>, session: &Session) -> Built {
@@ -113,21 +97,12 @@ pub(crate) fn when(arguments: Vec<Typed>, session: &Session) -> Built {
     let mut values = together("casewhen", values, session)?;
     let data_type = values.first().map_or(DataType::Null, |value| value.data_type.clone());
     let nullable = !has_else || values.iter().any(|value| value.nullable);
-    let mut otherwise = if has_else { values.pop().map(|value| Box::new(value.expr)) } else { None };
-    let branches = conditions.into_iter().zip(values);
-    let mut branches: Vec<_> =
-        branches.map(|(when, then)| (Box::new(when.expr), Box::new(then.expr))).collect();
-    // `otherwise(when(…))`, again and again, is one CASE: executors read only some thirty in each other.
-    if let Some(Expr::Case(inner @ Case { expr: None, .. })) = otherwise.as_deref_mut() {
-        branches.append(&mut inner.when_then_expr);
-        otherwise = inner.else_expr.take();
-    }
-    let fails = branches.iter().any(|(_, then)| can_fail(then))
-        || otherwise.as_ref().is_some_and(|value| can_fail(value));
-    let expr = match data_type {
-        DataType::Boolean if fails => lazily(branches, otherwise),
-        _ => Expr::Case(Case::new(None, branches, otherwise)),
-    };
+    let otherwise = values.pop_if(|_| has_else).map(|value| value.expr);
+    let branches = conditions.into_iter().zip(values).flat_map(|(when, then)| [when.expr, then.expr]);
+
+    let mut operands = Vec::from_iter(branches);
+    operands.extend(otherwise.into_iter().flat_map(|value| operands_of(LazyKind::Case, value)));
+    let expr = LazyKind::Case.call(operands);
     Ok(Typed { expr, data_type, nullable })
 }
 
@@ -138,11 +113,16 @@ pub(crate) fn coalesce(arguments: Vec<Typed>, session: &Session) -> Built {
     let values = together("coalesce", arguments, session)?;
     let data_type = values.first().map_or(DataType::Null, |value| value.data_type.clone());
     let nullable = values.iter().all(|value| value.nullable);
-    Ok(Typed {
-        expr: expr_fn::coalesce(values.into_iter().map(|value| value.expr).collect()),
-        data_type,
-        nullable,
-    })
+    let operands = values.into_iter().flat_map(|value| operands_of(LazyKind::Coalesce, value.expr));
+    Ok(Typed { expr: LazyKind::Coalesce.call(operands.collect()), data_type, nullable })
+}
+
+/// Those of a call of this kind, or else the value itself: `otherwise(when(…))`, again and again, is one `CASE`.
+fn operands_of(kind: LazyKind, value: Expr) -> Vec<Expr> {
+    match (LazyKind::of_call(&value) == Some(kind), value) {
+        (true, Expr::ScalarFunction(call)) => call.args,
+        (_, value) => vec![value],
+    }
 }
 
 /// `nvl2(a, b, c)`: `b` where there is an `a`.

@@ -16,7 +16,6 @@ use datafusion::common::ScalarValue;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::logical_expr::expr::{AggregateFunction, Sort};
 use datafusion::logical_expr::{Aggregate, Expr, ExprSchemable, GroupingSet, LogicalPlan, cast, lit};
-use firesteel_spark_functions::depth::DEPTH_MAX;
 use firesteel_spark_functions::{Order, Typed, added_in_order};
 use firesteel_spark_tree::{Expression, GroupKind};
 use std::collections::{HashMap, HashSet};
@@ -177,7 +176,6 @@ impl Resolver<'_> {
                 None => **expr = grouping_sets::with_bits(std::mem::take(*expr), &keys, &set_id, sets)?,
             }
         }
-        self.compute_deep_arguments(&mut rows, &mut exprs)?;
 
         let is_large = self.is_large(&rows);
         let expanded = match sets {
@@ -259,35 +257,6 @@ impl Resolver<'_> {
         Ok(grouped)
     }
 
-    /// Aggregates repeat an argument in their filter, and the filter in an argument, where neither could be cut into columns.
-    fn compute_deep_arguments(&self, rows: &mut Rows, exprs: &mut [&mut Expr]) -> Result<()> {
-        let calls = parts(exprs.iter().map(|expr| &**expr), is_aggregate);
-        let mut shallow = calls.clone();
-
-        // The second round is for the filters that repeated an argument.
-        for _ in 0..2 {
-            let deep = deep_operands(rows, &shallow);
-            if deep.is_empty() {
-                break;
-            }
-
-            // In one step, so that DataFusion computes what they share once. A part that cannot be cut gets shallower by that.
-            let ids = self.ids(rows, deep.clone())?;
-            let columns = Vec::from_iter(deep.into_iter().zip(ids.iter().map(|id| by_id(id))));
-            shallow = replaced(shallow, &columns)?;
-        }
-
-        let changes =
-            Vec::from_iter(calls.into_iter().zip(shallow).filter(|(call, shallow)| call != shallow));
-        if changes.is_empty() {
-            return Ok(());
-        }
-        for expr in exprs.iter_mut() {
-            **expr = replaced(vec![std::mem::take(*expr)], &changes)?.remove(0);
-        }
-        Ok(())
-    }
-
     fn in_order(&self, call: AggregateFunction, order: Vec<Sort>, rows: &Rows) -> Result<Expr> {
         let typed = |expr: Expr| -> Result<Typed> {
             let data_type = firesteel_spark_functions::spark_type(&expr.get_type(rows.plan.schema())?)?;
@@ -344,22 +313,6 @@ impl Resolver<'_> {
         };
         written.iter().map(call).collect()
     }
-}
-
-/// The arguments that are too deep, and the filters that are too deep and hold none of these arguments.
-fn deep_operands(rows: &Rows, calls: &[Expr]) -> Vec<Expr> {
-    let is_deep = |operand: &&Expr| operand.any_column_refs() && rows.depth_of(operand) > DEPTH_MAX;
-    let params = calls.iter().filter_map(|call| match call {
-        Expr::AggregateFunction(function) => Some(&function.params),
-        _ => None,
-    });
-
-    let arguments = Vec::from_iter(params.clone().flat_map(|params| &params.args).filter(is_deep));
-    let filters = params
-        .filter_map(|params| params.filter.as_deref())
-        .filter(|filter| is_deep(filter) && !has(filter, |part| arguments.contains(&part)));
-
-    arguments.iter().copied().chain(filters).cloned().collect()
 }
 
 /// `first`, `last` and `collect_list` without an order of their own take that of the rows.

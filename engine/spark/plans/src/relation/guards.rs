@@ -8,13 +8,10 @@ use crate::lower::has;
 use crate::resolve::Resolver;
 use crate::rows::Rows;
 use crate::scope::by_id;
-use arrow::datatypes::DataType as Arrow;
 use datafusion::common::Column;
 use datafusion::common::tree_node::{Transformed, TreeNode};
-use datafusion::logical_expr::{
-    BinaryExpr, Case, Expr, ExprSchemable, LogicalPlan, Operator, ScalarUDF, TableProviderFilterPushDown,
-    cast, lit,
-};
+use datafusion::logical_expr::{Expr, LogicalPlan, ScalarUDF, TableProviderFilterPushDown};
+use firesteel_expressions::LazyKind;
 use firesteel_spark_tree::{DataType, JvmCall};
 
 fn is_unguarded(expr: &Expr) -> bool {
@@ -83,16 +80,10 @@ fn is_partition_column(plan: &LogicalPlan, name: &str) -> bool {
 }
 
 /// NULL for the other rows, where it might fail.
-fn only_where(rows: &Rows, guard: Option<&Expr>, value: Expr) -> Expr {
-    let Some(guard) = guard.filter(|_| !matches!(value, Expr::Column(_) | Expr::Literal(..))) else {
-        return value;
-    };
-    let case = |value| Expr::Case(Case::new(None, vec![(Box::new(guard.clone()), Box::new(value))], None));
-
-    // DataFusion would make an AND of a boolean CASE, and compute it for all rows.
-    match value.get_type(rows.plan.schema()) {
-        Ok(Arrow::Boolean) => case(cast(value, Arrow::Int8)).eq(lit(1i8)),
-        _ => case(value),
+fn only_where(guard: Option<&Expr>, value: Expr) -> Expr {
+    match guard.filter(|_| !matches!(value, Expr::Column(_) | Expr::Literal(..))) {
+        Some(guard) => firesteel_expressions::only_where(guard.clone(), value),
+        None => value,
     }
 }
 
@@ -102,46 +93,49 @@ fn both(guard: Option<&Expr>, condition: Expr) -> Expr {
 
 impl Resolver<'_> {
     /// `guard` is true for the rows that reach `expr`, and never NULL.
-    pub(super) fn guard_jvm_calls(
-        &self,
-        rows: &mut Rows,
-        mut expr: Expr,
-        guard: Option<&Expr>,
-    ) -> Result<Expr> {
+    pub(super) fn guard_jvm_calls(&self, rows: &mut Rows, expr: Expr, guard: Option<&Expr>) -> Result<Expr> {
         if !has(&expr, is_unguarded) {
             return Ok(expr);
         }
-
         // What reads an outer query cannot be a column here.
-        let is_own = !expr.contains_outer();
-        let mut rest = guard.cloned();
-        match &mut expr {
-            Expr::Case(Case { expr: None, when_then_expr, else_expr }) if is_own => {
-                for (when, then) in when_then_expr {
-                    let condition = self.make_column(rows, when, rest.as_ref())?;
-                    self.guard_part(rows, then, Some(&both(rest.as_ref(), condition.clone().is_true())))?;
-                    rest = Some(by_id(&self.id(rows, both(rest.as_ref(), condition.is_not_true()))?));
-                }
-                if let Some(otherwise) = else_expr {
-                    self.guard_part(rows, otherwise, rest.as_ref())?;
-                }
+        let Some(kind) = LazyKind::of(&expr).filter(|_| !expr.contains_outer()) else {
+            return self.guard_children(rows, expr, guard);
+        };
+
+        let mut operands = Vec::new();
+        let emptied = expr.map_children(|operand| {
+            operands.push(operand);
+            Ok(Transformed::yes(Expr::default()))
+        })?;
+        self.guard_operands(rows, kind, &mut operands, guard)?;
+
+        let mut operands = operands.into_iter();
+        Ok(emptied.data.map_children(|empty| Ok(Transformed::yes(operands.next().unwrap_or(empty))))?.data)
+    }
+
+    fn guard_operands(
+        &self,
+        rows: &mut Rows,
+        kind: LazyKind,
+        operands: &mut [Expr],
+        guard: Option<&Expr>,
+    ) -> Result<()> {
+        let count = operands.len();
+        let last_call = operands.iter().rposition(|operand| has(operand, is_unguarded)).unwrap_or(0);
+
+        let mut undecided = guard.cloned();
+        let mut branch = None;
+        for (index, operand) in operands.iter_mut().enumerate().take(last_call + 1) {
+            if index == last_call || !kind.is_condition(index, count) {
+                self.guard_part(rows, operand, branch.take().or(undecided.clone()).as_ref())?;
+                continue;
             }
-            Expr::BinaryExpr(BinaryExpr { left, op: op @ (Operator::And | Operator::Or), right })
-                if is_own && has(right, is_unguarded) =>
-            {
-                let first = self.make_column(rows, left, guard)?;
-                let is_open = if *op == Operator::And { first.is_not_false() } else { first.is_not_true() };
-                self.guard_part(rows, right, Some(&both(guard, is_open)))?;
-            }
-            Expr::ScalarFunction(call) if is_own && call.name() == "coalesce" => {
-                for argument in &mut call.args {
-                    let value = self.make_column(rows, argument, rest.as_ref())?;
-                    rest = Some(both(rest.as_ref(), value.is_null()));
-                }
-            }
-            _ => return self.guard_children(rows, expr, guard),
+
+            let condition = self.make_column(rows, operand, undecided.as_ref())?;
+            branch = (kind == LazyKind::Case).then(|| both(undecided.as_ref(), condition.clone().is_true()));
+            undecided = Some(by_id(&self.id(rows, both(undecided.as_ref(), kind.undecided_by(condition)))?));
         }
-        Ok(expr)
+        Ok(())
     }
 
     fn guard_part(&self, rows: &mut Rows, part: &mut Expr, guard: Option<&Expr>) -> Result<()> {
@@ -152,7 +146,7 @@ impl Resolver<'_> {
     /// Replaces `part`, so that a condition with chance in it is computed once.
     fn make_column(&self, rows: &mut Rows, part: &mut Expr, guard: Option<&Expr>) -> Result<Expr> {
         self.guard_part(rows, part, guard)?;
-        let value = only_where(rows, guard, std::mem::take(part));
+        let value = only_where(guard, std::mem::take(part));
         *part = by_id(&self.id(rows, value)?);
         Ok(part.clone())
     }
@@ -177,7 +171,7 @@ impl Resolver<'_> {
         call.is_guarded = true;
         call.types.push(DataType::Boolean);
 
-        let arguments = arguments.iter().map(|argument| only_where(rows, guard, argument.clone()));
+        let arguments = arguments.iter().map(|argument| only_where(guard, argument.clone()));
         Ok(ScalarUDF::new_from_impl(call).call(arguments.chain(guard.cloned()).collect()))
     }
 }

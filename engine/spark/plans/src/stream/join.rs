@@ -186,7 +186,7 @@ impl Resolver<'_> {
             project(inputs[side].clone(), ids[side].iter().map(|id| by_id(id)).collect())
         };
         let schema = Arc::new(stored(0)?.schema().join(stored(1)?.schema())?);
-        // Some of DataFusion's functions, such as coalesce, exist only until they are simplified.
+        // Some of DataFusion's functions exist only until they are simplified.
         let simplifier =
             ExprSimplifier::new(SimplifyContext::builder().with_schema(Arc::clone(&schema)).build());
         let condition = condition
@@ -197,7 +197,9 @@ impl Resolver<'_> {
             keys: types_of(&inputs[0])[..keys.len()].to_vec(),
             sides: [described.remove(0), described.remove(0)],
             condition: condition
-                .map(|condition| query.session_state().create_physical_expr(condition, &schema))
+                .map(|condition| {
+                    firesteel_expressions::physical_expr(&query.session_state(), condition, &schema)
+                })
                 .transpose()?,
         };
         let mut stream = Stream::of_all([sides[0].stream, sides[1].stream]).unwrap_or_default();

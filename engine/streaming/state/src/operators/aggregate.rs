@@ -70,7 +70,7 @@ impl Aggregate {
     /// By so many of the first columns. `calls` are aggregate functions of the columns.
     pub fn new(schema: &DFSchemaRef, keys: usize, calls: &[Expr], session: &SessionState) -> Result<Self> {
         let input = EmptyRelation { produce_one_row: false, schema: Arc::clone(schema) };
-        let physical = |expr: &Expr| session.create_physical_expr(expr.clone(), schema);
+        let physical = |expr: &Expr| firesteel_expressions::physical_expr(session, expr.clone(), schema);
         let call = |call: &Expr| {
             let input = Arc::new(LogicalPlan::EmptyRelation(input.clone()));
             let plan = logical_plan::Aggregate::try_new(input, Vec::new(), vec![call.clone()])?;

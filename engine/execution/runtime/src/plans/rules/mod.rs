@@ -11,14 +11,13 @@ pub mod empty_sets;
 pub mod false_keys;
 mod forward_only;
 pub mod frames;
-pub mod guards;
 pub mod in_lists;
-pub mod join_lambdas;
 pub mod lambda_variables;
 pub mod null_safe;
 pub mod offsets;
 pub mod orders;
 pub mod own_aggregates;
+pub mod projections;
 mod promised;
 pub mod safe_filters;
 pub mod same_names;
@@ -37,6 +36,7 @@ use datafusion::error::Result;
 use datafusion::execution::SessionStateBuilder;
 use datafusion::optimizer::{Analyzer, AnalyzerRule};
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
+use firesteel_expressions::LazyKind;
 use std::sync::Arc;
 
 pub type Rule = Arc<dyn PhysicalOptimizerRule + Send + Sync>;
@@ -48,7 +48,7 @@ pub fn with_functions(mut builder: SessionStateBuilder) -> SessionStateBuilder {
     builder
         .scalar_functions()
         .get_or_insert_default()
-        .extend(arithmetic::functions().chain(casts::functions()));
+        .extend(arithmetic::functions().chain(casts::functions()).chain([LazyKind::Case.function()]));
     builder
 }
 

@@ -2,13 +2,13 @@
 //!
 //! DataFusion's own rule asks a step only about columns. It takes these conditions further down in its next pass.
 
-use super::guards::fails;
 use datafusion::common::DFSchema;
-use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::common::tree_node::Transformed;
 use datafusion::error::Result;
 use datafusion::logical_expr::utils::{conjunction, split_conjunction};
 use datafusion::logical_expr::{Expr, Filter, LogicalPlan};
 use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
+use firesteel_expressions::may_fail;
 use firesteel_operators::{PlansItself, step_of};
 use std::sync::Arc;
 
@@ -72,9 +72,7 @@ fn pushed(condition: &Expr, plan: &LogicalPlan) -> Result<Option<LogicalPlan>> {
 
 fn is_safe(condition: &Expr, schema: &DFSchema) -> bool {
     let has_its_columns = condition.column_refs().into_iter().all(|column| schema.has_column(column));
-    has_its_columns
-        && !condition.is_volatile()
-        && condition.exists(|part| Ok(fails(part, schema))).is_ok_and(|may_fail| !may_fail)
+    has_its_columns && !condition.is_volatile() && !may_fail(condition, schema)
 }
 
 fn filtered(input: LogicalPlan, conditions: Vec<Expr>) -> Result<LogicalPlan> {

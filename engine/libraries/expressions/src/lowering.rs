@@ -1,0 +1,125 @@
+//! The last step before physical planning: lazy calls and deep parts become programs, which any operator can evaluate and send.
+
+use crate::folded::{Folded, Stage, fold, fold_deep_parts, is_deep, parameters};
+use crate::guards::Guards;
+use crate::lazy::{LazyKind, children, eager_parts};
+use crate::nodes::{has, rewrite_expressions};
+use crate::program::program_call;
+use datafusion::catalog::Session;
+use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::common::{DFSchema, internal_datafusion_err, internal_err};
+use datafusion::error::Result;
+use datafusion::execution::SessionState;
+use datafusion::logical_expr::{EmptyRelation, Expr, ExprSchemable, LogicalPlan, Projection};
+use datafusion::optimizer::simplify_expressions::SimplifyExpressions;
+use datafusion::optimizer::{Optimizer, OptimizerRule};
+use datafusion::physical_expr::PhysicalExprRef;
+use std::collections::HashSet;
+use std::sync::Arc;
+
+/// An optimized plan, as the physical planner has to get it.
+pub fn lowered(plan: &LogicalPlan, session: &dyn Session) -> Result<LogicalPlan> {
+    let is_affected = |expr: &Expr| {
+        is_deep(expr) || has(expr, |part| LazyKind::of_call(part).is_some() || Folded::of(part).is_some())
+    };
+
+    let plan = plan.clone().transform_up_with_subqueries(|node| {
+        let place = match node {
+            // Its provider has said what it makes of these filters.
+            LogicalPlan::TableScan(_) => return Ok(Transformed::no(node)),
+            LogicalPlan::Join(_) => Place::Join,
+            _ => Place::Operator,
+        };
+        rewrite_expressions(node, is_affected, |expr, schema| {
+            Lowering { session, schema, place }.lower(expr).map(Transformed::yes)
+        })
+    })?;
+    Ok(plan.data)
+}
+
+/// Takes the place of `Session::create_physical_expr`, which would evaluate each operand for all rows.
+pub fn physical_expr(session: &dyn Session, expr: Expr, schema: &DFSchema) -> Result<PhysicalExprRef> {
+    let expr = Lowering { session, schema, place: Place::Operator }.lower(expr)?;
+    session.create_physical_expr(expr, schema)
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Place {
+    Operator,
+    /// It computes the arguments of a program once for each row of an input, where they need only that input.
+    Join,
+    /// The body of a program, whose lazy calls need no program of their own.
+    Body,
+}
+
+struct Lowering<'a> {
+    session: &'a dyn Session,
+    schema: &'a DFSchema,
+    place: Place,
+}
+
+impl Lowering<'_> {
+    fn lower(&self, expr: Expr) -> Result<Expr> {
+        let expr = fold_deep_parts(expr, self.schema, Stage::Optimized)?;
+        let expr = match self.place {
+            Place::Body => expr,
+            Place::Operator | Place::Join => expr.transform_down(|part| self.fold_lazy_call(part))?.data,
+        };
+        Ok(expr.transform_up(|part| self.compile(part))?.data)
+    }
+
+    fn fold_lazy_call(&self, expr: Expr) -> Result<Transformed<Expr>> {
+        if LazyKind::of_call(&expr).is_none() {
+            return Ok(Transformed::no(expr));
+        }
+
+        let mut hoisted = HashSet::new();
+        if let Some(first) = children(&expr).first().filter(|_| self.place == Place::Join) {
+            hoisted.extend(eager_parts(first).into_iter().filter(|part| !part.is_volatile()).cloned());
+        }
+        fold(expr, &hoisted, self.schema, Stage::Optimized).map(Transformed::yes)
+    }
+
+    fn compile(&self, expr: Expr) -> Result<Transformed<Expr>> {
+        let (Some(folded), Expr::ScalarFunction(call)) = (Folded::of(&expr), &expr) else {
+            return Ok(Transformed::no(expr));
+        };
+        let types = call.args.iter().map(|argument| argument.get_type(self.schema));
+        let types = types.collect::<Result<Vec<_>>>()?;
+        let schema = parameters(&types)?;
+        let result = folded.result_for(&types)?;
+
+        let body = match folded.stage {
+            Stage::Resolved => self.optimized(folded.body.clone(), &schema)?,
+            Stage::Optimized => folded.body.clone(),
+        };
+        let shown = body.human_display().to_string();
+        let body = Lowering { session: self.session, schema: &schema, place: Place::Body }.lower(body)?;
+        let body = self.session.create_physical_expr(body, &schema)?;
+
+        program_call(&shown, body, schema.inner(), result, call.args.clone()).map(Transformed::yes)
+    }
+
+    /// A body after the session's analyzer, and those of its optimizer rules that leave it one expression.
+    fn optimized(&self, body: Expr, schema: &DFSchema) -> Result<Expr> {
+        let state = self.session.as_any().downcast_ref::<SessionState>();
+        let state = state.ok_or_else(|| internal_datafusion_err!("this session has no rules"))?;
+
+        let row = EmptyRelation { produce_one_row: true, schema: Arc::new(schema.clone()) };
+        let plan = Projection::try_new(vec![body.alias("value")], Arc::new(LogicalPlan::EmptyRelation(row)))?;
+        let plan = LogicalPlan::Projection(plan);
+        let plan = state.analyzer().execute_and_check(plan, state.config_options(), |_, _| {})?;
+
+        let simplifier = SimplifyExpressions::new();
+        let mut rules = state.optimizer().rules.clone();
+        rules.retain(|rule| [simplifier.name(), Guards.name()].contains(&rule.name()));
+        match Optimizer::with_rules(rules).optimize(plan, state, |_, _| {})? {
+            LogicalPlan::Projection(Projection { mut expr, input, .. })
+                if expr.len() == 1 && input.inputs().is_empty() =>
+            {
+                Ok(expr.remove(0).unalias())
+            }
+            other => internal_err!("a folded expression has become the plan {other}"),
+        }
+    }
+}
