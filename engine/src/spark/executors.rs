@@ -18,7 +18,6 @@ use firesteel_operators::UpdateOwner;
 use firesteel_runtime::notices::{self, Notices};
 use firesteel_runtime::panics::lock;
 use firesteel_runtime::plans::optimized::SplitsHotKeys;
-use firesteel_runtime::settings::StatementSettings;
 use firesteel_sources::PlanTarget;
 use firesteel_sources::file_counts::CommittedFiles;
 use firesteel_spark_python::{Environment, Language};
@@ -406,9 +405,6 @@ impl Cache for Cached {
 
 fn plan_for_spark(config: &mut SessionConfig) {
     config.set_extension(Arc::new(SplitsHotKeys));
-    if let Some(settings) = config.options_mut().extensions.get_mut::<StatementSettings>() {
-        settings.has_explicit_group_keys = true;
-    }
 }
 
 fn external(error: client::ClientError) -> DataFusionError {

@@ -87,7 +87,6 @@ pub fn config(settings: &Settings, target_partitions: usize) -> Result<SessionCo
     config.set_extension(Arc::new(settings.clone()));
     let options = config.options_mut();
     options.extensions.insert(StatementSettings {
-        has_explicit_group_keys: false,
         scheduler_pool: settings.scheduler_pool.clone(),
         excluded_rules: settings.excluded_rules,
     });

@@ -215,8 +215,6 @@ pub fn check_set(key: &str, value: &str) -> Result<(), InvalidSetting> {
 pub struct StatementSettings {
     pub scheduler_pool: String,
     pub excluded_rules: Rules,
-    /// Whether aggregates have only the keys that were written, as in Spark's dialect. `SET` does not reach it.
-    pub has_explicit_group_keys: bool,
 }
 
 /// Whether statements that are planned with these options get the rule.

@@ -1,11 +1,13 @@
 //! What a statement says, put so that DataFusion plans what SQL means.
 
 mod aliases;
+mod cases;
 mod dates;
 mod dropped;
 mod files;
 mod formats;
 mod forms;
+mod keys;
 mod marks;
 mod names;
 mod order;
@@ -30,6 +32,7 @@ use std::sync::Arc;
 pub fn with_planners(mut builder: SessionStateBuilder) -> SessionStateBuilder {
     let planners: [Arc<dyn ExprPlanner>; 2] = [Arc::new(marks::Marks), Arc::new(dates::DatesWithHours)];
     builder.expr_planners().get_or_insert_default().extend(planners);
+    builder.relation_planners().get_or_insert_default().push(Arc::new(keys::TrueKeys));
     builder
 }
 
@@ -51,6 +54,8 @@ pub async fn logical_plan(state: &SessionState, mut statement: Statement) -> Res
     using::merge_columns(&mut statement).map_err(|error| DataFusionError::External(Box::new(error)))?;
     patterns::as_known(&mut statement);
     rows::compare_columns(&mut statement, |name| state.aggregate_functions().contains_key(name));
+    keys::write_out_frames(&mut statement);
+    cases::call_deep_ones(&mut statement);
     order::select_keys(&mut statement, order::has_subquery);
     let mut plan = state.statement_to_plan(statement.clone()).await;
     // What was refused for one of these reasons is put another way.
