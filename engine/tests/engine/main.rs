@@ -21,6 +21,7 @@ mod memory_bounds;
 mod mode;
 mod network;
 mod notices;
+mod optimizer_check;
 mod output;
 mod parquet;
 mod partitions;

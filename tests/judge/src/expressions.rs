@@ -128,6 +128,10 @@ impl Generator<'_> {
     }
 
     fn composed(&mut self, kind: Type, depth: u32) -> Sql {
+        if self.aims_at_rules && self.choices.chance(30) {
+            return self.reducible_value(kind);
+        }
+
         let forms = match kind {
             Int => INT,
             Text => TEXT,

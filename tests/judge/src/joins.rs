@@ -79,7 +79,7 @@ impl Generator<'_> {
     }
 
     /// A table, a common table expression or a query in parentheses.
-    fn source(&mut self, depth: u32) -> (Sql, Relation) {
+    pub fn source(&mut self, depth: u32) -> (Sql, Relation) {
         let nested = depth > 0 && self.choices.chance(35);
         if nested {
             let query = self.query(depth - 1, None);
@@ -121,7 +121,7 @@ impl Generator<'_> {
 
     /// What a join compares, mostly something equal on both sides, often more; and the share of all pairs that it lets through: one of
     /// so many.
-    fn condition(&mut self, left: &[Relation], right: &Relation) -> (Sql, u64) {
+    pub fn condition(&mut self, left: &[Relation], right: &Relation) -> (Sql, u64) {
         let right = std::slice::from_ref(right);
         // Numbers more often than the rest, as people do.
         let common: Vec<Type> = [Type::Int; 4]

@@ -22,8 +22,10 @@ impl Generator<'_> {
     /// A condition on the rows in scope, without subqueries.
     pub fn predicate(&mut self, depth: u32) -> Sql {
         let begin = self.choices.begin();
+        let is_mergeable = self.aims_at_rules && self.choices.chance(40);
         let predicate =
             match self.choices.weighted(&[(10, 0), (2, 1), (4, 2), (2, 3), (2, 4), (2, 5), (2, 6), (1, 7)]) {
+                _ if is_mergeable => self.mergeable_predicate(),
                 1 if depth > 0 => sql("({} AND {})", &[self.predicate(depth - 1), self.predicate(depth - 1)]),
                 2 if depth > 0 => sql("({} OR {})", &[self.predicate(depth - 1), self.predicate(depth - 1)]),
                 3 if depth > 0 => {

@@ -71,36 +71,46 @@ pub fn statement(choices: Choices, tables: &[Table]) -> (Statement, Choices) {
         let query = generator.digest(&query);
         return (Statement::of(query.sql, query.columns), generator.choices);
     }
-    while generator.named.len() < 2 && generator.choices.chance(15) {
-        let begin = generator.choices.begin();
-        let query = generator.query(1, None);
-        let name = format!("w{}", generator.named.len());
-        generator.named.push(Named { name, query });
-        generator.choices.end(begin);
-    }
+    let with = generator.common_tables();
     let query = generator.query(2, None);
     let order = generator.choices.chance(40).then(|| order(&mut generator.choices, query.columns.len()));
-    let one = |named: &Named| sql("{} AS ({})", &[named.name.as_str().into(), named.query.sql.clone()]);
-    let with = match generator.named.as_slice() {
-        [] => "".into(),
-        named => sql("WITH {} ", &[Sql::join(&named.iter().map(one).collect::<Vec<_>>(), ", ")]),
-    };
     let write = generator.choices.chance(10).then(|| Write::choose(&mut generator.choices, &query.columns));
     (Statement { with, order, write, ..Statement::of(query.sql, query.columns) }, generator.choices)
 }
 
 impl Generator<'_> {
+    /// `WITH …`, now and then.
+    pub fn common_tables(&mut self) -> Sql {
+        while self.named.len() < 2 && self.choices.chance(15) {
+            let begin = self.choices.begin();
+            let query = self.query(1, None);
+            let name = format!("w{}", self.named.len());
+            self.named.push(Named { name, query });
+            self.choices.end(begin);
+        }
+
+        let one = |named: &Named| sql("{} AS ({})", &[named.name.as_str().into(), named.query.sql.clone()]);
+        match self.named.as_slice() {
+            [] => "".into(),
+            named => sql("WITH {} ", &[Sql::join(&named.iter().map(one).collect::<Vec<_>>(), ", ")]),
+        }
+    }
+
     /// A query with columns of the types that are wanted, or of any. `depth` is how deep others may be nested in it.
     pub fn query(&mut self, depth: u32, wanted: Option<&[Type]>) -> Query {
         let begin = self.choices.begin();
+        let is_for_rules = self.aims_at_rules && wanted.is_none() && self.choices.chance(35);
         let mut query = match self.choices.weighted(&[(8, 0), (5, 1), (5, 2), (3, 3)]) {
+            _ if is_for_rules => self.query_for_rules(depth),
             1 => self.grouped(depth, wanted),
             2 => self.windowed(depth, wanted),
             3 if depth > 0 => self.combined(depth - 1, wanted),
             _ => self.selected(depth, wanted),
         };
-        // The order is total: rows that are equal in all columns cannot be told apart.
-        if self.choices.chance(12) {
+        if self.aims_at_rules && self.choices.chance(25) {
+            self.first_by_key(&mut query);
+        } else if self.choices.chance(12) {
+            // The order is total: rows that are equal in all columns cannot be told apart.
             let order = order(&mut self.choices, query.columns.len());
             let limits = [(5, Some(13)), (5, Some(5)), (2, Some(2)), (2, Some(1)), (1, Some(0)), (1, None)];
             let limit = self.choices.weighted(&limits);

@@ -43,13 +43,23 @@ pub struct Generator<'t> {
     pub scopes: Vec<Vec<Relation>>,
     /// How many times larger tables are than usual. Their numbers and texts are as many times more different.
     pub copies: u64,
+    /// Whether it also writes what `rewritten.rs` has.
+    pub aims_at_rules: bool,
     aliases: u32,
 }
 
 impl<'t> Generator<'t> {
     pub fn new(choices: Choices, tables: &'t [Table]) -> Self {
         let copies = tables.iter().map(|table| u64::from(table.copies)).max().unwrap_or(1);
-        Self { choices, tables, named: Vec::new(), scopes: Vec::new(), copies, aliases: 0 }
+        Self {
+            choices,
+            tables,
+            named: Vec::new(),
+            scopes: Vec::new(),
+            copies,
+            aims_at_rules: false,
+            aliases: 0,
+        }
     }
 
     /// A name that nothing else in the statement has.

@@ -1,0 +1,467 @@
+//! The optimizer is checked against its absence: a random query gives the same rows with all rules and with only those that a plan
+//! needs, on one partition and on many. No other engine is asked, so a minute checks many queries.
+//!
+//! `FIRESTEEL_TEST_SEEDS=1000..3000` has other seeds checked. A difference is shrunk, and comes with the rules that it needs.
+
+use arrow::array::RecordBatch;
+use arrow::util::display::{ArrayFormatter, FormatOptions};
+use datafusion::common::config::ConfigOptions;
+use datafusion::common::tree_node::Transformed;
+use datafusion::error::{DataFusionError, Result};
+use datafusion::execution::{SessionState, SessionStateBuilder};
+use datafusion::logical_expr::LogicalPlan;
+use datafusion::optimizer::simplify_expressions::SimplifyExpressions;
+use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
+use datafusion::physical_optimizer::PhysicalOptimizerRule;
+use datafusion::physical_optimizer::topk_aggregation::TopKAggregation;
+use datafusion::physical_plan::{ExecutionPlan, collect, displayable};
+use datafusion::prelude::SessionContext;
+use firesteel_common::settings::Rule;
+use firesteel_engine::local::ready;
+use firesteel_engine::registry::registry;
+use firesteel_engine::rules::{optimizer_rules, physical_rules};
+use firesteel_engine::session::config;
+use firesteel_engine::settings::Settings;
+use firesteel_engine::sql::script::{Parsed, parse};
+use firesteel_engine::sql::statement::{logical_plan, with_planners};
+use firesteel_judge::choices::Choices;
+use firesteel_judge::rewritten::{Rewritable, rewritable};
+use firesteel_judge::shrink::{is_simpler, simpler};
+use firesteel_judge::tables::{Source, Table, tables};
+use firesteel_runtime::plans::rules::Rule as PhysicalRule;
+use firesteel_runtime::plans::rules::wrapped::LogicalRule;
+use firesteel_sources::PlanTarget;
+use futures::FutureExt;
+use parquet::arrow::ArrowWriter;
+use parquet::file::properties::WriterProperties;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::ops::Range;
+use std::panic::AssertUnwindSafe;
+use std::sync::{Arc, Mutex};
+
+const QUERIES_OF_A_SEED: u64 = 50;
+const SHRINKING_ATTEMPTS: usize = 300;
+
+/// Without these, a plan cannot be run, or means something else. All other logical and physical rules are optional.
+const NEEDED: [&str; 15] = [
+    "rewrite_set_comparison",
+    "replace_distinct_aggregate",
+    "decorrelate_predicate_subquery",
+    "scalar_subquery_to_join",
+    "decorrelate_lateral_join",
+    "guards",
+    "whole_below_limits",
+    "RenumberLambdaVariables",
+    "OutputRequirements",
+    "join_selection",
+    "know_less",
+    "EnsureRequirements",
+    "EnsureCooperative",
+    "restore_sorts",
+    "SanityCheckPlan",
+];
+
+#[derive(Clone)]
+struct Rules {
+    logical: Vec<LogicalRule>,
+    physical: Vec<PhysicalRule>,
+}
+
+impl Rules {
+    fn all() -> Self {
+        Self { logical: optimizer_rules(), physical: physical_rules(PlanTarget::ThisProcess) }
+    }
+
+    fn only(&self, is_kept: impl Fn(&str) -> bool) -> Self {
+        let mut rules = self.clone();
+        rules.logical.retain(|rule| is_kept(rule.name()));
+        rules.physical.retain(|rule| is_kept(rule.name()));
+        rules
+    }
+
+    fn optional_names(&self) -> BTreeSet<String> {
+        let logical = self.logical.iter().map(|rule| rule.name());
+        let names = logical.chain(self.physical.iter().map(|rule| rule.name()));
+        names.filter(|name| !NEEDED.contains(name)).map(str::to_owned).collect()
+    }
+
+    /// The same rules, each of which takes its name out of `idle` when it changes a plan.
+    fn watched(self, idle: &IdleRules) -> Self {
+        let logical =
+            self.logical.into_iter().map(|rule| Arc::new(Watched { rule, idle: idle.clone() }) as _);
+        let physical =
+            self.physical.into_iter().map(|rule| Arc::new(Watched { rule, idle: idle.clone() }) as _);
+        Self { logical: logical.collect(), physical: physical.collect() }
+    }
+}
+
+type IdleRules = Arc<Mutex<BTreeSet<String>>>;
+
+#[derive(Debug)]
+struct Watched<R> {
+    rule: R,
+    idle: IdleRules,
+}
+
+impl OptimizerRule for Watched<LogicalRule> {
+    fn name(&self) -> &str {
+        self.rule.name()
+    }
+
+    fn apply_order(&self) -> Option<ApplyOrder> {
+        self.rule.apply_order()
+    }
+
+    fn rewrite(&self, plan: LogicalPlan, config: &dyn OptimizerConfig) -> Result<Transformed<LogicalPlan>> {
+        let before = self.idle.lock().unwrap().contains(self.name()).then(|| plan.clone());
+        let after = self.rule.rewrite(plan, config)?;
+        if after.transformed && before.is_some_and(|before| before != after.data) {
+            self.idle.lock().unwrap().remove(self.name());
+        }
+        Ok(after)
+    }
+}
+
+impl PhysicalOptimizerRule for Watched<PhysicalRule> {
+    fn name(&self) -> &str {
+        self.rule.name()
+    }
+
+    fn schema_check(&self) -> bool {
+        self.rule.schema_check()
+    }
+
+    fn optimize(
+        &self,
+        plan: Arc<dyn ExecutionPlan>,
+        config: &ConfigOptions,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        let after = self.rule.optimize(Arc::clone(&plan), config)?;
+        let shown = |plan: &Arc<dyn ExecutionPlan>| displayable(plan.as_ref()).indent(true).to_string();
+
+        let mut idle = self.idle.lock().unwrap();
+        if idle.contains(self.name()) && !Arc::ptr_eq(&plan, &after) && shown(&plan) != shown(&after) {
+            idle.remove(self.name());
+        }
+        Ok(after)
+    }
+}
+
+/// How a query is run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Way {
+    is_optimized: bool,
+    partitions: usize,
+}
+
+const PLAIN: Way = Way { is_optimized: false, partitions: 1 };
+const OPTIMIZED: Way = Way { is_optimized: true, partitions: 3 };
+const OTHER_WAYS: [Way; 3] =
+    [OPTIMIZED, Way { is_optimized: true, partitions: 1 }, Way { is_optimized: false, partitions: 3 }];
+
+/// The tables of one seed, and a session on them for each way.
+struct Database {
+    tables: Vec<Table>,
+    sessions: Vec<(Way, SessionState)>,
+    _directory: tempfile::TempDir,
+}
+
+fn session(way: Way, rules: &Rules) -> SessionState {
+    let mut settings = Settings::default();
+    settings.excluded_rules = Rule::ALL.iter().copied().filter(|_| !way.is_optimized).collect();
+
+    let mut config = config(&settings, 2).unwrap().with_target_partitions(way.partitions);
+    config.options_mut().optimizer.join_reordering = way.is_optimized;
+    if way.partitions > 1 {
+        // Small tables are spread, and joined, as large ones are.
+        config = config.with_batch_size(7).with_repartition_file_min_size(0);
+        config.options_mut().optimizer.hash_join_single_partition_threshold = 300;
+        config.options_mut().optimizer.hash_join_single_partition_threshold_rows = 10;
+    }
+
+    let builder = SessionStateBuilder::new().with_default_features().with_config(config);
+    let builder = registry(&BTreeMap::new()).for_planning(with_planners(builder), PlanTarget::ThisProcess);
+    let rules = rules.only(|name| way.is_optimized || NEEDED.contains(&name));
+    builder.with_optimizer_rules(rules.logical).with_physical_optimizer_rules(rules.physical).build()
+}
+
+async fn plan(state: &SessionState, sql: &str) -> Result<LogicalPlan> {
+    let mut statements = parse("query.sql", sql).map_err(|error| DataFusionError::Plan(error.to_string()))?;
+    let Parsed::Sql(statement) = statements.remove(0).parsed else { panic!("{sql}") };
+    logical_plan(state, statement).await
+}
+
+async fn batches(state: &SessionState, plan: &LogicalPlan) -> Result<Vec<RecordBatch>> {
+    collect(ready(state, plan).await?, state.task_ctx()).await
+}
+
+/// The rows as lines, or the text of an error.
+type Outcome = std::result::Result<Vec<String>, String>;
+
+async fn outcome(state: &SessionState, sql: &str) -> Outcome {
+    let run = async { batches(state, &plan(state, sql).await?).await };
+    let batches = AssertUnwindSafe(run).catch_unwind().await.map_err(|_| "a panic".to_owned())?;
+
+    let options = FormatOptions::default().with_null("NULL");
+    let mut rows = Vec::new();
+    for batch in batches.map_err(|error| error.to_string())? {
+        let formatter = |column| ArrayFormatter::try_new(AsRef::as_ref(column), &options).unwrap();
+        let columns = Vec::from_iter(batch.columns().iter().map(formatter));
+        let line = |row| Vec::from_iter(columns.iter().map(|column| column.value(row).to_string())).join("|");
+        rows.extend((0..batch.num_rows()).map(line));
+    }
+    Ok(rows)
+}
+
+fn sorted(mut rows: Vec<String>) -> Vec<String> {
+    rows.sort();
+    rows
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Symptom {
+    Rows(Way),
+    Error(Way),
+    /// `p`, `NOT p` and `p IS NULL` do not add up.
+    Partitions,
+}
+
+enum Verdict {
+    Same,
+    /// The query does not run without rules.
+    NoAnswer(String),
+    Different(Symptom, String),
+}
+
+impl Database {
+    async fn new(seed: u64, rules: &Rules) -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        let tables = tables(&mut Choices::seeded(seed), 3, 24, 1);
+        let ways = [PLAIN].into_iter().chain(OTHER_WAYS);
+        let sessions = Vec::from_iter(ways.map(|way| (way, session(way, rules))));
+        let writer = session(Way { is_optimized: true, partitions: 1 }, &Rules::all());
+
+        for table in &tables {
+            for (name, source) in table.files() {
+                let path = directory.path().join(&table.name).join(name);
+                fs::create_dir_all(path.parent().unwrap()).unwrap();
+                let bytes = match source {
+                    Source::Text(text) => text.into_bytes(),
+                    Source::Query(sql) => parquet_file(&writer, &sql, table.row_group as usize).await,
+                    Source::Rows(_) => unreachable!("these tables have no layout"),
+                };
+                fs::write(path, bytes).unwrap();
+            }
+
+            let create = table.external(directory.path().to_str().unwrap());
+            for (_, state) in &sessions {
+                SessionContext::new_with_state(state.clone()).sql(&create).await.unwrap();
+            }
+        }
+        Self { tables, sessions, _directory: directory }
+    }
+
+    fn session(&self, way: Way) -> &SessionState {
+        &self.sessions.iter().find(|(own, _)| *own == way).unwrap().1
+    }
+
+    /// With `only`, it looks for that symptom alone.
+    async fn check(&self, case: &Rewritable, only: Option<Symptom>) -> Verdict {
+        let in_order = |rows| if case.is_ordered { rows } else { sorted(rows) };
+        let expected = match outcome(self.session(PLAIN), &case.query).await {
+            Ok(rows) => in_order(rows),
+            Err(error) => return Verdict::NoAnswer(error),
+        };
+
+        for way in OTHER_WAYS {
+            if only.is_some_and(|only| ![Symptom::Rows(way), Symptom::Error(way)].contains(&only)) {
+                continue;
+            }
+            match outcome(self.session(way), &case.query).await.map(in_order) {
+                Ok(rows) if rows == expected => {}
+                Ok(rows) => return Verdict::Different(Symptom::Rows(way), both(&expected, &rows)),
+                Err(error) => return Verdict::Different(Symptom::Error(way), error),
+            }
+        }
+
+        let Some(partitions) = &case.partitions else { return Verdict::Same };
+        let mut rows = Vec::new();
+        for sql in partitions {
+            match outcome(self.session(OPTIMIZED), sql).await {
+                Ok(part) => rows.extend(part),
+                Err(error) => return Verdict::NoAnswer(error),
+            }
+        }
+
+        let (expected, rows) = (sorted(expected), sorted(rows));
+        match rows == expected {
+            true => Verdict::Same,
+            false => Verdict::Different(
+                Symptom::Partitions,
+                format!("{}\n{}", partitions[0], both(&expected, &rows)),
+            ),
+        }
+    }
+
+    /// The simplest query with this symptom that it finds, and how that differs.
+    async fn shrink(&self, choices: Choices, symptom: Symptom) -> Option<(Rewritable, String)> {
+        let (mut best, mut spans) = choices.taken();
+        let mut found = None;
+        let mut tried = BTreeSet::new();
+
+        'simpler: loop {
+            for candidate in simpler(&best, &spans) {
+                let (case, choices) = rewritable(Choices::given(&candidate), &self.tables);
+                let (taken, taken_spans) = choices.taken();
+                if !is_simpler(&taken, &best) || !tried.insert((case.query.clone(), case.partitions.clone()))
+                {
+                    continue;
+                }
+                if tried.len() > SHRINKING_ATTEMPTS {
+                    return found;
+                }
+
+                if let Verdict::Different(own, text) = self.check(&case, Some(symptom)).await
+                    && own == symptom
+                {
+                    (best, spans, found) = (taken, taken_spans, Some((case, text)));
+                    continue 'simpler;
+                }
+            }
+            return found;
+        }
+    }
+
+    /// The optional rules without each of which a query gives the plain rows.
+    async fn culprits(&self, case: &Rewritable, way: Way, rules: &Rules) -> Vec<String> {
+        let expected = outcome(self.session(PLAIN), &case.query).await.map(sorted);
+
+        let mut culprits = Vec::new();
+        for name in rules.optional_names().into_iter().filter(|_| way.is_optimized) {
+            let others = rules.only(|other| other != name);
+            let builder = SessionStateBuilder::new_from_existing(self.session(way).clone());
+            let state =
+                builder.with_optimizer_rules(others.logical).with_physical_optimizer_rules(others.physical);
+            if outcome(&state.build(), &case.query).await.map(sorted) == expected {
+                culprits.push(name);
+            }
+        }
+        culprits
+    }
+}
+
+fn both(expected: &[String], found: &[String]) -> String {
+    let shown = |rows: &[String]| format!("{} rows: {}", rows.len(), rows[..rows.len().min(30)].join(", "));
+    format!("expected {}\nfound    {}", shown(expected), shown(found))
+}
+
+async fn parquet_file(state: &SessionState, sql: &str, row_group: usize) -> Vec<u8> {
+    let rows = ready(state, &plan(state, sql).await.unwrap()).await.unwrap();
+    let properties = WriterProperties::builder().set_max_row_group_row_count(Some(row_group)).build();
+
+    let mut writer = ArrowWriter::try_new(Vec::new(), rows.schema(), Some(properties)).unwrap();
+    for batch in collect(rows, state.task_ctx()).await.unwrap() {
+        writer.write(&batch).unwrap();
+    }
+    writer.into_inner().unwrap()
+}
+
+fn choices(seed: u64, number: u64) -> Choices {
+    Choices::seeded(seed.wrapping_mul(1_000_003).wrapping_add(number))
+}
+
+/// With the stack of the engine's program.
+fn block_on<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> T {
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
+    let runtime = builder.worker_threads(1).thread_stack_size(64 << 20).enable_all().build().unwrap();
+    runtime.block_on(runtime.spawn(work)).unwrap()
+}
+
+fn seeds(usual: Range<u64>) -> Range<u64> {
+    let Ok(text) = std::env::var("FIRESTEEL_TEST_SEEDS") else { return usual };
+    let (first, end) = text.split_once("..").expect("FIRESTEEL_TEST_SEEDS is a range such as 100..200");
+    first.parse().unwrap()..end.parse().unwrap()
+}
+
+#[test]
+fn random_queries_give_the_same_rows_with_and_without_rules() {
+    block_on(async {
+        let idle = Arc::new(Mutex::new(Rules::all().optional_names()));
+        let rules = Rules::all().watched(&idle);
+
+        let mut same = 0;
+        let mut differences = 0;
+        let mut unanswered = BTreeMap::<String, u64>::new();
+        for seed in seeds(0..3) {
+            let database = Database::new(seed, &rules).await;
+            for number in 0..QUERIES_OF_A_SEED {
+                let (case, choices) = rewritable(choices(seed, number), &database.tables);
+                let (symptom, text) = match database.check(&case, None).await {
+                    Verdict::Same => {
+                        same += 1;
+                        continue;
+                    }
+                    Verdict::NoAnswer(error) => {
+                        let words = error.split(|character: char| !character.is_alphabetic());
+                        let essence = Vec::from_iter(words.filter(|word| word.len() > 1).take(12)).join(" ");
+                        *unanswered.entry(essence).or_default() += 1;
+                        continue;
+                    }
+                    Verdict::Different(symptom, text) => (symptom, text),
+                };
+
+                let (case, text) = database.shrink(choices, symptom).await.unwrap_or((case, text));
+                let culprits = match symptom {
+                    Symptom::Rows(way) | Symptom::Error(way) => database.culprits(&case, way, &rules).await,
+                    Symptom::Partitions => Vec::new(),
+                };
+                println!("seed {seed}, query {number}: {symptom:?}, not without {culprits:?}");
+                println!("{}\n{text}\n", case.query);
+                differences += 1;
+            }
+        }
+
+        println!("{same} queries give the same rows; without an answer: {unanswered:#?}");
+        println!("rules that have changed no plan: {:?}", idle.lock().unwrap());
+        assert_eq!(differences, 0);
+        assert!(unanswered.values().sum::<u64>() < same / 10);
+    });
+}
+
+/// The check has teeth: it finds the faults that two of our rules repair. Other differences are none of these.
+#[test]
+fn datafusions_own_rules_are_found_to_be_wrong() {
+    let mut unmasked = Rules::all();
+    let simplifier = unmasked.logical.iter_mut().find(|rule| rule.name() == "simplify_expressions");
+    *simplifier.unwrap() = Arc::new(SimplifyExpressions::new());
+
+    let mut unlimited = Rules::all();
+    let top_groups = unlimited.physical.iter_mut().find(|rule| rule.name() == "LimitAggregation");
+    *top_groups.unwrap() = Arc::new(TopKAggregation::new());
+
+    block_on(async move {
+        assert!(finds_wrong_rows(&unmasked, |sql| sql.matches(" IN (").count() > 1).await);
+        assert!(finds_wrong_rows(&unlimited, |sql| sql.contains("OVER") && sql.contains("LIMIT")).await);
+    });
+}
+
+/// To save time, it runs only short queries that are `suspect`.
+async fn finds_wrong_rows(rules: &Rules, is_suspect: fn(&str) -> bool) -> bool {
+    for seed in 0..20 {
+        let database = Database::new(seed, rules).await;
+        for number in 0..40 * QUERIES_OF_A_SEED {
+            let (case, _) = rewritable(choices(seed, number), &database.tables);
+            if case.query.len() > 200 || case.partitions.is_some() || !is_suspect(&case.query) {
+                continue;
+            }
+
+            let verdict = database.check(&case, Some(Symptom::Rows(OPTIMIZED))).await;
+            if let Verdict::Different(Symptom::Rows(_), text) = verdict {
+                println!("seed {seed}, query {number}: {}\n{text}", case.query);
+                return true;
+            }
+        }
+    }
+    false
+}
