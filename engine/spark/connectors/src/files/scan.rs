@@ -2,7 +2,7 @@
 
 use firesteel_sources::replacement::is_of_another_definition;
 use firesteel_spark_files::place::{self, Address};
-use firesteel_spark_files::scan::read_partitions;
+use firesteel_spark_files::scan::{OF_A_TABLE, read_partitions};
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::catalog::{Names, Table, local, not_a_table};
 use firesteel_spark_session::errors::of_engine;
@@ -19,6 +19,7 @@ pub fn scan_table(names: &Names<'_>, table: &Table, options: &Options) -> Result
         .into_iter()
         .chain(files.options.clone())
         .chain(options.clone())
+        .chain([(OF_A_TABLE.to_owned(), String::new())])
         .collect();
     let declared = stored(&table.schema, &[]);
     let fields: Vec<_> = declared.iter().cloned().map(Field::with_lengths_in_metadata).collect();

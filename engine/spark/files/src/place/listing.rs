@@ -35,6 +35,17 @@ pub struct Listing<'a> {
     /// Otherwise partition columns are strings.
     pub infers_types: bool,
     pub infers_ntz: bool,
+    pub strays: StrayDirectories,
+}
+
+/// What becomes of directories whose partitions, if they have any, begin elsewhere than those of the others below a path.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StrayDirectories {
+    Refused,
+    /// `ignoreInvalidPartitionPaths`: those with partitions are read.
+    Tolerated,
+    /// They are no part of a table in a catalog.
+    LeftOut,
 }
 
 impl Listing<'_> {
@@ -332,7 +343,8 @@ fn divide(listing: &Listing<'_>, roots: &[Root], found: &mut Found) -> Result<bo
     for file in roots.iter().flat_map(|root| &root.files) {
         let entry = directories.entry(parent(&file.location)).or_insert_with_key(|directory| {
             let top = top_of(directory);
-            let below = directory.prefix_match(&top).into_iter().flatten();
+            let base = base_path_of(directory, &top).unwrap_or(top);
+            let below = directory.prefix_match(&base).into_iter().flatten();
             (below.filter_map(|name| Partition::parse(name.as_ref())).collect(), Vec::new())
         });
         if seen.insert(&file.location) {
@@ -353,7 +365,29 @@ fn divide(listing: &Listing<'_>, roots: &[Root], found: &mut Found) -> Result<bo
         let message = format!("{attempt} is not committed; read the table's root without a pattern");
         return Err(Condition::new("CONFLICTING_DIRECTORY_STRUCTURES", "KD009", message));
     }
-    check_one_structure(&named, &directories)?;
+    if has_partitions {
+        let base_of = |directory: &Path| {
+            let has_columns = !directories[directory].0.is_empty();
+            base_path_of(directory, &top_of(directory))
+                .filter(|_| has_columns)
+                .unwrap_or_else(|| directory.clone())
+        };
+        let bases =
+            BTreeMap::from_iter(directories.keys().map(|directory| (directory.clone(), base_of(directory))));
+        let is_in_place = |directory: &Path| bases[directory] == top_of(directory);
+
+        match listing.strays {
+            StrayDirectories::Refused => check_one_structure(&named, &directories, &bases)?,
+            StrayDirectories::LeftOut
+                if directories
+                    .iter()
+                    .any(|(directory, (columns, _))| !columns.is_empty() && is_in_place(directory)) =>
+            {
+                directories.retain(|directory, _| is_in_place(directory));
+            }
+            StrayDirectories::LeftOut | StrayDirectories::Tolerated => {}
+        }
+    }
     directories.retain(|_, (columns, _)| !columns.is_empty());
     let Some((first, (columns, _))) = directories.first_key_value() else { return Ok(false) };
     let names: Vec<String> = columns.iter().map(|found| found.column.clone()).collect();
@@ -431,11 +465,26 @@ fn nearest_named(named: &BTreeSet<Path>, directory: &Path) -> Path {
         .unwrap_or_default()
 }
 
-/// Beside partitions, the files of a plain directory would be left out.
+/// Beside partitions, the files of a plain directory would be left out, and a copy of the table would count twice. Spark also refuses
+/// several tables that are each named, whose rows are all read here. `bases` says where each directory's partitions begin.
 fn check_one_structure(
     named: &BTreeSet<Path>,
     directories: &BTreeMap<Path, Directory<'_>>,
+    bases: &BTreeMap<Path, Path>,
 ) -> Result<(), Condition> {
+    let mut first_below = BTreeMap::new();
+    for (directory, base) in bases {
+        let (first, first_base) =
+            *first_below.entry(nearest_named(named, directory)).or_insert((directory, base));
+        if !base.as_ref().eq_ignore_ascii_case(first_base.as_ref()) {
+            let message = format!(
+                "{first} and {directory} are not partitions of one table; move one away, name the directories to read \
+                 and set basePath, or set recursiveFileLookup to read all files without partition columns"
+            );
+            return Err(Condition::new("CONFLICTING_DIRECTORY_STRUCTURES", "KD009", message));
+        }
+    }
+
     let (plain, partitions): (Vec<&Path>, Vec<&Path>) =
         directories.keys().partition(|directory| directories[*directory].0.is_empty());
     let Some(partition) = partitions.first() else { return Ok(()) };

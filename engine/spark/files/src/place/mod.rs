@@ -6,7 +6,7 @@ mod listing;
 mod types;
 
 pub use address::Address;
-pub use listing::{Found, Listing, exists, find, no_path, store};
+pub use listing::{Found, Listing, StrayDirectories, exists, find, no_path, store};
 pub use types::value as partition_value;
 
 /// The name of the directory for rows with this value. Spark writes the empty text as NULL.

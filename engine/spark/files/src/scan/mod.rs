@@ -158,6 +158,9 @@ pub async fn read(
     read_found(files, kind, schema, options, found).await
 }
 
+/// An option that says that the path is the directory of a table in a catalog. No user's option has a blank.
+pub const OF_A_TABLE: &str = "of a table";
+
 fn cannot_infer(kind: Kind) -> Condition {
     let method = if kind == Kind::Excel { "load".to_owned() } else { kind.name().to_lowercase() };
     let message =
@@ -183,7 +186,14 @@ async fn find_with_warm_up(
 ) -> Result<Found, Condition> {
     let zone = options::time_zone(options, files.session);
     let zone = instants::zone(&zone).ok_or_else(|| options::invalid(format!("{zone} is no time zone")))?;
+    let by_default = files.flag("spark.sql.files.ignoreInvalidPartitionPaths", false);
+    let strays = match options::flag(options, "ignoreinvalidpartitionpaths", by_default)? {
+        _ if options.contains_key(OF_A_TABLE) => place::StrayDirectories::LeftOut,
+        true => place::StrayDirectories::Tolerated,
+        false => place::StrayDirectories::Refused,
+    };
     let listing = Listing {
+        strays,
         paths,
         options,
         schema,
