@@ -157,6 +157,27 @@ pub fn options<'o>(
     options.into_iter().map(|(key, value)| (key.to_lowercase(), value.clone())).collect()
 }
 
+/// Spark refuses a path that is both an argument and an option. One of them would go unread, or unwritten.
+pub fn check_one_path(
+    paths: &[String],
+    options: &firesteel_spark_tree::Options,
+    condition: &str,
+) -> Result<(), Condition> {
+    let is_named =
+        |option: &str| paths.iter().any(|path| path.trim_end_matches('/') == option.trim_end_matches('/'));
+    let other =
+        ["path", "paths"].into_iter().find(|key| options.get(*key).is_some_and(|option| !is_named(option)));
+
+    match other.filter(|_| !paths.is_empty()) {
+        Some(key) => {
+            let message =
+                format!("the call has a path, and the option `{key}` names another; leave one of them out");
+            Err(Condition::new(condition, "42000", message))
+        }
+        None => Ok(()),
+    }
+}
+
 /// Counts that the protocol has as signed numbers.
 fn count(value: i32, what: &str) -> Result<u32, Condition> {
     u32::try_from(value).map_err(|_| {

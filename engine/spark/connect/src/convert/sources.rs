@@ -172,6 +172,11 @@ impl Reader<'_> {
 
 fn source(read: wire::Read, conf: &SqlConf) -> Result<Node, Condition> {
     use wire::read::ReadType;
+    if let Some(ReadType::DataSource(source)) = &read.read_type {
+        let condition = if read.is_streaming { "_LEGACY_ERROR_TEMP_1188" } else { "_LEGACY_ERROR_TEMP_1306" };
+        super::check_one_path(&source.paths, &options(&source.options), condition)?;
+    }
+
     Ok(match read.read_type.ok_or_else(|| missing("Read.read_type"))? {
         ReadType::NamedTable(table) => {
             Node::Table { name: parse_name(&table.unparsed_identifier)?, options: options(&table.options) }

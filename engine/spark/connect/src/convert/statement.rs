@@ -41,7 +41,10 @@ impl Reader<'_> {
         let mut options = options(&write.options);
         let format = write.source.filter(|format| !format.is_empty());
         let target = match write.save_type {
-            Some(SaveType::Path(path)) => WriteTarget::Path(path),
+            Some(SaveType::Path(path)) => {
+                super::check_one_path(std::slice::from_ref(&path), &options, "_LEGACY_ERROR_TEMP_1307")?;
+                WriteTarget::Path(path)
+            }
             Some(SaveType::Table(table)) => {
                 let name = parse_name(&table.table_name)?;
                 match table.save_method() {

@@ -43,6 +43,9 @@ pub fn write_stream(
         Some(SinkDestination::TableName(name)) => (None, Some(parse_name(&name)?)),
         None => (None, None),
     };
+    let options = super::options(&start.options);
+    super::check_one_path(path.as_slice(), &options, "_LEGACY_ERROR_TEMP_1188")?;
+
     Ok(WriteStream {
         query_name: Some(start.query_name).filter(|name| !name.is_empty()),
         mode: output_mode(&start.output_mode)?,
@@ -51,7 +54,7 @@ pub fn write_stream(
         path,
         table,
         partition_by: start.partitioning_column_names,
-        options: StreamOptions(super::options(&start.options)),
+        options: StreamOptions(options),
         has_foreach_batch: start.foreach_batch.is_some() || start.foreach_writer.is_some(),
         has_pickled_function,
     })
