@@ -29,11 +29,13 @@ struct Interpreter<'p> {
     cx: &'p StatementContext<'p>,
     /// The rows of the last query.
     result: Output,
+    /// Those that the blocks so far have declared, and those that the user has been warned of.
+    conditions: Vec<String>,
 }
 
 impl StatementContext<'_> {
     pub fn run_script(&self, script: &Compound) -> Result<Output, Condition> {
-        let mut interpreter = Interpreter { cx: self, result: Output::default() };
+        let mut interpreter = Interpreter { cx: self, result: Output::default(), conditions: Vec::new() };
         match interpreter.block(script, &self.locals) {
             Err(Interruption::Error(error)) => Err(*error),
             // The parser has checked that each label is inside the script.
@@ -44,6 +46,8 @@ impl StatementContext<'_> {
 
 impl Interpreter<'_> {
     fn block<'s>(&mut self, block: &'s Compound, outside: &Locals) -> Flow<'s> {
+        self.warn_of_unknown_conditions(block);
+
         let locals = outside.nested(block.label.as_deref(), Vec::new());
         match self.steps(&block.steps, &locals) {
             Err(Interruption::Leave(label)) if block.label.as_deref() == Some(label) => Ok(()),
@@ -52,6 +56,32 @@ impl Interpreter<'_> {
                 None => Err(Interruption::Error(error)),
             },
             outcome => outcome,
+        }
+    }
+
+    /// Spark refuses such a script. Here it has run in earlier releases.
+    fn warn_of_unknown_conditions(&mut self, block: &Compound) {
+        let of_spark = || include_str!("conditions.txt").lines().skip(1);
+        let declared = block.conditions.iter().filter(|name| !self.conditions.contains(name)).cloned();
+        self.conditions.extend(Vec::from_iter(declared));
+
+        for catch in block.handlers.iter().flat_map(|handler| &handler.catches) {
+            let Catch::Condition(name) = catch else { continue };
+            let class = name.split('.').next().unwrap_or_default();
+            if self.conditions.contains(name)
+                || class.starts_with('_')
+                || class.starts_with("DELTA_")
+                || of_spark().any(|known| known == class)
+            {
+                continue;
+            }
+
+            let nearest = firesteel_common::nearest(class, of_spark());
+            let hint = nearest.map_or_else(String::new, |nearest| format!(". Did you mean {nearest}?"));
+            self.cx
+                .engine
+                .notify(format!("there is no error condition {name}, so its handler catches nothing{hint}"));
+            self.conditions.push(name.clone());
         }
     }
 

@@ -24,7 +24,7 @@ impl Parser<'_> {
     fn compound(&mut self, label: Option<String>, around: &mut Labels) -> Result<Compound> {
         self.expect("BEGIN")?;
         self.take_all(&["NOT", "ATOMIC"]);
-        let (mut block, mut conditions) = (Compound { label, ..Compound::default() }, Vec::new());
+        let mut block = Compound { label, ..Compound::default() };
         while self.sees("DECLARE") {
             if self.sees_at(2, "HANDLER") {
                 let handler = self.handler(&block.handlers)?;
@@ -33,11 +33,11 @@ impl Parser<'_> {
                 break;
             } else if self.sees_at(2, "CONDITION") && !self.sees_any_at(1, &["VAR", "VARIABLE"]) {
                 let name = self.declared_condition()?;
-                if conditions.contains(&name) {
+                if block.conditions.contains(&name) {
                     let message = format!("The block declares the condition {name} twice.");
                     return Err(self.fault("DUPLICATE_CONDITION_IN_SCOPE", "42734", message));
                 }
-                conditions.push(name);
+                block.conditions.push(name);
             } else if self.sees_any_at(2, &["CURSOR", "ASENSITIVE", "INSENSITIVE"]) {
                 return Err(self.unsupported("a cursor").instead("FOR row AS SELECT … DO … END FOR"));
             } else {

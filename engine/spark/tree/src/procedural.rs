@@ -64,6 +64,8 @@ pub struct FunctionDefinition {
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Compound {
     pub label: Option<String>,
+    /// The names of those that it declares.
+    pub conditions: Vec<String>,
     pub handlers: Vec<Handler>,
     pub steps: Vec<ScriptStep>,
 }
