@@ -28,6 +28,7 @@ impl AnalyzerRule for LazyConditionals {
         let is_affected = |expr: &Expr| {
             has(expr, |part| match part {
                 Expr::AggregateFunction(call) => call.params.filter.is_some(),
+                Expr::ScalarFunction(call) if call.name() == "nvl2" => true,
                 part => chooses_a_value(part) && LazyKind::of_call(part).is_none(),
             })
         };
@@ -47,7 +48,13 @@ fn chooses_a_value(expr: &Expr) -> bool {
     matches!(LazyKind::of(expr), Some(LazyKind::Case | LazyKind::Coalesce))
 }
 
-fn as_lazy_call(expr: Expr) -> Transformed<Expr> {
+fn as_lazy_call(mut expr: Expr) -> Transformed<Expr> {
+    if let Expr::ScalarFunction(call) = &mut expr
+        && let ("nvl2", [tested, _, _]) = (call.func.name(), &mut call.args[..])
+    {
+        *tested = std::mem::take(tested).is_not_null();
+        return Transformed::yes(LazyKind::Case.call(std::mem::take(&mut call.args)));
+    }
     if !chooses_a_value(&expr) || LazyKind::of_call(&expr).is_some() {
         return Transformed::no(expr);
     }
@@ -165,6 +172,14 @@ fn may_be_a_case(expr: &Expr, schema: &DFSchema, is_in_join: bool) -> bool {
         || is_in_join || expr.get_type(schema).is_ok_and(|kind| kind == DataType::Boolean);
     let mut failing = (1..operands.len()).filter(|index| may_fail(operands[*index], schema)).peekable();
     failing.peek().is_none() || !(failing.any(is_condition) || values_are_lifted())
+}
+
+/// The second operand of an operator that gives NULL for NULL. If it may fail, it is evaluated only where the first is not NULL, as
+/// far as that can be asked at no cost.
+pub fn unless_null(first: &Expr, second: Expr, schema: &DFSchema) -> Expr {
+    let is_needed =
+        is_plain(first) && first.any_column_refs() && second.any_column_refs() && may_fail(&second, schema);
+    if is_needed { only_where(first.clone().is_not_null(), second) } else { second }
 }
 
 fn is_plain(value: &Expr) -> bool {

@@ -1,7 +1,7 @@
 //! The last step before physical planning: lazy calls and deep parts become programs, which any operator can evaluate and send.
 
 use crate::folded::{Folded, Stage, fold, fold_deep_parts, is_deep, parameters};
-use crate::guards::Guards;
+use crate::guards::{Guards, unless_null};
 use crate::lazy::{LazyKind, children, eager_parts};
 use crate::nodes::{has, rewrite_expressions};
 use crate::program::program_call;
@@ -10,7 +10,9 @@ use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{DFSchema, internal_datafusion_err, internal_err};
 use datafusion::error::Result;
 use datafusion::execution::SessionState;
-use datafusion::logical_expr::{EmptyRelation, Expr, ExprSchemable, LogicalPlan, Projection};
+use datafusion::logical_expr::{
+    BinaryExpr, EmptyRelation, Expr, ExprSchemable, LogicalPlan, Operator, Projection,
+};
 use datafusion::optimizer::simplify_expressions::SimplifyExpressions;
 use datafusion::optimizer::{Optimizer, OptimizerRule};
 use datafusion::physical_expr::PhysicalExprRef;
@@ -20,7 +22,10 @@ use std::sync::Arc;
 /// An optimized plan, as the physical planner has to get it.
 pub fn lowered(plan: &LogicalPlan, session: &dyn Session) -> Result<LogicalPlan> {
     let is_affected = |expr: &Expr| {
-        is_deep(expr) || has(expr, |part| LazyKind::of_call(part).is_some() || Folded::of(part).is_some())
+        is_deep(expr)
+            || has(expr, |part| {
+                LazyKind::of_call(part).is_some() || Folded::of(part).is_some() || compares_with_a_call(part)
+            })
     };
 
     let plan = plan.clone().transform_up_with_subqueries(|node| {
@@ -43,6 +48,13 @@ pub fn physical_expr(session: &dyn Session, expr: Expr, schema: &DFSchema) -> Re
     session.create_physical_expr(expr, schema)
 }
 
+/// Whether it is a comparison that gives NULL for NULL, with something computed on its right.
+fn compares_with_a_call(expr: &Expr) -> bool {
+    use Operator::{Eq, Gt, GtEq, Lt, LtEq, NotEq};
+    matches!(expr, Expr::BinaryExpr(BinaryExpr { op: Eq | NotEq | Lt | LtEq | Gt | GtEq, right, .. })
+        if !matches!(**right, Expr::Column(_) | Expr::Literal(..)))
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Place {
     Operator,
@@ -60,12 +72,27 @@ struct Lowering<'a> {
 
 impl Lowering<'_> {
     fn lower(&self, expr: Expr) -> Result<Expr> {
+        // A join's keys have been found by now. Its other comparisons stay as they are, for the joins by ranges.
+        let expr = match self.place {
+            Place::Operator => expr.transform_up(|part| self.guard_comparison(part))?.data,
+            Place::Join | Place::Body => expr,
+        };
         let expr = fold_deep_parts(expr, self.schema, Stage::Optimized)?;
         let expr = match self.place {
             Place::Body => expr,
             Place::Operator | Place::Join => expr.transform_down(|part| self.fold_lazy_call(part))?.data,
         };
         Ok(expr.transform_up(|part| self.compile(part))?.data)
+    }
+
+    fn guard_comparison(&self, expr: Expr) -> Result<Transformed<Expr>> {
+        match (compares_with_a_call(&expr), expr) {
+            (true, Expr::BinaryExpr(mut comparison)) if comparison.left.nullable(self.schema)? => {
+                *comparison.right = unless_null(&comparison.left, *comparison.right, self.schema);
+                Ok(Transformed::yes(Expr::BinaryExpr(comparison)))
+            }
+            (_, expr) => Ok(Transformed::no(expr)),
+        }
     }
 
     fn fold_lazy_call(&self, expr: Expr) -> Result<Transformed<Expr>> {

@@ -6,8 +6,9 @@ use crate::coerce::{
 };
 use crate::signature::unexpected;
 use crate::{Session, Typed, cast, table, udf};
-use datafusion::common::ScalarValue;
+use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::logical_expr::{Expr, Operator, lit};
+use firesteel_expressions::unless_null;
 use firesteel_spark_tree::{CastMode, Condition, DataType};
 
 /// One of the operators, and where its function is found.
@@ -138,6 +139,14 @@ pub(crate) fn arithmetic(
     };
     let legacy_decimal = mode == "legacy" && matches!(data_type, DataType::Decimal { .. });
     let nullable = left.nullable || right.nullable || by_zero || mode == "try" || legacy_decimal;
+
+    // Spark begins with a divisor, and else on the left. After a NULL it leaves the other operand alone.
+    let (mut left, mut right) = (left, right);
+    let (first, second) = if by_zero { (&right, &mut left) } else { (&left, &mut right) };
+    if first.nullable {
+        second.expr = unless_null(&first.expr, std::mem::take(&mut second.expr), &DFSchema::empty());
+    }
+
     match operator.native().filter(|_| cannot_fail) {
         Some(native) => Ok(Typed { nullable, ..binary(left, native, right, data_type) }),
         None => {
