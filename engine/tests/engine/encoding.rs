@@ -76,7 +76,8 @@ fn first_task(stage: &Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan> {
 }
 
 fn arrived(ctx: &SessionContext, plan: &Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan> {
-    let task = ctx.task_ctx();
+    let builder = datafusion::execution::SessionStateBuilder::new_from_existing(ctx.state());
+    let task = firesteel_expressions::register_for_tasks(builder).build().task_ctx();
     let codec = DistributedCodec::new_combined_with_user(task.session_config());
     let converter = DeduplicatingProtoConverter::default();
     let bytes = physical_plan_to_bytes_with_proto_converter(Arc::clone(plan), &codec, &converter).unwrap();

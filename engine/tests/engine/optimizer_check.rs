@@ -168,8 +168,8 @@ struct Database {
 }
 
 fn session(way: Way, rules: &Rules) -> SessionState {
-    let mut settings = Settings::default();
-    settings.excluded_rules = Rule::ALL.iter().copied().filter(|_| !way.is_optimized).collect();
+    let excluded_rules = Rule::ALL.iter().copied().filter(|_| !way.is_optimized).collect();
+    let settings = Settings { excluded_rules, ..Settings::default() };
 
     let mut config = config(&settings, 2).unwrap().with_target_partitions(way.partitions);
     config.options_mut().optimizer.join_reordering = way.is_optimized;
@@ -392,7 +392,7 @@ fn random_queries_give_the_same_rows_with_and_without_rules() {
 
         let mut same = 0;
         let mut differences = 0;
-        let mut unanswered = BTreeMap::<String, u64>::new();
+        let mut unanswered = BTreeMap::<String, (u64, String)>::new();
         for seed in seeds(0..3) {
             let database = Database::new(seed, &rules).await;
             for number in 0..QUERIES_OF_A_SEED {
@@ -405,7 +405,11 @@ fn random_queries_give_the_same_rows_with_and_without_rules() {
                     Verdict::NoAnswer(error) => {
                         let words = error.split(|character: char| !character.is_alphabetic());
                         let essence = Vec::from_iter(words.filter(|word| word.len() > 1).take(12)).join(" ");
-                        *unanswered.entry(essence).or_default() += 1;
+                        let (count, shortest) = unanswered.entry(essence).or_insert((0, case.query.clone()));
+                        *count += 1;
+                        if case.query.len() < shortest.len() {
+                            *shortest = case.query;
+                        }
                         continue;
                     }
                     Verdict::Different(symptom, text) => (symptom, text),
@@ -425,7 +429,7 @@ fn random_queries_give_the_same_rows_with_and_without_rules() {
         println!("{same} queries give the same rows; without an answer: {unanswered:#?}");
         println!("rules that have changed no plan: {:?}", idle.lock().unwrap());
         assert_eq!(differences, 0);
-        assert!(unanswered.values().sum::<u64>() < same / 10);
+        assert!(unanswered.values().map(|(count, _)| count).sum::<u64>() < same / 10);
     });
 }
 
@@ -452,7 +456,7 @@ async fn finds_wrong_rows(rules: &Rules, is_suspect: fn(&str) -> bool) -> bool {
         let database = Database::new(seed, rules).await;
         for number in 0..40 * QUERIES_OF_A_SEED {
             let (case, _) = rewritable(choices(seed, number), &database.tables);
-            if case.query.len() > 200 || case.partitions.is_some() || !is_suspect(&case.query) {
+            if case.query.len() > 300 || case.partitions.is_some() || !is_suspect(&case.query) {
                 continue;
             }
 

@@ -3,8 +3,8 @@
 use arrow::util::display::{ArrayFormatter, FormatOptions};
 use datafusion::execution::SessionStateBuilder;
 use datafusion::prelude::SessionContext;
-use firesteel_engine::rules::with_rules;
-use firesteel_engine::session::{config, with_extensions};
+use firesteel_engine::registry::registry;
+use firesteel_engine::session::config;
 use firesteel_engine::settings::Settings;
 use firesteel_engine::sql::script::{Parsed, parse};
 use firesteel_engine::sql::statement::{logical_plan, with_planners};
@@ -22,7 +22,7 @@ pub async fn session() -> SessionContext {
     let config = config(&Settings::default(), 2).unwrap();
     let builder = SessionStateBuilder::new().with_default_features().with_config(config);
     let ctx = SessionContext::new_with_state(
-        with_extensions(with_rules(with_planners(builder), PlanTarget::ThisProcess)).build(),
+        registry(&Default::default()).for_planning(with_planners(builder), PlanTarget::ThisProcess).build(),
     );
     for table in TABLES {
         ctx.sql(table).await.unwrap().collect().await.unwrap();

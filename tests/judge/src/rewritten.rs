@@ -48,12 +48,6 @@ pub fn rewritable(choices: Choices, tables: &[Table]) -> (Rewritable, Choices) {
 fn tests_of(kind: Type) -> &'static [&'static str] {
     match kind {
         Int => &[
-            "$ IN (#, #, #, #)",
-            "$ NOT IN (#, #, #, #)",
-            "$ IN (@, @)",
-            "$ NOT IN (@, #)",
-            "$ IN (#, NULL, #, #, #)",
-            "$ NOT IN (#, #, NULL, #)",
             "$ NOT BETWEEN # AND #",
             "CAST($ AS INT) = #",
             "TRY_CAST($ * 20 AS TINYINT) >= 100",
@@ -87,8 +81,6 @@ fn tests_of(kind: Type) -> &'static [&'static str] {
             "$ !~* 'A|,'",
             "$ ~ '^a'",
             "starts_with($, #)",
-            "$ IN (#, #, #, #)",
-            "$ NOT IN (#, #, #, #)",
             "TRY_CAST($ AS BIGINT) = 9",
             "($ ~ '^[0-9]{1,9}$' AND CAST($ AS BIGINT) > 9)",
         ],
@@ -120,6 +112,15 @@ fn tests_of(kind: Type) -> &'static [&'static str] {
         _ => &[],
     }
 }
+
+const LISTS: [&str; 6] = [
+    "$ IN (#, #, #, #)",
+    "$ NOT IN (#, #, #, #)",
+    "$ IN (@, @)",
+    "$ NOT IN (@, #)",
+    "$ IN (#, NULL, #, #, #)",
+    "$ NOT IN (#, #, NULL, #)",
+];
 
 const TESTS_OF_ALL: [&str; 12] = [
     "$ = #",
@@ -223,12 +224,17 @@ impl Generator<'_> {
         let kind = self.type_for_rules();
         let same = self.simple(kind);
         let combination = self.choices.pick(&COMBINATIONS);
+        let has_lists = kind != List && self.choices.chance(30);
 
         let mut tests = Vec::new();
         for name in ["A", "B", "C"] {
             if combination.split([' ', '(', ')']).any(|word| word == name) {
-                let is_general = tests_of(kind).is_empty() || self.choices.chance(35);
-                let form = self.choices.pick(if is_general { &TESTS_OF_ALL } else { tests_of(kind) });
+                let forms = match self.choices.below(10) {
+                    0..8 if has_lists => &LISTS[..],
+                    0..6 if !tests_of(kind).is_empty() => tests_of(kind),
+                    _ => &TESTS_OF_ALL,
+                };
+                let form = self.choices.pick(forms);
                 tests.push((name, self.filled(form, kind, &same)));
             }
         }

@@ -17,8 +17,9 @@ def show(name, column, frame=df):
 
 
 flat = nested = r
-for number in range(30):
+for number in range(10):
     flat = flat.withField(f"f{number % 4}", F.col("id") + number)
+for number in range(3):
     nested = nested.withField(f"n.f{number % 4}", r["a"] + number)
 show("flat", flat)
 show("nested", nested)

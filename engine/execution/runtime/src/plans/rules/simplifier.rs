@@ -3,11 +3,12 @@
 //! - It intersects and subtracts two `IN` lists of one value by how their items are written, and forgets NULL (apache/datafusion#24246).
 //! - It takes `-a` for the bitwise `NOT a`, and `a ^ a` for 0 where `a` is NULL.
 //! - It takes `a % 1` for 0 where `a` is a decimal.
+//! - It takes `array_has` of a written array for `IN`, which is NULL where the array has a NULL.
 
 use datafusion::arrow::datatypes::{DataType, FieldRef};
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::common::utils::take_function_args;
-use datafusion::common::{Column, internal_datafusion_err};
+use datafusion::common::{Column, ScalarValue, internal_datafusion_err, internal_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{
@@ -29,12 +30,12 @@ pub fn simplify_with_masks(
     let names = NamePreserver::new(&plan);
     let masked = plan.map_expressions(|expr| {
         let columns = columns_with_two_lists(&expr)?;
-        if columns.is_empty() && !expr.exists(|part| Ok(is_misread_arithmetic(part)))? {
+        if columns.is_empty() && !expr.exists(|part| Ok(is_misread(part)))? {
             return Ok(Transformed::no(expr));
         }
 
         let name = names.save(&expr);
-        let expr = mask_arithmetic(mask_lists(expr, &columns)?.data)?;
+        let expr = mask_misread(mask_lists(expr, &columns)?.data)?;
         Ok(Transformed::yes(name.restore(expr)))
     })?;
     if !masked.transformed {
@@ -116,7 +117,11 @@ fn mask_lists_in_operands(condition: Expr, columns: &[Column]) -> Result<Transfo
     }
 }
 
-fn is_misread_arithmetic(expr: &Expr) -> bool {
+fn is_misread(expr: &Expr) -> bool {
+    if let Expr::ScalarFunction(call) = expr {
+        return call.name() == "array_has" && call.args.first().is_some_and(may_be_written_with_null);
+    }
+
     let Expr::BinaryExpr(BinaryExpr { op, right, .. }) = expr else { return false };
     match op {
         Operator::BitwiseAnd | Operator::BitwiseOr | Operator::BitwiseXor => true,
@@ -128,18 +133,34 @@ fn is_misread_arithmetic(expr: &Expr) -> bool {
     }
 }
 
+fn may_be_written_with_null(array: &Expr) -> bool {
+    match array {
+        Expr::Column(_) => false,
+        Expr::Cast(cast) => may_be_written_with_null(&cast.expr),
+        Expr::Literal(ScalarValue::List(list), _) => list.values().logical_null_count() > 0,
+        Expr::ScalarFunction(call) if call.name() == "make_array" => {
+            call.args.iter().any(|item| item.as_literal().is_none_or(ScalarValue::is_null))
+        }
+        _ => true,
+    }
+}
+
 /// Masks the left operand, so that it equals no other, and the result, so that a minus sign stays above it.
-fn mask_arithmetic(expr: Expr) -> Result<Expr> {
+fn mask_misread(expr: Expr) -> Result<Expr> {
     let mut masks = 0;
     let mut mask = |value: Expr| {
         masks += 1;
         Mask::of_number(masks).call(vec![value])
     };
 
-    let masked = expr.transform_up(|part| match (is_misread_arithmetic(&part), part) {
+    let masked = expr.transform_up(|part| match (is_misread(&part), part) {
         (true, Expr::BinaryExpr(BinaryExpr { left, op, right })) => {
             let operation = BinaryExpr::new(Box::new(mask(*left)), op, right);
             Ok(Transformed::yes(mask(Expr::BinaryExpr(operation))))
+        }
+        (true, Expr::ScalarFunction(mut call)) => {
+            call.args[0] = mask(std::mem::take(&mut call.args[0]));
+            Ok(Transformed::yes(Expr::ScalarFunction(call)))
         }
         (_, part) => Ok(Transformed::no(part)),
     })?;
@@ -204,7 +225,7 @@ impl ScalarUDFImpl for Mask {
     }
 
     fn invoke_with_args(&self, call: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        let [value] = take_function_args(Self::NAME, call.args)?;
-        Ok(value)
+        // A constant would take its mask off.
+        internal_err!("{} is evaluated for {} rows", Self::NAME, call.number_rows)
     }
 }
