@@ -11,7 +11,7 @@ use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::common::{Column as PlanColumn, ScalarValue, Spans};
 use datafusion::logical_expr::expr::{Exists, InSubquery};
 use datafusion::logical_expr::expr_fn::when;
-use datafusion::logical_expr::utils::conjunction;
+use datafusion::logical_expr::utils::{conjunction, split_conjunction};
 use datafusion::logical_expr::{Expr, LogicalPlan, Subquery, lit};
 use firesteel_spark_functions::{Typed, arrow_type, common_type_by_position, equality_key};
 use firesteel_spark_tree::{DataType, Expression, Literal, Relation, SubqueryKind};
@@ -144,7 +144,8 @@ impl Resolver<'_> {
         if let [value] = values.as_slice()
             && value.typed.nullable
             && !value.typed.expr.contains_outer()
-            && firesteel_spark_functions::known_value(&value.typed).is_some_and(|value| value.is_null())
+            && firesteel_spark_functions::known_value(&with_empty_subqueries_null(&value.typed)?)
+                .is_some_and(|value| value.is_null())
         {
             return self.null_among(rows);
         }
@@ -209,6 +210,38 @@ impl Resolver<'_> {
                 false => when(exists(rows.output(&[])?), unknown).otherwise(lit(false))?,
             };
         Ok(Typed { expr, data_type: DataType::Boolean, nullable: true })
+    }
+}
+
+/// Spark makes a constant NULL of a subquery that it sees to have no row.
+fn with_empty_subqueries_null(value: &Typed) -> Result<Typed> {
+    let expr = value.expr.clone().transform_up(|part| match &part {
+        Expr::ScalarSubquery(query) if has_no_row(&query.subquery) => Ok(Transformed::yes(lit(
+            ScalarValue::try_new_null(query.subquery.schema().field(0).data_type())?,
+        ))),
+        _ => Ok(Transformed::no(part)),
+    })?;
+    Ok(Typed { expr: expr.data, data_type: value.data_type.clone(), nullable: value.nullable })
+}
+
+fn has_no_row(plan: &LogicalPlan) -> bool {
+    let constant =
+        |expr: &Expr| firesteel_spark_functions::evaluate(expr).ok().filter(|_| !expr.is_volatile());
+    let is_never_true = |condition: &Expr| constant(condition).is_some_and(|value| value != true.into());
+
+    match plan {
+        LogicalPlan::Filter(filter) => {
+            split_conjunction(&filter.predicate).into_iter().any(is_never_true) || has_no_row(&filter.input)
+        }
+        LogicalPlan::Limit(limit) => {
+            limit.fetch.as_deref().and_then(constant) == Some(0_i64.into()) || has_no_row(&limit.input)
+        }
+        LogicalPlan::Aggregate(groups) => !groups.group_expr.is_empty() && has_no_row(&groups.input),
+        LogicalPlan::Projection(_)
+        | LogicalPlan::Sort(_)
+        | LogicalPlan::Distinct(_)
+        | LogicalPlan::Union(_) => plan.inputs().into_iter().all(has_no_row),
+        _ => false,
     }
 }
 
