@@ -38,6 +38,10 @@ impl FormatTable {
         Ok(Self { format, spec, schema })
     }
 
+    pub fn paths(&self) -> &[String] {
+        &self.spec.paths
+    }
+
     /// Where the table's columns are among those that it has now.
     fn indexes(&self, now: &SchemaRef, projection: Option<&Vec<usize>>) -> Result<Vec<usize>> {
         let all = || (0..self.schema.fields().len()).collect();

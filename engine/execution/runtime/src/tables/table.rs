@@ -63,6 +63,10 @@ impl FileTable {
         Self { place, format, file_schema, schema, order, fingerprint, declared }
     }
 
+    pub fn locations(&self) -> &[datafusion::datasource::listing::ListingTableUrl] {
+        &self.place.locations
+    }
+
     /// Whether `WITH ORDER` names columns that there are.
     pub(super) fn check_order(&self) -> Result<()> {
         let columns = self.order.iter().flatten().flat_map(|by| by.expr.column_refs());

@@ -14,12 +14,13 @@ use datafusion::common::stats::{Precision, Statistics};
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Constraints, ResolvedTableReference, TableReference};
 use datafusion::datasource::ViewTable;
+use datafusion::datasource::listing::ListingTableUrl;
 use datafusion::datasource::{TableType, source_as_provider};
 use datafusion::error::Result as DfResult;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::dml::InsertOp;
 use datafusion::logical_expr::{CreateView, DdlStatement, Expr, LogicalPlan};
-use datafusion::logical_expr::{LogicalPlanBuilder, cast};
+use datafusion::logical_expr::{LogicalPlanBuilder, TableSource, cast};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::prelude::SessionContext;
 use datafusion::sql::parser::Statement;
@@ -28,6 +29,8 @@ use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
 use firesteel_macros::outline_futures;
 use firesteel_runtime::panics::lock;
 use firesteel_runtime::plans::optimized::{Improved, Sharing, optimized};
+use firesteel_runtime::tables::table::FileTable;
+use firesteel_sources::table::FormatTable;
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -534,11 +537,23 @@ impl CachedTables {
         }
     }
 
-    /// After a statement that has written to a table: cached tables that come from it are made again when they are next read.
+    /// After a statement that has written to a table or to files: cached tables that come from it are made again when they are next read.
     pub fn written(&self, ctx: &SessionContext, statement: &LogicalPlan) {
-        let LogicalPlan::Dml(dml) = statement else { return };
+        let (mut changed, targets) = match statement {
+            LogicalPlan::Dml(dml) => {
+                (BTreeSet::from([Resolve::new(ctx).of(&dml.table_name)]), locations(&dml.target))
+            }
+            LogicalPlan::Copy(copy) => {
+                (BTreeSet::new(), Vec::from_iter(ListingTableUrl::parse(&copy.output_url)))
+            }
+            _ => return,
+        };
+
         let tables = lock(&self.tables).clone();
-        let mut changed = BTreeSet::from([Resolve::new(ctx).of(&dml.table_name)]);
+        for (key, table) in tables.iter().filter(|(_, table)| reads_files_of(&table.0.query, &targets)) {
+            table.invalidate();
+            changed.insert(key.clone());
+        }
         loop {
             let before = changed.len();
             for (key, table) in &tables {
@@ -552,6 +567,35 @@ impl CachedTables {
             }
         }
     }
+}
+
+/// Where the files of a table are.
+fn locations(table: &Arc<dyn TableSource>) -> Vec<ListingTableUrl> {
+    let Ok(provider) = source_as_provider(table) else { return Vec::new() };
+    let provider = as_cached(&provider).map_or(&provider, |cached| &cached.0.original).as_ref() as &dyn Any;
+
+    let paths = provider.downcast_ref::<FormatTable>().map_or(&[][..], FormatTable::paths);
+    let parsed = paths.iter().filter_map(|path| ListingTableUrl::parse(path).ok());
+    parsed
+        .chain(provider.downcast_ref::<FileTable>().into_iter().flat_map(FileTable::locations).cloned())
+        .collect()
+}
+
+/// Whether a table of the query lies in one of the targets, or one of them in it.
+fn reads_files_of(query: &LogicalPlan, targets: &[ListingTableUrl]) -> bool {
+    let overlap = |one: &ListingTableUrl, other: &ListingTableUrl| {
+        let is_nested =
+            one.prefix().prefix_matches(other.prefix()) || other.prefix().prefix_matches(one.prefix());
+        is_nested && one.object_store() == other.object_store()
+    };
+
+    let search = query.apply_with_subqueries(|node| {
+        let LogicalPlan::TableScan(scan) = node else { return Ok(TreeNodeRecursion::Continue) };
+        let is_written =
+            locations(&scan.source).iter().any(|own| targets.iter().any(|target| overlap(own, target)));
+        Ok(if is_written { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
+    });
+    search.map_or(true, |end| end == TreeNodeRecursion::Stop)
 }
 
 fn restore(ctx: &SessionContext, table: &CachedTable) -> DfResult<()> {
