@@ -71,6 +71,7 @@ impl Session {
     pub fn new(user: &str, shared: Arc<ApplicationCatalog>, initial: &BTreeMap<String, String>) -> Self {
         Self {
             user: user.to_owned(),
+            cache: shared.new_cache(),
             shared,
             artifacts: Arc::default(),
             variables: Arc::default(),
@@ -80,7 +81,6 @@ impl Session {
             engine: OnceCell::new(),
             in_driver: OnceLock::new(),
             catalogs: Arc::default(),
-            cache: Arc::default(),
             outlines: Arc::default(),
             transaction: Arc::default(),
             views: TemporaryViews::default(),

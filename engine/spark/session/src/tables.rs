@@ -316,7 +316,8 @@ impl StatementContext<'_> {
     pub fn changed(&self, path: &str) -> Result<(), Condition> {
         // Lake tables name their local directories without a scheme, whatever `fs.defaultFS` is.
         for path in std::collections::BTreeSet::from([self.absolute(path), self.data_path(path)?]) {
-            self.session.cache().changed(&firesteel_spark_files::address_of(&path)?);
+            let address = firesteel_spark_files::address_of(&path)?;
+            self.session.shared.for_each_cache(|cache| cache.changed(&address));
         }
         Ok(())
     }

@@ -192,6 +192,16 @@ impl Binding {
         found
     }
 
+    /// Those that it names, or a query below it does.
+    pub(crate) fn stored_tables(self: &Arc<Self>) -> Vec<crate::session_cache::Subject> {
+        let mut found = Vec::new();
+        self.visit(|inputs| {
+            let stored = inputs.tables.values().filter(|bound| !bound.table.is_temporary());
+            found.extend(stored.map(|bound| bound.table.subject()));
+        });
+        found
+    }
+
     /// Whether it is the binding of this id, or lies above it.
     pub fn includes(self: &Arc<Self>, id: u64) -> bool {
         self.id == id || self.depends_on(|inputs| inputs.bindings().any(|below| below.id == id))

@@ -1,7 +1,7 @@
 //! Runs catalog commands: `spark.catalog`, `SHOW`, `DESCRIBE`.
 
 use super::rows::Answer;
-use super::{Definition, GLOBAL, Table, alter, describe, describe_json, functions};
+use super::{GLOBAL, Table, alter, describe, describe_json, functions};
 use crate::Output;
 use crate::cache_target::CacheTarget;
 use crate::connector::TableReport;
@@ -240,14 +240,19 @@ pub fn run_command(
                 CatalogCommand::AnalyzeTable => {}
                 _ => {
                     // The names in a SQL view may mean other views by now, whose files are listed again.
-                    if let Definition::Temporary(view) = &table.definition
-                        && view.is_by_names
+                    let mut stored = Vec::from_iter((!table.is_temporary()).then(|| table.subject()));
+                    if table.is_view()
                         && let Ok(now) =
                             cx.bind(Node::Table { name: name(arguments)?, options: Options::new() }.into())
                     {
                         now.query.binding.refresh(&|_| true);
+                        stored.extend(now.query.binding.stored_tables());
                     }
+
                     session.cache().refresh_table(&table);
+                    session
+                        .shared
+                        .for_each_cache(|cache| stored.iter().for_each(|table| cache.refresh(table)));
                 }
             }
             one()

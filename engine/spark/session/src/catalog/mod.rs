@@ -41,11 +41,13 @@ pub use rows::Answer;
 pub use variables::{Locals, VariableScope, repeated};
 
 use crate::connector::Connectors;
+use crate::extensions::lock;
+use crate::session_cache::SessionCache;
 use crate::session_cache::Subject;
 use firesteel_sources::catalog::{Catalog, TableFiles, TableMetadata};
 use firesteel_spark_tree::{Condition, DataType, Field};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 /// The database of global temporary views.
 pub const GLOBAL: &str = "global_temp";
@@ -158,11 +160,32 @@ pub struct ApplicationCatalog {
     /// By their names in lower case.
     global_views: Mutex<BTreeMap<String, Arc<Table>>>,
     declared: Mutex<BTreeSet<String>>,
+    /// Those of the sessions. In Spark they have one between them.
+    caches: Mutex<Vec<Weak<Mutex<SessionCache>>>>,
 }
 
 impl ApplicationCatalog {
     pub fn new(connectors: Connectors) -> Arc<Self> {
-        Arc::new(Self { connectors, global_views: Mutex::default(), declared: Mutex::default() })
+        Arc::new(Self {
+            connectors,
+            global_views: Mutex::default(),
+            declared: Mutex::default(),
+            caches: Mutex::default(),
+        })
+    }
+
+    pub(crate) fn new_cache(&self) -> Arc<Mutex<SessionCache>> {
+        let cache = Arc::default();
+        let mut caches = lock(&self.caches);
+        caches.retain(|other| other.strong_count() > 0);
+        caches.push(Arc::downgrade(&cache));
+        cache
+    }
+
+    /// Tells the caches of all sessions of a change.
+    pub(crate) fn for_each_cache(&self, tell: impl Fn(&mut SessionCache)) {
+        let caches = Vec::from_iter(lock(&self.caches).iter().filter_map(Weak::upgrade));
+        caches.iter().for_each(|cache| tell(&mut lock(cache)));
     }
 
     fn global_views(&self) -> MutexGuard<'_, BTreeMap<String, Arc<Table>>> {
