@@ -151,11 +151,11 @@ fn checkpoint(
 ) -> Result<(), Condition> {
     let relation_id = uuid::Uuid::new_v4().to_string();
     let resolved = cx.resolve(relation)?;
-    cx.report(&resolved.observed)?;
+    cx.report_at_end(&resolved.observed)?;
 
     let subject = Subject::Checkpoint(relation_id.clone());
     cx.session.cache().persist(subject.clone(), MEMORY_AND_DISK);
-    let rows = Arc::new(cx.cached(&subject, resolved.rows)?);
+    let rows = Arc::new(cx.cached(&subject, resolved.rows.without_hidden_keys())?);
     cx.session.cache().is_held_by(&subject, &rows);
     cx.session.keep(&relation_id, CachedRelation::Checkpoint(rows));
     if eager {

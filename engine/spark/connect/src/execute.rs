@@ -54,6 +54,8 @@ pub fn execute(
             sender.end()
         }),
     };
+    let outcome = outcome.and_then(|()| cx.send_observed_metrics());
+
     // The tasks that have succeeded count, even if their query has not.
     outcome.and(report_accumulators(cx, answers))
 }
@@ -84,8 +86,8 @@ fn rows(
         Finish::Stream => cx.run(cx.query(query.plan()?))?.try_for_each(|batch| sender.send(&batch?))?,
         _ => cx.collect(&query)?.iter().try_for_each(|batch| sender.send(batch))?,
     }
-    sender.end()?;
-    cx.report(&query.observed)
+    cx.report_at_end(&query.observed)?;
+    sender.end()
 }
 
 /// Rows on their way to a client.

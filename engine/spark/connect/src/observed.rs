@@ -38,9 +38,9 @@ impl Client for Answering<'_> {
 
     fn send_metrics(&self, metrics: &[MetricsRow]) -> Result<(), Condition> {
         let mut observed_metrics = Vec::new();
-        for MetricsRow { name, plan_id, fields, row } in metrics {
+        for MetricsRow { name, plan_id, fields, columns } in metrics {
             let values =
-                row.columns().iter().zip(fields).map(|(column, field)| literal(column, 0, &field.data_type));
+                columns.iter().zip(fields).map(|(column, field)| literal(column, 0, &field.data_type));
             observed_metrics.push(ObservedMetrics {
                 name: name.clone(),
                 plan_id: *plan_id,

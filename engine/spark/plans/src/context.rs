@@ -31,8 +31,8 @@ pub trait ResolverContext: crate::SqlObjects {
     /// The rows of the client's DataFrame with this number: as they are, or [read from a cache](Rows::cached).
     fn cached(&self, plan_id: i64, rows: Rows) -> Result<Rows, Condition>;
 
-    /// The same rows, computed once for all queries of the statement.
-    fn shared(&self, plan_id: i64, rows: Rows) -> Result<Rows, Condition>;
+    /// The id under which the statement's jobs collect the metrics of an `observe`. `None` if nobody waits for them.
+    fn observation(&self, name: &str, plan_id: i64) -> Option<Arc<String>>;
 
     /// A Python function that the session has registered. Those that give tables have names of their own.
     fn function(&self, name: &str, gives_table: bool) -> Option<Arc<PythonFunction>>;

@@ -9,7 +9,9 @@ mod finish;
 mod keys;
 mod library;
 mod lower;
+mod markers;
 mod nesting;
+mod observe;
 mod order;
 mod outline;
 mod position;
@@ -28,13 +30,14 @@ pub use context::{Part, ResolverContext, Source, in_memory};
 pub use expression::messages::MessageFields;
 pub use finish::Finish;
 pub use library::library_function;
-pub use resolve::{Observed, Resolved, resolve};
+pub use observe::{Observed, ObservedCall, ObservedRows, PartialMetrics};
+pub use resolve::{Resolved, resolve};
 pub use rows::Rows;
 pub use size::{DATABASE_SCAN, is_small, runs_in_order, small_bytes};
 pub use sql_objects::{Evaluation, ResolveBody, SqlFunction, SqlObjects, Variable, evaluation};
 pub use stream::{
     BatchTimes, Clock, EventTimeWatermark, MetricsId, MicroBatchScan, StateInput, StateNotes, StateOutput,
-    Stream, StreamContext, filtered_event_times, scan_of, watermark_filters,
+    Stream, StreamContext, filtered_event_times, scan_of, watermark_filters, with_python_below_watermarks,
 };
 
 /// The metadata of a column that a statement has added for its own work. `hash(*)` and `struct(*)` leave it out.

@@ -29,7 +29,7 @@ impl Rows {
     }
 
     /// The engine decorrelates only subqueries whose steps it knows, and a recursion may have no end to sort.
-    fn can_be_traced(&self) -> Result<bool> {
+    pub(crate) fn can_be_traced(&self) -> Result<bool> {
         let is_recursive = self.plan.exists(|node| Ok(matches!(node, LogicalPlan::RecursiveQuery(_))))?;
         Ok(!is_recursive && self.plan.all_out_ref_exprs().is_empty())
     }
@@ -163,8 +163,7 @@ impl Rows {
             return self.limit_as_they_come(skip, fetch);
         }
         if !self.order.is_empty() {
-            self.fix_order(conf)?;
-            return self.limit_as_they_come(skip, fetch);
+            return self.limit_sorted(skip, fetch, conf);
         }
         let is_any_order = if only_filters_a_database(&self.plan) {
             // The database gets the limit, unless a filter here could mix up the rows of its one sorted query.

@@ -1,7 +1,8 @@
 //! A query's names and types without its plan: enough to analyse the steps above it, in a time that does not depend on its depth.
 
 use crate::faults::Fault;
-use crate::resolve::{Observed, Resolved};
+use crate::observe::Observed;
+use crate::resolve::Resolved;
 use crate::rows::Rows;
 use crate::scope::{Column, find_in, new_id};
 use datafusion::common::{DFSchema, DFSchemaRef};

@@ -2,6 +2,7 @@
 
 use crate::faults::{Fault, Result};
 use crate::lower::has;
+use crate::observe::Observed;
 use crate::relation::join_hints::named_hints;
 use crate::scope::{Frame, Scope};
 use crate::show::Drawing;
@@ -21,14 +22,6 @@ pub struct Resolved {
     pub finish: Finish,
     pub observed: Vec<Observed>,
     pub(crate) conf: SqlConf,
-}
-
-/// `df.observe`: one row of metrics.
-#[derive(Debug, Clone)]
-pub struct Observed {
-    pub name: String,
-    pub plan_id: i64,
-    pub metrics: Resolved,
 }
 
 impl From<Rows> for Resolved {

@@ -11,8 +11,6 @@ use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{DFSchema, TableReference};
 use datafusion::logical_expr::expr::Sort;
 use datafusion::logical_expr::{Expr, ExprSchemable, Filter, LogicalPlan, Projection, logical_plan};
-use datafusion::optimizer::optimize_projections::OptimizeProjections;
-use datafusion::optimizer::{Optimizer, OptimizerContext};
 use firesteel_operators::{Numbering, PlansItself};
 use firesteel_spark_functions::spark_type;
 use firesteel_spark_tree::{Condition, Field, SqlConf};
@@ -228,6 +226,12 @@ impl Rows {
         !references.is_subset(&own)
     }
 
+    /// As after a checkpoint in Spark. In a loop of joins and checkpoints, the hidden keys would double each time.
+    pub fn without_hidden_keys(mut self) -> Self {
+        self.scope.keys.clear();
+        self
+    }
+
     pub fn without_dropped(mut self) -> Self {
         self.scope.dropped.clear();
         self
@@ -362,31 +366,6 @@ impl Rows {
             self.order = keys;
             self.is_one_partition = is_one_partition;
         }
-    }
-
-    /// Whether a Python function decides any of these rows or their values.
-    pub(crate) fn depends_on_python(&self) -> Result<bool> {
-        let calls_python = |plan: &LogicalPlan| {
-            let search = plan.apply_with_subqueries(|node| {
-                match firesteel_operators::step_as::<firesteel_spark_python::Work>(node) {
-                    Some(_) => Ok(TreeNodeRecursion::Stop),
-                    None => Ok(TreeNodeRecursion::Continue),
-                }
-            });
-            search.map(|end| end == TreeNodeRecursion::Stop)
-        };
-        if !calls_python(&self.plan)? {
-            return Ok(false);
-        }
-
-        // Each pass removes one function of a chain.
-        let config = OptimizerContext::new().with_max_passes(u8::MAX).with_skip_failing_rules(true);
-        let pruning = Optimizer::with_rules(vec![
-            Arc::new(OptimizeProjections::new()),
-            Arc::new(firesteel_operators::UnreadSteps),
-        ]);
-        let pruned = pruning.optimize(self.plan.clone(), &config, |_, _| {});
-        Ok(pruned.map_or(Ok(true), |plan| calls_python(&plan))?)
     }
 
     /// Spark sorts and groups a single partition without a shuffle.

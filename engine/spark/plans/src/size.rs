@@ -134,7 +134,7 @@ pub(crate) fn only_reads(plan: &LogicalPlan) -> bool {
         | LogicalPlan::Limit(_)
         | LogicalPlan::Union(_)
         | LogicalPlan::Unnest(_) => true,
-        _ => false,
+        _ => firesteel_operators::step_as::<crate::ObservedRows>(plan).is_some(),
     };
     hands_on && plan.inputs().into_iter().all(only_reads)
 }

@@ -6,15 +6,13 @@ use crate::connector::Connectors;
 use crate::context::StatementContext;
 use crate::engine::{Cache, Query};
 use crate::errors::of_engine;
-use crate::extensions::lock;
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
 use firesteel_sources::catalog::TableMetadata;
 use firesteel_spark_plans::{Rows, is_small};
 use firesteel_spark_tree::{Condition, Node, Relation};
-use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 
 /// Of so many `spark.read`s the files and columns are remembered.
 const READS_MAX: usize = 256;
@@ -56,8 +54,6 @@ pub enum Subject {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FrameCaches {
     All,
-    /// From here on, observed rows are stored with the columns that were dropped before.
-    AllWithDropped,
     /// Those that `CACHE TABLE` has named.
     OfViews,
     None,
@@ -160,7 +156,7 @@ impl SessionCache {
         self.invalidate(|cached| cached.reads_table(subject));
     }
 
-    /// The table's cache goes, and those above it. Those below a view stay, as in Spark 3.5.
+    /// The table's cache goes, and those above it.
     pub(crate) fn refresh_table(&mut self, table: &Table) {
         let target = CacheTarget::of_table(table);
         if let Some(own) = &target.binding {
@@ -343,40 +339,16 @@ impl Subject {
     }
 }
 
-/// The scans of the rows that one statement shares, by the number of their DataFrame.
-#[derive(Default)]
-struct SharedRows(Mutex<BTreeMap<(i64, FrameCaches), CachedScan>>);
-
 pub(crate) type CachedScan = (LogicalPlan, Arc<dyn Cache>);
 
 impl StatementContext<'_> {
-    /// The same rows, cached until the statement ends.
-    pub(crate) fn shared(&self, plan_id: i64, rows: Rows) -> Result<Rows, Condition> {
-        if self.analysis.is_some() || self.batch.is_some() || self.session.has_observed(plan_id) {
-            return Ok(rows);
-        }
-
-        let rows = if self.frame_caches == FrameCaches::All { rows.without_dropped() } else { rows };
-        let shared = self.extensions.get::<SharedRows>();
-        rows.stored(&self.functions.conf, |plan| {
-            let mut scans = lock(&shared.0);
-            let (scan, _) = match scans.entry((plan_id, self.frame_caches)) {
-                Entry::Occupied(known) => known.into_mut(),
-                Entry::Vacant(free) => {
-                    free.insert(self.cached_scan(&format!("observed DataFrame {plan_id}"), plan)?)
-                }
-            };
-            Ok(scan.clone())
-        })
-    }
-
     /// The same rows, from the cache if the subject has one.
     pub fn cached(&self, subject: &Subject, rows: Rows) -> Result<Rows, Condition> {
         if self.analysis.is_some() {
             return Ok(rows);
         }
         if let Subject::DataFrame(plan_id) = subject
-            && matches!(self.frame_caches, FrameCaches::All | FrameCaches::AllWithDropped)
+            && self.frame_caches == FrameCaches::All
             && self.is_pinned(*plan_id)
         {
             return self.pinned(*plan_id, rows);
@@ -385,7 +357,7 @@ impl StatementContext<'_> {
         let mut remembered = self.session.cache();
         let Some(cached) = remembered.cached.get(subject) else { return Ok(rows) };
         let reads_frame = match self.frame_caches {
-            FrameCaches::All | FrameCaches::AllWithDropped => true,
+            FrameCaches::All => true,
             FrameCaches::OfViews => cached.named_as.is_some(),
             FrameCaches::None => false,
         };
@@ -442,6 +414,7 @@ impl StatementContext<'_> {
         let first = firesteel_spark_tree::Node::Limit { input: Box::new(relation), limit };
         let resolved = self.resolve(&first.into())?;
         self.collect(&resolved)?;
-        self.report(&resolved.observed)
+        self.report_at_end(&resolved.observed)?;
+        Ok(())
     }
 }

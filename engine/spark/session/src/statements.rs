@@ -148,7 +148,7 @@ impl StatementContext<'_> {
                         .analyze(|cx| cx.resolve(&merge.source))
                         .is_ok_and(|source| !source.observed.is_empty())
                 {
-                    self.report(&self.resolve(&merge.source)?.observed)?;
+                    self.report_at_end(&self.resolve(&merge.source)?.observed)?;
                 }
                 return self
                     .open_named(target_name(change.target())?, Privilege::Modify)?

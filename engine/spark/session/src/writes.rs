@@ -62,7 +62,7 @@ impl StatementContext<'_> {
     fn discard(&self, write: &Write) -> Result<(), Condition> {
         self.check_files(Direction::Write, Some("noop"), &write.options)?;
         let input = self.resolve(&write.input)?;
-        self.report(&input.observed)?;
+        self.report_at_end(&input.observed)?;
 
         let (plan, _) = input.arranged(&Names::of(self), &self.functions)?;
         let in_order = firesteel_spark_plans::is_small(&plan, &self.functions.conf);

@@ -5,7 +5,6 @@ use super::manager::Streams;
 use super::query::StreamingQuery;
 use super::run::Run;
 use crate::ListenerEvent;
-use crate::batch::all_rows;
 use crate::state::OperatorMetrics;
 use arrow::datatypes::{Field, Schema};
 use firesteel_spark_plans::Observed;
@@ -187,14 +186,14 @@ pub fn event(query: &StreamingQuery, now_ms: i64) -> Value {
 /// The metrics of `df.observe` over one batch.
 pub fn observed(cx: &StatementContext<'_>, observed: &[Observed]) -> Result<Map<String, Value>, Condition> {
     let metrics = |observed: &Observed| {
-        let row = all_rows(cx, cx.query(observed.metrics.plan()?))?;
-        let fields = observed.metrics.fields().into_iter().zip(row.columns());
+        let columns = cx.metrics_of(observed)?;
+        let fields = observed.metrics.fields().into_iter().zip(&columns);
         let fields: Vec<Field> =
             fields.map(|(field, column)| Field::new(field.name, column.data_type().clone(), true)).collect();
         let mut writer = arrow::json::WriterBuilder::new()
             .with_explicit_nulls(true)
             .build::<_, arrow::json::writer::LineDelimited>(Vec::new());
-        let named = arrow::array::RecordBatch::try_new(Arc::new(Schema::new(fields)), row.columns().to_vec());
+        let named = arrow::array::RecordBatch::try_new(Arc::new(Schema::new(fields)), columns);
         named.and_then(|row| writer.write(&row)).map_err(|error| internal(error.to_string()))?;
         let values =
             serde_json::from_slice(&writer.into_inner()).map_err(|error| internal(error.to_string()))?;

@@ -267,7 +267,6 @@ impl Run {
         self.state.operators = operators;
         let plan = output.plan()?;
         self.query.status.send_modify(|status| status.plan = Some(plan));
-        report.observed = progress::observed(&cx, &output.observed)?;
 
         let mut rows = output.rows.into_batch();
         if operators_run == 0 && self.sources.iter().any(|(_, source)| source.has_parse_mode()) {
@@ -285,6 +284,10 @@ impl Run {
                 0
             });
         }
+        report.observed = progress::observed(&cx, &output.observed).unwrap_or_else(|error| {
+            cx.record_event(format!("a batch's observed metrics could not be found: {}", error.message));
+            Default::default()
+        });
         report.took("addBatch", began);
 
         let began = Instant::now();

@@ -60,7 +60,7 @@ pub fn write_files(
     };
 
     // The write may replace the files that the metrics are of.
-    cx.report(&input.observed)?;
+    cx.report_at_end(&input.observed)?;
     let (plan, arrangement) = match firesteel_spark_files::write::numbers_files(format) {
         true => input.arranged_in_files(&Names::of(cx), &cx.functions)?,
         false => input.arranged(&Names::of(cx), &cx.functions)?,

@@ -120,7 +120,7 @@ fn write_rows(
     notices.into_iter().for_each(|notice| cx.engine.notify(notice));
     let Some(write) = write else { return Ok(Published::default()) };
     let defers = joins_transaction(cx, &write)?;
-    cx.report(&input.observed)?;
+    cx.report_at_end(&input.observed)?;
     if write.needs_spool(defers) {
         let staged = vec![spool_rows(cx, input, write)?];
         if defers {

@@ -212,7 +212,7 @@ pub fn write_kafka(
         .map(|field| Expression::Column { parts: vec![field.name().clone()], plan_id: None });
     let input =
         cx.resolve(&Node::Project { input: Box::new(input), expressions: columns.collect() }.into())?;
-    cx.report(&input.observed)?;
+    cx.report_at_end(&input.observed)?;
     let plan;
     (plan, write.arrangement) = input.arranged(&Names::of(cx), &cx.functions)?;
     let in_order = firesteel_spark_plans::is_small(&plan, &cx.functions.conf);

@@ -165,7 +165,7 @@ impl LakeWrite {
             .filter(|column| column.identity().is_some() && index_of(&given, &column.name).is_none());
         let identities = Vec::from_iter(identities.map(|column| column.name.clone()));
 
-        cx.report(&input.observed)?;
+        cx.report_at_end(&input.observed)?;
 
         commit_after(cx, &mut self, |lake| {
             let files = lake.write_rows(cx, rows, FileKind::Data, options, checks)?;

@@ -132,7 +132,7 @@ impl Resolver<'_> {
     }
 
     /// The keys, and then the aggregates.
-    pub(super) fn aggregate(&self, rows: Rows, keys: Vec<Value>, aggregates: Vec<Value>) -> Result<Rows> {
+    pub(crate) fn aggregate(&self, rows: Rows, keys: Vec<Value>, aggregates: Vec<Value>) -> Result<Rows> {
         let mut items: Vec<Value> = keys.iter().cloned().chain(aggregates).collect();
         let rows = self.group(rows, &Groups { keys, sets: None }, &mut items, Vec::new())?;
         self.project(rows, items)

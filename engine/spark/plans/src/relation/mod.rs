@@ -29,7 +29,7 @@ pub(crate) use python::Calls;
 
 use crate::expression::Names;
 use crate::faults::Result;
-use crate::resolve::{Observed, Resolver};
+use crate::resolve::Resolver;
 use crate::rows::Rows;
 use firesteel_spark_tree::{Condition, Node, Relation};
 use select::Select;
@@ -142,28 +142,7 @@ impl Resolver<'_> {
             }
             Node::FrequentItems { columns, support, .. } => self.frequent(rows, columns, *support),
             Node::Observe { name, metrics, .. } => {
-                let metrics_of = |resolver: &mut Self, rows: &Rows| {
-                    let metrics = resolver.values(metrics, Names::of(&rows.scope))?;
-                    resolver.aggregate(rows.clone().into_batch(), Vec::new(), metrics)
-                };
-
-                // The metrics are a query of their own, and a user's function may answer otherwise the second time.
-                let rows = match relation.plan_id {
-                    Some(plan_id)
-                        if rows.takes_any_step() && metrics_of(self, &rows)?.depends_on_python()? =>
-                    {
-                        self.catalog.shared(plan_id, rows)?
-                    }
-                    _ => rows,
-                };
-
-                let metrics = metrics_of(self, &rows)?.into();
-                self.observe(Observed {
-                    name: name.clone(),
-                    plan_id: relation.plan_id.unwrap_or(-1),
-                    metrics,
-                })?;
-                Ok(rows)
+                self.observed(rows, name, relation.plan_id.unwrap_or(-1), metrics)
             }
             _ => Err(Condition::unsupported("a query over what show() or tail() gives").into()),
         }

@@ -16,7 +16,9 @@ pub use input::StateInput;
 pub use operators::scan_of;
 pub use python::StateNotes;
 pub use scan::{MetricsId, MicroBatchScan};
-pub use watermark::{EventTimeWatermark, filtered_event_times, watermark_filters};
+pub use watermark::{
+    EventTimeWatermark, filtered_event_times, watermark_filters, with_python_below_watermarks,
+};
 
 use crate::faults::{Fault, Result};
 use crate::resolve::Resolver;
@@ -178,7 +180,7 @@ impl<'a> Resolver<'a> {
             let times = times.alias("time");
             let (number, metrics) =
                 query.watermark(project(rows.plan.clone(), vec![times.clone()])?, delay_ms);
-            let marker = EventTimeWatermark { number, column: time.id.clone(), time: times, metrics };
+            let marker = EventTimeWatermark { number, columns: vec![time.id.clone()], time: times, metrics };
             rows.step(|plan| marker.above(plan))?;
         }
         for column in &mut rows.scope.columns {

@@ -5,23 +5,29 @@
 
 use super::MetricsId;
 use super::constraints::constraints;
+use crate::markers::without_marker;
+use datafusion::common::NullHandling;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
-use datafusion::logical_expr::utils::conjunction;
-use datafusion::logical_expr::{EmptyRelation, Expr, LogicalPlan, LogicalPlanBuilder};
+use datafusion::functions_nested::expr_fn::array_length;
+use datafusion::logical_expr::utils::{conjunction, split_conjunction};
+use datafusion::logical_expr::{EmptyRelation, Expr, Filter, LogicalPlan, LogicalPlanBuilder, Unnest, lit};
 use datafusion::optimizer::extract_equijoin_predicate::ExtractEquijoinPredicate;
 use datafusion::optimizer::filter_null_join_keys::FilterNullJoinKeys;
 use datafusion::optimizer::push_down_filter::PushDownFilter;
 use datafusion::optimizer::{Optimizer, OptimizerContext};
 use datafusion::physical_plan::ExecutionPlan;
 use firesteel_operators::{PlansItself, step_as};
+use firesteel_spark_functions::own_arguments;
+use firesteel_spark_python::Work;
 use std::sync::Arc;
 
 /// Marks the place of a `withWatermark` in a plan.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct EventTimeWatermark {
     pub number: usize,
-    pub column: String,
+    /// The event time, and what is computed from it below.
+    pub columns: Vec<String>,
     pub time: Expr,
     pub metrics: MetricsId,
 }
@@ -32,7 +38,7 @@ impl PlansItself for EventTimeWatermark {
     }
 
     fn lets_filter_pass(&self, column: &str) -> bool {
-        column != self.column
+        self.columns.iter().all(|own| own != column)
     }
 
     fn is_narrow(&self) -> bool {
@@ -51,7 +57,7 @@ pub fn filtered_event_times(plan: &LogicalPlan) -> Result<Vec<(usize, LogicalPla
         return Ok(found);
     }
 
-    push_down_filters(plan.clone())?.apply(|node| {
+    push_down_filters(with_python_below_watermarks(plan.clone())?)?.apply(|node| {
         if let (Some(watermark), &[input]) = (step_as::<EventTimeWatermark>(node), &node.inputs()[..]) {
             let times = LogicalPlanBuilder::from(input.clone()).project([watermark.time.clone()])?;
             found.push((watermark.number, times.build()?));
@@ -89,12 +95,123 @@ pub fn watermark_filters(plan: &LogicalPlan) -> Result<Vec<(usize, Option<Expr>)
     Ok(found)
 }
 
+/// For Spark a Python function is a part of a filter. Here it is a step below that, so a watermark below the step moves above it.
+pub fn with_python_below_watermarks(plan: LogicalPlan) -> Result<LogicalPlan> {
+    let plan = plan.transform_up(|node| {
+        let LogicalPlan::Filter(filter) = &node else { return Ok(Transformed::no(node)) };
+        Ok(match raised_watermark(filter)? {
+            Some(raised) => Transformed::yes(raised),
+            None => Transformed::no(node),
+        })
+    })?;
+    Ok(plan.data)
+}
+
+/// The same rows with the watermark right below the filter, if that reads what a Python function above the watermark has made.
+fn raised_watermark(filter: &Filter) -> Result<Option<LogicalPlan>> {
+    let mut chain = Vec::new();
+    let mut marker = filter.input.as_ref();
+    let mut watermark = loop {
+        let is_row_by_row = matches!(marker, LogicalPlan::Projection(_) | LogicalPlan::Filter(_))
+            || step_as::<Work>(marker).is_some_and(|work| work.is_pure);
+        match step_as::<EventTimeWatermark>(marker) {
+            Some(watermark) => break watermark.clone(),
+            None if is_row_by_row => chain.push(marker),
+            None => return Ok(None),
+        }
+        marker = marker.inputs()[0];
+    };
+
+    let mut from_python = Vec::new();
+    let mut carried =
+        Vec::from_iter(watermark.time.column_refs().into_iter().map(|column| column.name.clone()));
+    let mut conditions = Vec::new();
+    for node in chain.into_iter().rev() {
+        add_derived(node, &mut watermark.columns);
+        add_derived(node, &mut from_python);
+        let made = step_as::<Work>(node).into_iter().flat_map(PlansItself::makes);
+        from_python.extend(made.map(|field| field.name().clone()));
+
+        if let LogicalPlan::Filter(below) = node {
+            let terms = split_conjunction(&below.predicate).into_iter();
+            conditions.extend(terms.filter(|term| reads_any(term, &watermark.columns)).cloned());
+        }
+    }
+    if !reads_any(&filter.predicate, &from_python) {
+        return Ok(None);
+    }
+
+    // Conditions on the event time stay above the watermark.
+    carried.extend(conditions.iter().flat_map(Expr::column_refs).map(|column| column.name.clone()));
+    carried.sort();
+    carried.dedup();
+    let below = without_conditions(without_marker(&filter.input, marker, &carried)?, &conditions)?;
+
+    conditions.push(filter.predicate.clone());
+    let raised = LogicalPlanBuilder::from(watermark.above(below)?)
+        .filter(conjunction(conditions).unwrap_or_default())?;
+    raised.project(filter.input.schema().columns())?.build().map(Some)
+}
+
+fn reads_any(expr: &Expr, columns: &[String]) -> bool {
+    expr.column_refs().iter().any(|column| columns.contains(&column.name))
+}
+
+/// Adds the columns that a step computes from any of these.
+fn add_derived(step: &LogicalPlan, columns: &mut Vec<String>) {
+    let derived = match (step, step_as::<Work>(step)) {
+        (LogicalPlan::Projection(projection), _) => {
+            let outputs = projection.expr.iter().zip(projection.schema.fields());
+            outputs.filter(|(expr, _)| reads_any(expr, columns)).map(|(_, field)| Arc::clone(field)).collect()
+        }
+        (_, Some(work)) if work.reads().iter().any(|read| columns.contains(read)) => work.makes(),
+        _ => Vec::new(),
+    };
+    columns.extend(derived.iter().map(|field| field.name().clone()));
+}
+
+fn without_conditions(plan: LogicalPlan, conditions: &[Expr]) -> Result<LogicalPlan> {
+    let plan = plan.transform_up(|node| {
+        let LogicalPlan::Filter(Filter { predicate, input, .. }) = &node else {
+            return Ok(Transformed::no(node));
+        };
+        let kept = split_conjunction(predicate).into_iter().filter(|term| !conditions.contains(term));
+        Ok(Transformed::yes(match conjunction(kept.cloned()) {
+            Some(kept) => LogicalPlan::Filter(Filter::try_new(kept, Arc::clone(input))?),
+            None => LogicalPlan::clone(input),
+        }))
+    })?;
+    Ok(plan.data)
+}
+
+/// Spark infers that a column has elements where a generator would drop the other rows. It does not so for a computed array.
+fn implied_by(unnest: &Unnest) -> Option<Expr> {
+    let (LogicalPlan::Projection(below), [(index, _)]) =
+        (unnest.input.as_ref(), &unnest.list_type_columns[..])
+    else {
+        return None;
+    };
+    let list = below.expr.get(*index)?.clone().unalias();
+    let wrapped =
+        ["with_positions", "map_entries_of"].into_iter().find_map(|name| own_arguments(&list, name)?.first());
+
+    let is_of_a_column = wrapped.unwrap_or(&list).try_as_col().is_some();
+    let length = array_length(Expr::from(below.schema.qualified_field(*index)));
+    (is_of_a_column && unnest.options.null_handling == NullHandling::Drop).then(|| length.gt(lit(0_u64)))
+}
+
 fn push_down_filters(plan: LogicalPlan) -> Result<LogicalPlan> {
     let plan = plan.transform(|mut node| {
         if let LogicalPlan::Filter(filter) = &mut node
             && let Some(all) = conjunction(constraints(&filter.predicate))
         {
             filter.predicate = all;
+        }
+        if let LogicalPlan::Unnest(unnest) = &mut node
+            && let Some(has_elements) = implied_by(unnest)
+        {
+            unnest.input =
+                Arc::new(LogicalPlan::Filter(Filter::try_new(has_elements, Arc::clone(&unnest.input))?));
         }
         Ok(Transformed::yes(node))
     })?;

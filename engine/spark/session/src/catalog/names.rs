@@ -183,8 +183,8 @@ impl ResolverContext for Names<'_> {
         self.cx.cached(&Subject::DataFrame(plan_id), rows)
     }
 
-    fn shared(&self, plan_id: i64, rows: plans::Rows) -> Result<plans::Rows, Condition> {
-        self.cx.shared(plan_id, rows)
+    fn observation(&self, name: &str, plan_id: i64) -> Option<Arc<String>> {
+        self.cx.observation(name, plan_id)
     }
 
     fn function(&self, name: &str, gives_table: bool) -> Option<Arc<PythonFunction>> {
@@ -292,7 +292,7 @@ impl<'a> Names<'a> {
 
             // A filter or a sort may name a column that a cached DataFrame has left out.
             let mut resolved = resolve(cx);
-            for fewer in [FrameCaches::AllWithDropped, FrameCaches::OfViews, FrameCaches::None] {
+            for fewer in [FrameCaches::OfViews, FrameCaches::None] {
                 let misses_column =
                     resolved.as_ref().is_err_and(|error| error.name.starts_with("UNRESOLVED_COLUMN"));
                 if misses_column && cx.frame_caches == FrameCaches::All {

@@ -1,17 +1,22 @@
-//! A batch's row counts and event times, which come back with the tasks that read it.
+//! A batch's row counts and event times, and the metrics of `df.observe`, which come back with the tasks that read the rows.
 //!
 //! Where no job is sure to see each row once, a job of their own finds them: below a join, which may broadcast or
 //! skip a side, and below a limit.
 
 mod exec;
+mod observed;
 
 pub use exec::{CollectMetrics, CollectMetricsExec};
+pub use observed::{CollectObserved, CollectObservedExec};
 
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, when};
 use firesteel_operators::{PlansItself, UpdateOwner, step_as, step_of};
-use firesteel_spark_plans::{EventTimeWatermark, MetricsId, MicroBatchScan, watermark_filters};
+use firesteel_spark_plans::{
+    EventTimeWatermark, MetricsId, MicroBatchScan, ObservedRows, watermark_filters,
+    with_python_below_watermarks,
+};
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::errors::internal;
 use firesteel_spark_tree::Condition;
@@ -42,10 +47,12 @@ impl PendingMetrics {
 
 /// Lets a job's plan collect the metrics that are pending in it.
 pub fn with_metrics(plan: LogicalPlan) -> Result<LogicalPlan> {
+    let plan = with_observations(plan)?;
     if !plan.exists(|node| Ok(pending_id(node).is_some()))? {
         return Ok(plan);
     }
 
+    let plan = with_python_below_watermarks(plan)?;
     let filters = watermark_filters(&plan)?;
     let collecting = plan.transform_down(|node| match pending_id(&node) {
         Some(id) => collector(node, id, &filters).map(Transformed::yes),
@@ -53,6 +60,25 @@ pub fn with_metrics(plan: LogicalPlan) -> Result<LogicalPlan> {
         None => Ok(Transformed::new(node, false, TreeNodeRecursion::Jump)),
     });
     Ok(collecting?.data)
+}
+
+fn with_observations(plan: LogicalPlan) -> Result<LogicalPlan> {
+    let search = plan.apply_with_subqueries(|node| {
+        Ok(step_as::<ObservedRows>(node).map_or(TreeNodeRecursion::Continue, |_| TreeNodeRecursion::Stop))
+    })?;
+    if search != TreeNodeRecursion::Stop {
+        return Ok(plan);
+    }
+
+    let collecting = plan.transform_up_with_subqueries(|node| {
+        let Some(marker) = step_as::<ObservedRows>(&node) else { return Ok(Transformed::no(node)) };
+        let input = node.inputs()[0].clone();
+        Ok(Transformed::yes(match marker.id.upgrade() {
+            Some(id) => CollectObserved { id, calls: marker.calls.clone() }.above(input)?,
+            None => input,
+        }))
+    })?;
+    Ok(collecting.data)
 }
 
 fn pending_id(marker: &LogicalPlan) -> Option<Arc<String>> {

@@ -6,7 +6,7 @@ mod state;
 pub use hash_keys::HashKeys;
 pub use state::{RangeReport, StateStep, TICKET, Work, state_tasks};
 
-use crate::metrics::{CollectMetrics, CollectMetricsExec};
+use crate::metrics::{CollectMetrics, CollectMetricsExec, CollectObserved, CollectObservedExec};
 use arrow::datatypes::Schema;
 use datafusion::common::{internal_datafusion_err, internal_err, not_impl_err};
 use datafusion::error::Result;
@@ -34,6 +34,7 @@ enum Encoded {
     HashKeys(Arc<HashKeys>),
     State(Arc<StateStep>),
     Metrics(CollectMetrics, u64),
+    Observed(CollectObserved, u64),
 }
 
 #[derive(Debug)]
@@ -51,6 +52,9 @@ impl PhysicalExtensionCodec for StateCodec {
         match serde_json::from_slice(buf).map_err(|error| internal_datafusion_err!("{error}"))? {
             Encoded::HashKeys(step) => step.operator(Arc::clone(input)),
             Encoded::State(step) => step.operator(Arc::clone(input)),
+            Encoded::Observed(step, pass) => {
+                Ok(Arc::new(CollectObservedExec { input: Arc::clone(input), step, pass }))
+            }
             Encoded::Metrics(step, pass) => {
                 Ok(Arc::new(CollectMetricsExec { input: Arc::clone(input), step, pass }))
             }
@@ -68,6 +72,9 @@ impl PhysicalExtensionCodec for StateCodec {
             (_, Some(exec)) => Encoded::State(Arc::clone(&exec.step)),
             _ if let Some(exec) = node.downcast_ref::<CollectMetricsExec>() => {
                 Encoded::Metrics(exec.step.clone(), exec.pass)
+            }
+            _ if let Some(exec) = node.downcast_ref::<CollectObservedExec>() => {
+                Encoded::Observed(exec.step.clone(), exec.pass)
             }
             _ => return not_impl_err!("{} is not an operator of streams", node.name()),
         };

@@ -1,0 +1,25 @@
+//! Steps that only mark a place in a plan, and may have to move up in it.
+
+use crate::scope::by_id;
+use datafusion::error::Result;
+use datafusion::logical_expr::LogicalPlan;
+
+/// `plan` without a marker that lies below a chain of steps with one input. The chain hands on the `carried` columns from there.
+pub(crate) fn without_marker(
+    plan: &LogicalPlan,
+    marker: &LogicalPlan,
+    carried: &[String],
+) -> Result<LogicalPlan> {
+    let [input] = plan.inputs()[..] else { return Ok(plan.clone()) };
+    if std::ptr::eq(plan, marker) {
+        return Ok(input.clone());
+    }
+
+    let input = without_marker(input, marker, carried)?;
+    let mut exprs = plan.expressions();
+    if let LogicalPlan::Projection(_) = plan {
+        let missing = carried.iter().filter(|id| !plan.schema().has_column_with_unqualified_name(id));
+        exprs.extend(missing.map(|id| by_id(id)));
+    }
+    plan.with_new_exprs(exprs, vec![input])
+}

@@ -1,0 +1,275 @@
+//! `df.observe`: aggregates of the rows that pass a place in a plan.
+//!
+//! Each partition aggregates its rows and reports the states with its task's result, and the driver merges these. Where that
+//! cannot be done, or no job has come by, the metrics are a query of their own.
+
+use crate::expression::{Names, Value};
+use crate::faults::Result;
+use crate::lower::{is_aggregate, parts, replaced};
+use crate::markers::without_marker;
+use crate::resolve::{Resolved, Resolver};
+use crate::rows::{Key, Rows};
+use crate::stream::MetricsId;
+use arrow::array::{ArrayRef, AsArray, RecordBatch};
+use arrow::compute::filter;
+use arrow::datatypes::{Field, Schema, SchemaRef};
+use arrow::ipc::reader::StreamReader;
+use arrow::ipc::writer::StreamWriter;
+use datafusion::common::internal_datafusion_err;
+use datafusion::error::Result as EngineResult;
+use datafusion::logical_expr::expr::{AggregateFunction, NullTreatment};
+use datafusion::logical_expr::registry::FunctionRegistry;
+use datafusion::logical_expr::simplify::SimplifyContext;
+use datafusion::logical_expr::{Accumulator, AggregateUDF, Expr, LogicalPlan, lit};
+use datafusion::optimizer::simplify_expressions::ExprSimplifier;
+use datafusion::physical_expr::aggregate::AggregateExprBuilder;
+use datafusion::physical_expr::expressions::col;
+use datafusion::physical_plan::ExecutionPlan;
+use firesteel_operators::{PlansItself, step_as};
+use firesteel_spark_functions::{evaluate, observes_order};
+use firesteel_spark_tree::{Condition, Expression, SqlConf};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// One `df.observe` of a query.
+#[derive(Debug, Clone)]
+pub struct Observed {
+    pub name: String,
+    pub plan_id: i64,
+    /// The query of its own, which gives one row.
+    pub metrics: Resolved,
+    pub in_plan: Option<ObservedInPlan>,
+}
+
+/// What the driver needs to make the metrics of the tasks' states.
+#[derive(Debug, Clone)]
+pub struct ObservedInPlan {
+    /// Jobs collect states as long as this lives.
+    pub id: Arc<String>,
+    metrics: Vec<Expr>,
+    /// The aggregates in the metrics, each with its function and with what the tasks are told of it.
+    calls: Vec<(Expr, Arc<AggregateUDF>, ObservedCall)>,
+    schema: SchemaRef,
+}
+
+/// An aggregate of columns.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct ObservedCall {
+    function: String,
+    arguments: Vec<String>,
+    filter: Option<String>,
+    ignores_nulls: bool,
+}
+
+impl ObservedCall {
+    pub fn columns(&self) -> impl Iterator<Item = String> {
+        self.arguments.iter().chain(&self.filter).cloned()
+    }
+
+    fn accumulator(
+        &self,
+        function: Arc<AggregateUDF>,
+        schema: &SchemaRef,
+    ) -> EngineResult<Box<dyn Accumulator>> {
+        let arguments = self.arguments.iter().map(|id| col(id, schema)).collect::<EngineResult<_>>()?;
+        let call = AggregateExprBuilder::new(function, arguments).schema(Arc::clone(schema));
+        call.alias(&self.function).with_ignore_nulls(self.ignores_nulls).build()?.create_accumulator()
+    }
+}
+
+/// Marks the place of an `observe` in a plan. As in Spark, a limit passes it and no filter does.
+#[derive(Debug)]
+pub struct ObservedRows {
+    pub id: MetricsId,
+    pub calls: Vec<ObservedCall>,
+    /// The order that the rows have here, although the plan sorts them later.
+    order: Vec<Key>,
+}
+
+impl PlansItself for ObservedRows {
+    fn name(&self) -> &str {
+        "ObservedRows"
+    }
+
+    fn reads(&self) -> Vec<String> {
+        self.calls.iter().flat_map(ObservedCall::columns).collect()
+    }
+
+    fn is_narrow(&self) -> bool {
+        true
+    }
+
+    fn operator(&self, input: Arc<dyn ExecutionPlan>) -> EngineResult<Arc<dyn ExecutionPlan>> {
+        Ok(input)
+    }
+}
+
+/// The aggregates of one partition.
+pub struct PartialMetrics(Vec<(ObservedCall, Box<dyn Accumulator>)>);
+
+impl PartialMetrics {
+    pub fn new(
+        calls: &[ObservedCall],
+        schema: &SchemaRef,
+        functions: &dyn FunctionRegistry,
+    ) -> EngineResult<Self> {
+        let begin = |call: &ObservedCall| {
+            Ok((call.clone(), call.accumulator(functions.udaf(&call.function)?, schema)?))
+        };
+        calls.iter().map(begin).collect::<EngineResult<_>>().map(Self)
+    }
+
+    pub fn add(&mut self, rows: &RecordBatch) -> EngineResult<()> {
+        let column = |id: &String| rows.schema_ref().index_of(id).map(|index| rows.column(index));
+        for (call, accumulator) in &mut self.0 {
+            let kept = call.filter.as_ref().map(column).transpose()?.and_then(|kept| kept.as_boolean_opt());
+            let argument = |id| kept.map_or(column(id).cloned(), |kept| filter(column(id)?, kept));
+
+            let arguments =
+                call.arguments.iter().map(argument).collect::<std::result::Result<Vec<_>, _>>()?;
+            accumulator.update_batch(&arguments)?;
+        }
+        Ok(())
+    }
+
+    pub fn bytes(&self) -> usize {
+        self.0.iter().map(|(_, accumulator)| accumulator.size()).sum()
+    }
+
+    /// One row as an Arrow stream, whose columns are called by the indexes of their calls.
+    pub fn states(mut self) -> EngineResult<Vec<u8>> {
+        let mut fields = Vec::new();
+        let mut columns = Vec::new();
+        for (index, (_, accumulator)) in self.0.iter_mut().enumerate() {
+            for state in accumulator.state()? {
+                fields.push(Field::new(index.to_string(), state.data_type(), true));
+                columns.push(state.to_array()?);
+            }
+        }
+
+        let row = RecordBatch::try_new(Arc::new(Schema::new(fields)), columns)?;
+        let mut writer = StreamWriter::try_new(Vec::new(), row.schema_ref())?;
+        writer.write(&row)?;
+        Ok(writer.into_inner()?)
+    }
+}
+
+impl ObservedInPlan {
+    /// A column of one row for each metric. `functions` has those that stand in for DataFusion's on executors.
+    pub fn merged(
+        &self,
+        states: &[Vec<u8>],
+        functions: &dyn FunctionRegistry,
+    ) -> EngineResult<Vec<ArrayRef>> {
+        let mut rows = Vec::new();
+        for bytes in states {
+            for row in StreamReader::try_new(bytes.as_slice(), None)? {
+                rows.push(row?);
+            }
+        }
+
+        let mut values = Vec::new();
+        for (index, (written, function, call)) in self.calls.iter().enumerate() {
+            let function = functions.udaf(&call.function).unwrap_or_else(|_| Arc::clone(function));
+            let mut accumulator = call.accumulator(function, &self.schema)?;
+            for row in &rows {
+                let columns = row.schema_ref().fields().iter().zip(row.columns());
+                let own = columns.filter(|(field, _)| *field.name() == index.to_string());
+                accumulator.merge_batch(&Vec::from_iter(own.map(|(_, column)| Arc::clone(column))))?;
+            }
+            values.push((written.clone(), lit(accumulator.evaluate()?)));
+        }
+
+        let metrics = replaced(self.metrics.clone(), &values);
+        let metrics = metrics.map_err(|fault| internal_datafusion_err!("{}", Condition::from(fault)))?;
+        metrics.iter().map(|metric| evaluate(metric)?.to_array()).collect()
+    }
+}
+
+impl Resolver<'_> {
+    pub(crate) fn observed(
+        &mut self,
+        mut rows: Rows,
+        name: &str,
+        plan_id: i64,
+        metrics: &[Expression],
+    ) -> Result<Rows> {
+        let values = self.values(metrics, Names::of(&rows.scope))?;
+        let metrics = self.aggregate(rows.clone().into_batch(), Vec::new(), values.clone())?.into();
+
+        let in_plan = match self.catalog.observation(name, plan_id) {
+            Some(id) if rows.can_be_traced()? => self.mark_observed(&mut rows, id, values)?,
+            _ => None,
+        };
+        self.observe(Observed { name: name.to_owned(), plan_id, metrics, in_plan })?;
+        Ok(rows)
+    }
+
+    fn mark_observed(
+        &self,
+        rows: &mut Rows,
+        id: Arc<String>,
+        values: Vec<Value>,
+    ) -> Result<Option<ObservedInPlan>> {
+        let metrics = Vec::from_iter(values.into_iter().map(|value| value.typed.expr));
+        let aggregates = parts(&metrics, is_aggregate);
+        let needs_a_sort = |call: &Expr| {
+            matches!(call, Expr::AggregateFunction(AggregateFunction { func, params })
+                if params.distinct || !params.order_by.is_empty() || (observes_order(func) && !rows.order.is_empty()))
+        };
+        if aggregates.is_empty() || aggregates.iter().any(needs_a_sort) {
+            return Ok(None);
+        }
+
+        let mut calls = Vec::new();
+        for written in aggregates {
+            let Expr::AggregateFunction(mut call) = written.clone() else { continue };
+            let operands = call.params.args.iter().cloned().chain(call.params.filter.as_deref().cloned());
+            let mut columns = self.ids(rows, operands.collect())?;
+            let filter = columns.pop_if(|_| call.params.filter.take().is_some());
+
+            // The tasks get the arguments in the types that the function takes.
+            call.params.args = columns.iter().map(|id| crate::scope::by_id(id)).collect();
+            let coercer = ExprSimplifier::new(SimplifyContext::default());
+            let Expr::AggregateFunction(call) =
+                coercer.coerce(Expr::AggregateFunction(call), rows.plan.schema())?
+            else {
+                return Ok(None);
+            };
+
+            let described = ObservedCall {
+                function: call.func.name().to_owned(),
+                arguments: self.ids(rows, call.params.args)?,
+                filter,
+                ignores_nulls: call.params.null_treatment == Some(NullTreatment::IgnoreNulls),
+            };
+            calls.push((written, call.func, described));
+        }
+
+        let described = calls.iter().map(|(.., call)| call.clone()).collect();
+        let marker = ObservedRows { id: Arc::downgrade(&id), calls: described, order: rows.order.clone() };
+        rows.step(|plan| marker.above(plan))?;
+        Ok(Some(ObservedInPlan { id, metrics, calls, schema: Arc::clone(rows.plan.schema().inner()) }))
+    }
+}
+
+impl Rows {
+    /// The first rows of a sort. An `observe` that came after the sort sees only these.
+    pub(crate) fn limit_sorted(&mut self, skip: usize, fetch: Option<usize>, conf: &SqlConf) -> Result<()> {
+        let mut below = &self.plan;
+        while let LogicalPlan::Projection(projection) = below {
+            below = &projection.input;
+        }
+
+        let marker = step_as::<ObservedRows>(below).filter(|marker| skip == 0 && marker.order == self.order);
+        let Some(marker) = marker else {
+            self.fix_order(conf)?;
+            return self.limit_as_they_come(skip, fetch);
+        };
+
+        let moved = below.clone();
+        self.plan = without_marker(&self.plan, below, &marker.reads())?;
+        self.limit_sorted(skip, fetch, conf)?;
+        self.step(|plan| moved.with_new_exprs(moved.expressions(), vec![plan]))
+    }
+}
