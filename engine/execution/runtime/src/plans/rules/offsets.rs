@@ -1,10 +1,13 @@
-//! Queries with `OFFSET` below further sorts.
+//! Queries with `OFFSET` or `LIMIT` below further sorts.
 //!
 //! While DataFusion plans sorts, it moves them below an `OFFSET`, so that other rows are passed by; or drops one whose rows are sorted
 //! already, and hands its limit to the sort below without the rows that are passed by. So what has an `OFFSET` is planned by itself, and
 //! looks like a table to the rest of the plan meanwhile.
+//!
+//! It also moves a sort's limit above a projection, which may then fail for the rows that the query has left out.
 
 use crate::plans::rules::Rule;
+use crate::plans::rules::projections::computes;
 use datafusion::common::Statistics;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::internal_err;
@@ -34,10 +37,7 @@ impl OffsetsApart {
         limit: Arc<dyn ExecutionPlan>,
         config: &ConfigOptions,
     ) -> Result<Arc<dyn ExecutionPlan>> {
-        let mut below = limit.children()[0];
-        while let Some(projection) = below.downcast_ref::<ProjectionExec>() {
-            below = projection.input();
-        }
+        let below = below_projections(limit.children()[0]);
         if !below.is::<SortExec>() && !below.is::<OutputRequirementExec>() {
             return self.0.optimize(limit, config);
         }
@@ -52,6 +52,18 @@ impl OffsetsApart {
     }
 }
 
+fn below_projections(mut plan: &Arc<dyn ExecutionPlan>) -> &Arc<dyn ExecutionPlan> {
+    while let Some(projection) = plan.downcast_ref::<ProjectionExec>() {
+        plan = projection.input();
+    }
+    plan
+}
+
+fn computes_for_first_rows(node: &Arc<dyn ExecutionPlan>) -> bool {
+    let sort = below_projections(node).downcast_ref::<SortExec>();
+    node.downcast_ref().is_some_and(computes) && sort.is_some_and(|sort| sort.fetch().is_some())
+}
+
 impl PhysicalOptimizerRule for OffsetsApart {
     fn optimize(
         &self,
@@ -60,7 +72,8 @@ impl PhysicalOptimizerRule for OffsetsApart {
     ) -> Result<Arc<dyn ExecutionPlan>> {
         // From the innermost one.
         let plan = plan.transform_up(|node| {
-            if node.downcast_ref::<GlobalLimitExec>().is_none_or(|limit| limit.skip() == 0) {
+            let has_offset = node.downcast_ref::<GlobalLimitExec>().is_some_and(|limit| limit.skip() > 0);
+            if !has_offset && !computes_for_first_rows(&node) {
                 return Ok(Transformed::no(node));
             }
             Ok(Transformed::yes(Arc::new(PlannedExec(self.offset(node, config)?)) as _))

@@ -79,6 +79,6 @@ fn push_down(node: Plan) -> Result<Transformed<Plan>> {
     remove_unnecessary_projections(node)
 }
 
-fn computes(projection: &ProjectionExec) -> bool {
+pub(super) fn computes(projection: &ProjectionExec) -> bool {
     projection.expr().iter().any(|column| column.expr.placement() == ExpressionPlacement::KeepInPlace)
 }
