@@ -25,8 +25,10 @@ use datafusion_proto::bytes::{
     physical_plan_from_bytes_with_extension_codec, physical_plan_to_bytes_with_extension_codec,
 };
 use datafusion_proto::physical_plan::ComposedPhysicalExtensionCodec;
+use firesteel_engine::rules::with_rules;
 use firesteel_parquet::ParquetCodec;
 use firesteel_runtime::error_text::{friendly, shortened};
+use firesteel_sources::PlanTarget;
 use firesteel_sources::SourceError;
 use firesteel_sources::columnar::{ArrowFiles, Zone, gregorian_day};
 use std::sync::Arc;
@@ -48,6 +50,7 @@ impl Table {
         }
         let config = SessionConfig::new().with_target_partitions(2).with_repartition_file_min_size(1);
         let builder = SessionStateBuilder::new().with_default_features().with_config(config);
+        let builder = with_rules(builder, PlanTarget::ThisProcess);
         let builder = ArrowFiles::register(firesteel_parquet::register(builder));
         let context =
             SessionContext::new_with_state(firesteel_runtime::tables::factory::register(builder).build());

@@ -10,7 +10,7 @@ use datafusion_proto::bytes::{
 use firesteel_engine::codec::PlanCodec;
 use firesteel_engine::files::with_formats;
 use firesteel_engine::notices::Notices;
-use firesteel_engine::rules::with_rules;
+use firesteel_engine::rules::{analyzer_rules, with_rules};
 use firesteel_engine::session::config;
 use firesteel_engine::settings::Settings;
 use firesteel_runtime::error_text::friendly;
@@ -32,9 +32,11 @@ impl Files {
             .unwrap()
             .set_usize("datafusion.optimizer.repartition_file_min_size", 1);
         let builder = SessionStateBuilder::new().with_default_features().with_config(config);
-        let ctx = SessionContext::new_with_state(
-            with_formats(with_rules(builder, PlanTarget::ThisProcess)).build(),
-        );
+        // Without a registry of formats, `COPY` is DataFusion's own.
+        let mut analyzers = analyzer_rules(PlanTarget::ThisProcess);
+        analyzers.retain(|rule| rule.name() != "copy_as_insert");
+        let builder = with_rules(builder, PlanTarget::ThisProcess).with_analyzer_rules(analyzers);
+        let ctx = SessionContext::new_with_state(with_formats(builder).build());
         let told = Arc::<Mutex<Vec<String>>>::default();
         let tell = Arc::clone(&told);
         Notices::attach(&ctx, move |notice| tell.lock().unwrap().push(notice));

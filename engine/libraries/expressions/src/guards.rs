@@ -182,6 +182,18 @@ pub fn unless_null(first: &Expr, second: Expr, schema: &DFSchema) -> Expr {
     if is_needed { only_where(first.clone().is_not_null(), second) } else { second }
 }
 
+/// Undoes [`unless_null`].
+pub fn without_null_guard(first: &Expr, mut second: Expr) -> Expr {
+    if LazyKind::of_call(&second) == Some(LazyKind::Case)
+        && let Expr::ScalarFunction(call) = &mut second
+        && let [Expr::IsNotNull(tested), value] = &mut call.args[..]
+        && **tested == *first
+    {
+        return std::mem::take(value);
+    }
+    second
+}
+
 fn is_plain(value: &Expr) -> bool {
     match value {
         Expr::Column(_) | Expr::Literal(..) => true,

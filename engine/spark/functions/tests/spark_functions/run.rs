@@ -7,6 +7,8 @@ use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::{DataFusionError, Result as EngineResult};
 use datafusion::logical_expr::utils::{find_aggregate_exprs, find_window_exprs};
 use datafusion::logical_expr::{Expr, LogicalPlanBuilder};
+use datafusion::physical_plan::collect;
+use datafusion::physical_planner::{DefaultPhysicalPlanner, PhysicalPlanner};
 use datafusion::prelude::{DataFrame, SessionContext};
 use firesteel_spark_functions::{Session, Typed, cast};
 use firesteel_spark_sql::parse_expression;
@@ -85,7 +87,7 @@ pub async fn answer(
     let frame = if alone { frame.limit(0, Some(1)).map_err(condition)? } else { frame };
     let frame = planned(&context, frame, texts).map_err(condition)?;
     let mut rows = Vec::new();
-    for batch in frame.collect().await.map_err(condition)? {
+    for batch in run(frame).await.map_err(condition)? {
         let texts = batch
             .columns()
             .iter()
@@ -99,6 +101,13 @@ pub async fn answer(
         );
     }
     Ok((types, rows))
+}
+
+async fn run(frame: DataFrame) -> EngineResult<Vec<RecordBatch>> {
+    let (state, plan) = frame.into_parts();
+    let plan = firesteel_expressions::lowered(&state.optimize(&plan)?, &state)?;
+    collect(DefaultPhysicalPlanner::default().create_physical_plan(&plan, &state).await?, state.task_ctx())
+        .await
 }
 
 fn condition(error: DataFusionError) -> Condition {

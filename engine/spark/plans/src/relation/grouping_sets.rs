@@ -7,6 +7,7 @@ use crate::scope::{by_id, new_id};
 use arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::logical_expr::{BinaryExpr, Expr, Operator, case, cast, lit};
+use firesteel_expressions::without_null_guard;
 use firesteel_operators::{Expand, Slot};
 use std::collections::HashSet;
 
@@ -16,6 +17,9 @@ const KEYS_MAX: usize = 64;
 /// A form to compare with: `a + (b + 1)` and `(1 + b) + a` have the same one. It is not for evaluation.
 pub fn canonical(expr: &Expr) -> Expr {
     let ordered = expr.clone().transform_up(|mut part| {
+        if let Some((_, [left, right])) = commutative(&mut part) {
+            *right = without_null_guard(left, std::mem::take(right));
+        }
         if let Some((kind, _)) = commutative(&mut part) {
             let mut all = operands(part.clone(), &kind);
             all.sort_by_cached_key(Expr::to_string);
