@@ -52,6 +52,39 @@ impl Files {
 }
 
 #[test]
+fn nothing_beyond_the_sample_is_cut_or_left_out() {
+    let files = Files::start();
+    let refuses = |file: &str, options: &str, query: &str, words: &str| {
+        let run = files.run(MODES[0], file, "", options, query);
+        assert!(run.code != 0 && run.stderr.contains(words), "{query}: {}", run.stderr);
+    };
+
+    let two_rows = "'format.schema_infer_max_rec' '2'";
+    let early = "2024-01-01,2024-01-01 10:00:00\n".repeat(2);
+    files.write("times.csv", format!("day,at\n{early}2024-01-02 08:30:00,2024-01-01 10:00:00.25\n"));
+    refuses(
+        "times.csv",
+        two_rows,
+        "SELECT max(day) FROM t",
+        "day is '2024-01-02 08:30:00', which has a time",
+    );
+    refuses("times.csv", two_rows, "SELECT max(at) FROM t", "more decimals");
+    files.write("whole.csv", format!("day,at\n{early}2024-01-02 00:00:00,2024-01-01 11:00:00.000\n"));
+    files.same(
+        "whole.csv",
+        "",
+        two_rows,
+        "SELECT max(day) d, max(at) a FROM t",
+        "d,a\n2024-01-02,2024-01-01T11:00:00\n",
+    );
+
+    let early = format!("{{\"text\": \"{}\"}}\n", "x".repeat(5000)).repeat(2000);
+    files.write("keys.json", format!("{early}{{\"text\": \"y\", \"late\": 1}}\n"));
+    refuses("keys.json", "", "SELECT * FROM t WHERE text = 'y'", "the key 'late'");
+    files.same("keys.json", "", "", "SELECT text FROM t WHERE text = 'y'", "text\ny\n");
+}
+
+#[test]
 fn what_is_said_of_files_and_what_they_say_reaches_executors() {
     let files = Files::start();
     files.write("probe.csv", "id,temp\n1,20.5\n2,NA\n3,21.5\n");

@@ -3,6 +3,7 @@
 use super::bytes::{self, Head, Rewrite, has_lines, rewritten};
 use super::error::{file_name, problem_in};
 use super::known::{self, Key};
+use super::times;
 use crate::error_text::friendly;
 use ::bytes::Bytes;
 use arrow::csv::ReaderBuilder;
@@ -37,6 +38,8 @@ pub struct CsvScan {
     pub schema: SchemaRef,
     pub projection: Vec<usize>,
     pub batch_size: usize,
+    /// See [`times`].
+    pub checks_times: bool,
 }
 
 /// How the texts of the schema's columns are to be read.
@@ -131,6 +134,9 @@ impl CsvScan {
         let decoder = self.parser(&layout)?.build_decoder();
         let input = rewritten(pieces, text).fuse();
         let batches = deserialize_stream(input, DecoderDeserializer::new(CsvDecoder::new(decoder)));
+        let (schema, checks_times) = (Arc::new(self.schema.project(&self.projection)?), self.checks_times);
+        let batches =
+            batches.map(move |batch| if checks_times { times::restored(&batch?, &schema) } else { batch });
         let batches = batches.map_err(DataFusionError::from).or_else(move |error| {
             let (scan, store, file) = (self.clone(), Arc::clone(&store), file.clone());
             async move { Err(scan.explain(error, is_piece, store, file).await) }
@@ -140,7 +146,8 @@ impl CsvScan {
 
     /// What comes to it has no header any more, and is ordinary CSV unless the file is so by itself.
     fn parser(&self, layout: &Layout) -> Result<ReaderBuilder> {
-        let mut parser = ReaderBuilder::new(Arc::clone(&self.schema))
+        let schema = if self.checks_times { times::as_text(&self.schema) } else { Arc::clone(&self.schema) };
+        let mut parser = ReaderBuilder::new(schema)
             .with_batch_size(self.batch_size)
             .with_header(false)
             .with_projection(self.projection.clone());
@@ -181,6 +188,9 @@ impl CsvScan {
             None => !is_transient(&error),
         };
         let is_of_parser = FileError::find(&error).is_none();
+        if is_of_parser && times::is_cut(&error) {
+            return FileError::new(file_name(&file.location), None, friendly(&error)).into();
+        }
         if !is_unclear || file.size > EXPLAINED_BYTES_MAX {
             return error;
         }

@@ -3,7 +3,7 @@
 use super::csv;
 use super::cut::{self, Divisible};
 use super::infer::{self, Found};
-use super::options::{self, ReadOptions, TableOptions, Writing};
+use super::options::{self, Format, ReadOptions, TableOptions, Writing};
 use super::scan::{TextReader, TextSource};
 use crate::notices::say;
 use arrow::datatypes::SchemaRef;
@@ -26,6 +26,7 @@ use firesteel_macros::outline_futures;
 use object_store::{ObjectMeta, ObjectStore};
 use std::collections::HashMap;
 use std::fmt;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 #[derive(Debug)]
@@ -62,6 +63,10 @@ impl FileFormatFactory for TextFormatFactory {
     }
 }
 
+/// In a session's configuration: whether the statement that was planned last has asked for `*`. Only then does a key of JSON that is
+/// no column change its result.
+pub struct SelectsAllColumns(pub bool);
+
 /// The files of one table.
 pub struct TextFormat {
     options: TableOptions,
@@ -69,6 +74,8 @@ pub struct TextFormat {
     writer: Arc<dyn FileFormat>,
     /// How files are read, once some were looked at.
     settled: Mutex<Option<ReadOptions>>,
+    /// Those that were found in the files.
+    inferred_columns: AtomicUsize,
 }
 
 impl fmt::Debug for TextFormat {
@@ -83,7 +90,7 @@ impl TextFormat {
             Writing::Csv(options) => Arc::new(CsvFormat::default().with_options(options.clone())),
             Writing::Json(options) => Arc::new(JsonFormat::default().with_options(options.clone())),
         };
-        Self { options, writer, settled: Mutex::default() }
+        Self { options, writer, settled: Mutex::default(), inferred_columns: AtomicUsize::default() }
     }
 
     fn reading(&self) -> Option<ReadOptions> {
@@ -119,6 +126,7 @@ impl FileFormat for TextFormat {
         let Found { columns, reading, notes } = infer::infer(&self.options, store, files).await?;
         notes.iter().for_each(|note| say(state, note));
         self.settle(&reading);
+        self.inferred_columns.store(columns.fields().len(), Ordering::Relaxed);
         Ok(Arc::new(columns))
     }
 
@@ -143,7 +151,7 @@ impl FileFormat for TextFormat {
         let store = state.runtime_env().object_store(&files.object_store_url)?;
         let schema = source.table_schema().file_schema();
         let first = files.file_groups.iter().flat_map(FileGroup::iter).find(|file| file.object_meta.size > 0);
-        let reading = match (self.reading(), first) {
+        let mut reading = match (self.reading(), first) {
             (Some(reading), _) => reading,
             (None, Some(first)) => {
                 let location = &first.object_meta.location;
@@ -154,6 +162,13 @@ impl FileFormat for TextFormat {
             }
             (None, None) => self.options.reading.clone(),
         };
+        if matches!(reading.format, Format::Json(_)) {
+            // The files may also have the keys of partition columns.
+            let has_all_keys = self.inferred_columns.load(Ordering::Relaxed) == schema.fields().len();
+            let selects_all = state.config().get_extension::<SelectsAllColumns>().is_some_and(|all| all.0);
+            reading.checks_sample &= has_all_keys && selects_all;
+        }
+
         let divisible = match self.options.has_line_breaks {
             true => Divisible::default(),
             false => cut::divisible(&store, &files, &reading, &csv::columns(schema)).await?,

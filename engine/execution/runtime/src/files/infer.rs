@@ -138,7 +138,8 @@ async fn infer_csv(
         }
     }
     notes.extend(findings.notes);
-    let reading = ReadOptions { format: Format::Csv(settled), ..table.reading.clone() };
+    let reading =
+        ReadOptions { format: Format::Csv(settled), checks_sample: has_more, ..table.reading.clone() };
     Ok(Found { columns, reading, notes })
 }
 
@@ -239,7 +240,9 @@ async fn infer_json(
             }
         }
     }
-    Ok(Found { columns, reading: table.reading.clone(), notes })
+    // Whoever gives the number of rows knows that later keys are left out.
+    let reading = ReadOptions { checks_sample: has_more && table.widens, ..table.reading.clone() };
+    Ok(Found { columns, reading, notes })
 }
 
 /// The columns of the objects in the first `bytes` of a file.

@@ -37,6 +37,8 @@ pub struct JsonScan {
     /// Of what is wanted.
     pub schema: SchemaRef,
     pub batch_size: usize,
+    /// A key that is no column is an error.
+    pub checks_keys: bool,
 }
 
 pub async fn head(store: &Arc<dyn ObjectStore>, file: &Path, compression: Option<Codec>) -> Result<Head> {
@@ -96,7 +98,7 @@ impl JsonScan {
     fn decoder(&self, batch_size: usize) -> Result<Decoder> {
         // In a column of text, a number is one, too.
         let builder = ReaderBuilder::new(integers::as_text(&self.schema)).with_coerce_primitive(true);
-        Ok(builder.with_batch_size(batch_size).build_decoder()?)
+        Ok(builder.with_strict_mode(self.checks_keys).with_batch_size(batch_size).build_decoder()?)
     }
 
     /// The parser says neither which file it is nor which line.
@@ -115,7 +117,7 @@ impl JsonScan {
         };
         found
             .err()
-            .unwrap_or_else(|| FileError::new(file_name(&file.location), None, friendly(&error)).into())
+            .unwrap_or_else(|| FileError::new(file_name(&file.location), None, described(&error)).into())
     }
 
     async fn first_problem(&self, store: &Arc<dyn ObjectStore>, file: &Path) -> Result<()> {
@@ -126,12 +128,22 @@ impl JsonScan {
             if let Err(error) =
                 row.and_then(|row| row.map(|row| integers::restored(&row, &self.schema)).transpose())
             {
-                let what = friendly(&error.into());
+                let what = described(&error.into());
                 return Err(FileError::new(file_name(file), Some(line), what).into());
             }
         }
         Ok(())
     }
+}
+
+fn described(error: &DataFusionError) -> String {
+    let text = friendly(error);
+    let key = text.split_once("column '").and_then(|(_, rest)| rest.split_once("' missing from schema"));
+    let Some((key, _)) = key else { return text };
+    format!(
+        "the key '{key}' is not in the rows that the columns come from, so * would leave it out\n\
+         hint: name or declare the columns, or set 'format.schema_infer_max_rec' to the number of rows"
+    )
 }
 
 async fn first_bytes(store: &Arc<dyn ObjectStore>, file: &Path) -> Result<Vec<u8>> {

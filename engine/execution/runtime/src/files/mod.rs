@@ -17,8 +17,9 @@ pub mod limited;
 mod objects;
 mod options;
 mod scan;
+mod times;
 
-pub use format::TextFormatFactory;
+pub use format::{SelectsAllColumns, TextFormatFactory};
 pub use options::{Format, ReadOptions};
 pub use scan::{PackedTextScan, TextSource};
 

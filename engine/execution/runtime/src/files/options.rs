@@ -16,6 +16,8 @@ pub struct ReadOptions {
     pub format: Format,
     /// GZIP and the like, if it is said; the files say it themselves, too.
     pub compression: String,
+    /// The columns come from a sample, so it is an error if a row has more than they hold.
+    pub checks_sample: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -127,7 +129,11 @@ pub fn csv_table(state: &dyn Session, options: &HashMap<String, String>) -> Resu
         return config_err!("format.null_regex is no pattern: {error}");
     }
     Ok(TableOptions {
-        reading: ReadOptions { format: Format::Csv(format), compression: said.compression.to_string() },
+        reading: ReadOptions {
+            format: Format::Csv(format),
+            compression: said.compression.to_string(),
+            checks_sample: false,
+        },
         rows_max: said.schema_infer_max_rec.unwrap_or(ROWS_MAX),
         widens: said.schema_infer_max_rec.is_none(),
         has_line_breaks: said.newlines_in_values.unwrap_or(catalog.newlines_in_values),
@@ -148,6 +154,7 @@ pub fn json_table(state: &dyn Session, options: &HashMap<String, String>) -> Res
         reading: ReadOptions {
             format: Format::Json(json::Options { encoding, newline_delimited }),
             compression: said.compression.to_string(),
+            checks_sample: false,
         },
         rows_max: said.schema_infer_max_rec.unwrap_or(ROWS_MAX),
         widens: said.schema_infer_max_rec.is_none(),

@@ -69,12 +69,15 @@ impl FileReader for TextReader {
                     schema,
                     projection: columns,
                     batch_size,
+                    checks_times: self.options.checks_sample,
                 };
                 scan.open(store, file, range, bytes_read).boxed()
             }
             Format::Json(options) => {
+                let checks_keys = self.options.checks_sample && columns.len() == schema.fields().len();
                 let schema = Arc::new(schema.project(&columns)?);
-                let scan = JsonScan { options: options.clone(), compression, schema, batch_size };
+                let scan =
+                    JsonScan { options: options.clone(), compression, schema, batch_size, checks_keys };
                 scan.open(store, file, range, bytes_read).boxed()
             }
         };

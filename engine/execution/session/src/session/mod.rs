@@ -14,10 +14,12 @@ use crate::session::rows::{Output, Outputs, outputs};
 use crate::sql::cache::{CachedTables, Reading};
 use crate::sql::paths;
 use crate::sql::statement::logical_plan;
+use crate::sql::statement::wildcards::selects_all_columns;
 use datafusion::error::DataFusionError;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::SessionContext;
 use datafusion::sql::parser::Statement;
+use firesteel_runtime::files::SelectsAllColumns;
 use futures::stream::BoxStream;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -105,6 +107,8 @@ impl<B: Backend> Session<B> {
     pub async fn plan(&self, mut statement: Statement) -> Result<LogicalPlan, RunError> {
         self.look_again();
         paths::make_absolute(&mut statement, self.directory.as_deref())?;
+        let selects_all = Arc::new(SelectsAllColumns(selects_all_columns(&statement)));
+        self.ctx.state_ref().write().config_mut().set_extension(selects_all);
         Ok(logical_plan(&self.ctx.state(), statement).await?)
     }
 
