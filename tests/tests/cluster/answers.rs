@@ -38,6 +38,13 @@ fn short_scripts_give_sparks_answers() {
 }
 
 #[test]
+fn plans_grow_evenly() {
+    let Some(cluster) = with_workers(Cluster::start(0, 1), 0) else { return };
+    let mut command = submit(&cluster, &["--master", "local[2]"], &pytest::runner());
+    pytest::assert_passes(&mut command, "checks/test_growth.py", Share::ALL);
+}
+
+#[test]
 fn one_task_gives_sparks_answers_part_1() {
     assert_sparks_answers(PLAIN, &[], Share::part(0, 4));
 }

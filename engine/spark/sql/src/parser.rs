@@ -28,6 +28,8 @@ pub(crate) struct Parser<'a> {
     pub windows: Vec<(String, WindowDefinition)>,
     /// How many `CASE` expressions around still lack their `END`.
     pub open_cases: usize,
+    /// How many of them have this place between `CASE` and their first `WHEN`.
+    pub open_subjects: usize,
     brackets: Brackets,
 }
 
@@ -57,6 +59,7 @@ impl<'a> Parser<'a> {
             lambdas: Vec::new(),
             windows: Vec::new(),
             open_cases: 0,
+            open_subjects: 0,
             brackets,
         })
     }

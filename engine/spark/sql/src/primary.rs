@@ -251,7 +251,13 @@ impl Parser<'_> {
 
     fn case_branches(&mut self) -> Result<Expression> {
         self.expect("CASE")?;
-        let subject = if self.sees("WHEN") { None } else { Some(self.expression()?) };
+        self.open_subjects += 1;
+        let subject = (!self.sees("WHEN")).then(|| self.expression()).transpose();
+        self.open_subjects -= 1;
+
+        // Each branch repeats the subject. In the subject of others that would multiply the expression, and `decode` does not.
+        let mut subject = subject?;
+        let decoded = subject.take_if(|_| self.open_subjects > 1);
         let mut arguments = Vec::new();
         while self.take("WHEN") {
             let condition = self.expression()?;
@@ -265,11 +271,20 @@ impl Parser<'_> {
         if arguments.is_empty() {
             return Err(self.unexpected());
         }
-        if self.take("ELSE") {
-            arguments.push(self.expression()?);
-        }
+        let otherwise = self.take("ELSE").then(|| self.expression()).transpose()?;
         self.expect("END")?;
-        Ok(Expression::call("when", arguments))
+
+        let Some(subject) = decoded else {
+            arguments.extend(otherwise);
+            return Ok(Expression::call("when", arguments));
+        };
+        // For `decode`, NULL is equal to NULL.
+        let null = Expression::Literal(Literal::Null(firesteel_spark_tree::DataType::Null));
+        let otherwise = otherwise.unwrap_or(null.clone());
+        Ok(Expression::call(
+            "decode",
+            [vec![subject, null, otherwise.clone()], arguments, vec![otherwise]].concat(),
+        ))
     }
 
     /// `a`, `a.b.c`, `t.*`, or a call `f(…)`, `db.f(…)`.

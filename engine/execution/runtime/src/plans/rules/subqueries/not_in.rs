@@ -19,12 +19,14 @@ use std::sync::Arc;
 /// What the subquery's rows are called.
 const ROWS: &str = "__not_in";
 const KEY: &str = "__key";
+/// The subquery is read twice, so the plan doubles with each `NOT IN` inside another.
+const COPIES_MAX: usize = 4;
 
 /// What lets the same rows pass a filter as a `NOT IN` does; `None` if the subquery may have others when it runs a second time.
 pub fn by_anti_join(condition: &InSubquery, schema: &DFSchema) -> Result<Option<Expr>> {
     let (value, rows) = (condition.expr.as_ref(), &condition.subquery.subquery);
     let Some(key) = rows.schema().columns().into_iter().next() else { return Ok(None) };
-    if !is_plain(value)? || !is_the_same_each_time(rows)? {
+    if !is_plain(value)? || !is_the_same_each_time(rows)? || copies_in(rows)? > COPIES_MAX {
         return Ok(None);
     }
     let key = Expr::Column(key).alias(KEY);
@@ -37,6 +39,16 @@ pub fn by_anti_join(condition: &InSubquery, schema: &DFSchema) -> Result<Option<
     let passes_below = when(Expr::clone(value).is_null(), lit(1_i64)).otherwise(lit(2_i64))?;
     let kind = scalar_subquery(Arc::new(kind_of_rows(rows)?));
     Ok(Some(not_exists(Arc::new(equal)).and(kind.lt(passes_below))))
+}
+
+/// How many such anti joins it has.
+fn copies_in(plan: &LogicalPlan) -> Result<usize> {
+    let mut copies = 0;
+    plan.apply_with_subqueries(|node| {
+        copies += usize::from(matches!(node, LogicalPlan::SubqueryAlias(rows) if rows.alias.table() == ROWS));
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    Ok(copies)
 }
 
 /// One row. 0: the plan has none. 1: it has some, and no NULL. 2: it has a NULL.
