@@ -13,8 +13,9 @@ use firesteel_runtime::plans::physical::LocalPlanner;
 use firesteel_runtime::plans::rules::wrapped::{LogicalRule, wrapped};
 use firesteel_runtime::plans::rules::{
     Rule as PhysicalRule, arithmetic, balanced, casts, columns_first, distinct_sums, empty_sets, false_keys,
-    in_lists, lambda_variables, null_safe, offsets, orders, own_aggregates, projections, safe_filters,
-    same_names, set_operations, simplifier, subqueries, top_groups, unsure, wide, withheld,
+    hidden_values, in_lists, lambda_variables, null_safe, offsets, orders, own_aggregates, projections,
+    safe_filters, same_names, set_operations, shadows, simplifier, subqueries, top_groups, unsure, wide,
+    withheld,
 };
 use firesteel_runtime::plans::{limits, nested_keys, optimized, partitions};
 use firesteel_runtime::{files, serde, tables};
@@ -41,6 +42,7 @@ pub fn analyzer_rules(target: PlanTarget) -> Vec<Arc<dyn AnalyzerRule + Send + S
         Arc::new(ResolveGroupingFunction::new()),
         Arc::new(wide::WideCoercion(Arc::new(TypeCoercion::new()))),
         Arc::new(empty_sets::EmptySets),
+        Arc::new(hidden_values::HiddenValues),
         Arc::new(own_aggregates::OwnAggregates),
         Arc::new(set_operations::CountedSets),
         Arc::new(subqueries::lateral::LateralJoins),
@@ -107,7 +109,7 @@ pub fn optimizer_rules() -> Vec<LogicalRule> {
         Arc::new(logical::extract_leaf_expressions::PushDownLeafProjections::new()),
         wrapped(
             logical::optimize_projections::OptimizeProjections::new(),
-            &[wide::prune_if_wide, false_keys::keeping_group_keys],
+            &[shadows::keeping_both, wide::prune_if_wide, false_keys::keeping_group_keys],
         ),
         Arc::new(safe_filters::PushDownSafeFilters),
         // By now, the conditions of subqueries and views are beside those of the query around them.

@@ -45,5 +45,6 @@ mod store;
 mod tables;
 mod tasks;
 mod tuned;
+mod upstream;
 mod warehouse;
 mod write;

@@ -284,6 +284,26 @@ async fn a_column_that_was_unique_before_a_join_or_an_unnest_is_no_key_after_it(
 }
 
 #[tokio::test]
+async fn a_false_key_costs_no_group_and_no_tie() {
+    let unnested =
+        "(SELECT a, unnest(bs) AS b FROM (SELECT a, array_agg(c) AS bs FROM q WHERE a = 3 GROUP BY a))";
+    let joined =
+        "(SELECT t.a, q.c FROM (SELECT a FROM n GROUP BY a) t JOIN q ON t.a = q.a GROUP BY t.a, q.c)";
+    check(&[
+        (&format!("SELECT count(*) FROM (SELECT DISTINCT a, b FROM {unnested})"), "2"),
+        (&format!("SELECT a, count(*) FROM {joined} GROUP BY a, c"), "1,1 3,1 3,1"),
+        (&format!("SELECT sum(a) OVER (ORDER BY a) FROM {joined}"), "1 7 7"),
+    ])
+    .await;
+}
+
+#[tokio::test]
+async fn an_argument_under_two_filters_is_computed_only_for_their_rows() {
+    check(&[("SELECT sum(12 / b) FILTER (WHERE b <> 0), max(12 / b) FILTER (WHERE b <> 0) FROM p", "22,12")])
+        .await;
+}
+
+#[tokio::test]
 async fn casts_that_lose_something_are_compared_as_they_are() {
     check(&[
         ("SELECT x FROM (VALUES (CAST(19.25 AS DECIMAL(10, 2)))) t(x) WHERE CAST(x AS INT) = 19", "19.25"),

@@ -15,3 +15,6 @@ SELECT id, n + 10 div b v, n * CAST(s AS INT) w, n < 11 div b x, n = CAST(s AS S
 SELECT id, n IN (10 div b, 5) v, b IN (0, 11 div b) w FROM t;
 SELECT (SELECT 1 WHERE false) IN (SELECT id FROM t) a, (SELECT id FROM t LIMIT 0) IN (SELECT id FROM t) b, (SELECT id FROM t WHERE 1 = 0) + 1 NOT IN (SELECT id FROM t) c;
 SELECT (SELECT id FROM t WHERE id > 99) IN (SELECT id FROM t) a, (SELECT max(id) FROM t WHERE false) IN (SELECT id FROM t) b, (SELECT 1 WHERE false) IN (SELECT id FROM t WHERE id > 99) c;
+SELECT max(r) < 0.5 v FROM (SELECT id, rand() AS r FROM range(1000) GROUP BY id HAVING r < 0.5);
+SELECT id, CASE CASE CASE CASE n WHEN 2 THEN 7 WHEN NULL THEN 8 ELSE n END WHEN 7 THEN 'a' WHEN 4 THEN 'b' END WHEN 'a' THEN 1 WHEN 'b' THEN 2 ELSE 3 END WHEN 3 THEN NULL ELSE id END v FROM t;
+SELECT id FROM t WHERE (n IN (SELECT n FROM t WHERE id < 3)) IS NULL;

@@ -331,6 +331,22 @@ fn an_insert_that_is_measured_reaches_cached_tables() {
     }
 }
 
+#[test]
+fn a_copy_reaches_the_cached_tables_of_its_files() {
+    let bench = Bench::start(1);
+    let sql = format!(
+        "COPY (SELECT 1 AS n) TO '{0}/' STORED AS PARQUET;
+         CREATE EXTERNAL TABLE copied STORED AS PARQUET LOCATION '{0}/';
+         CACHE TABLE copied;
+         CACHE TABLE doubled AS SELECT n * 2 AS n FROM copied;
+         COPY (SELECT 5 AS n) TO '{0}/' STORED AS PARQUET OPTIONS ('overwrite' 'true');
+         SELECT copied.n + doubled.n AS n FROM copied, doubled;",
+        bench.cluster.dir().join("copied").display()
+    );
+    let out = bench.finish(bench.submit(MODES[0], &sql, &[]));
+    assert!(out.ends_with("n\n15\n"), "{out}");
+}
+
 /// The files of a table are listed anew for a statement that caches it.
 #[test]
 fn a_table_that_has_grown_is_cached_whole() {

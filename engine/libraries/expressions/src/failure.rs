@@ -12,7 +12,7 @@ use datafusion::logical_expr::{
 };
 
 /// DataFusion's functions that have an answer for all arguments.
-const INFALLIBLE: [&str; 24] = [
+const INFALLIBLE: [&str; 25] = [
     "array_has",
     "array_length",
     "btrim",
@@ -24,6 +24,7 @@ const INFALLIBLE: [&str; 24] = [
     "contains",
     "date_part",
     "ends_with",
+    "clear_nulls",
     "get_field",
     "greatest",
     "isnan",

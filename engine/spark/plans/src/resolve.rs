@@ -30,6 +30,15 @@ impl From<Rows> for Resolved {
     }
 }
 
+pub(crate) fn is_nondeterministic(expr: &Expr) -> bool {
+    // With a seed such a function is immutable, but each resolution draws another seed.
+    let is_seeded = |part: &Expr| {
+        let Expr::ScalarFunction(call) = part else { return false };
+        call.name().strip_prefix("spark_").and_then(|name| seed_position(name.strip_suffix("_of")?)).is_some()
+    };
+    expr.is_volatile() || has(expr, is_seeded)
+}
+
 impl Resolved {
     /// What the client is told: names (they may repeat), types, nullability.
     pub fn fields(&self) -> Vec<Field> {
@@ -47,17 +56,19 @@ impl Resolved {
     /// How many of its expressions may have another value the next time that it runs, as `rand()` has.
     pub fn nondeterministic_expressions(&self) -> std::result::Result<usize, Condition> {
         let mut count = 0;
-        // With a seed such a function is immutable, but each resolution draws another seed.
-        let is_seeded = |part: &Expr| {
-            let Expr::ScalarFunction(call) = part else { return false };
-            call.name()
-                .strip_prefix("spark_")
-                .and_then(|name| seed_position(name.strip_suffix("_of")?))
-                .is_some()
-        };
-        let is_nondeterministic = |expr: &&Expr| expr.is_volatile() || has(expr, is_seeded);
         let visited = self.plan()?.apply_with_subqueries(|node| {
-            count += node.expressions().iter().filter(is_nondeterministic).count();
+            count += node.expressions().iter().filter(|expr| is_nondeterministic(expr)).count();
+            count += usize::from(step_as::<Work>(node).is_some_and(|call| call.is_nondeterministic));
+            Ok(TreeNodeRecursion::Continue)
+        });
+        visited.map_err(Fault::from)?;
+        Ok(count)
+    }
+
+    /// Those of [`Self::nondeterministic_expressions`] that are calls of a user's function.
+    pub fn nondeterministic_calls(&self) -> std::result::Result<usize, Condition> {
+        let mut count = 0;
+        let visited = self.plan()?.apply_with_subqueries(|node| {
             count += usize::from(step_as::<Work>(node).is_some_and(|call| call.is_nondeterministic));
             Ok(TreeNodeRecursion::Continue)
         });

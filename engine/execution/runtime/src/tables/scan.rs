@@ -12,6 +12,7 @@ use datafusion::datasource::table_schema::TableSchemaBuilder;
 use datafusion::error::Result;
 use datafusion::execution::cache::cache_manager::{CachedFileMetadata, TableScopedPath};
 use datafusion::logical_expr::Expr;
+use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_expr::{LexOrdering, create_lex_ordering};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::empty::EmptyExec;
@@ -41,11 +42,15 @@ impl FileTable {
             return Ok(Arc::new(EmptyExec::new(project_schema(&self.schema, projection)?)));
         }
         let (groups, statistics) = self.measured(session, members, rows_wanted).await?;
-        let order = match self.order.is_empty() {
+        let mut order: Vec<LexOrdering> = match self.order.is_empty() {
             true => common_order(&groups).into_iter().collect(),
             false => create_lex_ordering(&self.schema, &self.order, session.execution_props())?,
         };
         let groups = self.in_order(session, groups, order.first());
+        // DataFusion finds that files follow each other by their bounds, which leave out each file's NULLs.
+        if groups.iter().any(|group| group.len() > 1) {
+            order.retain(|order| has_no_nulls(order, &statistics));
+        }
         let partition_columns = self.place.partition_columns.iter();
         let partition_columns =
             partition_columns.map(|(name, data_type)| Arc::new(Field::new(name, data_type.clone(), true)));
@@ -179,6 +184,13 @@ impl FileTable {
         );
         split.ok().filter(|split| split.len() <= wanted).unwrap_or(groups)
     }
+}
+
+fn has_no_nulls(order: &LexOrdering, statistics: &Statistics) -> bool {
+    order.iter().flat_map(|key| collect_columns(&key.expr)).all(|column| {
+        let known = statistics.column_statistics.get(column.index());
+        known.is_some_and(|known| known.null_count.get_value() == Some(&0))
+    })
 }
 
 /// What all files are sorted by, as they say themselves.

@@ -3,11 +3,11 @@
 use super::group::Groups;
 use crate::expression::{GENERATED_NAME, Names, Value, ordered, where_true};
 use crate::faults::{Fault, Result};
-use crate::lower::{has, is_aggregate};
+use crate::lower::{has, is_aggregate, replaced};
 use crate::nesting::SelectState;
-use crate::resolve::Resolver;
+use crate::resolve::{Resolver, is_nondeterministic};
 use crate::rows::{Key, Rows};
-use crate::scope::{Column, same_name};
+use crate::scope::{Column, by_id, same_name};
 use crate::wide::{FEW, IndexedScope};
 use datafusion::logical_expr::Expr;
 use firesteel_spark_functions::Order;
@@ -128,7 +128,16 @@ impl Resolver<'_> {
         }
         let outer_values = self.lower(&mut rows, outer_values)?;
         rows.extend(outer_values.into_iter().zip(ids).collect())?;
-        if let Some(condition) = having {
+        if let Some(mut condition) = having {
+            // The condition is about the random values that are selected, not about new ones.
+            for item in items.iter_mut().filter(|item| is_nondeterministic(&item.typed.expr)) {
+                let drawn = item.typed.expr.clone();
+                if has(&condition, |part| *part == drawn) {
+                    item.typed.expr = by_id(&self.ids(&mut rows, vec![drawn.clone()])?.concat());
+                    condition =
+                        replaced(vec![condition], &[(drawn, item.typed.expr.clone())])?.swap_remove(0);
+                }
+            }
             self.filter(&mut rows, condition)?;
         }
         let is_data_frame = select.shows_keys && !is_piped;

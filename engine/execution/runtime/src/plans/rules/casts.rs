@@ -3,20 +3,22 @@
 //! DataFusion casts the constant instead, for all types of numbers and times: `CAST(price AS INT) = 19` becomes `price = 19.00`, and an instant
 //! in New York is compared by its clock. It does so when it plans, and again when it looks at a file's statistics. So such a cast is a function,
 //! which it does not see through.
+//!
+//! It also answers `min(CAST(text AS INT))` by casting the least text of a file's statistics (apache/datafusion#25227).
 
 use datafusion::arrow::compute::CastOptions;
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef};
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::format::DEFAULT_FORMAT_OPTIONS;
-use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::common::{DFSchema, ScalarValue, plan_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::utils::merge_schema;
 use datafusion::logical_expr::{
-    Cast, ColumnarValue, Expr, ExprSchemable, LogicalPlan, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF,
-    ScalarUDFImpl, Signature, TryCast, Volatility, lit,
+    Aggregate, Cast, ColumnarValue, Expr, ExprSchemable, LogicalPlan, ReturnFieldArgs, ScalarFunctionArgs,
+    ScalarUDF, ScalarUDFImpl, Signature, TryCast, Volatility, lit,
 };
 use datafusion::optimizer::AnalyzerRule;
 use std::sync::{Arc, LazyLock};
@@ -38,7 +40,12 @@ pub struct LossyCasts;
 
 impl AnalyzerRule for LossyCasts {
     fn analyze(&self, plan: LogicalPlan, _config: &ConfigOptions) -> Result<LogicalPlan> {
-        Ok(plan.transform_up_with_subqueries(in_plan)?.data)
+        let mut has_bounds = false;
+        plan.apply_with_subqueries(|node| {
+            has_bounds |= matches!(node, LogicalPlan::Aggregate(total) if is_of_bounds(total));
+            Ok(TreeNodeRecursion::Continue)
+        })?;
+        Ok(plan.transform_up_with_subqueries(|node| in_plan(node, has_bounds))?.data)
     }
 
     fn name(&self) -> &str {
@@ -46,28 +53,41 @@ impl AnalyzerRule for LossyCasts {
     }
 }
 
-fn in_plan(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
+/// Whether statistics may answer it with a least or a greatest value.
+fn is_of_bounds(aggregate: &Aggregate) -> bool {
+    let is_bound = |part: &Expr| {
+        Ok(matches!(part, Expr::AggregateFunction(call) if matches!(call.func.name(), "min" | "max")))
+    };
+    aggregate.group_expr.is_empty()
+        && aggregate.aggr_expr.iter().any(|call| call.exists(is_bound).unwrap_or(true))
+}
+
+fn in_plan(plan: LogicalPlan, has_bounds: bool) -> Result<Transformed<LogicalPlan>> {
     let is_it = |part: &Expr| matches!(part, Expr::Cast(_) | Expr::TryCast(_));
     if !plan.expressions().iter().any(|expr| expr.exists(|part| Ok(is_it(part))).unwrap_or(false)) {
         return Ok(Transformed::no(plan));
     }
     let schema = merge_schema(&plan.inputs());
     let names = NamePreserver::new(&plan);
+    let keeps_order = has_bounds && matches!(plan, LogicalPlan::Projection(_) | LogicalPlan::Aggregate(_));
     plan.map_expressions(|expr| {
         let name = names.save(&expr);
-        let expr = expr.transform_up(|part| in_expression(part, &schema))?;
+        let expr = expr.transform_up(|part| in_expression(part, &schema, keeps_order))?;
         Ok(expr.update_data(|expr| name.restore(expr)))
     })
 }
 
-fn in_expression(part: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+/// With `keeps_order`, casts that change the order of values are hidden, too.
+fn in_expression(part: Expr, schema: &DFSchema, keeps_order: bool) -> Result<Transformed<Expr>> {
     let (value, to, or_null) = match &part {
         Expr::Cast(Cast { expr, field }) => (expr, field.data_type(), false),
         Expr::TryCast(TryCast { expr, field }) => (expr, field.data_type(), true),
         _ => return Ok(Transformed::no(part)),
     };
     if matches!(value.as_ref(), Expr::Literal(..))
-        || !value.get_type(schema).is_ok_and(|from| loses(&from, to))
+        || !value
+            .get_type(schema)
+            .is_ok_and(|from| loses(&from, to) || keeps_order && is_text(&from) != is_text(to))
     {
         return Ok(Transformed::no(part));
     }
@@ -76,12 +96,20 @@ fn in_expression(part: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
     Ok(Transformed::yes(Expr::ScalarFunction(ScalarFunction::new_udf(function, arguments))))
 }
 
+fn is_text(data_type: &DataType) -> bool {
+    match data_type {
+        DataType::Dictionary(_, values) => is_text(values),
+        other => other.is_string(),
+    }
+}
+
 /// Whether two values may become one, another by the clock, or none.
 fn loses(from: &DataType, to: &DataType) -> bool {
     let is_utc = |zone: &str| matches!(zone, "UTC" | "+00:00");
     match (from, to) {
         (DataType::Timestamp(_, None), DataType::Timestamp(_, Some(zone)))
         | (DataType::Timestamp(_, Some(zone)), DataType::Timestamp(_, None)) => !is_utc(zone),
+        (DataType::Timestamp(..), DataType::Time32(_) | DataType::Time64(_)) => true,
         (DataType::Timestamp(..), other) | (other, DataType::Timestamp(..)) => other.is_integer(),
         (from, to) if from.is_signed_integer() && to.is_unsigned_integer() => true,
         (from, to) => match (digits(from), digits(to)) {

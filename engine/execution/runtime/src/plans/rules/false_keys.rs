@@ -33,7 +33,11 @@ pub fn keeping_group_keys(
 ) -> Result<Transformed<LogicalPlan>> {
     let is_at_risk = |node: &LogicalPlan| match node {
         LogicalPlan::Aggregate(aggregate) if aggregate.group_expr.len() > 1 => {
-            may_have_false_key(&aggregate.input)
+            // A cast has the name of its column, by which DataFusion takes it for that key.
+            let has_cast =
+                aggregate.group_expr.iter().any(|key| matches!(key, Expr::Cast(_) | Expr::TryCast(_)));
+            let has_keys = !aggregate.input.schema().functional_dependencies().is_empty();
+            Ok(has_cast && has_keys || may_have_false_key(&aggregate.input)?)
         }
         _ => Ok(false),
     };

@@ -1,9 +1,11 @@
-//! `array_agg` and `string_agg` over a window. DataFusion saves a sort by running them backwards, which
+//! `array_agg` and `string_agg` over a window, or with `DISTINCT`. DataFusion saves a sort by running them backwards, which
 //! reverses their results.
 
 use datafusion::arrow::datatypes::{DataType, FieldRef};
 use datafusion::error::Result;
+use datafusion::functions_aggregate::correlation::corr_udaf;
 use datafusion::logical_expr::function::{AccumulatorArgs, StateFieldsArgs};
+use datafusion::logical_expr::utils::AggregateOrderSensitivity;
 use datafusion::logical_expr::{Accumulator, AggregateUDF, AggregateUDFImpl, ReversedUDAF, Signature};
 use std::fmt;
 use std::sync::Arc;
@@ -15,7 +17,12 @@ pub(super) fn forward_only(function: &Arc<AggregateUDF>) -> Option<Arc<Aggregate
     (is_ordered && is_reversible).then(|| Arc::new(ForwardOnly(Arc::clone(function)).into()))
 }
 
-/// It lacks `reverse_expr`. Executors find the original by its name.
+/// For all groups at once, DataFusion's `corr` adds up squares, and large numbers cancel out (apache/datafusion#24953).
+pub(super) fn stable_correlation() -> Arc<AggregateUDF> {
+    Arc::new(ForwardOnly(corr_udaf()).into())
+}
+
+/// It lacks `reverse_expr`, and has an accumulator for each group. Executors find the original by its name.
 #[derive(PartialEq, Eq, Hash)]
 struct ForwardOnly(Arc<AggregateUDF>);
 
@@ -41,6 +48,18 @@ impl AggregateUDFImpl for ForwardOnly {
 
     fn return_type(&self, types: &[DataType]) -> Result<DataType> {
         self.0.return_type(types)
+    }
+
+    fn order_sensitivity(&self) -> AggregateOrderSensitivity {
+        self.0.order_sensitivity()
+    }
+
+    /// It sorts its values whether or not they come in order.
+    fn with_beneficial_ordering(
+        self: Arc<Self>,
+        _is_sorted: bool,
+    ) -> Result<Option<Arc<dyn AggregateUDFImpl>>> {
+        Ok(Some(self))
     }
 
     fn state_fields(&self, call: StateFieldsArgs<'_>) -> Result<Vec<FieldRef>> {

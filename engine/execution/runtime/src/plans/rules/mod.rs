@@ -11,9 +11,11 @@ pub mod empty_sets;
 pub mod false_keys;
 mod forward_only;
 pub mod frames;
+pub mod hidden_values;
 pub mod in_lists;
 pub mod lambda_variables;
 pub mod null_safe;
+mod nvl;
 pub mod offsets;
 pub mod orders;
 pub mod own_aggregates;
@@ -22,6 +24,7 @@ mod promised;
 pub mod safe_filters;
 pub mod same_names;
 pub mod set_operations;
+pub mod shadows;
 pub mod simplifier;
 pub mod subqueries;
 pub mod sum;
@@ -45,10 +48,13 @@ pub type Rule = Arc<dyn PhysicalOptimizerRule + Send + Sync>;
 pub fn with_functions(mut builder: SessionStateBuilder) -> SessionStateBuilder {
     promised::replace(builder.scalar_functions().get_or_insert_default());
     own_aggregates::replace(builder.aggregate_functions().get_or_insert_default());
-    builder
-        .scalar_functions()
-        .get_or_insert_default()
-        .extend(arithmetic::functions().chain(casts::functions()).chain([LazyKind::Case.function()]));
+    builder.scalar_functions().get_or_insert_default().extend(
+        arithmetic::functions().chain(casts::functions()).chain([
+            LazyKind::Case.function(),
+            hidden_values::function(),
+            nvl::function(),
+        ]),
+    );
     builder
 }
 

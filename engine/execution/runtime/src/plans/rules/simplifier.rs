@@ -4,6 +4,8 @@
 //! - It takes `-a` for the bitwise `NOT a`, and `a ^ a` for 0 where `a` is NULL.
 //! - It takes `a % 1` for 0 where `a` is a decimal.
 //! - It takes `array_has` of a written array for `IN`, which is NULL where the array has a NULL.
+//! - It takes `s ~ '.*'` for `s IS NOT NULL`, and cancels `power` against `log` whatever the base.
+//! - It compares the argument of `floor` or of a year with two bounds: also a random one, and also with bounds that no timestamp has.
 
 use datafusion::arrow::datatypes::{DataType, FieldRef};
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
@@ -17,6 +19,7 @@ use datafusion::logical_expr::{
 };
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 use std::collections::HashMap;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 /// The simplifier makes a list of two equalities, so it takes four to make two lists.
@@ -117,11 +120,79 @@ fn mask_lists_in_operands(condition: Expr, columns: &[Column]) -> Result<Transfo
     }
 }
 
-fn is_misread(expr: &Expr) -> bool {
-    if let Expr::ScalarFunction(call) = expr {
-        return call.name() == "array_has" && call.args.first().is_some_and(may_be_written_with_null);
-    }
+/// Those in which every timestamp of nanoseconds fits.
+const NEAR_YEARS: RangeInclusive<i64> = 1678..=2261;
 
+fn without_casts(mut expr: &Expr) -> &Expr {
+    while let Expr::Cast(cast) = expr {
+        expr = &cast.expr;
+    }
+    expr
+}
+
+fn name_of_call(expr: &Expr) -> &str {
+    if let Expr::ScalarFunction(call) = without_casts(expr) { call.name() } else { "" }
+}
+
+fn text_of(expr: &Expr) -> Option<&str> {
+    without_casts(expr).as_literal()?.try_as_str()?
+}
+
+fn is_year(expr: &Expr) -> bool {
+    matches!(without_casts(expr), Expr::ScalarFunction(call)
+        if call.name() == "date_part" && call.args.first().and_then(text_of).is_none_or(|part| part.starts_with(['y', 'Y'])))
+}
+
+fn is_far_year(expr: &Expr) -> bool {
+    let year = without_casts(expr).as_literal().and_then(|year| year.cast_to(&DataType::Int64).ok());
+    !expr.any_column_refs()
+        && !matches!(year, Some(ScalarValue::Int64(Some(year))) if NEAR_YEARS.contains(&year))
+}
+
+/// Whether the simplifier would draw a wrong conclusion from this operand of `expr`.
+fn misleads(operand: &Expr, expr: &Expr) -> bool {
+    let has_far_year = || {
+        let found = expr.apply_children(|other| {
+            Ok(if is_far_year(other) { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
+        });
+        found.is_ok_and(|end| end == TreeNodeRecursion::Stop)
+    };
+    let is_bounded = || {
+        matches!(name_of_call(operand), "floor" | "ceil" | "date_part") && operand.is_volatile()
+            || is_year(operand) && has_far_year()
+    };
+
+    match expr {
+        Expr::ScalarFunction(call) => match call.name() {
+            "array_has" => std::ptr::eq(operand, &call.args[0]) && may_be_written_with_null(operand),
+            "regexp_like" => text_of(operand) == Some(".*"),
+            "power" | "log" => matches!(name_of_call(operand), "power" | "log"),
+            _ => false,
+        },
+        Expr::BinaryExpr(BinaryExpr { op: Operator::RegexMatch | Operator::RegexIMatch, .. }) => {
+            text_of(operand) == Some(".*")
+        }
+        Expr::BinaryExpr(BinaryExpr { op, .. }) => op.negate().is_some() && is_bounded(),
+        Expr::Between(_) | Expr::InList(_) => is_bounded(),
+        _ => false,
+    }
+}
+
+/// For each operand, whether it misleads.
+fn misleading_operands(expr: &Expr) -> Vec<bool> {
+    let mut operands = Vec::new();
+    let _never_fails = expr.apply_children(|operand| {
+        operands.push(misleads(operand, expr));
+        Ok(TreeNodeRecursion::Continue)
+    });
+    operands
+}
+
+fn is_misread(expr: &Expr) -> bool {
+    is_misread_operator(expr) || misleading_operands(expr).contains(&true)
+}
+
+fn is_misread_operator(expr: &Expr) -> bool {
     let Expr::BinaryExpr(BinaryExpr { op, right, .. }) = expr else { return false };
     match op {
         Operator::BitwiseAnd | Operator::BitwiseOr | Operator::BitwiseXor => true,
@@ -145,7 +216,7 @@ fn may_be_written_with_null(array: &Expr) -> bool {
     }
 }
 
-/// Masks the left operand, so that it equals no other, and the result, so that a minus sign stays above it.
+/// Of an operator it masks the left operand, so that it equals no other, and the result, so that a minus sign stays above it.
 fn mask_misread(expr: Expr) -> Result<Expr> {
     let mut masks = 0;
     let mut mask = |value: Expr| {
@@ -153,16 +224,18 @@ fn mask_misread(expr: Expr) -> Result<Expr> {
         Mask::of_number(masks).call(vec![value])
     };
 
-    let masked = expr.transform_up(|part| match (is_misread(&part), part) {
+    let masked = expr.transform_up(|part| match (is_misread_operator(&part), part) {
         (true, Expr::BinaryExpr(BinaryExpr { left, op, right })) => {
             let operation = BinaryExpr::new(Box::new(mask(*left)), op, right);
             Ok(Transformed::yes(mask(Expr::BinaryExpr(operation))))
         }
-        (true, Expr::ScalarFunction(mut call)) => {
-            call.args[0] = mask(std::mem::take(&mut call.args[0]));
-            Ok(Transformed::yes(Expr::ScalarFunction(call)))
+        (_, part) => {
+            let mut misleading = misleading_operands(&part).into_iter();
+            part.map_children(|operand| match misleading.next() {
+                Some(true) => Ok(Transformed::yes(mask(operand))),
+                _ => Ok(Transformed::no(operand)),
+            })
         }
-        (_, part) => Ok(Transformed::no(part)),
     })?;
     Ok(masked.data)
 }

@@ -80,6 +80,11 @@ impl Top<'_> {
     /// What DataFusion's rule makes of the sort right above this operator.
     fn limit_of(&self, plan: &Plan, index: usize) -> Result<Option<LimitOptions>> {
         let Some(grouping) = plan.downcast_ref::<AggregateExec>() else { return Ok(None) };
+        // Its table of groups does not find NaN again.
+        if plan.schema().fields().iter().any(|field| field.data_type().is_floating()) {
+            return Ok(None);
+        }
+
         let no_rows: Plan = Arc::new(EmptyExec::new(grouping.input().schema()));
         let alone = Arc::clone(plan).map_children(|_| Ok(Transformed::yes(Arc::clone(&no_rows))))?.data;
 

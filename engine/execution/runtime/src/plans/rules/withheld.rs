@@ -15,12 +15,13 @@ pub fn except_above_totals(
 
 /// A total has a row even where there is nothing to add up. DataFusion moves conditions on a group's keys below the aggregate, and takes one
 /// without columns (`(SELECT max(b) FROM u) > 5`, `NULL`) for such: below a total it would keep rows from being counted, not the count from
-/// the result.
+/// the result. A random key would be drawn a second time there.
 fn is_above_total(plan: &LogicalPlan) -> bool {
     let LogicalPlan::Filter(filter) = plan else { return false };
     match filter.input.as_ref() {
         LogicalPlan::Aggregate(Aggregate { group_expr, .. }) => {
             group_expr.iter().all(|key| matches!(key, Expr::GroupingSet(_)))
+                || group_expr.iter().any(Expr::is_volatile)
         }
         // The rule makes one of both.
         input => is_above_total(input),

@@ -14,6 +14,8 @@ mod order;
 mod patterns;
 mod rows;
 pub mod using;
+pub mod wildcards;
+mod windows;
 
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::{SessionState, SessionStateBuilder};
@@ -54,6 +56,7 @@ pub async fn logical_plan(state: &SessionState, mut statement: Statement) -> Res
     using::merge_columns(&mut statement).map_err(|error| DataFusionError::External(Box::new(error)))?;
     patterns::as_known(&mut statement);
     rows::compare_columns(&mut statement, |name| state.aggregate_functions().contains_key(name));
+    windows::write_out_names(&mut statement);
     keys::write_out_frames(&mut statement);
     cases::call_deep_ones(&mut statement);
     order::select_keys(&mut statement, order::has_subquery);
