@@ -164,20 +164,45 @@ def test_a_scalar_subquery_with_several_rows_is_an_error(spark, tmp_path, rows):
             spark.sql(statement).collect()
 
 
-def test_a_nondeterministic_function_is_refused_in_conditions(spark, tmp_path):
-    table = create(spark, tmp_path, "iceberg")
-    spark.udf.register("chosen", F.udf(lambda id: id < 5, "boolean").asNondeterministic())
+@pytest.mark.parametrize("layout", LAYOUTS)
+def test_conditions_that_answer_otherwise_each_time(spark, tmp_path, layout):
+    table = create(spark, tmp_path, layout)
+    spark.udf.register("chosen", F.udf(lambda _: os.urandom(1)[0] < 128, "boolean").asNondeterministic())
 
-    for statement in [
-        f"UPDATE {table} SET v = 1 WHERE chosen(id)",
-        f"DELETE FROM {table} WHERE chosen(id)",
-        MERGE.format(t=table, source="range(9)", on="t.id = s.id AND chosen(t.id)", value=1),
-    ]:
-        with pytest.raises(AnalysisException, match="has to be deterministic"):
-            spark.sql(statement)
+    spark.sql(f"UPDATE {table} SET v = 0 WHERE chosen(id)")
+    assert totals(spark, table) == (ROWS, ROWS, 0)
 
-    spark.sql(MERGE.format(t=table, source="(SELECT id FROM range(9) WHERE chosen(id))", on="t.id = s.id", value=1))
-    assert totals(spark, table) == (ROWS, ROWS, 5)
+    # Each row of the source that has no match is inserted under a new id.
+    spark.sql(
+        f"MERGE INTO {table} t USING range({ROWS // 2}) s ON t.id = s.id AND chosen(t.id) "
+        "WHEN MATCHED AND chosen(s.id) THEN UPDATE SET v = 1 WHEN MATCHED THEN UPDATE SET v = -1 "
+        f"WHEN NOT MATCHED THEN INSERT (id, v) VALUES (s.id + {ROWS}, 1) "
+        "WHEN NOT MATCHED BY SOURCE AND chosen(t.id) THEN UPDATE SET v = 2"
+    )
+    found = spark.sql(f"SELECT id, v FROM {table}").collect()
+    assert sorted(id for id, _ in found if id < ROWS) == list(range(ROWS))
+    assert sorted(id % ROWS for id, v in found if abs(v) == 1) == list(range(ROWS // 2))
+    assert {v for _, v in found} == {-1, 0, 1, 2}
+
+    with pytest.raises(AnalysisException, match="has to be deterministic"):
+        spark.sql(f"DELETE FROM {table} WHERE chosen(id) OR rand() < 0.5")
+
+
+@pytest.mark.parametrize("layout", LAYOUTS)
+def test_a_correlated_subquery_of_a_merge_that_gives_other_rows_each_time(spark, answers, tmp_path, layout):
+    table = create(spark, tmp_path, layout)
+    spark.sql(f"CREATE TEMPORARY VIEW changing AS {CHANGING}")
+    is_chosen = "EXISTS (SELECT 1 FROM changing q WHERE q.k = t.id)"
+
+    spark.sql(MERGE.format(t=table, source=f"range({ROWS})", on=f"t.id = s.id AND {is_chosen}", value=1))
+    assert totals(spark, table) == (ROWS, ROWS, 10)
+
+    spark.sql(f"MERGE INTO {table} t USING range({ROWS}) s ON t.id = s.id WHEN MATCHED AND {is_chosen} THEN DELETE")
+    assert totals(spark, table) == (ROWS - 10, ROWS - 10, 10)
+
+    by_source = f"WHEN NOT MATCHED BY SOURCE AND {is_chosen} THEN UPDATE SET v = 1"
+    spark.sql(f"MERGE INTO {table} t USING range(0) s ON t.id = s.id {by_source}")
+    assert totals(spark, table) == (ROWS - 10, ROWS - 10, 20)
 
 
 def lose_stored_rows():

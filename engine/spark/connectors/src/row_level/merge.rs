@@ -1,11 +1,12 @@
 //! `MERGE`. The new rows come from three joins: matched rows, target rows without a match, and source rows without one. So each kind of
 //! clause sees only the tables that it may name, and no join has to hold the target.
 
-use super::predicate::pin_subqueries;
+use super::predicate::{pin_subqueries, position, same_position};
 use super::rewrite::{
-    Branch, CLAUSE, Effect, MissingFields, NO_CLAUSE, Rewrite, check_written, locate, qualifier,
+    Branch, CLAUSE, Effect, MissingFields, NO_CLAUSE, Rewrite, Stability, check_written, locate,
+    not_deterministic, qualifier,
 };
-use super::trees::{self, TRUE, call, count, grouped, join, named};
+use super::trees::{self, TRUE, call, count, filter, grouped, join, named, number, project};
 use super::{RowLevelError, RowLevelWrite, Target, commit_after, generated};
 use firesteel_lake::definition::index_of;
 use firesteel_spark_files::FILE_NUMBER;
@@ -17,6 +18,9 @@ use firesteel_spark_tree::{
 use std::collections::BTreeSet;
 
 const ROW_ID: &str = "id of the row";
+const SOURCE_ROW: &str = "id of the source's row";
+const MATCHED_SOURCE_ROW: &str = "source of the match";
+const STORED_CLAUSE: &str = "clause that was chosen";
 
 type Clauses = Vec<(Option<Expression>, Effect)>;
 
@@ -40,6 +44,8 @@ impl Changed {
 /// A statement whose clauses are resolved.
 struct Merging<'a> {
     rewrite: &'a Rewrite<'a>,
+    given_source: Relation,
+    /// What the target is joined with.
     source: Relation,
     on: Expression,
     matched: Clauses,
@@ -47,6 +53,17 @@ struct Merging<'a> {
     not_matched_by_source: Clauses,
     /// The identity columns whose values an `INSERT` generates.
     identities: Vec<String>,
+    /// Of the conditions that several queries evaluate.
+    stability: Stability,
+    decisions: Option<Decisions>,
+}
+
+/// What conditions have said that may not say it again.
+struct Decisions {
+    /// The source's rows that have no match.
+    source_alone: Relation,
+    /// The position and the clause of each row of the target that has no match, and on which a clause acts.
+    unmatched: Option<Relation>,
 }
 
 pub fn merge(cx: &StatementContext<'_>, table: Target, mut merge: Merge) -> Result<Output, Condition> {
@@ -59,8 +76,20 @@ pub fn merge(cx: &StatementContext<'_>, table: Target, mut merge: Merge) -> Resu
     if evolves {
         evolve(transaction.as_mut(), &merge, qualifier(&merge.target, &name), &source_columns)?;
     }
-    let rewrite = Rewrite::new(cx, merge.target.clone(), name, transaction.as_mut())?;
-    let merging = merging(cx, &rewrite, merge, &source_columns, evolves)?;
+    let mut rewrite = Rewrite::new(cx, merge.target.clone(), name, transaction.as_mut())?;
+    let mut merging = resolve_clauses(cx, &rewrite, merge.clone(), &source_columns, evolves)?;
+    if let stability @ (Stability::HasSubquery | Stability::MarkedNondeterministic) = merging.stability {
+        let stores_positions = rewrite.stores_positions(stability)?;
+        if stores_positions {
+            let id = call("monotonically_increasing_id", []);
+            merge.source = trees::with_internal_column(merge.source, SOURCE_ROW, id);
+        }
+        merging = resolve_clauses(cx, &rewrite, merge, &source_columns, evolves)?;
+        if stores_positions {
+            merging.decide_once()?;
+        }
+    }
+
     let Changed { updated, deleted, inserted } = commit_after(cx, transaction.as_mut(), |transaction| {
         rewrite.if_consistent(merging.run(transaction))
     })?;
@@ -86,7 +115,10 @@ pub fn merge_branches(
         );
     }
     let source_columns = cx.resolve(&merge.source)?.fields();
-    let merging = merging(cx, rewrite, merge, &source_columns, false)?;
+    let merging = resolve_clauses(cx, rewrite, merge, &source_columns, false)?;
+    if merging.stability == Stability::MarkedNondeterministic {
+        return Err(not_deterministic());
+    }
     Ok(vec![
         merging.with_match(rewrite.all()?),
         merging.without_match(rewrite.all()?),
@@ -94,7 +126,7 @@ pub fn merge_branches(
     ])
 }
 
-fn merging<'r>(
+fn resolve_clauses<'r>(
     cx: &StatementContext<'_>,
     rewrite: &'r Rewrite<'r>,
     mut merge: Merge,
@@ -124,9 +156,13 @@ fn merging<'r>(
         }
         None => (!evolves && column.generation().is_none()).then(|| Err(not_in_source(&column.name))),
     };
-    let resolve = |clauses: Vec<MergeClause>, input: &Relation, inserts: bool| {
+    let both = join(no_rows.clone(), source.clone(), JoinKind::Inner, &TRUE);
+    let mut stability = rewrite.check_condition(&both, &merge.condition)?;
+    let mut resolve = |clauses: Vec<MergeClause>, input: &Relation, inserts: bool| {
         let clause = |MergeClause { condition, action }| {
-            Option::iter(&condition).try_for_each(|holds| rewrite.check_condition(input, holds))?;
+            if let Some(holds) = &condition {
+                stability = stability.max(rewrite.check_condition(input, holds)?);
+            }
             let assignments = match action {
                 MergeAction::Delete => return Ok((condition, Effect::Delete)),
                 MergeAction::Assign(assignments) => assignments,
@@ -148,15 +184,18 @@ fn merging<'r>(
         clauses.into_iter().map(clause).collect::<Result<Clauses, Condition>>()
     };
     let both = join(no_rows.clone(), source.clone(), JoinKind::Inner, &merge.condition);
-    rewrite.check_condition(&both, &merge.condition)?;
     let matched = resolve(merge.matched, &both, false)?;
     let not_matched = resolve(merge.not_matched, &source, true)?;
+    let not_matched_by_source = resolve(merge.not_matched_by_source, &no_rows, false)?;
     Ok(Merging {
         identities: generated_identities(cx, &stored, &not_matched)?,
         matched,
         not_matched,
-        not_matched_by_source: resolve(merge.not_matched_by_source, &no_rows, false)?,
+        not_matched_by_source,
+        stability,
+        decisions: None,
         rewrite,
+        given_source: source.clone(),
         source,
         on: merge.condition,
     })
@@ -231,10 +270,47 @@ fn inserted(
         .map(Effect::Insert)
 }
 
+/// The same clauses, for rows that have the index of theirs in [`STORED_CLAUSE`].
+fn by_stored_clause(clauses: &mut Clauses) {
+    // Of a single one without a condition, the statement knows more.
+    if !matches!(clauses[..], [(None, _)]) {
+        for (index, (holds, _)) in (0..).zip(clauses) {
+            *holds = Some(call("==", [Expression::column(STORED_CLAUSE), number(index)]));
+        }
+    }
+}
+
 impl Merging<'_> {
+    /// Stores the matches and each row's clause. All later queries find them by the rows' positions.
+    fn decide_once(&mut self) -> Result<(), Condition> {
+        let rewrite = self.rewrite;
+        let decided = || position().into_iter().chain([named(Expression::column(CLAUSE), STORED_CLAUSE)]);
+
+        let pairs = join(rewrite.all()?, self.source.clone(), JoinKind::Inner, &self.on);
+        let pairs = Branch { input: pairs, clauses: self.matched.clone(), has_target: true };
+        let columns = decided().chain([named(Expression::column(SOURCE_ROW), MATCHED_SOURCE_ROW)]).collect();
+        let matches = rewrite.computed_once(project(pairs.with_clause_column(), columns), RowOrder::Any);
+
+        let same_source = call("==", [SOURCE_ROW, MATCHED_SOURCE_ROW].map(Expression::column));
+        let source_alone = join(self.source.clone(), matches.clone(), JoinKind::LeftAnti, &same_source);
+        self.source = join(self.source.clone(), matches, JoinKind::Inner, &same_source);
+        self.on = same_position();
+        by_stored_clause(&mut self.matched);
+
+        let mut unmatched = None;
+        if self.not_matched_by_source.iter().any(|(holds, _)| holds.is_some()) {
+            let acts = call(">", [Expression::column(CLAUSE), number(NO_CLAUSE)]);
+            let rows = filter(self.without_match(rewrite.all()?).with_clause_column(), acts);
+            unmatched = Some(rewrite.computed_once(project(rows, decided().collect()), RowOrder::Any));
+            by_stored_clause(&mut self.not_matched_by_source);
+        }
+        self.decisions = Some(Decisions { source_alone, unmatched });
+        Ok(())
+    }
+
     fn run(mut self, transaction: &mut dyn RowLevelWrite) -> Result<Changed, Condition> {
         let (rewrite, mut changed) = (self.rewrite, Changed::default());
-        let source_rows = rewrite.count(self.source.clone())?;
+        let source_rows = rewrite.count(self.given_source.clone())?;
         if self.not_matched.is_empty() && self.not_matched_by_source.is_empty() {
             // A match on which no clause acts then counts for nothing, and touches no file.
             let any = self
@@ -278,12 +354,18 @@ impl Merging<'_> {
     }
 
     fn without_match(&self, target: Relation) -> Branch {
-        let input = join(target, self.source.clone(), JoinKind::LeftAnti, &self.on);
+        let mut input = join(target, self.source.clone(), JoinKind::LeftAnti, &self.on);
+        if let Some(Decisions { unmatched: Some(unmatched), .. }) = &self.decisions {
+            input = join(input, unmatched.clone(), JoinKind::Left, &same_position());
+        }
         Branch { input, clauses: self.not_matched_by_source.clone(), has_target: true }
     }
 
     fn of_source_alone(&self, target: Relation) -> Branch {
-        let input = join(self.source.clone(), target, JoinKind::LeftAnti, &self.on);
+        let input = match &self.decisions {
+            Some(decisions) => decisions.source_alone.clone(),
+            None => join(self.source.clone(), target, JoinKind::LeftAnti, &self.on),
+        };
         Branch { input, clauses: self.not_matched.clone(), has_target: false }
     }
 

@@ -14,28 +14,19 @@ const MATCHED_ROW: &str = "row of the match";
 pub enum Predicate {
     /// Each query evaluates it.
     Condition(Expression),
-    /// The stored positions of the rows for which it held. A subquery may give other rows each time: a database changes, and
-    /// `LIMIT` and `row_number` choose freely among ties.
+    /// The stored positions of the rows for which it held.
     Positions(Relation),
 }
 
 impl Predicate {
     pub fn new(rewrite: &mut Rewrite<'_>, mut holds: Expression) -> Result<Self, Condition> {
-        rewrite.check_condition(&rewrite.only(&[])?, &holds)?;
-        if !rewrite.has_subquery(&holds)? {
-            return Ok(Self::Condition(holds));
-        }
-
-        if !rewrite.target_files.add_row_index() {
+        let stability = rewrite.check_condition(&rewrite.only(&[])?, &holds)?;
+        if !rewrite.stores_positions(stability)? {
             pin_subqueries(rewrite, &mut holds);
             return Ok(Self::Condition(holds));
         }
 
-        let position = vec![
-            named(Expression::column(FILE_NUMBER), MATCHED_FILE),
-            named(Expression::column(ROW_INDEX), MATCHED_ROW),
-        ];
-        let positions = project(filter(rewrite.all()?, holds), position);
+        let positions = project(filter(rewrite.all()?, holds), position());
         Ok(Self::Positions(rewrite.computed_once(positions, RowOrder::Any)))
     }
 
@@ -115,7 +106,16 @@ fn needed_by(kind: &SubqueryKind, rows: Relation) -> Relation {
     Node::Limit { input, limit: Expression::Literal(Literal::Integer(1)) }.into()
 }
 
-fn same_position() -> Expression {
+/// Of a row of the target, under names that the target lacks.
+pub fn position() -> Vec<Expression> {
+    vec![
+        named(Expression::column(FILE_NUMBER), MATCHED_FILE),
+        named(Expression::column(ROW_INDEX), MATCHED_ROW),
+    ]
+}
+
+/// Joins the target with rows that have a [`position`].
+pub fn same_position() -> Expression {
     let equal = |left: &str, right: &str| call("==", [left, right].map(Expression::column));
 
     call("and", [equal(FILE_NUMBER, MATCHED_FILE), equal(ROW_INDEX, MATCHED_ROW)])

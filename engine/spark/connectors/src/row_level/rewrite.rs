@@ -245,28 +245,41 @@ impl<'p> Rewrite<'p> {
         Err(RowLevelError::InputLost.condition(message))
     }
 
-    /// Whether the condition reads other rows than the target's own.
-    pub fn has_subquery(&self, holds: &Expression) -> Result<bool, Condition> {
-        let rows = self.only(&[])?;
-        let leaves = |rows: &Relation| self.cx.resolve(rows)?.leaves();
-
-        Ok(leaves(&filter(rows.clone(), holds.clone()))? > leaves(&rows)?)
-    }
-
     /// Whether the relation names no column of a query around it.
     pub fn resolves_alone(&self, relation: &Relation) -> bool {
         self.cx.analyze(|cx| cx.resolve(relation)).is_ok()
     }
 
     /// Several queries evaluate a condition. If they disagreed, rows would be lost and others doubled.
-    pub fn check_condition(&self, input: &Relation, holds: &Expression) -> Result<(), Condition> {
-        let count = |rows: &Relation| self.cx.resolve(rows)?.nondeterministic_expressions();
-        if count(&filter(input.clone(), holds.clone()))? <= count(input)? {
-            return Ok(());
+    pub fn check_condition(&self, input: &Relation, holds: &Expression) -> Result<Stability, Condition> {
+        let filtered = self.cx.resolve(&filter(input.clone(), holds.clone()))?;
+        let input = self.cx.resolve(input)?;
+
+        let calls = filtered.nondeterministic_calls()?.saturating_sub(input.nondeterministic_calls()?);
+        if filtered.nondeterministic_expressions()? > input.nondeterministic_expressions()? + calls {
+            return Err(not_deterministic());
         }
-        let message =
-            "the condition has to be deterministic; compute such values in the source of a MERGE instead";
-        Err(RowLevelError::NonDeterministic.condition(message))
+        Ok(match calls {
+            1.. => Stability::MarkedNondeterministic,
+            0 if filtered.leaves()? > input.leaves()? => Stability::HasSubquery,
+            0 => Stability::Fixed,
+        })
+    }
+
+    /// Whether such a condition is evaluated once, and the positions of its rows are stored. Scans then have `ROW_INDEX`.
+    pub fn stores_positions(&mut self, stability: Stability) -> Result<bool, Condition> {
+        let stores = stability != Stability::Fixed && self.target_files.add_row_index();
+        if stability == Stability::MarkedNondeterministic {
+            if !stores {
+                return Err(not_deterministic());
+            }
+            self.cx.engine.notify(format!(
+                "a condition for the rows of {} calls a function that is marked as nondeterministic; it is evaluated once, \
+                 and Spark would refuse it",
+                self.name.join(".")
+            ));
+        }
+        Ok(stores)
     }
 
     /// Runs a query whose columns are numbers.
@@ -435,6 +448,21 @@ impl<'p> Rewrite<'p> {
         }
         transaction.write(cx, cx.resolve(&rows)?, FileKind::Rewritten)
     }
+}
+
+/// Whether a condition gives the same answer each time.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Stability {
+    Fixed,
+    /// A database changes, and `LIMIT` and `row_number` choose freely among ties.
+    HasSubquery,
+    MarkedNondeterministic,
+}
+
+pub fn not_deterministic() -> Condition {
+    let message =
+        "the condition has to be deterministic; compute such values in the source of a MERGE instead";
+    RowLevelError::NonDeterministic.condition(message)
 }
 
 /// What becomes of the fields that an assigned struct lacks.
