@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import json
 import pickle
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
@@ -15,6 +16,7 @@ from pyspark.sql.types import Row, StructType, _parse_datatype_json_string
 from firesteel.release import IS_SPARK_3
 from firesteel.worker import values
 from firesteel.worker.call import Call, Runner, column, each
+from firesteel.worker.stream_sources import StreamState
 from firesteel.worker.tables import in_batches, to_batch
 
 if not IS_SPARK_3:
@@ -44,16 +46,36 @@ def _schema(call: Call, _: Batches) -> Iterable[pa.RecordBatch]:
     return _text(schema.json() if isinstance(schema, StructType) else schema)
 
 
-def _partitions(call: Call, _: Batches) -> Iterable[pa.RecordBatch]:
+def _source_and_schema(call: Call) -> tuple[Any, Any]:
     source = _source(call)
     if call.notes["has_own_schema"]:
         # A source may remember what it has found there.
         source.schema()
-    reader = source.reader(_parse_datatype_json_string(call.notes["schema"]))
+    return source, _parse_datatype_json_string(call.notes["schema"])
+
+
+def _stream_call(call: Call, _: Batches) -> Iterable[pa.RecordBatch]:
+    state = _unpacked(call.notes["state"]) if "state" in call.notes else StreamState(*_source_and_schema(call))
+    answer = state.answer(*call.notes["call"])
+    return _text(json.dumps([dumps(state).hex(), answer]))
+
+
+def _stream_partitions(call: Call, _: Batches) -> Iterable[pa.RecordBatch]:
+    state = _unpacked(call.notes["state"])
+    return _numbered(state.reader, state.partitions)
+
+
+def _partitions(call: Call, _: Batches) -> Iterable[pa.RecordBatch]:
+    source, schema = _source_and_schema(call)
+    reader = source.reader(schema)
     try:
         partitions = list(reader.partitions()) or [None]
     except (NotImplementedError, PySparkNotImplementedError):
         partitions = [None]
+    return _numbered(reader, partitions)
+
+
+def _numbered(reader: Any, partitions: list[Any]) -> Iterable[pa.RecordBatch]:
     for number, partition in enumerate(partitions):
         yield pa.record_batch({"number": pa.array([number], pa.int32()), "part": [dumps((reader, partition))]})
 
@@ -104,4 +126,5 @@ def _runner(step: Callable[[Call, Batches], Iterable[pa.RecordBatch]]) -> Callab
     return lambda call: each(lambda batches: step(call, batches))
 
 
-RUNNERS = dict(enumerate(map(_runner, (_schema, _partitions, _read, _writer, _write, _commit)), 910))
+STEPS = (_schema, _partitions, _read, _writer, _write, _commit, _stream_call, _stream_partitions)
+RUNNERS = dict(enumerate(map(_runner, STEPS), 910))

@@ -27,6 +27,7 @@ pub mod ml;
 pub mod object_commands;
 pub mod pinned_rows;
 mod python_sources;
+mod python_streams;
 mod script;
 mod scripting;
 mod session;

@@ -18,11 +18,11 @@ fn step(source: &PythonFunction, eval_type: i32, notes: &Value, returns: DataTyp
 }
 
 /// An input for a step that is to run once.
-fn once() -> Node {
+pub(crate) fn once() -> Node {
     Node::Repartition { input: Box::new(Node::OneRow.into()), partitions: 1, shuffle: false }
 }
 
-fn with_paths(options: &Options, paths: &[String]) -> Options {
+pub(crate) fn with_paths(options: &Options, paths: &[String]) -> Options {
     let mut options = options.clone();
     match paths {
         [] => None,
@@ -32,9 +32,31 @@ fn with_paths(options: &Options, paths: &[String]) -> Options {
     options
 }
 
+/// The rows of the partitions that the step `eval_type` lists.
+pub(crate) fn read_partitions(
+    source: &PythonFunction,
+    eval_type: i32,
+    notes: &Value,
+    schema: DataType,
+) -> Relation {
+    let partition =
+        vec![Field::new("number", DataType::Integer, false), Field::new("part", DataType::Binary, false)];
+    let partitions = step(source, eval_type, notes, DataType::Struct(partition), once());
+    let dealt = Node::RepartitionBy {
+        input: Box::new(partitions.into()),
+        expressions: vec![Expression::call(
+            "direct_shuffle_partition_id",
+            vec![Expression::column("number")],
+        )],
+        // However many there are, each is one.
+        partitions: Some(i32::MAX as u32),
+    };
+    step(source, PythonFunction::SOURCE_READ, &json!({}), schema, dealt).into()
+}
+
 impl StatementContext<'_> {
     /// The texts that a step gives.
-    fn ask(
+    pub(crate) fn ask(
         &self,
         source: &PythonFunction,
         eval_type: i32,
@@ -48,14 +70,14 @@ impl StatementContext<'_> {
         Ok(texts.map(str::to_owned).collect())
     }
 
-    pub fn read_from_python(
+    /// With the notes from which a reader is made.
+    pub(crate) fn schema_of_python_source(
         &self,
         source: &PythonFunction,
         schema: Option<&DataType>,
         options: &Options,
-        paths: &[String],
-    ) -> Result<Relation, Condition> {
-        let mut notes = json!({"options": with_paths(options, paths), "has_own_schema": schema.is_none()});
+    ) -> Result<(DataType, Value), Condition> {
+        let mut notes = json!({"options": options, "has_own_schema": schema.is_none()});
         let schema = match schema {
             Some(schema) => schema.clone(),
             None => parse_schema(
@@ -64,20 +86,18 @@ impl StatementContext<'_> {
             )?,
         };
         notes["schema"] = schema.json().into();
-        let partition =
-            vec![Field::new("number", DataType::Integer, false), Field::new("part", DataType::Binary, false)];
-        let partitions =
-            step(source, PythonFunction::SOURCE_PARTITIONS, &notes, DataType::Struct(partition), once());
-        let dealt = Node::RepartitionBy {
-            input: Box::new(partitions.into()),
-            expressions: vec![Expression::call(
-                "direct_shuffle_partition_id",
-                vec![Expression::column("number")],
-            )],
-            // However many there are, each is one.
-            partitions: Some(i32::MAX as u32),
-        };
-        Ok(step(source, PythonFunction::SOURCE_READ, &notes, schema, dealt).into())
+        Ok((schema, notes))
+    }
+
+    pub fn read_from_python(
+        &self,
+        source: &PythonFunction,
+        schema: Option<&DataType>,
+        options: &Options,
+        paths: &[String],
+    ) -> Result<Relation, Condition> {
+        let (schema, notes) = self.schema_of_python_source(source, schema, &with_paths(options, paths))?;
+        Ok(read_partitions(source, PythonFunction::SOURCE_PARTITIONS, &notes, schema))
     }
 
     pub fn write_to_python(&self, source: &PythonFunction, write: Write) -> Result<(), Condition> {

@@ -68,6 +68,8 @@ impl PythonFunction {
     pub const SOURCE_WRITER: i32 = 913;
     pub const SOURCE_WRITE: i32 = 914;
     pub const SOURCE_COMMIT: i32 = 915;
+    pub const STREAM_CALL: i32 = 916;
+    pub const STREAM_PARTITIONS: i32 = 917;
 
     /// `None` for functions with state, which belong to streams.
     pub fn kind(&self) -> Option<PythonKind> {
@@ -83,7 +85,9 @@ impl PythonFunction {
             100 | 101 | 200 | 250 => PythonKind::Scalar,
             204 | 251 => PythonKind::Iterator,
             202 | 217 | 252 | 254 => PythonKind::Aggregate,
-            201 | 205..=207 | 209 | 210 | 215 | 216 | Self::ANALYZE..=Self::SOURCE_COMMIT => PythonKind::Map,
+            201 | 205..=207 | 209 | 210 | 215 | 216 | Self::ANALYZE..=Self::STREAM_PARTITIONS => {
+                PythonKind::Map
+            }
             300..=Self::ARROW_TABLE => PythonKind::Table,
             _ => return None,
         })

@@ -6,6 +6,7 @@ use crate::catalog::Table;
 use crate::context::StatementContext;
 use crate::directory::Directory;
 use crate::errors::{invalid_stream, of_engine};
+use crate::session::Registered;
 use crate::tables::stored;
 use arrow::datatypes::SchemaRef;
 use datafusion::catalog::{Session, TableProvider};
@@ -131,7 +132,11 @@ pub trait SourceFormat: Send + Sync {
     fn open(&self, cx: &StatementContext<'_>, directory: Directory) -> Result<Box<dyn Source>, Condition>;
 }
 
+/// The option with what `readStream.name(…)` says. No user's option has a blank in its name.
+pub const SOURCE_NAME: &str = "source name";
+
 pub struct SourceDefinition {
+    pub given_name: Option<String>,
     pub schema: Vec<Field>,
     /// With the column that describes a row's file, if there is one.
     plan_schema: SchemaRef,
@@ -142,6 +147,15 @@ pub struct SourceDefinition {
 impl SourceDefinition {
     /// `table` is what `read` names, if it names one.
     pub fn of(cx: &StatementContext<'_>, read: &Node, table: Option<&Table>) -> Result<Arc<Self>, Condition> {
+        if let Node::Read { format: Some(format), schema, options, paths } = read
+            && let Some(source) = cx.session.registered(Registered::Source, format)
+        {
+            let mut options = options.clone();
+            let given_name = options.remove(SOURCE_NAME);
+            let definition = crate::python_streams::define(cx, source, schema.as_ref(), &options, paths)?;
+            return Ok(Arc::new(Self { given_name, ..definition }));
+        }
+
         let mut request = match (read, table.zip(table.and_then(Table::files))) {
             (Node::Table { options, .. }, Some((table, files))) => SourceRequest {
                 format: format_name(&files.format),
@@ -162,13 +176,16 @@ impl SourceDefinition {
         request.path = request.path.or(request.options.text("path"));
         table.iter().try_for_each(|table| cx.authorize(table, Privilege::Select))?;
 
-        cx.connectors().of_format(&request.format).stream_source(cx, request).map(Arc::new)
+        let given_name = request.options.0.remove(SOURCE_NAME);
+        let definition = cx.connectors().of_format(&request.format).stream_source(cx, request)?;
+        Ok(Arc::new(Self { given_name, ..definition }))
     }
 
     pub fn like_scan(scan: Scan, format: impl SourceFormat + 'static) -> Self {
         Self {
             plan_schema: Arc::clone(scan.with_files.schema().inner()),
             schema: scan.schema,
+            given_name: None,
             message_fields: None,
             format: Box::new(format),
         }
@@ -179,6 +196,7 @@ impl SourceDefinition {
         Ok(Self {
             plan_schema: Arc::clone(rows.plan()?.schema().inner()),
             schema: rows.fields(),
+            given_name: None,
             message_fields: None,
             format: Box::new(format),
         })
