@@ -32,6 +32,17 @@ impl LocalMaster {
         }
         let count = |text: &str| text.trim().parse().ok().filter(|count| (1..=CORES_MAX).contains(count));
         let read = || {
+            // Spark's tests name workers, and the cores and MiB of each. Here all cores are in one place.
+            if let Some(inside) = master.strip_prefix("local-cluster[") {
+                let [workers, cores, memory] = Vec::from_iter(inside.strip_suffix(']')?.split(','))[..]
+                else {
+                    return None;
+                };
+                memory.trim().parse::<u32>().ok()?;
+                let cores: u32 = count(workers)? * count(cores)?;
+                return Some(Self { cores: Some(cores.min(CORES_MAX)), max_failures: None });
+            }
+
             let inside = master.strip_prefix("local[")?.strip_suffix(']')?;
             let (cores, max_failures) = match inside.split_once(',') {
                 Some((cores, failures)) => (cores, Some(count(failures)?)),
@@ -69,9 +80,9 @@ mod tests {
         assert_eq!(read("local[*]"), Some((8, None)));
         assert_eq!(read("local[3]"), Some((3, None)));
         assert_eq!(read("local[*, 2]"), Some((8, Some(2))));
+        assert_eq!(read("local-cluster[2, 3, 1024]"), Some((6, None)));
         assert_eq!(read("localhost:7077"), None);
-        for wrong in ["local[0]", "local[]", "local[2", "local[two]", "local[2,0]", "local-cluster[2,1,1024]"]
-        {
+        for wrong in ["local[0]", "local[]", "local[2", "local[two]", "local[2,0]", "local-cluster[2,1]"] {
             assert!(LocalMaster::parse(wrong).is_err(), "{wrong}");
         }
     }

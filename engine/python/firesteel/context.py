@@ -188,6 +188,11 @@ class SparkContext:
     pythonExec = sys.executable
     sparkHome = uiWebUrl = None
 
+    @property
+    def environment(self) -> dict[str, str]:
+        prefix = "spark.executorEnv."
+        return {key.removeprefix(prefix): value for key, value in self.getConf().getAll() if key.startswith(prefix)}
+
     def _parallelism_set(self) -> int | None:
         return int(self._session.conf.get("spark.default.parallelism", None) or 0) or None
 

@@ -16,7 +16,7 @@ def attempt(name, action):
         print(name, action())
     except PySparkException as error:
         print(name, "error", error.getCondition())
-    except Exception as error:
+    except Exception as error:  # noqa: BLE001
         # Classic PySpark passes a failed listing on as an error of Py4J's.
         print(name, "error", str(error).partition("[")[2].partition("]")[0])
 

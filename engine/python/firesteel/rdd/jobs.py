@@ -10,6 +10,7 @@ from functools import partial
 from typing import Any
 
 import pyarrow as pa
+from pyspark.errors import PythonException
 from pyspark.sql import functions as F
 from pyspark.sql.pandas.types import from_arrow_schema
 
@@ -130,7 +131,23 @@ def collect(session: Any, node: Node, partitions: Sequence[int] | None = None) -
 def stream(session: Any, node: Node) -> Iterator[Any]:
     """All elements in their order, of which the script holds a few blocks at a time."""
     prepare(session, node)
-    stage = Stage(session, node)
+    has_begun = False
+    try:
+        for element in _elements(Stage(session, node)):
+            has_begun = True
+            yield element
+    except PythonException:
+        if has_begun or node.count < 2:
+            raise
+    else:
+        return
+
+    # As on Spark, a script gets the partitions before the one that fails, and may never ask for that.
+    for partition in range(node.count):
+        yield from _elements(Stage(session, node, [partition]))
+
+
+def _elements(stage: Stage) -> Iterator[Any]:
     for partition, content in pieces.joined(stage.frame().select("p", "v").toLocalIterator()):
         if partition == pieces.UPDATES:
             stage.add_up([content])

@@ -57,8 +57,11 @@ class Call:
 
 
 def _schema(columns: list[dict[str, Any]]) -> StructType:
-    types = (_parse_datatype_json_string(column["data_type"]) for column in columns)
-    return StructType([StructField(c["name"], data_type, c["nullable"]) for c, data_type in zip(columns, types)])
+    def field(column: dict[str, Any]) -> StructField:
+        data_type = _parse_datatype_json_string(column["data_type"])
+        return StructField(column["name"], data_type, column["nullable"], json.loads(column["metadata"] or "{}"))
+
+    return StructType(list(map(field, columns)))
 
 
 def each(answers: Callable[[Iterator[pa.RecordBatch]], Iterable[pa.RecordBatch]]) -> Runner:

@@ -29,6 +29,7 @@ def serve(line: channel.Channel) -> None:
     surroundings.begin()
     functions: dict[int, tuple[Call, Runner]] = {}
     new: tuple[dict[str, Any], bytes] | None = None
+    retries_all = False
     try:
         while True:
             kind, content = line.receive()
@@ -44,13 +45,16 @@ def serve(line: channel.Channel) -> None:
                 surroundings.prepare(new[0]["environment"])
                 call, new = Call.of(*new), None
                 functions[run["key"]] = call, _runner(call)
+            retries_all = "retries every failure" in functions[run["key"]][0].settings
             _run(line, run, *functions[run["key"]])
+            retries_all = False
             surroundings.flush()
             accumulators = sys.modules.get("firesteel.rdd.accumulators")
             line.end_run(accumulators.updates_of_functions() if accumulators else b"")
     except BaseException as error:  # noqa: BLE001
         surroundings.flush()
-        line.send(channel.RAISED, json.dumps({"cause": _cause(error), "traceback": _traceback(error)}).encode())
+        raised = {"cause": _cause(error, retries_all), "traceback": _traceback(error)}
+        line.send(channel.RAISED, json.dumps(raised).encode())
 
 
 def _run(line: channel.Channel, run: dict[str, Any], call: Call, runner: Runner) -> None:
@@ -79,14 +83,14 @@ def _enter(run: dict[str, Any], partition: int | None, properties: dict[str, str
     TaskContext._taskContext = context
 
 
-def _cause(error: BaseException) -> str:
+def _cause(error: BaseException, retries_all: bool) -> str:
     """Whether another try may end otherwise. PySpark wraps some errors in its own."""
     for found in (error, error.__cause__ or error.__context__):
         if isinstance(found, MemoryError):
             return "memory"
         if isinstance(found, OSError):
             return "world"
-    return "function"
+    return "world" if retries_all else "function"
 
 
 def _traceback(error: BaseException) -> str:

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import itertools
+import json
 from collections.abc import Callable, Iterator
 
 import pyarrow as pa
 import pyarrow.compute as pc
+from pyspark.sql.pandas.types import from_arrow_schema
 
 from firesteel.worker import values
 from firesteel.worker.call import Call, Runner, column
@@ -30,7 +32,8 @@ def runner(call: Call) -> Runner:
         return _window(call) if call.how["is_window"] else _aggregate(call)
     if call.eval_type in MAP:
         run = pipeline(call, call.eval_type, [0], {})
-        return lambda batches, answer: run([map(wrapped, batches)], _unwrapping(call, answer))
+        shown = _as_spark_shows(call) if call.eval_type == 207 else lambda batch: batch
+        return lambda batches, answer: run([map(wrapped, map(shown, batches))], _unwrapping(call, answer))
     return _cogroup(call) if call.eval_type in COGROUP else _group(call)
 
 
@@ -38,11 +41,61 @@ def wrapped(batch: pa.RecordBatch) -> pa.RecordBatch:
     return column(batch.to_struct_array() if batch.num_columns else pa.array([{}] * batch.num_rows, pa.struct([])))
 
 
+def _is_on(call: Call, setting: str) -> bool:
+    return call.settings.get(f"spark.sql.execution.arrow.{setting}", "").lower() == "true"
+
+
+def _with_large_types(data_type: pa.DataType) -> pa.DataType:
+    def child(field: pa.Field) -> pa.Field:
+        return field.with_type(_with_large_types(field.type))
+
+    if pa.types.is_struct(data_type):
+        return pa.struct(list(map(child, data_type)))
+    if pa.types.is_map(data_type):
+        return pa.map_(child(data_type.key_field), child(data_type.item_field))
+    if pa.types.is_list(data_type):
+        return pa.list_(child(data_type.value_field))
+    return {pa.string(): pa.large_string(), pa.binary(): pa.large_binary()}.get(data_type, data_type)
+
+
+def _as_spark_shows(call: Call) -> Callable[[pa.RecordBatch], pa.RecordBatch]:
+    """The input of `mapInArrow` has the metadata of its columns, and large types if the session asks for them."""
+    is_large = _is_on(call, "useLargeVarTypes")
+    notes = [json.dumps(field.metadata, separators=(",", ":")) if field.metadata else None for field in call.sends]
+
+    def shown(batch: pa.RecordBatch) -> pa.RecordBatch:
+        if not is_large and not any(notes):
+            return batch
+        columns = [own.cast(_with_large_types(own.type)) if is_large else own for own in batch.columns]
+        fields = [
+            pa.field(field.name, own.type, field.nullable, {"SPARK::metadata::json": note} if note else None)
+            for field, own, note in zip(batch.schema, columns, notes)
+        ]
+        return pa.RecordBatch.from_arrays(columns, schema=pa.schema(fields))
+
+    return shown
+
+
+def _check_schema(call: Call, found: pa.StructType) -> None:
+    """As `validateSchema.enabled` asks: the same names and types, and no nullable column for one that is not."""
+    declared = call.makes
+    returned = from_arrow_schema(pa.schema(list(found)))
+    may_be_null = any(own.nullable and not field.nullable for own, field in zip(returned, declared))
+    if may_be_null or returned.simpleString() != declared.simpleString():
+        raise TypeError(
+            f"[ARROW_TYPE_MISMATCH] SQL_MAP_ARROW_ITER_UDF declares {declared}, and has returned {returned}"
+        )
+
+
 def _unwrapping(call: Call, answer: Answer) -> Answer:
     """Nobody has looked at the types that `mapInArrow` gives: a cast that loses something is refused."""
     wanted = [values.arrow_type(field.dataType) for field in call.makes] if call.eval_type == 207 else []
 
+    is_checked = call.eval_type == 207 and _is_on(call, "pyspark.validateSchema.enabled")
+
     def unwrap(batch: pa.RecordBatch) -> None:
+        if is_checked:
+            _check_schema(call, batch.column(0).type)
         columns = batch.column(0).flatten()
         if len(columns) == len(wanted):
             columns = [c if c.type == to or pa.types.is_nested(to) else c.cast(to) for c, to in zip(columns, wanted)]

@@ -19,7 +19,7 @@ pub fn raised_in(text: &str) -> Option<&str> {
 enum Cause {
     /// The same rows would fail again.
     Function,
-    /// A file, a connection, a timeout.
+    /// A file, a connection, a timeout; on a cluster, whatever a function raises.
     World,
     Memory,
 }

@@ -59,6 +59,8 @@ pub struct Column {
     #[serde(serialize_with = "to_json", deserialize_with = "from_json")]
     pub data_type: DataType,
     pub nullable: bool,
+    /// A JSON object.
+    pub metadata: Option<String>,
 }
 
 fn to_json<S: Serializer>(data_type: &DataType, to: S) -> Result<S::Ok, S::Error> {

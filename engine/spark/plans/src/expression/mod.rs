@@ -102,6 +102,26 @@ impl<'s> Names<'s> {
     }
 }
 
+/// `col("a") + 1` is written like `df.a + 1`. Columns of two DataFrames are not alike.
+fn is_written_alike(one: &Expression, other: &Expression) -> bool {
+    match (one, other) {
+        (Expression::Column { parts, plan_id: None }, Expression::Column { parts: others, .. })
+        | (Expression::Column { parts, .. }, Expression::Column { parts: others, plan_id: None }) => {
+            parts == others
+        }
+        (Expression::Function { arguments, .. }, Expression::Function { arguments: others, .. }) => {
+            let mut with_others = one.clone();
+            if let Expression::Function { arguments, .. } = &mut with_others {
+                arguments.clone_from(others);
+            }
+            with_others == *other
+                && arguments.len() == others.len()
+                && arguments.iter().zip(others).all(|(one, other)| is_written_alike(one, other))
+        }
+        _ => one == other,
+    }
+}
+
 pub fn text(value: &str) -> Typed {
     sure(lit(value), DataType::String)
 }
@@ -207,7 +227,8 @@ impl Resolver<'_> {
         }
         // A sort or a filter may repeat what the step below has computed of columns that are gone.
         let is_usable = value.as_ref().is_ok_and(|value| !has(&value.typed.expr, is_aggregate));
-        match names.scope.computed.iter().find(|(known, _)| !is_usable && known == expression) {
+        match names.scope.computed.iter().find(|(known, _)| !is_usable && is_written_alike(known, expression))
+        {
             Some((_, column)) => Ok(Value::of(column)),
             None => value,
         }

@@ -40,7 +40,7 @@ fn ascending(ids: &[String]) -> Vec<Key> {
 }
 
 fn sent(id: String, name: impl Into<String>, data_type: DataType) -> python::Column {
-    python::Column { id, name: name.into(), data_type, nullable: true }
+    python::Column { id, name: name.into(), data_type, nullable: true, metadata: None }
 }
 
 /// Columns of the plan, each once, and for each a new id.
@@ -296,10 +296,10 @@ impl Resolver<'_> {
         };
         let mut work = self.work(function, how, Flow::Groups)?;
         let ids = self.ids(&mut rows, exprs_of(&values))?;
-        let sends = ids
-            .into_iter()
-            .zip(&values)
-            .map(|(id, value)| sent(id, value.name(), value.typed.data_type.clone()));
+        let sends = ids.into_iter().zip(&values).map(|(id, value)| python::Column {
+            metadata: value.metadata.clone(),
+            ..sent(id, value.name(), value.typed.data_type.clone())
+        });
         work.sends = sends.collect();
         let columns: Vec<Arc<Column>> =
             fields.into_iter().map(|field| Arc::new(Column::new(field))).collect();
