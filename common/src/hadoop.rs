@@ -60,6 +60,22 @@ pub fn refusal(scope: &str, settings: &BTreeMap<String, String>) -> Option<Strin
     settings.iter().find_map(|(key, value)| TABLE.find(scope, bare_name(key))?.refusal(key, value))
 }
 
+/// The warnings for the ignored settings of a scope.
+pub fn warnings(scope: &str, settings: &Settings) -> impl Iterator<Item = String> {
+    settings.iter().filter_map(move |(key, value)| TABLE.find(scope, bare_name(key))?.warning(key, value))
+}
+
+/// The warning for a setting that object stores ignore, under Spark's name or under ours.
+pub fn store_warning(key: &str, value: &str) -> Option<String> {
+    let ours = key.strip_prefix(crate::settings::STORE).and_then(|option| option.strip_prefix(STORE_OPTION));
+    let name = ours.unwrap_or(bare_name(key));
+    let warning = |general: &str| rule(&OBJECT_STORES, general)?.warning(name, value);
+    match name.strip_prefix("fs.s3a.bucket.") {
+        Some(rest) => rest.match_indices('.').find_map(|(at, _)| warning(&format!("fs.s3a{}", &rest[at..]))),
+        None => warning(name),
+    }
+}
+
 /// A session's setting under any of its spellings. A site file's has the weakest, `spark.hadoop.`.
 pub fn setting<'a>(settings: &'a Settings, name: &str) -> Option<&'a str> {
     let keys = ["", "spark.", "spark.hadoop."].map(|prefix| format!("{prefix}{name}"));
@@ -166,12 +182,26 @@ mod tests {
             ("s3", "fs.s3a.aws.credentials.provider=x.AssumedRoleCredentialProvider"),
             ("s3", "fs.s3a.aws.credentials.provider=x.ProfileCredentialsProvider"),
             ("azure", "fs.azure.account.auth.type.b=OAuth"),
-            ("gcs", "fs.gs.proxy.address=u"),
+            ("gcs", "fs.gs.encryption.key=k"),
         ] {
             for used in ["s3", "azure", "gcs", "hdfs"] {
                 assert_eq!(options([used, "", "b"], setting).is_err(), used == scope, "{setting} on {used}");
             }
         }
+    }
+
+    #[test]
+    fn a_setting_that_changes_no_row_is_ignored_with_a_warning() {
+        for (scope, name) in [
+            ("s3", "fs.s3a.acl.default"),
+            ("s3", "fs.s3a.bucket.b.create.storage.class"),
+            ("gcs", "fs.gs.proxy.address"),
+        ] {
+            assert!(options([scope, "", "b"], &format!("{name}=x")).unwrap().is_empty());
+            let (ours, _) = translated(&format!("spark.hadoop.{name}"), "x").remove(0);
+            assert!(store_warning(&ours, "x").unwrap().starts_with(&format!("{name} is ignored: ")));
+        }
+        assert_eq!(store_warning("spark.hadoop.fs.s3a.acl.default", "Private"), None);
     }
 
     #[test]

@@ -1,13 +1,15 @@
-//! Tables that class the options and settings of other systems: followed, without effect, or unsupported.
+//! Tables that class the options and settings of other systems: followed, without effect, ignored, or unsupported.
 //!
 //! A rule is a line `SCOPES | CLASS | NOTE`, and indented lines of names. A `*` in a name stands for any
-//! text. `name=a,b` lists the values of an unsupported name that are supported all the same. Letter case
-//! does not matter, and the first name that fits counts.
+//! text. `name=a,b` lists the values of an ignored or unsupported name that are supported all the same. Letter
+//! case does not matter, and the first name that fits counts.
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum KeyClass {
     Followed,
     NoEffect,
+    /// It has an effect there and none here, but the rows are right without it. The user is told.
+    Ignored,
     Unsupported,
 }
 
@@ -39,6 +41,7 @@ impl KeyTable {
             let class = match class {
                 "followed" => KeyClass::Followed,
                 "no effect" => KeyClass::NoEffect,
+                "ignored" => KeyClass::Ignored,
                 _ => KeyClass::Unsupported,
             };
             for name in line.split_whitespace() {
@@ -59,11 +62,19 @@ impl KeyTable {
 }
 
 impl KeyRule {
+    fn supports(&self, value: &str) -> bool {
+        self.supported_values.split(',').any(|own| matches(own.as_bytes(), value.trim().as_bytes()))
+    }
+
+    /// The warning for a value that is ignored, about `subject`.
+    pub fn warning(&self, subject: &str, value: &str) -> Option<String> {
+        let is_ignored = self.class == KeyClass::Ignored && !self.supports(value);
+        is_ignored.then(|| format!("{subject} is ignored: {}", self.note))
+    }
+
     /// The error for an unsupported value, about `subject`. It leaves out the value, which may be a secret.
     pub fn refusal(&self, subject: &str, value: &str) -> Option<String> {
-        let is_supported =
-            self.supported_values.split(',').any(|own| matches(own.as_bytes(), value.trim().as_bytes()));
-        if self.class != KeyClass::Unsupported || is_supported {
+        if self.class != KeyClass::Unsupported || self.supports(value) {
             return None;
         }
 

@@ -209,8 +209,6 @@ def test_no_rollback_to_a_field_of_another_type(t):
 def test_a_replacement_that_would_delete_the_log(t):
     t.name = "replaced"
     t.create()
-    with refused("say USING delta"):
-        t.sql("CREATE OR REPLACE TABLE $t AS SELECT 2 AS id")
     with refused("DELTA_TABLE_LOCATION_MISMATCH"):
         t.spark.range(1).write.saveAsTable(t.name, "delta", "overwrite", path=str(t.path))
     assert t.sql() == [(1, 7)]
@@ -259,16 +257,6 @@ def test_an_insert_of_any_schema_goes_by_name_and_rounds_nothing(t):
     with refused("cannot change"):
         t.sql("INSERT INTO $t SELECT 9007199254740993 AS x")
     assert t.sql() == [(1, (1, 2), None), (2, None, None), (3.123456789, None, None), (4, None, 9)]
-
-
-@formats("delta")
-def test_delta_does_not_replace_a_table_of_plain_files(t):
-    t.name = "plain"
-    t.sql("CREATE TABLE $t USING parquet AS SELECT 1 AS id")
-    with refused("DELTA_NOT_A_DELTA_TABLE"):
-        t.sql("CREATE OR REPLACE TABLE $t USING delta AS SELECT 2 AS id")
-    assert t.sql() == [(1,)]
-    t.sql("DROP TABLE $t")
 
 
 @formats("delta", "iceberg")

@@ -11,17 +11,6 @@ def refused(words):
     return pytest.raises(PySparkException, match=words)
 
 
-def test_a_managed_table_cannot_claim_to_be_external():
-    create = "CREATE TABLE claimed (n INT) STORED AS PARQUET"
-    with refused("EXTERNAL"):
-        first_session.sql(f"{create} TBLPROPERTIES ('EXTERNAL' = 'TRUE')")
-
-    first_session.sql(create)
-    with refused("EXTERNAL"):
-        first_session.sql("ALTER TABLE claimed SET TBLPROPERTIES ('EXTERNAL' = 'TRUE')")
-    first_session.sql("DROP TABLE claimed")
-
-
 def test_xml_that_nobody_could_read_is_not_written(tmp_path):
     with refused("control character"):
         first_session.sql("SELECT char(1) AS text").write.xml(str(tmp_path / "out"), rowTag="row")

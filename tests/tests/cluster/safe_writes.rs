@@ -51,6 +51,30 @@ fn statements_that_would_go_wrong_are_refused() {
 }
 
 #[test]
+fn what_an_earlier_release_ran_runs_with_a_warning() {
+    let log = tempfile::NamedTempFile::new().unwrap();
+    assert_passes("statements/test_warnings.py", |command| {
+        command.stderr(log.reopen().unwrap());
+    });
+
+    let said = std::fs::read_to_string(log.path()).unwrap();
+    let warnings = [
+        "the overwrite of daily_false has removed 2 partitions that got no rows (day=1, day=2). For 7 days",
+        "has removed 1 partition that got no rows (day=1). For 7 days, VERSION AS OF 'before-overwrite-",
+        "the property partition.expiration-time of",
+        "from_delta_ is now a table of parquet and has lost its history. For 7 days",
+        "leave the format out. The rows get the table's own layout",
+        "there is no table absent to replace",
+        "although it has the property EXTERNAL",
+        "javax.jdo.option.ConnectionURL is ignored",
+        "the view batch belongs to a function of foreachBatch",
+    ];
+    for warning in warnings {
+        assert!(said.contains(warning), "no {warning} in {said}");
+    }
+}
+
+#[test]
 fn postgres_behind_a_faulty_proxy() {
     let Some(server) = Database::start(Kind::Postgres) else { return };
     assert_passes("databases/test_proxy.py", |command| {

@@ -1,7 +1,7 @@
 //! Expiry of snapshots, removal of orphan files, and rollbacks.
 
 use crate::commit::{TableCommit, publish};
-use crate::metadata::{MAIN, Snapshot, TableMetadata, TableUpdate};
+use crate::metadata::{MAIN, Snapshot, SnapshotRef, TableMetadata, TableUpdate};
 use crate::table::IcebergTable;
 use firesteel_lake::definition::id_of;
 use firesteel_lake::error::{conflict, invalid, unknown_state};
@@ -21,10 +21,12 @@ const ATTEMPTS_MAX: usize = 50;
 type Reachable = BTreeMap<String, (String, &'static str)>;
 
 pub async fn run(table: &IcebergTable, task: &Maintenance) -> Result<MetadataRows> {
-    if !matches!(task, Maintenance::SetSnapshot { .. }) && !table.metadata.flag("gc.enabled", true) {
+    let deletes_files = !matches!(task, Maintenance::SetSnapshot { .. } | Maintenance::CreateTag { .. });
+    if deletes_files && !table.metadata.flag("gc.enabled", true) {
         return Err(invalid(format!("{} has gc.enabled=false: other tables may use its files", table.name)));
     }
     match task {
+        Maintenance::CreateTag { name, retention_ms } => create_tag(table, name, *retention_ms).await,
         Maintenance::ExpireSnapshots { older_than_ms, retain_last } => {
             expire_snapshots(table, *older_than_ms, *retain_last).await
         }
@@ -70,6 +72,24 @@ async fn update(
         }
     }
     Err(conflict(format!("other writers of {} were faster {ATTEMPTS_MAX} times", table.name)))
+}
+
+async fn create_tag(table: &IcebergTable, name: &str, retention_ms: i64) -> Result<MetadataRows> {
+    let snapshot = table.metadata.current_snapshot_id.and_then(|id| table.metadata.snapshot(id));
+    let snapshot = snapshot.ok_or_else(|| invalid(format!("{} has no snapshot", table.name)))?;
+    // Iceberg counts the age of a tag from its snapshot's time.
+    let age_ms = now_ms().saturating_sub(snapshot.timestamp_ms).max(0);
+    let reference = SnapshotRef {
+        snapshot_id: snapshot.snapshot_id,
+        kind: "tag".to_owned(),
+        min_snapshots_to_keep: None,
+        max_snapshot_age_ms: None,
+        max_ref_age_ms: Some(age_ms.saturating_add(retention_ms)),
+    };
+
+    let tagged = TableUpdate::SetSnapshotRef { ref_name: name.to_owned(), reference };
+    update(table, |_| Ok(vec![tagged.clone()])).await?;
+    Ok(MetadataRows { columns: "tag STRING", rows: vec![json!({ "tag": name })] })
 }
 
 async fn set_snapshot(table: &IcebergTable, version: &Version, is_rollback: bool) -> Result<MetadataRows> {
@@ -142,6 +162,14 @@ fn has_replaced_field(then: &DataType, now: &DataType) -> bool {
     }
 }
 
+/// Whether a tag or a branch is past its retention.
+fn is_expired(metadata: &TableMetadata, name: &str, reference: &SnapshotRef, now: i64) -> bool {
+    let age_max =
+        reference.max_ref_age_ms.unwrap_or(metadata.number("history.expire.max-ref-age-ms", i64::MAX));
+    let snapshot = metadata.snapshot(reference.snapshot_id);
+    name != MAIN && snapshot.is_some_and(|snapshot| now.saturating_sub(snapshot.timestamp_ms) > age_max)
+}
+
 /// The snapshots that no tag has, and no branch keeps.
 fn expired(
     metadata: &TableMetadata,
@@ -153,7 +181,7 @@ fn expired(
         .unwrap_or(now.saturating_sub(metadata.number("history.expire.max-snapshot-age-ms", 5 * DAY_MS)));
     let least = retain_last.unwrap_or(metadata.number("history.expire.min-snapshots-to-keep", 1));
     let (mut kept, mut of_branches) = (HashSet::new(), HashSet::new());
-    for reference in metadata.refs.values() {
+    for (_, reference) in metadata.refs.iter().filter(|(name, own)| !is_expired(metadata, name, own, now)) {
         kept.insert(reference.snapshot_id);
         let least = reference.min_snapshots_to_keep.unwrap_or(least);
         let cutoff = reference.max_snapshot_age_ms.map_or(cutoff, |age| now.saturating_sub(age));
@@ -176,11 +204,16 @@ async fn expire_snapshots(
     older_than_ms: Option<i64>,
     retain_last: Option<usize>,
 ) -> Result<MetadataRows> {
-    let change = |now: &IcebergTable| {
-        let snapshot_ids = expired(&now.metadata, older_than_ms, retain_last, now_ms());
-        Ok(Vec::from_iter(
-            (!snapshot_ids.is_empty()).then_some(TableUpdate::RemoveSnapshots { snapshot_ids }),
-        ))
+    let change = |newest: &IcebergTable| {
+        let (metadata, now) = (&newest.metadata, now_ms());
+        let refs =
+            metadata.refs.iter().filter(|(name, reference)| is_expired(metadata, name, reference, now));
+        let mut updates =
+            Vec::from_iter(refs.map(|(name, _)| TableUpdate::RemoveSnapshotRef { ref_name: name.clone() }));
+
+        let snapshot_ids = expired(metadata, older_than_ms, retain_last, now);
+        updates.extend((!snapshot_ids.is_empty()).then_some(TableUpdate::RemoveSnapshots { snapshot_ids }));
+        Ok(updates)
     };
     let before = update(table, change).await?;
     let mut files = reachable(before.table()?).await?;

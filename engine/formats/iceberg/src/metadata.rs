@@ -162,6 +162,9 @@ pub enum TableUpdate {
         #[serde(flatten)]
         reference: SnapshotRef,
     },
+    RemoveSnapshotRef {
+        ref_name: String,
+    },
     RemoveSnapshots {
         snapshot_ids: Vec<i64>,
     },
@@ -391,6 +394,7 @@ impl TableMetadata {
                 }
                 self.refs.insert(ref_name, reference);
             }
+            TableUpdate::RemoveSnapshotRef { ref_name } => drop(self.refs.remove(&ref_name)),
             TableUpdate::RemoveSnapshots { snapshot_ids } => {
                 let gone: std::collections::HashSet<i64> = snapshot_ids.into_iter().collect();
                 self.snapshots.retain(|snapshot| !gone.contains(&snapshot.snapshot_id));

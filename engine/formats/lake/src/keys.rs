@@ -55,16 +55,23 @@ pub fn check_settings<'a>(
     Ok(unknown)
 }
 
-/// Before rows are written or removed.
-pub fn check_properties(table: &dyn LakeTable, definition: &Definition) -> Result<()> {
+/// Before rows are written or removed. Returns the warnings.
+pub fn check_properties(table: &dyn LakeTable, definition: &Definition) -> Result<Vec<String>> {
+    let mut warnings = Vec::new();
     for (key, value) in &definition.properties {
         let subject = format!("writing {} with the table property {key}", table.name());
         check(table, "table", key, value, &subject)?;
         if !definition.is_on("write-only") {
-            check(table, "maintenance", key, value, &subject)?;
+            let subject = format!("the property {key} of {}", table.name());
+            warnings.extend(warning(table, "maintenance", key, value, &subject));
         }
     }
-    Ok(())
+    Ok(warnings)
+}
+
+/// For a key that is ignored.
+pub fn warning(table: &dyn LakeTable, scope: &str, name: &str, value: &str, subject: &str) -> Option<String> {
+    KEYS.find(&format!("{}.{scope}", table.format().name()), name)?.warning(subject, value)
 }
 
 pub fn check(table: &dyn LakeTable, scope: &str, name: &str, value: &str, subject: &str) -> Result<()> {

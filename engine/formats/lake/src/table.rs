@@ -62,6 +62,11 @@ pub struct MetadataRows {
 
 #[derive(Debug, Clone)]
 pub enum Maintenance {
+    /// Names this version's snapshot, which then stays at least so long.
+    CreateTag {
+        name: String,
+        retention_ms: i64,
+    },
     ExpireSnapshots {
         older_than_ms: Option<i64>,
         retain_last: Option<usize>,

@@ -4,6 +4,7 @@ use crate::commit::BATCH;
 use crate::manifest;
 use crate::snapshot::Snapshot;
 use crate::table::PaimonTable;
+use crate::tags::Tag;
 use firesteel_lake::avro::Value;
 use firesteel_lake::error::{DAMAGED, damaged, invalid};
 use firesteel_lake::{Definition, LakeTable, Result, now_ms};
@@ -91,7 +92,7 @@ pub async fn expire(table: &PaimonTable, definition: &Definition) -> Result<()> 
     }
 
     let mut end = latest;
-    for consumer in read_all::<serde_json::Value>(table, "consumer").await? {
+    for (_, consumer) in read_all::<serde_json::Value>(table, "consumer").await? {
         end = end.min(consumer["nextSnapshot"].as_i64().unwrap_or(first));
     }
 
@@ -121,8 +122,16 @@ pub async fn expire(table: &PaimonTable, definition: &Definition) -> Result<()> 
         }
     }
 
-    let mut kept: Vec<Snapshot> = read_all(table, "tag").await?;
-    kept.extend([earliest.clone(), table.stored_snapshot(latest).await?]);
+    let mut kept = vec![earliest.clone(), table.stored_snapshot(latest).await?];
+    let mut expired_tags = Vec::new();
+    for (file, tag) in read_all::<Tag>(table, "tag").await? {
+        if tag.is_expired(now_ms()) && tag.snapshot.id < earliest.id {
+            files.extend(unless_damaged(files_of(table, &tag.snapshot).await)?.unwrap_or_default());
+            expired_tags.push(file);
+        } else {
+            kept.push(tag.snapshot);
+        }
+    }
     for snapshot in &kept {
         files = &files - &files_of(table, snapshot).await?;
     }
@@ -135,6 +144,7 @@ pub async fn expire(table: &PaimonTable, definition: &Definition) -> Result<()> 
         table.io().delete(vec![directory.numbered("snapshot", *id)]).await?;
     }
     table.io().replace(&directory.hint("EARLIEST"), earliest.id.to_string().into_bytes()).await?;
+    table.io().delete(expired_tags).await?;
     table.io().delete(files.into_iter().collect()).await
 }
 
@@ -217,14 +227,18 @@ async fn keep_write_version(table: &PaimonTable, app_id: &str, version: i64) -> 
     table.io().delete(older.map(|older| format!("{folder}/{older}")).collect()).await
 }
 
-/// The files `tag/tag-NAME` or `consumer/consumer-NAME`.
-async fn read_all<T: serde::de::DeserializeOwned>(table: &PaimonTable, kind: &str) -> Result<Vec<T>> {
+/// The files `tag/tag-NAME` or `consumer/consumer-NAME`, with their addresses.
+async fn read_all<T: serde::de::DeserializeOwned>(
+    table: &PaimonTable,
+    kind: &str,
+) -> Result<Vec<(String, T)>> {
     let folder = format!("{}/{kind}", table.location());
     let mut all = Vec::new();
     for name in table.io().children(&folder).await? {
         if name.starts_with(&format!("{kind}-")) && name != "tag-success-file" {
-            let found = table.directory.find(&format!("{folder}/{name}")).await?;
-            all.push(found.ok_or_else(|| damaged(name, "it was deleted while it was read"))?);
+            let file = format!("{folder}/{name}");
+            let found = table.directory.find(&file).await?;
+            all.push((file, found.ok_or_else(|| damaged(name, "it was deleted while it was read"))?));
         }
     }
     Ok(all)

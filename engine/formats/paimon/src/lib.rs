@@ -9,6 +9,7 @@ mod scan;
 mod schema;
 mod snapshot;
 mod table;
+mod tags;
 
 use async_trait::async_trait;
 use firesteel_lake::error::invalid;

@@ -533,7 +533,11 @@ impl LakeTable for PaimonTable {
         expire(self, self.definition()).await
     }
 
-    async fn maintain(&self, _: &Maintenance) -> Result<MetadataRows> {
+    async fn maintain(&self, task: &Maintenance) -> Result<MetadataRows> {
+        if let Maintenance::CreateTag { name, retention_ms } = task {
+            crate::tags::create(self, name, *retention_ms).await?;
+            return Ok(MetadataRows { columns: "tag STRING", rows: vec![json!({ "tag": name })] });
+        }
         Err(Condition::unsupported("this procedure on a Paimon table")
             .instead("compact, and the option snapshot.time-retained"))
     }

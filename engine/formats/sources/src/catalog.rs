@@ -204,12 +204,13 @@ pub enum CatalogError {
     )]
     Synced { table: String, sync: String },
     #[error(
-        "owners, grants and UNDROP exist only in the warehouse of a cluster with security\n\
+        "owners and grants exist only in the warehouse of a cluster with security\n\
          hint: the masters need --warehouse and `firesteel-master owners DIR all`"
     )]
     Unguarded,
     #[error(
-        "no table {0} of yours was dropped in the last {UNDROP_DAYS} days; SHOW TABLES DROPPED lists them"
+        "no table {0} of yours was kept in the last {UNDROP_DAYS} days; SHOW TABLES DROPPED lists them\n\
+         hint: DROP TABLE keeps a table only in the warehouse of a cluster with security"
     )]
     NotDropped(String),
     #[error(

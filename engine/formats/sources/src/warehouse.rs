@@ -20,6 +20,7 @@ mod root;
 mod storage;
 
 pub use description::{refuse_secrets_of_database, refuse_secrets_of_table};
+pub use dropped::{ReplacedTable, says_external};
 pub use grants::{AclChange, Securable};
 pub(crate) use guard::Guard;
 pub use location::{WAREHOUSE_DIR, WarehouseSettings, below, normalized, overlap};

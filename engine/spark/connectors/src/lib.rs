@@ -8,6 +8,7 @@ mod jdbc;
 pub mod kafka;
 mod lake;
 mod last_read;
+mod lost_partitions;
 mod nested_columns;
 mod output;
 mod rate;

@@ -38,6 +38,8 @@ const FOR_FUNCTIONS: [&str; 6] = [
     "spark.executor.extraClassPath",
     "spark.executor.extraJavaOptions",
 ];
+/// For `firesteel/worker/task.py`.
+const RETRIES_ALL: &str = "retries every failure";
 
 #[derive(Clone)]
 pub struct StatementContext<'a> {
@@ -239,6 +241,13 @@ impl<'a> StatementContext<'a> {
         let mut environment =
             self.engine.environment(&artifacts, language).map_err(|error| of_engine(&error))?;
         environment.properties.clone_from(&self.properties);
+        // Spark tries every failed task again, but in local mode only for `local[N,F]`.
+        if self
+            .setting("spark.master")
+            .is_none_or(|master| !master.starts_with("local") || master.contains(','))
+        {
+            environment.settings.insert(RETRIES_ALL.to_owned(), "true".to_owned());
+        }
         for (key, value) in &self.settings {
             if let Some(name) = key.strip_prefix("spark.executorEnv.") {
                 environment.variables.insert(name.to_owned(), value.clone());
@@ -297,7 +306,7 @@ impl<'a> StatementContext<'a> {
     /// The [absolute](Self::absolute) path of data, or its URL on `fs.defaultFS`.
     pub fn data_path(&self, path: &str) -> Result<String, Condition> {
         let settings = self.functions.conf.all();
-        if let Some(url) = hadoop::qualified(settings, path) {
+        if let Some(url) = hadoop::qualified(settings, path).filter(|_| !self.is_in_local_table(path)) {
             return Ok(url);
         }
         if path.starts_with("hdfs:///") || path.starts_with("hdfs:/") && !path.contains("://") {

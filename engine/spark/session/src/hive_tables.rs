@@ -3,6 +3,7 @@
 use crate::StatementContext;
 use crate::catalog::Table;
 use firesteel_common::hadoop::bare_name;
+use firesteel_sources::warehouse::says_external;
 use firesteel_spark_sql::set_hive_format;
 use firesteel_spark_tree::{Condition, MetadataChange, Options, TableDefinition};
 
@@ -34,11 +35,6 @@ pub(crate) fn resolve_format(new: &mut TableDefinition) -> Result<(), Condition>
             set_hive_format(new, "textfile")?;
         }
     }
-    let is_managed = new.location.is_none() && !new.options.contains_key("path");
-    let has_hives_format = matches!(new.format.as_deref(), Some(TEXT | "parquet" | "orc" | "avro"));
-    if is_managed && has_hives_format && says_external(&new.properties) {
-        return Err(not_external());
-    }
 
     if new.format.as_deref() != Some(TEXT) {
         return Ok(());
@@ -67,18 +63,9 @@ pub(crate) fn changes_serde(table: &Table, change: &MetadataChange) -> bool {
         }
 }
 
-/// In Hive this property keeps the files of a dropped table.
-fn says_external(properties: &Options) -> bool {
-    properties.get("EXTERNAL").is_some_and(|value| value.eq_ignore_ascii_case("true"))
-}
-
 pub(crate) fn makes_external(table: &Table, change: &MetadataChange) -> bool {
     table.files().is_some_and(|files| files.is_managed)
         && matches!(change, MetadataChange::SetProperties(new) if says_external(new))
-}
-
-pub(crate) fn not_external() -> Condition {
-    Condition::unsupported("the property EXTERNAL of a managed table").instead("CREATE TABLE … LOCATION")
 }
 
 fn is_serde_property(key: &str) -> bool {

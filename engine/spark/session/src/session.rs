@@ -210,6 +210,10 @@ impl Session {
         self.views.get(name)
     }
 
+    pub(crate) fn view_of_a_batch(&self, name: &str) -> Option<Arc<Table>> {
+        self.views.of_a_batch(name)
+    }
+
     pub fn views(&self) -> Vec<Arc<Table>> {
         self.views.all()
     }
@@ -224,6 +228,7 @@ impl Session {
         let view = Arc::new(view);
         let replaced = views.insert(key, Arc::clone(&view));
         drop(views);
+        self.views.note_added(&view);
         if let Some(replaced) = replaced {
             self.cache().hand_over(&replaced, &view);
             self.uncache(replaced);

@@ -4,10 +4,12 @@ use crate::catalog::{
     Definition, Table, TableName, exists, no_table, not_a_view, of_catalog, record_clustering, reserved,
     same_kind,
 };
-use crate::connector::{Connector, unsupported_operation};
+use crate::connector::Connector;
 use crate::context::StatementContext;
+use firesteel_common::warehouse::UNDROP_DAYS;
 use firesteel_sources::catalog::{HIVE_SERDE, TableFiles, TableKind, TableMetadata};
 use firesteel_sources::warehouse::normalized;
+use firesteel_sources::warehouse::{ReplacedTable, says_external};
 use firesteel_spark_tree::{Condition, DataType, Field, Node, Options, TableDefinition};
 
 impl StatementContext<'_> {
@@ -20,10 +22,15 @@ impl StatementContext<'_> {
         crate::hive_tables::resolve_format(&mut new)?;
         self.qualify_location(&mut new)?;
         if new.must_exist && self.find_stored(&new.name)?.is_none() {
-            let missing = no_table(&new.name);
-            let message = format!("{}. CREATE OR REPLACE also creates a table", missing.message);
-            return Err(Condition { message, ..missing });
+            self.engine.notify(format!(
+                "there is no table {} to replace, so it is created; Spark needs CREATE OR REPLACE for that",
+                new.name.join(".")
+            ));
         }
+        if new.location.is_none() && !new.options.contains_key("path") && says_external(&new.properties) {
+            self.check_marked_external(&self.qualify(&new.name)?)?;
+        }
+
         let connector = self.connector_of_new(&new)?;
         let is_generated = |field: &Field| field.generation().is_some();
         let generates =
@@ -31,36 +38,58 @@ impl StatementContext<'_> {
         if (generates || new.clone_of.is_some()) && connector.name() != "delta" {
             return Err(Condition::unsupported("GENERATED or CLONE in this format").instead("USING delta"));
         }
-        if new.replace
-            && let Some(old) = self.find_stored(&new.name)?
-        {
-            self.check_keeps_history(&old, &new, connector)?;
-        }
         self.authorize_creation(&new)?;
-        connector.create(self, new, None)
+
+        let old = if new.replace { self.find_stored(&new.name)? } else { None };
+        let is_versioned = |connector: &dyn Connector| connector.capabilities().is_versioned;
+        let own = old.as_ref().and_then(Table::files).map(|files| self.connectors().of_format(&files.format));
+        let own = own
+            .filter(|own| own.name() != connector.name() && (is_versioned(*own) || is_versioned(connector)));
+        let Some((old, own)) = old.zip(own) else {
+            return connector.create(self, new, None);
+        };
+
+        let format = self.format_or_default(new.format.as_deref()).to_owned();
+        let kept = self.keep_replaced(&old, || connector.create(self, new, None))?;
+        let history = if is_versioned(own) { " and has lost its history" } else { "" };
+        let undo = kept.map(|kept| format!(". {}", kept.how_to_undo())).unwrap_or_default();
+        self.engine.notify(format!("{} is now a table of {format}{history}{undo}", old.name));
+        Ok(())
     }
 
-    /// Replacing a lake table by one of another format would delete its old versions.
-    fn check_keeps_history(
+    /// Runs a replacement. If the old table is managed, it is kept for some days.
+    pub fn keep_replaced(
         &self,
         old: &Table,
-        new: &TableDefinition,
-        connector: &dyn Connector,
-    ) -> Result<(), Condition> {
-        let Some(files) = old.files() else { return Ok(()) };
-        let own = self.connectors().of_format(&files.format).name();
-        if own == connector.name() || own == self.connectors().of_format("parquet").name() {
-            return Ok(());
-        }
+        replace: impl FnOnce() -> Result<(), Condition>,
+    ) -> Result<Option<ReplacedTable>, Condition> {
+        let Some(metadata) = old.metadata().filter(|metadata| metadata.managed_location().is_some()) else {
+            return replace().map(|()| None);
+        };
+        let catalog = old.stored_name()?.catalog;
+        let runtime = self.engine.context().runtime_env();
+        let kept = self.in_catalog(ReplacedTable::keep(catalog.as_ref(), runtime, metadata))?;
 
-        let path =
-            new.location.as_ref().or(new.options.get("path")).map(|path| self.location(path)).transpose()?;
-        if files.is_managed || path.is_some_and(|path| normalized(&path) == normalized(&files.location)) {
-            let message = format!(
-                "`{}` is a {own} table, and would lose its history; say USING {own}, or drop it first",
-                old.name
-            );
-            return Err(Condition { message, ..unsupported_operation(old, "REPLACE TABLE") });
+        let outcome = replace();
+        if outcome.is_err() && matches!(self.in_catalog(kept.is_unchanged()), Ok(true)) {
+            let _ = self.in_catalog(kept.forget());
+            return outcome.map(|()| None);
+        }
+        outcome.map(|()| Some(kept))
+    }
+
+    /// In Hive the property `EXTERNAL` keeps the files of a dropped table.
+    pub(crate) fn check_marked_external(&self, name: &TableName) -> Result<(), Condition> {
+        if name.catalog.metastore().is_some() {
+            return Err(Condition::unsupported("the property EXTERNAL of a managed table")
+                .instead("CREATE TABLE … LOCATION"));
+        }
+        if name.catalog.warehouse().is_some() {
+            self.engine.notify(format!(
+                "{} has no LOCATION, so it is managed although it has the property EXTERNAL: after DROP TABLE, \
+                 its files stay only {UNDROP_DAYS} days, for UNDROP TABLE",
+                name.name
+            ));
         }
         Ok(())
     }
@@ -134,7 +163,7 @@ impl StatementContext<'_> {
                 None => self.in_catalog(name.catalog.new_location(&name.database, &name.name))?,
             };
         }
-        self.check_stored_location(&files.location)?;
+        self.note_stored_location(&files.location);
         let schema = match schema {
             Some(schema) => schema,
             None if files.is_managed => {

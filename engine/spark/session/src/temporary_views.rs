@@ -18,6 +18,9 @@ pub struct TemporaryViews {
     changes_fallback: bool,
     /// The query's copies of the script's views, which the script must not find again once it has dropped them.
     inherited: Views,
+    /// What the script's queries have added, also those that have ended. All these sessions share it.
+    of_batches: Arc<Mutex<Views>>,
+    is_of_a_query: bool,
 }
 
 impl TemporaryViews {
@@ -26,7 +29,8 @@ impl TemporaryViews {
     }
 
     pub fn for_query(&self) -> Self {
-        Self { fallback: Arc::clone(&self.own), ..self.fork() }
+        let (fallback, of_batches) = (Arc::clone(&self.own), Arc::clone(&self.of_batches));
+        Self { fallback, of_batches, is_of_a_query: true, ..self.fork() }
     }
 
     pub fn inside(&self, query: &Self) -> Self {
@@ -35,6 +39,8 @@ impl TemporaryViews {
             fallback: Arc::clone(&query.own),
             changes_fallback: true,
             inherited: query.own().clone(),
+            of_batches: Arc::clone(&self.of_batches),
+            is_of_a_query: false,
         }
     }
 
@@ -53,6 +59,18 @@ impl TemporaryViews {
         view.filter(|view| self.inherited.get(key).is_none_or(|copy| !Arc::ptr_eq(copy, view)))
     }
 
+    pub fn note_added(&self, view: &Arc<Table>) {
+        if self.is_of_a_query {
+            lock(&self.of_batches).insert(view.name.to_lowercase(), Arc::clone(view));
+        }
+    }
+
+    /// Only for the script outside its queries: one query never reads the view of another.
+    pub fn of_a_batch(&self, name: &str) -> Option<Arc<Table>> {
+        let is_outside = !self.is_of_a_query && !self.changes_fallback;
+        lock(&self.of_batches).get(&name.to_lowercase()).filter(|_| is_outside).cloned()
+    }
+
     pub fn all(&self) -> Vec<Arc<Table>> {
         self.own().values().cloned().collect()
     }
@@ -66,6 +84,8 @@ impl TemporaryViews {
 
     pub fn remove(&self, name: &str) -> Option<Arc<Table>> {
         let key = name.to_lowercase();
-        self.holder(&key).remove(&key)
+        let of_a_batch = lock(&self.of_batches).remove(&key);
+        let removed = self.holder(&key).remove(&key);
+        removed.or(of_a_batch.filter(|_| !self.is_of_a_query && !self.changes_fallback))
     }
 }

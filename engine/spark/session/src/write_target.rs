@@ -10,6 +10,8 @@ use firesteel_spark_tree::{Buckets, Condition};
 pub const LOCATION_MISMATCH: &str = "INVALID_LOCATION";
 pub const PARTITIONING_MISMATCH: &str = "TABLE_PARTITIONING_MISMATCH";
 
+const MISMATCH_SQLSTATE: &str = "42KD7";
+
 /// What a write says of its table. What it leaves out is not checked.
 #[derive(Default)]
 pub struct ClaimedLayout<'a> {
@@ -17,14 +19,28 @@ pub struct ClaimedLayout<'a> {
     pub path: Option<&'a str>,
     pub partition_by: &'a [String],
     pub buckets: Option<&'a Buckets>,
+    pub is_stream: bool,
 }
 
 impl ClaimedLayout<'_> {
+    /// Fails if the rows would not arrive where the write says. Of a layout that the table lacks, it only warns.
     pub fn check(&self, cx: &StatementContext<'_>, table: &dyn SparkTable) -> Result<(), Condition> {
-        self.check_format(cx, table.entry())
-            .and_then(|()| self.check_path(cx, table.entry()))
-            .and_then(|()| self.check_partitioning(cx, table))
-            .map_err(|error| table.own_condition(error))
+        self.check_path(cx, table.entry()).map_err(|error| table.own_condition(error))?;
+
+        let checks = [self.check_format(cx, table.entry()), self.check_partitioning(cx, table)];
+        for error in checks.into_iter().filter_map(Result::err) {
+            // No release has written a stream, or into a lake table, under another partitioning.
+            let is_refused =
+                error.name == PARTITIONING_MISMATCH && (self.is_stream || cx.is_versioned(table.entry()));
+            if is_refused || error.state != MISMATCH_SQLSTATE {
+                return Err(table.own_condition(error));
+            }
+            cx.engine.notify(format!(
+                "{}. The rows get the table's own layout; Spark would refuse them",
+                error.message
+            ));
+        }
+        Ok(())
     }
 
     fn check_format(&self, cx: &StatementContext<'_>, table: &Table) -> Result<(), Condition> {
@@ -42,7 +58,7 @@ impl ClaimedLayout<'_> {
 
         let message =
             format!("`{}` is a table of {}, not of {given}; leave the format out", table.name, files.format);
-        Err(Condition::new("TABLE_FORMAT_MISMATCH", "42KD7", message))
+        Err(Condition::new("TABLE_FORMAT_MISMATCH", MISMATCH_SQLSTATE, message))
     }
 
     fn check_path(&self, cx: &StatementContext<'_>, table: &Table) -> Result<(), Condition> {
@@ -74,7 +90,7 @@ impl ClaimedLayout<'_> {
                 }
                 _ => {
                     let message = format!("`{name}` does not have these buckets; leave bucketBy out");
-                    return Err(Condition::new("TABLE_BUCKETING_MISMATCH", "42KD7", message));
+                    return Err(Condition::new("TABLE_BUCKETING_MISMATCH", MISMATCH_SQLSTATE, message));
                 }
             }
         }
@@ -89,7 +105,7 @@ impl ClaimedLayout<'_> {
             [] => format!("`{name}` is not partitioned by these columns; leave partitionBy out"),
             _ => format!("`{name}` is partitioned by ({}); leave partitionBy out", own.join(", ")),
         };
-        Err(Condition::new(PARTITIONING_MISMATCH, "42KD7", message))
+        Err(Condition::new(PARTITIONING_MISMATCH, MISMATCH_SQLSTATE, message))
     }
 }
 

@@ -138,6 +138,7 @@ impl StatementContext<'_> {
             path: path.as_deref(),
             partition_by: &new.partition_by,
             buckets: new.buckets.as_ref(),
+            is_stream: false,
         };
         layout.check(self, table.as_ref())?;
 
@@ -171,6 +172,7 @@ impl StatementContext<'_> {
             static_partition,
             partition_by: Vec::new(),
             options: write.options,
+            ignores_dynamic_mode: false,
         };
         table.write(self, request)
     }

@@ -116,6 +116,9 @@ impl Setting {
 
 /// What to tell a user who has set this.
 pub fn warning(key: &str, value: &str) -> Option<String> {
+    if let Some(warning) = firesteel_common::hadoop::store_warning(key, value) {
+        return Some(warning);
+    }
     // The lake connectors check their own.
     if key.starts_with("spark.sql.iceberg.") {
         return None;

@@ -38,6 +38,22 @@ impl Checkpoint {
         id.map(str::to_owned).ok_or_else(|| self.directory.unusable("the file `metadata` has no id"))
     }
 
+    /// The logs know sources by their order. Whoever names them expects that the order may change, so it is checked.
+    pub fn check_source_names(&self, names: &[Option<&str>]) -> Result<(), Condition> {
+        if names.iter().all(Option::is_none) {
+            return Ok(());
+        }
+
+        let listed = Vec::from_iter(names.iter().map(|name| name.unwrap_or("?"))).join(", ");
+        let pinned = self.directory.pinned("source_names", || Ok(listed.clone()))?;
+        if pinned == listed {
+            return Ok(());
+        }
+        Err(self.directory.unusable(format!(
+            "it has the sources ({pinned}), and the query ({listed}); sources cannot be added, removed or put in another order"
+        )))
+    }
+
     pub fn recover(&self, sources: usize) -> Result<Timeline, Condition> {
         let newest = self.offsets.numbers()?.last().copied();
         if let Some(committed) = self.commits.numbers()?.last().filter(|committed| Some(**committed) > newest)

@@ -124,6 +124,8 @@ impl Launch {
         let checkpoint = Checkpoint::new(directory, retained.unsigned_abs(), parts.scans);
         let id = checkpoint.query_id()?;
         stop_earlier_run(cx, &id)?;
+        let names = parts.sources.iter().map(|(definition, _)| definition.given_name.as_deref());
+        checkpoint.check_source_names(&Vec::from_iter(names))?;
         let timeline = checkpoint.recover(parts.sources.len())?;
         let mut sources = Vec::new();
         for (number, (definition, _)) in parts.sources.into_iter().enumerate() {

@@ -57,6 +57,7 @@ fn requirements(TableCommit { table, updates }: &TableCommit<'_>) -> Vec<Value> 
             TableUpdate::AddSpec { .. } => {
                 all.push(json!({ "type": "assert-last-assigned-partition-id", "last-assigned-partition-id": metadata.last_partition_id }));
             }
+            TableUpdate::RemoveSnapshotRef { ref_name } => all.push(reference(ref_name)),
             TableUpdate::RemoveSnapshots { .. } => all.extend(metadata.refs.keys().filter(|name| *name != MAIN).map(|name| reference(name))),
             _ => {}
         }

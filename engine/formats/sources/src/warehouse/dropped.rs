@@ -1,4 +1,4 @@
-//! Dropped tables of the cluster's warehouse, which `UNDROP TABLE` brings back.
+//! Dropped and replaced tables, which `UNDROP TABLE` brings back.
 //!
 //! ```text
 //! shop.db/.dropped/1767225600000-sales.json   its description
@@ -9,11 +9,14 @@
 
 use super::description::{TableDescription, parse};
 use super::root::Root;
-use super::storage::Version;
+use super::storage::{Storage, Version};
 use super::{Guard, Warehouse, is_name, normalized};
-use crate::catalog::{Catalog, CatalogError, DEFAULT_DATABASE, Result, TableMetadata};
+use crate::catalog::{Catalog, CatalogError, DEFAULT_DATABASE, Properties, Result, TableMetadata};
+use datafusion::execution::runtime_env::RuntimeEnv;
 use firesteel_common::grants::Privilege;
-use firesteel_common::warehouse::{DATABASE_END, DROPPED, dropped_ms, is_past_undrop};
+use firesteel_common::warehouse::{DATABASE_END, DROPPED, UNDROP_DAYS, dropped_ms, is_past_undrop};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// The user who has `MANAGE` on a dropped table only for having dropped it.
@@ -82,13 +85,28 @@ async fn expire(root: &Root, database: &str) -> Result<()> {
     Ok(())
 }
 
-async fn keep(guard: &Guard, table: &TableMetadata) -> Result<()> {
-    let root = &guard.root;
+/// Also in the directories of databases that are gone.
+async fn expire_all(root: &Root) -> Result<()> {
+    let children = root.storage.children(&root.location).await.unwrap_or_default();
+    let mut expiries = vec![expire(root, DEFAULT_DATABASE)];
+    for child in &children {
+        expiries.extend(child.strip_suffix(DATABASE_END).map(|database| expire(root, database)));
+    }
+    futures::future::join_all(expiries).await.into_iter().collect()
+}
+
+/// Returns the name of its entry, and the files that are kept.
+async fn keep(
+    root: &Root,
+    guard: Option<&Guard>,
+    table: &TableMetadata,
+) -> Result<(String, BTreeSet<String>)> {
     let entry = format!("{}-{}", now_ms(), table.name.to_lowercase());
     let mut table = table.clone();
+    let mut files = BTreeSet::new();
     if let Some((live, kept)) = directories(&table, &entry) {
         root.storage.share_directory(&normalized(&format!("{kept}/.."))).await?;
-        let files = root.storage.files(&live).await?;
+        files = root.storage.files(&live).await?;
         root.storage.copy(&live, &kept, &files).await?;
         table.properties.insert(KEPT_FILES.to_owned(), files.len().to_string());
         if root.storage.files(&live).await? != files {
@@ -96,70 +114,148 @@ async fn keep(guard: &Guard, table: &TableMetadata) -> Result<()> {
         }
     }
 
-    // Its database's grants do not count here: a later one of that name may be somebody else's.
-    let user = guard.user();
-    let mut acl = table.acl();
-    acl.owner = acl.owner.or(guard.database_acl(&table.database).await?.owner);
-    if !user.may(Privilege::Manage, &[&acl]) {
-        acl.grants.insert((user.name.clone(), Privilege::Manage));
-        table.properties.insert(DROPPED_BY.to_owned(), user.name.clone());
+    if let Some(guard) = guard {
+        // Its database's grants do not count here: a later one of that name may be somebody else's.
+        let user = guard.user();
+        let mut acl = table.acl();
+        acl.owner = acl.owner.or(guard.database_acl(&table.database).await?.owner);
+        if !user.may(Privilege::Manage, &[&acl]) {
+            acl.grants.insert((user.name.clone(), Privilege::Manage));
+            table.properties.insert(DROPPED_BY.to_owned(), user.name.clone());
+        }
+        table = table.with_acl(acl);
     }
 
-    let table = table.with_acl(acl);
     let file = format!("{}/{entry}.json", folder(root, &table.database));
-    root.storage.write(&file, TableDescription::encode(&table, &root.location), None).await.map(drop)
+    root.storage.write(&file, TableDescription::encode(&table, &root.location), None).await?;
+    Ok((entry, files))
+}
+
+/// In Hive this property keeps the files of a dropped table.
+pub fn says_external(properties: &Properties) -> bool {
+    properties.get("EXTERNAL").is_some_and(|value| value.eq_ignore_ascii_case("true"))
+}
+
+/// A managed table as it was before a replacement that may have cost more than its author expects.
+pub struct ReplacedTable {
+    root: Root,
+    table: TableMetadata,
+    entry: String,
+    /// By their paths in its directory.
+    pub files: BTreeSet<String>,
+    /// False for a table of a metastore, of which only the files come back.
+    has_undrop: bool,
+}
+
+impl ReplacedTable {
+    pub async fn keep(
+        catalog: &dyn Catalog,
+        runtime: Arc<RuntimeEnv>,
+        table: &TableMetadata,
+    ) -> Result<Self> {
+        let mut table = table.clone();
+        let (location, guard) = match catalog.warehouse() {
+            Some(warehouse) => {
+                let found = warehouse.find_table(&table.database, &table.name).await?;
+                let (root, stored, _) = found.ok_or_else(|| CatalogError::NoTable(table.full_name()))?;
+                warehouse.authorize_removal(&table.database, &table.name).await?;
+                table = stored;
+                (root.location.clone(), warehouse.guard_of(root))
+            }
+            None => {
+                DEFAULT_DATABASE.clone_into(&mut table.database);
+                (normalized(&format!("{}/..", table.managed_location().unwrap_or_default())), None)
+            }
+        };
+
+        let root = Root { location, storage: Storage::Durable(runtime) };
+        let (entry, files) = keep(&root, guard, &table).await?;
+        if let Err(error) = expire(&root, &table.database).await {
+            catalog.notify(format!("the files of tables that were replaced earlier stay: {error}"));
+        }
+        Ok(Self { root, table, entry, files, has_undrop: catalog.warehouse().is_some() })
+    }
+
+    /// Those that are in the table's directory now.
+    pub async fn new_files(&self) -> Result<BTreeSet<String>> {
+        self.root.storage.files(self.table.managed_location().unwrap_or_default()).await
+    }
+
+    pub async fn is_unchanged(&self) -> Result<bool> {
+        Ok(self.new_files().await?.is_superset(&self.files))
+    }
+
+    pub async fn forget(self) -> Result<()> {
+        match load(&self.root, &self.table.database, &format!("{}.json", self.entry)).await? {
+            Some(dropped) => purge(&self.root, dropped).await,
+            None => Ok(()),
+        }
+    }
+
+    pub fn how_to_undo(&self) -> String {
+        let name = self.table.full_name();
+        match directories(&self.table, &self.entry).filter(|_| !self.has_undrop) {
+            Some((_, kept)) => format!("For {UNDROP_DAYS} days, its old files are in {kept}"),
+            None => format!(
+                "For {UNDROP_DAYS} days, this brings the old table back: \
+                 ALTER TABLE {name} RENAME TO {name}_new; UNDROP TABLE {name}"
+            ),
+        }
+    }
 }
 
 impl Warehouse {
     /// `DROP TABLE` without `PURGE`.
     pub(crate) async fn drop_recoverably(&self, table: &TableMetadata) -> Result<()> {
-        let Some(guard) = self.guard_of(self.unchanged(table).await?.0) else {
-            return self.drop_table(table).await;
-        };
-        self.authorize_removal(&table.database, &table.name).await?;
-        keep(guard, table).await?;
+        let (root, _) = self.unchanged(table).await?;
+        let guard = self.guard_of(root);
+        if guard.is_some() || table.managed_location().is_some() && says_external(&table.properties) {
+            self.authorize_removal(&table.database, &table.name).await?;
+            keep(root, guard, table).await?;
+        }
         self.drop_table(table).await?;
 
-        // Also in the directories of databases that are gone.
-        let children = guard.root.storage.children(&guard.root.location).await.unwrap_or_default();
-        let mut expiries = vec![expire(&guard.root, DEFAULT_DATABASE)];
-        for child in &children {
-            expiries.extend(child.strip_suffix(DATABASE_END).map(|database| expire(&guard.root, database)));
-        }
-        if let Some(error) = futures::future::join_all(expiries).await.into_iter().find_map(Result::err) {
+        let expired =
+            if guard.is_some() { expire_all(root).await } else { expire(root, &table.database).await };
+        if let Err(error) = expired {
             self.notify(format!("the files of tables that were dropped earlier stay: {error}"));
         }
         Ok(())
     }
 
-    fn own_guard(&self) -> Result<&Guard> {
-        self.roots().into_iter().find_map(|root| self.guard_of(root)).ok_or(CatalogError::Unguarded)
-    }
-
     /// Those that the user may bring back, the oldest first.
     pub async fn dropped_tables(&self, database: &str) -> Result<Vec<DroppedTable>> {
-        let guard = self.own_guard()?;
+        Ok(self.find_dropped(database).await?.into_iter().map(|(_, dropped)| dropped).collect())
+    }
+
+    async fn find_dropped(&self, database: &str) -> Result<Vec<(&Root, DroppedTable)>> {
         if !is_name(database) {
             return Err(CatalogError::InvalidName(database.to_owned()));
         }
 
         let mut tables = Vec::new();
-        for child in guard.root.storage.children(&folder(&guard.root, database)).await? {
-            if !is_past_undrop(&child, now_ms()) {
-                tables.extend(load(&guard.root, database, &child).await?);
+        for root in self.roots() {
+            let may_manage = |dropped: &DroppedTable| {
+                self.guard_of(root)
+                    .is_none_or(|guard| guard.user().may(Privilege::Manage, &[&dropped.table.acl()]))
+            };
+            for child in root.storage.children(&folder(root, database)).await? {
+                if !is_past_undrop(&child, now_ms()) {
+                    let dropped = load(root, database, &child).await?.filter(may_manage);
+                    tables.extend(dropped.map(|dropped| (root, dropped)));
+                }
             }
         }
-        tables.retain(|dropped| guard.user().may(Privilege::Manage, &[&dropped.table.acl()]));
-        tables.sort_by_key(|dropped| dropped.dropped_ms);
+        tables.sort_by_key(|(_, dropped)| dropped.dropped_ms);
         Ok(tables)
     }
 
     /// The one of this name that was dropped last, with its owner and grants.
     pub async fn undrop_table(&self, database: &str, name: &str) -> Result<()> {
-        let root = &self.own_guard()?.root;
-        let mut dropped = self.dropped_tables(database).await?;
-        dropped.retain(|dropped| dropped.table.name.to_lowercase() == name.to_lowercase());
-        let dropped = dropped.pop().ok_or_else(|| CatalogError::NotDropped(format!("{database}.{name}")))?;
+        let mut dropped = self.find_dropped(database).await?;
+        dropped.retain(|(_, dropped)| dropped.table.name.to_lowercase() == name.to_lowercase());
+        let (root, dropped) =
+            dropped.pop().ok_or_else(|| CatalogError::NotDropped(format!("{database}.{name}")))?;
 
         root.database(database).await?.ok_or_else(|| CatalogError::NoDatabase(database.to_owned()))?;
 

@@ -7,6 +7,7 @@ use crate::protocol::relation::RelType;
 use firesteel_sources::format::PREDICATES;
 use firesteel_spark_session::batches::joined;
 use firesteel_spark_session::catalog::parse_schema;
+use firesteel_spark_session::connector::SOURCE_NAME;
 use firesteel_spark_sql::parse_name;
 use firesteel_spark_tree::{Condition, Node, Relation, SqlConf, Statement};
 
@@ -181,9 +182,9 @@ fn source(read: wire::Read, conf: &SqlConf) -> Result<Node, Condition> {
         ReadType::NamedTable(table) => {
             Node::Table { name: parse_name(&table.unparsed_identifier)?, options: options(&table.options) }
         }
-        ReadType::DataSource(source) if source.source_name.is_some() => {
-            return Err(Condition::unsupported("a name for a streaming source")
-                .instead("sources without names, which a checkpoint knows by their order"));
+        ReadType::DataSource(mut source) if source.source_name.is_some() => {
+            source.options.extend(source.source_name.take().map(|name| (SOURCE_NAME.to_owned(), name)));
+            return self::source(wire::Read { read_type: Some(ReadType::DataSource(source)), ..read }, conf);
         }
         ReadType::DataSource(mut source) if !source.predicates.is_empty() => {
             let predicates = serde_json::json!(std::mem::take(&mut source.predicates)).to_string();

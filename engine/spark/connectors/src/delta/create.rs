@@ -14,7 +14,6 @@ use firesteel_sources::catalog::Catalog;
 use firesteel_spark_lakes::delta::schema::{self, PhysicalNames};
 use firesteel_spark_session::StatementContext;
 use firesteel_spark_session::catalog::{Table, exists, of_catalog};
-use firesteel_spark_session::errors::ANALYSIS;
 use firesteel_spark_tree::{Condition, DataType, Field, Options, SaveMode, TableDefinition};
 use firesteel_unity::UnityCatalog;
 
@@ -54,13 +53,6 @@ pub fn create_delta_table(
         .filter(|files| files.format.eq_ignore_ascii_case(FORMAT))
         .map(|files| files.location.clone())
         .or(by_path.clone());
-    if own.is_none()
-        && saved.is_none()
-        && old.as_ref().and_then(Table::files).is_some_and(|files| files.is_managed)
-    {
-        let message = format!("`{}` is no Delta table, and would lose its files; drop it first", name.name);
-        return Err(Condition::new("DELTA_NOT_A_DELTA_TABLE", "0AKDD", message).raised_as(ANALYSIS));
-    }
 
     let is_in_place = |own: &String| {
         let shown = |path: &str| delta_log(cx, path).map(|log| log.shown()).ok();

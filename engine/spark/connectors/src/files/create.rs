@@ -1,10 +1,10 @@
 //! `CREATE TABLE` of plain files.
 
-use crate::FileConnector;
+use crate::{FileConnector, lost_partitions};
 use firesteel_sources::catalog::TableFiles;
 use firesteel_sources::replacement::{FILE_TAG, announce, file_tag};
 use firesteel_spark_session::StatementContext;
-use firesteel_spark_session::catalog::{Table, exists};
+use firesteel_spark_session::catalog::{Table, TableName, exists};
 use firesteel_spark_session::connector::{Connector, WriteMode, WriteRequest};
 use firesteel_spark_session::tables::stored;
 use firesteel_spark_tree::{Condition, DataType, Field, SaveMode, TableDefinition};
@@ -34,7 +34,7 @@ pub fn declare(cx: &StatementContext<'_>, new: TableDefinition) -> Result<(), Co
 /// Writes the files, and then enters the table. `saved` is the mode of `saveAsTable`.
 pub fn create_table_as(
     cx: &StatementContext<'_>,
-    mut new: TableDefinition,
+    new: TableDefinition,
     saved: Option<SaveMode>,
 ) -> Result<(), Condition> {
     let name = cx.qualify(&new.name)?;
@@ -50,12 +50,38 @@ pub fn create_table_as(
         return cx.save_into(old, new, mode);
     }
 
+    let mode = cx.write_mode(&FileConnector, SaveMode::Overwrite, &new.options);
+    let is_dynamic = new.replace && matches!(mode, Ok(WriteMode::OverwritePartitions { .. }));
+    let is_at_risk = |old: &&Table| is_dynamic && !old.partition_by().is_empty() && !cx.is_versioned(old);
+    let Some(at_risk) = old.as_ref().filter(is_at_risk) else {
+        return write_and_store(cx, &name, old.as_ref(), new, saved);
+    };
+
+    let replace = || write_and_store(cx, &name, Some(at_risk), new, saved);
+    let Some(kept) = cx.keep_replaced(at_risk, replace)? else { return Ok(()) };
+    // The statement has succeeded, whatever becomes of the report.
+    let lost = lost_partitions::between(&kept.files, &cx.in_catalog(kept.new_files()).unwrap_or_default());
+    if lost.is_empty() {
+        let _ = cx.in_catalog(kept.forget());
+    } else {
+        cx.engine.notify(lost_partitions::notice(&at_risk.name, lost.len(), &lost, &kept.how_to_undo()));
+    }
+    Ok(())
+}
+
+fn write_and_store(
+    cx: &StatementContext<'_>,
+    name: &TableName,
+    old: Option<&Table>,
+    mut new: TableDefinition,
+    saved: Option<SaveMode>,
+) -> Result<(), Condition> {
     let Some(input) = new.query.take().filter(|_| old.is_none() || !new.if_not_exists) else {
         return Ok(());
     };
     let fields = cx.resolve(&input)?.fields().into_iter().map(Field::with_lengths_in_type);
     new.schema = Some(DataType::Struct(stored(&Vec::from_iter(fields), &[])));
-    let table = cx.new_table(&name, &new, old.as_ref())?;
+    let table = cx.new_table(name, &new, old)?;
     if old.is_some() && !new.replace && !cx.session.shared.declare(&table.full_name()) {
         return Err(exists(&name.name, false));
     }
@@ -63,7 +89,7 @@ pub fn create_table_as(
         return Ok(());
     };
     // Of two creators, only one can commit files to a new directory.
-    let is_exclusive = is_managed && !old.as_ref().and_then(Table::files).is_some_and(|old| old.is_managed);
+    let is_exclusive = is_managed && !old.and_then(Table::files).is_some_and(|old| old.is_managed);
     let mode = if is_exclusive {
         SaveMode::ErrorIfExists
     } else if new.replace {
@@ -71,7 +97,7 @@ pub fn create_table_as(
     } else {
         saved.unwrap_or(SaveMode::ErrorIfExists)
     };
-    if let Some(old) = old.as_ref().and_then(Table::metadata)
+    if let Some(old) = old.and_then(Table::metadata)
         && new.replace
         && name.catalog.metastore().is_none()
         && firesteel_spark_files::is_built_in(&format)
@@ -93,12 +119,12 @@ pub fn create_table_as(
         // Another creator was faster, or the table was declared again with files that are still there.
         Err(error)
             if (old.is_none() || error.name == "PATH_ALREADY_EXISTS")
-                && matches!(cx.load(&name), Ok(Some(_))) =>
+                && matches!(cx.load(name), Ok(Some(_))) =>
         {
             Err(exists(&name.name, false))
         }
         Err(error) => Err(error),
-        Ok(()) => cx.store(&name, &table, old.is_some()).inspect_err(|error| {
+        Ok(()) => cx.store(name, &table, old.is_some()).inspect_err(|error| {
             // Our rows must not appear in the table that another application has just declared.
             if is_exclusive && error.name == "TABLE_OR_VIEW_ALREADY_EXISTS" {
                 let _ = cx.in_catalog(name.catalog.truncate_table(&table, None));
@@ -107,7 +133,7 @@ pub fn create_table_as(
     };
     if outcome.is_ok()
         && name.catalog.metastore().is_some()
-        && let Some(created) = cx.load(&name)?
+        && let Some(created) = cx.load(name)?
     {
         cx.recover_partitions(&created, true, false)
             .map_err(|error| super::metastore::unregistered(&created, error))?;

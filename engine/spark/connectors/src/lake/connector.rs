@@ -84,6 +84,7 @@ impl Connector for LakeConnector {
         // The `save` of Spark's DataSource V2 overwrites all rows, whatever the session says.
         if request.mode == (WriteMode::OverwritePartitions { is_explicit: false }) {
             request.mode = WriteMode::Overwrite;
+            request.ignores_dynamic_mode = true;
         }
 
         match (cx.find(&name)?, &request.mode) {

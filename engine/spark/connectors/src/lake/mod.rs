@@ -175,13 +175,10 @@ fn check_options(
             && !FormatOption::is_listed(format, name)
             && !repeats_property
         {
-            keys::check(
-                open.table.as_ref(),
-                direction.name(),
-                name,
-                value,
-                &format!("the option {name} of {format}"),
-            )?;
+            let subject = format!("the option {name} of {format}");
+            keys::check(open.table.as_ref(), direction.name(), name, value, &subject)?;
+            let warning = keys::warning(open.table.as_ref(), direction.name(), name, value, &subject);
+            warning.into_iter().for_each(|warning| cx.engine.notify(warning));
         }
     }
     cx.check_files(direction, Some(format), options)

@@ -68,6 +68,7 @@ pub fn define(
     let format = table.table.format().name();
     if table.format.takes_settings_as_options() {
         add_defaults(cx, &table, &mut options)?;
+        check_consumer(cx, &table, &mut options)?;
     }
     let mut stream = parse(table, &mut options)?;
     stream.options = options.0;
@@ -78,6 +79,32 @@ pub fn define(
     }
     let scan = cx.with_files(async |files| stream.table.read_files(&files, &stream.options, &[]))?;
     Ok(SourceDefinition::like_scan(scan, stream))
+}
+
+/// Paimon begins a stream where its consumer has stopped. Without such a record the rows are the same here.
+fn check_consumer(
+    cx: &StatementContext<'_>,
+    open: &OpenTable,
+    options: &mut StreamOptions,
+) -> Result<(), Condition> {
+    let Some(id) = options.text("consumer-id") else { return Ok(()) };
+    let table = &open.table;
+    if cx.wait(table.io().exists(&format!(
+        "{}/consumer/consumer-{}",
+        table.location(),
+        id.replace('/', "")
+    )))?? {
+        return Err(Condition::unsupported(
+            "a Paimon stream that goes on from the position of its consumer-id",
+        )
+        .instead("scan.snapshot-id, with the nextSnapshot of that consumer"));
+    }
+
+    cx.engine.notify(format!(
+        "consumer-id is ignored: only its checkpoint knows how far the stream has read {}, and it holds no snapshot back from expiry",
+        table.name()
+    ));
+    Ok(())
 }
 
 /// Of a Paimon stream: the session's settings, and then the table's properties.
@@ -144,7 +171,7 @@ impl LakeStream {
 
         let old_mode = options.text("log.scan");
         let old_time = options.number("log.scan.timestamp-millis", 0)?;
-        let missing = ["consumer-id", "read.stream.minRowsPerTrigger", "read.stream.maxTriggerDelayMs"];
+        let missing = ["read.stream.minRowsPerTrigger", "read.stream.maxTriggerDelayMs"];
         let missing = missing.into_iter().find(|name| options.text(name).is_some());
         if let Some(name) = missing.or(options.flag("read.changelog", false)?.then_some("read.changelog")) {
             return Err(Condition::unsupported(format!("the option {name} of a Paimon stream")));

@@ -3,6 +3,7 @@
 use super::OpenTables;
 use super::any_schema::rows_of_any_schema;
 use super::transactions::{check_joinable, check_not_written, commit_or_keep};
+use crate::lost_partitions::{self, partition_of};
 use crate::output::counts_output;
 use crate::row_level::new_rows::{
     above, by_column_names, inserted_rows, mode_with_partition, with_checked_nulls, with_values,
@@ -13,12 +14,13 @@ use crate::row_level::{
 use crate::write_options::flag;
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::LogicalPlan;
+use firesteel_common::warehouse::UNDROP_DAYS;
 use firesteel_lake::definition::index_of;
 use firesteel_lake::evolution::{OtherTypes, merged};
 use firesteel_lake::row_deletes::{DeleteEncoding, RowDeletes};
 use firesteel_lake::{
-    DataFile, Definition, FileEncoding, FileFormat, FileScanTask, LakeError, LakeTable, Location, Overwrite,
-    Transaction, keys,
+    DataFile, Definition, FileEncoding, FileFormat, FileScanTask, LakeError, LakeTable, Location,
+    Maintenance, Overwrite, Transaction, keys,
 };
 use firesteel_operators::Arrangement;
 use firesteel_sources::authorization::Privilege;
@@ -45,6 +47,8 @@ pub struct LakeWrite {
     pub open: OpenTable,
     /// Of the version that was read, once a statement has asked for them.
     files: Arc<[FileScanTask]>,
+    /// See [`lost_partitions`].
+    ignores_dynamic_mode: bool,
 }
 
 struct LakeFiles {
@@ -167,15 +171,43 @@ impl LakeWrite {
 
         cx.report_at_end(&input.observed)?;
 
-        commit_after(cx, &mut self, |lake| {
+        let notice = commit_after(cx, &mut self, |lake| {
             let files = lake.write_rows(cx, rows, FileKind::Data, options, checks)?;
             lake.advance_identities(&identities, files.iter().filter_map(|file| file.rows).sum())?;
             lake.transaction.record_output();
-            match replaced {
-                Some(filter) if lake.open.table.exists() => lake.delete_replaced(cx, filter),
-                _ => Ok(()),
+            if let Some(filter) = replaced.filter(|_| lake.open.table.exists()) {
+                lake.delete_replaced(cx, filter)?;
             }
-        })
+            lake.keep_lost_partitions(cx)
+        })?;
+        notice.into_iter().for_each(|notice| cx.engine.notify(notice));
+        Ok(())
+    }
+
+    /// Tags the version that was read, before an expiry can follow the commit. Returns what to tell the user.
+    fn keep_lost_partitions(&self, cx: &StatementContext<'_>) -> Result<Option<String>, Condition> {
+        let table = &self.open.table;
+        let Some(snapshot_id) = table.snapshot_id().filter(|_| self.ignores_dynamic_mode) else {
+            return Ok(None);
+        };
+
+        let old = cx.wait(table.files())??;
+        let mut seen: HashSet<_> = self.transaction.added.iter().map(DataFile::partition_key).collect();
+        let old = old.iter().map(|task| &task.file).filter(|file| file.is_partitioned());
+        let lost = Vec::from_iter(old.filter(|file| seen.insert(file.partition_key())));
+        if lost.is_empty() {
+            return Ok(None);
+        }
+
+        let tag = format!("before-overwrite-{snapshot_id}");
+        let retention_ms = UNDROP_DAYS.cast_signed() * 86_400_000;
+        cx.wait(table.maintain(&Maintenance::CreateTag { name: tag.clone(), retention_ms }))??;
+
+        let in_table =
+            |path: &str| partition_of(path.split_once(table.location()).map_or(path, |(_, rest)| rest));
+        let names = lost.iter().map(|file| in_table(&file.path)).collect();
+        let undo = format!("For {UNDROP_DAYS} days, VERSION AS OF '{tag}' reads the old rows");
+        Ok(Some(lost_partitions::notice(table.name(), lost.len(), &names, &undo)))
     }
 
     fn merge_schema(&mut self, columns: &[Field], other_types: OtherTypes) -> Result<(), Condition> {
@@ -274,7 +306,9 @@ impl LakeWrite {
         options: &Options,
     ) -> Result<Vec<FileStats>, Condition> {
         // The commit checks this, too, but only after all files are written.
-        keys::check_properties(self.open.table.as_ref(), self.transaction.definition())?;
+        for warning in keys::check_properties(self.open.table.as_ref(), self.transaction.definition())? {
+            cx.engine.notify(warning);
+        }
 
         let in_order = firesteel_spark_plans::is_small(&plan, &cx.functions.conf);
         let (plan, written) = cx.with_files(async |files| {
@@ -507,7 +541,12 @@ pub fn begin_lake(
 ) -> Result<LakeWrite, Condition> {
     cx.authorize_path(open.table.location(), Privilege::Modify)?;
     check_joinable(cx, open.table.as_ref())?;
-    keys::check_settings(open.table.as_ref(), Direction::Write.name(), cx.functions.conf.all())?;
+    let direction = Direction::Write.name();
+    keys::check_settings(open.table.as_ref(), direction, cx.functions.conf.all())?;
+    for setting in keys::settings_of(open.table.as_ref(), cx.functions.conf.all()) {
+        let warning = keys::warning(open.table.as_ref(), direction, setting.name, setting.value, setting.key);
+        warning.into_iter().for_each(|warning| cx.engine.notify(warning));
+    }
 
     let mut transaction = Transaction::begin(Arc::clone(&open.table), operation);
     transaction.info.user = cx.owner();
@@ -515,7 +554,7 @@ pub fn begin_lake(
         .info
         .summary
         .extend(cx.setting("spark.app.id").map(|id| ("app-id".to_owned(), id.to_owned())));
-    Ok(LakeWrite { transaction, open, files: Arc::default() })
+    Ok(LakeWrite { transaction, open, files: Arc::default(), ignores_dynamic_mode: false })
 }
 
 /// Rows for a table that exists.
@@ -539,6 +578,7 @@ pub fn insert_into_lake(
         open.table.definition().partitioning.is_empty() && !open.format.rules().ignores_empty_overwrite;
 
     let mut lake = begin_lake(cx, open, "WRITE")?;
+    lake.ignores_dynamic_mode = request.ignores_dynamic_mode;
     let mut replaced = None;
     match mode_with_partition(cx, table, request)? {
         WriteMode::OverwritePartitions { .. } if !is_one_partition => {

@@ -51,15 +51,17 @@ impl StatementContext<'_> {
     /// For a view, or a table of which only the catalog knows the columns and properties.
     pub fn alter_entry(&self, table: &Table, change: TableChange) -> Result<(), Condition> {
         let name = table.stored_name()?;
+        if matches!(&change, TableChange::Metadata(change) if crate::hive_tables::makes_external(table, change))
+        {
+            self.check_marked_external(&name)?;
+        }
+
         match &change {
             TableChange::Rename(to) => self.rename_entry(table, to),
             TableChange::SetQuery { text, .. } => self.set_query(&name, text),
             TableChange::Metadata(MetadataChange::SetLocation(path)) => {
                 let path = self.location(path)?;
                 self.update(&name, |old| moved(old, &path))
-            }
-            TableChange::Metadata(change) if crate::hive_tables::makes_external(table, change) => {
-                Err(crate::hive_tables::not_external())
             }
             TableChange::Metadata(change) if crate::hive_tables::changes_serde(table, change) => {
                 Err(of_plain_files(table, "changing a property of the SerDe"))

@@ -29,8 +29,11 @@ pub fn run(
             (catalog, Securable { database, table: None })
         }
     };
-    let warehouse =
-        catalog.warehouse().filter(|_| is_enforced()).ok_or_else(|| of_catalog(CatalogError::Unguarded))?;
+    let is_of_dropped = matches!(command, CatalogCommand::ShowDroppedTables | CatalogCommand::UndropTable);
+    let warehouse = catalog
+        .warehouse()
+        .filter(|_| is_of_dropped || is_enforced())
+        .ok_or_else(|| of_catalog(CatalogError::Unguarded))?;
     if !command.is_show_or_describe() {
         cx.check_no_transaction("a change of owners, grants or dropped tables")?;
     }

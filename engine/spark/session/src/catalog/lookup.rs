@@ -5,11 +5,18 @@ use super::variables::is_session;
 use super::{GLOBAL, Table};
 use crate::context::StatementContext;
 use crate::errors::invalid_plan;
+use crate::extensions::lock;
 use crate::session::CURRENT_CATALOG;
 use firesteel_common::hadoop;
 use firesteel_sources::catalog::{Catalog, CatalogError, Catalogs, DEFAULT_CATALOG, TableMetadata};
 use firesteel_spark_tree::Condition;
-use std::sync::Arc;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+
+/// The directories of the tables that a session has met on the local disk, beside an `fs.defaultFS`.
+#[derive(Default)]
+struct LocalTables(Mutex<BTreeSet<PathBuf>>);
 
 /// A name with all its parts.
 #[derive(Debug, Clone)]
@@ -41,7 +48,7 @@ impl StatementContext<'_> {
         Ok(catalog)
     }
 
-    /// Fails if Spark would have the tables of `spark_catalog` elsewhere.
+    /// Warns or fails if Spark would have the tables of `spark_catalog` elsewhere.
     fn check_hive_settings(&self, has_metastore: bool) -> Result<(), Condition> {
         let given = self.functions.conf.all();
         let uses_hive = given.get("spark.sql.catalogImplementation").is_none_or(|kind| kind == "hive");
@@ -52,22 +59,30 @@ impl StatementContext<'_> {
             ("embedded", uses_hive && !has_metastore),
             ("warehouse", !has_metastore && !names_warehouse),
         ];
-        match scopes.iter().filter(|(_, counts)| *counts).find_map(|(scope, _)| hadoop::refusal(scope, given))
-        {
-            Some(message) => Err(Condition { message, ..Condition::unsupported("a setting of Hadoop") }),
-            None => Ok(()),
+        for (scope, _) in scopes.into_iter().filter(|(_, counts)| *counts) {
+            if let Some(message) = hadoop::refusal(scope, given) {
+                return Err(Condition { message, ..Condition::unsupported("a setting of Hadoop") });
+            }
+            hadoop::warnings(scope, given).for_each(|warning| self.engine.notify(warning));
+        }
+        Ok(())
+    }
+
+    /// The warehouse stores local paths without a scheme, and `fs.defaultFS` must not lead them to other files.
+    pub(crate) fn note_stored_location(&self, location: &str) {
+        if location.starts_with('/') && hadoop::default_file_system(self.functions.conf.all()).is_some() {
+            lock(&self.session.extensions.get::<LocalTables>().0).insert(location.into());
+            self.engine.notify(format!(
+                "the table in {location} is on the local disk, and not on fs.defaultFS; \
+                 spark.sql.warehouse.dir or a metastore puts new tables there"
+            ));
         }
     }
 
-    /// The warehouse stores local paths without a scheme, and `fs.defaultFS` would lead them to other files.
-    pub(crate) fn check_stored_location(&self, location: &str) -> Result<(), Condition> {
-        if location.starts_with('/') && hadoop::default_file_system(self.functions.conf.all()).is_some() {
-            return Err(Condition::unsupported(format!(
-                "the table in the local directory {location} beside fs.defaultFS"
-            ))
-            .instead("spark.sql.warehouse.dir on that file system, or a metastore"));
-        }
-        Ok(())
+    pub(crate) fn is_in_local_table(&self, path: &str) -> bool {
+        let tables = self.session.extensions.get::<LocalTables>();
+        let tables = lock(&tables.0);
+        Path::new(path).ancestors().any(|directory| tables.contains(directory))
     }
 
     /// Waits for a call of a catalog.
@@ -114,10 +129,9 @@ impl StatementContext<'_> {
 
     pub fn load_entry(&self, name: &TableName) -> Result<Option<Table>, Condition> {
         let entry = self.in_catalog(name.catalog.load_table(&name.database, &name.name))?;
-        entry
-            .iter()
-            .filter_map(TableMetadata::files)
-            .try_for_each(|files| self.check_stored_location(&files.location))?;
+        if let Some(files) = entry.as_ref().and_then(TableMetadata::files) {
+            self.note_stored_location(&files.location);
+        }
         entry.map(|entry| Table::stored(&name.catalog, entry)).transpose()
     }
 
@@ -161,8 +175,18 @@ impl StatementContext<'_> {
         }
     }
 
+    /// For a name that is neither a view's nor a table's. In release 0.3 a query had no session of its own.
+    pub(crate) fn view_of_a_batch(&self, name: &[String]) -> Option<Arc<Table>> {
+        let [name] = name else { return None };
+        let view = self.session.view_of_a_batch(name)?;
+        self.engine.notify(format!(
+            "the view {name} belongs to a function of foreachBatch, and Spark would not find it outside that"
+        ));
+        Some(view)
+    }
+
     pub fn table(&self, name: &[String]) -> Result<Arc<Table>, Condition> {
-        self.find(name)?.ok_or_else(|| no_table(name))
+        self.find(name)?.or_else(|| self.view_of_a_batch(name)).ok_or_else(|| no_table(name))
     }
 
     /// Changes a stored table. `change` runs again if another application has changed it meanwhile, and must not wait.

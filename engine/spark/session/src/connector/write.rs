@@ -58,11 +58,21 @@ pub struct WriteRequest {
     pub partition_by: Vec<String>,
     /// As the user has given them.
     pub options: Options,
+    /// It overwrites all rows, although the session asks for a dynamic overwrite.
+    pub ignores_dynamic_mode: bool,
 }
 
 impl WriteRequest {
     pub fn saved(input: Relation, mode: WriteMode, partition_by: Vec<String>, options: Options) -> Self {
-        Self { input, mode, columns: ColumnMatch::Saved, static_partition: Vec::new(), partition_by, options }
+        Self {
+            input,
+            mode,
+            columns: ColumnMatch::Saved,
+            static_partition: Vec::new(),
+            partition_by,
+            options,
+            ignores_dynamic_mode: false,
+        }
     }
 
     pub fn is_by_name(&self) -> bool {
