@@ -34,7 +34,7 @@ print("environment", isinstance(spark.sparkContext.environment, dict))
 
 def described(batches):
     for batch in batches:
-        yield pa.record_batch({"text": [f"{field.type} {field.metadata}" for field in batch.schema]})
+        yield pa.record_batch({"text": [", ".join(f"{field.type} {field.metadata}" for field in batch.schema)]})
 
 
 texts = spark.createDataFrame([("a", b"b", ["c"])], "s STRING, b BINARY, l ARRAY<STRING>").withMetadata("s", {"x": 1})

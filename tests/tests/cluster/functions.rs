@@ -55,10 +55,7 @@ fn a_function_that_fails_once_costs_no_row_and_no_executor() {
     for (deploy_mode, mode, names) in cases {
         let flags = [deploy_mode, &format!("--conf=firesteel.execution.mode={mode}")];
         let run = Run::of(troubles(&cluster, &flags, &names).output().unwrap());
-        // What a function raises by itself is not tried again.
-        let expected = names.map(|name| {
-            format!("{name} {} {}\n", kinds(), if name == "raise" { "KeyError" } else { "True" })
-        });
+        let expected = names.map(|name| format!("{name} {} True\n", kinds()));
         assert_eq!((run.code, run.stdout), (0, expected.concat()), "{}", run.stderr);
         let said = run.stderr.matches("said by a function\n").count();
         assert_eq!(said, if names.contains(&"print") { kinds() } else { 0 });

@@ -65,8 +65,13 @@ class Barrier(Stored):
 
 
 def _in_barrier(invitation: Any, step: task.Step, partition: int, elements: Iterator[Any]) -> Iterator[Any]:
-    with contextlib.closing(Context.enter(invitation.value, partition)):
-        yield from step(partition, elements)
+    try:
+        with contextlib.closing(Context.enter(invitation.value, partition)):
+            yield from step(partition, elements)
+    except Exception as error:
+        # A second try would find the other tasks gone, and hide this error.
+        vars(error)["ends_barrier_stage"] = True
+        raise
 
 
 def _run_together(session: Any, node: Piped) -> list[Any]:

@@ -86,6 +86,8 @@ def _enter(run: dict[str, Any], partition: int | None, properties: dict[str, str
 def _cause(error: BaseException, retries_all: bool) -> str:
     """Whether another try may end otherwise. PySpark wraps some errors in its own."""
     for found in (error, error.__cause__ or error.__context__):
+        if getattr(found, "ends_barrier_stage", False):
+            return "function"
         if isinstance(found, MemoryError):
             return "memory"
         if isinstance(found, OSError):

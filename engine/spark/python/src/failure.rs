@@ -9,9 +9,14 @@ use serde::Deserialize;
 /// Stands before a traceback. On its way through executors an error becomes text.
 const RAISED: &str = "a Python function has failed:\n";
 
-/// What the client is to show as a `PythonException`.
+/// What the scheduler adds to the failure of a task that it has tried several times.
+const RAN_ON: &str = " (ran on executors ";
+
+/// What the client is to show as a `PythonException`. It ends with the exception, as Python's own
+/// tracebacks do, because scripts read that line.
 pub fn raised_in(text: &str) -> Option<&str> {
-    Some(text.split_once(RAISED)?.1)
+    let (_, raised) = text.split_once(RAISED)?;
+    Some(raised.rsplit_once(RAN_ON).map_or(raised, |(traceback, _)| traceback))
 }
 
 #[derive(Deserialize)]
