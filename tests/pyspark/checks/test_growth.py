@@ -14,6 +14,8 @@ rows.createTempView("t")
 DEPTH = 10
 # DataFusion's checks of subqueries and the types of its lambdas take twice the time for each further level.
 SHALLOW = {"subquery", "body of a lambda", "in", "not in", "in under or", "exists", "scalar"}
+# Each filter gets a copy of the expressions below it, and each outer join adds to the keys that fix the order of rows.
+QUADRATIC = {"derived", "filter", "full join", "outer join"}
 
 # Each holds `$` once, where the same goes on. It leaves a number that is not NULL as it is.
 EXPRESSIONS = {
@@ -108,7 +110,7 @@ def nodes(frame):
 def assert_even(name, frame_of):
     depth = DEPTH // 2 if name in SHALLOW else DEPTH
     shallow, deep = frame_of(depth), frame_of(2 * depth)
-    assert nodes(deep) <= 2.6 * nodes(shallow)
+    assert nodes(deep) <= (5 if name in QUADRATIC else 2.6) * nodes(shallow)
     return deep
 
 

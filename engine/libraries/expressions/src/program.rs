@@ -26,6 +26,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, Mutex, PoisonError};
 
 const SHOWN_CHARS_MAX: usize = 200;
+/// With its tag.
+const DIGEST_BYTES: usize = 9;
 
 #[derive(Message)]
 struct EncodedProgram {
@@ -181,6 +183,15 @@ impl ScalarUDFImpl for ProgramFunction {
 
     fn signature(&self) -> &Signature {
         &self.signature
+    }
+
+    /// DataFusion asks for names all the time, and would write out all bytes.
+    fn schema_name(&self, arguments: &[Expr]) -> Result<String> {
+        let [_, Expr::Literal(ScalarValue::Binary(Some(bytes)), _), arguments @ ..] = arguments else {
+            return internal_err!("a call without a program");
+        };
+        let names = Vec::from_iter(arguments.iter().map(|argument| argument.schema_name().to_string()));
+        Ok(format!("program_{:x?}({})", &bytes[..bytes.len().min(DIGEST_BYTES)], names.join(",")))
     }
 
     fn return_type(&self, _types: &[DataType]) -> Result<DataType> {
