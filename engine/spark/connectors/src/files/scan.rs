@@ -19,7 +19,9 @@ pub fn scan_table(names: &Names<'_>, table: &Table, options: &Options) -> Result
         .into_iter()
         .chain(files.options.clone())
         .chain(options.clone())
-        .chain([(OF_A_TABLE.to_owned(), String::new())])
+        .chain(
+            firesteel_spark_files::is_built_in(&files.format).then(|| (OF_A_TABLE.to_owned(), String::new())),
+        )
         .collect();
     let declared = stored(&table.schema, &[]);
     let fields: Vec<_> = declared.iter().cloned().map(Field::with_lengths_in_metadata).collect();
