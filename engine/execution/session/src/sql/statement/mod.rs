@@ -17,6 +17,7 @@ pub mod using;
 pub mod wildcards;
 mod windows;
 
+use datafusion::common::not_impl_err;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::planner::ExprPlanner;
@@ -46,6 +47,9 @@ pub async fn logical_plan(state: &SessionState, mut statement: Statement) -> Res
     let is_view =
         matches!(&statement, Statement::Statement(sql) if matches!(**sql, SqlStatement::CreateView(_)));
     let definition = is_view.then(|| statement.to_string());
+    if matches!(&statement, Statement::Statement(sql) if matches!(**sql, SqlStatement::Merge(_))) {
+        return not_impl_err!("MERGE INTO is not supported in this dialect");
+    }
     formats::check(state, &statement)?;
     let with_files = files::with_files(state, &mut statement).await?;
     let state = with_files.as_ref().unwrap_or(state);
