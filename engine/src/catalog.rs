@@ -6,12 +6,12 @@ use arrow::datatypes::{Field as ArrowField, Schema, SchemaRef};
 use async_trait::async_trait;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::{SessionState, SessionStateBuilder};
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, ident, lit};
 use firesteel_macros::outline_futures;
 use firesteel_session::catalog::{self, StoredDefinitions};
 use firesteel_sources::catalog::{Catalog, TableMetadata};
 use firesteel_sources::{Registry, SourceError};
-use firesteel_spark_functions::{arrow_type, spark_type};
+use firesteel_spark_functions::{Session, Typed, arrow_type, helper, spark_type};
 use firesteel_spark_tree::{Condition, DataType, Field};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -44,6 +44,22 @@ impl StoredDefinitions for SparkDefinitions {
             .into_iter()
             .filter_map(|field| Some((field.name.clone(), firesteel_spark_session::literal_default(&field)?)))
             .collect()
+    }
+
+    fn length_checks(&self, table: &TableMetadata) -> Result<BTreeMap<String, Expr>> {
+        let mut checks = BTreeMap::new();
+        for field in firesteel_spark_session::stored_columns(table).map_err(failed)? {
+            let Field { name, data_type, .. } = field.with_lengths_in_type();
+            let (DataType::Char(length) | DataType::VarChar(length)) = data_type else { continue };
+
+            let value = Typed { expr: ident(&name), data_type: DataType::String, nullable: true };
+            let length = i32::try_from(length).unwrap_or(i32::MAX);
+            let length = Typed { expr: lit(length), data_type: DataType::Integer, nullable: false };
+            let checked =
+                helper("within_length", vec![value, length], &Session::default()).map_err(failed)?;
+            checks.insert(name, checked.expr);
+        }
+        Ok(checks)
     }
 
     fn stored_schema(&self, columns: &Schema) -> Result<String> {

@@ -130,6 +130,14 @@ fn what_sparks_dialect_creates_is_there_for_the_next_application() {
 }
 
 #[test]
+fn the_default_dialect_writes_no_text_that_is_too_long() {
+    let site = Site::start();
+    site.rows(SPARK, "CREATE TABLE codes (id INT, code VARCHAR(2)) USING parquet");
+    site.refuses(DEFAULT, &[("INSERT INTO codes VALUES (1, 'ab'), (2, 'abcdef')", "EXCEED_LIMIT_LENGTH")]);
+    assert_eq!(site.rows(DEFAULT, "INSERT INTO codes VALUES (3, 'cd'); FROM codes"), "id,code 3,cd");
+}
+
+#[test]
 fn the_default_dialect_reads_and_writes_the_same_tables() {
     let site = Site::start();
     site.rows(

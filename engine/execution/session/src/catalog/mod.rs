@@ -38,6 +38,9 @@ pub trait StoredDefinitions: Debug + Send + Sync {
     /// What an `INSERT` gives the columns that it leaves out, by their names, where that is not NULL.
     fn column_defaults(&self, table: &TableMetadata) -> BTreeMap<String, Expr>;
 
+    /// For each `CHAR` and `VARCHAR` column by its name, its value or an error if that is too long.
+    fn length_checks(&self, table: &TableMetadata) -> Result<BTreeMap<String, Expr>>;
+
     /// What a catalog stores for a table of these columns.
     fn stored_schema(&self, columns: &Schema) -> Result<String>;
 

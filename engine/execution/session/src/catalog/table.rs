@@ -5,13 +5,14 @@ use arrow::datatypes::{Schema, SchemaRef};
 use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
-use datafusion::common::{internal_err, plan_err};
+use datafusion::common::{DFSchema, internal_err, plan_err};
 use datafusion::datasource::{ViewTable, source_as_provider};
 use datafusion::error::Result;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::dml::InsertOp;
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, TableScan, TableType, cast};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, TableScan, TableType, cast, ident};
 use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::projection::ProjectionExec;
 use firesteel_macros::outline_futures;
 use firesteel_sources::authorization::{Privilege, authorize_paths};
 use firesteel_sources::catalog::{Catalog, TableMetadata};
@@ -76,6 +77,25 @@ impl StoredTable {
         };
         LogicalPlanBuilder::from(now)
             .project(self.schema.fields().iter().map(column).collect::<Result<Vec<_>>>()?)
+    }
+
+    fn with_checked_lengths(
+        &self,
+        session: &dyn Session,
+        rows: Arc<dyn ExecutionPlan>,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        let mut checks = self.definitions.length_checks(&self.metadata)?;
+        if checks.is_empty() {
+            return Ok(rows);
+        }
+
+        let schema = DFSchema::try_from(rows.schema())?;
+        let mut columns = Vec::new();
+        for name in schema.fields().iter().map(|field| field.name()) {
+            let value = checks.remove(name).unwrap_or_else(|| ident(name));
+            columns.push((session.create_physical_expr(value, &schema)?, name.clone()));
+        }
+        Ok(Arc::new(ProjectionExec::try_new(columns, rows)?))
     }
 
     async fn require_current(&self, when: &str) -> Result<()> {
@@ -223,7 +243,7 @@ impl TableProvider for StoredTable {
         };
         match registry.format(&table.format)?.write(&table, &mode, &Context::new(session, &registry)?).await?
         {
-            Some(write) => write.keeping_order_of(input),
+            Some(write) => write.keeping_order_of(self.with_checked_lengths(session, input)?),
             None => internal_err!("the format {} has skipped a write to {name}", table.format),
         }
     }
