@@ -237,6 +237,11 @@ impl Run {
             let names = ignored.join(", ");
             reporter.note(&format!("ignored, as it has no equivalent here: {}", display::one_line(&names)));
         }
+        for said in &self.settings.travelling {
+            if let Some(warning) = firesteel_common::hadoop::store_warning(&said.key, &said.value) {
+                crate::exit::warn(&display::one_line(&warning), "");
+            }
+        }
         for key in ignored.iter().chain(self.settings.spec.conf.keys()) {
             if let Some(meant) = firesteel_common::settings::misspelt(key) {
                 crate::exit::warn(
