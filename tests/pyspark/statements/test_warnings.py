@@ -162,6 +162,24 @@ def test_settings_of_an_embedded_metastore(spark, key, value):
     assert rows(spark, "FROM of_a_fixture") == [(1,)]
 
 
+def test_a_column_that_was_replaced_is_the_new_one(spark):
+    df = days(spark, 1)
+    assert df.withColumn("id", df.id + 1).select(df.id).collect() == [(11,)]
+
+
+def test_avro_without_a_schema(spark):
+    assert rows(spark, "SELECT hex(to_avro(1))") == [("02",)]
+
+
+def test_a_default_file_system_leaves_local_tables_alone(spark):
+    spark.conf.set("fs.defaultFS", "hdfs://127.0.0.1:1")
+    for kind in ["parquet", "delta"]:
+        spark.sql(f"CREATE TABLE local_{kind} USING {kind} PARTITIONED BY (day) AS SELECT 10 AS id, 1 AS day")
+        days(spark, 2).write.insertInto(f"local_{kind}")
+        assert rows(spark, f"FROM local_{kind}") == [(10, 1), (20, 2)]
+        spark.sql(f"DROP TABLE local_{kind}")
+
+
 def stream_of(spark, directory, name=None):
     reader = spark.readStream.schema("id BIGINT")
     return (reader.name(name) if name else reader).parquet(str(directory))

@@ -67,6 +67,9 @@ fn what_an_earlier_release_ran_runs_with_a_warning() {
         "there is no table absent to replace",
         "although it has the property EXTERNAL",
         "javax.jdo.option.ConnectionURL is ignored",
+        "`id` of an earlier DataFrame has been replaced",
+        "to_avro has no schema",
+        "is on the local disk, and not on fs.defaultFS",
         "the view batch belongs to a function of foreachBatch",
     ];
     for warning in warnings {

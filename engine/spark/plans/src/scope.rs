@@ -225,6 +225,13 @@ impl Scope {
         }
     }
 
+    /// For a `df.x` that has not come as far as here: whether another column has its name now.
+    pub fn has_replaced(&self, plan_id: i64, parts: &[String], session: &Session) -> bool {
+        let has_it = |columns| matches!(find_in(columns, parts, session), Ok(Some(_)));
+        has_it(&self.columns)
+            && self.frames.iter().any(|frame| frame.plan_id == plan_id && has_it(&frame.columns))
+    }
+
     /// Names the five columns that are nearest.
     pub fn unresolved(&self, parts: &[String]) -> Fault {
         let name = quoted(parts);

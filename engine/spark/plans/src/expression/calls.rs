@@ -154,6 +154,13 @@ impl Resolver<'_> {
             "when" | "case" | "if" => self.branches(arguments, names)?,
             _ => self.arguments(arguments, names)?,
         };
+        if let ("to_avro", [_]) = (name, values.as_slice()) {
+            self.catalog.notify(
+                "to_avro has no schema, so a field is nullable if printSchema says so. Spark may know better from a filter, and \
+                 write other bytes: pass the schema that the consumers have"
+                    .to_owned(),
+            );
+        }
         if let ("assert_true", [condition]) = (name, values.as_slice()) {
             let message = format!("'{}' is not true!", condition.text);
             values.push(Value::new(text(&message), message));

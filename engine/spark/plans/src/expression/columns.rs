@@ -77,10 +77,15 @@ impl Resolver<'_> {
 
     fn of_frame(&self, plan_id: i64, parts: &[String], names: Names<'_>) -> Result<Option<(Value, usize)>> {
         if names.scope.has_frame(plan_id) {
-            return Ok(as_written(
-                names.scope.find_of_frame(plan_id, parts, names.with_dropped, self.session)?,
-                parts,
-            ));
+            let found = names.scope.find_of_frame(plan_id, parts, names.with_dropped, self.session)?;
+            if found.is_none() && names.scope.has_replaced(plan_id, parts, self.session) {
+                self.catalog.notify(format!(
+                    "`{0}` of an earlier DataFrame has been replaced, so the new `{0}` is taken; Spark would refuse that. \
+                     Write col(\"{0}\") for the new one",
+                    parts.join(".")
+                ));
+            }
+            return Ok(as_written(found, parts));
         }
         match self.outer.iter().rfind(|scope| scope.has_frame(plan_id)) {
             Some(scope) => Ok(of_outer(scope.find_of_frame(plan_id, parts, false, self.session)?)),
