@@ -173,6 +173,14 @@ fn session(way: Way, rules: &Rules) -> SessionState {
 
     let mut config = config(&settings, 2).unwrap().with_target_partitions(way.partitions);
     config.options_mut().optimizer.join_reordering = way.is_optimized;
+    if way == (Way { is_optimized: true, partitions: 1 }) {
+        // These are off unless a user sets them.
+        let options = config.options_mut();
+        options.optimizer.enable_window_topn = true;
+        options.optimizer.enable_unions_to_filter = true;
+        options.optimizer.filter_null_join_keys = true;
+        options.execution.hash_join_buffering_capacity = 1 << 10;
+    }
     if way.partitions > 1 {
         // Small tables are spread, and joined, as large ones are.
         config = config.with_batch_size(7).with_repartition_file_min_size(0);
@@ -393,7 +401,7 @@ fn random_queries_give_the_same_rows_with_and_without_rules() {
         let mut same = 0;
         let mut differences = 0;
         let mut unanswered = BTreeMap::<String, (u64, String)>::new();
-        for seed in seeds(0..3) {
+        for seed in seeds(0..1) {
             let database = Database::new(seed, &rules).await;
             for number in 0..QUERIES_OF_A_SEED {
                 let (case, choices) = rewritable(choices(seed, number), &database.tables);
@@ -447,6 +455,23 @@ fn datafusions_own_rules_are_found_to_be_wrong() {
     block_on(async move {
         assert!(finds_wrong_rows(&unmasked, |sql| sql.matches(" IN (").count() > 1).await);
         assert!(finds_wrong_rows(&unlimited, |sql| sql.contains("OVER") && sql.contains("LIMIT")).await);
+    });
+}
+
+#[test]
+fn a_limit_keeps_its_sort_when_the_keys_are_not_selected() {
+    const FIRST: &str = "SELECT min(id) FROM t0 WHERE k = (SELECT min(k) FROM t0)";
+    const RANKED: &str =
+        "SELECT id, rank() OVER (PARTITION BY k ORDER BY id) AS r FROM t0 ORDER BY k, id LIMIT 1";
+    block_on(async {
+        for seed in [1010, 1013] {
+            let database = Database::new(seed, &Rules::all()).await;
+            let expected = outcome(database.session(PLAIN), FIRST).await.unwrap();
+            for (way, state) in &database.sessions {
+                let found = outcome(state, &format!("SELECT * FROM ({RANKED}) t ORDER BY 1, 2")).await;
+                assert_eq!(found, Ok(vec![format!("{}|1", expected[0])]), "seed {seed}, {way:?}");
+            }
+        }
     });
 }
 

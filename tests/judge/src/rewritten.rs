@@ -198,6 +198,20 @@ const VALUES_OF_ALL: [&str; 7] = [
     "CASE WHEN $ IS NULL THEN # WHEN $ = # THEN NULL ELSE $ END",
 ];
 
+/// For rules that want one exact shape. `$` is a table, `^` a direction, and `#` a small number.
+const OF_ONE_TABLE: [&str; 10] = [
+    "SELECT id AS c0, sum(k) OVER (ORDER BY id ^ ROWS BETWEEN # PRECEDING AND # FOLLOWING) AS c1 FROM $ ORDER BY id ^ LIMIT #",
+    "SELECT id AS c0, lead(k, #) OVER (ORDER BY id ^) AS c1 FROM $ ORDER BY id ^ LIMIT 3 OFFSET #",
+    "SELECT id AS c0, count(*) OVER (PARTITION BY k ORDER BY id ^ ROWS # PRECEDING) AS c1 FROM $ ORDER BY k, id ^ LIMIT #",
+    "SELECT id AS c0, rank() OVER (PARTITION BY k ORDER BY id) AS c1 FROM $ ORDER BY k, id LIMIT #",
+    "SELECT k AS c0, count(*) AS c1 FROM $ GROUP BY k, k % 2, k",
+    "SELECT id AS c0, k AS c1 FROM $ WHERE k > # UNION SELECT id AS c0, k AS c1 FROM $ WHERE id < #",
+    "SELECT first_value(k ORDER BY id ^) AS c0, last_value(k ORDER BY id) AS c1 FROM (SELECT * FROM $ ORDER BY id LIMIT 1#) s",
+    "SELECT id AS c0, k AS c1 FROM $ ORDER BY id ^ LIMIT #",
+    "SELECT c0 + # AS c0, c1 FROM (SELECT c0 + # AS c0, c1 FROM (SELECT id + 0 AS c0, k AS c1 FROM $))",
+    "SELECT min(CAST(CAST(id AS VARCHAR) AS BIGINT)) AS c0, length(max(CAST(id AS VARCHAR))) AS c1 FROM $",
+];
+
 impl Generator<'_> {
     fn filled(&mut self, form: &str, kind: Type, same: &Sql) -> String {
         let mut text = String::new();
@@ -273,7 +287,8 @@ impl Generator<'_> {
     }
 
     pub fn query_for_rules(&mut self, depth: u32) -> Query {
-        match self.choices.below(10) {
+        match self.choices.below(12) {
+            10 | 11 => self.of_one_table(),
             0 => self.window_over_groups(depth),
             1 => self.top_groups(depth),
             2 => self.top_rows_of_partitions(depth),
@@ -285,6 +300,17 @@ impl Generator<'_> {
             8 => self.guarded_by_where(depth),
             _ => self.distinct_on(depth),
         }
+    }
+
+    fn of_one_table(&mut self) -> Query {
+        let table = self.choices.pick(&["t0", "t1", "t2"]);
+        let mut text = self.choices.pick(&OF_ONE_TABLE).replace('$', table).replace('^', self.direction());
+        while text.contains('#') {
+            text = text.replacen('#', &self.choices.below(5).to_string(), 1);
+        }
+
+        let text = format!("SELECT c0, CAST(c1 AS BIGINT) AS c1 FROM ({text}) {}", self.alias());
+        Query { sql: text.into(), columns: vec![Int, Int], key: None, rows: 24 }
     }
 
     /// ` ORDER BY` columns that tell the rows apart, and a limit.

@@ -59,6 +59,12 @@ fn below_projections(mut plan: &Arc<dyn ExecutionPlan>) -> &Arc<dyn ExecutionPla
     plan
 }
 
+/// A `LIMIT` that has not become part of its sort is in the same danger as an `OFFSET`.
+fn is_at_risk(limit: &GlobalLimitExec) -> bool {
+    let sort = below_projections(limit.input()).downcast_ref::<SortExec>();
+    limit.skip() > 0 || sort.is_some_and(|sort| sort.fetch().is_none())
+}
+
 fn computes_for_first_rows(node: &Arc<dyn ExecutionPlan>) -> bool {
     let sort = below_projections(node).downcast_ref::<SortExec>();
     node.downcast_ref().is_some_and(computes) && sort.is_some_and(|sort| sort.fetch().is_some())
@@ -72,8 +78,7 @@ impl PhysicalOptimizerRule for OffsetsApart {
     ) -> Result<Arc<dyn ExecutionPlan>> {
         // From the innermost one.
         let plan = plan.transform_up(|node| {
-            let has_offset = node.downcast_ref::<GlobalLimitExec>().is_some_and(|limit| limit.skip() > 0);
-            if !has_offset && !computes_for_first_rows(&node) {
+            if !node.downcast_ref().is_some_and(is_at_risk) && !computes_for_first_rows(&node) {
                 return Ok(Transformed::no(node));
             }
             Ok(Transformed::yes(Arc::new(PlannedExec(self.offset(node, config)?)) as _))
