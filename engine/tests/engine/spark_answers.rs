@@ -116,8 +116,9 @@ fn result_lines(cx: &StatementContext<'_>, statement: &str) -> Result<Vec<String
         return Ok(Vec::new());
     }
 
-    let titles =
-        frame.fields.iter().map(|field| format!("{}: {}", field.name, field.data_type.simple_string()));
+    let titles = frame.fields.iter().map(|field| {
+        format!("{}: {}", field.name, field.clone().with_collation_in_type().data_type.simple_string())
+    });
     let header = Vec::from_iter(titles).join(" | ");
     let mut rows = frame.collect_lines(cx)?;
     if !ENDS_IN_ORDER_BY.is_match(statement) {

@@ -32,3 +32,20 @@ def test_column_arguments_are_not_compared_as_one_column():
     other = first_session.range(2)
     with pytest.raises(ValueError, match="name their tables"):
         first_session.sql("FROM {a} SELECT * WHERE EXISTS (SELECT 1 FROM {b} WHERE {a.id} = {b.id})", a=one, b=other)
+
+
+@pytest.mark.parametrize(
+    ("query", "named"),
+    [
+        ("SELECT 'a' COLLATE UNICODE_CI", "the collation UNICODE_CI"),
+        ("SELECT replace(c, 'a', 'b') FROM $t", "`replace` of a string with a collation"),
+        ("SELECT collect_set(c) FROM $t", "`collect_set` of a string with a collation"),
+        ("SELECT transform(array(1), x -> c) FROM $t", "`transform` of a string with a collation"),
+        ("SELECT c FROM $t GROUP BY ROLLUP (c)", "rollup"),
+        ("SELECT CAST(NULL AS ARRAY<STRING COLLATE UTF8_LCASE>)", "inside an array"),
+        ("CREATE TABLE collated (c STRING COLLATE UTF8_LCASE) USING delta", "in a table of delta"),
+    ],
+)
+def test_what_would_not_follow_a_collation_is_refused(query, named):
+    with refused(named):
+        first_session.sql(query.replace("$t", "(SELECT 'A' COLLATE UTF8_LCASE AS c)")).collect()

@@ -17,7 +17,7 @@ impl Field {
         self.entries().get(key)?.as_str().map(str::to_owned)
     }
 
-    fn with_entry(self, key: &str, value: Option<&str>) -> Self {
+    pub(crate) fn with_entry(self, key: &str, value: Option<&str>) -> Self {
         let mut entries = self.entries();
         entries.remove(key);
         entries.extend(value.map(|value| (key.to_owned(), value.into())));

@@ -16,6 +16,8 @@ pub enum DataType {
         scale: i8,
     },
     String,
+    /// A string that is not compared by its bytes.
+    Collated(crate::Collation),
     Char(u32),
     VarChar(u32),
     Binary,

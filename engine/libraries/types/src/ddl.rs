@@ -47,7 +47,7 @@ fn field(reader: &mut Reader, level: usize) -> Result<Field, Condition> {
     reader.take(":");
     let data_type = data_type(reader, level + 1)?;
     let nullable = !reader.take_all(&["NOT", "NULL"]);
-    let field = Field::new(name, data_type, nullable);
+    let field = Field::new(name, data_type, nullable).with_collation_in_metadata();
     Ok(if reader.take("COMMENT") { field.with_comment(&reader.string()?) } else { field })
 }
 
@@ -73,15 +73,15 @@ pub(crate) fn data_type(reader: &mut Reader, level: usize) -> Result<DataType, C
         }
         "ARRAY" => {
             reader.expect("<")?;
-            let element = Box::new(data_type(reader, level + 1)?);
+            let element = Box::new(data_type(reader, level + 1)?.check_nestable()?);
             reader.expect(">")?;
             Ok(DataType::Array { element, contains_null: true })
         }
         "MAP" => {
             reader.expect("<")?;
-            let key = Box::new(data_type(reader, level + 1)?);
+            let key = Box::new(data_type(reader, level + 1)?.check_nestable()?);
             reader.expect(",")?;
-            let value = Box::new(data_type(reader, level + 1)?);
+            let value = Box::new(data_type(reader, level + 1)?.check_nestable()?);
             reader.expect(">")?;
             Ok(DataType::Map { key, value, value_contains_null: true })
         }
@@ -92,7 +92,7 @@ pub(crate) fn data_type(reader: &mut Reader, level: usize) -> Result<DataType, C
             reader.expect("<")?;
             let fields = reader.list(|reader| field(reader, level))?;
             reader.expect(">")?;
-            Ok(DataType::Struct(fields))
+            DataType::Struct(fields).check_nestable()
         }
         "INTERVAL" => interval(reader),
         "TIMESTAMP" if reader.take_all(&["WITHOUT", "TIME", "ZONE"]) => Ok(DataType::TimestampNtz),
@@ -153,12 +153,11 @@ fn primitive(reader: &mut Reader, word: &str, at: usize) -> Result<DataType, Con
         "VARIANT" => DataType::Variant,
         "STRING" => {
             if sizes.is_empty() && reader.take("COLLATE") {
-                let collation = reader.name()?;
-                if !collation.eq_ignore_ascii_case("UTF8_BINARY") {
-                    return Err(
-                        Condition::unsupported(format!("the collation {collation}")).instead("UTF8_BINARY")
-                    );
+                let mut name = reader.name()?;
+                while reader.take(".") {
+                    name = format!("{name}.{}", reader.name()?);
                 }
+                return DataType::string_with_collation(&name);
             }
             DataType::String
         }

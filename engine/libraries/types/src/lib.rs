@@ -3,6 +3,7 @@
 //! Types are written in SQL, so the tokenizer is here too.
 
 mod carried;
+mod collation;
 mod column_metadata;
 mod condition;
 mod conf;
@@ -16,6 +17,7 @@ mod spelling;
 pub mod syntax;
 pub mod tokens;
 
+pub use collation::Collation;
 pub use condition::Condition;
 pub use conf::{SPARK_VERSION, SqlConf};
 pub use data_type::{DataType, Field, IntervalUnit, UserDefined};

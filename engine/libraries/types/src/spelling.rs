@@ -58,6 +58,7 @@ impl DataType {
             Self::Double => "double".into(),
             Self::Decimal { precision, scale } => format!("decimal({precision},{scale})"),
             Self::String => "string".into(),
+            Self::Collated(collation) => format!("string collate {}", collation.name()),
             Self::Char(length) => format!("char({length})"),
             Self::VarChar(length) => format!("varchar({length})"),
             Self::Binary => "binary".into(),
@@ -100,7 +101,7 @@ impl DataType {
                 for field in fields {
                     branch(
                         &on_one_line(&field.name),
-                        &field.data_type,
+                        &field.clone().with_collation_in_type().data_type,
                         format!(" (nullable = {})", field.nullable),
                     );
                 }
@@ -155,7 +156,11 @@ fn definition(field: &Field, between: &str) -> String {
     let null = if field.nullable { "" } else { " NOT NULL" };
     let comment =
         field.comment().map(|comment| format!(" COMMENT {}", quote_text(&comment))).unwrap_or_default();
-    format!("{}{between}{}{null}{comment}", quoted_if_needed(&field.name), field.data_type.sql())
+    format!(
+        "{}{between}{}{null}{comment}",
+        quoted_if_needed(&field.name),
+        field.clone().with_collation_in_type().data_type.sql()
+    )
 }
 
 /// A name as SQL needs it: in backticks unless it is letters, digits and `_`, and begins with no digit.

@@ -38,6 +38,7 @@ def install() -> None:
 
     wrap(DataFrame, "withColumns", lambda plain, self, *maps: self.select("*") if maps == ({},) else plain(self, *maps))
     wrap(DataFrame, "join", _join)
+    wrap(DataFrame, "printSchema", _print_schema)
     wrap(DataFrame, "_map_partitions", _map_partitions)
     for name in ("rollup", "cube", "summary", "repartition", "repartitionByRange"):
         wrap(DataFrame, name, _with_list_spread)
@@ -58,6 +59,16 @@ def _init(plain: Any, self: Any, plan: Any = None, session: Any = None, jdf: Any
     elif "_plan" not in vars(self):
         # The `__new__` of the parent class may have done it.
         plain(self, plan, session)
+
+
+def _print_schema(plain: Any, self: Any, level: int | None = None) -> None:
+    """The client's own tree leaves out collations."""
+    if "__COLLATIONS" not in self.schema.json():
+        plain(self, level)
+        return
+
+    client = self._session.client
+    print(client._analyze(method="tree_string", plan=self._plan.to_proto(client), level=level).tree_string)
 
 
 def _checkpoint(plain: Any, self: Any, *args: Any, **kwargs: Any) -> Any:

@@ -34,6 +34,8 @@ fn is_atomic(t: &DataType) -> bool {
             | DataType::CalendarInterval
             | DataType::Variant
             | DataType::UserDefined(_)
+            // It meets no other type: functions settle which collation counts.
+            | DataType::Collated(_)
     )
 }
 

@@ -33,7 +33,7 @@ pub fn needs_equality_key(data_type: &DataType) -> bool {
         DataType::Array { element, .. } => needs_equality_key(element),
         DataType::Struct(fields) => fields.iter().any(|field| needs_equality_key(&field.data_type)),
         DataType::UserDefined(own) => needs_equality_key(&own.stored),
-        other => is_floating(other) || matches!(other, DataType::Map { .. }),
+        other => is_floating(other) || matches!(other, DataType::Map { .. } | DataType::Collated(_)),
     }
 }
 
@@ -44,9 +44,12 @@ pub(crate) fn is_nested(data_type: &DataType) -> bool {
     }
 }
 
-/// The value to group, join, partition or compare by. It has the value's type.
+/// The value to group, join, partition or compare by. It has the value's type, and can take its place unless that has a collation.
 pub fn equality_key(value: &Typed) -> Expr {
     match &value.expr {
+        expr if let Some(collation) = value.data_type.collation() => {
+            crate::collations::key(expr.clone(), collation)
+        }
         _ if !needs_equality_key(&value.data_type) => value.expr.clone(),
         Expr::Literal(ScalarValue::Float64(x), _) => Expr::Literal(x.map(one_double).into(), None),
         Expr::Literal(ScalarValue::Float32(x), _) => Expr::Literal(x.map(one_float).into(), None),

@@ -206,6 +206,13 @@ fn prepared(
 pub fn higher_order(name: &str, arguments: Vec<Argument>, session: &Session) -> Result<Typed, Condition> {
     let name = name.to_lowercase();
     let kind = find(&name).ok_or_else(|| crate::unresolved(&name))?;
+    let has_collation = |(Argument::Value(value) | Argument::Lambda { body: value, .. }): &Argument| {
+        value.data_type.collation().is_some()
+    };
+    if arguments.iter().any(has_collation) {
+        return Err(crate::collation_refused(&format!("`{name}`")));
+    }
+
     let mut arguments = prepared(&name, kind, arguments, session)?;
     let last = arguments.len() - 1;
     let wrong = || wrong_count(&name, "other", 0);

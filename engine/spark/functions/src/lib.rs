@@ -8,6 +8,7 @@ mod build;
 mod call;
 mod cast;
 mod coerce;
+mod collations;
 mod conform;
 mod documents;
 mod error;
@@ -41,6 +42,7 @@ pub use build::{
 };
 pub use cast::{cast, written_cast};
 pub use coerce::{common_type, common_type_by_position, is_floating, is_integral, is_number};
+pub use collations::{collation_refused, without_collation};
 pub use conform::conform;
 pub use documents::infer::{RAW_FIELDS, json_fields, merge_raw_fields};
 pub use documents::json::RAW_ELEMENTS;
@@ -187,7 +189,11 @@ pub fn kind(name: &str) -> Option<Kind> {
 
 /// A function or operator (`+`, `==`, `in`, `when`, `upper`) over values.
 pub fn scalar(name: &str, arguments: Vec<Typed>, session: &Session) -> Result<Typed, Condition> {
-    repeats::scalar(&name.to_lowercase(), arguments, session)
+    let name = &name.to_lowercase();
+    if collations::has_collation(&arguments) {
+        return collations::call(name, arguments, session);
+    }
+    repeats::scalar(name, arguments, session)
 }
 
 /// An aggregate. It may be an expression *over* aggregate functions: who builds the plan collects those in it (`find_aggregate_exprs`).
@@ -200,17 +206,18 @@ pub fn aggregate(
     ignore_nulls: Option<bool>,
     session: &Session,
 ) -> Result<Typed, Condition> {
-    let name = &name.to_lowercase();
-    let over = None;
-    aggregates::aggregate(Aggregation {
-        name,
-        arguments,
-        distinct,
-        filter,
-        order,
-        ignore_nulls,
-        over,
-        session,
+    collations::over_rows(&name.to_lowercase(), arguments, distinct, |name, arguments| {
+        let over = None;
+        aggregates::aggregate(Aggregation {
+            name,
+            arguments,
+            distinct,
+            filter,
+            order,
+            ignore_nulls,
+            over,
+            session,
+        })
     })
 }
 
@@ -224,31 +231,35 @@ pub fn window(
     over: Over,
     session: &Session,
 ) -> Result<Typed, Condition> {
-    let name = &name.to_lowercase();
-    if aggregates::has_window(name) {
-        return aggregates::window(name, arguments, ignore_nulls, &over, session);
-    }
-    let (order, over) = (over.within_group.clone(), Some(over));
-    aggregates::aggregate(Aggregation {
-        name,
-        arguments,
-        distinct,
-        filter,
-        order,
-        ignore_nulls,
-        over,
-        session,
+    collations::over_rows(&name.to_lowercase(), arguments, distinct, |name, arguments| {
+        if aggregates::has_window(name) {
+            return aggregates::window(name, arguments, ignore_nulls, &over, session);
+        }
+        let (order, over) = (over.within_group.clone(), Some(over));
+        aggregates::aggregate(Aggregation {
+            name,
+            arguments,
+            distinct,
+            filter,
+            order,
+            ignore_nulls,
+            over,
+            session,
+        })
     })
 }
 
 /// `explode`, `posexplode`, `inline`, `stack`, `json_tuple` and their `_outer` kin.
 pub fn generator(name: &str, arguments: Vec<Typed>, session: &Session) -> Result<Generated, Condition> {
+    if collations::has_collation(&arguments) {
+        return Err(collation_refused(&format!("`{name}`")));
+    }
     generators::generator(&name.to_lowercase(), arguments, session)
 }
 
 /// The text that `show()` prints for a value, `NULL` included.
 pub fn shown(value: Typed, session: &Session) -> Result<Typed, Condition> {
-    let value = cast::for_text(value, session)?;
+    let value = cast::for_text(without_collation(value), session)?;
     let units = text::interval_units(&value.data_type);
     let units =
         Typed { expr: datafusion::logical_expr::lit(units), data_type: DataType::String, nullable: false };
@@ -257,7 +268,7 @@ pub fn shown(value: Typed, session: &Session) -> Result<Typed, Condition> {
 
 /// All functions of ours, which executors have to know by name.
 pub fn registry() -> Vec<Arc<ScalarUDF>> {
-    [table::functions(), keys::FUNCTIONS.to_vec()].concat()
+    [table::functions(), keys::FUNCTIONS.to_vec(), collations::functions().collect()].concat()
 }
 
 pub fn aggregate_registry() -> Vec<Arc<AggregateUDF>> {

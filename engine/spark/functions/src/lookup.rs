@@ -116,6 +116,7 @@ pub(crate) fn scalar(name: &str, arguments: Vec<Typed>, session: &Session) -> Bu
 
 /// A function that users cannot name.
 pub fn helper(name: &str, arguments: Vec<Typed>, session: &Session) -> Built {
+    let arguments = arguments.into_iter().map(crate::without_collation).collect();
     run(name, KNOWN.helpers.get(name).or(KNOWN.entries.get(name)), arguments, session)
 }
 

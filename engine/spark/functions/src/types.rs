@@ -24,7 +24,7 @@ pub fn arrow_type(data_type: &DataType) -> Arrow {
         DataType::Float => Arrow::Float32,
         DataType::Double => Arrow::Float64,
         DataType::Decimal { precision, scale } => Arrow::Decimal128(*precision, *scale),
-        DataType::String | DataType::Char(_) | DataType::VarChar(_) => Arrow::Utf8,
+        DataType::String | DataType::Collated(_) | DataType::Char(_) | DataType::VarChar(_) => Arrow::Utf8,
         DataType::Binary => Arrow::Binary,
         DataType::Date => Arrow::Date32,
         DataType::Time { .. } => Arrow::Time64(TimeUnit::Nanosecond),

@@ -75,7 +75,7 @@ pub fn can_up_cast(from: &DataType, to: &DataType) -> bool {
                 && from.iter().zip(to).all(|(from, to)| can_up_cast(&from.data_type, &to.data_type))
         }
         (T::Array { .. } | T::Map { .. } | T::Struct(_), _) => false,
-        (_, T::String | T::Char(_) | T::VarChar(_)) => true,
+        (_, T::String | T::Collated(_) | T::Char(_) | T::VarChar(_)) => true,
         (T::Date | T::Timestamp | T::TimestampNtz, T::Timestamp | T::TimestampNtz) => true,
         (T::DayTimeInterval { .. }, T::DayTimeInterval { .. }) => true,
         (T::YearMonthInterval { .. }, T::YearMonthInterval { .. }) => true,
@@ -218,7 +218,8 @@ impl Resolver<'_> {
     }
 
     fn fit(&self, value: Typed, to: &DataType, path: &[&str], rules: &Rules<'_>) -> Result<Fitted> {
-        let rebuilt = match (&value.data_type, to) {
+        let value = functions::without_collation(value);
+        let rebuilt = match (&value.data_type, &to.clone().without_collation()) {
             (DataType::Struct(from), DataType::Struct(fields)) => {
                 self.fit_struct(&value, from, fields, path, rules)?
             }

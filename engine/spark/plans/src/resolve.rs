@@ -43,7 +43,9 @@ impl Resolved {
     /// What the client is told: names (they may repeat), types, nullability.
     pub fn fields(&self) -> Vec<Field> {
         match &self.finish {
-            Finish::Stream | Finish::Last(_) => self.rows.fields(),
+            Finish::Stream | Finish::Last(_) => {
+                self.rows.fields().into_iter().map(Field::with_collation_in_metadata).collect()
+            }
             Finish::Draw(drawing) => vec![Field::new(drawing.column(), DataType::String, false)],
         }
     }

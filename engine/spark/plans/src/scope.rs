@@ -53,7 +53,7 @@ pub fn same_name(one: &str, other: &str, session: &Session) -> bool {
 
 impl Column {
     pub fn new(field: Field) -> Self {
-        let Field { name, data_type, nullable, metadata } = field;
+        let Field { name, data_type, nullable, metadata } = field.with_collation_in_type();
         Self {
             id: new_id(&name),
             name,

@@ -38,6 +38,11 @@ impl StatementContext<'_> {
         if (generates || new.clone_of.is_some()) && connector.name() != "delta" {
             return Err(Condition::unsupported("GENERATED or CLONE in this format").instead("USING delta"));
         }
+        let is_collated =
+            matches!(&new.schema, Some(DataType::Struct(fields)) if fields.iter().any(Field::has_collation));
+        if is_collated && connector.name() != self.connectors().of_format("parquet").name() {
+            return Err(no_collations(connector.name()));
+        }
         self.authorize_creation(&new)?;
 
         let old = if new.replace { self.find_stored(&new.name)? } else { None };
@@ -399,4 +404,9 @@ pub fn loosened(data_type: &DataType) -> DataType {
         }
         other => other.clone(),
     }
+}
+
+pub fn no_collations(format: &str) -> Condition {
+    Condition::unsupported(format!("a column with a collation in a table of {format}"))
+        .instead("a view with COLLATE, or a table of Parquet files")
 }

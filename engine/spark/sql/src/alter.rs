@@ -115,7 +115,12 @@ impl Parser<'_> {
             let change = if self.take("COMMENT") {
                 ColumnChange::Comment(self.string()?)
             } else if self.take("TYPE") {
-                ColumnChange::Type(self.data_type()?)
+                match self.data_type()? {
+                    firesteel_spark_tree::DataType::Collated(_) => {
+                        return Err(self.unsupported("changing a column's collation"));
+                    }
+                    data_type => ColumnChange::Type(data_type),
+                }
             } else if self.take_all(&["SET", "DEFAULT"]) {
                 ColumnChange::Default(Some(self.with_text(Self::expression)?.1))
             } else if self.take_all(&["DROP", "DEFAULT"]) {

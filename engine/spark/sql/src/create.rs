@@ -258,7 +258,7 @@ impl Parser<'_> {
     pub fn column_before(&mut self, words: &[&str]) -> Result<Field> {
         let name = self.name()?;
         let data_type = self.data_type()?;
-        self.column_options(Field::new(name, data_type, true), words)
+        self.column_options(Field::new(name, data_type, true).with_collation_in_metadata(), words)
     }
 
     /// A column of `CREATE TABLE`, which may be generated.

@@ -18,7 +18,7 @@ pub use expression::{
     CastMode, Expression, Frame, FrameBound, FrameUnit, SortOrder, SubqueryKind, TableArgument,
 };
 pub use firesteel_types::{
-    Condition, DataType, Field, Generation, Identity, IntervalUnit, Options, PartitionTransform,
+    Collation, Condition, DataType, Field, Generation, Identity, IntervalUnit, Options, PartitionTransform,
     SPARK_VERSION, SqlConf, UserDefined, quote_text, quoted_if_needed, syntax, tokens,
 };
 pub use lake::{

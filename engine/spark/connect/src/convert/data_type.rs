@@ -30,9 +30,7 @@ pub fn tree_type(data_type: &wire::DataType) -> Result<DataType, Condition> {
                 _ => return Err(invalid(format!("decimal({precision},{scale}) is no type"))),
             }
         }
-        Kind::String(text) if collated(&text.collation) => {
-            return Err(Condition::unsupported(format!("the collation {}", text.collation)));
-        }
+        Kind::String(text) if !text.collation.is_empty() => DataType::string_with_collation(&text.collation)?,
         Kind::String(_) => DataType::String,
         Kind::Char(char) => DataType::Char(length(char.length)?),
         Kind::VarChar(char) => DataType::VarChar(length(char.length)?),
@@ -49,12 +47,12 @@ pub fn tree_type(data_type: &wire::DataType) -> Result<DataType, Condition> {
             to: time_unit(interval.end_field.or(interval.start_field).unwrap_or(3))?,
         },
         Kind::Array(array) => DataType::Array {
-            element: Box::new(inner(&array.element_type)?),
+            element: Box::new(inner(&array.element_type)?.check_nestable()?),
             contains_null: array.contains_null,
         },
         Kind::Map(map) => DataType::Map {
-            key: Box::new(inner(&map.key_type)?),
-            value: Box::new(inner(&map.value_type)?),
+            key: Box::new(inner(&map.key_type)?.check_nestable()?),
+            value: Box::new(inner(&map.value_type)?.check_nestable()?),
             value_contains_null: map.value_contains_null,
         },
         Kind::Struct(fields) => DataType::Struct(fields.fields.iter().map(field).collect::<Result<_, _>>()?),
@@ -85,16 +83,14 @@ pub fn tree_type(data_type: &wire::DataType) -> Result<DataType, Condition> {
 
 fn field(field: &kinds::StructField) -> Result<Field, Condition> {
     let data_type = field.data_type.as_ref().ok_or_else(|| missing("DataType.StructField.data_type"))?;
-    Ok(Field {
+    let data_type = tree_type(data_type)?;
+    let field = Field {
         name: field.name.clone(),
-        data_type: tree_type(data_type)?,
+        data_type: if data_type.collation().is_some() { data_type } else { data_type.check_nestable()? },
         nullable: field.nullable,
         metadata: field.metadata.clone().filter(|metadata| !matches!(metadata.trim(), "" | "{}")),
-    })
-}
-
-fn collated(collation: &str) -> bool {
-    !collation.is_empty() && !collation.eq_ignore_ascii_case("UTF8_BINARY")
+    };
+    Ok(field.with_collation_in_metadata())
 }
 
 fn length(length: i32) -> Result<u32, Condition> {
@@ -144,6 +140,9 @@ pub fn to_wire(data_type: &DataType) -> wire::DataType {
             scale: Some(i32::from(*scale)),
         }),
         DataType::String => Kind::String(kinds::String { collation: String::new() }),
+        DataType::Collated(collation) => {
+            Kind::String(kinds::String { collation: collation.name().to_owned() })
+        }
         DataType::Char(length) => Kind::Char(kinds::Char { length: signed(*length) }),
         DataType::VarChar(length) => Kind::VarChar(kinds::VarChar { length: signed(*length) }),
         DataType::Binary => Kind::Binary(kinds::Binary {}),
@@ -172,11 +171,12 @@ pub fn to_wire(data_type: &DataType) -> wire::DataType {
         DataType::Struct(fields) => Kind::Struct(kinds::Struct {
             fields: fields
                 .iter()
+                .map(|field| field.clone().with_collation_in_type())
                 .map(|field| kinds::StructField {
-                    name: field.name.clone(),
+                    name: field.name,
                     data_type: Some(to_wire(&field.data_type)),
                     nullable: field.nullable,
-                    metadata: field.metadata.clone(),
+                    metadata: field.metadata,
                 })
                 .collect(),
         }),

@@ -270,6 +270,10 @@ impl LakeWrite {
     ) -> Result<Vec<FileStats>, Condition> {
         let format = self.open.format;
         let mut columns = self.open.table.columns(self.transaction.definition())?.declared;
+        // Other engines would need a feature of the table to know of it.
+        if columns.iter().any(Field::has_collation) {
+            return Err(firesteel_spark_session::tables::no_collations(format.name()));
+        }
         columns.extend(kind.extra_columns(self.open.table.as_ref()));
         let mut rows = with_checked_nulls(cx, rows, self.open.table.name(), &columns)?;
 

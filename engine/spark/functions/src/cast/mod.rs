@@ -24,6 +24,11 @@ use firesteel_spark_tree::{CastMode, Condition, DataType};
 
 /// A cast that somebody wrote, or that a plan needs (`UNION`, `INSERT`).
 pub fn cast(value: Typed, to: &DataType, mode: CastMode, session: &Session) -> Result<Typed, Condition> {
+    let value = crate::without_collation(value);
+    if to.collation().is_some() {
+        return Ok(Typed { data_type: to.clone(), ..cast(value, &DataType::String, mode, session)? });
+    }
+
     // Lengths are checked where a table's column is written, not by a cast.
     let to = if is_text(to) { &DataType::String } else { to };
     if same_values(&value.data_type, to) {

@@ -482,6 +482,8 @@ pub(crate) const TABLE: &[Entry] = &[
     }),
     chance("raise_error", "(string) -> void?", misc::raise_error),
     chance("assert_true", "(boolean, string = 'the condition is not true!') -> void?", misc::assert_true),
+    operator("collate", crate::collations::collate),
+    operator("collation", crate::collations::collation),
     built("typeof", "(any) -> string!", |b, _| match &b.arguments[0].data_type {
         DataType::UserDefined(own) => build::constant(own.stored.simple_string()),
         other => build::constant(other.simple_string()),
@@ -491,7 +493,7 @@ pub(crate) const TABLE: &[Entry] = &[
 /// Functions of Spark's that we do not have, so that whoever calls one is told so, and not that Spark knows none.
 pub(crate) const REFUSED: &[&str] = &[
     "approx_top_k",
-    "collat",
+    "collations",
     "count_min_sketch",
     "java_method",
     "reflect",

@@ -166,6 +166,9 @@ impl Resolver<'_> {
 
     /// A key by which rows are sorted into groups. -0.0 would sort apart from 0.0.
     pub(crate) fn python_key(&self, mut key: Value) -> Result<Value> {
+        if key.typed.data_type.collation().is_some() {
+            return Err(firesteel_spark_functions::collation_refused("a Python function's key").into());
+        }
         if firesteel_spark_functions::needs_equality_key(&key.typed.data_type) {
             (key.typed.expr, key.column) = (firesteel_spark_functions::equality_key(&key.typed), None);
         }

@@ -16,7 +16,9 @@ use datafusion::common::ScalarValue;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::logical_expr::expr::{AggregateFunction, Sort};
 use datafusion::logical_expr::{Aggregate, Expr, ExprSchemable, GroupingSet, LogicalPlan, cast, lit};
-use firesteel_spark_functions::{Order, Typed, added_in_order};
+use firesteel_spark_functions::{
+    Order, Typed, added_in_order, collation_refused, equality_key, without_collation,
+};
 use firesteel_spark_tree::{Expression, GroupKind};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -138,6 +140,48 @@ impl Resolver<'_> {
         self.project(rows, items)
     }
 
+    /// Groups by the keys of the collations. Each group shows the first of its strings.
+    fn group_by_collations(
+        &self,
+        rows: Rows,
+        groups: &Groups,
+        items: &mut [Value],
+        mut others: Vec<&mut Expr>,
+    ) -> Result<Rows> {
+        if groups.sets.is_some() {
+            return Err(collation_refused("a rollup, a cube or GROUPING SETS").into());
+        }
+
+        let mut keys = groups.keys.clone();
+        let mut shown = HashMap::new();
+        for key in keys.iter_mut().filter(|key| key.typed.data_type.collation().is_some()) {
+            shown.insert(key.typed.expr.clone(), self.total("first", [key.typed.clone()])?.expr);
+            key.typed = without_collation(Typed { expr: equality_key(&key.typed), ..key.typed.clone() });
+            key.column = None;
+        }
+
+        // Such an item is no longer the input's column, but an aggregate of it.
+        for item in items.iter_mut().filter(|item| shown.contains_key(&item.typed.expr)) {
+            item.column = None;
+        }
+
+        let exprs = items
+            .iter_mut()
+            .map(|item| &mut item.typed.expr)
+            .chain(others.iter_mut().map(|expr| &mut **expr));
+        for expr in exprs {
+            let with_firsts = std::mem::take(expr).transform_down(|part| {
+                Ok(match shown.get(&part) {
+                    Some(first) => Transformed::new(first.clone(), true, TreeNodeRecursion::Jump),
+                    None if is_aggregate(&part) => Transformed::new(part, false, TreeNodeRecursion::Jump),
+                    None => Transformed::no(part),
+                })
+            })?;
+            *expr = with_firsts.data;
+        }
+        self.group(rows, &Groups { keys, sets: None }, items, others)
+    }
+
     /// One row for each group. `items` and `others` become expressions over it.
     pub(super) fn group(
         &self,
@@ -146,6 +190,10 @@ impl Resolver<'_> {
         items: &mut [Value],
         others: Vec<&mut Expr>,
     ) -> Result<Rows> {
+        if groups.keys.iter().any(|key| key.typed.data_type.collation().is_some()) {
+            return self.group_by_collations(rows, groups, items, others);
+        }
+
         let keys: Vec<Expr> = groups.keys.iter().map(|key| key.typed.expr.clone()).collect();
         let equal = rows.equality_keys(&groups.keys)?;
         let query = self.running(&rows);

@@ -94,7 +94,7 @@ impl Resolver<'_> {
             Node::Distinct(_) if let Some(query) = self.running(&rows) => {
                 self.stream_deduplicate(query, rows, &[], false)
             }
-            Node::Distinct(_) => Self::distinct(rows),
+            Node::Distinct(_) => self.distinct(rows),
             Node::Deduplicate { columns, within_watermark, .. } => {
                 self.deduplicate(rows, columns, *within_watermark)
             }

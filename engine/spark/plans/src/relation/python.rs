@@ -40,7 +40,13 @@ fn ascending(ids: &[String]) -> Vec<Key> {
 }
 
 fn sent(id: String, name: impl Into<String>, data_type: DataType) -> python::Column {
-    python::Column { id, name: name.into(), data_type, nullable: true, metadata: None }
+    python::Column {
+        id,
+        name: name.into(),
+        data_type: data_type.without_collation(),
+        nullable: true,
+        metadata: None,
+    }
 }
 
 /// Columns of the plan, each once, and for each a new id.

@@ -7,13 +7,35 @@ use crate::lower::place_among;
 use crate::resolve::Resolver;
 use crate::rows::{Key, Rows, project};
 use crate::scope::{Column, Scope, by_id, new_id, same_name};
-use datafusion::logical_expr::{Distinct, LogicalPlan, LogicalPlanBuilder, Union, lit};
+use arrow::datatypes::FieldRef;
+use datafusion::logical_expr::{
+    Distinct, JoinType, LogicalPlan, LogicalPlanBuilder, Operator, Union, binary_expr, lit,
+};
 use firesteel_operators::few_partition_keys;
 use firesteel_spark_functions::{
-    common_type, common_type_by_position, equality_key, literal, needs_equality_key,
+    Typed, collation_refused, common_type, common_type_by_position, equality_key, literal, needs_equality_key,
 };
 use firesteel_spark_tree::{DataType, Field, Literal, Relation, SetOperator};
 use std::sync::Arc;
+
+fn has_collation(scope: &Scope) -> bool {
+    scope.columns.iter().any(|column| column.data_type.collation().is_some())
+}
+
+/// For a set operation whose keys cannot take the place of its values.
+fn joined_by_keys(
+    left: LogicalPlan,
+    right: LogicalPlan,
+    kind: JoinType,
+    scope: &Scope,
+) -> Result<LogicalPlan> {
+    let is_same = |(column, other): (&Arc<Column>, &FieldRef)| {
+        let other = Typed { expr: by_id(other.name()), ..column.typed() };
+        binary_expr(equality_key(&column.typed()), Operator::IsNotDistinctFrom, equality_key(&other))
+    };
+    let conditions = Vec::from_iter(scope.columns.iter().zip(right.schema().fields()).map(is_same));
+    Ok(LogicalPlanBuilder::from(left).join_on(right, kind, conditions)?.build()?)
+}
 
 impl Resolver<'_> {
     #[inline(never)]
@@ -35,6 +57,7 @@ impl Resolver<'_> {
             frame.columns = frame.columns.iter().filter_map(new).collect();
         }
         let is_union = operator == SetOperator::Union;
+        let is_collated = has_collation(&scope);
         if is_union && all {
             let sides = [&left.scope.file, &right.scope.file];
             let nullable = sides.iter().any(|file| file.as_ref().is_none_or(|file| file.nullable));
@@ -52,7 +75,7 @@ impl Resolver<'_> {
             for (own, column) in rows.scope.columns.iter().zip(&scope.columns) {
                 let id = if is_union || number == 0 { column.id.clone() } else { new_id(&column.id) };
                 let value = self.cast(own.typed(), &column.data_type)?;
-                exprs.push(if is_union { value.expr } else { equality_key(&value) }.alias(id));
+                exprs.push(if is_union || is_collated { value.expr } else { equality_key(&value) }.alias(id));
             }
             // Rows without columns are all equal, and the join needs a key.
             if !is_union && exprs.is_empty() {
@@ -72,12 +95,15 @@ impl Resolver<'_> {
             SetOperator::Union => {
                 LogicalPlan::Union(Union::try_new_with_loose_types(flattened(left, right)?)?)
             }
+            _ if is_collated && all => return Err(collation_refused("INTERSECT ALL or EXCEPT ALL").into()),
+            SetOperator::Intersect if is_collated => joined_by_keys(left, right, JoinType::LeftSemi, &scope)?,
+            SetOperator::Except if is_collated => joined_by_keys(left, right, JoinType::LeftAnti, &scope)?,
             SetOperator::Intersect => LogicalPlanBuilder::intersect(left, right, all)?,
             SetOperator::Except => LogicalPlanBuilder::except(left, right, all)?,
         };
         let order = order.into_iter().flatten().map(Key::ascending).collect();
         let rows = Rows { scope, order, ..Rows::new(plan, Vec::new()) };
-        if is_union && !all { Self::distinct(rows) } else { Ok(rows) }
+        if (is_union || is_collated) && !all { self.distinct(rows) } else { Ok(rows) }
     }
 
     /// The left side's names, with types that hold the values of both.
@@ -204,7 +230,13 @@ impl Resolver<'_> {
         })
     }
 
-    pub(super) fn distinct(mut rows: Rows) -> Result<Rows> {
+    pub(super) fn distinct(&self, mut rows: Rows) -> Result<Rows> {
+        if has_collation(&rows.scope) {
+            let keys = rows.scope.columns.iter().map(|column| equality_key(&column.typed())).collect();
+            rows.scope.close();
+            return self.first_of_each(rows, keys);
+        }
+
         let is_one_partition = rows.has_one_partition();
         rows.scope.close();
         rows.shuffled();
@@ -244,7 +276,7 @@ impl Resolver<'_> {
         let keys: Vec<_> = keys.map(|column| equality_key(&column.typed())).collect();
         if keys.is_empty() || keys.len() == columns.len() {
             let before_distinct = (!rows.scope.dropped.is_empty()).then(|| Arc::new(rows.clone()));
-            return Ok(Rows { before_distinct, ..Self::distinct(rows)? });
+            return Ok(Rows { before_distinct, ..self.distinct(rows)? });
         }
         self.first_of_each(rows, keys)
     }

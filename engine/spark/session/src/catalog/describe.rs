@@ -15,7 +15,13 @@ type Row = (String, String, Option<String>);
 pub const CREATED_BY: &str = "Firesteel";
 
 pub fn table(table: &Table, extended: bool, partition: Option<&NamedPartition>) -> Answer {
-    let declared: Vec<Field> = table.schema.iter().cloned().map(Field::with_lengths_in_type).collect();
+    let declared: Vec<Field> = table
+        .schema
+        .iter()
+        .cloned()
+        .map(Field::with_lengths_in_type)
+        .map(Field::with_collation_in_type)
+        .collect();
     let mut rows: Vec<Row> = declared.iter().map(column).collect();
     let row = |name: &str, value: &str, comment: &str| {
         (name.to_owned(), value.to_owned(), Some(comment.to_owned()))
@@ -222,7 +228,8 @@ pub fn one_column(table: &Table, name: &[String], extended: bool) -> Result<Answ
         return Err(Condition::unsupported("DESCRIBE of a nested field").instead("DESCRIBE of its column"));
     }
     let at = column_index(&table.name, &table.schema, name.last().map_or("", String::as_str))?;
-    let (field, null) = (table.schema[at].clone().with_lengths_in_type(), || "NULL".to_owned());
+    let (field, null) =
+        (table.schema[at].clone().with_lengths_in_type().with_collation_in_type(), || "NULL".to_owned());
     let mut rows = vec![
         ("col_name", field.name.clone()),
         ("data_type", field.data_type.simple_string()),

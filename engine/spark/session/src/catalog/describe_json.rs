@@ -60,7 +60,7 @@ fn without_nulls(mut value: Value) -> Value {
 fn field(field: &Field) -> Value {
     without_nulls(json!({
         "name": field.name,
-        "type": data_type(&field.data_type),
+        "type": data_type(&field.clone().with_collation_in_type().data_type),
         "nullable": field.nullable,
         "comment": field.comment(),
         "default": field.default_sql(),
@@ -69,8 +69,8 @@ fn field(field: &Field) -> Value {
 
 fn data_type(of: &DataType) -> Value {
     match of {
-        DataType::String | DataType::Char(_) | DataType::VarChar(_) => {
-            json!({"name": "string", "collation": "UTF8_BINARY"})
+        DataType::String | DataType::Collated(_) | DataType::Char(_) | DataType::VarChar(_) => {
+            json!({"name": "string", "collation": of.collation_name()})
         }
         DataType::Decimal { precision, scale } => {
             json!({"name": "decimal", "precision": precision, "scale": scale})

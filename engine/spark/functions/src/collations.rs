@@ -1,0 +1,272 @@
+//! Strings with a collation. No kernel knows of one: a function gets their keys, gets them as plain strings, or is refused.
+
+use crate::coerce::is_text;
+use crate::{Session, Typed, build, scalar};
+use arrow::array::{AsArray, StringArray};
+use arrow::datatypes::{DataType as Arrow, Field, FieldRef};
+use datafusion::common::tree_node::TreeNode;
+use datafusion::common::utils::take_function_args;
+use datafusion::error::Result as EngineResult;
+use datafusion::logical_expr::simplify::{ExprSimplifyResult, SimplifyContext};
+use datafusion::logical_expr::{
+    ColumnarValue, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+};
+use firesteel_spark_tree::{Collation, Condition, DataType};
+use std::sync::Arc;
+
+type Built = Result<Typed, Condition>;
+
+/// These compare whole strings.
+const COMPARISONS: &str = "== = != <> < <= > >= <=> equal_null in between";
+/// These look for one string in another.
+const SEARCHES: &str = "contains startswith endswith like ilike";
+/// These compare nothing. A string that they give has the collation of their arguments.
+const INDIFFERENT: &str = "when case if coalesce nvl nvl2 ifnull concat concat_ws || upper ucase lower lcase substring substr left right \
+                           lpad rpad repeat reverse length len char_length character_length octet_length bit_length isnull isnotnull";
+/// So do these, unless they get the letters to remove.
+const TRIMS: &str = "trim ltrim rtrim btrim";
+/// Aggregates and window functions that choose a value by its place, or count values.
+const BY_PLACE: &str = "count first first_value last last_value any_value lag lead nth_value";
+
+fn is_among(names: &str, name: &str) -> bool {
+    names.split_whitespace().any(|known| known == name)
+}
+
+pub(crate) fn has_collation(arguments: &[Typed]) -> bool {
+    arguments.iter().any(|argument| argument.data_type.collation().is_some())
+}
+
+pub fn without_collation(value: Typed) -> Typed {
+    Typed { data_type: value.data_type.without_collation(), ..value }
+}
+
+pub fn collation_refused(what: &str) -> Condition {
+    Condition::unsupported(format!("{what} of a string with a collation"))
+        .instead("COLLATE UTF8_BINARY on that string, if it may be compared by its bytes")
+}
+
+/// A plain string that compares by its bytes as the value does under the collation.
+pub(crate) fn key(value: Expr, collation: Collation) -> Expr {
+    function(Some(collation)).call(vec![value])
+}
+
+fn as_key(value: Typed) -> Typed {
+    match value.data_type.collation() {
+        Some(collation) => Typed { expr: key(value.expr, collation), data_type: DataType::String, ..value },
+        None => value,
+    }
+}
+
+/// `value COLLATE name`
+pub(crate) fn collate(arguments: Vec<Typed>, _: &Session) -> Built {
+    let [value, name] = crate::operators::two("collate", arguments)?;
+    if !is_text(&value.data_type.clone().without_collation()) && value.data_type != DataType::Null {
+        let message = format!("COLLATE needs a string, and gets \"{}\"", value.data_type.sql());
+        return Err(Condition::new("DATATYPE_MISMATCH.UNEXPECTED_INPUT_TYPE", "42K09", message));
+    }
+
+    let name = build::known_value(&name).and_then(|name| Some(name.try_as_str()??.to_owned()));
+    let name = name.ok_or_else(|| Condition::unsupported("a collation whose name is no constant"))?;
+    let value = crate::cast(
+        value,
+        &DataType::string_with_collation(&name)?,
+        firesteel_spark_tree::CastMode::Session,
+        &Session::default(),
+    )?;
+    Ok(Typed { expr: function(None).call(vec![value.expr]), ..value })
+}
+
+pub(crate) fn collation(arguments: Vec<Typed>, _: &Session) -> Built {
+    match &arguments[..] {
+        [value] if is_text(&value.data_type.clone().without_collation()) => {
+            build::constant(format!("SYSTEM.BUILTIN.{}", value.data_type.collation_name()))
+        }
+        _ => Err(Condition::new(
+            "DATATYPE_MISMATCH.UNEXPECTED_INPUT_TYPE",
+            "42K09",
+            "`collation` takes one string",
+        )),
+    }
+}
+
+/// Which string's collation counts where several meet.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Strength {
+    /// Of a constant, or of what has become a string.
+    Default,
+    Implicit,
+    /// By `COLLATE`.
+    Explicit,
+}
+
+fn strength(value: &Typed) -> Strength {
+    let is_of_a_column = |part: &Expr| {
+        Ok(matches!(
+            part,
+            Expr::Column(_)
+                | Expr::OuterReferenceColumn(..)
+                | Expr::ScalarSubquery(_)
+                | Expr::LambdaVariable(_)
+        ))
+    };
+    match &value.expr {
+        Expr::ScalarFunction(call) if call.name() == EXPLICIT => Strength::Explicit,
+        expr if value.data_type.collation().is_some() || expr.exists(is_of_a_column).unwrap_or(true) => {
+            Strength::Implicit
+        }
+        _ => Strength::Default,
+    }
+}
+
+/// The type of the strongest strings among the arguments.
+fn strongest(name: &str, arguments: &[Typed]) -> Result<(DataType, Strength), Condition> {
+    let strings = || arguments.iter().filter(|value| is_text(&value.data_type.clone().without_collation()));
+    let most = strings().map(strength).max().unwrap_or(Strength::Default);
+    let mut types = strings().filter(|value| strength(value) == most).map(|value| &value.data_type);
+
+    let first = types.next().unwrap_or(&DataType::String);
+    let Some(other) = types.find(|other| other.collation() != first.collation()) else {
+        return Ok((first.clone(), most));
+    };
+    let message = format!(
+        "`{name}` gets strings of the collations {} and {}; say which one counts, with COLLATE on one of them",
+        first.collation_name(),
+        other.collation_name()
+    );
+    Err(match most {
+        Strength::Explicit => Condition::new("COLLATION_MISMATCH.EXPLICIT", "42P21", message),
+        _ => Condition::new("INDETERMINATE_COLLATION_IN_EXPRESSION", "42P22", message),
+    })
+}
+
+/// A scalar function of which an argument has a collation.
+pub(crate) fn call(name: &str, arguments: Vec<Typed>, session: &Session) -> Built {
+    if is_among("collate collation typeof", name) {
+        return crate::table::scalar(name, arguments, session);
+    }
+    if let ("nullif", [value, _]) = (name, &arguments[..]) {
+        let null = crate::literal(&firesteel_spark_tree::Literal::Null(DataType::Null))?;
+        let value = value.clone();
+        return scalar("if", vec![scalar("==", arguments, session)?, null, value], session);
+    }
+
+    let (data_type, strength) = strongest(name, &arguments)?;
+    let plain = Vec::from_iter(arguments.into_iter().map(without_collation));
+    let is_all_text =
+        plain.iter().all(|value| is_text(&value.data_type) || value.data_type == DataType::Null);
+    let is_search =
+        is_among(SEARCHES, name) && plain.len() == 2 && data_type == DataType::Collated(Collation::Lcase);
+    let is_indifferent = is_among(INDIFFERENT, name) || is_among(TRIMS, name) && plain.len() == 1;
+
+    if data_type.collation().is_some() && !is_indifferent {
+        if !is_among(COMPARISONS, name) && !is_search {
+            return Err(collation_refused(&format!("`{name}`")));
+        }
+        // Beside a number or a date, a string becomes that.
+        let keyed = |value: Typed| match is_all_text && is_text(&value.data_type) {
+            true => as_key(Typed { data_type: data_type.clone(), ..value }),
+            false => value,
+        };
+        return scalar(name, plain.into_iter().map(keyed).collect(), session);
+    }
+
+    let result = scalar(name, plain, session)?;
+    Ok(match strength {
+        _ if result.data_type != DataType::String => result,
+        Strength::Explicit => Typed { expr: function(None).call(vec![result.expr]), data_type, ..result },
+        _ => Typed { data_type, ..result },
+    })
+}
+
+/// An aggregate or a window function. `build` gets a name and plain strings.
+pub(crate) fn over_rows(
+    name: &str,
+    mut arguments: Vec<Typed>,
+    distinct: bool,
+    build: impl FnOnce(&str, Vec<Typed>) -> Built,
+) -> Built {
+    if !has_collation(&arguments) {
+        return build(name, arguments);
+    }
+
+    let collated = arguments[0].data_type.clone();
+    let mut name = name;
+    match (name, arguments.len()) {
+        ("count", _) | ("approx_count_distinct", _) => {
+            arguments = arguments.into_iter().map(as_key).collect()
+        }
+        ("min" | "max", 1) if !distinct => {
+            arguments.push(as_key(arguments[0].clone()));
+            name = if name == "min" { "min_by" } else { "max_by" };
+        }
+        ("min_by" | "max_by", 2) if !distinct => arguments[1] = as_key(arguments[1].clone()),
+        _ if is_among(BY_PLACE, name) && !distinct => {}
+        _ => return Err(collation_refused(&format!("`{name}`"))),
+    }
+
+    let result = build(name, arguments.into_iter().map(without_collation).collect())?;
+    let is_chosen = result.data_type == DataType::String && collated.collation().is_some();
+    Ok(if is_chosen { Typed { data_type: collated, ..result } } else { result })
+}
+
+const EXPLICIT: &str = "spark_collate";
+
+pub(crate) fn functions() -> impl Iterator<Item = Arc<ScalarUDF>> {
+    Collation::ALL.map(Some).into_iter().chain([None]).map(|collation| Arc::new(function(collation)))
+}
+
+fn function(collation: Option<Collation>) -> ScalarUDF {
+    let name =
+        collation.map_or(EXPLICIT.to_owned(), |collation| format!("{}_key", collation.name().to_lowercase()));
+    let function = CollationKey { name, collation, signature: Signature::any(1, Volatility::Immutable) };
+    match collation {
+        Some(_) => firesteel_expressions::Infallible(function.into()).into(),
+        None => function.into(),
+    }
+}
+
+/// Without a collation it only marks a `COLLATE` while a query is resolved.
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct CollationKey {
+    name: String,
+    collation: Option<Collation>,
+    signature: Signature,
+}
+
+impl ScalarUDFImpl for CollationKey {
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, types: &[Arrow]) -> EngineResult<Arrow> {
+        let [given] = take_function_args(&self.name, types)?;
+        Ok(if self.collation.is_some() { Arrow::Utf8 } else { given.clone() })
+    }
+
+    fn return_field_from_args(&self, call: ReturnFieldArgs<'_>) -> EngineResult<FieldRef> {
+        let [given] = take_function_args(&self.name, call.arg_fields)?;
+        let data_type = self.return_type(std::slice::from_ref(given.data_type()))?;
+        Ok(Arc::new(Field::new(&self.name, data_type, given.is_nullable())))
+    }
+
+    fn simplify(&self, mut arguments: Vec<Expr>, _: &SimplifyContext) -> EngineResult<ExprSimplifyResult> {
+        Ok(match arguments.pop_if(|_| self.collation.is_none()) {
+            Some(value) => ExprSimplifyResult::Simplified(value),
+            None => ExprSimplifyResult::Original(arguments),
+        })
+    }
+
+    fn invoke_with_args(&self, call: ScalarFunctionArgs) -> EngineResult<ColumnarValue> {
+        let [value] = take_function_args(&self.name, call.args)?;
+        let Some(collation) = self.collation else { return Ok(value) };
+
+        let texts = arrow::compute::cast(&value.into_array(call.number_rows)?, &Arrow::Utf8)?;
+        let keys: StringArray =
+            texts.as_string::<i32>().iter().map(|text| Some(collation.key(text?))).collect();
+        Ok(ColumnarValue::Array(Arc::new(keys)))
+    }
+}
