@@ -100,6 +100,30 @@ impl DeltaSchema {
         });
         conditions
     }
+
+    /// The paths of the `NOT NULL` fields in structs that may be NULL themselves. Delta takes the field of a NULL struct for NULL.
+    pub fn required_fields(&self) -> Vec<Vec<&str>> {
+        fn collect<'a>(
+            fields: &'a [Field],
+            above: &[&'a str],
+            is_optional: bool,
+            found: &mut Vec<Vec<&'a str>>,
+        ) {
+            for field in fields {
+                let path = [above, &[field.name.as_str()]].concat();
+                if let DataType::Struct(inner) = &field.data_type {
+                    collect(inner, &path, is_optional || field.nullable, found);
+                }
+                if is_optional && !field.nullable {
+                    found.push(path);
+                }
+            }
+        }
+
+        let mut found = Vec::new();
+        collect(&self.stored, &[], false, &mut found);
+        found
+    }
 }
 
 pub fn no_partition_column(name: &str) -> Condition {

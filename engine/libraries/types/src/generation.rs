@@ -16,6 +16,19 @@ pub enum Generation {
     Identity(Identity),
 }
 
+impl Generation {
+    /// The clause of a column's definition.
+    pub fn sql(&self) -> String {
+        match self {
+            Self::Expression(sql) => format!("GENERATED ALWAYS AS ({sql})"),
+            Self::Identity(Identity { start, step, allows_insert, .. }) => {
+                let when = if *allows_insert { "BY DEFAULT" } else { "ALWAYS" };
+                format!("GENERATED {when} AS IDENTITY (START WITH {start} INCREMENT BY {step})")
+            }
+        }
+    }
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Identity {
     pub start: i64,

@@ -1,7 +1,7 @@
 //! Delta tables behind the seam.
 
 use super::alter::alter_delta;
-use super::create::create_delta_table;
+use super::create::{checked_property, create_delta_table};
 use super::describe::describe_delta;
 use super::maintenance::{check_optimize, generate, restore, vacuum};
 use super::write::{DeltaWrite, write_delta};
@@ -24,8 +24,8 @@ use firesteel_spark_lakes::lake::{OpenTable, SparkFormat};
 use firesteel_spark_plans::Rows;
 use firesteel_spark_session::catalog::{Definition, LakeView, Names, Table, no_table, record_clustering};
 use firesteel_spark_session::connector::{
-    Capabilities, ColumnMatch, Connector, ReadRequest, Sink, SinkRequest, SinkSupport, SourceDefinition,
-    SourceRequest, SparkTable, TableReport, WriteRequest,
+    Capabilities, ColumnMatch, Connector, Declaration, ReadRequest, Sink, SinkRequest, SinkSupport,
+    SourceDefinition, SourceRequest, SparkTable, TableReport, WriteRequest,
 };
 use firesteel_spark_session::write_target::{LOCATION_MISMATCH, PARTITIONING_MISMATCH};
 use firesteel_spark_session::{Output, StatementContext};
@@ -260,6 +260,22 @@ impl SparkTable for DeltaEntry {
             files.partition_by = schema.partition_names();
         }
         Table::stored(catalog, entry)
+    }
+
+    fn declaration(&self, cx: &StatementContext<'_>) -> Result<Declaration, Condition> {
+        let table = open_delta(cx, self.0.location())?;
+        let now = &table.snapshot.metadata;
+        let schema = DeltaSchema::of(now)?;
+        let with_generation = |(column, stored): (Field, &Field)| {
+            stored.generation().iter().fold(column, Field::with_generation)
+        };
+        let columns = schema.declared().into_iter().zip(&schema.stored).map(with_generation).collect();
+
+        // The others are what writers note about this table's own history.
+        let mut properties = Properties::from_iter(now.configuration.clone());
+        properties
+            .retain(|key, value| !key.starts_with("firesteel.") && checked_property(key, value).is_ok());
+        Ok(Declaration { columns, properties })
     }
 
     fn scan(&self, names: &Names<'_>, options: &Options) -> Result<Rows, Condition> {

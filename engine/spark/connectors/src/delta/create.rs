@@ -222,7 +222,7 @@ pub(super) fn define(
 }
 
 /// A new table has no rows that a constraint could fail, so one may come as a property.
-fn checked_property(key: &str, value: &str) -> Result<(String, String), Condition> {
+pub(super) fn checked_property(key: &str, value: &str) -> Result<(String, String), Condition> {
     match key.strip_prefix(properties::CONSTRAINTS) {
         Some(name) => Ok((constraint_key(name), value.to_owned())),
         None => Ok(properties::checked(key, value)?),

@@ -39,9 +39,6 @@ use firesteel_spark_tree::{Condition, Expression, Field, Options};
 use std::collections::HashSet;
 use std::sync::Arc;
 
-/// Begins the error that a task raises for a row which fails a check. The check's index follows.
-const FAILED_CHECK: &str = "failed row check ";
-
 pub struct LakeWrite {
     pub transaction: Transaction,
     pub open: OpenTable,
@@ -283,18 +280,16 @@ impl LakeWrite {
         checks.extend(generated::checks(cx, &self.transaction.definition().columns)?);
         if let Some(first) = columns.first().filter(|_| !checks.is_empty()) {
             // In a filter the optimizer could move a check below a join, to rows that are never written.
-            let failures = checks.iter().enumerate().map(|(index, check)| {
-                let message = trees::text(&format!("{FAILED_CHECK}{index}: {}", check.error.message));
-                (trees::is_not_true(check.holds.clone()), trees::call("raise_error", [message]))
-            });
+            let failures = checks
+                .iter()
+                .map(|check| (trees::is_not_true(check.holds.clone()), trees::failed_check(&check.error)));
             let checked = trees::case(failures, Expression::column(&first.name));
             rows = above(cx, rows, |input| trees::with_column(input, &first.name, checked))?;
         }
 
         let failed_check = |error: &Condition| {
-            let (index, _) =
-                error.parameters.get("errorMessage")?.strip_prefix(FAILED_CHECK)?.split_once(':')?;
-            Some(checks.get(index.parse::<usize>().ok()?)?.error.clone())
+            let message = error.parameters.get("errorMessage")?.strip_prefix(trees::FAILED_CHECK)?;
+            checks.iter().map(|check| &check.error).find(|own| own.message == message).cloned()
         };
         let (plan, arrangement) = rows.arranged_in_files(&Names::of(cx), &cx.functions)?;
         self.write_plan(cx, plan, arrangement, kind, options)

@@ -1,5 +1,6 @@
 //! The values of generated and identity columns. `columns` are always as stored, with their metadata.
 
+use super::rewrite::Rewrite;
 use super::trees::{self, call, cast, named};
 use firesteel_lake::definition::index_of;
 use firesteel_spark_lakes::lake::RowCheck;
@@ -24,15 +25,39 @@ pub fn expressions<'c>(
 
 /// A value that a statement gives has to be the generated one.
 pub fn checks(cx: &StatementContext<'_>, columns: &[Field]) -> Result<Vec<RowCheck<Expression>>, Condition> {
-    let check = |(column, value): (&Field, Expression)| {
-        let message =
-            format!("a row's `{}` differs from its generated value; leave the column out", column.name);
-        RowCheck {
-            holds: call("<=>", [Expression::column(&column.name), value]),
-            error: Condition::new("DELTA_VIOLATE_CONSTRAINT_WITH_VALUES", "23001", message),
-        }
+    let check = |(column, value): (&Field, Expression)| RowCheck {
+        holds: call("<=>", [Expression::column(&column.name), value]),
+        error: differs(column),
     };
     Ok(expressions(cx, columns)?.into_iter().map(check).collect())
+}
+
+fn differs(column: &Field) -> Condition {
+    let message = format!("a row's `{}` differs from its generated value; leave the column out", column.name);
+    Condition::new("DELTA_VIOLATE_CONSTRAINT_WITH_VALUES", "23001", message)
+}
+
+/// A NULL that a statement gives is checked at once, because [`in_place_of_nulls`] would fill it.
+/// `unassigned` has the value of a column for which the statement gives none.
+pub fn with_checked_nulls(
+    cx: &StatementContext<'_>,
+    columns: &[Field],
+    given: Vec<Option<Expression>>,
+    unassigned: impl Fn(&Field) -> Expression,
+) -> Result<Vec<Option<Expression>>, Condition> {
+    let new_value = |name: &str| {
+        let at = index_of(columns, name)?;
+        Some(given[at].clone().unwrap_or_else(|| unassigned(&columns[at])))
+    };
+
+    let mut values = given.clone();
+    for (column, mut generated) in expressions(cx, columns)? {
+        let Some(Some(value)) = index_of(columns, &column.name).map(|at| &mut values[at]) else { continue };
+        trees::replace_columns(&mut generated, &new_value);
+        let failure = call("when", [call("isnotnull", [generated]), trees::failed_check(&differs(column))]);
+        *value = call("coalesce", [value.clone(), failure]);
+    }
+    Ok(values)
 }
 
 /// For `UPDATE` and `MERGE`, which leave NULL where a value is to be generated.
@@ -106,9 +131,12 @@ pub fn check_insertable(column: &Field) -> Result<(), Condition> {
 
 /// Completes the values of an update, of which `None` keeps the old one.
 pub fn for_update(
-    columns: &[Field],
-    mut values: Vec<Option<Expression>>,
+    cx: &StatementContext<'_>,
+    rewrite: &Rewrite<'_>,
+    values: Vec<Option<Expression>>,
 ) -> Result<Vec<Option<Expression>>, Condition> {
+    let columns = rewrite.target_files.stored_columns();
+    let mut values = with_checked_nulls(cx, &columns, values, |column| rewrite.old(&column.name))?;
     for (column, value) in columns.iter().zip(&mut values) {
         match (column.generation(), &value) {
             (Some(Generation::Expression(_)), None) => {

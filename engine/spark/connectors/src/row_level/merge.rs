@@ -11,6 +11,7 @@ use super::{RowLevelError, RowLevelWrite, Target, commit_after, generated};
 use firesteel_lake::definition::index_of;
 use firesteel_spark_files::FILE_NUMBER;
 use firesteel_spark_session::pinned_rows::RowOrder;
+use firesteel_spark_session::tables::loosened;
 use firesteel_spark_session::{Output, StatementContext};
 use firesteel_spark_tree::{
     ColumnAssignment, Condition, Expression, Field, JoinKind, Merge, MergeAction, MergeClause, Node, Relation,
@@ -177,7 +178,7 @@ fn resolve_clauses<'r>(
                 if inserts {
                     inserted(cx, rewrite, &assignments, values)?
                 } else {
-                    Effect::Update(generated::for_update(&stored, values)?)
+                    Effect::Update(generated::for_update(cx, rewrite, values)?)
                 },
             ))
         };
@@ -262,12 +263,10 @@ fn inserted(
         None => column.identity().map(|identity| generated::next_ids(cx, &identity)).transpose(),
         value => generated::check_insertable(column).map(|()| value),
     };
-    values
-        .into_iter()
-        .zip(&rewrite.target_files.stored_columns())
-        .map(value)
-        .collect::<Result<_, _>>()
-        .map(Effect::Insert)
+    let columns = rewrite.target_files.stored_columns();
+    let values = values.into_iter().zip(&columns).map(value).collect::<Result<_, _>>()?;
+    let null = |column: &Field| trees::null(&loosened(&column.data_type));
+    generated::with_checked_nulls(cx, &columns, values, null).map(Effect::Insert)
 }
 
 /// The same clauses, for rows that have the index of theirs in [`STORED_CLAUSE`].

@@ -71,7 +71,7 @@ fn update_rows(
     transaction.check_removal()?;
     let mut rewrite = Rewrite::new(cx, target.clone(), name, transaction.as_mut())?;
     let values = rewrite.values(assignments, &rewrite.only(&[])?, MissingFields::Refused)?;
-    let effect = Effect::Update(generated::for_update(&rewrite.target_files.stored_columns(), values)?);
+    let effect = Effect::Update(generated::for_update(cx, &rewrite, values)?);
     let predicate = Predicate::new(&mut rewrite, holds.unwrap_or(TRUE))?;
 
     let updated = commit_after(cx, transaction.as_mut(), |transaction| {

@@ -48,6 +48,34 @@ pub fn case(cases: impl IntoIterator<Item = (Expression, Expression)>, otherwise
     }
 }
 
+/// Begins the error that a task raises for a row which fails a check. The message of the check's own error follows.
+pub const FAILED_CHECK: &str = "failed row check: ";
+
+pub fn failed_check(error: &Condition) -> Expression {
+    call("raise_error", [text(&format!("{FAILED_CHECK}{}", error.message))])
+}
+
+/// Puts values in the place of the columns of an expression over one row.
+pub fn replace_columns(expression: &mut Expression, value_of: &dyn Fn(&str) -> Option<Expression>) {
+    let children: Vec<&mut Expression> = match expression {
+        Expression::Column { parts, .. } => {
+            let Some((column, fields)) = parts.split_first() else { return };
+            if let Some(value) = value_of(column) {
+                *expression = fields.iter().fold(value, |value, field| field_of(&value, field));
+            }
+            return;
+        }
+        Expression::Function { arguments, .. } => arguments.iter_mut().collect(),
+        Expression::Extract { child, extraction } => vec![child, extraction],
+        Expression::Cast { child, .. }
+        | Expression::Alias { child, .. }
+        | Expression::NamedArgument { value: child, .. }
+        | Expression::Lambda { body: child, .. } => vec![child],
+        _ => Vec::new(),
+    };
+    children.into_iter().for_each(|child| replace_columns(child, value_of));
+}
+
 /// False or NULL.
 pub fn is_not_true(condition: Expression) -> Expression {
     call("not", [call("<=>", [condition, TRUE])])

@@ -13,7 +13,7 @@ use firesteel_lake::definition::without_positions;
 use firesteel_lake::{Definition, LakeTable, Transaction, Version};
 use firesteel_spark_files::place::{self, Address};
 use firesteel_spark_files::{Files, Scan, options};
-use firesteel_spark_tree::{Condition, Field, Options, SqlConf};
+use firesteel_spark_tree::{Condition, Field, Options, SqlConf, quoted_if_needed};
 use schema::PhysicalNames;
 use std::sync::Arc;
 
@@ -86,7 +86,8 @@ impl SparkFormat for Delta {
 
     fn row_checks(&self, definition: &Definition) -> Result<Vec<RowCheck<String>>, Condition> {
         let metadata = Metadata::default().with_definition(definition);
-        let invariants = DeltaSchema::of(&metadata)?.invariants();
+        let schema = DeltaSchema::of(&metadata)?;
+        let invariants = schema.invariants();
         let invariants = invariants.iter().map(|sql| ("of a column", sql.as_str()));
 
         let check = |(name, sql): (&str, &str)| {
@@ -94,7 +95,16 @@ impl SparkFormat for Delta {
             let error = Condition::new("DELTA_VIOLATE_CONSTRAINT_WITH_VALUES", "23001", message);
             RowCheck { holds: sql.to_owned(), error }
         };
-        Ok(properties::constraints(&metadata).chain(invariants).map(check).collect())
+        let not_null = |path: Vec<&str>| {
+            let field = Vec::from_iter(path.into_iter().map(quoted_if_needed)).join(".");
+            let message = format!(
+                "{field} is NOT NULL, so neither it nor a struct around it can be NULL; ALTER COLUMN {field} DROP NOT NULL allows that"
+            );
+            let error = Condition::new("DELTA_NOT_NULL_CONSTRAINT_VIOLATED", "23502", message);
+            RowCheck { holds: format!("{field} IS NOT NULL"), error }
+        };
+        let constraints = properties::constraints(&metadata).chain(invariants).map(check);
+        Ok(schema.required_fields().into_iter().map(not_null).chain(constraints).collect())
     }
 
     fn write_error(&self, error: Condition) -> Condition {

@@ -278,9 +278,24 @@ pub fn reserved(properties: &Properties) -> Result<(), Condition> {
 }
 
 /// `CREATE TABLE … LIKE`: `new` with the columns, format and partitions of `like`.
-pub fn like(new: TableDefinition, like: &Table) -> Result<TableDefinition, Condition> {
+pub fn like(
+    cx: &StatementContext<'_>,
+    mut new: TableDefinition,
+    like: &Table,
+) -> Result<TableDefinition, Condition> {
+    let is_own =
+        |format: &String| like.files().is_some_and(|files| files.format.eq_ignore_ascii_case(format));
+    let mut columns = like.schema.clone();
+    if new.format.as_ref().is_none_or(is_own) && !new.is_hive_serde {
+        let declaration = cx.open(like).declaration(cx)?;
+        columns = declaration.columns;
+        for (key, value) in declaration.properties {
+            new.properties.entry(key).or_insert(value);
+        }
+    }
+
     let mut new = TableDefinition {
-        schema: Some(DataType::Struct(like.schema.clone())),
+        schema: Some(DataType::Struct(columns)),
         is_hive_serde: new.is_hive_serde || new.format.is_none() && like.is_hive_serde(),
         format: new.format.or_else(|| like.files().map(|files| files.format.clone())),
         options: like.files().map(|files| files.options.clone()).unwrap_or_default(),

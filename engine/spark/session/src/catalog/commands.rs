@@ -184,7 +184,7 @@ pub fn run_command(
         CatalogCommand::CreateTableLike => {
             let like = cx.table(&parse_name(wanted("like")?)?)?;
             cx.authorize(&like, Privilege::Select)?;
-            cx.create_table(alter::like(definition(arguments)?, &like)?).map(|()| one())?
+            cx.create_table(alter::like(cx, definition(arguments)?, &like)?).map(|()| one())?
         }
         CatalogCommand::AddPartition => cx.add_partition(&*table()?, arguments).map(|()| one())?,
         CatalogCommand::DropPartition | CatalogCommand::TruncatePartition => cx

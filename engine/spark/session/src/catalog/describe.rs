@@ -282,11 +282,12 @@ pub fn create_table(cx: &StatementContext<'_>, table: &Table) -> Result<Answer, 
         let data_type = if table.is_view() { String::new() } else { format!(" {}", field.data_type.sql()) };
         let comment = field.comment().map(|comment| format!(" COMMENT {}", quote_text(&comment)));
         let default = field.default_sql().filter(|_| !table.is_view()).map(|sql| format!(" DEFAULT {sql}"));
+        let generated = field.generation().map(|generation| format!(" {}", generation.sql()));
         let required = (!field.nullable && cx.is_versioned(table)).then(|| " NOT NULL".to_owned());
-        let clauses: String = required.into_iter().chain(default).chain(comment).collect();
+        let clauses: String = required.into_iter().chain(generated).chain(default).chain(comment).collect();
         format!("  {}{data_type}{clauses}", quoted_if_needed(&field.name))
     };
-    let columns = table.schema.iter().map(column).collect::<Vec<_>>().join(",\n");
+    let columns = cx.open(table).declaration(cx)?.columns.iter().map(column).collect::<Vec<_>>().join(",\n");
     let pairs = |clause: &str, pairs: &Properties| {
         let pairs: Vec<_> = shown(pairs)
             .map(|(key, value)| format!("  {} = {}", quote_text(key), quote_text(&value)))

@@ -13,7 +13,7 @@ mod write;
 pub use lookup::Connectors;
 pub use sink::{InputCounts, Sink, SinkRequest, SinkSupport, as_relation};
 pub use source::{MicroBatch, SOURCE_NAME, Source, SourceDefinition, SourceFormat, SourceRequest, part_of};
-pub use table::{SparkTable, TableReport, unsupported_operation};
+pub use table::{Declaration, SparkTable, TableReport, unsupported_operation};
 pub use write::{ColumnMatch, OVERWRITE_MODE, WriteMode, WriteRequest, without_static_mode};
 
 use crate::catalog::{Names, Table, TableName, no_table};

@@ -5,8 +5,9 @@ use crate::catalog::{LakeView, Names, Table};
 use crate::errors::ANALYSIS;
 use crate::write_target::are_same_names;
 use crate::{Output, StatementContext};
+use firesteel_sources::catalog::Properties;
 use firesteel_spark_plans::Rows;
-use firesteel_spark_tree::{Condition, Options, RowChange, TableChange, TableMaintenance};
+use firesteel_spark_tree::{Condition, Field, Options, RowChange, TableChange, TableMaintenance};
 
 #[derive(Debug, Clone, Copy)]
 pub enum TableReport {
@@ -14,6 +15,15 @@ pub enum TableReport {
     History { limit: usize },
     /// `DESCRIBE DETAIL`
     Detail,
+}
+
+/// What makes a new table of the same format like this one.
+#[derive(Debug, Clone)]
+pub struct Declaration {
+    /// With the way in which they are generated, which queries do not see.
+    pub columns: Vec<Field>,
+    /// Those that `CREATE TABLE … LIKE` copies, such as constraints.
+    pub properties: Properties,
 }
 
 #[allow(unused_variables)]
@@ -24,6 +34,10 @@ pub trait SparkTable {
     /// The entry, with the columns and properties that the table's own metadata has.
     fn metadata(&self, cx: &StatementContext<'_>) -> Result<Table, Condition> {
         Ok(self.entry().clone())
+    }
+
+    fn declaration(&self, cx: &StatementContext<'_>) -> Result<Declaration, Condition> {
+        Ok(Declaration { columns: self.entry().schema.clone(), properties: Properties::new() })
     }
 
     fn is_partitioned_by(&self, cx: &StatementContext<'_>, columns: &[String]) -> Result<bool, Condition> {
