@@ -36,7 +36,7 @@ use firesteel_spark_tree::{Condition, DataType, Field, Options};
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
 use std::sync::Arc;
-pub use table::{Content, FILE, FILE_FIELDS, FilesTable, files_of, input_files};
+pub use table::{Content, FILE, FILE_FIELDS, FileColumns, FilesTable, file_columns, files_of, input_files};
 
 const SCHEMAS_AT_ONCE: usize = 32;
 

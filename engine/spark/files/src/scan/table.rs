@@ -2,10 +2,11 @@
 
 use super::catalog_partitions::CatalogPartitions;
 use super::partitions::FixedSplits;
-use super::{FileIndex, parquet, views};
-use crate::place::Found;
+use super::{FileIndex, SCHEMAS_AT_ONCE, failed, parquet, views};
+use crate::place::{self, Found};
 use crate::text::Format;
 use crate::typed::Typed;
+use crate::{Files, csv};
 use arrow::array::StructArray;
 use arrow::array::{Array, AsArray};
 use arrow::datatypes::{DataType, Fields, TimeUnit};
@@ -37,7 +38,8 @@ use firesteel_operators::{PARTITION_COLUMN, SPLIT_COLUMN};
 use firesteel_sources::file_counts::{self, ScannedFiles};
 use firesteel_sources::files::source::{FileReader, ReaderSource};
 use firesteel_spark_functions::arrow_type;
-use firesteel_spark_tree::{Field, SqlConf};
+use firesteel_spark_tree::{Condition, Field, SqlConf};
+use futures::future::try_join_all;
 use std::sync::{Arc, LazyLock};
 
 /// A hidden column of a table: what Spark calls `_metadata`.
@@ -88,13 +90,70 @@ pub fn files_of(plan: &LogicalPlan) -> Result<Vec<String>> {
     Ok(addresses(&tables).into_iter().chain(directories).collect())
 }
 
-/// As [`files_of`], with the files of all registered partitions.
+/// As [`files_of`], but as URIs, and with the files of all registered partitions.
 pub async fn input_files(session: &dyn Session, plan: &LogicalPlan) -> Result<Vec<String>> {
     let mut tables = Vec::new();
     for table in tables_of(plan)? {
         tables.extend(table.listed(session, &[]).await?);
     }
-    Ok(addresses(&tables))
+    Ok(addresses(&tables).iter().map(|address| uri_path(address)).collect())
+}
+
+/// A path as Java's `URI` spells it, which leaves letters beyond ASCII alone.
+fn uri_path(path: &str) -> String {
+    let mut encoded = String::with_capacity(path.len());
+    for c in path.chars() {
+        if c.is_control() || c.is_whitespace() || "\"#%<>?[\\]^`{|}".contains(c) {
+            encoded.extend(c.to_string().bytes().map(|byte| format!("%{byte:02X}")));
+        } else {
+            encoded.push(c);
+        }
+    }
+    encoded
+}
+
+/// A file that a plan reads.
+#[derive(Debug, Clone)]
+pub struct FileColumns {
+    /// As `_metadata.file_path` has it.
+    pub path: String,
+    /// The columns of the scan that the file has. `None` if each record says that for itself, or the file is not looked at.
+    pub columns: Option<Vec<String>>,
+}
+
+/// Reads the header or footer of each file of a plan for which `is_wanted` holds.
+pub async fn file_columns(
+    files: &Files<'_>,
+    plan: &LogicalPlan,
+    is_wanted: &dyn Fn(&str) -> bool,
+) -> Result<Vec<FileColumns>, Condition> {
+    let mut all = Vec::new();
+    for table in tables_of(plan).map_err(failed)? {
+        let store = place::store(files.state, &table.found.store)?;
+        let of_file = async |file: &ObjectMeta| {
+            let path = table.file_path(file);
+            let stored = match &table.content {
+                _ if file.size == 0 || !is_wanted(&path) => None,
+                Content::Parquet(options) => parquet::columns(files, &table.found, file, options).await?,
+                Content::Text(Format::Typed(format, options)) => {
+                    format.columns(Arc::clone(&store), file, options).await?
+                }
+                Content::Text(Format::Csv(reading)) => {
+                    let first = csv::first_record(&store, file, reading).await.map_err(failed)?;
+                    let names = table.table.file_schema().fields().iter().map(|field| field.name().clone());
+                    let columns = first.map(|(_, values)| names.take(values.len()).collect());
+                    return Ok(FileColumns { path, columns });
+                }
+                Content::Text(_) | Content::Connector(_) => None,
+            };
+            let columns = stored.map(|stored| stored.into_iter().map(|field| field.name).collect());
+            Ok::<_, Condition>(FileColumns { path, columns })
+        };
+        for some in table.found.files.chunks(SCHEMAS_AT_ONCE) {
+            all.extend(try_join_all(some.iter().map(|(file, _)| of_file(file))).await?);
+        }
+    }
+    Ok(all)
 }
 
 /// The same scan with a column of its Parquet files read as another type; `None` for any other column.
@@ -192,12 +251,18 @@ impl FilesTable {
         format!("{}{}", self.found.store.as_str(), file.location)
     }
 
+    /// `_metadata.file_path`
+    fn file_path(&self, file: &ObjectMeta) -> String {
+        let store = self.found.store.as_str().replacen("file:///", "file:/", 1);
+        store + &uri_path(file.location.as_ref())
+    }
+
     /// The value of [`FILE`].
     fn described(&self, file: &ObjectMeta) -> Result<ScalarValue> {
         let size = ScalarValue::from(file.size as i64);
         let values = [
-            self.address(file).replacen("file:///", "file:/", 1).into(),
-            file.location.filename().unwrap_or_default().into(),
+            self.file_path(file).into(),
+            uri_path(file.location.filename().unwrap_or_default()).into(),
             size.clone(),
             0i64.into(),
             size,

@@ -1,12 +1,16 @@
-//! Columns that were added with a `DEFAULT`: the rows that were there before read as that value.
+//! Existence defaults: a file that lacks a column reads as the `DEFAULT` with which the column was created or added.
 //!
-//! `ADD COLUMN` notes which writes the table's files are of, and a scan fills the column in where a row comes from one of them.
+//! A scan asks each file for its columns. `ADD COLUMN` notes which writes the table's files are of, because those are known to lack
+//! the column, and a file of JSON cannot tell.
 
 use super::Table;
 use crate::constants::{converted, literal_of};
 use crate::context::StatementContext;
+use datafusion::logical_expr::LogicalPlan;
 use firesteel_sources::catalog::Properties;
+use firesteel_spark_files::scan::{FileColumns, file_columns};
 use firesteel_spark_tree::{CastMode, Condition, Expression, Field, Literal, quote_text};
+use percent_encoding::percent_decode_str;
 use std::collections::BTreeSet;
 
 /// Before a column's name, a hidden property: the value as SQL and the writes, in a JSON array.
@@ -20,11 +24,26 @@ impl StatementContext<'_> {
             if self.check_default(field)? {
                 let files = self.files_below(location)?;
                 let writes: BTreeSet<&str> = files.iter().map(|file| write_of(file_name(file))).collect();
-                let record = serde_json::json!([self.fixed_default(field)?, writes]).to_string();
-                properties.extend((!writes.is_empty()).then(|| (format!("{ADDED}{}", field.name), record)));
+                properties.extend([self.record(field, &writes)?]);
             }
         }
         Ok(properties)
+    }
+
+    /// The same for the columns of a new table, whose files may have them.
+    pub fn initial_defaults(&self, columns: &[Field]) -> Result<Properties, Condition> {
+        let mut properties = Properties::new();
+        for field in columns {
+            if self.check_default(field)? {
+                properties.extend([self.record(field, &BTreeSet::new())?]);
+            }
+        }
+        Ok(properties)
+    }
+
+    fn record(&self, field: &Field, writes: &BTreeSet<&str>) -> Result<(String, String), Condition> {
+        let record = serde_json::json!([self.fixed_default(field)?, writes]);
+        Ok((format!("{ADDED}{}", field.name), record.to_string()))
     }
 
     /// The default as SQL that gives the same at any time and for any user: `current_date()` is today.
@@ -41,35 +60,32 @@ impl StatementContext<'_> {
         })
     }
 
-    /// For `withColumns` over a scan of these files: each added column that some of them lack.
+    /// For `withColumns` over a scan of the table: each column with an existence default that some of its files lack.
     pub fn filled_columns(
         &self,
         table: &Table,
         properties: &Properties,
-        files: &[String],
+        scan: &LogicalPlan,
     ) -> Result<Vec<Expression>, Condition> {
+        let in_files = table.schema.iter().filter(|field| !table.partition_by().contains(&field.name));
         let mut columns = Vec::new();
-        for field in &table.schema {
+        for field in in_files {
             let record = properties.get(&format!("{ADDED}{}", field.name));
             let Some(Ok((sql, writes))) =
                 record.map(|json| serde_json::from_str::<(String, BTreeSet<String>)>(json))
             else {
                 continue;
             };
-            let older: BTreeSet<&str> = files
-                .iter()
-                .map(|file| file_name(file))
-                .filter(|name| writes.contains(write_of(name)))
-                .collect();
-            if older.is_empty() {
+            let lacking = self.files_without(table, scan, field, &writes)?;
+            if lacking.is_empty() {
                 continue;
             }
-            let name = Expression::Column {
-                parts: vec!["_metadata".to_owned(), "file_name".to_owned()],
+            let path = Expression::Column {
+                parts: vec!["_metadata".to_owned(), "file_path".to_owned()],
                 plan_id: None,
             };
-            let older = older.into_iter().map(|name| Expression::Literal(Literal::String(name.to_owned())));
-            let is_older = Expression::call("in", std::iter::once(name).chain(older).collect());
+            let lacking = lacking.into_iter().map(|path| Expression::Literal(Literal::String(path)));
+            let is_older = Expression::call("in", std::iter::once(path).chain(lacking).collect());
             let default = self.column_default(&field.clone().with_default(Some(&sql)))?;
             let filled = Expression::call("when", vec![is_older, default]);
             columns.push(Expression::Alias {
@@ -80,6 +96,43 @@ impl StatementContext<'_> {
         }
         Ok(columns)
     }
+
+    /// `older_writes` were there before the column.
+    fn files_without(
+        &self,
+        table: &Table,
+        scan: &LogicalPlan,
+        column: &Field,
+        older_writes: &BTreeSet<String>,
+    ) -> Result<Vec<String>, Condition> {
+        let is_older = |path: &str| {
+            older_writes.contains(write_of(&percent_decode_str(file_name(path)).decode_utf8_lossy()))
+        };
+        // A program may have replaced its file by one of the same name.
+        let is_asked = |path: &str| is_foreign(path) || !is_older(path);
+        let files = self.with_files(async |files| file_columns(&files, scan, &is_asked).await)?;
+
+        let is_unknown =
+            |file: &&FileColumns| file.columns.is_none() && is_foreign(&file.path) && !is_older(&file.path);
+        let is_json = table.files().is_some_and(|files| files.format.eq_ignore_ascii_case("json"));
+        if let Some(file) = files.iter().find(is_unknown).filter(|_| is_json) {
+            self.engine.notify(format!(
+                "another program has put {} into `{}`; a record of it without `{}` reads as NULL, where Spark gives the default",
+                file_name(&file.path), table.name, column.name
+            ));
+        }
+
+        let lacks_it = |file: &FileColumns| match &file.columns {
+            Some(names) => !names.iter().any(|name| self.is_same_name(name, &column.name)),
+            None => is_older(&file.path),
+        };
+        Ok(files.into_iter().filter(lacks_it).map(|file| file.path).collect())
+    }
+}
+
+/// Whether its name is not that of a task's file.
+fn is_foreign(path: &str) -> bool {
+    write_of(file_name(path)) == file_name(path)
 }
 
 fn file_name(path: &str) -> &str {
