@@ -101,9 +101,17 @@ impl MetastoreCatalog {
         self.storage.delete_directory(&deletable(location)?).await
     }
 
-    /// As in Spark, the name is free for a moment: `alter_table` refuses other partition columns, and most other types.
+    /// As in Spark, the name may be free for a moment: `alter_table` keeps the partitions, and refuses most other types.
     async fn replace(&self, old: &TableMetadata, stored: &Table, new: &TableMetadata) -> Result<()> {
         self.validate(new)?;
+        let encoded = encode(new).map_err(|why| unsupported(&new.full_name(), why))?;
+        let is_alike = stored.partition_keys.is_empty()
+            && decode(&encoded).kind == old.kind
+            && encoded.storage_descriptor.columns == stored.storage_descriptor.columns;
+        if is_alike && self.client.alter_table(stored, &encoded).await.is_ok() {
+            return Ok(());
+        }
+
         let left = old
             .managed_location()
             .filter(|left| new.files().is_none_or(|files| !overlap(left, &files.location)));

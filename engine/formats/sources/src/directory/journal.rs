@@ -1,8 +1,8 @@
 //! What a commit changes in its target, and whether it counts. Pure. Paths are relative to the target, which may be copied or renamed.
 
-use super::OverwriteScope;
 use super::error::StorageError;
 use super::layout::{IF_EMPTY, SUCCESS, ancestors, parent};
+use super::{DirectoryWrite, OverwriteScope};
 use crate::files::hive;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -87,6 +87,8 @@ pub fn additions<'a>(
 /// Which of the existing files a write replaces. Partitions are compared by value.
 pub struct Overwritten {
     scope: Scope,
+    /// What the names of directories are compared by.
+    spelling: fn(&str) -> String,
 }
 
 enum Scope {
@@ -95,20 +97,19 @@ enum Scope {
 }
 
 impl Overwritten {
-    pub fn new(scope: &OverwriteScope, adds: &BTreeMap<String, String>) -> Self {
-        let scope = match scope {
+    pub fn new(write: &DirectoryWrite, adds: &BTreeMap<String, String>) -> Self {
+        let spelling = if write.has_exact_names { str::to_owned } else { canonical };
+        let scope = match &write.overwrite {
             OverwriteScope::Nothing => Scope::Below(BTreeSet::new()),
-            OverwriteScope::Within(names) => {
-                Scope::Within(names.iter().map(|n| hive::canonical(n)).collect())
-            }
-            OverwriteScope::Partitions => Scope::Below(adds.keys().map(|to| canonical(parent(to))).collect()),
+            OverwriteScope::Within(names) => Scope::Within(names.iter().map(|name| spelling(name)).collect()),
+            OverwriteScope::Partitions => Scope::Below(adds.keys().map(|to| spelling(parent(to))).collect()),
         };
-        Self { scope }
+        Self { scope, spelling }
     }
 
     /// Whether everything in this directory is replaced.
     pub fn covers(&self, directory: &str) -> bool {
-        let directory = canonical(directory);
+        let directory = (self.spelling)(directory);
         match &self.scope {
             Scope::Within(wanted) => {
                 wanted.iter().all(|wanted| directory.split('/').any(|name| name == wanted))

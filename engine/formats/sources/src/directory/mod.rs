@@ -51,6 +51,9 @@ pub struct DirectoryWrite {
     pub if_exists: IfExists,
     /// Whether the commit ends with a `_SUCCESS` file, as Spark's do.
     pub success_marker: bool,
+    /// Whether `P=1` is another partition than `p=1`, as it is where a catalog has the directory of each.
+    #[serde(default)]
+    pub has_exact_names: bool,
 }
 
 /// Which files of earlier writes a commit deletes.

@@ -304,7 +304,7 @@ impl DirectoryCommitter {
         mut existing: Vec<Entry>,
         adds: &BTreeMap<String, String>,
     ) -> Result<Vec<String>> {
-        let overwritten = Overwritten::new(&self.write().overwrite, adds);
+        let overwritten = Overwritten::new(self.write(), adds);
         let new_directories = directories_of(adds.keys().map(String::as_str));
         let mut removes = Vec::new();
         while let Some(entry) = existing.pop() {

@@ -1,5 +1,6 @@
 //! `CREATE TABLE` of plain files.
 
+use super::unregistered::RegistrationNote;
 use crate::{FileConnector, lost_partitions};
 use firesteel_sources::catalog::TableFiles;
 use firesteel_sources::replacement::{FILE_TAG, announce, file_tag};
@@ -16,9 +17,13 @@ pub fn declare(cx: &StatementContext<'_>, new: TableDefinition) -> Result<(), Co
     if old.is_some() && new.if_not_exists {
         return Ok(());
     }
-    let table = cx.new_table(&name, &new, old.as_ref())?;
+    let mut table = cx.new_table(&name, &new, old.as_ref())?;
     if let Some(DataType::Struct(fields)) = &new.schema {
-        fields.iter().try_for_each(|field| cx.check_default(field).map(drop))?;
+        let mut defaults = cx.initial_defaults(fields)?;
+        // A declaration that is only repeated leaves the first one's records.
+        let kept = old.as_ref().filter(|_| !new.replace).and_then(Table::metadata);
+        defaults.retain(|key, _| kept.is_none_or(|kept| !kept.properties.contains_key(key)));
+        table.properties.extend(defaults.into_iter().filter(|_| name.catalog.metastore().is_none()));
     }
     match &old {
         Some(_) if !new.replace => return cx.redeclare(&name, &table),
@@ -115,6 +120,13 @@ fn write_and_store(
     let cx = &super::metastore::for_hive(cx, &declared, &mut options);
     let request = WriteRequest::saved(input, mode, declared.directory_columns(), options);
     let written = FileConnector.save(cx, &format, Some(&location), request);
+    let note = RegistrationNote::new(cx.engine.context().runtime_env(), &declared);
+    let registers = name.catalog.metastore().is_some() && !declared.partition_by().is_empty();
+    if registers && written.is_ok() {
+        // Without its note the table is still better than none.
+        let _ = cx.in_catalog(note.write_whole_table());
+    }
+
     let outcome = match written {
         // Another creator was faster, or the table was declared again with files that are still there.
         Err(error)
@@ -137,6 +149,9 @@ fn write_and_store(
     {
         cx.recover_partitions(&created, true, false)
             .map_err(|error| super::metastore::unregistered(&created, error))?;
+    }
+    if registers {
+        note.delete(cx);
     }
 
     outcome.or_else(|error| {

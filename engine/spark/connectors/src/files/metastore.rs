@@ -1,5 +1,6 @@
 //! A write to a metastore's table: first the commit of the files, then the partitions are registered.
 
+use super::unregistered::{RegistrationNote, finish_registrations};
 use super::write::Destination;
 use async_trait::async_trait;
 use datafusion::error::{DataFusionError, Result};
@@ -22,6 +23,7 @@ struct WrittenPartitions {
     table: Table,
     /// There for an append by Hive's rules, which deletes the files that a new partition's directory has.
     runtime: Option<Arc<RuntimeEnv>>,
+    note: RegistrationNote,
     values: Mutex<BTreeSet<PartitionValues>>,
 }
 
@@ -43,9 +45,9 @@ impl CommitCheck for WrittenPartitions {
             new.remove(&partition.values);
         }
 
-        for values in new {
+        for values in &new {
             let Some(runtime) = &self.runtime else { break };
-            let partition = self.table.default_partition(values);
+            let partition = self.table.default_partition(values.clone());
             let address = Address::parse(&partition.location).map_err(refused)?;
             if directory::exists(runtime, &address.store, &address.path().map_err(refused)?).await? {
                 let why = "is not registered, and has files; INSERT OVERWRITE replaces them, ADD PARTITION keeps them";
@@ -53,6 +55,9 @@ impl CommitCheck for WrittenPartitions {
             }
         }
 
+        if !new.is_empty() {
+            self.note.write_partitions(&self.table, new).await?;
+        }
         *self.values.lock().unwrap_or_else(PoisonError::into_inner) = written;
         Ok(())
     }
@@ -112,7 +117,7 @@ pub fn for_hive<'a>(cx: &StatementContext<'a>, table: &Table, options: &mut Opti
 
 pub fn unregistered(table: &Table, cause: Condition) -> Condition {
     let message = format!(
-        "the files of `{}` are written, but not all partitions are registered, which MSCK REPAIR TABLE does: {}",
+        "the files of `{}` are written, but not all partitions are registered, which the next statement on the table or MSCK REPAIR TABLE does: {}",
         table.name, cause.message
     );
     Condition { message, ..cause }
@@ -127,6 +132,7 @@ pub fn insert(
     write: impl FnOnce(Destination<'_>) -> Result<(), Condition>,
 ) -> Result<(), Condition> {
     check_writable(table)?;
+    finish_registrations(cx, table);
     let changed = match table.registered_partitions() {
         Some(_) => write_partitions(cx, table, request, destination, write)?,
         None => write(destination).map(|()| Vec::new())?,
@@ -183,8 +189,23 @@ fn write_partitions(
     let may_have_old_files =
         request.mode == WriteMode::Append && cx.is_left_to_hive(table) && entry.managed_location().is_none();
     let runtime = may_have_old_files.then(|| cx.engine.context().runtime_env());
-    let check = Arc::new(WrittenPartitions { table: table.clone(), runtime, values: Mutex::default() });
-    write(Destination { check: Some(Arc::clone(&check) as _), ..destination })?;
+    let note = RegistrationNote::new(cx.engine.context().runtime_env(), table);
+    let check = Arc::new(WrittenPartitions { table: table.clone(), runtime, note, values: Mutex::default() });
+
+    // With a check, the commit tells directories apart by their exact names.
+    let in_directories = |(column, value): &(String, String)| {
+        let name = table.directory_columns().into_iter().find(|name| name.eq_ignore_ascii_case(column));
+        (name.unwrap_or_else(|| column.clone()), value.clone())
+    };
+    let named = scope.iter().map(in_directories).collect();
+    write(Destination { check: Some(Arc::clone(&check) as _), replaced: named, ..destination }).inspect_err(
+        |_| {
+            // Only the commit's answer may have been lost.
+            if check.note.register(cx, table).is_ok() {
+                check.note.delete(cx);
+            }
+        },
+    )?;
     let mut written = check.values.lock().unwrap_or_else(PoisonError::into_inner).clone();
     written.extend(only);
 
@@ -201,5 +222,7 @@ fn write_partitions(
         metastore.drop_partitions(entry, &replaced, false).await?;
         Ok(Vec::from_iter(old))
     };
-    cx.in_catalog(register).map_err(|error| unregistered(table, error))
+    let changed = cx.in_catalog(register).map_err(|error| unregistered(table, error))?;
+    check.note.delete(cx);
+    Ok(changed)
 }

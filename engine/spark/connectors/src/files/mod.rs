@@ -7,6 +7,7 @@ mod metastore;
 mod scan;
 mod stream_sink;
 mod stream_source;
+mod unregistered;
 mod write;
 
 use crate::write_options::{check_no_transforms, required_path};

@@ -22,7 +22,7 @@ use datafusion::common::{Column, DFSchema};
 use datafusion::logical_expr::{Expr, LogicalPlan, Projection};
 use firesteel_operators::Arrangement;
 use firesteel_sources::SaveMode;
-use firesteel_sources::directory::DirectoryTarget;
+use firesteel_sources::directory::{DirectoryTarget, DirectoryWrite};
 use firesteel_sources::files::lake::LakeTable;
 use firesteel_sources::write::{CommitCheck, CommitProtocol, WritePlan, directory_write};
 use firesteel_spark_tree::{Condition, DataType, Field, Options};
@@ -148,7 +148,9 @@ impl FileWrite<'_> {
         writer.is_one_partition = self.is_one_partition;
         writer.names_partitions = self.check.is_some();
 
-        let (path, write) = (address.path()?, directory_write(self.mode, true));
+        let path = address.path()?;
+        let write =
+            DirectoryWrite { has_exact_names: self.check.is_some(), ..directory_write(self.mode, true) };
         let target = DirectoryTarget { store: address.store, path, write };
         let commit = match self.check {
             Some(check) => CommitProtocol::CheckedDirectory(target, check),
