@@ -17,6 +17,7 @@ pub(crate) const MIN_WRITER: &str = "delta.minWriterVersion";
 /// Before the name of a table feature.
 pub const FEATURE: &str = "delta.feature.";
 const CHECKPOINT_INTERVAL: &str = "delta.checkpointInterval";
+const STATISTICS_COLUMNS: &str = "delta.dataSkippingStatsColumns";
 const INDEXED_COLUMNS: &str = "delta.dataSkippingNumIndexedCols";
 pub(crate) const LOG_RETENTION: &str = "delta.logRetentionDuration";
 const LOG_CLEANUP: &str = "delta.enableExpiredLogCleanup";
@@ -52,7 +53,7 @@ const SETTABLE: [(&str, Kind); 23] = [
     ("delta.autoOptimize.optimizeWrite", Kind::Flag),
     ("delta.checkpoint.writeStatsAsJson", Kind::Flag),
     ("delta.checkpoint.writeStatsAsStruct", Kind::Flag),
-    ("delta.dataSkippingStatsColumns", Kind::Text),
+    (STATISTICS_COLUMNS, Kind::Text),
     ("delta.isolationLevel", Kind::OneOf(&["Serializable", "WriteSerializable"])),
     ("delta.randomPrefixLength", Kind::Number { least: 1 }),
     ("delta.randomizeFilePrefixes", Kind::Flag),
@@ -141,6 +142,27 @@ pub(crate) fn checkpoint_interval(metadata: &Metadata) -> u64 {
 /// For how many columns files get statistics.
 pub fn indexed_columns(metadata: &Metadata) -> usize {
     get(metadata, INDEXED_COLUMNS).map_or(32, |text| text.parse().unwrap_or(usize::MAX))
+}
+
+/// The paths of the columns that get statistics in their place.
+pub fn statistics_columns(metadata: &Metadata) -> Option<Vec<Vec<String>>> {
+    let mut paths = vec![vec![String::new()]];
+    let mut is_quoted = false;
+    let mut characters =
+        get(metadata, STATISTICS_COLUMNS).filter(|list| !list.is_empty())?.chars().peekable();
+    while let Some(c) = characters.next() {
+        match c {
+            '`' if is_quoted && characters.next_if_eq(&'`').is_some() => {
+                paths.last_mut()?.last_mut()?.push(c)
+            }
+            '`' => is_quoted = !is_quoted,
+            ',' if !is_quoted => paths.push(vec![String::new()]),
+            '.' if !is_quoted => paths.last_mut()?.push(String::new()),
+            _ if !is_quoted && c.is_whitespace() => {}
+            _ => paths.last_mut()?.last_mut()?.push(c),
+        }
+    }
+    Some(paths)
 }
 
 /// How long removed files are kept. A value that cannot be read keeps them for good.

@@ -1,13 +1,14 @@
 //! The statistics of a data file as the JSON in its `add` action. Pure.
 
-use crate::AddFile;
+use crate::schema::DeltaSchema;
+use crate::{AddFile, Metadata, properties};
 use arrow::compute::kernels::cast_utils::string_to_datetime;
 use arrow::datatypes::{DataType, Date32Type, Decimal128Type, DecimalType, TimeUnit};
 use chrono::{DateTime, Utc};
 use datafusion::common::ScalarValue;
-use firesteel_lake::statistics::{ColumnKey, FileStatistics};
+use firesteel_lake::statistics::{ColumnKey, FileStatistics, FooterIds};
 use firesteel_lake::{DataFile, Datum, FileEntry};
-use firesteel_types::{DataType as SparkType, Field};
+use firesteel_types::{Condition, DataType as SparkType, Field};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
@@ -91,33 +92,93 @@ fn bound(value: &Value, data_type: &DataType, is_max: bool) -> Option<ScalarValu
     }
 }
 
-/// The JSON for a new file. The ids of its statistics are indexes of the `physical` columns.
+/// A column that is no struct, or such a field of a struct.
+struct Leaf<'a> {
+    /// The index of a column. Fields count on behind the last column.
+    id: i32,
+    /// The index of the column that it is or is in.
+    column: usize,
+    path: Vec<String>,
+    data_type: &'a SparkType,
+}
+
+fn leaves(columns: &[Field]) -> Vec<Leaf<'_>> {
+    fn collect<'a>(field: &'a Field, column: usize, above: &[String], found: &mut Vec<Leaf<'a>>) {
+        let path = [above, std::slice::from_ref(&field.name)].concat();
+        match &field.data_type {
+            SparkType::Struct(fields) => fields.iter().for_each(|field| collect(field, column, &path, found)),
+            data_type => found.push(Leaf { id: column as i32, column, path, data_type }),
+        }
+    }
+
+    let mut found = Vec::new();
+    for (column, field) in columns.iter().enumerate() {
+        collect(field, column, &[], &mut found);
+    }
+    let nested = found.iter_mut().filter(|leaf| leaf.path.len() > 1);
+    nested.zip(columns.len() as i32..).for_each(|(leaf, id)| leaf.id = id);
+    found
+}
+
+/// What gets statistics in a new file: the columns that the table lists, or else its first leaves.
+pub fn indexed(metadata: &Metadata) -> Result<FooterIds, Condition> {
+    let schema = DeltaSchema::of(metadata)?;
+    let physical = schema.physical();
+    let both = leaves(&schema.stored).into_iter().zip(leaves(&physical));
+    let in_files = both.filter(|(leaf, _)| !schema.partition_by.contains(&leaf.column));
+
+    let chosen: Vec<_> = match properties::statistics_columns(metadata) {
+        None => in_files.take(properties::indexed_columns(metadata)).collect(),
+        Some(listed) => {
+            let is_within = |path: &[String], own: &Vec<String>| {
+                own.len() <= path.len()
+                    && own.iter().zip(path).all(|(own, name)| own.to_lowercase() == name.to_lowercase())
+            };
+            in_files.filter(|(leaf, _)| listed.iter().any(|own| is_within(&leaf.path, own))).collect()
+        }
+    };
+    Ok(FooterIds::Named(chosen.into_iter().map(|(_, stored)| (stored.path, stored.id)).collect()))
+}
+
+/// The JSON for a new file. The ids of its statistics are those that [`indexed`] has given.
 pub fn encode(file: &DataFile, physical: &[Field]) -> String {
     let mut mins = Vec::new();
     let mut maxes = Vec::new();
     let mut nulls = Vec::new();
 
-    for known in &file.statistics {
-        let Some(column) = physical.get(known.id as usize) else { continue };
-        let entry = |json: String| format!("{}:{json}", Value::from(column.name.as_str()));
+    let leaves = leaves(physical);
+    for leaf in &leaves {
+        let Some(known) = file.statistics.iter().find(|known| known.id == leaf.id) else { continue };
+        let path = leaf.path.as_slice();
 
-        nulls.extend(known.nulls.map(|count| entry(count.to_string())));
+        nulls.extend(known.nulls.map(|count| (path, count.to_string())));
         if let Some((min, max)) = &known.bounds
-            && let Some(min) = json(min, &column.data_type, false)
-            && let Some(max) = json(max, &column.data_type, true)
+            && let Some(min) = json(min, leaf.data_type, false)
+            && let Some(max) = json(max, leaf.data_type, true)
         {
-            mins.push(entry(min));
-            maxes.push(entry(max));
+            mins.push((path, min));
+            maxes.push((path, max));
         }
     }
 
     format!(
-        r#"{{"numRecords":{},"minValues":{{{}}},"maxValues":{{{}}},"nullCount":{{{}}}}}"#,
+        r#"{{"numRecords":{},"minValues":{},"maxValues":{},"nullCount":{}}}"#,
         file.rows,
-        mins.join(","),
-        maxes.join(","),
-        nulls.join(",")
+        object(&mins, 0),
+        object(&maxes, 0),
+        object(&nulls, 0)
     )
+}
+
+/// Nests values by their paths from `depth` on. They stay text, because a JSON library would round decimals.
+fn object(values: &[(&[String], String)], depth: usize) -> String {
+    let member = |same: &[(&[String], String)]| {
+        let (path, value) = &same[0];
+        let value = if path.len() == depth + 1 { value.clone() } else { object(same, depth + 1) };
+        format!("{}:{value}", Value::from(path[depth].as_str()))
+    };
+    let members = values.chunk_by(|(one, _), (other, _)| one[depth] == other[depth]).map(member);
+    format!("{{{}}}", Vec::from_iter(members).join(","))
 }
 
 fn json(value: &Datum, data_type: &SparkType, is_max: bool) -> Option<String> {

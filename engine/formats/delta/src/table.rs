@@ -331,8 +331,8 @@ impl LakeTable for DeltaTable {
 
     fn layout(&self, definition: &Definition) -> Result<FileLayout> {
         self.check_change(definition, false)?;
-        let indexed_columns = properties::indexed_columns(&self.metadata_for(definition));
-        Ok(FileLayout { directory: self.location.clone(), encoding: FileEncoding::Plain { indexed_columns } })
+        let statistics = crate::statistics::indexed(&self.metadata_for(definition))?;
+        Ok(FileLayout { directory: self.location.clone(), encoding: FileEncoding::Plain { statistics } })
     }
 
     async fn write_version(&self, app_id: &str) -> Result<Option<i64>> {

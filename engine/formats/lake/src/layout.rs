@@ -1,5 +1,6 @@
 //! Where and how tasks write a table's data files. Pure.
 
+use crate::statistics::FooterIds;
 use crate::transform::HOUR_MICROS;
 use crate::{Datum, PartitionField, Transform};
 use arrow::datatypes::{Decimal128Type, DecimalType};
@@ -18,8 +19,8 @@ pub struct FileLayout {
 
 #[derive(Debug, Clone)]
 pub enum FileEncoding {
-    /// As the session writes a plain table. So many leading columns get statistics.
-    Plain { indexed_columns: usize },
+    /// As the session writes a plain table. Only some columns get statistics.
+    Plain { statistics: FooterIds },
     /// With all columns and their field ids, whatever the session says.
     Specified(FileSpec),
 }

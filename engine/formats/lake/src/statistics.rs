@@ -26,17 +26,16 @@ pub struct ColumnStatistics {
 pub enum FooterIds {
     /// All that have a field id.
     Stored,
-    /// These top-level columns, as far as they are among the first leaves.
-    Named { ids: HashMap<String, i32>, leaves_max: usize },
+    /// The columns, and fields of structs, with these paths.
+    Named(Vec<(Vec<String>, i32)>),
 }
 
 impl FooterIds {
-    fn of(&self, leaf: usize, column: &ColumnDescriptor) -> Option<i32> {
+    fn of(&self, column: &ColumnDescriptor) -> Option<i32> {
         let info = column.self_type().get_basic_info();
-        match (self, column.path().parts()) {
-            (Self::Stored, _) => info.has_id().then(|| info.id()),
-            (Self::Named { ids, leaves_max }, [name]) if leaf < *leaves_max => ids.get(name).copied(),
-            (Self::Named { .. }, _) => None,
+        match self {
+            Self::Stored => info.has_id().then(|| info.id()),
+            Self::Named(ids) => ids.iter().find(|(path, _)| path == column.path().parts()).map(|(_, id)| *id),
         }
     }
 }
@@ -44,7 +43,7 @@ impl FooterIds {
 /// Of the columns, and fields of structs, that have one value in each row.
 pub fn of_footer(footer: &ParquetMetaData, ids: &FooterIds) -> Vec<ColumnStatistics> {
     let of_column = |(leaf, column): (usize, &Arc<ColumnDescriptor>)| {
-        let id = ids.of(leaf, column).filter(|_| column.max_rep_level() == 0)?;
+        let id = ids.of(column).filter(|_| column.max_rep_level() == 0)?;
         let chunks = footer
             .row_groups()
             .iter()

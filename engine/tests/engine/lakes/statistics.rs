@@ -80,7 +80,7 @@ fn footer(data_type: &DataType, rows: &[Datum]) -> ParquetMetaData {
 }
 
 fn delta_json(data_type: &DataType, rows: &[Datum]) -> String {
-    let ids = lake::FooterIds::Named { ids: [("c".to_owned(), 0)].into(), leaves_max: 32 };
+    let ids = lake::FooterIds::Named(vec![(vec!["c".to_owned()], 0)]);
     let statistics = lake::of_footer(&footer(data_type, rows), &ids);
     let file = DataFile { rows: rows.len() as u64, statistics, ..DataFile::default() };
     delta::encode(&file, &[firesteel_spark_tree::Field::new("c", data_type.clone(), true)])

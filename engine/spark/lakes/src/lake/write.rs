@@ -162,7 +162,7 @@ pub(super) fn plan(
         Vec::from_iter(definition.partitioning.iter().cloned().zip(partition_columns.clone()));
 
     let (encoder, codec, parquet, statistics) = match layout.encoding {
-        FileEncoding::Plain { indexed_columns } => {
+        FileEncoding::Plain { statistics } => {
             const WRITES_IDS: &str = "spark.sql.parquet.fieldId.write.enabled";
             if columns.iter().any(|column| id_of(column).is_some()) && !files.flag(WRITES_IDS, true) {
                 return Err(options::invalid(format!("a table with column mapping needs {WRITES_IDS}=true")));
@@ -170,12 +170,11 @@ pub(super) fn plan(
             stored.retain(|index| !partition_columns.contains(index));
             partitioning.iter_mut().for_each(|(field, index)| field.name.clone_from(&columns[*index].name));
 
-            let ids =
-                physical.iter().filter_map(|column| Some((column.name.clone(), id_of(column)?))).collect();
-            let leaves_max = if kind == FileKind::Changes { 0 } else { indexed_columns };
+            let statistics =
+                if kind == FileKind::Changes { FooterIds::Named(Vec::new()) } else { statistics };
             let encoder = FileEncoder::Plain(OldValues::of(Kind::Parquet, files));
             let codec = Codec::of(Kind::Parquet, options, files)?;
-            (encoder, codec, Layout::of(options, files)?, FooterIds::Named { ids, leaves_max })
+            (encoder, codec, Layout::of(options, files)?, statistics)
         }
         FileEncoding::Specified(mut spec) => {
             let tuning = tune(&mut spec, definition, options)?;
