@@ -11,15 +11,15 @@ use firesteel_spark_files::FILE_NUMBER;
 use firesteel_spark_plans::{Resolved, Rows};
 use firesteel_spark_session::catalog::Names;
 use firesteel_spark_session::{Output, StatementContext};
-use firesteel_spark_tree::{Condition, Expression};
+use firesteel_spark_tree::{Condition, Expression, Node, Relation, SortOrder};
 use serde_json::{Value, json};
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 #[derive(Default)]
 pub struct Compaction {
     /// Only the files with rows for which this holds are considered.
     pub filter: Option<Expression>,
-    /// Each new file is sorted by these columns.
+    /// The rows of each partition are sorted by these columns, and then cut into files.
     pub order_by: Vec<Vec<String>>,
     /// In the place of the table's.
     pub target_bytes: Option<u64>,
@@ -48,7 +48,7 @@ pub struct Compacted {
 
 const SIZES: &str = "STRUCT<min: BIGINT, max: BIGINT, avg: DOUBLE, totalFiles: BIGINT, totalSize: BIGINT>";
 
-/// `OPTIMIZE`. With `order_by` all files are written anew, each sorted by these columns.
+/// `OPTIMIZE`. With `order_by` all files are written anew, in the order of these columns.
 pub fn optimize(
     cx: &StatementContext<'_>,
     table: Target,
@@ -100,13 +100,16 @@ pub fn compact(cx: &StatementContext<'_>, table: Target, how: &Compaction) -> Re
     }
     let bins = bins(&rewrite, &considered, bytes_max, how.least_files)?;
     let compacted = bins.concat();
-    let numbered = bins.iter().enumerate().flat_map(|(bin, files)| files.iter().map(move |at| (bin, *at)));
+    let groups =
+        if how.order_by.is_empty() { (0..bins.len()).collect() } else { partitions_of(&rewrite, &bins)? };
+    let numbered = groups.iter().zip(&bins).flat_map(|(group, files)| files.iter().map(|at| (*group, *at)));
     let scan = rewrite.target_files.scan(&Vec::from_iter(numbered), false)?;
     let keys = how.order_by.iter().map(|parts| Expression::Column { parts: parts.clone(), plan_id: None });
-    let keys = (0..).zip(keys).map(|(at, key): (usize, _)| trees::named(key, &format!("sort key {at}")));
-    let columns = scan.schema.iter().map(|field| Expression::column(&field.name)).chain(keys).collect();
+    let named =
+        (0..).zip(keys.clone()).map(|(at, key): (usize, _)| trees::named(key, &format!("sort key {at}")));
+    let columns = scan.schema.iter().map(|field| Expression::column(&field.name)).chain(named).collect();
     let rows = above(cx, Resolved::from(Rows::of(scan.plan, &scan.schema)?), |input| {
-        trees::project(input, columns)
+        trees::project(in_ranges(input, &groups, keys), columns)
     })?;
     let mut added = Vec::new();
     if !bins.is_empty() {
@@ -133,6 +136,40 @@ pub fn compact(cx: &StatementContext<'_>, table: Target, how: &Compaction) -> Re
         removed: compacted.iter().map(|at| rewrite.files[*at]).collect(),
         added,
     })
+}
+
+/// For each bin, the first bin of its partition.
+fn partitions_of(rewrite: &Rewrite<'_>, bins: &[Vec<usize>]) -> Result<Vec<usize>, Condition> {
+    #[allow(clippy::mutable_key_type)]
+    let mut first = HashMap::new();
+    let of_bin = |(bin, files): (usize, &Vec<usize>)| {
+        Ok(*first.entry(rewrite.target_files.partition(files[0])?).or_insert(bin))
+    };
+    bins.iter().enumerate().map(of_bin).collect()
+}
+
+/// Rows come with the number of their group of bins. A group of several is cut by ranges of the keys, so that its files do not overlap.
+fn in_ranges(input: Relation, groups: &[usize], keys: impl Iterator<Item = Expression>) -> Relation {
+    let large = groups.iter().enumerate().filter(|(bin, group)| bin != *group);
+    let large = BTreeSet::from_iter(large.map(|(_, group)| *group as i64));
+    if large.is_empty() {
+        return input;
+    }
+
+    let group = Expression::column(FILE_NUMBER);
+    let ascending =
+        |child| Expression::Order(Box::new(SortOrder { child, descending: false, nulls_first: None }));
+    let expressions = std::iter::once(group.clone()).chain(keys).map(ascending).collect();
+    let ranges =
+        Node::RepartitionBy { input: Box::new(input), expressions, partitions: Some(groups.len() as u32) };
+
+    let is_large = Expression::call(
+        "in",
+        std::iter::once(group.clone()).chain(large.into_iter().map(trees::number)).collect(),
+    );
+    let range = trees::case([(is_large, trees::call("spark_partition_id", []))], trees::number(0));
+    let file = trees::call("+", [trees::call("*", [group, trees::number(groups.len() as i64)]), range]);
+    trees::with_column(ranges.into(), FILE_NUMBER, file)
 }
 
 /// Those with many deleted rows, and the smallest of each partition, as far as merging them doubles the largest.
