@@ -36,6 +36,7 @@ mod wire;
 pub use aggregates::frame_summary::inside_window;
 pub use aggregates::gathered::{added_in_order, observes_order, with_row_order};
 pub use aggregates::large_groups::{GroupWindows, pivot_cells, with_ranked_values, with_sketches};
+pub use binary::avro::avro_type;
 pub use build::{
     Position, arrays_zip, evaluate, extract, field, is_cast, is_session_window, known_value, seed_position,
     update_field, with_sessions,

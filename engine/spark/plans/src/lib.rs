@@ -5,6 +5,7 @@ mod context;
 mod depth;
 mod expression;
 mod faults;
+mod filtered_nulls;
 mod finish;
 mod keys;
 mod library;

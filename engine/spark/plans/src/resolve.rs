@@ -141,6 +141,8 @@ pub(crate) struct Resolver<'a> {
     pub observed: Vec<Observed>,
     /// For each relation that has been resolved below the nodes that still are: whether it is a stream.
     streams: Vec<Option<Stream>>,
+    /// For the same relations: [`Scope::filtered`].
+    filtered: Vec<Vec<String>>,
 }
 
 impl<'a> Resolver<'a> {
@@ -153,12 +155,14 @@ impl<'a> Resolver<'a> {
             nesting: Default::default(),
             observed: Vec::new(),
             streams: Vec::new(),
+            filtered: Vec::new(),
         }
     }
 
     pub fn relation(&mut self, relation: &Relation) -> Result<Rows> {
         if let Some(rows) = self.bound(relation)? {
             self.streams.push(rows.stream);
+            self.filtered.push(rows.scope.filtered.clone());
             return Ok(rows);
         }
         let first_child = self.streams.len();
@@ -167,6 +171,7 @@ impl<'a> Resolver<'a> {
         let mut rows = self.node(relation)?;
         self.nesting.join_hints.truncate(outer_hints);
 
+        self.follow_filters(&relation.node, first_child, &mut rows);
         self.follow_streams(&relation.node, first_child, &mut rows)?;
         self.catalog.check_settings(Part::Relation(&relation.node, &rows))?;
         rows.scope.frames.iter_mut().for_each(|frame| frame.is_input = false);
@@ -178,6 +183,13 @@ impl<'a> Resolver<'a> {
             is_input: true,
         });
         Ok(self.catalog.cached(plan_id, rows)?)
+    }
+
+    #[inline(never)]
+    fn follow_filters(&mut self, node: &Node, first_child: usize, rows: &mut Rows) {
+        let inputs = self.filtered.split_off(first_child);
+        rows.scope.filtered = crate::filtered_nulls::filtered_ids(node, &inputs, rows, self.session);
+        self.filtered.push(rows.scope.filtered.clone());
     }
 
     /// What is made of a stream is one.

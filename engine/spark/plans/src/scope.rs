@@ -125,6 +125,8 @@ pub struct Scope {
     pub selected: Option<Vec<crate::expression::Value>>,
     /// What it has read of them, and the id by which it does.
     pub outer_values: Vec<(Expr, String)>,
+    /// See [`crate::filtered_nulls`].
+    pub filtered: Vec<String>,
 }
 
 /// A column, and how many parts of the name have led to it. The others are fields.

@@ -146,6 +146,18 @@ impl Resolver<'_> {
         Ok(values)
     }
 
+    /// The schema that Spark takes for the one argument of `to_avro`.
+    fn avro_schema(&mut self, argument: &[Expression], names: Names<'_>) -> Result<Value> {
+        let scope = names.scope.without_filtered_nulls();
+        let value = self.arguments(argument, Names { scope: &scope, index: None, ..names })?.remove(0);
+        let schema = functions::avro_type(&value.typed.data_type, value.typed.nullable)?.to_string();
+        self.catalog.notify(format!(
+            "to_avro has no schema, and writes {schema}. In Spark's, a filter elsewhere in the query can make a field required: \
+             pass the schema that the consumers have"
+        ));
+        Ok(Value::new(text(&schema), String::new()))
+    }
+
     fn scalar(&mut self, name: &str, arguments: &[Expression], names: Names<'_>) -> Result<Value> {
         if arguments.iter().any(|argument| matches!(argument, Expression::Lambda { .. })) {
             return self.with_lambdas(name, arguments, names);
@@ -154,13 +166,6 @@ impl Resolver<'_> {
             "when" | "case" | "if" => self.branches(arguments, names)?,
             _ => self.arguments(arguments, names)?,
         };
-        if let ("to_avro", [_]) = (name, values.as_slice()) {
-            self.catalog.notify(
-                "to_avro has no schema, so a field is nullable if printSchema says so. Spark may know better from a filter, and \
-                 write other bytes: pass the schema that the consumers have"
-                    .to_owned(),
-            );
-        }
         if let ("assert_true", [condition]) = (name, values.as_slice()) {
             let message = format!("'{}' is not true!", condition.text);
             values.push(Value::new(text(&message), message));
@@ -169,6 +174,9 @@ impl Resolver<'_> {
             index.typed.nullable &= !self.is_total_arithmetic(written, names);
         }
         let shown = call_text(name, &values, false);
+        if let ("to_avro", [_]) = (name, values.as_slice()) {
+            values.push(self.avro_schema(arguments, names)?);
+        }
         let values = self.padded_operands(name, values)?;
         let called = match (name, values.as_slice()) {
             ("window" | "session_window", _) => Some(name.to_owned()),

@@ -12,6 +12,7 @@ mod types;
 pub use decode::unscaled;
 pub use json::{decimal_text, json_of, sync_columns};
 pub use schema::{AvroType, Dialect, parse};
+pub use types::avro_type;
 
 use super::datum::{Datum, from_array, to_array};
 use super::{as_argument, bytes, flag, is_permissive, malformed, options_in, options_of};
