@@ -236,11 +236,18 @@ impl Rows {
     /// The column that a cache has to keep so that its rows stay where they were.
     pub(crate) fn position_to_store(&mut self, conf: &SqlConf) -> Result<Option<String>> {
         let rows = Tracer { conf, is_exact: true }.counted(&self.plan, &self.visible())?;
-        if rows.partitions.is_none() && !is_small(&self.plan, conf) {
-            return Ok(None);
-        }
-        let rows = single_key(rows)?;
-        let name = position::stored_name(rows.partitions.unwrap_or(1), rows.state);
+        let (rows, name) = if rows.partitions.is_some() || is_small(&self.plan, conf) {
+            let rows = single_key(rows)?;
+            let name = position::stored_name(rows.partitions.or(Some(1)), rows.state);
+            (rows, name)
+        } else {
+            // A source that cuts its splits when it runs, such as Kafka, still has an order.
+            let rows = Tracer { conf, is_exact: false }.counted(&self.plan, &self.visible())?;
+            if rows.partitions.is_none() || rows.keys.len() != 1 {
+                return Ok(None);
+            }
+            (rows, position::stored_name(None, State::Sparse))
+        };
         let keys = self.adopt(rows);
         self.extend(vec![(by_id(&keys[0].id), name.clone())])?;
         Ok(Some(name))

@@ -55,9 +55,13 @@ impl MessageFields for SampledFields {
             return Ok(among(declared));
         }
         let (field, why) = match self.sampled()? {
-            Some(fields) => {
-                (among(fields), "as the newest messages have it; a value of another type is NULL")
-            }
+            Some(fields) => match among(fields) {
+                // Any value can be read as text.
+                text @ Some(Field { data_type: DataType::String, .. }) => {
+                    (text, "as the newest messages have it")
+                }
+                other => (other, "as the newest messages have it; a value of another type is an error"),
+            },
             None => (Some(Field::new(name, DataType::String, true)), "since there are no messages yet"),
         };
         if let Some(field) = &field
@@ -70,5 +74,9 @@ impl MessageFields for SampledFields {
             ));
         }
         Ok(field)
+    }
+
+    fn are_inferred(&self) -> bool {
+        self.declared.is_none()
     }
 }

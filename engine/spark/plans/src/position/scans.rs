@@ -2,6 +2,7 @@
 
 use super::{Positioned, State, Tracer};
 use crate::faults::Result;
+use crate::rows::Key;
 use crate::scope::new_id;
 use crate::size::leaf_parallelism;
 use arrow::array::{Int64Array, RecordBatch};
@@ -15,7 +16,7 @@ use firesteel_sources::split_table::SplitTable;
 use std::any::Any;
 use std::sync::Arc;
 
-/// How the name of a cache's last column begins if that has positions. Whether they are dense, and the number of partitions, follow.
+/// How the name of a cache's last column begins if that has positions. Whether they are dense, and the number of partitions if it is known, follow.
 const STORED: &str = "stored_position_";
 
 /// Where only the order counts, an upper bound does for the number of splits.
@@ -47,7 +48,13 @@ impl Tracer<'_> {
         } else if let Some(partitions) = partitions_of(table.as_ref(), hidden) {
             (LogicalPlan::TableScan(scan.clone()), hidden, partitions, State::Uncounted)
         } else if let Some((column, partitions, state)) = stored(scan) {
-            (LogicalPlan::TableScan(scan.clone()), column, partitions, state)
+            let keys = vec![Key::ascending(column.to_owned())];
+            return Ok(Some(Positioned {
+                plan: LogicalPlan::TableScan(scan.clone()),
+                keys,
+                partitions,
+                state,
+            }));
         } else {
             return Ok(None);
         };
@@ -56,7 +63,8 @@ impl Tracer<'_> {
 }
 
 /// The name under which a cache keeps a position.
-pub(crate) fn stored_name(partitions: u64, state: State) -> String {
+pub(crate) fn stored_name(partitions: Option<u64>, state: State) -> String {
+    let partitions = partitions.map(|count| count.to_string()).unwrap_or_default();
     new_id(&format!("{STORED}{}{partitions}", if state == State::Sparse { "s" } else { "d" }))
 }
 
@@ -64,10 +72,10 @@ pub(crate) fn reads_stored_positions(plan: &LogicalPlan) -> Result<bool> {
     Ok(plan.exists(|node| Ok(matches!(node, LogicalPlan::TableScan(scan) if stored(scan).is_some())))?)
 }
 
-fn stored(scan: &TableScan) -> Option<(&str, u64, State)> {
+fn stored(scan: &TableScan) -> Option<(&str, Option<u64>, State)> {
     let name = scan.projected_schema.fields().last()?.name();
     let (state, partitions) = name.strip_prefix(STORED)?.split_once('#')?.0.split_at_checked(1)?;
-    Some((name, partitions.parse().ok()?, if state == "d" { State::Dense } else { State::Sparse }))
+    Some((name, partitions.parse().ok(), if state == "d" { State::Dense } else { State::Sparse }))
 }
 
 fn partitions_of(table: &dyn TableProvider, column: &str) -> Option<u64> {
