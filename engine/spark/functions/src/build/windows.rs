@@ -50,7 +50,11 @@ pub(crate) fn time_window(arguments: Vec<Typed>, session: &Session) -> Built {
         let message = "a window is longer than nothing, and slides by no more than its length";
         return Err(Condition::new("DATATYPE_MISMATCH.PARAMETER_CONSTRAINT_VIOLATION", "42K09", message));
     }
-    let (time, data_type) = instant(time, session)?;
+    // A window of an earlier aggregation stands for its last instant.
+    let is_window = matches!(time.data_type, DataType::Struct(_));
+    let time =
+        if is_window { table::scalar("window_time", vec![time.clone()], session)? } else { time.clone() };
+    let (time, data_type) = instant(&time, session)?;
     let list = DataType::Array { element: Box::new(data_type.clone()), contains_null: false };
     let windows =
         own("time_windows", vec![time, constant(size)?, constant(slide)?, constant(start)?], list, session)?;

@@ -32,6 +32,17 @@ impl Resolver<'_> {
         exprs: &mut [&mut Expr],
         keys: Option<&[Expr]>,
     ) -> Result<()> {
+        if self.running(rows).is_some() {
+            let has_sketch =
+                |part: &Expr| Ok(functions::with_sketches(part.clone(), rows.plan.schema()) != *part);
+            if exprs.iter().any(|expr| expr.exists(has_sketch).unwrap_or(false)) {
+                self.catalog.notify(
+                    "percentile_approx in a stream keeps all values of a group, and not a sketch as Spark does. \
+                     Group by a window with a watermark, so that the state does not grow for good"
+                        .to_owned(),
+                );
+            }
+        }
         if rows.stream.is_some() || self.is_small(rows) {
             return Ok(());
         }

@@ -223,6 +223,19 @@ impl Resolver<'_> {
                     contains_null: *contains_null,
                 }
             }
+            (DataType::Map { .. }, DataType::Map { .. })
+                if common_type(&[left.clone(), right.clone()], self.session).is_none()
+                    && let Some(common) =
+                        common_type_by_position(&[left.clone(), right.clone()], self.session) =>
+            {
+                self.catalog.notify(format!(
+                    "unionByName matches the fields inside a map by their positions, as Spark does: {} is read as {}. \
+                     Put them in one order with transform_values",
+                    right.simple_string(),
+                    left.simple_string()
+                ));
+                common
+            }
             _ => common_type(&[left.clone(), right.clone()], self.session).ok_or_else(|| {
                 let message = format!("UNION has \"{}\" and \"{}\" in one column", left.sql(), right.sql());
                 Fault::new("INCOMPATIBLE_COLUMN_TYPE", "42825", message)
