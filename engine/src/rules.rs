@@ -14,13 +14,22 @@ use firesteel_runtime::plans::rules::wrapped::{LogicalRule, wrapped};
 use firesteel_runtime::plans::rules::{
     Rule as PhysicalRule, arithmetic, balanced, casts, columns_first, distinct_sums, empty_sets, false_keys,
     hidden_values, in_lists, lambda_variables, null_safe, offsets, orders, own_aggregates, projections,
-    safe_filters, same_names, set_operations, shadows, simplifier, subqueries, top_groups, unsure, wide,
-    withheld,
+    repeated_keys, safe_filters, same_names, set_operations, shadows, simplifier, subqueries, top_groups,
+    unsure, wide, withheld,
 };
 use firesteel_runtime::plans::{limits, nested_keys, optimized, partitions};
 use firesteel_runtime::{files, serde, tables};
 use firesteel_sources::PlanTarget;
 use std::sync::Arc;
+
+/// DataFusion's rules that are in no list, so that no setting turns them on.
+pub const LEFT_OUT: [&str; 3] = [
+    // On its way down, `r.field` would pass by a projection that gives another column's name a new value.
+    "extract_leaf_expressions",
+    "push_down_leaf_projections",
+    // It panics for a window that is ordered by its partition's key, and for a rank below 1.
+    "WindowTopN",
+];
 
 pub fn with_rules(builder: SessionStateBuilder, target: PlanTarget) -> SessionStateBuilder {
     let builder = match target {
@@ -86,7 +95,7 @@ pub fn optimizer_rules() -> Vec<LogicalRule> {
         Arc::new(logical::extract_equijoin_predicate::ExtractEquijoinPredicate::new()),
         wrapped(
             logical::eliminate_duplicated_expr::EliminateDuplicatedExpr::new(),
-            &[wide::skip_if_wide, withheld::except_in_sorts],
+            &[repeated_keys::also_in_aggregates, wide::skip_if_wide, withheld::except_in_sorts],
         ),
         Arc::new(logical::eliminate_filter::EliminateFilter::new()),
         Arc::new(logical::eliminate_cross_join::EliminateCrossJoin::new()),
@@ -105,8 +114,6 @@ pub fn optimizer_rules() -> Vec<LogicalRule> {
         ),
         Arc::new(logical::eliminate_group_by_constant::EliminateGroupByConstant::new()),
         Arc::new(logical::common_subexpr_eliminate::CommonSubexprEliminate::new()),
-        Arc::new(logical::extract_leaf_expressions::ExtractLeafExpressions::new()),
-        Arc::new(logical::extract_leaf_expressions::PushDownLeafProjections::new()),
         wrapped(
             logical::optimize_projections::OptimizeProjections::new(),
             &[shadows::keeping_both, wide::prune_if_wide, false_keys::keeping_group_keys],
@@ -141,7 +148,6 @@ pub fn physical_rules(target: PlanTarget) -> Vec<PhysicalRule> {
         Arc::new(optimized::SettledSides),
         Arc::new(physical::limited_distinct_aggregation::LimitedDistinctAggregation::new()),
         push_down_filters(FilterPushdown::new()),
-        Arc::new(physical::window_topn::WindowTopN::new()),
         Arc::new(unsure::KnowLess),
     ];
     if target == PlanTarget::Executors {

@@ -3,7 +3,7 @@
 use crate::sql::{check, rows, session};
 use datafusion::optimizer::{Analyzer, Optimizer};
 use datafusion::physical_optimizer::optimizer::PhysicalOptimizer;
-use firesteel_engine::rules::{analyzer_rules, optimizer_rules, physical_rules};
+use firesteel_engine::rules::{LEFT_OUT, analyzer_rules, optimizer_rules, physical_rules};
 use firesteel_sources::PlanTarget;
 
 /// After an upgrade of DataFusion, this shows which of its rules are new, gone or moved.
@@ -12,7 +12,8 @@ fn our_lists_have_datafusions_rules_in_its_order() {
     macro_rules! assert_same_order {
         ($ours:expr, $theirs:expr) => {
             let (ours, theirs) = ($ours, $theirs);
-            let theirs = Vec::from_iter(theirs.iter().map(|rule| rule.name()));
+            let theirs =
+                Vec::from_iter(theirs.iter().map(|rule| rule.name()).filter(|name| !LEFT_OUT.contains(name)));
             let ours = ours.iter().map(|rule| rule.name());
             assert_eq!(Vec::from_iter(ours.filter(|name| theirs.contains(name))), theirs);
         };

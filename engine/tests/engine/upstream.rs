@@ -42,6 +42,24 @@ async fn what_our_rules_repair() {
 }
 
 #[tokio::test]
+async fn functions_and_aggregates_are_right_in_every_form() {
+    check(&[
+        ("SELECT to_char(DATE '2024-01-02', f) FROM (VALUES ('%Y'), ('%m')) t(f)", "01 2024"),
+        ("SELECT date_trunc('millisecond', TIMESTAMP '1969-12-31 23:59:59.9995')", "1969-12-31T23:59:59.999"),
+        ("SELECT date_trunc('day', NULL), to_char(NULL::date, '%Y')", "-,-"),
+        ("SELECT x FROM (SELECT a::double AS x FROM n ORDER BY x LIMIT 9) ORDER BY log(0.5, x) LIMIT 1", "9.0"),
+        ("SELECT regr_count(DISTINCT a, b), regr_count(a, b), regr_avgx(DISTINCT a, b) FROM p", "4,5,1.25"),
+        ("SELECT a, regr_count(DISTINCT a, b), bit_xor(DISTINCT b), count(DISTINCT s) FROM p WHERE a = 3 GROUP BY a", "3,1,4,1"),
+        ("SELECT round(corr(DISTINCT x, y), 3) FROM (VALUES (1, 2), (1, 2), (2, 4), (3, 7)) t(x, y)", "0.993"),
+        ("SELECT corr(DISTINCT a, d), regr_count(DISTINCT a, d) FROM e", "-,0"),
+        ("SELECT k, bit_xor(x) OVER (ORDER BY k ROWS 1 PRECEDING) FROM (VALUES (1, 5), (2, NULL), (3, NULL)) t(k, x)", "1,5 2,5 3,-"),
+        ("SELECT DISTINCT ON (a) a, d FROM n ORDER BY a, a DESC", "1,2 3,4 9,9"),
+        ("SELECT first_value(d ORDER BY a DESC, a, d), array_agg(d ORDER BY a, a * 1) FROM n", "9,[2, 4, 9]"),
+    ])
+    .await;
+}
+
+#[tokio::test]
 async fn what_parquet_files_say_of_their_bounds_is_not_misread() {
     let directory = tempfile::tempdir().unwrap();
     let root = directory.path().display();

@@ -95,8 +95,6 @@ pub fn config(settings: &Settings, target_partitions: usize) -> Result<SessionCo
     options.execution.time_zone = Some("UTC".to_owned());
     // `min(a)` would have scans leave out rows that `max(a + b)` beside it needs.
     options.optimizer.enable_aggregate_dynamic_filter_pushdown = false;
-    // On its way down, `r.field` would pass by a projection that gives another column's name a new value.
-    options.optimizer.enable_leaf_expression_pushdown = false;
     // `a IS TRUE` is never NULL to the logical planner, and may be to the physical one, which would refuse to group by it.
     options.execution.skip_physical_aggregate_schema_check = true;
     // A join looks whole numbers up in an array, without hashing, where that has a megabyte or twenty slots a key.

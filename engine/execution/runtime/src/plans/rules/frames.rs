@@ -2,6 +2,7 @@
 //!
 //! `bool_and(b) OVER (ROWS 2 PRECEDING)` starts anew for each frame, with what is in it. Floats go through [two stacks](stacks).
 
+mod distinct;
 mod stacks;
 
 pub(super) use stacks::TwoStacks;
@@ -18,11 +19,12 @@ use datafusion::logical_expr::{
     ReversedUDAF, SetMonotonicity, Signature, StatisticsArgs,
 };
 use datafusion::physical_expr::{PhysicalExpr, PhysicalSortExpr};
+use distinct::DistinctRows;
 use firesteel_operators::batches::array_bytes;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-const FUNCTIONS: [&str; 10] = [
+const FUNCTIONS: [&str; 11] = [
     "approx_distinct",
     "approx_median",
     "approx_percentile_cont",
@@ -30,6 +32,7 @@ const FUNCTIONS: [&str; 10] = [
     "avg",
     "bit_and",
     "bit_or",
+    "bit_xor",
     "bool_and",
     "bool_or",
     "string_agg",
@@ -49,20 +52,32 @@ pub fn let_move(functions: &mut [Arc<AggregateUDF>]) {
     }
 }
 
-/// The function itself but for frames.
+/// The function itself but for frames, and for `DISTINCT` where it lacks that.
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct Movable(Arc<AggregateUDF>);
+
+impl Movable {
+    fn lacks_distinct(&self) -> bool {
+        let name = self.0.name();
+        name != "avg" && subtracts(name) || ["bit_xor", "approx_median"].contains(&name)
+    }
+}
 
 impl AggregateUDFImpl for Movable {
     fn create_sliding_accumulator(&self, call: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
         if subtracts(self.name()) && call.return_type().is_floating() && !call.is_distinct {
             return Ok(Box::new(TwoStacks::new(Arc::clone(&self.0), &call)?));
         }
-        let accumulator = self.0.create_sliding_accumulator(Call::of(&call).args())?;
-        if accumulator.supports_retract_batch() {
-            return Ok(accumulator);
+        // Once it has had a value, `bit_xor` is 0 for a frame of NULLs.
+        let starts_anew = self.name() == "bit_xor" || call.is_distinct && self.lacks_distinct();
+        if !starts_anew {
+            let accumulator = self.0.create_sliding_accumulator(Call::of(&call).args())?;
+            if accumulator.supports_retract_batch() {
+                return Ok(accumulator);
+            }
         }
-        Ok(Box::new(Frame { function: Arc::clone(&self.0), call: Call::of(&call), rows: VecDeque::new() }))
+        let function = Arc::new(AggregateUDF::from(Self(Arc::clone(&self.0))));
+        Ok(Box::new(Frame { function, call: Call::of(&call), rows: VecDeque::new() }))
     }
 
     fn name(&self) -> &str {
@@ -90,15 +105,21 @@ impl AggregateUDFImpl for Movable {
     }
 
     fn accumulator(&self, call: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
+        if call.is_distinct && self.lacks_distinct() {
+            return Ok(Box::new(DistinctRows::new(Arc::clone(&self.0), &call)));
+        }
         self.0.accumulator(call)
     }
 
     fn state_fields(&self, call: StateFieldsArgs) -> Result<Vec<FieldRef>> {
+        if call.is_distinct && self.lacks_distinct() {
+            return Ok(DistinctRows::state_fields(&call));
+        }
         self.0.state_fields(call)
     }
 
     fn groups_accumulator_supported(&self, call: AccumulatorArgs) -> bool {
-        self.0.groups_accumulator_supported(call)
+        !(call.is_distinct && self.lacks_distinct()) && self.0.groups_accumulator_supported(call)
     }
 
     fn create_groups_accumulator(&self, call: AccumulatorArgs) -> Result<Box<dyn GroupsAccumulator>> {

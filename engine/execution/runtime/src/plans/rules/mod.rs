@@ -21,6 +21,7 @@ pub mod orders;
 pub mod own_aggregates;
 pub mod projections;
 mod promised;
+pub mod repeated_keys;
 pub mod safe_filters;
 pub mod same_names;
 pub mod set_operations;

@@ -1,19 +1,29 @@
 //! Functions of DataFusion that promise one type and give another: another text for constants, times without their zone for columns.
+//! Others give another value for a constant than for a column, or promise an order that they do not keep.
 //!
 //! A scan turns a column that has one value in a file into a constant, after all types are settled. Other functions trust those types.
 
 use datafusion::arrow::array::{Array, make_array};
 use datafusion::arrow::datatypes::{DataType, FieldRef};
+use datafusion::common::ScalarValue;
 use datafusion::common::config::ConfigOptions;
 use datafusion::error::Result;
+use datafusion::logical_expr::sort_properties::{ExprProperties, SortProperties};
 use datafusion::logical_expr::{
     ColumnarValue, Documentation, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
 };
 use std::sync::Arc;
 
-/// The test `functions_give_the_type_that_they_promise` looks for more.
-const UNRELIABLE: [&str; 6] = [
+/// These are right only for columns. `to_char` takes one row's format for all, and `date_trunc` rounds up before 1970.
+/// Each has the index of the argument that has to be one.
+const ONLY_OF_COLUMNS: [(&str, usize); 2] = [("to_char", 0), ("date_trunc", 1)];
+
+/// The tests of `promised.rs` look for more. `log` takes itself for rising with any base.
+const UNRELIABLE: [&str; 9] = [
+    "date_trunc",
+    "log",
     "split_part",
+    "to_char",
     "to_timestamp",
     "to_timestamp_seconds",
     "to_timestamp_millis",
@@ -60,7 +70,33 @@ impl ScalarUDFImpl for AsPromised {
         Some(Self(Arc::new(self.0.inner().with_updated_config(config)?)).into())
     }
 
-    fn invoke_with_args(&self, call: ScalarFunctionArgs) -> Result<ColumnarValue> {
+    fn output_ordering(&self, inputs: &[ExprProperties]) -> Result<SortProperties> {
+        if self.name() == "date_trunc" {
+            self.0.output_ordering(inputs)
+        } else {
+            Ok(SortProperties::Unordered)
+        }
+    }
+
+    fn invoke_with_args(&self, mut call: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let Some((_, at)) = ONLY_OF_COLUMNS.iter().find(|(name, _)| *name == self.name()) else {
+            return self.with_promised_type(call);
+        };
+
+        let is_constant = call.args.iter().all(|value| matches!(value, ColumnarValue::Scalar(_)));
+        let rows = if is_constant { 1 } else { call.number_rows };
+        if let Some(value) = call.args.get_mut(*at).filter(|value| !value.data_type().is_null()) {
+            *value = ColumnarValue::Array(value.to_array(rows)?);
+        }
+        match self.with_promised_type(call)? {
+            ColumnarValue::Array(one) if is_constant => Ok(ScalarValue::try_from_array(&one, 0)?.into()),
+            value => Ok(value),
+        }
+    }
+}
+
+impl AsPromised {
+    fn with_promised_type(&self, call: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let promised = call.return_type().clone();
         match (self.0.inner().invoke_with_args(call)?, &promised) {
             // These are instants already, which a cast would take for times of day in that zone.
