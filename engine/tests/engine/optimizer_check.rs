@@ -3,6 +3,7 @@
 //!
 //! `FIRESTEEL_TEST_SEEDS=1000..3000` has other seeds checked. A difference is shrunk, and comes with the rules that it needs.
 
+use crate::spark_answers::start_application;
 use arrow::array::RecordBatch;
 use arrow::util::display::{ArrayFormatter, FormatOptions};
 use datafusion::common::config::ConfigOptions;
@@ -25,12 +26,16 @@ use firesteel_engine::settings::Settings;
 use firesteel_engine::sql::script::{Parsed, parse};
 use firesteel_engine::sql::statement::{logical_plan, with_planners};
 use firesteel_judge::choices::Choices;
-use firesteel_judge::rewritten::{Rewritable, rewritable};
+use firesteel_judge::rewritten::{Dialect, Rewritable, rewritable};
 use firesteel_judge::shrink::{is_simpler, simpler};
+use firesteel_judge::spark_rewritten::spark_table;
 use firesteel_judge::tables::{Source, Table, tables};
 use firesteel_runtime::plans::rules::Rule as PhysicalRule;
 use firesteel_runtime::plans::rules::wrapped::LogicalRule;
 use firesteel_sources::PlanTarget;
+use firesteel_spark_session::{ScriptSession, StatementContext};
+use firesteel_spark_sql::parse_statement;
+use firesteel_spark_tree::Statement;
 use futures::FutureExt;
 use parquet::arrow::ArrowWriter;
 use parquet::file::properties::WriterProperties;
@@ -38,18 +43,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::ops::Range;
 use std::panic::AssertUnwindSafe;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, mpsc};
 
 const QUERIES_OF_A_SEED: u64 = 50;
+const PANIC: &str = "a panic";
 const SHRINKING_ATTEMPTS: usize = 300;
 
 /// Without these, a plan cannot be run, or means something else. All other logical and physical rules are optional.
-const NEEDED: [&str; 15] = [
+const NEEDED: [&str; 16] = [
     "rewrite_set_comparison",
     "replace_distinct_aggregate",
     "decorrelate_predicate_subquery",
     "scalar_subquery_to_join",
     "decorrelate_lateral_join",
+    "eliminate_duplicated_expr",
     "guards",
     "whole_below_limits",
     "RenumberLambdaVariables",
@@ -164,6 +171,8 @@ const OTHER_WAYS: [Way; 3] =
 struct Database {
     tables: Vec<Table>,
     sessions: Vec<(Way, SessionState)>,
+    /// It only plans: the plans run in the other sessions.
+    spark: ScriptSession,
     _directory: tempfile::TempDir,
 }
 
@@ -176,7 +185,6 @@ fn session(way: Way, rules: &Rules) -> SessionState {
     if way == (Way { is_optimized: true, partitions: 1 }) {
         // These are off unless a user sets them.
         let options = config.options_mut();
-        options.optimizer.enable_window_topn = true;
         options.optimizer.enable_unions_to_filter = true;
         options.optimizer.filter_null_join_keys = true;
         options.execution.hash_join_buffering_capacity = 1 << 10;
@@ -207,9 +215,9 @@ async fn batches(state: &SessionState, plan: &LogicalPlan) -> Result<Vec<RecordB
 /// The rows as lines, or the text of an error.
 type Outcome = std::result::Result<Vec<String>, String>;
 
-async fn outcome(state: &SessionState, sql: &str) -> Outcome {
-    let run = async { batches(state, &plan(state, sql).await?).await };
-    let batches = AssertUnwindSafe(run).catch_unwind().await.map_err(|_| "a panic".to_owned())?;
+async fn outcome(state: &SessionState, plan: &std::result::Result<LogicalPlan, String>) -> Outcome {
+    let run = batches(state, plan.as_ref()?);
+    let batches = AssertUnwindSafe(run).catch_unwind().await.map_err(|_| PANIC.to_owned())?;
 
     let options = FormatOptions::default().with_null("NULL");
     let mut rows = Vec::new();
@@ -267,7 +275,29 @@ impl Database {
                 SessionContext::new_with_state(state.clone()).sql(&create).await.unwrap();
             }
         }
-        Self { tables, sessions, _directory: directory }
+
+        let spark = start_application(directory.path());
+        let create = spark_table(seed);
+        let run = move |cx: &StatementContext<'_>, _: &_| cx.execute(parse_statement(&create)?).map(drop);
+        spark.on_executors(String::new(), run).await.unwrap();
+        Self { tables, sessions, spark, _directory: directory }
+    }
+
+    /// Planning up to the analyzer is the same for all ways.
+    async fn plan(&self, dialect: Dialect, sql: &str) -> std::result::Result<LogicalPlan, String> {
+        if dialect == Dialect::Default {
+            let planned = AssertUnwindSafe(plan(self.session(PLAIN), sql)).catch_unwind().await;
+            return planned.map_err(|_| PANIC.to_owned())?.map_err(|error| error.to_string());
+        }
+
+        let (sender, receiver) = mpsc::channel();
+        let statement = parse_statement(sql).map_err(|error| error.to_string())?;
+        let resolve = move |cx: &StatementContext<'_>, _: &_| {
+            let (cx, Statement::Query(relation)) = cx.prepare(statement)? else { panic!("not a query") };
+            cx.resolve(&relation)?.plan().map(|plan| sender.send(plan).unwrap())
+        };
+        self.spark.on_executors(String::new(), resolve).await.map_err(|error| error.to_string())?;
+        Ok(receiver.recv().unwrap())
     }
 
     fn session(&self, way: Way) -> &SessionState {
@@ -277,16 +307,21 @@ impl Database {
     /// With `only`, it looks for that symptom alone.
     async fn check(&self, case: &Rewritable, only: Option<Symptom>) -> Verdict {
         let in_order = |rows| if case.is_ordered { rows } else { sorted(rows) };
-        let expected = match outcome(self.session(PLAIN), &case.query).await {
+        let plan = self.plan(case.dialect, &case.query).await;
+        let expected = match outcome(self.session(PLAIN), &plan).await {
             Ok(rows) => in_order(rows),
-            Err(error) => return Verdict::NoAnswer(error),
+            // Users have the rules, so only a panic with them counts.
+            Err(error) => match outcome(self.session(OPTIMIZED), &plan).await {
+                Err(error) if error == PANIC => return Verdict::Different(Symptom::Error(OPTIMIZED), error),
+                _ => return Verdict::NoAnswer(error),
+            },
         };
 
         for way in OTHER_WAYS {
             if only.is_some_and(|only| ![Symptom::Rows(way), Symptom::Error(way)].contains(&only)) {
                 continue;
             }
-            match outcome(self.session(way), &case.query).await.map(in_order) {
+            match outcome(self.session(way), &plan).await.map(in_order) {
                 Ok(rows) if rows == expected => {}
                 Ok(rows) => return Verdict::Different(Symptom::Rows(way), both(&expected, &rows)),
                 Err(error) => return Verdict::Different(Symptom::Error(way), error),
@@ -296,7 +331,7 @@ impl Database {
         let Some(partitions) = &case.partitions else { return Verdict::Same };
         let mut rows = Vec::new();
         for sql in partitions {
-            match outcome(self.session(OPTIMIZED), sql).await {
+            match outcome(self.session(OPTIMIZED), &self.plan(case.dialect, sql).await).await {
                 Ok(part) => rows.extend(part),
                 Err(error) => return Verdict::NoAnswer(error),
             }
@@ -343,7 +378,8 @@ impl Database {
 
     /// The optional rules without each of which a query gives the plain rows.
     async fn culprits(&self, case: &Rewritable, way: Way, rules: &Rules) -> Vec<String> {
-        let expected = outcome(self.session(PLAIN), &case.query).await.map(sorted);
+        let plan = self.plan(case.dialect, &case.query).await;
+        let expected = outcome(self.session(PLAIN), &plan).await.map(sorted);
 
         let mut culprits = Vec::new();
         for name in rules.optional_names().into_iter().filter(|_| way.is_optimized) {
@@ -351,7 +387,7 @@ impl Database {
             let builder = SessionStateBuilder::new_from_existing(self.session(way).clone());
             let state =
                 builder.with_optimizer_rules(others.logical).with_physical_optimizer_rules(others.physical);
-            if outcome(&state.build(), &case.query).await.map(sorted) == expected {
+            if outcome(&state.build(), &plan).await.map(sorted) == expected {
                 culprits.push(name);
             }
         }
@@ -466,9 +502,12 @@ fn a_limit_keeps_its_sort_when_the_keys_are_not_selected() {
     block_on(async {
         for seed in [1010, 1013] {
             let database = Database::new(seed, &Rules::all()).await;
-            let expected = outcome(database.session(PLAIN), FIRST).await.unwrap();
+            let first = database.plan(Dialect::Default, FIRST).await;
+            let expected = outcome(database.session(PLAIN), &first).await.unwrap();
+            let ranked =
+                database.plan(Dialect::Default, &format!("SELECT * FROM ({RANKED}) t ORDER BY 1, 2")).await;
             for (way, state) in &database.sessions {
-                let found = outcome(state, &format!("SELECT * FROM ({RANKED}) t ORDER BY 1, 2")).await;
+                let found = outcome(state, &ranked).await;
                 assert_eq!(found, Ok(vec![format!("{}|1", expected[0])]), "seed {seed}, {way:?}");
             }
         }

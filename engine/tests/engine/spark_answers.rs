@@ -127,7 +127,7 @@ fn result_lines(cx: &StatementContext<'_>, statement: &str) -> Result<Vec<String
     Ok([vec![header], rows].concat())
 }
 
-fn start_application(directory: &Path) -> ScriptSession {
+pub fn start_application(directory: &Path) -> ScriptSession {
     let warehouse = directory.join("warehouse").display().to_string();
     let conf = [("spark.sql.warehouse.dir", warehouse.as_str()), ("spark.sql.shuffle.partitions", "4")];
     let launch = ProgramLaunch {

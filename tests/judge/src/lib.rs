@@ -13,6 +13,7 @@ mod queries;
 mod relation;
 pub mod rewritten;
 pub mod shrink;
+pub mod spark_rewritten;
 pub mod sql;
 mod subqueries;
 pub mod tables;

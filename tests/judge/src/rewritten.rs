@@ -4,21 +4,34 @@
 use crate::choices::Choices;
 use crate::queries::{named, order};
 use crate::relation::{Generator, Query};
+use crate::spark_rewritten::spark_query;
 use crate::sql::{Sql, sql};
 use crate::tables::Table;
 use crate::types::Type::{self, Bool, Date, Decimal, Double, Int, List, Text, Timestamp};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Dialect {
+    Default,
+    /// Over the table of [`crate::spark_rewritten::spark_table`].
+    Spark,
+}
 
 /// A query whose rows have one right answer, with or without any rule.
 #[derive(Debug, Clone)]
 pub struct Rewritable {
     pub query: String,
+    pub dialect: Dialect,
     pub is_ordered: bool,
     /// Its rows where some condition is true, false and NULL. Together they are all its rows (ternary logic partitioning: Rigger and Su,
     /// Finding bugs in database systems via query partitioning, 2020).
     pub partitions: Option<[String; 3]>,
 }
 
-pub fn rewritable(choices: Choices, tables: &[Table]) -> (Rewritable, Choices) {
+pub fn rewritable(mut choices: Choices, tables: &[Table]) -> (Rewritable, Choices) {
+    if choices.chance(20) {
+        return (spark_query(&mut choices), choices);
+    }
+
     let mut generator = Generator::new(choices, tables);
     generator.aims_at_rules = true;
 
@@ -40,7 +53,7 @@ pub fn rewritable(choices: Choices, tables: &[Table]) -> (Rewritable, Choices) {
         true => all + &order(&mut generator.choices, query.columns.len()),
         false => with + &query.sql.firesteel,
     };
-    (Rewritable { query, is_ordered, partitions }, generator.choices)
+    (Rewritable { query, dialect: Dialect::Default, is_ordered, partitions }, generator.choices)
 }
 
 // In these forms, `$` is one value of the type, wherever it stands, `#` is any literal of it, and `@` is any value.
@@ -199,7 +212,10 @@ const VALUES_OF_ALL: [&str; 7] = [
 ];
 
 /// For rules that want one exact shape. `$` is a table, `^` a direction, and `#` a small number.
-const OF_ONE_TABLE: [&str; 10] = [
+const OF_ONE_TABLE: [&str; 13] = [
+    "SELECT id AS c0, row_number() OVER (ORDER BY id ^) AS c1 FROM $ LIMIT 99#",
+    "SELECT id AS c0, sum(k) OVER (PARTITION BY k ORDER BY id ^ ROWS BETWEEN # PRECEDING AND # FOLLOWING) AS c1 FROM $ ORDER BY k ASC NULLS LAST, id LIMIT #",
+    "SELECT count(*) AS c0, 1 AS c1 FROM (SELECT DISTINCT k FROM $ LIMIT #) d",
     "SELECT id AS c0, sum(k) OVER (ORDER BY id ^ ROWS BETWEEN # PRECEDING AND # FOLLOWING) AS c1 FROM $ ORDER BY id ^ LIMIT #",
     "SELECT id AS c0, lead(k, #) OVER (ORDER BY id ^) AS c1 FROM $ ORDER BY id ^ LIMIT 3 OFFSET #",
     "SELECT id AS c0, count(*) OVER (PARTITION BY k ORDER BY id ^ ROWS # PRECEDING) AS c1 FROM $ ORDER BY k, id ^ LIMIT #",
