@@ -30,6 +30,12 @@ def _java_import(view: Any, name: str) -> None:
     view._import(name)
 
 
+def _is_instance_of(gateway: Any, java_object: Any, java_class: Any) -> bool:
+    from firesteel.jvm.objects import is_instance_of
+
+    return is_instance_of(gateway, java_object, java_class)
+
+
 def _ignore(*args: Any, **kwargs: Any) -> None:
     """Nothing is converted for a JVM."""
 
@@ -41,7 +47,7 @@ MODULES: dict[str, dict[str, Any]] = {
         "Py4JJavaError": Py4JJavaError,
         "register_input_converter": _ignore,
     },
-    "java_gateway": {"java_import": _java_import},
+    "java_gateway": {"java_import": _java_import, "is_instance_of": _is_instance_of},
     "java_collections": {},
     "clientserver": {},
 }

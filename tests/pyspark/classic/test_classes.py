@@ -101,6 +101,22 @@ def test_subclasses_wrap_the_handles(spark):
     assert sql.DataFrame(frame._jdf, spark).count() == 3
 
 
+def test_subclasses_of_column_wrap_the_handle(spark):
+    class Plain(sql.Column):
+        pass
+
+    class Own(type(spark.range(1).id)):
+        def __new__(cls, column):
+            return object.__new__(cls)
+
+        def __init__(self, column):
+            self._jc = column._jc
+
+    frame = spark.range(3)
+    assert frame.where(Plain(frame.id._jc) > 0).count() == 2
+    assert frame.select(Own(frame.id + 1)).first()[0] == 1
+
+
 def test_the_running_session_is_found(spark):
     assert SparkSession._instantiatedSession is spark
     assert SparkContext._active_spark_context is spark.sparkContext is spark.range(1)._sc

@@ -1,7 +1,7 @@
 """The idioms by which scripts reach into the JVM."""
 
 import pytest
-from py4j.java_gateway import java_import
+from py4j.java_gateway import is_instance_of, java_import
 from py4j.protocol import Py4JJavaError
 from pyspark.errors import IllegalArgumentException
 from pyspark.sql import DataFrame
@@ -15,9 +15,21 @@ def test_a_frame_gives_its_texts(spark):
     assert "== Physical Plan ==" in spark._jvm.PythonSQLUtils.explainString(frame._jdf.queryExecution(), "simple")
 
 
+def test_objects_know_their_classes(spark):
+    gateway, fs = spark.sparkContext._gateway, spark._jvm.org.apache.hadoop.fs
+    path = fs.Path("file:/tmp")
+    local = path.getFileSystem(spark._jsc.hadoopConfiguration())
+    assert is_instance_of(gateway, path, fs.Path)
+    assert is_instance_of(gateway, local, fs.FileSystem)
+    assert is_instance_of(gateway, local, fs.LocalFileSystem)
+    assert is_instance_of(gateway, local.getConf(), "org.apache.hadoop.conf.Configuration")
+    assert not is_instance_of(gateway, path, fs.FileSystem)
+
+
 def test_a_session_and_its_context_answer(spark):
     spark.range(2).write.saveAsTable("asked")
     assert spark._jsparkSession.catalog().tableExists("default", "asked")
+    assert spark.catalog._jcatalog.tableExists("asked")
     assert DataFrame(spark._jsparkSession.table("asked"), spark).count() == 2
     assert spark._jsc.sc().applicationId() == spark.sparkContext.applicationId
     assert not spark._jsc.sc().isStopped()

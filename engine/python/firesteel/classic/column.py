@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 from decimal import Decimal
 from typing import Any
 
@@ -19,7 +20,9 @@ from firesteel.release import IS_SPARK_3
 
 
 def install() -> None:
-    Column.__new__ = lambda cls, *args, **kwargs: object.__new__(cls)
+    Column.__new__ = _new
+    Column._expr = functools.cached_property(_expression_of_handle)
+    Column._expr.__set_name__(Column, "_expr")
     wrap(Column, "__init__", _init)
     Column.__repr__ = _repr
     wrap(LiteralExpression, "to_plan", _literal_to_plan)
@@ -53,6 +56,21 @@ def _literal_to_plan(plain: Any, self: Any, session: Any) -> Any:
         # The client gives it at least ten digits, which would cost a product its scale.
         plan.literal.decimal.ClearField("precision")
     return plan
+
+
+def _new(cls: Any, *args: Any, **kwargs: Any) -> Any:
+    """For a subclass of `pyspark.sql.Column` this gives a plain column, for which Python calls no `__init__`."""
+    created = object.__new__(cls)
+    if cls is Column and args and isinstance(args[0], JavaObject):
+        created.__init__(args[0])
+    return created
+
+
+def _expression_of_handle(self: Any) -> Any:
+    """A subclass may have set `_jc` itself."""
+    if "_jc" not in vars(self):
+        raise TypeError(f"{type(self).__name__} has not called Column.__init__, and so is no column")
+    return self._jc._column._expr
 
 
 def _init(plain: Any, self: Any, expr: Any = None, jc: Any = None) -> None:

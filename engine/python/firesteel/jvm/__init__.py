@@ -7,10 +7,11 @@ import sys
 from typing import Any
 
 from firesteel.imports import on_import
-from firesteel.jvm.objects import no_jvm
+from firesteel.jvm.objects import is_instance_of, no_jvm
 
 
 def install() -> None:
+    from pyspark.sql.connect.catalog import Catalog
     from pyspark.sql.connect.column import Column
     from pyspark.sql.connect.dataframe import DataFrame
     from pyspark.sql.connect.session import SparkSession
@@ -18,7 +19,11 @@ def install() -> None:
     DataFrame._jdf = _Handle("Dataset")
     Column._jc = _Handle("JavaColumn")
     SparkSession._jsparkSession = _Handle("JavaSession")
+    Catalog._jcatalog = property(lambda catalog: catalog._sparkSession._jsparkSession.catalog())
     SparkSession._jconf = _Handle("SqlConf")
+    if java_gateway := sys.modules.get("py4j.java_gateway"):
+        vars(java_gateway)["is_instance_of"] = is_instance_of
+    on_import("py4j.java_gateway", _load_java_gateway)
     on_import("delta.tables", _load_delta)
     on_import("pyspark.streaming.context", _load_dstreams)
 
@@ -33,6 +38,11 @@ class _Handle:
         if instance is None:
             return self
         return getattr(importlib.import_module("firesteel.jvm.sql"), self._class_name)(instance)
+
+
+def _load_java_gateway(load: Any, module: Any) -> None:
+    load(module)
+    module.is_instance_of = is_instance_of
 
 
 def _load_delta(load: Any, module: Any) -> None:

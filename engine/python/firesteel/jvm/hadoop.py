@@ -222,6 +222,13 @@ def _java_errors() -> Iterator[None]:
         raise java_error("java.io.IOException", str(error)) from error
 
 
+FILE_SYSTEMS = {
+    "file": f"{PACKAGE}.LocalFileSystem",
+    "hdfs": "org.apache.hadoop.hdfs.DistributedFileSystem",
+    "s3a": f"{PACKAGE}.s3a.S3AFileSystem",
+}
+
+
 class FileSystem(JavaObject):
     _java_class = f"{PACKAGE}.FileSystem"
 
@@ -245,6 +252,9 @@ class FileSystem(JavaObject):
     @classmethod
     def getLocal(cls, conf: Configuration) -> FileSystem:
         return cls(conf, "file:")
+
+    def _java_classes(self) -> set[str]:
+        return {*super()._java_classes(), FILE_SYSTEMS.get(self.getScheme() or "", "")}
 
     def getConf(self) -> Configuration:
         return self._conf
@@ -480,6 +490,7 @@ def classes(session: Any) -> dict[str, Any]:
     def configuration(other: Any = None) -> Configuration:
         return Configuration(session, dict(getattr(other, "_overrides", None) or {}))
 
+    vars(configuration)["_java_class"] = Configuration._java_class
     file_util = Members(
         f"{PACKAGE}.FileUtil",
         # The last argument is a configuration.

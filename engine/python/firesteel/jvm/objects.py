@@ -37,6 +37,10 @@ class JavaObject:
             return vars(self)[name]
         raise no_jvm(f"{self._java_class}.{name}")
 
+    def _java_classes(self) -> set[str]:
+        """Its class, and those above it."""
+        return {self._java_class, *(vars(kind).get("_java_class", "") for kind in type(self).__mro__)}
+
     def toString(self) -> str:
         return self._java_class
 
@@ -65,6 +69,12 @@ def getters(java_class: str, /, **values: Any) -> Members:
         return lambda: value
 
     return Members(java_class, **{name: getter(value) for name, value in values.items()})
+
+
+def is_instance_of(gateway: Any, java_object: Any, java_class: Any) -> bool:
+    """py4j's function. The class is a name, or what `sc._jvm` has under that name."""
+    name = java_class if isinstance(java_class, str) else java_class._java_class
+    return isinstance(java_object, JavaObject) and name in java_object._java_classes()
 
 
 def option(value: Any) -> Members:

@@ -29,15 +29,15 @@ class Package:
 
     def __init__(self, view: JvmView, path: str) -> None:
         self._view = view
-        self._path = path
+        self._java_class = path
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):
             raise AttributeError(name)
-        return self._view._find(f"{self._path}.{name}")
+        return self._view._find(f"{self._java_class}.{name}")
 
     def __call__(self, *args: Any) -> NoReturn:
-        raise no_jvm(self._path)
+        raise no_jvm(self._java_class)
 
 
 class JvmView:
