@@ -164,3 +164,19 @@ def test_columns_that_are_renamed_or_dropped_and_added_again(t):
     spark.sql(f"DELETE FROM {t} WHERE a = 'b2'")
     same(rows(f"SELECT id, a, b, s.x, s.y FROM {t}"), expected[::2])
     same(rows(f"SELECT count(*) FROM {t}"), [(2,)])
+
+
+def test_a_sorted_compaction_gives_files_that_do_not_overlap(t):
+    size = {"delta": "delta.targetFileSize", "iceberg": "write.target-file-size-bytes", "paimon": "target-file-size"}
+    spark.sql(f"CREATE TABLE {t} (k INT, p INT) USING {FORMAT} PARTITIONED BY (p)")
+    for part in range(4):
+        spark.sql(f"INSERT INTO {t} SELECT hash(id, {part}), int(id = 0 AND {part} = 0) FROM range(0, 3000, 1, 1)")
+    before = rows(f"SELECT count(*), sum(k), sum(p) FROM {t}")
+    spark.sql(f"ALTER TABLE {t} SET TBLPROPERTIES ('{size[FORMAT]}' = '20000')")
+    spark.sql(f"OPTIMIZE {t} ZORDER BY (k)")
+
+    assert rows(f"SELECT count(*), sum(k), sum(p) FROM {t}") == before
+    ranges = rows(f"SELECT min(k), max(k) FROM (SELECT k, input_file_name() f FROM {t} WHERE p = 0) GROUP BY f")
+    bounds = [bound for both in sorted(ranges) for bound in both]
+    assert len(ranges) > 1
+    assert bounds == sorted(bounds)
