@@ -1,5 +1,6 @@
 """Two engines take turns on one metastore. On Glue, which moto plays, both are Firesteel."""
 
+import json
 import os
 import re
 from concurrent.futures import ThreadPoolExecutor
@@ -124,6 +125,37 @@ def test_only_registered_partitions_have_rows(pair, spark, t, path):
     other(f"ALTER TABLE {t} DROP PARTITION (p = 1)")
     other(f"DROP TABLE {t}")
     assert spark.read.parquet(f"{path}/t/p=1", f"{path}/elsewhere").count() == 2
+
+
+def test_partitions_of_a_dead_driver_are_registered(ours, spark, t, path):
+    ours(f"CREATE TABLE {t} (id BIGINT, p INT) USING parquet PARTITIONED BY (p) LOCATION '{path}'")
+    for n, directory in enumerate(["p=0", "p=1", "p=2", "P=3"]):
+        spark.range(n, n + 1).write.parquet(f"{path}/{directory}")
+
+    # The write has committed its files in p=0. It has not come to p=1, whose files are older, and p=2 is not its own.
+    older = [re.sub("^hdfs://[^/]*/", "", file) for file in spark.read.parquet(f"{path}/p=1").inputFiles()]
+    partitions = [{"values": ["0"], "old_files": []}, {"values": ["1"], "old_files": [*older, f"data/{t}/p=1/_SUCCESS"]}]
+    note = spark._jvm.org.apache.hadoop.fs.Path(f"{path}/.firesteel/unregistered-1")
+    file_system = note.getFileSystem(spark._jsc.hadoopConfiguration())
+    stream = file_system.create(note)
+    stream.write(json.dumps({"written": {"secs_since_epoch": 0, "nanos_since_epoch": 0}, "partitions": partitions}).encode())
+    stream.close()
+
+    assert ours(f"SELECT * FROM {t}") == [[0, 0]]
+    ours(f"INSERT OVERWRITE {t} PARTITION (p = 3) VALUES (9)")
+    assert ours(f"SELECT * FROM {t}") == [[0, 0], [9, 3]]
+    assert spark.read.parquet(f"{path}/P=3").count() == 1
+    assert not file_system.exists(note.getParent())
+
+
+@pairs("ours theirs", "glue glue")
+def test_a_table_is_replaced(pair, t):
+    one, other = pair
+    for n, comment in [(1, "first"), (2, "second"), ("'three'", "third")]:
+        one(f"CREATE OR REPLACE TABLE {t} USING parquet TBLPROPERTIES ('{comment}' = 'v') AS SELECT {n} AS n")
+        other(f"REFRESH TABLE {t}")
+        assert other(f"SELECT string(n) FROM {t}") == [[str(n).strip("'")]]
+        assert [key for key, value in other(f"SHOW TBLPROPERTIES {t}") if value == "v"] == [comment]
 
 
 @pairs("theirs ours", "glue glue")
