@@ -45,3 +45,7 @@ spark.read.xml(str(directory / "many"), rowTag="r").selectExpr("sum(id)", "sum(l
 spark.createDataFrame([("\xa0a\r\nb",)], "text string").write.xml(str(directory / "spaces"), rowTag="r")
 print(spark.read.xml(str(directory / "spaces"), rowTag="r").collect())
 show("breaks.xml", b'<r><book note="a\nb"><m/></book></r>', "_note string, m map<string, string>")
+
+weights = ["12 kg", "-1,200.5kg", "+3%", "1.5.2", "2E3x", "2e3x", "7Eggs", ".5 l", "kg 12", "- 4"]
+records = "".join(f"<book><d>{text}</d><f>{text}</f></book>" for text in weights)
+show("units.xml", f"<r>{records}<book><n>12 kg</n></book></r>".encode(), "d double, f float, n int")

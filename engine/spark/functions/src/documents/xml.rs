@@ -177,12 +177,31 @@ impl<'a> XmlOptions<'a> {
             _ if Some(text) == self.null || text.is_empty() && to != Some(&DataType::Utf8) => Json::Null,
             Some(DataType::Boolean) if matches!(text, "0" | "1") => Json::Boolean(text == "1"),
             Some(to) if to.is_floating() && self.all.text("locale").is_none() => {
-                scalar(text.replace(',', ""), to)
+                match scalar(text.replace(',', ""), to) {
+                    number @ Json::Number(_) => number,
+                    _ => scalar(leading_number(text), to),
+                }
             }
             Some(to) => scalar(text.to_owned(), to),
             None => Json::Text(text.to_owned().into()),
         }
     }
+}
+
+/// What Java's `NumberFormat` reads of a text such as `1,200.5 kg`.
+fn leading_number(text: &str) -> String {
+    let is_digit = |letter: char| letter.is_ascii_digit();
+    let mut rest = text.strip_prefix(['+', '-']).map_or(text, |rest| rest.trim_start_matches(' '));
+    rest = rest.trim_start_matches(|letter| is_digit(letter) || letter == ',');
+    if let Some(fraction) = rest.strip_prefix('.') {
+        rest = fraction.trim_start_matches(is_digit);
+    }
+
+    let exponent = rest.strip_prefix("E-").or(rest.strip_prefix('E'));
+    if let Some(exponent) = exponent.filter(|exponent| exponent.starts_with(is_digit)) {
+        rest = exponent.trim_start_matches(is_digit);
+    }
+    text[..text.len() - rest.len()].replace([',', ' '], "")
 }
 
 /// Texts as the numbers and booleans that they look like.
