@@ -11,4 +11,9 @@ with xlsxwriter.Workbook("towns.xlsx") as book:
     sheet.write_formula("C2", "=1/0", None, "#DIV/0!")
     book.add_worksheet("Notes")
 
-SparkSession.builder.getOrCreate().read.load("towns.xlsx", "excel", inferSchema=True).collect()
+with xlsxwriter.Workbook("uncomputed.xlsx") as book:
+    book.add_worksheet().write_column("A1", ["n", 1, "=A2+1"])
+
+spark = SparkSession.builder.getOrCreate()
+for name in ["towns.xlsx", "uncomputed.xlsx"]:
+    spark.read.load(name, "excel", inferSchema=True).collect()

@@ -13,6 +13,14 @@ pub fn of(sheet: &Sheet, header: &Header, options: &ExcelReadOptions) -> Vec<Str
     let data = sheet.cells.get(header.first_cell..).unwrap_or_default();
     let mut notices = Vec::new();
 
+    if let Some((row, column)) = sheet.zero_formula {
+        notices.push(format!(
+            "all formulas, such as {}, have the result 0, which some libraries store without computing them; \
+             open and save the workbook in a spreadsheet program",
+            cell_name(row, column)
+        ));
+    }
+
     if !sheet.passed_over.is_empty() {
         notices.push(format!(
             "only this first sheet is read; the option sheet chooses one of {}",

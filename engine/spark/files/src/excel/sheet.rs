@@ -28,6 +28,8 @@ pub struct Sheet {
     pub passed_over: Vec<String>,
     /// By column, the first number that its format pads with zeros: its row, and what is displayed.
     pub padded: BTreeMap<u32, (u32, String)>,
+    /// The row and column of the first formula, if all formulas have the result 0.
+    pub zero_formula: Option<(u32, u32)>,
 }
 
 impl Sheet {
@@ -39,6 +41,7 @@ impl Sheet {
             texts: String::new(),
             passed_over: Vec::new(),
             padded: BTreeMap::new(),
+            zero_formula: None,
         }
     }
 

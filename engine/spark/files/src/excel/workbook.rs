@@ -63,6 +63,8 @@ pub fn load(bytes: Bytes, file: String, options: &ExcelReadOptions) -> Result<Sh
         };
         if value == Value::Text("") && options.empty_is_null { Ok(()) } else { sheet.add(row, column, value) }
     };
+    let mut first_formula = None;
+    let mut has_computed_formula = false;
     // Where it can, cell by cell: a range has room for all between its corners.
     match &mut workbook {
         Sheets::Xlsx(book) => {
@@ -70,6 +72,11 @@ pub fn load(bytes: Bytes, file: String, options: &ExcelReadOptions) -> Result<Sh
             while let Some(cell) =
                 cells.next_cell_with_formula_metadata().map_err(|error| damaged(&file, error))?
             {
+                if cell.formula.is_some() {
+                    let (row, column) = cell.pos;
+                    first_formula = first_formula.or(options.range.contains(row, column).then_some(cell.pos));
+                    has_computed_formula |= !matches!(cell.value, DataRef::Int(0) | DataRef::Float(0.0));
+                }
                 add(cell.pos, &cell.value, cell.formula.is_some())?;
             }
         }
@@ -88,6 +95,7 @@ pub fn load(bytes: Bytes, file: String, options: &ExcelReadOptions) -> Result<Sh
         }
     }
 
+    sheet.zero_formula = first_formula.filter(|_| !has_computed_formula);
     if options.sheet.is_none() {
         sheet.passed_over = workbook.sheet_names().into_iter().filter(|other| *other != name).collect();
     }
