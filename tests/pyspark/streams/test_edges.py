@@ -7,6 +7,7 @@ import contextlib
 import io
 import os
 import queue
+import re
 import shutil
 import socket
 import tarfile
@@ -323,6 +324,20 @@ def test_a_file_sink_loses_no_rows(home):
     spark.range(1).write.parquet(f"{home}/plain")
     with refused("would hide them"):
         finish(ticks().writeStream, f"{home}/third", path=f"{home}/plain")
+
+
+def test_the_log_of_a_file_sink_forgets_files_beyond_its_retention(home):
+    def write_batch():
+        finish(ticks(1).writeStream.option("retention", "1h"), home, path=f"{home}/out")
+
+    write_batch()
+    entry = Path(home, "out/_spark_metadata/0")
+    entry.write_text(re.sub(r'"modificationTime":\d+', '"modificationTime":1', entry.read_text()))
+    for _ in range(9):
+        write_batch()
+
+    same(rows(spark.read.parquet(f"{home}/out").select("value")), [(n,) for n in range(1, 10)])
+    same(len(list(Path(home, "out").glob("*.parquet"))), 10)
 
 
 @pytest.mark.parametrize("mode", ["delete", "archive"])

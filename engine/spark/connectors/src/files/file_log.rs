@@ -12,11 +12,26 @@ const RETAINED: u64 = 100;
 pub struct FileLog {
     directory: Directory,
     pub last: Option<u64>,
+    retention_ms: Option<i64>,
 }
 
 impl FileLog {
     pub fn open(directory: Directory) -> Result<Self, Condition> {
-        Ok(Self { last: directory.numbers()?.last().copied(), directory })
+        Ok(Self { last: directory.numbers()?.last().copied(), directory, retention_ms: None })
+    }
+
+    /// A compaction then leaves out older files. As in Spark, it does not delete them.
+    pub fn with_retention(self, retention_ms: Option<i64>) -> Self {
+        Self { retention_ms, ..self }
+    }
+
+    fn compacted(&self, new: Vec<Value>) -> Result<Vec<Value>, Condition> {
+        let mut files = [self.files()?, new].concat();
+        if let Some(retention_ms) = self.retention_ms {
+            let oldest_ms = firesteel_lake::now_ms().saturating_sub(retention_ms);
+            files.retain(|file| file["modificationTime"].as_i64().is_none_or(|time| time >= oldest_ms));
+        }
+        Ok(files)
     }
 
     pub fn next(&self) -> u64 {
@@ -43,7 +58,7 @@ impl FileLog {
 
     pub fn append(&mut self, files: Vec<Value>) -> Result<(), Condition> {
         let number = self.next();
-        let files = if is_compaction(number) { [self.files()?, files].concat() } else { files };
+        let files = if is_compaction(number) { self.compacted(files)? } else { files };
         self.directory.create(file_log_name(number), text_of(&files))?;
         self.last = Some(number);
         if let Some(old) = number.checked_sub(RETAINED) {

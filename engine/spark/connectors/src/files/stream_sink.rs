@@ -36,10 +36,7 @@ impl FileSink {
         mut request: SinkRequest,
         timeline: &Timeline,
     ) -> Result<Self, Condition> {
-        if request.options.text("retention").is_some() {
-            return Err(Condition::unsupported("the option retention of a file sink")
-                .instead("a Delta table, with DELETE"));
-        }
+        let retention_ms = request.options.milliseconds("retention")?;
         cx.check_files(Direction::Write, Some(&request.format), &request.options.0)?;
         if let Some(name) = &request.table {
             // Readers of files need the options that they were written with.
@@ -52,7 +49,8 @@ impl FileSink {
             }
         }
         let directory = Directory::open(cx, request.path.as_deref().unwrap_or_default())?;
-        let (log, address) = (FileLog::open(directory.below(LOG))?, directory.address());
+        let log = FileLog::open(directory.below(LOG))?.with_retention(retention_ms);
+        let address = directory.address();
         let location = &directory.location;
         if let Some(table) = cx.wait(LakeTable::at(location.store.as_ref(), &location.root))? {
             let message = format!(
