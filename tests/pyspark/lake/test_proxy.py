@@ -32,6 +32,26 @@ def test_append(fault, kind):
     proxy.sweep(fault, lambda: writer.save(path), lambda: len(spark.read.load(path, kind).collect()))
 
 
+def test_a_write_behind_sparks_commit_is_reported(tmp_path):
+    spark.range(1).write.save(str(tmp_path / "t"), "delta")
+    commit = (tmp_path / "t/_delta_log/00000000000000000000.json").read_text().splitlines()
+    lines = [line.replace("Firesteel/", "Apache-Spark/") for line in commit if not line.startswith('{"add"')]
+
+    path = "s3a://tables/of_spark"
+    files = spark._jvm.org.apache.hadoop.fs
+    first = files.Path(f"{path}/_delta_log/00000000000000000000.json")
+    stream = first.getFileSystem(spark._jsc.hadoopConfiguration()).create(first)
+    stream.write(bytearray("\n".join(lines).encode()))
+    stream.close()
+
+    # A query keeps its notices in its checkpoint.
+    for _ in range(2):
+        spark.range(1).write.save(str(tmp_path / "in"), "delta", "append")
+        writer = spark.readStream.load(str(tmp_path / "in"), "delta").writeStream.trigger(availableNow=True)
+        writer.start(path, "delta", checkpointLocation=str(tmp_path / "checkpoint")).awaitTermination()
+        assert (tmp_path / "checkpoint/firesteel-history").read_text().count("is another engine's") == 1
+
+
 def test_nothing_is_written_without_its_encryption():
     with pytest.raises(PySparkException, match=r"fs\.s3a\.encryption\.algorithm can be"):
         spark.range(2).write.parquet("s3a://vault/t")

@@ -161,6 +161,23 @@ def test_a_query_ends_when_its_sink_is_gone(home, form):
     same(rows(spark.read.load(f"{home}/t", form)), [("1",), ("2",)])
 
 
+def test_complete_mode_writes_a_deleted_delta_sink_anew(home):
+    def add():
+        spark.range(1).write.save(f"{home}/in", "delta", "append")
+
+    add()
+    writer = spark.readStream.load(f"{home}/in", "delta").groupBy().count().writeStream
+    query = writer.start(f"{home}/t", "delta", "complete", checkpointLocation=f"{home}/checkpoint")
+    query.processAllAvailable()
+
+    shutil.rmtree(f"{home}/t")
+    add()
+    query.processAllAvailable()
+    query.stop()
+    same(rows(spark.read.load(f"{home}/t", "delta")), [(2,)])
+    assert "was deleted or moved" in Path(home, "checkpoint/firesteel-history").read_text()
+
+
 @pytest.mark.parametrize("form", ["delta", "iceberg", "paimon"])
 def test_a_source_from_a_backup_is_refused(home, form):
     def append():
@@ -275,6 +292,47 @@ def copy_one(home, form, value):
     spark.range(value, value + 1).write.save(f"{home}/in", "delta", "append")
     finish(spark.readStream.load(f"{home}/in", "delta").writeStream, home, path=f"{home}/t", format=form)
     return [value for (value,) in rows(spark.read.load(f"{home}/t", form))]
+
+
+@pytest.mark.parametrize("form", ["delta", "iceberg", "paimon"])
+def test_a_reset_sink_is_reported(home, form):
+    table = f"{form}.`{home}/t`"
+
+    def resets():
+        return Path(home, "checkpoint/firesteel-history").read_text().count("was restored or replaced")
+
+    copy_one(home, form, 1)
+    spark.sql(f"INSERT INTO {table} VALUES (0)")
+    [(first,)] = rows(spark.sql(f"DESCRIBE HISTORY {table}").select("version").limit(1))
+    copy_one(home, form, 2)
+    same(resets(), 0)
+
+    # The replacement meets a query that runs, and the restore one that starts.
+    writer = spark.readStream.load(f"{home}/in", "delta").writeStream
+    query = writer.start(f"{home}/t", form, checkpointLocation=f"{home}/checkpoint")
+    spark.sql(f"CREATE OR REPLACE TABLE {table} USING {form} AS SELECT 9L AS id")
+    spark.range(3, 4).write.save(f"{home}/in", "delta", "append")
+    query.processAllAvailable()
+    query.stop()
+    same(resets(), 1)
+
+    if form != "paimon":
+        spark.sql(f"RESTORE TABLE {table} TO VERSION AS OF {first}")
+    else:
+        spark.sql(f"CREATE OR REPLACE TABLE {table} USING {form} AS SELECT * FROM VALUES 0L, 1L AS t(id)")
+    same(copy_one(home, form, 4), [0, 1, 4])
+    copy_one(home, form, 5)
+    same(resets(), 2)
+
+
+def test_a_skipped_replacement_is_reported(home):
+    def read():
+        return batches(spark.readStream.option("skipChangeCommits", True).load(f"{home}/t", "delta"), home)
+
+    for number in range(2):
+        spark.sql(f"CREATE OR REPLACE TABLE delta.`{home}/t` USING delta AS SELECT {number} AS id")
+        read()
+    assert "skipChangeCommits skips its rows" in Path(home, "checkpoint/firesteel-history").read_text()
 
 
 @pytest.mark.parametrize("form", ["delta", "iceberg", "paimon"])

@@ -7,6 +7,9 @@ use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
+/// Each costs a request, and a stream waits for them.
+const SEARCHED_COMMITS_MAX: usize = 200;
+
 #[derive(Debug, Clone)]
 pub struct Commit {
     pub version: u64,
@@ -32,7 +35,34 @@ pub(crate) fn in_commit_timestamp(actions: &[Action]) -> Option<i64> {
     commit_info(actions)?.get("inCommitTimestamp")?.as_i64()
 }
 
+/// Whether a commit is a `REPLACE TABLE`.
+pub fn replaces_table(actions: &[Action]) -> bool {
+    info_text(actions, "operation").is_some_and(|operation| operation.contains("REPLACE TABLE"))
+}
+
 impl DeltaLog {
+    /// See [`firesteel_lake::LakeTable::was_reset`].
+    pub(crate) async fn was_reset(&self, latest: u64, app_id: &str, checked: Option<u64>) -> Result<bool> {
+        let first = checked.map_or(0, |checked| checked.saturating_add(1));
+        for version in (first..=latest).rev().take(SEARCHED_COMMITS_MAX) {
+            let Some(actions) = self.find_commit(version).await? else { break };
+            if replaces_table(&actions) || info_text(&actions, "operation") == Some("RESTORE") {
+                return Ok(true);
+            }
+
+            let mut writes = actions.iter().flat_map(|action| &action.txn);
+            if checked.is_none() && writes.any(|write| write.app_id == app_id) {
+                break;
+            }
+        }
+        Ok(false)
+    }
+
+    pub(crate) async fn is_commit_of_spark(&self, version: u64) -> bool {
+        let actions = self.commit(version).await.unwrap_or_default();
+        info_text(&actions, "engineInfo").is_some_and(|engine| engine.contains("Spark"))
+    }
+
     /// The time of each commit that the log still has. As in Spark it is that of the file, unless the table has in-commit timestamps,
     /// and each is later than the one before.
     pub async fn timestamps(&self, latest: &Snapshot) -> Result<BTreeMap<u64, i64>> {

@@ -23,7 +23,7 @@ mod vacuum;
 pub use actions::{Action, AddFile, Metadata, Protocol, RemoveFile, encode_path};
 pub use error::{DeltaError, Result};
 pub use firesteel_lake::now_ms;
-pub use history::Commit;
+pub use history::{Commit, replaces_table};
 pub use log::DeltaLog;
 pub use snapshot::Snapshot;
 pub use table::{Delta, DeltaTable};

@@ -339,6 +339,14 @@ impl LakeTable for DeltaTable {
         Ok(self.snapshot.transaction_version(app_id))
     }
 
+    async fn was_reset(&self, app_id: &str, checked: Option<i64>) -> Result<bool> {
+        Ok(self.log.was_reset(self.snapshot.version, app_id, checked.map(i64::cast_unsigned)).await?)
+    }
+
+    async fn has_unconditional_writer(&self) -> bool {
+        self.log.is_commit_of_spark(self.snapshot.version).await
+    }
+
     fn next_snapshot_id(&self, _: uuid::Uuid) -> i64 {
         version_after(self.snapshot_id()).cast_signed()
     }

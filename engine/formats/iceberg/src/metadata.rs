@@ -279,6 +279,13 @@ impl TableMetadata {
             .take(self.snapshots.len())
     }
 
+    /// The newest snapshot of a write with this id, also one that a rollback has left behind.
+    pub fn last_write(&self, app_id: &str) -> Option<&Snapshot> {
+        let own =
+            self.snapshots.iter().filter(|one| one.summary.get(QUERY_ID).is_some_and(|id| id == app_id));
+        own.max_by_key(|snapshot| snapshot.timestamp_ms)
+    }
+
     /// The last `txnVersion` of this id, or the last batch that Spark has written for it.
     pub fn write_version(&self, app_id: &str, snapshot_id: Option<i64>) -> Option<i64> {
         let of_spark = self

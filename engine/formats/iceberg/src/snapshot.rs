@@ -313,6 +313,9 @@ fn summary(
     let mut summary = transaction.info.summary.clone();
     summary
         .extend(transaction.info.user.clone().map(|user| (firesteel_lake::USER_PROPERTY.to_owned(), user)));
+    summary.extend(
+        transaction.replacement_mark().map(|mark| (firesteel_lake::REPLACED_PROPERTY.to_owned(), mark)),
+    );
     for (name, verb, added, removed) in counts {
         let (total, before) = (format!("total-{name}"), |total: &str| {
             parent.map_or(Some(0u64), |parent| parent.summary.get(total)?.parse().ok())

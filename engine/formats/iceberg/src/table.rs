@@ -435,6 +435,29 @@ impl LakeTable for IcebergTable {
         self.metadata.write_version(app_id, self.snapshot_id()) != self.metadata.own_write_version(app_id)
     }
 
+    async fn was_reset(&self, app_id: &str, checked: Option<i64>) -> Result<bool> {
+        let known = match checked {
+            Some(id) => self.metadata.snapshot(id),
+            None => self.metadata.last_write(app_id),
+        };
+        let Some(known) = known else { return Ok(false) };
+
+        for snapshot in self.metadata.ancestors(self.snapshot_id) {
+            if snapshot.snapshot_id == known.snapshot_id {
+                return Ok(false);
+            }
+            if snapshot.summary.contains_key(firesteel_lake::REPLACED_PROPERTY) {
+                break;
+            }
+        }
+        Ok(true)
+    }
+
+    async fn has_unconditional_writer(&self) -> bool {
+        let is_sparks = |snapshot: &Snapshot| snapshot.summary.contains_key("spark.app.id");
+        matches!(self.operations, TableOperations::Hadoop { .. }) && self.current().is_some_and(is_sparks)
+    }
+
     fn next_snapshot_id(&self, commit_id: uuid::Uuid) -> i64 {
         snapshot::snapshot_id(commit_id)
     }

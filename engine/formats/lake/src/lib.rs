@@ -52,6 +52,8 @@ pub const SYNC_DIRECTORY: &str = "_sync";
 pub const SYNC_ERRORS_SUFFIX: &str = "__errors";
 /// Names who has committed, in the summary of an Iceberg snapshot and the properties of one of Paimon.
 pub const USER_PROPERTY: &str = "firesteel.user";
+/// Marks a snapshot of `REPLACE TABLE`, which Iceberg and Paimon record as any overwrite.
+pub const REPLACED_PROPERTY: &str = "firesteel.replaced";
 
 /// Since 1970.
 pub fn now_ms() -> i64 {

@@ -184,6 +184,18 @@ pub trait LakeTable: Any + Debug + Send + Sync {
         false
     }
 
+    /// Whether the table was restored or replaced after the snapshot `checked`, or without one after the last write with this
+    /// `txnAppId`. Its record of writes outlasts both, although their rows may be gone.
+    async fn was_reset(&self, _app_id: &str, _checked: Option<i64>) -> Result<bool> {
+        Ok(false)
+    }
+
+    /// Whether the newest commit is of an engine that takes a version without a conditional put on S3, and no catalog orders the
+    /// commits.
+    async fn has_unconditional_writer(&self) -> bool {
+        false
+    }
+
     /// The id of the snapshot that this commit would add.
     fn next_snapshot_id(&self, commit_id: uuid::Uuid) -> i64;
 

@@ -103,6 +103,11 @@ impl Transaction {
         (self.replaces_table, self.overwrite) = (true, Some(Overwrite::All));
     }
 
+    /// The value of [`crate::REPLACED_PROPERTY`] in its snapshot.
+    pub fn replacement_mark(&self) -> Option<String> {
+        (self.replaces_table && self.base.exists()).then(|| "true".to_owned())
+    }
+
     pub fn replaces_table(&self) -> bool {
         self.replaces_table
     }

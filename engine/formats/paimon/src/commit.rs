@@ -178,15 +178,19 @@ async fn next_snapshot(
         time_millis: now_ms().max(parent.time_millis.saturating_add(1)),
         total_record_count: Some(parent.total_record_count.unwrap_or(0).saturating_add(change)),
         delta_record_count: Some(change),
-        properties: transaction
-            .info
-            .user
-            .as_ref()
-            .map(|user| serde_json::json!({ firesteel_lake::USER_PROPERTY: user }))
-            .into(),
+        properties: snapshot_properties(transaction),
         ..parent
     };
     Ok((snapshot, files))
+}
+
+fn snapshot_properties(transaction: &firesteel_lake::Transaction) -> serde_json::Value {
+    let all = [
+        (firesteel_lake::USER_PROPERTY, transaction.info.user.clone()),
+        (firesteel_lake::REPLACED_PROPERTY, transaction.replacement_mark()),
+    ];
+    let given = Vec::from_iter(all.into_iter().filter_map(|(key, value)| Some((key, value?))));
+    if given.is_empty() { serde_json::Value::Null } else { given.into_iter().collect() }
 }
 
 /// A delete repeats the entry that has added its file.

@@ -504,6 +504,19 @@ impl LakeTable for PaimonTable {
         }
     }
 
+    async fn was_reset(&self, app_id: &str, checked: Option<i64>) -> Result<bool> {
+        let replaces =
+            |snapshot: &Snapshot| !snapshot.properties[firesteel_lake::REPLACED_PROPERTY].is_null();
+        let decides =
+            |snapshot: &Snapshot| replaces(snapshot) || checked.is_none() && snapshot.commit_user == app_id;
+        Ok(self.newest_with(checked.unwrap_or(0), decides).await?.is_some_and(|snapshot| replaces(&snapshot)))
+    }
+
+    async fn has_unconditional_writer(&self) -> bool {
+        let is_ours = |writer: &String| writer.starts_with("firesteel-");
+        self.snapshot.as_ref().is_some_and(|snapshot| !snapshot.writer_version.as_ref().is_some_and(is_ours))
+    }
+
     fn next_snapshot_id(&self, _: uuid::Uuid) -> i64 {
         self.snapshot.as_ref().map_or(1, |snapshot| snapshot.id.saturating_add(1))
     }

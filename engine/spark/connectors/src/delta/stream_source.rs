@@ -9,7 +9,7 @@ use crate::lake::open_by_path;
 use crate::last_read::{LastRead, lost_commits};
 use crate::row_level::generated::keep_high_water_marks;
 use firesteel_delta::schema::DeltaSchema;
-use firesteel_delta::{Action, Delta, DeltaTable, FORMAT, Metadata};
+use firesteel_delta::{Action, Delta, DeltaTable, FORMAT, Metadata, replaces_table};
 use firesteel_lake::{ChangeKind, FileScanTask, LakeTable};
 use firesteel_spark_lakes::delta::{ChangeBatch, read_change_batch, starting_version};
 use firesteel_spark_lakes::lake::OpenTable;
@@ -244,7 +244,7 @@ impl DeltaSource {
             cx.wait(self.table.files_at(at.version.cast_signed()))??
         } else {
             let actions = cx.wait(self.table.log.commit(at.version))??;
-            let added = self.added(at.version, &actions)?;
+            let added = self.added(cx, at.version, &actions)?;
 
             let reads_removed =
                 self.format.reads_change_feed && actions.iter().any(|action| action.remove.is_some());
@@ -284,7 +284,12 @@ impl DeltaSource {
     }
 
     /// The files with a commit's new rows.
-    fn added(&self, version: u64, actions: &[Action]) -> Result<Vec<FileScanTask>, Condition> {
+    fn added(
+        &self,
+        cx: &StatementContext<'_>,
+        version: u64,
+        actions: &[Action],
+    ) -> Result<Vec<FileScanTask>, Condition> {
         let (format, known) = (&self.format, &self.table.snapshot);
         let changes_columns = actions.iter().filter_map(|action| action.meta_data.as_ref()).any(|new| {
             !has_same_columns(new, &known.metadata)
@@ -302,7 +307,16 @@ impl DeltaSource {
         let (name, verb, option) = match kind {
             ChangeKind::Append | ChangeKind::Compaction => return Ok(added),
             _ if format.reads_change_feed => return Ok(added),
-            _ if format.skips_changes => return Ok(Vec::new()),
+            _ if format.skips_changes => {
+                if replaces_table(actions) {
+                    cx.record_event(format!(
+                        "version {version} of {} has replaced the table, and skipChangeCommits skips its rows; \
+                         a query with a new checkpointLocation reads them",
+                        format.path
+                    ));
+                }
+                return Ok(Vec::new());
+            }
             _ if format.ignores_changes => return Ok(added),
             ChangeKind::Delete if format.ignores_deletes => return Ok(added),
             ChangeKind::Delete => ("DELTA_SOURCE_IGNORE_DELETE", "deleted", "ignoreDeletes"),

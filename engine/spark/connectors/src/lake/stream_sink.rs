@@ -73,13 +73,24 @@ impl RecordedBatch {
     }
 }
 
+/// How far this run has looked for a `RESTORE` or a `REPLACE`.
+#[derive(Clone, Copy)]
+struct CheckedVersion {
+    snapshot: i64,
+    /// The query's last one in that snapshot.
+    batch: i64,
+}
+
 pub struct LakeSink {
     target: SinkTarget,
     /// That of the table which this run has found or created.
     table_id: Option<String>,
+    /// No catalog has an entry for it, so a batch may create it anew.
+    is_only_a_path: bool,
     has_written: bool,
     /// The last batch that this run has seen in the table.
     recorded: Option<RecordedBatch>,
+    checked: Option<CheckedVersion>,
     last_snapshot: Option<i64>,
     last_sequence_number: i64,
     mode: WriteMode,
@@ -96,8 +107,10 @@ impl LakeSink {
         Self {
             target: SinkTarget::Table(name.to_vec()),
             table_id: None,
+            is_only_a_path: false,
             has_written: false,
             recorded: None,
+            checked: None,
             last_snapshot: None,
             last_sequence_number: 0,
             mode: WriteMode::Append,
@@ -129,6 +142,7 @@ impl LakeSink {
         cx.check_files(Direction::Write, Some(&request.format), &request.options.0)?;
 
         let target = target(&request)?;
+        let is_only_a_path = request.table.is_none() && matches!(target, SinkTarget::Directory { .. });
 
         let SinkRequest { partition_by, options: StreamOptions(mut options), mode, .. } = request;
         options.insert("txnappid".to_owned(), query_id.to_owned());
@@ -137,8 +151,10 @@ impl LakeSink {
         let mut sink = Self {
             target,
             table_id: None,
+            is_only_a_path,
             has_written: false,
             recorded: None,
+            checked: None,
             last_snapshot: None,
             last_sequence_number: 0,
             mode,
@@ -186,8 +202,16 @@ impl LakeSink {
         // Spark's REPLACE gives a Delta table a new id, and keeps the record of this query's batches.
         if self.table_id.is_some() && found != self.table_id && self.written_batches(cx)? == 0 {
             let had_batches = self.has_written || self.recorded.is_some();
-            if found.is_none() || had_batches {
+            // In complete mode each batch has all rows.
+            let loses_rows = had_batches && matches!(self.mode, WriteMode::Append);
+            if loses_rows || found.is_none() && !self.is_only_a_path {
                 return Err(sink_is_gone(&self.description()));
+            }
+            if had_batches || found.is_none() {
+                cx.record_event(format!(
+                    "{} was deleted or moved while the query ran; its next batch writes all rows to a new table there",
+                    self.description()
+                ));
             }
         }
 
@@ -223,6 +247,33 @@ impl LakeSink {
 
         let is_sparks = open.table.is_write_version_sparks(&self.options["txnappid"]);
         self.recorded = found.map(|id| RecordedBatch { id, after_snapshot, is_sparks });
+        Ok(())
+    }
+
+    /// Follows [`Self::check_same_table`], which has recorded where the table is now.
+    fn report_reset(&mut self, cx: &StatementContext<'_>) -> Result<(), Condition> {
+        let Some((snapshot, batch)) = self.last_snapshot.zip(self.recorded) else { return Ok(()) };
+        let now = CheckedVersion { snapshot, batch: batch.id };
+        let before = self.checked.replace(now);
+
+        // Where ids count up, this saves a request for each batch.
+        let has_only_own_commit = |before: CheckedVersion| {
+            before.batch != now.batch && before.snapshot.checked_add(1) == Some(snapshot)
+        };
+        if before.is_some_and(|before| before.snapshot == snapshot || has_only_own_commit(before)) {
+            return Ok(());
+        }
+
+        let Some(open) = self.target.find(cx)? else { return Ok(()) };
+        let since = before.map(|before| before.snapshot);
+        if cx.wait(open.table.was_reset(&self.options["txnappid"], since))?? {
+            cx.record_event(format!(
+                "{} was restored or replaced after this query's batch {}, and may lack rows that the query \
+                 does not write again; with a new checkpointLocation it reads its sources anew",
+                self.description(),
+                before.unwrap_or(now).batch
+            ));
+        }
         Ok(())
     }
 
@@ -275,6 +326,7 @@ impl Sink for LakeSink {
         rows: Rows,
     ) -> Result<Option<u64>, Condition> {
         self.check_same_table(cx)?;
+        self.report_reset(cx)?;
         if !self.has_written && matches!(self.mode, WriteMode::Append) {
             self.report_missing_batches(cx, id)?;
         }
@@ -283,7 +335,9 @@ impl Sink for LakeSink {
         self.has_written = true;
 
         // The table may have gone during the write. Then the checkpoint must not count the batch.
-        self.check_same_table(&cx.renewed(Locals::default()))?;
+        let cx = cx.renewed(Locals::default());
+        self.check_same_table(&cx)?;
+        self.report_reset(&cx)?;
         Ok(None)
     }
 }
