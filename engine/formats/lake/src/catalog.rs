@@ -26,6 +26,11 @@ pub trait LakeCatalog: Debug + Send + Sync {
 
     async fn list_namespaces(&self) -> Result<Vec<String>>;
 
+    /// Those one level below another, with their whole names.
+    async fn list_nested_namespaces(&self, _parent: &str) -> Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+
     async fn load_namespace(&self, namespace: &str) -> Result<Option<Properties>>;
 
     /// False if it exists.
@@ -56,6 +61,15 @@ pub trait LakeCatalog: Debug + Send + Sync {
 
 pub fn full_name(catalog: &str, namespace: &str, name: &str) -> String {
     [catalog, namespace, name].into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(".")
+}
+
+/// The namespaces one level below `parent` that are among these, or lead to one of them.
+pub fn children_of(parent: &str, all: impl IntoIterator<Item = String>) -> Vec<String> {
+    let child = |name: String| {
+        let level = name.strip_prefix(parent)?.strip_prefix('.')?.split('.').next()?;
+        Some(format!("{parent}.{level}"))
+    };
+    std::collections::BTreeSet::from_iter(all.into_iter().filter_map(child)).into_iter().collect()
 }
 
 pub fn no_namespace(catalog: &str, namespace: &str) -> Condition {
@@ -166,6 +180,10 @@ impl Catalog for CatalogAdapter {
 
     async fn list_databases(&self) -> stored::Result<Vec<String>> {
         self.inner()?.list_namespaces().await.map_err(external)
+    }
+
+    async fn list_nested_databases(&self, parent: &str) -> stored::Result<Vec<String>> {
+        self.inner()?.list_nested_namespaces(parent).await.map_err(external)
     }
 
     async fn load_database(&self, name: &str) -> stored::Result<Option<DatabaseMetadata>> {

@@ -93,6 +93,15 @@ impl LakeCatalog for DirectoryCatalog {
             .collect())
     }
 
+    async fn list_nested_namespaces(&self, parent: &str) -> Result<Vec<String>> {
+        // Namespaces with a suffix, which are Paimon's, do not nest.
+        if self.suffix.is_some() {
+            return Ok(Vec::new());
+        }
+        let entries = self.entries(&self.directory(parent)?).await?.into_iter();
+        Ok(entries.filter(|(_, is_table)| !is_table).map(|(name, _)| format!("{parent}.{name}")).collect())
+    }
+
     async fn load_namespace(&self, namespace: &str) -> Result<Option<Properties>> {
         let directory = self.directory(namespace)?;
         let exists = self.suffix.is_some() && namespace == "default"

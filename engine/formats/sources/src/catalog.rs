@@ -280,6 +280,11 @@ pub trait Catalog: Debug + Send + Sync {
     /// In lower case, sorted.
     async fn list_databases(&self) -> Result<Vec<String>>;
 
+    /// Those one level below another, where they nest.
+    async fn list_nested_databases(&self, _parent: &str) -> Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+
     /// What is loaded always has a location.
     async fn load_database(&self, name: &str) -> Result<Option<DatabaseMetadata>>;
 

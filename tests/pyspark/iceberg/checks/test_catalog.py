@@ -72,6 +72,8 @@ def other(lake):
 def test_namespaces_and_renaming(lake):
     assert [name for _, name, _ in rows("SHOW TABLES IN lake.db")] == ["a", "b"]
     assert lake.catalog.load_namespace_properties("db.Inner")["comment"] == "nested"
+    assert rows("SHOW NAMESPACES IN lake.db") == [("db.Inner",)]
+    assert rows("SHOW NAMESPACES IN lake.db.Inner") == []
     assert "SCHEMA_NOT_EMPTY" in refusal("DROP NAMESPACE lake.db")
     rows("DROP NAMESPACE lake.db.Inner")
 
@@ -162,6 +164,18 @@ def test_a_server_without_transactions(lake):
         rows(statement)
     assert "several tables" in refusal("COMMIT")
     assert both() == [(1, None)]
+
+
+@only_rest
+@pytest.mark.parametrize("is_expired", [False, True])
+def test_a_credential_takes_over_from_a_token(lake, is_expired):
+    spark.conf.set("spark.sql.catalog.lake.token", "expired" if is_expired else lake.server.token)
+    try:
+        before = rows("SELECT * FROM lake.db.a")
+        lake.server.token = "second"
+        assert rows("SELECT * FROM lake.db.a") == before
+    finally:
+        spark.conf.unset("spark.sql.catalog.lake.token")
 
 
 @only_rest

@@ -7,7 +7,7 @@ use crate::commit::TableCommit;
 use crate::metadata::{FORMAT_VERSION, LAST_ADDED, MAIN, TableMetadata, TableUpdate, unsorted};
 use crate::table::{IcebergTable, TableOperations};
 use async_trait::async_trait;
-use firesteel_lake::catalog::{full_name, no_namespace};
+use firesteel_lake::catalog::{children_of, full_name, no_namespace};
 use firesteel_lake::error::{storage, table_exists};
 use firesteel_lake::{Attempt, Definition, FileIO, LakeCatalog, LakeFormat, LakeTable, Properties, Result};
 use firesteel_sources::aws::AwsClient;
@@ -183,6 +183,13 @@ impl LakeCatalog for RestCatalog {
         let first_levels: std::collections::BTreeSet<&str> =
             all.iter().filter_map(|levels| levels[0].as_str()).collect();
         Ok(first_levels.into_iter().map(str::to_owned).collect())
+    }
+
+    async fn list_nested_namespaces(&self, parent: &str) -> Result<Vec<String>> {
+        let path = format!("namespaces?parent={}", encoded(&levels(parent).join("\u{1f}")));
+        let all = self.client.list(&path, "namespaces").await?;
+        let name = |levels: Value| Some(serde_json::from_value::<Vec<String>>(levels).ok()?.join("."));
+        Ok(children_of(parent, all.into_iter().filter_map(name)))
     }
 
     async fn load_namespace(&self, namespace: &str) -> Result<Option<Properties>> {

@@ -52,6 +52,12 @@ pub struct Response {
     pub body: Value,
 }
 
+impl Response {
+    fn has_expired_token(&self) -> bool {
+        [401, 419].contains(&self.status.as_u16())
+    }
+}
+
 pub fn encoded(text: &str) -> String {
     const RESERVED: &percent_encoding::AsciiSet =
         &percent_encoding::NON_ALPHANUMERIC.remove(b'_').remove(b'-');
@@ -178,13 +184,16 @@ impl RestClient {
         Ok(Response { status, body: json.unwrap_or_default() })
     }
 
-    async fn log_in(&self) -> Result<Session> {
+    /// A `token` comes first. Once the server has refused it, a `credential` gets another.
+    async fn log_in(&self, is_token_refused: bool) -> Result<Session> {
         let property = |key: &str| self.properties.get(key).map(String::as_str);
         let options = ClientOptions::new().with_allow_http(true).with_timeout(Duration::from_secs(120));
         let http = ReqwestConnector::default().connect(&options).map_err(|error| self.unreachable(&error))?;
+        let has_credential = property("credential").is_some();
+        let token = property("token").filter(|_| !(is_token_refused && has_credential));
         let mut session = Session {
             http,
-            token: property("token").map(str::to_owned),
+            token: token.map(str::to_owned),
             base: format!("{}/v1", self.uri),
             separator: SEPARATOR.to_owned(),
             store_properties: Properties::new(),
@@ -224,6 +233,9 @@ impl RestClient {
                 ("application/json", String::new()),
             )
             .await?;
+        if config.has_expired_token() && token.is_some() && has_credential {
+            return Box::pin(self.log_in(true)).await;
+        }
         if !config.status.is_success() {
             return Err(self.refusal(&config));
         }
@@ -266,15 +278,21 @@ impl RestClient {
             self.send(session, method.clone(), &format!("{}/{path}", session.base), body).await
         };
         let known = sessions().get(&*self.properties).cloned();
-        if let Some(session) = known {
-            let response = send(&session).await?;
-            // Otherwise the token has expired.
-            if ![401, 419].contains(&response.status.as_u16()) {
-                return Ok(response);
-            }
+        let new_session = async |is_token_refused: bool| {
+            let session = Arc::new(self.log_in(is_token_refused).await?);
+            sessions().insert(Properties::clone(&self.properties), Arc::clone(&session));
+            Ok::<_, Condition>(session)
+        };
+        let session = match known {
+            Some(session) => session,
+            None => new_session(false).await?,
+        };
+
+        let response = send(&session).await?;
+        if !response.has_expired_token() {
+            return Ok(response);
         }
-        let session = Arc::new(self.log_in().await?);
-        sessions().insert(Properties::clone(&self.properties), Arc::clone(&session));
+        let session = new_session(true).await?;
         send(&session).await
     }
 
@@ -296,6 +314,7 @@ impl RestClient {
     /// The items of all pages.
     pub async fn list(&self, path: &str, key: &str) -> Result<Vec<Value>> {
         let (mut items, mut query) = (Vec::new(), String::new());
+        let sign = if path.contains('?') { '&' } else { '?' };
         while let Some(page) =
             self.call(Method::GET, &format!("{path}{query}"), None, Some(StatusCode::NOT_FOUND)).await?
         {
@@ -303,7 +322,7 @@ impl RestClient {
             match page["next-page-token"]
                 .as_str()
                 .filter(|token| !token.is_empty())
-                .map(|token| format!("?pageToken={}", encoded(token)))
+                .map(|token| format!("{sign}pageToken={}", encoded(token)))
             {
                 Some(next) if next != query => query = next,
                 _ => break,

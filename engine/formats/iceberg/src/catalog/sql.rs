@@ -173,6 +173,11 @@ impl LakeCatalog for SqlCatalog {
         Ok(all.into_iter().flatten().filter(|name| !name.contains('.')).collect())
     }
 
+    async fn list_nested_namespaces(&self, parent: &str) -> Result<Vec<String>> {
+        let all = self.transact(false, |db| db.namespaces().map(Some)).await?;
+        Ok(firesteel_lake::catalog::children_of(parent, all.into_iter().flatten()))
+    }
+
     async fn load_namespace(&self, namespace: &str) -> Result<Option<Properties>> {
         let namespace = namespace.to_owned();
         self.transact(false, move |db| {

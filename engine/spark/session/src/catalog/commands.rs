@@ -60,8 +60,8 @@ pub fn run_command(
         }
         CatalogCommand::ShowCatalogs => one().text("catalog", catalogs()),
         CatalogCommand::ListDatabases | CatalogCommand::ShowDatabases => {
-            let catalog = cx.catalog(argument("catalog").map(|name| parts(name).join(".")).as_deref())?;
-            let names = cx.in_catalog(catalog.list_databases())?.into_iter().filter(|name| matches(name));
+            let (catalog, names) = cx.databases_in(&argument("catalog").map(parts).unwrap_or_default())?;
+            let names = names.into_iter().filter(|name| matches(name));
             if command == CatalogCommand::ShowDatabases {
                 return Output::of(&one().text("namespace", names));
             }

@@ -6,7 +6,9 @@ use super::{GLOBAL, Table};
 use crate::context::StatementContext;
 use crate::session::CURRENT_CATALOG;
 use firesteel_sources::authorization::Privilege;
-use firesteel_sources::catalog::{Catalog, CatalogError, DEFAULT_DATABASE, DatabaseMetadata};
+use firesteel_sources::catalog::{
+    Catalog, CatalogError, DEFAULT_CATALOG, DEFAULT_DATABASE, DatabaseMetadata,
+};
 use firesteel_sources::warehouse::normalized;
 use firesteel_spark_tree::{Condition, MetadataChange};
 use std::sync::Arc;
@@ -47,6 +49,21 @@ impl StatementContext<'_> {
         let (catalog, name) = self.qualify_database(name)?;
         let database = self.in_catalog(catalog.load_database(&name))?;
         Ok((catalog, database.ok_or_else(|| of_catalog(CatalogError::NoDatabase(name)))?))
+    }
+
+    /// For `SHOW NAMESPACES`: those of a catalog, or those below one of its namespaces.
+    pub fn databases_in(&self, name: &[String]) -> Result<(Arc<dyn Catalog>, Vec<String>), Condition> {
+        let whole = self.catalog((!name.is_empty()).then(|| name.join(".")).as_deref());
+        let (catalog, parent) = match whole {
+            Ok(catalog) => (catalog, None),
+            Err(error) if name.len() == 1 && self.database(name).is_err() => return Err(error),
+            Err(_) => self.database(name).map(|(catalog, parent)| (catalog, Some(parent.name)))?,
+        };
+        let names = match parent {
+            Some(parent) => self.in_catalog(catalog.list_nested_databases(&parent))?,
+            None => self.in_catalog(catalog.list_databases())?,
+        };
+        Ok((catalog, names))
     }
 
     /// `USE`, of a database or of a catalog.
@@ -150,11 +167,27 @@ impl StatementContext<'_> {
             }
             let tables = self.tables(name)?;
             tables.iter().try_for_each(|table| self.authorize_removal(table))?;
+            self.report_cascade(catalog.as_ref(), &database.name, &tables);
             tables.iter().try_for_each(|table| self.drop_stored(table, false))?;
             for function in self.in_catalog(catalog.list_functions(&database.name))? {
                 self.in_catalog(catalog.drop_function(&database.name, &function))?;
             }
         }
         self.in_catalog(catalog.drop_database(&database.name))
+    }
+
+    /// Spark refuses to drop a namespace of an Iceberg catalog that has tables, so a script may count on that.
+    fn report_cascade(&self, catalog: &(dyn Catalog + 'static), namespace: &str, tables: &[Arc<Table>]) {
+        let of_iceberg =
+            tables.iter().filter(|table| table.files().is_some_and(|files| files.format == "iceberg"));
+        let names = Vec::from_iter(of_iceberg.map(|table| table.name.as_str()));
+        if catalog.name() != DEFAULT_CATALOG && !names.is_empty() {
+            self.engine.notify(format!(
+                "CASCADE drops the tables of {}.{namespace}, which Spark refuses; without it, only an empty namespace is dropped. \
+                 They are: {}",
+                catalog.name(),
+                names.join(", ")
+            ));
+        }
     }
 }
