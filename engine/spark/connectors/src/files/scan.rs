@@ -14,7 +14,7 @@ use firesteel_spark_tree::{Condition, DataType, Field, Node, Options};
 pub fn scan_table(names: &Names<'_>, table: &Table, options: &Options) -> Result<Rows, Condition> {
     let (metadata, files) =
         table.metadata().zip(table.files()).ok_or_else(|| not_a_table(&table.name, "a scan", "its query"))?;
-    let options = names
+    let options: Options = names
         .cx
         .hive_read_options(table)
         .into_iter()
@@ -37,7 +37,18 @@ pub fn scan_table(names: &Names<'_>, table: &Table, options: &Options) -> Result
         // A store that cannot be opened must not look like a table without files.
         names.cx.check_store(&files.location)?;
         names.cx.with_files(async |own| own.location(&files.location))?;
-        names.cx.read(Some(&files.format), Some(&schema), &options, paths)
+        match names.cx.live_directories(table)? {
+            None => names.cx.read(Some(&files.format), Some(&schema), &options, paths),
+            Some(none) if none.is_empty() => {
+                return local(None, Some(&schema))?.padded(&declared, names, &names.cx.functions);
+            }
+            Some(directories) => {
+                let mut options = options;
+                options.insert("basepath".to_owned(), files.location.clone());
+                // A directory that has gone since the listing must not look like a table without files.
+                Ok(names.cx.read(Some(&files.format), Some(&schema), &options, &directories)?)
+            }
+        }
     };
 
     let rows = match scan {

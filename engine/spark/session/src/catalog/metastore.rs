@@ -119,7 +119,9 @@ impl StatementContext<'_> {
 
     /// `MSCK REPAIR`: registers the directories that have files, and drops the partitions that have no directory.
     pub fn recover_partitions(&self, table: &Table, adds: bool, drops: bool) -> Result<(), Condition> {
-        let Some((metastore, entry)) = table.registered_partitions() else { return Ok(()) };
+        let Some((metastore, entry)) = table.registered_partitions() else {
+            return self.reveal_partitions(table, |_| adds);
+        };
         let registered = BTreeSet::from_iter(self.in_catalog(metastore.list_partitions(entry))?);
         let mut found = self.partition_directories(table)?;
 
@@ -142,7 +144,7 @@ impl StatementContext<'_> {
         self.in_catalog(metastore.add_partitions(entry, &Vec::from_iter(new)))
     }
 
-    fn has_directory(&self, location: &str) -> Result<bool, Condition> {
+    pub(super) fn has_directory(&self, location: &str) -> Result<bool, Condition> {
         self.with_files(async |files| {
             let Location { store, root, .. } = files.location(location)?;
             Ok(hdfs::is_directory(store.as_ref(), &root).await

@@ -8,6 +8,7 @@ mod commands;
 mod databases;
 mod describe;
 mod describe_json;
+mod dropped_partitions;
 mod errors;
 mod functions;
 mod grants;

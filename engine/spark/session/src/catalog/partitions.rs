@@ -2,6 +2,7 @@
 
 use super::Table;
 use super::commands::Arguments;
+use super::dropped_partitions::{PartitionFiles, name_hash};
 use crate::constants::text_of;
 use crate::context::StatementContext;
 use crate::errors::internal;
@@ -28,13 +29,17 @@ impl StatementContext<'_> {
             return Ok(all.iter().map(|values| partition_name(table.partition_by(), values)).collect());
         }
 
-        let mut all = self.directories(table)?;
+        let mut all = self.live_partitions(table)?;
         let declared = table.metadata().and_then(|metadata| metadata.properties.get(DECLARED));
         all.extend(declared.into_iter().flat_map(|text| text.lines()).map(str::to_owned));
         Ok(all)
     }
 
     fn directories(&self, table: &Table) -> Result<BTreeSet<String>, Condition> {
+        Ok(self.partition_files(table)?.into_keys().collect())
+    }
+
+    pub(super) fn partition_files(&self, table: &Table) -> Result<PartitionFiles, Condition> {
         let Some(TableFiles { location, partition_by, .. }) =
             table.files().filter(|files| !files.partition_by.is_empty())
         else {
@@ -45,11 +50,15 @@ impl StatementContext<'_> {
                 message,
             ));
         };
-        let directories = |file: &String| {
+
+        let mut partitions = PartitionFiles::new();
+        for file in self.files_below(location)? {
             let names: Vec<&str> = file.split('/').collect();
-            names[names.len().saturating_sub(partition_by.len() + 1)..names.len() - 1].join("/")
-        };
-        Ok(self.files_below(location)?.iter().map(directories).collect())
+            let last = names.len() - 1;
+            let directory = names[last.saturating_sub(partition_by.len())..last].join("/");
+            partitions.entry(directory).or_default().insert(name_hash(names[last]));
+        }
+        Ok(partitions)
     }
 
     pub fn files_below(&self, location: &String) -> Result<Vec<String>, Condition> {
@@ -180,6 +189,10 @@ impl StatementContext<'_> {
         } else if !only_checks(arguments) && self.selected_partitions(table, arguments)?.is_empty() {
             let directory = self.whole_partition(table, arguments)?;
             self.change_declared(table, |declared| declared.extend([directory.clone()]))?;
+            let is_added = |partition: &str| {
+                partition.split('/').zip(directory.split('/')).all(|(own, added)| hive::is_same(own, added))
+            };
+            self.reveal_partitions(table, is_added)?;
         }
         self.session.cache().refresh(&table.subject());
         Ok(())
@@ -196,7 +209,8 @@ impl StatementContext<'_> {
         let is_managed = table.files().is_some_and(|files| files.is_managed);
         let registered = table.registered_partitions();
         let loses_files = || self.directories(table).map(|filled| !partitions.is_disjoint(&filled));
-        if !is_managed && if registered.is_some() { !drops } else { loses_files()? } {
+        let hides = drops && !is_managed && !table.is_in_metastore() && self.has_plain_partitions(table)?;
+        if !is_managed && !hides && if registered.is_some() { !drops } else { loses_files()? } {
             return Err(Condition::unsupported("dropping or truncating a partition of an external table")
                 .instead("removing the directory"));
         }
@@ -214,7 +228,12 @@ impl StatementContext<'_> {
             return self.changed(table.location());
         }
 
-        partitions.iter().try_for_each(|partition| self.delete_rows(table, Some(partition)))?;
+        if hides {
+            self.check_no_transaction("DROP PARTITION")?;
+            self.hide_partitions(table, &partitions)?;
+        } else {
+            partitions.iter().try_for_each(|partition| self.delete_rows(table, Some(partition)))?;
+        }
         if registered.is_some() {
             return Ok(());
         }
@@ -222,6 +241,13 @@ impl StatementContext<'_> {
             true => declared.retain(|partition| !partitions.contains(partition)),
             false => declared.extend(partitions.clone()),
         })
+    }
+
+    /// False for a lake table and for a stream's sink, whose logs say which files count.
+    fn has_plain_partitions(&self, table: &Table) -> Result<bool, Condition> {
+        let is_built_in =
+            table.files().is_some_and(|files| firesteel_spark_files::is_built_in(&files.format));
+        Ok(is_built_in && !self.has_directory(&format!("{}/_spark_metadata", table.location()))?)
     }
 
     fn change_declared(
