@@ -93,6 +93,13 @@ impl TableConfig {
         }
     }
 
+    /// The field by which Hudi 0.x chooses among the log records of a key, although the later commit wins otherwise.
+    pub fn former_ordering_column(&self) -> Option<&str> {
+        let payload = self.get("compaction.payload.class")?;
+        let is_affected = !self.is_of_hudi_1() && payload.ends_with(".OverwriteWithLatestAvroPayload");
+        self.get("table.ordering.fields").or(self.get("table.precombine.field")).filter(|_| is_affected)
+    }
+
     fn first_other(&self, usual: &[(&str, &str)]) -> Option<String> {
         usual
             .iter()

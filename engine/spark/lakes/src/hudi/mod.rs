@@ -211,6 +211,20 @@ impl<'a> HudiTable<'a> {
         )
     }
 
+    /// A key has two log records only in a slice with several blocks.
+    fn report_former_ordering(&self, slices: &[Listed]) {
+        let Some(name) = self.snapshot.config.former_ordering_column() else { return };
+        let has_several_blocks =
+            |(slice, _): &Listed| slice.logs.iter().flat_map(|log| &log.blocks).count() > 1;
+        if self.stored.iter().any(|column| column.name == name) && slices.iter().any(has_several_blocks) {
+            (self.files.notify)(format!(
+                "in the Hudi table {}, the later of two logged changes of a row wins, as in Hudi 1; Hudi 0.x takes the one with \
+                 the greater `{name}`. After a compaction by Hudi, both read the same rows",
+                self.snapshot.root.address()
+            ));
+        }
+    }
+
     fn merged(
         &self,
         slices: &[Listed],
@@ -225,6 +239,7 @@ impl<'a> HudiTable<'a> {
         }
         // Writers name `ts` by default, also for a table without it.
         ordering_columns.retain(|name| self.stored.iter().any(|column| column.name == *name));
+        self.report_former_ordering(slices);
 
         // In base files these three are NULL.
         let of_logs =
