@@ -86,10 +86,13 @@ fn a_replacement_keeps_owner_and_grants_and_a_copy_has_its_own() {
         team.runs("ben", "SHOW GRANTS ON t")
             .ends_with("Key\nana,OWN,TABLE,default.t\nben,MANAGE,TABLE,default.t\n")
     );
-    assert!(
-        team.runs("ana", "REVOKE ALL PRIVILEGES ON t FROM ben; SHOW GRANTS ON u")
-            .ends_with("Key\nben,OWN,TABLE,default.u\n")
-    );
+    let script = "REVOKE ALL PRIVILEGES ON t FROM ben; REVOKE SELECT ON t FROM Ben; SHOW GRANTS ON u";
+    let revoked =
+        team.0.run_as("ana", &["--deploy-mode=cluster", "--dialect=spark", "-o", "csv", "-e", script]);
+    assert!(revoked.stdout.ends_with("Key\nben,OWN,TABLE,default.u\n"), "{}", revoked.stderr);
+    for notice in ["running applications of ben may go on reading", "Ben had no such privilege"] {
+        assert!(revoked.stderr.contains(notice), "{}", revoked.stderr);
+    }
     team.fails("ben", "SELECT * FROM t", "GRANT SELECT ON TABLE default.t TO `ben`");
 
     // As in a directory of release 0.3, where a GRANT gets Spark's answer.

@@ -60,21 +60,51 @@ pub fn run(
         }
         _ => AclChange::SetOwner(users.to_owned()),
     };
-    cx.in_catalog(warehouse.change_acl(&object, &change))?;
-
-    if let AclChange::Revoke(revoked) = &change {
-        let lists = cx.in_catalog(warehouse.acls(&object))?;
-        for (user, privilege) in revoked {
-            if lists.iter().any(|(_, list)| list.allows(user, *privilege)) {
-                let user = principal(user);
-                cx.engine.notify(format!(
-                    "{user} still has {} on {object}; SHOW GRANTS says why",
-                    privilege.as_str()
-                ));
-            }
+    match &change {
+        AclChange::Revoke(revoked) => {
+            let before = cx.in_catalog(warehouse.acls(&object))?;
+            cx.in_catalog(warehouse.change_acl(&object, &change))?;
+            let after = cx.in_catalog(warehouse.acls(&object))?;
+            revoke_notices(&object, revoked, &before, &after)
+                .into_iter()
+                .for_each(|notice| cx.engine.notify(notice));
         }
+        _ => cx.in_catalog(warehouse.change_acl(&object, &change))?,
     }
     Ok(Answer::default())
+}
+
+/// What a `REVOKE` has not achieved. A text may repeat.
+fn revoke_notices(
+    object: &Securable,
+    revoked: &[(String, Privilege)],
+    before: &[(Securable, Acl)],
+    after: &[(Securable, Acl)],
+) -> Vec<String> {
+    let allow = |lists: &[(Securable, Acl)], user: &str, privilege: Privilege| {
+        lists.iter().any(|(_, list)| list.allows(user, privilege))
+    };
+
+    let mut notices = Vec::new();
+    for (user, privilege) in revoked {
+        let name = principal(user);
+        let had_any =
+            revoked.iter().any(|(other, privilege)| other == user && allow(before, user, *privilege));
+        if allow(after, user, *privilege) {
+            notices
+                .push(format!("{name} still has {} on {object}; SHOW GRANTS says why", privilege.as_str()));
+        } else if !had_any {
+            notices.push(format!(
+                "{name} had no such privilege on {object}; SHOW GRANTS has the names, whose letter case counts"
+            ));
+        } else if allow(before, user, Privilege::Select) && !allow(after, user, Privilege::Select) {
+            notices.push(format!(
+                "running applications of {name} may go on reading {object} through caches, shallow clones and streams; \
+                 `submit kill` ends them"
+            ));
+        }
+    }
+    notices
 }
 
 /// Each list has commas between its words. `all` is what `ALL` means.
