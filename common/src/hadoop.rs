@@ -65,11 +65,12 @@ pub fn warnings(scope: &str, settings: &Settings) -> impl Iterator<Item = String
     settings.iter().filter_map(move |(key, value)| TABLE.find(scope, bare_name(key))?.warning(key, value))
 }
 
-/// The warning for a setting that object stores ignore, under Spark's name or under ours.
+/// The warning for a setting that object stores or HDFS ignore, under Spark's name or under ours.
 pub fn store_warning(key: &str, value: &str) -> Option<String> {
     let ours = key.strip_prefix(crate::settings::STORE).and_then(|option| option.strip_prefix(STORE_OPTION));
     let name = ours.unwrap_or(bare_name(key));
-    let warning = |general: &str| rule(&OBJECT_STORES, general)?.warning(name, value);
+    let warning =
+        |general: &str| rule(&OBJECT_STORES, general).or(rule(&["hdfs"], general))?.warning(name, value);
     match name.strip_prefix("fs.s3a.bucket.") {
         Some(rest) => rest.match_indices('.').find_map(|(at, _)| warning(&format!("fs.s3a{}", &rest[at..]))),
         None => warning(name),
@@ -202,6 +203,10 @@ mod tests {
             assert!(store_warning(&ours, "x").unwrap().starts_with(&format!("{name} is ignored: ")));
         }
         assert_eq!(store_warning("spark.hadoop.fs.s3a.acl.default", "Private"), None);
+
+        let (trash, _) = translated("spark.hadoop.fs.trash.interval", "1440").remove(0);
+        assert!(store_warning(&trash, "1440").unwrap().contains("delete files on HDFS at once"));
+        assert_eq!(store_warning(&trash, "0"), None);
     }
 
     #[test]

@@ -58,7 +58,9 @@ fn restore(
     let _ = writeln!(
         std::io::stdout(),
         "{} has the cluster as of {}\nstart a master on it, then the others with empty data directories and --join\n\
-         syncs and applications that always run wait to be started: submit sync and submit standing list them",
+         syncs and applications that always run wait to be started: submit sync and submit standing list them\n\
+         first repeat each ALTER SYNC, DROP SYNC and REVOKE ON SOURCE from after that time: the older definitions and grants are back\n\
+         later idempotency keys are forgotten, so a submission that is repeated with one runs again",
         data_dir.display(),
         utc_time(restored.created_ms)
     );

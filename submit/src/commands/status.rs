@@ -8,6 +8,7 @@ use crate::exit::{Exit, Failure};
 use crate::master::{Cluster, Sight, watch as follow};
 use crate::output::print;
 use crate::progress::{executor_counts, state_name};
+use crate::run::{STILL_RUNNING, may_still_run};
 use firesteel_common::Resources;
 use firesteel_proto::json;
 use firesteel_proto::progress::{done, statement_number};
@@ -90,6 +91,7 @@ fn reason(status: &ApplicationStatus) -> String {
             }
         }
         ApplicationState::Finished => format!("{id} finished."),
+        _ if may_still_run(status) => format!("{id} is FAILED: {message}; {STILL_RUNNING}"),
         state => {
             let how = if message.is_empty() { "nobody has said why" } else { message };
             format!("{id} is {}: {how}", state_name(state))
@@ -253,6 +255,10 @@ mod tests {
         ] {
             assert_eq!(reason(&status), text);
         }
+
+        let ended = |how: &str| status(ApplicationState::Failed, &format!("the driver's worker w1 {how}"), 2);
+        assert!(reason(&ended("was lost")).ends_with(STILL_RUNNING));
+        assert!(!reason(&ended("was stopped")).ends_with(STILL_RUNNING));
     }
 
     #[test]

@@ -237,10 +237,12 @@ impl Run {
             let names = ignored.join(", ");
             reporter.note(&format!("ignored, as it has no equivalent here: {}", display::one_line(&names)));
         }
-        for said in &self.settings.travelling {
-            if let Some(warning) = firesteel_common::hadoop::store_warning(&said.key, &said.value) {
-                crate::exit::warn(&display::one_line(&warning), "");
-            }
+        // A setting of HDFS travels under two names.
+        let travelling = self.settings.travelling.iter();
+        let warnings =
+            travelling.filter_map(|said| firesteel_common::hadoop::store_warning(&said.key, &said.value));
+        for warning in std::collections::BTreeSet::from_iter(warnings) {
+            crate::exit::warn(&display::one_line(&warning), "");
         }
         for key in ignored.iter().chain(self.settings.spec.conf.keys()) {
             if let Some(meant) = firesteel_common::settings::misspelt(key) {
@@ -309,7 +311,17 @@ pub fn outcome(status: &ApplicationStatus) -> Result<Exit, Failure> {
         (Exit::ApplicationFailed, Some(code)) => Exit::of_program(code),
         _ => exit,
     };
-    Err(Failure::new(exit, message))
+    let failure = Failure::new(exit, message);
+    Err(if may_still_run(status) { failure.hint(STILL_RUNNING) } else { failure })
+}
+
+pub const STILL_RUNNING: &str = "if that worker is only cut off, the application still runs there and may write; \
+    make sure that the machine is down or back before you submit it again";
+
+/// Whether it has failed because the masters have given its worker up, which does not end what runs there.
+pub fn may_still_run(status: &ApplicationStatus) -> bool {
+    let words = Vec::from_iter(status.message.split(' '));
+    status.state() == ApplicationState::Failed && matches!(words[..], ["the", _, "worker", _, "was", "lost"])
 }
 
 /// What a master up to 0.1.0 says when a driver's process has ended without a result: "the driver was killed by …".

@@ -71,7 +71,9 @@ fn three_masters_come_back_with_their_queues_schedules_and_syncs() {
         [(said("running", &[]), "will run"), (said("paused", &["--paused"]), "are stopped")]
     {
         assert!(
-            [heading, r#""yearly" of"#, r#""later" of"#].iter().all(|part| said.contains(part)),
+            [heading, r#""yearly" of"#, r#""later" of"#, "repeat each ALTER SYNC", "idempotency keys"]
+                .iter()
+                .all(|part| said.contains(part)),
             "{said}"
         );
     }
