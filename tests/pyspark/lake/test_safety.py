@@ -262,9 +262,6 @@ def test_an_insert_of_any_schema_goes_by_name_and_rounds_nothing(t):
 @formats("delta", "iceberg")
 def test_an_update_keeps_the_fields_that_its_source_lacks(t):
     t.create("AS SELECT id, if(id < 2, struct(1 AS a, 2 AS b, struct(3 AS x, 4 AS y) AS n), NULL) AS s FROM range(4)")
-    with refused("lacks the field `b`"):
-        t.sql("UPDATE $t SET s = struct(5 AS a)")
-
     source = "SELECT id, if(id % 2 = 0, struct(5 AS a, struct(7 AS x) AS n), NULL) AS s FROM range(4)"
     t.sql(f"MERGE WITH SCHEMA EVOLUTION INTO $t t USING ({source}) u ON t.id = u.id WHEN MATCHED THEN UPDATE SET *")
     assert t.sql() == [(0, (5, 2, (7, 4))), (1, (None, 2, (None, 4))), (2, (5, None, (7, None))), (3, None)]

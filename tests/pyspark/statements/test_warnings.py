@@ -1,6 +1,8 @@
 """What release 0.3 ran with right rows, and Spark refuses or answers with a loss. The Rust test looks for the warnings."""
 
 import json
+import tarfile
+from pathlib import Path
 
 import pytest
 from pyspark.errors import PySparkException
@@ -106,6 +108,27 @@ def test_paimons_save_under_dynamic_leaves_a_tag_that_expires(spark, tmp_path):
     assert not file.exists()
     assert not list(path.glob("day=1/*/*.parquet"))
     assert rows(spark, "FROM lake.default.t") == [(30, 3), (40, 4)]
+
+
+def test_cascade_drops_the_tables_of_an_iceberg_catalog(spark, tmp_path):
+    lake_table(spark, "iceberg", tmp_path)
+    spark.sql("CREATE TABLE lake.db.nested.orders (id INT) USING iceberg")
+    assert rows(spark, "SHOW NAMESPACES IN lake.db") == [("db.nested",)]
+
+    spark.sql("DROP NAMESPACE lake.db.nested CASCADE")
+    assert rows(spark, "SHOW NAMESPACES IN lake.db") == []
+
+
+def test_an_assigned_struct_lacks_a_field(spark):
+    spark.sql("CREATE TABLE narrowed USING delta AS SELECT struct(1 AS a, 2 AS b) AS s")
+    spark.sql("UPDATE narrowed SET s = struct(5 AS a)")
+    assert rows(spark, "FROM narrowed") == [((5, None),)]
+
+
+def test_logs_of_an_old_hudi_table(spark, tmp_path):
+    with tarfile.open(Path(__file__).parent.parent / "lake/keyed/hudi.tar.xz") as archive:
+        archive.extractall(tmp_path, [one for one in archive if "mor6_commit_time" in one.name])
+    assert spark.read.load(str(tmp_path / "mor6_commit_time"), "hudi").collect()
 
 
 def test_paimon_is_written_without_its_tags_and_partition_expiry(spark, tmp_path):

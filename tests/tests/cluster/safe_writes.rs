@@ -20,6 +20,25 @@ fn assert_share_passes(test_file: &str, share: Share, prepare: impl FnOnce(&mut 
     pytest::assert_passes(&mut command, test_file, share);
 }
 
+/// The file that gets a run's notices, where its cases look for them. It is printed at the end, also after a failure.
+struct NoticeLog(tempfile::NamedTempFile);
+
+impl NoticeLog {
+    fn new() -> Self {
+        Self(tempfile::NamedTempFile::new().unwrap())
+    }
+
+    fn attach(&self, command: &mut Command) {
+        command.stderr(self.0.reopen().unwrap()).env("NOTICE_LOG", self.0.path());
+    }
+}
+
+impl Drop for NoticeLog {
+    fn drop(&mut self) {
+        eprint!("{}", std::fs::read_to_string(self.0.path()).unwrap_or_default());
+    }
+}
+
 #[test]
 fn postgres_with_rights_triggers_a_subscriber_and_a_pooler() {
     let Some(mut server) = Database::start(Kind::Postgres) else { return };
@@ -27,7 +46,9 @@ fn postgres_with_rights_triggers_a_subscriber_and_a_pooler() {
     server.restart();
     let Some(pooler) = SideServer::pgbouncer(&server) else { return };
 
+    let log = NoticeLog::new();
     assert_share_passes("databases/test_postgres.py", Share::half(), |command| {
+        log.attach(command);
         command.envs(server.variables()).env("PGBOUNCER_PORT", pooler.port().to_string());
     });
 }
@@ -35,7 +56,9 @@ fn postgres_with_rights_triggers_a_subscriber_and_a_pooler() {
 #[test]
 fn mysql_with_rights_and_a_binary_log() {
     let Some(server) = SideServer::mysql() else { return };
+    let log = NoticeLog::new();
     assert_passes("databases/test_mysql.py", |command| {
+        log.attach(command);
         command.envs(server.mysql_variables());
     });
 }
@@ -69,6 +92,9 @@ fn what_an_earlier_release_ran_runs_with_a_warning() {
         "javax.jdo.option.ConnectionURL is ignored",
         "`id` of an earlier DataFrame has been replaced",
         "to_avro has no schema",
+        "CASCADE drops the tables of lake.db.nested, which Spark refuses",
+        "lacks the field `b`, which becomes NULL",
+        "mor6_commit_time, the later of two logged changes",
         "is on the local disk, and not on fs.defaultFS",
         "the view batch belongs to a function of foreachBatch",
     ];

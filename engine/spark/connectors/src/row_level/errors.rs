@@ -15,7 +15,6 @@ pub enum RowLevelError {
     NestedInsert,
     NotInSource,
     ExtraField,
-    MissingField,
 }
 
 impl RowLevelError {
@@ -28,7 +27,6 @@ impl RowLevelError {
                 ("DATATYPE_MISMATCH.INVALID_ROW_LEVEL_OPERATION_ASSIGNMENTS", "42K09")
             }
             Self::NotInSource => ("UNRESOLVED_COLUMN.WITH_SUGGESTION", "42703"),
-            Self::MissingField => ("INCOMPATIBLE_DATA_FOR_TABLE.STRUCT_MISSING_FIELDS", "KD000"),
             Self::ExtraField => ("INCOMPATIBLE_DATA_FOR_TABLE.EXTRA_STRUCT_FIELDS", "KD000"),
         };
         let class = match self {

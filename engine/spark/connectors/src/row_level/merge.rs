@@ -171,7 +171,8 @@ fn resolve_clauses<'r>(
                     stored.iter().filter_map(|column| star(column, inserts)).collect::<Result<_, _>>()?
                 }
             };
-            let missing = if evolves || inserts { MissingFields::Null } else { MissingFields::Refused };
+            let missing =
+                if evolves || inserts { MissingFields::Null } else { MissingFields::NullWithWarning };
             let values = rewrite.values(&assignments, input, missing)?;
             Ok((
                 condition,

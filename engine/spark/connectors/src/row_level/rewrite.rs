@@ -336,14 +336,15 @@ impl<'p> Rewrite<'p> {
                 return Err(RowLevelError::AssignedTwice.condition(message));
             }
             let value = conformed(assignment.value.clone(), &given.data_type, to, &path.join("."))?;
-            if missing == MissingFields::Refused
+            if missing == MissingFields::NullWithWarning
                 && let Some(field) = trees::missing_field(&given.data_type, to)
             {
-                let message = format!(
-                    "the value for `{}` lacks the field `{field}`; give all fields, or assign them one by one",
-                    path.join(".")
-                );
-                return Err(RowLevelError::MissingField.condition(message));
+                self.cx.engine.notify(format!(
+                    "the value for `{}` of {} lacks the field `{field}`, which becomes NULL; Spark refuses that. \
+                     To keep the field, assign the others one by one",
+                    path.join("."),
+                    self.name.join(".")
+                ));
             }
 
             let column = &self.columns[at];
@@ -469,7 +470,7 @@ pub fn not_deterministic() -> Condition {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum MissingFields {
     Null,
-    Refused,
+    NullWithWarning,
 }
 
 /// The column that an assignment names, the names down to its field, and that one's type. The [`qualifier`] may stand in front.
