@@ -11,6 +11,7 @@ use regex::{Captures, Regex};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
+use std::ops::RangeInclusive;
 use std::sync::LazyLock;
 use std::time::Duration;
 
@@ -60,6 +61,21 @@ const RENAMED: [(&str, &str, Option<Role>); 6] = [
     ("fetch.max.wait.ms", "fetch.wait.max.ms", Some(Role::Consumer)),
     ("request.timeout.ms", "socket.timeout.ms", Some(Role::Consumer)),
     ("max.request.size", "message.max.bytes", Some(Role::Producer)),
+];
+
+/// The milliseconds that librdkafka takes, by its names. Java's client takes any, and jobs write a huge one for "no limit".
+const TIME_RANGES: [(&str, RangeInclusive<i64>); 11] = [
+    ("connections.max.idle.ms", 0..=i32::MAX as i64),
+    ("delivery.timeout.ms", 0..=i32::MAX as i64),
+    ("fetch.wait.max.ms", 0..=300_000),
+    ("linger.ms", 0..=900_000),
+    ("metadata.max.age.ms", 1..=86_400_000),
+    ("reconnect.backoff.max.ms", 0..=3_600_000),
+    ("reconnect.backoff.ms", 0..=3_600_000),
+    ("request.timeout.ms", 1..=900_000),
+    ("retry.backoff.ms", 1..=300_000),
+    ("socket.connection.setup.timeout.ms", 1000..=i32::MAX as i64),
+    ("socket.timeout.ms", 10..=300_000),
 ];
 
 pub static KEYS: LazyLock<KeyTable> = LazyLock::new(|| KeyTable::parse(include_str!("keys.txt")));
@@ -137,7 +153,13 @@ impl ClientConfig {
             SAME.iter().map(|(name, of)| (name, name, of)).chain(RENAMED.iter().map(|(a, b, c)| (a, b, c)))
         {
             if let Some(value) = of.is_none_or(|of| of == role).then(|| given.remove(*name)).flatten() {
-                properties.insert((*own).to_owned(), value);
+                let nearest = nearest_time(own, &value);
+                notices.extend(nearest.map(|ms| {
+                    format!(
+                        "kafka.{name} is taken as {ms}, the nearest that Firesteel's client of Kafka allows"
+                    )
+                }));
+                properties.insert((*own).to_owned(), nearest.map_or(value, |ms| ms.to_string()));
             }
         }
         let protocol =
@@ -187,6 +209,15 @@ impl ClientConfig {
     pub fn property(&self, name: &str) -> Option<&str> {
         self.properties.get(name).map(String::as_str)
     }
+}
+
+/// `None` unless the value is a time outside the range of this property of librdkafka's.
+fn nearest_time(property: &str, value: &str) -> Option<i64> {
+    let (_, range) = TIME_RANGES.iter().find(|(name, _)| *name == property)?;
+    // A negative time is a mistake, except that it keeps idle connections for ever.
+    let ms =
+        value.trim().parse::<i64>().ok().filter(|ms| *ms >= 0 || property == "connections.max.idle.ms")?;
+    (!range.contains(&ms)).then(|| ms.clamp(*range.start(), *range.end()))
 }
 
 /// Java's producer is idempotent unless a setting rules that out.

@@ -168,7 +168,8 @@ impl KafkaReadOptions {
                 ranges: crate::offsets::split(ranges, self.splits_min, self.split_size_max),
                 notices: lost
                     .iter()
-                    .map(|what| format!("Kafka's {what}; the query goes on, as failOnDataLoss says"))
+                    .map(|what| format!("Kafka's {what}; the query goes on without them. To fail instead, set failOnDataLoss=true, or \
+                             for a sync ON LOSS STOP"))
                     .collect(),
             }),
         }

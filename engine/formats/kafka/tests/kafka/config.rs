@@ -62,6 +62,22 @@ fn options_get_librdkafkas_names() {
 }
 
 #[test]
+fn a_time_outside_of_librdkafkas_range_becomes_the_nearest() {
+    for (role, java, given, native, nearest) in [
+        (Role::Consumer, "request.timeout.ms", "600000", "socket.timeout.ms", "300000"),
+        (Role::Consumer, "fetch.max.wait.ms", "2147483647", "fetch.wait.max.ms", "300000"),
+        (Role::Consumer, "metadata.max.age.ms", "9223372036854775807", "metadata.max.age.ms", "86400000"),
+        (Role::Consumer, "connections.max.idle.ms", "-1", "connections.max.idle.ms", "0"),
+        (Role::Producer, "request.timeout.ms", "3600000", "request.timeout.ms", "900000"),
+        (Role::Producer, "retry.backoff.ms", "0", "retry.backoff.ms", "1"),
+    ] {
+        let found = translate(role, &[(java, given)]).unwrap();
+        assert_eq!(found.config.property(native), Some(nearest), "{java}");
+        assert!(found.notices.concat().starts_with(&format!("kafka.{java} is taken as {nearest}")));
+    }
+}
+
+#[test]
 fn properties_that_load_code_or_read_files_never_reach_the_client() {
     for name in [
         "plugin.library.paths",
