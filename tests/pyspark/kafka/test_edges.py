@@ -15,6 +15,7 @@ from broker import SERVERS, create, producer, send
 from mock_server import serving
 from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
+from pyspark.sql import functions as F
 
 spark = SparkSession.builder.config("spark.sql.kafka.disallowedOptions", "acks, Client.Rack").getOrCreate()
 
@@ -86,6 +87,23 @@ def test_fields_of_messages(topic, tmp_path):
     with refused("was read as BIGINT"):
         total(spark.readStream)
     same(total(spark.readStream.schema("Amount long")), [(1, [(9,)])])
+
+
+def test_a_field_of_another_type_than_the_samples(topic):
+    send(
+        topic,
+        {"n": "many", "at": {"x": 1, "y": "far"}},
+        {"n": None},
+        "no JSON",
+        *[{"n": 1, "at": {"x": 1, "y": 1}}] * 1000,
+    )
+    with refused("the type of n was inferred as BIGINT"):
+        read(topic).selectExpr("sum(n)").collect()
+    with refused("a message has far"):
+        read(topic).selectExpr("sum(at.y)").collect()
+    same(rows(read(topic).selectExpr("sum(at.x)")), [(1001,)])
+    same(rows(read(topic).where("offset > 0").selectExpr("sum(n)")), [(1000,)])
+    same(rows(read(topic, spark.read.schema("n long")).selectExpr("count(n)", "count(*)")), [(1000, 1003)])
 
 
 def test_sparks_checkpoint_goes_on(topic, tmp_path):
@@ -249,6 +267,11 @@ def test_a_copy_keeps_order_and_bytes(topic, tmp_path):
 
     copy = read("copy", minPartitions=3).selectExpr("hex(key) AS key", "offset", "string(value) AS value")
     same(rows(copy.selectExpr("max(key)", "count_if(offset = value)", "last(value)")), [("00C8", 30000, "29999")])
+    cached = copy.cache()
+    same(rows(cached.groupBy("key").agg(F.first("value"), F.last("value"))), [("00C8", "0", "29999")])
+    firsts = cached.withColumn("digit", F.col("offset") % 10).dropDuplicates(["digit"]).select("offset")
+    same(rows(firsts), [(offset,) for offset in range(10)])
+    cached.unpersist()
     same(batches(frame.selectExpr("first(value)", "last(value)"), tmp_path / "ends", "update"), [(0, [("0", "29999")])])
 
 
