@@ -1,6 +1,8 @@
 """What the scripts with assertions share: a session, a connection past it, and short ways to both."""
 
+import os
 import sys
+import time
 import traceback
 from pathlib import Path
 
@@ -55,6 +57,15 @@ def fails(step, *words):
         assert all(word in str(error) for word in words), f"{words} are not all in: {error}"
         return str(error)
     raise AssertionError(f"no error with {words}")
+
+
+def notices_until(words):
+    """All notices, once one has these words. They reach the file that NOTICE_LOG names through another process."""
+    deadline = time.monotonic() + 60
+    while words not in (said := Path(os.environ["NOTICE_LOG"]).read_text()):
+        assert time.monotonic() < deadline, f"no {words} in: {said}"
+        time.sleep(0.02)
+    return said
 
 
 def tables():

@@ -2,7 +2,7 @@
 
 import database
 import pytest
-from checks import fails, read, rows, server, spark, stored, tables, write
+from checks import fails, notices_until, read, rows, server, spark, stored, tables, write
 
 
 @pytest.fixture(autouse=True, params=["4m", "0"], ids=["small", "distributed"])
@@ -20,6 +20,60 @@ def test_server_timezone():
 
     assert stored("t", "hour(at)") == [(8,)]
     assert rows(read("t", url=url).where("at < '2026-03-01 01:00:00'").selectExpr("hour(at)")) == [(0,)]
+
+
+def test_the_servers_own_zone():
+    options = {"connectionTimeZone": "SERVER", "sessionVariables": "time_zone='+08:00'"}
+    server("CREATE TABLE t (at datetime)")
+    write(spark.sql("SELECT TIMESTAMP '2026-03-01 00:00:00' AS at"), "t", **options)
+
+    assert stored("t", "hour(at)") == [(8,)]
+    assert rows(read("t", **options).where("at < '2026-03-01 01:00:00'").selectExpr("hour(at)")) == [(0,)]
+    assert read("t", connectionTimeZone="SERVER").count() == 1
+
+
+@pytest.mark.parametrize("is_staged", [False, True], ids=["spooled", "staged"])
+def test_truncate_counts_from_one_again(is_staged):
+    def overwrite(*names):
+        frame = spark.createDataFrame([(name,) for name in names], "name string")
+        options = {"keys": "name", "onConflict": "ignore"} if is_staged else {}
+        write(frame, "t", "overwrite", truncate=True, **options)
+
+    server("CREATE TABLE t (id int AUTO_INCREMENT PRIMARY KEY, name varchar(3) UNIQUE)")
+    server("INSERT INTO t VALUES (70, 'old')")
+    fails(lambda: overwrite("a", "too long"), "No table has changed")
+    assert stored("t") == [(70, "old")]
+
+    overwrite("a", "b")
+    server("INSERT INTO t (name) VALUES ('c')")
+    assert stored("t", "id") == [(1,), (2,), (3,)]
+
+
+def test_a_delete_tells_that_it_compares_bytes():
+    server("CREATE TABLE t (id int PRIMARY KEY, state text, code text COLLATE utf8mb4_bin)")
+    server("INSERT INTO t VALUES (1, 'paid', 'a'), (2, 'PAID', 'a')")
+    spark.sql("DELETE FROM db.t WHERE code = 'a' AND state = 'paid'")
+
+    assert stored("t", "id") == [(2,)]
+    assert "t.code by" not in notices_until("t.state by its bytes")
+
+
+def test_an_overwrite_tells_that_json_is_parsed():
+    server("CREATE TABLE t (note longtext, doc json)")
+    write(spark.sql("SELECT 'a' AS note, '[1,2]' AS doc"), "t", "overwrite")
+
+    assert stored("t") == [("a", "[1, 2]")]
+    assert "t.note keeps" not in notices_until("t.doc keeps its type json")
+
+
+def test_a_query_may_fill_a_temporary_table():
+    server(
+        "CREATE TABLE t (id int)",
+        "DROP FUNCTION IF EXISTS seven",
+        """CREATE FUNCTION seven() RETURNS int DETERMINISTIC
+           BEGIN CREATE TEMPORARY TABLE scratch AS SELECT 7 AS n; RETURN (SELECT n FROM scratch); END""",
+    )
+    assert rows(read(query="SELECT seven() AS n")) == [(7,)]
 
 
 def test_session_variables():

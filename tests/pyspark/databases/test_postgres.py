@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import database
 import pytest
-from checks import fails, read, rows, server, spark, stages, stored, write
+from checks import fails, notices_until, read, rows, server, spark, stages, stored, write
 from pyspark.sql import functions as F
 
 CLERK = {"user": "clerk", "password": "test"}
@@ -290,3 +290,28 @@ def test_a_time_of_day_that_others_depend_on_takes_no_date():
     dated = spark.sql("SELECT TIMESTAMP '2020-01-02 03:04' AS at")
     fails(lambda: write(dated, "hours", "overwrite"), "TIME to TIMESTAMP")
     assert server("SELECT at::text FROM hours") == [("12:04:00",)]
+
+
+def test_an_overwrite_tells_of_kept_types_that_change_values():
+    server("""CREATE DOMAIN second AS timestamptz(0); CREATE TYPE size AS ENUM ('big');
+        CREATE TABLE kept (tags text[], size size, exact timestamptz, doc jsonb, day text, times timestamptz(0)[],
+            at timestamptz(0), since second);
+        CREATE VIEW of_kept AS TABLE kept""")
+    values = "array('a'), 'big', now(), '[1,2]', 'x', array(now()), now(), now()"
+    write(spark.sql(f"SELECT {values}").toDF(*read("kept").columns), "kept", "overwrite")
+
+    assert stored("kept", "doc::text") == [("[1, 2]",)]
+    said = notices_until("kept.since keeps its type second, so the database rounds")
+    assert re.findall(r"kept\.(\w+) keeps", said) == ["doc", "times", "at", "since"]
+
+
+def test_a_query_may_call_a_function_that_writes():
+    server("""CREATE FUNCTION report() RETURNS SETOF int LANGUAGE plpgsql AS $$ BEGIN
+        CREATE TEMP TABLE scratch AS SELECT generate_series(1, 20000) AS n;
+        RETURN QUERY TABLE scratch; END $$;
+        CREATE FUNCTION add() RETURNS int LANGUAGE sql AS $$ INSERT INTO t VALUES (2, 'new') RETURNING id $$""")
+    assert rows(read(query="SELECT n FROM report() n").selectExpr("sum(n + 0)")) == [(200_010_000,)]
+
+    fails(read(query="SELECT add()", readOnly=True).collect, "read-only")
+    assert read(query="SELECT add()").first() == (2,)
+    assert stored("t") == [OLD, NEW]

@@ -18,6 +18,8 @@ pub struct SessionOptions {
     pub statements: Vec<String>,
     /// The machine's zone. MySQL's `TIME` is meant in it, whatever the connection's is.
     pub machine_zone: String,
+    /// MySQL's `connectionTimeZone=SERVER`: times without a zone are meant in that of the server's session.
+    pub asks_for_zone: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,7 +51,8 @@ impl SessionOptions {
             Dialect::MySql => {
                 session.machine_zone.clone_from(time_zone);
                 let is_mariadb = url.trim().to_lowercase().starts_with("jdbc:mariadb:");
-                let zone = mysql_zone(is_mariadb, time_zone, properties)?
+                let zone = session
+                    .mysql_zone(is_mariadb, time_zone, properties)?
                     .map(|zone| format!("SET time_zone = {}", dialect.text(&zone)));
                 let collation = properties
                     .take("connectionCollation")
@@ -61,6 +64,46 @@ impl SessionOptions {
             Dialect::Sqlite => {}
         }
         Ok(session)
+    }
+
+    /// Returns the zone that the server's session is to get, if any.
+    fn mysql_zone(
+        &mut self,
+        is_mariadb: bool,
+        time_zone: &mut String,
+        properties: &mut Properties,
+    ) -> Result<Option<String>> {
+        // Only MariaDB's driver has `timezone`, and it converts no instants unless it is asked to.
+        let short = properties.take("timezone").filter(|zone| is_mariadb && !zone.starts_with("disable"));
+        let is_forced = properties.flag("forceConnectionTimeZoneToSession")?.unwrap_or(short.is_some());
+        let preserves_instants = properties.flag("preserveInstants")?.unwrap_or(!is_mariadb);
+
+        let given = properties.take("connectionTimeZone").or(properties.take("serverTimezone")).or(short);
+        if given.as_ref().is_some_and(|name| name.eq_ignore_ascii_case("server")) {
+            self.asks_for_zone = preserves_instants;
+            return Ok(None);
+        }
+
+        let name = given.filter(|name| !["local", "auto", ""].contains(&name.to_lowercase().as_str()));
+        // In a URL, a plus that is not escaped is a blank.
+        let name = name.map_or_else(|| time_zone.clone(), |name| name.replace(' ', "+"));
+        if name == *time_zone && !is_forced {
+            return Ok(None);
+        }
+
+        let zone = Zone::find(&name).ok_or_else(|| {
+            unsupported(format!("connectionTimeZone={name}"), "name a zone such as Asia/Shanghai")
+        })?;
+        if preserves_instants {
+            *time_zone = name;
+        }
+        Ok(is_forced.then(|| match zone {
+            Zone::Region(region) => region.to_string(),
+            Zone::Fixed(seconds) => {
+                let sign = if seconds < 0 { '-' } else { '+' };
+                format!("{sign}{:02}:{:02}", seconds.abs() / 3600, seconds.abs() / 60 % 60)
+            }
+        }))
     }
 }
 
@@ -77,40 +120,6 @@ fn server_types(given: &str) -> Result<Vec<ServerType>> {
             )));
         }
     })
-}
-
-/// Returns the zone that the server's session is to get, if any.
-fn mysql_zone(
-    is_mariadb: bool,
-    time_zone: &mut String,
-    properties: &mut Properties,
-) -> Result<Option<String>> {
-    // Only MariaDB's driver has `timezone`, and it converts no instants unless it is asked to.
-    let short = properties.take("timezone").filter(|zone| is_mariadb && !zone.starts_with("disable"));
-    let is_forced = properties.flag("forceConnectionTimeZoneToSession")?.unwrap_or(short.is_some());
-    let preserves_instants = properties.flag("preserveInstants")?.unwrap_or(!is_mariadb);
-
-    let given = properties.take("connectionTimeZone").or(properties.take("serverTimezone")).or(short);
-    let name = given.filter(|name| !["local", "auto", ""].contains(&name.to_lowercase().as_str()));
-    // In a URL, a plus that is not escaped is a blank.
-    let name = name.map_or_else(|| time_zone.clone(), |name| name.replace(' ', "+"));
-    if name == *time_zone && !is_forced {
-        return Ok(None);
-    }
-
-    let zone = Zone::find(&name).ok_or_else(|| {
-        unsupported(format!("connectionTimeZone={name}"), "name a zone such as Asia/Shanghai")
-    })?;
-    if preserves_instants {
-        *time_zone = name;
-    }
-    Ok(is_forced.then(|| match zone {
-        Zone::Region(region) => region.to_string(),
-        Zone::Fixed(seconds) => {
-            let sign = if seconds < 0 { '-' } else { '+' };
-            format!("{sign}{:02}:{:02}", seconds.abs() / 3600, seconds.abs() / 60 % 60)
-        }
-    }))
 }
 
 /// Outside of quotes, a semicolon separates assignments as a comma does.

@@ -24,7 +24,7 @@ pub struct TableInfo {
     pub is_inherited_from: bool,
 }
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct StoredColumn {
     pub name: String,
     /// The SQL of its default: `NULL` without one, and empty for generated columns and those that count up.
@@ -41,9 +41,22 @@ pub struct StoredColumn {
     pub time_step: Option<i64>,
     /// Whether its type cuts values of the type that it is read as: `name`, `"char"`, a negative scale, or an array of these or of `time`.
     pub cuts_values: bool,
+    /// Its type, with the modifiers. Empty in SQLite.
+    pub type_name: String,
+    /// Whether the server parses a string that is written to it, and prints it in its own way.
+    pub parses_text: bool,
+    /// Whether it is a timestamp of PostgreSQL with less than six digits, or an array or a domain of such.
+    pub rounds_times: bool,
+    /// MySQL's `AUTO_INCREMENT`.
+    pub is_counter: bool,
 }
 
 impl StoredColumn {
+    /// Whether MySQL takes some different strings for equal.
+    pub fn has_loose_collation(&self) -> bool {
+        !self.collation.is_empty() && self.collation != "binary" && !self.collation.ends_with("_bin")
+    }
+
     /// The type that the values of this field have to be cast to, if any.
     pub fn cast_of(&self, field: &Field) -> Option<&str> {
         Some(self.cast.as_str()).filter(|cast| !cast.is_empty() && field.data_type.contains(&is_text))
@@ -89,6 +102,10 @@ fn queries(dialect: Dialect, table: &TableName) -> [String; 3] {
     match dialect {
         Dialect::Postgres => {
             let oid = format!("to_regclass({})", dialect.text(&table.sql(dialect)));
+            // `b` is the type of the column's single values: an array's elements, and a domain's base.
+            let element = "pg_type o, pg_type e, pg_type b WHERE o.oid = coalesce(nullif(t.typbasetype, 0), t.oid) \
+                           AND e.oid = CASE o.typcategory WHEN 'A' THEN o.typelem ELSE o.oid END \
+                           AND b.oid = coalesce(nullif(e.typbasetype, 0), e.oid)";
             [
                 format!(
                     "SELECT (relkind <> 'r' OR relispartition OR relhassubclass OR relhastriggers OR relrowsecurity \
@@ -111,7 +128,11 @@ fn queries(dialect: Dialect, table: &TableName) -> [String; 3] {
                      CASE WHEN typname IN ('timestamp', 'timestamptz') AND atttypmod BETWEEN 0 AND 5 THEN (10 ^ (6 - atttypmod))::int END, \
                      (SELECT 1 FROM pg_type b WHERE b.oid IN (t.oid, t.typbasetype) \
                      AND (b.typname IN ('name', 'char', '_name', '_char', '_time', '_timetz') \
-                     OR b.typname IN ('numeric', '_numeric') AND (greatest(atttypmod, t.typtypmod, 4) - 4) & 1024 > 0) LIMIT 1) \
+                     OR b.typname IN ('numeric', '_numeric') AND (greatest(atttypmod, t.typtypmod, 4) - 4) & 1024 > 0) LIMIT 1), \
+                     format_type(atttypid, atttypmod), \
+                     (SELECT 1 FROM {element} AND b.typcategory NOT IN ('S', 'E') AND b.typname NOT IN ('json', 'xml')), \
+                     (SELECT 1 FROM {element} AND b.typname IN ('timestamp', 'timestamptz') \
+                       AND greatest(atttypmod, t.typtypmod, e.typtypmod) BETWEEN 0 AND 5) \
                      FROM pg_attribute JOIN pg_type t ON t.oid = atttypid LEFT JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum) \
                      WHERE attrelid = {oid} AND attnum > 0 AND NOT attisdropped ORDER BY attnum"
                 ),
@@ -141,7 +162,8 @@ fn queries(dialect: Dialect, table: &TableName) -> [String; 3] {
                 ),
                 format!(
                     "SELECT column_name, CASE WHEN extra NOT LIKE '%auto_increment%' AND extra NOT LIKE '% GENERATED%' THEN 'DEFAULT' END, \
-                     '', collation_name, is_nullable = 'NO', data_type IN ('float', 'double', 'bit') \
+                     '', collation_name, is_nullable = 'NO', data_type IN ('float', 'double', 'bit'), '', 0, \
+                     column_type, data_type = 'set' OR character_octet_length IS NULL, 0, extra LIKE '%auto_increment%' \
                      FROM information_schema.columns WHERE {own} ORDER BY ordinal_position"
                 ),
                 format!(
@@ -189,6 +211,10 @@ impl TableInfo {
             is_float: flag(row, 5),
             time_step: text(row, 6).parse().ok(),
             cuts_values: flag(row, 7),
+            type_name: text(row, 8),
+            parses_text: flag(row, 9),
+            rounds_times: flag(row, 10),
+            is_counter: flag(row, 11),
         };
         let index = |rows: &[Row]| Index {
             name: text(&rows[0], 0),

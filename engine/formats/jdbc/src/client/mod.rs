@@ -122,6 +122,14 @@ impl Endpoint {
         self.within_timeout(connect).await
     }
 
+    /// Follows `connectionTimeZone=SERVER`. Connections that are made afterwards convert times by that zone.
+    pub(crate) async fn learn_zone(&mut self, client: &mut Connection) -> Result<()> {
+        if self.session.asks_for_zone {
+            self.time_zone = mysql::session_zone(client).await?;
+        }
+        Ok(())
+    }
+
     pub(crate) async fn within_timeout<T>(&self, connect: impl Future<Output = Result<T>>) -> Result<T> {
         let silent =
             || of_server(&self.to_string(), UNREACHABLE, &format!("no answer in {} s", self.connect_seconds));

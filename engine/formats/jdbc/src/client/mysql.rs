@@ -92,6 +92,27 @@ pub async fn connect(endpoint: &Endpoint) -> Result<Connection> {
     Ok(Box::new(client))
 }
 
+/// The name of the zone in which the server shows times.
+pub async fn session_zone(client: &mut Connection) -> Result<String> {
+    const JANUARY_AND_JULY_2025: [i64; 2] = [1_736_899_200, 1_752_537_600];
+    let query = "SELECT IF(@@time_zone = 'SYSTEM', @@system_time_zone, @@time_zone)";
+    let name = client.value(query).await?.unwrap_or_default();
+    let zone = Zone::find(&name);
+
+    // The system's zone is an abbreviation, and CST is that of Chicago as well as of Shanghai.
+    for instant in JANUARY_AND_JULY_2025 {
+        let query = format!("SELECT TIMESTAMPDIFF(SECOND, '1970-01-01', FROM_UNIXTIME({instant}))");
+        let offset = client.number(&query).await? - instant;
+        if zone.is_none_or(|zone| zone.offset(instant) != offset) {
+            return Err(error::invalid(format!(
+                "the server calls its time zone {name}, which does not tell its rules; \
+                 set connectionTimeZone to a name such as Asia/Shanghai"
+            )));
+        }
+    }
+    Ok(name)
+}
+
 /// `broken` is the SQLSTATE of a connection that fails.
 fn failed(server: &str, failure: &Error, broken: &'static str) -> SourceError {
     let Error::Server(answer) = failure else {

@@ -6,6 +6,7 @@ use crate::column::{Column, TypeOptions};
 use crate::error::{CONFLICT, Result, in_task};
 use crate::values::BatchBuilder;
 use crate::{Dialect, Endpoint, FORMAT, TableName, time};
+use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
 use async_trait::async_trait;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
@@ -16,6 +17,7 @@ use firesteel_sources::scan::{Split, SplitReader};
 use futures::{StreamExt, stream};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
+use tokio::sync::mpsc::Sender;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Select {
@@ -52,6 +54,8 @@ pub struct JdbcReader {
     pub(super) snapshot_id: Option<String>,
     /// A view or a query may call `random()`.
     pub(super) is_plain_table: bool,
+    /// A user's query may call a function that writes, if only to a temporary table.
+    pub(super) may_write: bool,
     /// In the driver, where it keeps the snapshot open.
     #[serde(skip)]
     pub(super) _snapshot: Option<Arc<Snapshot>>,
@@ -65,7 +69,9 @@ impl JdbcReader {
             client.execute(statement).await?;
         }
         let begin = match dialect {
+            Dialect::Postgres if self.may_write => "BEGIN ISOLATION LEVEL REPEATABLE READ",
             Dialect::Postgres => BEGIN,
+            Dialect::MySql if self.may_write => "START TRANSACTION",
             Dialect::MySql => "START TRANSACTION READ ONLY",
             Dialect::Sqlite => "PRAGMA query_only = 1",
         };
@@ -94,6 +100,28 @@ impl JdbcReader {
         }
         Ok(client)
     }
+}
+
+/// The last batch follows the commit, because a consumer that has its rows ends the read.
+async fn read_and_commit(mut client: Connection, scan: Scan, batches: Sender<RecordBatch>) -> Result<()> {
+    let (sender, mut receiver) = tokio::sync::mpsc::channel(1);
+    let all_but_last = async {
+        let mut last = None;
+        while let Some(batch) = receiver.recv().await {
+            if let Some(earlier) = last.replace(batch) {
+                let _ = batches.send(earlier).await;
+            }
+        }
+        last
+    };
+    let (read, last) = futures::join!(client.read(scan, sender), all_but_last);
+    read?;
+
+    client.execute("COMMIT").await?;
+    if let Some(last) = last {
+        let _ = batches.send(last).await;
+    }
+    Ok(())
 }
 
 #[async_trait]
@@ -134,7 +162,14 @@ impl SplitReader for JdbcReader {
         };
         let (sender, mut receiver) = tokio::sync::mpsc::channel(1);
         // The stream drives the read, so a cancelled query ends it, and its error cannot get lost.
-        let end = stream::once(async move { client.read(scan, sender).await });
+        let may_write = self.may_write;
+        let end = stream::once(async move {
+            if may_write {
+                read_and_commit(client, scan, sender).await
+            } else {
+                client.read(scan, sender).await
+            }
+        });
         let error = end.filter_map(|end| std::future::ready(end.err().map(|error| Err(in_task(error)))));
         let batches = stream::poll_fn(move |context| receiver.poll_recv(context)).map(Ok);
         Ok(Box::pin(RecordBatchStreamAdapter::new(Arc::clone(schema), stream::select(batches, error))))

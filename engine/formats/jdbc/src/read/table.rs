@@ -24,7 +24,7 @@ use firesteel_macros::outline_futures;
 use firesteel_sources::SourceError;
 use firesteel_sources::scan::{Split, SplitScanExec};
 use firesteel_sources::split_table::SplitTable;
-use firesteel_types::Field;
+use firesteel_types::{DataType, Field};
 use std::any::Any;
 use std::sync::Arc;
 
@@ -45,18 +45,22 @@ pub struct JdbcTable {
     pub(super) bytes: Option<u64>,
     pub(super) is_grouped: bool,
     follows_collation: bool,
+    /// The columns in which MySQL finds `PAID` for `paid`.
+    loose_columns: Vec<String>,
     /// About options that are ignored.
     pub notices: Vec<String>,
 }
 
 impl JdbcTable {
     /// `declared` are the columns that a statement lists: these are read, in their types.
-    pub async fn open(options: JdbcOptions, declared: Option<&[Field]>) -> Result<Self> {
+    pub async fn open(mut options: JdbcOptions, declared: Option<&[Field]>) -> Result<Self> {
         let (dialect, mut client) = (options.endpoint.dialect, options.endpoint.connect().await?);
+        options.endpoint.learn_zone(&mut client).await?;
         if let Some(statement) = &options.read.session_init {
             client.use_session().await?;
             client.execute(statement).await?;
         }
+        let mut loose_columns = Vec::new();
         let (name, table, from, bytes) = match &options.relation {
             Relation::Subquery(query) => ("(query)".to_owned(), None, query.clone(), None),
             Relation::Table(given) => {
@@ -64,6 +68,8 @@ impl JdbcTable {
                 match TableInfo::load(&mut client, &table).await? {
                     // A view has no size.
                     Some(info) => {
+                        let loose = info.columns.iter().filter(|column| column.has_loose_collation());
+                        loose_columns.extend(loose.map(|column| column.name.clone()));
                         let bytes = Some(info.bytes).filter(|bytes| *bytes > 0 || info.is_transactional);
                         (given.to_string(), Some(table.clone()), table.sql(dialect), bytes)
                     }
@@ -82,6 +88,7 @@ impl JdbcTable {
             bytes,
             is_grouped: false,
             follows_collation: false,
+            loose_columns,
             notices,
         };
         opened.columns = match opened.describe(&mut client, declared).await {
@@ -159,6 +166,19 @@ impl JdbcTable {
     #[must_use]
     pub fn with_sparks_filters(&self) -> Self {
         Self { follows_collation: true, ..self.clone() }
+    }
+
+    /// Whether a filter of Spark's on this column may find other rows than a comparison of its bytes.
+    pub fn filters_by_collation(&self, name: &str) -> bool {
+        let is_collated = |column: &Column| match self.options.endpoint.dialect {
+            Dialect::MySql => self.loose_columns.contains(&column.name),
+            // A `char(n)` only ignores its padding, as the engine does.
+            Dialect::Postgres | Dialect::Sqlite => {
+                column.comparison == Comparison::Collated && !matches!(column.data_type, DataType::Char(_))
+            }
+        };
+        let at = position(self.columns.iter().map(|column| column.name.as_str()), name);
+        self.options.read.pushes_filters && at.is_some_and(|at| is_collated(&self.columns[at]))
     }
 
     /// With the lengths of `CHAR` and `VARCHAR`.
@@ -337,6 +357,9 @@ impl TableProvider for JdbcTable {
             session_init: options.read.session_init.clone(),
             snapshot_id: snapshot.as_ref().map(|snapshot| snapshot.id.clone()),
             is_plain_table: self.table.is_some() && self.bytes.is_some(),
+            may_write: matches!(options.relation, Relation::Subquery(_))
+                && options.endpoint.dialect != Dialect::Sqlite
+                && !options.endpoint.session.is_read_only,
             _snapshot: snapshot,
         };
         Ok(Arc::new(SplitScanExec::new(

@@ -30,13 +30,10 @@ impl JdbcWrite {
                 dialect.column_type(&field.name, data_type).ok().filter(|_| is_cast).unwrap_or_default();
             StoredColumn {
                 name: field.name.clone(),
-                default: String::new(),
                 cast,
-                collation: String::new(),
                 is_required: !field.nullable,
-                time_step: None,
-                cuts_values: false,
                 is_float: matches!(data_type, DataType::Float | DataType::Double),
+                ..StoredColumn::default()
             }
         };
         let columns = self.fields.iter().map(column);

@@ -1,5 +1,6 @@
 //! From the staging table into a table that is there: inserts, upserts and counters.
 
+use super::counter::Numbering;
 use super::options::OnConflict;
 use super::progress::Progress;
 use super::stage::TAG;
@@ -64,9 +65,15 @@ impl JdbcWrite {
     ) -> Result<String> {
         let dialect = self.endpoint.dialect;
         let stored = self.fields.iter().map(|field| Ok(&info.column(&field.name, &self.table)?.name));
-        let columns = dialect.quote_all(stored.collect::<Result<Vec<_>>>()?);
-        let values: Vec<String> =
+        let mut columns = stored.collect::<Result<Vec<_>>>()?;
+        let mut values: Vec<String> =
             self.fields.iter().map(|field| format!("{NEW}.{}", self.quoted(&field.name))).collect();
+        if let Some(counter) = self.numbered_column(info) {
+            columns.push(&counter.name);
+            values.push(Numbering::next_number());
+        }
+
+        let columns = dialect.quote_all(columns);
         let overriding = self.overriding();
         Ok(format!(
             "INSERT INTO {} ({columns}){overriding} SELECT {} FROM {source} {NEW}{rest}",
@@ -254,8 +261,14 @@ impl Staged {
         progress: Progress<'_>,
     ) -> Result<()> {
         let (write, dialect) = (&self.write, client.dialect());
+        let numbering = match write.numbered_column(info) {
+            Some(_) => Some(Numbering::begin(client).await?),
+            None => None,
+        };
         if let Some(spool) = &self.spool {
-            return spool.insert(client, &write.insert_template(target, info)?, progress.shown).await;
+            return spool
+                .insert(client, &write.insert_template(target, info)?, numbering, progress.shown)
+                .await;
         }
 
         let source = progress.watch("checking keys", None, self.source(client, info)).await?;

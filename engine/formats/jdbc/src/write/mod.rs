@@ -3,6 +3,7 @@
 mod changes;
 mod commit;
 mod condition;
+mod counter;
 mod create;
 mod environment;
 mod fill;

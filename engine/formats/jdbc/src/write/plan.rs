@@ -63,7 +63,7 @@ impl JdbcWrite {
         partition_by: &[String],
         (settings, ids): (&BTreeMap<String, String>, &WriteIds),
     ) -> Result<Planned> {
-        let endpoint = given.endpoint.clone();
+        let mut endpoint = given.endpoint.clone();
         if endpoint.session.is_read_only {
             return Err(invalid("the connection has readOnly=true; write through another"));
         }
@@ -72,6 +72,7 @@ impl JdbcWrite {
             Dialect::Sqlite => open_sqlite(&endpoint, &endpoint.database, true)?,
             _ => endpoint.connect().await?,
         };
+        endpoint.learn_zone(&mut client).await?;
         let table = table_info::qualified(&mut client, given.table()?).await?;
         let of_session = settings.get(WRITE_ID.about.name).filter(|id| !id.is_empty());
         let id = given.write.write_id.as_ref().map(|id| WriteId::new(id, &table));
@@ -123,6 +124,9 @@ impl JdbcWrite {
                         "other objects depend on {}, so it keeps its columns and their types",
                         write.table
                     ));
+                }
+                if empties && !write.options.truncate {
+                    notices.extend(write.changed_values(&info));
                 }
                 write.target = Some(info);
             }

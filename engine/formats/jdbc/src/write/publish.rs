@@ -195,6 +195,7 @@ impl<'a> Publication<'a> {
         progress: Progress<'_>,
     ) -> Result<()> {
         let dialect = client.dialect();
+        let mut renumbered = Vec::new();
         for staged in self.all {
             let write = &staged.write;
             self.current = Some(staged);
@@ -214,7 +215,10 @@ impl<'a> Publication<'a> {
                 }
                 (Method::Create, _, old) => staged.create_table(client, old, progress).await?,
                 (Method::Insert { empties }, ..) if let Some(existing) = &existing => {
-                    staged.insert(client, existing, empties, progress).await?
+                    staged.insert(client, existing, empties, progress).await?;
+                    if empties && write.restarted_counter(&existing.info).is_some() {
+                        renumbered.push(write);
+                    }
                 }
                 (Method::Change, Mode::Change(changes), Some(info)) => {
                     staged.add_partitions(client).await?;
@@ -230,7 +234,12 @@ impl<'a> Publication<'a> {
         }
         self.current = None;
         self.evidence = Some(Evidence::leave(client, self.all).await?);
-        client.execute("COMMIT").await.map(drop)
+        client.execute("COMMIT").await?;
+
+        for write in renumbered {
+            self.published.notices.extend(write.set_counter_back(client).await);
+        }
+        Ok(())
     }
 }
 

@@ -3,6 +3,7 @@
 //! Only one connection can insert them atomically, and that is the driver's: a task might run twice.
 
 use super::JdbcWrite;
+use super::counter::Numbering;
 use crate::client::{Connection, InsertTemplate};
 use crate::error::{Result, other};
 use crate::table_info::TableInfo;
@@ -92,6 +93,7 @@ impl Spool {
         &self,
         client: &mut Connection,
         template: &InsertTemplate,
+        numbering: Option<Numbering>,
         progress: &CommitProgress,
     ) -> Result<()> {
         let mut file = self.writer.get_ref();
@@ -99,7 +101,10 @@ impl Spool {
 
         let mut sent = 0;
         for batch in StreamReader::try_new_buffered(file, None).map_err(failed)? {
-            let batch = batch.map_err(failed)?;
+            let mut batch = batch.map_err(failed)?;
+            if let Some(numbering) = numbering {
+                batch = numbering.numbered(&batch, sent)?;
+            }
             progress.report("publishing", Some(sent as f64 / self.rows.max(1) as f64));
             client.insert(template, &batch).await?;
             sent += batch.num_rows() as u64;
@@ -128,6 +133,7 @@ impl JdbcWrite {
             );
             columns.push(&column.name);
         }
+        columns.extend(self.numbered_column(info).map(|counter| &counter.name));
 
         Ok(InsertTemplate {
             table: target.sql(dialect),

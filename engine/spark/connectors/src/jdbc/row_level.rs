@@ -16,7 +16,8 @@ use firesteel_spark_files::Scan;
 use firesteel_spark_session::catalog::Table;
 use firesteel_spark_session::errors::invalid_plan;
 use firesteel_spark_session::{Output, StatementContext};
-use firesteel_spark_tree::{Condition, DataType, Expression, Field, Options, Relation, RowChange};
+use firesteel_spark_tree::{Condition, DataType, Expression, Field, Literal, Options, Relation, RowChange};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Of a statement whose rows other transactions change before it can.
@@ -84,6 +85,7 @@ fn try_change(
         Some(&Vec::from_iter(table.schema.iter().cloned().map(Field::with_lengths_in_type))),
     )?;
     check_not_staged(cx, &opened)?;
+    note_collations(cx, statement, table, &opened);
     let (identified, identity) = cx.wait(opened.with_row_identity())?.map_err(condition)?;
     let whole = WholeTable { columns: opened.fields(), table: Arc::new(identified) };
     let rewrite = Rewrite::of_files(cx, statement.target().clone(), qualifier(table), Box::new(whole));
@@ -130,6 +132,63 @@ fn try_change(
         ("num_inserted_rows", sum(|action| matches!(action, RowAction::Insert(_)))),
     ];
     counts_output(if matches!(statement, RowChange::Merge(_)) { &all } else { &all[..1] })
+}
+
+/// The same condition in a query is sent to the database, and may have shown the user other rows.
+fn note_collations(cx: &StatementContext<'_>, statement: &RowChange, table: &Table, opened: &JdbcTable) {
+    let conditions: Vec<&Expression> = match statement {
+        RowChange::Delete { condition, .. } | RowChange::Update { condition, .. } => {
+            condition.iter().collect()
+        }
+        RowChange::Merge(merge) => {
+            let clauses = merge.matched.iter().chain(&merge.not_matched_by_source);
+            clauses.flat_map(|clause| &clause.condition).chain([&merge.condition]).collect()
+        }
+    };
+    for column in compared_with_texts(conditions).into_iter().filter(|name| opened.filters_by_collation(name))
+    {
+        cx.engine.notify(format!(
+            "{} compares {}.{column} by its bytes, while a query's filter follows its collation and may find more rows; \
+             to ignore case here too, compare lower({column})",
+            statement.keyword(),
+            table.name
+        ));
+    }
+}
+
+/// The names of the columns that these conditions compare with constant strings.
+fn compared_with_texts(mut conditions: Vec<&Expression>) -> BTreeSet<&String> {
+    const COMPARISONS: [&str; 13] = [
+        "==",
+        "<=>",
+        "!=",
+        "<",
+        "<=",
+        ">",
+        ">=",
+        "in",
+        "between",
+        "like",
+        "startswith",
+        "endswith",
+        "contains",
+    ];
+
+    let mut names = BTreeSet::new();
+    while let Some(condition) = conditions.pop() {
+        let Expression::Function { name, arguments, .. } = condition else { continue };
+        let name = name.to_lowercase();
+        let has_text = arguments.iter().any(|own| matches!(own, Expression::Literal(Literal::String(_))));
+        if ["and", "or", "not"].contains(&name.as_str()) {
+            conditions.extend(arguments);
+        } else if has_text && COMPARISONS.contains(&name.as_str()) {
+            names.extend(arguments.iter().filter_map(|argument| match argument {
+                Expression::Column { parts, .. } => parts.last(),
+                _ => None,
+            }));
+        }
+    }
+    names
 }
 
 fn value(effect: &Effect, column: usize) -> Option<&Expression> {
