@@ -61,6 +61,10 @@ def follows(name, columns):
     eventually(synced, run(f"SELECT {', '.join(columns)} FROM {name} ORDER BY 1, 2"))
 
 
+def tells(name, words):
+    eventually(lambda: words in str(until(name)["events"]), True)
+
+
 def fails(name, words, rest=""):
     start(name, rest)
     assert words in (problem := until(name, "failed")["problem"]), problem
@@ -159,18 +163,40 @@ def restored_while_idle(name):
 
 
 def latest(name):
-    run(f"CREATE TABLE {name} (id int PRIMARY KEY); INSERT INTO {name} VALUES (1)")
+    run(f"CREATE TABLE {name} (id int PRIMARY KEY, note text); INSERT INTO {name} VALUES (1, ''), (3, '{TOASTED}')")
     sql(f"CREATE SYNC {name} FROM {name} INTO db.{name} USING paimon START AT latest ON LOSS STOP EVERY '1 day'")
     sql(f"START SYNC {name}")
     until(name, lag=0)
-    run(f"INSERT INTO {name} VALUES (2), (3)")
+    run(f"INSERT INTO {name} VALUES (2); UPDATE {name} SET id = 3 WHERE id = 3")
     # Unless midnight has come between.
     eventually(lambda: sum(map(until(name).get, ["lag", "messages"])), 2)
     sql(f"STOP SYNC {name}; START SYNC {name}")
     eventually(lambda: rows(f"SELECT id FROM db.{name} ORDER BY id"), [(2,), (3,)])
+    tells(name, "lack long values that no event has, such as of note")
     run(f"DROP TABLE {name}; CREATE TABLE {name} (id int PRIMARY KEY)")
     sql(f"STOP SYNC {name}; START SYNC {name}")
     assert "are lost" in until(name, "failed")["problem"]
+
+
+def warned(name):
+    run(f"""CREATE TABLE {name} (id int NOT NULL UNIQUE, n int, note text, twice int GENERATED ALWAYS AS (2 * n) STORED)
+                PARTITION BY RANGE (id);
+            ALTER TABLE {name} REPLICA IDENTITY USING INDEX {name}_id_key;
+            CREATE TABLE bare PARTITION OF {name} FOR VALUES FROM (0) TO (10);
+            CREATE TABLE keyed PARTITION OF {name} (PRIMARY KEY (n)) FOR VALUES FROM (10) TO (20);
+            CREATE UNLOGGED TABLE scratch PARTITION OF {name} DEFAULT;
+            INSERT INTO {name} VALUES (1, 1, '__debezium_unavailable_value'), (11, 1, '')""")
+    start(name, "USING delta")
+    until(name, messages=2)
+    tells(name, "ALTER TABLE bare REPLICA IDENTITY")
+    tells(name, "ALTER TABLE keyed REPLICA IDENTITY")
+    tells(name, "are not synced: scratch")
+    tells(name, "are not synced: twice")
+    tells(name, f"{name}.note has the text")
+
+    # The log does not say that 12 was 11.
+    run(f"INSERT INTO {name} VALUES (2, 2); UPDATE {name} SET id = 12 WHERE id = 11")
+    follows(name, ["id", "n"])
 
 
 def while_stopped(name, *steps):
@@ -193,7 +219,6 @@ def altered(name):
             CREATE TABLE {name} (id int NOT NULL UNIQUE, n bigint, mood mood DEFAULT 'sad', card text DEFAULT 'private')
             PARTITION BY RANGE (id); CREATE TABLE low PARTITION OF {name} FOR VALUES FROM (0) TO (10);
             ALTER TABLE {name} REPLICA IDENTITY USING INDEX {name}_id_key; INSERT INTO {name} VALUES (1, 1), (2, 2)""")
-    fails(name, "ALTER TABLE low REPLICA IDENTITY")
     run(f"""UPDATE {name} SET n = n + 1; ALTER TABLE {name} ADD PRIMARY KEY (id), REPLICA IDENTITY DEFAULT;
             CREATE PUBLICATION own FOR TABLE {name} WITH (publish_via_partition_root)""")
     run(f"ALTER TABLE {name} ADD code int DEFAULT 1")

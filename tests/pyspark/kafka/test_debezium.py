@@ -64,7 +64,7 @@ def test_order_across_partitions(name):
     send(name, *(change("r", 6, 60_000, id=key, s=0) for key in ["", "gone", "kept"]), partition=1)
     send(name, change("u", 7, 60_000, id="", s=1), change("d", 8, 60_000, id="gone"))
     start(name, "USING delta FORMAT debezium KEYS (id) PARTITIONED BY (id)")
-    until(name, total=8)
+    assert "Delta reads its empty strings as NULL" in str(until(name, total=8)["events"])
     same(rows(f"SELECT id, s FROM db.{name} ORDER BY id"), [(None, 1), ("kept", 0)])
 
     send(name, change("d", 9, 60_000, id=""))
@@ -93,6 +93,32 @@ def test_decimals_become_text(name):
     zeros = "0" * 30
     expected = [(f"1.{zeros}", None, '[{"n":1}]'), (f"-500000000.{zeros}", "free", '[{"n":3}]')]
     same(rows(f"SELECT big, price, users FROM db.{name} WHERE id <> 2 ORDER BY id"), expected)
+
+
+def test_arrays_and_what_is_misread(name):
+    def array(field, items):
+        return {"field": field, "type": "array", "items": items}
+
+    decimal = {"name": "org.apache.kafka.connect.data.Decimal", "parameters": {"scale": "2"}}
+    fields = [
+        array("days", {"name": "io.debezium.time.Date"}),
+        array("prices", {"type": "array", "items": decimal}),
+        array("times", {"name": "io.debezium.time.MicroTimestamp"}),
+        array("words", {"type": "string"}),
+    ]
+    arrays = {"days": [1, None], "prices": [["+y4="], []], "times": [1_500_000], "words": ["AQ=="]}
+    row = change("c", 1, 1, id="007", at=1_700_000_000_000, **arrays)
+    send(name, {"schema": {"fields": [{"field": "after", "fields": fields}]}, "payload": row})
+    start(name, "(id INT, at TIMESTAMP) USING delta FORMAT debezium KEYS (id)")
+    said = str(until(name, total=1)["events"])
+    assert "007 and 7 are one row" in said and "looks like" not in said
+    same(
+        rows(f"SELECT days, prices, times, words FROM db.{name}"),
+        [('["1970-01-02",null]', "[[-12.34],[]]", '["1970-01-01T00:00:01.500"]', '["AQ=="]')],
+    )
+
+    send(name, change("u", 2, 1, id=7, at=1_700_000_000_000_000))
+    assert "now has one that looks like microseconds" in str(until(name, total=2)["events"])
 
 
 def test_avro_values_that_fit_no_column(name):

@@ -64,7 +64,8 @@ def test_shapes(name):
     until(name, total=4, bad=1)
     same(rows(f"SELECT n, __key__ FROM db.{name} ORDER BY n"), [(n, "0x000000C8") for n in range(1, 6)])
 
-    assert "equals its source" in sql(f"VERIFY SYNC {name}")
+    said = sql(f"VERIFY SYNC {name}")
+    assert "equals its source" in said and "values are not compared" in said
     spark.sql(f"DELETE FROM db.{name} WHERE n = 4")
     assert "1 missing (such as partition 0, offset 1)" in sql(f"VERIFY SYNC {name}", fails=True)
 

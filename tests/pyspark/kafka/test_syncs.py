@@ -227,7 +227,7 @@ def test_restored_while_running(name):
     sync.restore()
 
     send(name, "worse", {"n": 4})
-    until(name, messages=5)
+    assert "some bad messages a second time" in str(until(name, messages=5)["events"])
     same(sync.numbers(), [1, 2, 3, 4])
     assert ("worse",) in rows(f"SELECT string(value) FROM db.{name}__errors")
 

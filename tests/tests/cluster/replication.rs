@@ -29,6 +29,11 @@ fn tables_share_a_slot_and_are_widened_and_verified() {
 }
 
 #[test]
+fn a_sync_tells_what_the_log_lacks_and_runs() {
+    assert_checks_pass(&["warned"]);
+}
+
+#[test]
 fn a_sync_follows_changed_keys() {
     assert_checks_pass(&["rekeyed"]);
 }

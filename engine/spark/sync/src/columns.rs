@@ -20,7 +20,7 @@ use firesteel_spark_session::errors::invalid_stream;
 use firesteel_spark_tree::Condition;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Files of the checkpoint: all columns; the sync's column list as it was last followed; how values are encoded.
 const MAPPING: &str = "columns";
@@ -54,6 +54,8 @@ pub struct TableColumns {
     encodings: BTreeMap<String, Encoding>,
     /// Columns' indexes, with the types that they could not get in this run.
     refused: Vec<(usize, ColumnType)>,
+    /// The notices about values that this run has given.
+    told: BTreeSet<String>,
 }
 
 impl TableColumns {
@@ -74,6 +76,7 @@ impl TableColumns {
             declared: read(&directory, DECLARED)?.unwrap_or_else(|| mapping.clone()),
             encodings: read(&directory, ENCODINGS)?.unwrap_or_default(),
             refused: Vec::new(),
+            told: BTreeSet::new(),
             key_paths,
             is_of_database: target.is_of_database,
             table,
@@ -274,6 +277,12 @@ impl TableColumns {
                 _ => so_far,
             };
             wanted.extend((wider != *data_type).then_some((at, wider)));
+
+            if let Some(notice) = self.misreading(at, hint).filter(|_| wider == *data_type)
+                && self.told.insert(notice.clone())
+            {
+                cx.record_event(notice);
+            }
         }
 
         for (at, to) in wanted {
@@ -281,6 +290,33 @@ impl TableColumns {
             is_changed |= self.widen(cx, at, to, is_needed)?;
         }
         Ok(is_changed)
+    }
+
+    /// What becomes of a value with this hint if its column stays as it is.
+    fn misreading(&self, at: usize, hint: Hint) -> Option<String> {
+        let ColumnMapping { name, data_type, .. } = &self.mapping[at];
+        let table = &self.sync.table;
+        match hint {
+            Hint::Declares(ColumnType::String) if data_type.is_number() && self.keys().contains(&at) => {
+                Some(format!(
+                    "the key {name} of {table} is {data_type}, and its source has texts, so 007 and 7 are one row; \
+                 ALTER SYNC … ({name} STRING) keeps them apart"
+                ))
+            }
+            Hint::Encoded(own) => {
+                let fixed = self.encodings.get(name)?.unit()?;
+                let found = own.unit().filter(|found| *found != fixed)?;
+                Some(format!(
+                    "{name} of {table} is read in {fixed}, as its first values were, and now has one that looks like \
+                     {found}; if its precision has changed, let Debezium send schemas"
+                ))
+            }
+            Hint::EmptyPartition => Some(format!(
+                "{table} is partitioned by {name}, so Delta reads its empty strings as NULL; \
+                 coalesce({name}, '') gives them back, and Iceberg keeps both apart"
+            )),
+            Hint::Declares(_) | Hint::Needs(_) => None,
+        }
     }
 
     /// In plain JSON, one stray word must not make text of a column of numbers.
@@ -374,6 +410,9 @@ impl TableColumns {
             keys: self.keys(),
             encodings: self.encodings.clone(),
             has_plain_texts: self.is_of_database,
+            lose_empty_texts: Vec::from_iter(
+                (0..self.mapping.len()).filter(|at| sql::loses_empty_texts(&self.sync, &self.mapping[*at])),
+            ),
             ..MessageLayout::default()
         }
     }

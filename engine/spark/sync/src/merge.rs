@@ -3,9 +3,7 @@
 //! It applies the last change of each key. A change is ignored if its key has had a later one, so a batch may come twice.
 
 use super::sql::{self, Column, MESSAGES, listed, quoted, select_list};
-use firesteel_common::sync::{
-    ColumnMapping, ColumnType, SyncDefinition, TableFormat, UNAVAILABLE, quoted_text,
-};
+use firesteel_common::sync::{ColumnMapping, ColumnType, SyncDefinition, UNAVAILABLE, quoted_text};
 
 /// A lower position with a time that is so much later is of a new or restored server. If only its clock has jumped,
 /// a change that is sent again counts until those behind it are sent again, too.
@@ -70,11 +68,7 @@ impl ChangeBatch<'_> {
     pub fn keys_match(&self) -> String {
         let is_same = |column: &ColumnMapping| {
             let name = quoted(&column.name);
-            // Delta reads the partition of the empty string as NULL.
-            let loses_empty = self.sync.using == TableFormat::Delta
-                && column.data_type == ColumnType::String
-                && self.sync.partitioned_by.iter().any(|key| column.is_named(&key.column));
-            if loses_empty {
+            if sql::loses_empty_texts(self.sync, column) {
                 format!("coalesce(t.{name}, '') = s.{name}")
             } else {
                 format!("t.{name} = s.{name}")

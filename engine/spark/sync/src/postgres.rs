@@ -118,9 +118,6 @@ impl Database {
         };
         (sync.format, sync.keys) =
             (MessageFormat::Debezium, table.keys.iter().map(column_of).collect::<Result<_, _>>()?);
-        if !table.generated.is_empty() {
-            cx.engine.notify(format!("generated columns are not synced: {}", table.generated.join(", ")));
-        }
         Ok(Target { sync, mapping, is_of_database: true })
     }
 }

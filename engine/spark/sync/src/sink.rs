@@ -2,6 +2,7 @@
 
 use super::columns::TableColumns;
 use super::instance;
+use super::merge::ChangeBatch;
 use super::messages::Messages;
 use super::postgres::Database;
 use super::restores;
@@ -72,23 +73,30 @@ impl SyncSink {
     }
 }
 
+/// Writes the table of bad messages.
+struct ErrorsSink {
+    sink: LakeSink,
+    /// The table has messages that this run reads again.
+    is_ahead: bool,
+}
+
 /// That table lies apart, so a restore of the sync's own leaves it ahead of the checkpoint. It would skip new batches.
 fn errors_sink(
     cx: &StatementContext<'_>,
     columns: &TableColumns,
     query_id: &str,
     timeline: &Timeline,
-) -> Result<LakeSink, Condition> {
+) -> Result<ErrorsSink, Condition> {
     let name = columns.table.errors_name();
     let id = columns.directory.text(ERRORS_ID)?;
     let sink = LakeSink::of_table(&name, id.as_deref().unwrap_or(query_id));
     if !sink.is_ahead(&fresh(cx), timeline)? {
-        return Ok(sink);
+        return Ok(ErrorsSink { sink, is_ahead: false });
     }
 
     let new_id = uuid::Uuid::new_v4().to_string();
     columns.directory.overwrite(ERRORS_ID, new_id.clone().into_bytes())?;
-    Ok(LakeSink::of_table(&name, &new_id))
+    Ok(ErrorsSink { sink: LakeSink::of_table(&name, &new_id), is_ahead: true })
 }
 
 impl Sink for SyncSink {
@@ -148,7 +156,7 @@ struct TableSink {
     upkeep: Schedule,
     truncated_at: Option<String>,
     rows: LakeSink,
-    errors: LakeSink,
+    errors: ErrorsSink,
     /// Grows with each `COPY AGAIN`.
     copies: u32,
 }
@@ -247,7 +255,13 @@ impl TableSink {
         let name = &sync.table;
         if bad_rows > 0 {
             table.create_errors(cx, sync)?;
-            append(cx, &self.errors, id, sql::ERRORS)?;
+            append(cx, &self.errors.sink, id, sql::ERRORS)?;
+            if self.errors.is_ahead {
+                cx.record_event(format!(
+                    "the checkpoint is older than {name}__errors, which gets some bad messages a second time; \
+                     SELECT DISTINCT reads each once"
+                ));
+            }
             cx.record_event(format!(
                 "bad messages are in {name}__errors, such as one because {}",
                 survey.reason
@@ -272,18 +286,34 @@ impl TableSink {
         if self.columns.is_of_database && survey.truncation.is_some() {
             changes.replaces_duplicates = !execute(cx, &changes.duplicates())?.is_empty();
         }
-        if survey.has_moves
-            && let [count @ (1..)] = counts(&execute(cx, &changes.incomplete_rows())?.concat())
-        {
-            cx.record_event(format!(
-                "{count} rows of {name} have got a new key, and lack long values that no event has; \
-                 REPLICA IDENTITY FULL prevents that"
-            ));
-        }
+        self.note_incomplete_rows(cx, survey, &changes)?;
 
         // A `MERGE` names its source in many queries, each of which would resolve it again.
         define_view(cx, CHANGES, select(&fresh(cx), &changes.source())?)?;
         execute(cx, &changes.merge(CHANGES)).map(drop)
+    }
+
+    fn note_incomplete_rows(
+        &self,
+        cx: &StatementContext<'_>,
+        survey: &Survey,
+        changes: &ChangeBatch<'_>,
+    ) -> Result<(), Condition> {
+        let TableColumns { sync, is_of_database, .. } = &self.columns;
+        let Some(column) = &survey.incomplete_column else { return Ok(()) };
+        // After a copy, the table has the earlier values of each row that keeps its key.
+        let has_all_rows = *is_of_database && sync.start_at == "earliest" && !survey.has_moves;
+        if has_all_rows || counts(&execute(cx, &changes.incomplete_rows())?.concat()) == [0] {
+            return Ok(());
+        }
+
+        let repair = if *is_of_database { ", and ALTER SYNC … COPY AGAIN fills them in" } else { "" };
+        cx.record_event(format!(
+            "rows that are new to {} or have a new key lack long values that no event has, such as of {column}; \
+             REPLICA IDENTITY FULL prevents that{repair}",
+            sync.table
+        ));
+        Ok(())
     }
 }
 

@@ -43,6 +43,13 @@ fn derived_name(sync: &SyncDefinition, key: &PartitionKey) -> Option<String> {
     is_derived.then(|| format!("__{}_{}__", key.column.trim_matches('_'), key.transform.as_str()))
 }
 
+/// Delta reads the partition of the empty string as NULL.
+pub fn loses_empty_texts(sync: &SyncDefinition, column: &ColumnMapping) -> bool {
+    sync.using == TableFormat::Delta
+        && column.data_type == ColumnType::String
+        && sync.partitioned_by.iter().any(|key| column.is_named(&key.column))
+}
+
 pub fn partitioned_by(sync: &SyncDefinition) -> String {
     let keys = listed(&sync.partitioned_by, |key| match (derived_name(sync, key), key.transform) {
         (Some(name), _) => quoted(&name),

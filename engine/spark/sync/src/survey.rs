@@ -17,6 +17,8 @@ pub struct Survey {
     pub has_several_documents: bool,
     /// A row has got another key, and its event lacks a value.
     pub has_moves: bool,
+    /// A column whose value some event lacks.
+    pub incomplete_column: Option<String>,
     pub has_new_keys: bool,
     /// No key has two events.
     pub has_unique_keys: bool,
@@ -43,15 +45,18 @@ impl Survey {
              count_if(m.rescued IS NOT NULL AND m.error IS NULL AND `value` IS NOT NULL), \
              count_if(m.error = '{SEVERAL_DOCUMENTS}'), count_if(m.placeholder IS NOT NULL AND {is_move}), \
              count_if({is_move}), {repeats}, count(m.unknown), count(m.hints), \
-             count_if(m.op = 't'), min(m.error) FROM {MESSAGES}"
+             count_if(m.op = 't'), min(m.placeholder), min(m.error) FROM {MESSAGES}"
         );
         let mut totals = execute(cx, &query)?.pop().unwrap_or_default();
         let [rows, bad_rows, rescued_rows, several, moves, new_keys, repeats, unknown, hints, truncations] =
             counts(&totals);
+        let reason = totals.pop().flatten().unwrap_or_default();
+        let incomplete_column = totals.pop().flatten();
 
         Ok(Self {
             counts: InputCounts { rows, bad_rows, rescued_rows },
-            reason: totals.pop().flatten().unwrap_or_default(),
+            reason,
+            incomplete_column,
             has_several_documents: several > 0,
             has_moves: moves > 0,
             has_new_keys: new_keys > 0,

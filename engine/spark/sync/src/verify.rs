@@ -158,6 +158,10 @@ fn compare_messages(
     messages: &Messages,
     expected: &Expectation,
 ) -> Result<Option<String>, Condition> {
+    cx.engine.notify(format!(
+        "{}: each message's rows are counted; their values are not compared",
+        columns.sync.table
+    ));
     messages.define_view(cx, columns.layout())?;
     let place = "__partition__, __offset__, __timestamp__";
     let query = format!(

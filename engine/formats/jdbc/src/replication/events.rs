@@ -5,6 +5,7 @@ use crate::error::{Result, other};
 use datafusion::object_store::path::Path;
 use datafusion::object_store::{ObjectStore, ObjectStoreExt};
 use firesteel_common::sync::UNAVAILABLE;
+use std::collections::BTreeSet;
 use std::io::Write;
 use std::sync::Arc;
 use tokio_postgres::types::Type;
@@ -27,6 +28,8 @@ pub struct EventWriter {
     kept: Option<Vec<String>>,
     next_number: u64,
     lines: Vec<u8>,
+    /// The columns with a value that reads as [`UNAVAILABLE`], and is not meant so.
+    pub columns_with_placeholder: BTreeSet<String>,
 }
 
 impl EventWriter {
@@ -37,7 +40,14 @@ impl EventWriter {
         first_number: u64,
         kept: Option<Vec<String>>,
     ) -> Self {
-        Self { store, directory, kept, next_number: first_number, lines: Vec::new() }
+        Self {
+            store,
+            directory,
+            kept,
+            next_number: first_number,
+            lines: Vec::new(),
+            columns_with_placeholder: BTreeSet::new(),
+        }
     }
 
     /// Returns the number of the next event.
@@ -81,6 +91,9 @@ impl EventWriter {
                 serde_json::to_writer(&mut *out, &attribute.name)?;
                 out.push(b':');
                 write_value(out, attribute.type_oid, *cell)?;
+                if image == "after" && *cell == Cell::Text(UNAVAILABLE) {
+                    self.columns_with_placeholder.insert(attribute.name.clone());
+                }
             }
             out.push(b'}');
         }

@@ -37,7 +37,7 @@ pub struct TableReader<'a> {
     /// The catalog of the last batch.
     pub known: &'a Identity,
     pub events: EventWriter,
-    /// Some were of columns or partitions that the catalog has not shown.
+    /// Some were of columns or partitions that the catalog has not shown, or may lack their row's old key.
     pub has_unexplained_events: bool,
 }
 
@@ -196,7 +196,8 @@ impl Replication {
                     }
                 }
                 Message::Change { oid, op, before, after } if let Some(&at) = indexes.get(&oid) => {
-                    let TableReader { table, events, .. } = &mut readers[at];
+                    let TableReader { table, events, has_unexplained_events, .. } = &mut readers[at];
+                    *has_unexplained_events |= table.has_foreign_identity && op != 'c';
                     let columns = &columns[at];
                     let current;
                     let mut after: Option<Vec<Cell<'_>>> = after;

@@ -1,5 +1,6 @@
 //! What the catalog says of a replicated table.
 
+use super::identity::leaves;
 use super::pgoutput::Attribute;
 use super::{refused, text};
 use crate::client::Client;
@@ -27,7 +28,11 @@ pub struct ReplicatedTable {
     /// The columns of its replica identity.
     pub keys: Vec<String>,
     /// PostgreSQL does not replicate these.
-    pub generated: Vec<String>,
+    pub(super) generated: Vec<String>,
+    /// What the log lacks of it, and the way out.
+    pub notices: Vec<String>,
+    /// A partition logs another key than the table's, so its updates may not say which row they replace.
+    pub(super) has_foreign_identity: bool,
     /// Of its columns. Offsets of release 0.3 have only this, and no `Identity`.
     pub fingerprint: String,
 }
@@ -54,6 +59,8 @@ impl ReplicatedTable {
             fields: Vec::new(),
             keys: Vec::new(),
             generated: Vec::new(),
+            notices: Vec::new(),
+            has_foreign_identity: false,
             fingerprint: firesteel_common::hex(&Sha256::digest(rows.concat().join("\0"))[..8]),
         };
         for row in &rows {
@@ -87,26 +94,60 @@ impl ReplicatedTable {
                  or REPLICA IDENTITY USING INDEX"
             )));
         }
+        if !table.generated.is_empty() {
+            table.notices.push(format!(
+                "generated columns of {name} are not synced: {}; compute them in a view of the lake table",
+                table.generated.join(", ")
+            ));
+        }
         if table.is_partitioned {
-            table.check_partitions(client).await?;
+            table.check_identities(client).await?;
+            table.check_logged(client).await?;
         }
         Ok(table)
     }
 
     /// A partition logs its own replica identity, and does not inherit `USING INDEX`.
-    async fn check_partitions(&self, client: &mut (dyn Client + 'static)) -> Result<()> {
+    async fn check_identities(&mut self, client: &mut (dyn Client + 'static)) -> Result<()> {
         let keys = Vec::from_iter(self.keys.iter().map(|key| text(key))).join(", ");
         let query = format!(
-            "SELECT c.oid::regclass FROM pg_class c WHERE c.oid IN ({}) AND relreplident <> 'f' AND NOT ARRAY[{keys}] <@ ARRAY(
+            "SELECT DISTINCT ON (2) c.oid::regclass, cardinality(logged) > 0 FROM pg_class c, LATERAL (SELECT ARRAY(
                SELECT attname::text FROM pg_index JOIN pg_attribute ON attrelid = indrelid AND attnum = ANY (indkey)
-               WHERE indrelid = c.oid AND CASE relreplident WHEN 'i' THEN indisreplident WHEN 'd' THEN indisprimary END) LIMIT 1",
-   super::identity::leaves(self.oid));
-        match client.query(&query).await?.concat().pop() {
-            Some(partition) => Err(refused(format!(
-                "the partition {partition} lacks its table's replica identity; run ALTER TABLE {partition} REPLICA IDENTITY FULL, or USING INDEX"
-            ))),
-            None => Ok(()),
+               WHERE indrelid = c.oid AND CASE relreplident WHEN 'i' THEN indisreplident WHEN 'd' THEN indisprimary END)) i (logged)
+             WHERE c.oid IN ({}) AND relreplident <> 'f' AND NOT ARRAY[{keys}] <@ logged ORDER BY 2, 1",
+            leaves(self.oid)
+        );
+        for row in client.query(&query).await? {
+            let [partition, has_another] = row.as_slice() else { continue };
+            let consequence = if has_another == "t" {
+                self.has_foreign_identity = true;
+                "an update makes the sync copy the table again, and a delete fails it"
+            } else {
+                "PostgreSQL refuses its updates and deletes while it is synced"
+            };
+            self.notices.push(format!(
+                "the partition {partition} lacks the replica identity of {}, so {consequence}; \
+                 run ALTER TABLE {partition} REPLICA IDENTITY FULL, or USING INDEX",
+                self.name
+            ));
         }
+        Ok(())
+    }
+
+    async fn check_logged(&mut self, client: &mut (dyn Client + 'static)) -> Result<()> {
+        let query = format!(
+            "SELECT oid::regclass FROM pg_class WHERE oid IN ({}) AND relpersistence = 'u' ORDER BY 1",
+            leaves(self.oid)
+        );
+        let unlogged = client.query(&query).await?.concat();
+        if !unlogged.is_empty() {
+            self.notices.push(format!(
+                "changes of unlogged partitions of {} are not synced: {}; run ALTER TABLE … SET LOGGED",
+                self.name,
+                unlogged.join(", ")
+            ));
+        }
+        Ok(())
     }
 
     pub(super) fn select_all(&self) -> String {

@@ -8,7 +8,7 @@ mod position;
 
 pub use events::rows_and_changes;
 
-use firesteel_common::sync::{DriverTask, SyncTask};
+use firesteel_common::sync::{DriverTask, SyncTask, UNAVAILABLE};
 use firesteel_jdbc::error::{CONFLICT, NO_COLUMN, Result as JdbcResult, SYNTAX, condition};
 use firesteel_jdbc::replication::{Identity, ReplicatedTable, Replication, ReplicationOptions};
 use firesteel_spark_plans::Rows;
@@ -87,6 +87,7 @@ impl SourceFormat for Postgres {
             directory,
             connection: Cell::new(None),
             keys: None,
+            told: Vec::new(),
             backlog: Cell::new(None),
             idle_lsn: None,
             is_behind: false,
@@ -100,6 +101,8 @@ struct PostgresSource {
     connection: Cell<Option<Replication>>,
     /// Those that the tables had when this run began.
     keys: Option<Vec<Vec<String>>>,
+    /// The tables' notices at the last look. A run gives each once.
+    told: Vec<String>,
     backlog: Cell<Option<Backlog>>,
     /// What this run has written to [`CONFIRMED`].
     idle_lsn: Option<u64>,
@@ -153,6 +156,12 @@ impl PostgresSource {
             let message = format!("{} has another key now, which the next run takes", self.format.options);
             return Err(Condition::new("SYNC_KEY_CHANGED", CONFLICT, message));
         }
+
+        let notices = Vec::from_iter(tables.iter().flat_map(|table| table.notices.iter().cloned()));
+        for notice in notices.iter().filter(|notice| !self.told.contains(notice)) {
+            cx.record_event(notice.clone());
+        }
+        self.told = notices;
         Ok(tables)
     }
 
@@ -289,6 +298,7 @@ impl PostgresSource {
     /// Writes the events behind `start`. Returns their end, and whether the next batch is due at once.
     async fn write_events(
         &self,
+        cx: &StatementContext<'_>,
         server: &mut Replication,
         start: &Position,
         plans: &[TablePlan],
@@ -321,6 +331,14 @@ impl PostgresSource {
                 let copied = server.snapshot(&plan.table, plan.replaces, &mut reader.events).await?;
                 // A snapshot waits for writers, which may add and fill a column that it does not select.
                 is_unexplained = copied.fingerprint != plan.table.fingerprint;
+            }
+
+            for column in &reader.events.columns_with_placeholder {
+                cx.record_event(format!(
+                    "{}.{column} has the text {UNAVAILABLE}, which stands for a value that has not changed, so the lake \
+                     table keeps its old value or has NULL; store another text",
+                    plan.table.name
+                ));
             }
 
             let mut identity = plan.identity.clone();
@@ -394,7 +412,7 @@ impl Source for PostgresSource {
         }
 
         let (end, is_behind) = self
-            .ask(cx, async |server| self.write_events(server, &start, &plans).await)
+            .ask(cx, async |server| self.write_events(cx, server, &start, &plans).await)
             .map_err(retry_after_ddl)?;
         self.is_behind = is_behind;
         if end.tables().eq(start.tables()) && !plans.iter().any(|plan| plan.begins) {

@@ -1,6 +1,7 @@
 //! Debezium's change events, with or without Kafka Connect's envelope of `schema` and `payload`.
 
-use super::values::Value;
+use super::GRAMMAR;
+use super::values::{self, Value};
 use crate::binary::avro::decimal_text;
 use crate::formats::numbers::Decimal;
 use crate::formats::tape::{Kind, Tape};
@@ -43,7 +44,6 @@ pub struct Change {
     logical_types: Vec<(String, LogicalType)>,
 }
 
-#[derive(Clone, Copy)]
 enum LogicalType {
     Date,
     /// With the nanoseconds of its unit.
@@ -55,6 +55,8 @@ enum LogicalType {
     },
     VariableDecimal,
     Text,
+    /// With the type of its items. Others need no decoding.
+    Array(Box<LogicalType>),
 }
 
 #[derive(Clone, Copy)]
@@ -121,7 +123,8 @@ impl Change {
             let is_image = |field: &Node<'_>| field.get("field").is_some_and(|name| name.text() == image);
             root.get("schema")?.get("fields")?.children().find(is_image)?.get("fields")
         };
-        let logical_types = columns().into_iter().flat_map(Node::children).filter_map(logical_type).collect();
+        let logical_types =
+            columns().into_iter().flat_map(Node::children).filter_map(named_logical_type).collect();
         Ok(Some(Self { op, row, position, logical_types }))
     }
 
@@ -132,7 +135,8 @@ impl Change {
         let row = Some(row.unwrap_or(root)).filter(|row| row.kind() == Kind::Object)?;
 
         let fields = schema.and_then(|schema| schema.get("fields"));
-        let logical_types = fields.into_iter().flat_map(Node::children).filter_map(logical_type).collect();
+        let logical_types =
+            fields.into_iter().flat_map(Node::children).filter_map(named_logical_type).collect();
         Some(Self { op: "k", row: Some(row.at), position: None, logical_types })
     }
 
@@ -140,8 +144,8 @@ impl Change {
         self.logical_types.iter().any(|(name, _)| name == column)
     }
 
-    fn logical_type(&self, path: &JsonPath) -> Option<LogicalType> {
-        self.logical_types.iter().find(|(name, _)| path.0.iter().eq([name])).map(|(_, logical)| *logical)
+    fn logical_type(&self, path: &JsonPath) -> Option<&LogicalType> {
+        self.logical_types.iter().find(|(name, _)| path.0.iter().eq([name])).map(|(_, logical)| logical)
     }
 
     pub fn is_text(&self, path: &JsonPath) -> bool {
@@ -149,36 +153,68 @@ impl Change {
     }
 
     pub fn typed<'a>(&self, path: &JsonPath, value: Value<'a>) -> Value<'a> {
-        let logical = self.logical_type(path);
-        let typed = || match (logical, &value) {
-            _ if is_placeholder(&value) => Some(Value::Text(UNAVAILABLE.into())),
-            (Some(LogicalType::Date), Value::Number(days)) => days.parse().ok().map(Value::Days),
-            (Some(LogicalType::Timestamp(unit)), Value::Number(count)) => {
-                let nanos = i128::from(count.parse::<i64>().ok()?) * i128::from(unit);
-                nanos.div_euclid(1000).try_into().ok().map(Value::LocalMicros)
-            }
-            (Some(LogicalType::Zoned), Value::Text(text)) => Some(Value::Instant(text.clone())),
-            (Some(LogicalType::Decimal { scale, precision }), Value::Text(text)) => {
-                decimal(text, scale, Some(precision))
-            }
-            (Some(LogicalType::Decimal { scale, precision }), Value::Number(digits)) => {
-                let unscaled = Decimal::read(digits)?.fit(38, scale.try_into().ok()?)?;
-                Some(Value::Decimal(Decimal { unscaled, scale }, Some(precision)))
-            }
-            (Some(LogicalType::VariableDecimal), Value::Json(object)) => {
-                let object: serde_json::Value = serde_json::from_str(object).ok()?;
-                decimal(object["value"].as_str()?, object["scale"].as_i64()?.try_into().ok()?, None)
-            }
-            _ => None,
-        };
-        typed().unwrap_or(value)
+        if is_placeholder(&value) {
+            return Value::Text(UNAVAILABLE.into());
+        }
+        self.logical_type(path).and_then(|logical| logical.decode(&value)).unwrap_or(value)
     }
 }
 
-fn logical_type(field: Node<'_>) -> Option<(String, LogicalType)> {
+impl LogicalType {
+    /// `None` for a value that stays as it is.
+    fn decode<'a>(&self, value: &Value<'a>) -> Option<Value<'a>> {
+        match (self, value) {
+            (Self::Date, Value::Number(days)) => days.parse().ok().map(Value::Days),
+            (Self::Timestamp(unit), Value::Number(count)) => {
+                let nanos = i128::from(count.parse::<i64>().ok()?) * i128::from(*unit);
+                nanos.div_euclid(1000).try_into().ok().map(Value::LocalMicros)
+            }
+            (Self::Zoned, Value::Text(text)) => Some(Value::Instant(text.clone())),
+            (&Self::Decimal { scale, precision }, Value::Text(text)) => decimal(text, scale, Some(precision)),
+            (&Self::Decimal { scale, precision }, Value::Number(digits)) => {
+                let unscaled = Decimal::read(digits)?.fit(38, scale.try_into().ok()?)?;
+                Some(Value::Decimal(Decimal { unscaled, scale }, Some(precision)))
+            }
+            (Self::VariableDecimal, Value::Json(object)) => {
+                let object: serde_json::Value = serde_json::from_str(object).ok()?;
+                decimal(object["value"].as_str()?, object["scale"].as_i64()?.try_into().ok()?, None)
+            }
+            (Self::Array(item), Value::Json(array)) => {
+                item.decode_items(array).map(|json| Value::Text(json.into()))
+            }
+            _ => None,
+        }
+    }
+
+    /// The JSON of an array, with its dates, times and decimals written as those of an array in Avro are.
+    fn decode_items(&self, array: &str) -> Option<String> {
+        let mut tape = Tape::default();
+        tape.read(array.as_bytes(), 0, GRAMMAR).filter(|_| tape.nodes[0].kind == Kind::Array)?;
+
+        let item = |at| match self.decode(&Value::of(&tape, array, at)) {
+            Some(time @ (Value::Days(_) | Value::LocalMicros(_))) => {
+                format!("\"{}\"", time.text().replace(' ', "T"))
+            }
+            Some(decoded) => decoded.text().into_owned(),
+            None => values::json(&tape, array, at).to_owned(),
+        };
+        Some(format!("[{}]", Vec::from_iter(tape.inside(0).map(item)).join(",")))
+    }
+}
+
+fn named_logical_type(field: Node<'_>) -> Option<(String, LogicalType)> {
+    let logical = logical_type(field)?;
+    Some((field.get("field")?.text().into_owned(), logical))
+}
+
+fn logical_type(field: Node<'_>) -> Option<LogicalType> {
     let name = field.get("name").map(Node::text).unwrap_or_default();
-    let logical = match name.rsplit('.').next()? {
+    Some(match name.rsplit('.').next()? {
         "" if field.get("type")?.text() == "string" => LogicalType::Text,
+        "" => match logical_type(field.get("items")?)? {
+            LogicalType::Text | LogicalType::Zoned => return None,
+            item => LogicalType::Array(Box::new(item)),
+        },
         "Date" => LogicalType::Date,
         "Timestamp" => LogicalType::Timestamp(1_000_000),
         "MicroTimestamp" => LogicalType::Timestamp(1000),
@@ -191,8 +227,7 @@ fn logical_type(field: Node<'_>) -> Option<(String, LogicalType)> {
             LogicalType::Decimal { scale: parameters.number("scale")?, precision }
         }
         _ => return None,
-    };
-    Some((field.get("field")?.text().into_owned(), logical))
+    })
 }
 
 /// Of PostgreSQL, MySQL and SQL Server. Each server of MySQL has a log of its own.

@@ -21,6 +21,18 @@ pub enum Encoding {
     Base64,
 }
 
+impl Encoding {
+    /// Of a timestamp, in words.
+    pub fn unit(self) -> Option<&'static str> {
+        match self {
+            Self::Millis => Some("milliseconds"),
+            Self::Micros => Some("microseconds"),
+            Self::Nanos => Some("nanoseconds"),
+            Self::Days | Self::Digits | Self::Base64 => None,
+        }
+    }
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Hint {
     /// The value does not fit its column, and would fit this.
@@ -28,6 +40,8 @@ pub enum Hint {
     /// The source has this type, whether the value fits or not.
     Declares(ColumnType),
     Encoded(Encoding),
+    /// The value is an empty text, which the table reads as NULL.
+    EmptyPartition,
 }
 
 /// The unit in which a number is 0001-01-01 or 9999-12-31, which stand for "always" and "never".
@@ -85,11 +99,14 @@ impl Value<'_> {
 
         match (self, to) {
             // `007` would fit, and is not `7`.
-            (Self::Text(_), ColumnType::BigInt) => Some(Hint::Declares(ColumnType::String)),
+            (Self::Text(_), ColumnType::Int | ColumnType::BigInt) => Some(Hint::Declares(ColumnType::String)),
             (Self::LocalMicros(_) | Self::Instant(_), _) if to.merged(self.column_type()) != to => {
                 Some(Hint::Declares(self.column_type()))
             }
-            _ => self.encoding(to).filter(|_| column.encoding.is_none()).map(Hint::Encoded),
+            _ => {
+                let is_news = |own: &Encoding| column.encoding.is_none_or(|fixed| fixed.unit() != own.unit());
+                self.encoding(to).filter(is_news).map(Hint::Encoded)
+            }
         }
     }
 

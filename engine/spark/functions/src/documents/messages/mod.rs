@@ -59,6 +59,8 @@ pub struct MessageLayout {
     pub encodings: BTreeMap<String, Encoding>,
     /// No text is base64, or a placeholder in another form than [`UNAVAILABLE`].
     pub has_plain_texts: bool,
+    /// The indexes of the columns in which the table reads an empty text as NULL.
+    pub lose_empty_texts: Vec<usize>,
     /// Of an update, the row as it was before. A key that is given is the row's old one.
     pub reads_before: bool,
     /// Gives hints, and may leave columns of text NULL.
@@ -410,8 +412,12 @@ fn fill<'a>(
 
     for (number, (column, mapping)) in columns.iter_mut().zip(&layout.columns).enumerate() {
         let is_key = layout.keys.contains(&number);
+        let loses_empty = layout.lose_empty_texts.contains(&number);
         let is_skipped = layout.reads_before
-            || (layout.is_survey && layout.keys.is_empty() && mapping.data_type == ColumnType::String);
+            || (layout.is_survey
+                && layout.keys.is_empty()
+                && !loses_empty
+                && mapping.data_type == ColumnType::String);
         let found = message.zip(reader.slots[number]).filter(|_| is_key || !is_skipped);
         let value = found.map(|(message, at)| match reader.stripped.get(&at) {
             Some(json) => Value::Json(json),
@@ -441,6 +447,9 @@ fn fill<'a>(
         match value {
             Some(Value::Text(text)) if fits && text == UNAVAILABLE => {
                 filled.placeholder = Some(&mapping.name)
+            }
+            Some(Value::Text(text)) if layout.is_survey && loses_empty && text.is_empty() => {
+                filled.hints.push((number, Hint::EmptyPartition))
             }
             Some(value) if layout.is_survey => {
                 filled.hints.extend(value.hint(&rules, fits).map(|hint| (number, hint)))
