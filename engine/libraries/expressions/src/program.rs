@@ -26,17 +26,15 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, Mutex, PoisonError};
 
 const SHOWN_CHARS_MAX: usize = 200;
-/// With its tag.
-const DIGEST_BYTES: usize = 9;
+/// The bytes begin with a digest: DataFusion shows the first ten, and different programs need different names.
+const DIGEST_BYTES: usize = 8;
 
+/// Behind the digest it is compressed. It repeats its types at each step, and to find a call's type DataFusion writes out all bytes.
 #[derive(Message)]
 struct EncodedProgram {
-    /// DataFusion names a call by the first ten bytes of such a literal, and different programs need different names.
-    #[prost(fixed64, tag = "1")]
-    digest: u64,
-    #[prost(message, required, tag = "2")]
+    #[prost(message, required, tag = "1")]
     parameters: protobuf::Schema,
-    #[prost(message, required, tag = "3")]
+    #[prost(message, required, tag = "2")]
     body: protobuf::PhysicalExprNode,
 }
 
@@ -53,20 +51,20 @@ pub(crate) fn program_call(
     result: FieldRef,
     arguments: Vec<Expr>,
 ) -> Result<Expr> {
-    let mut encoded = EncodedProgram {
-        digest: 0,
+    let encoded = EncodedProgram {
         parameters: parameters.as_ref().try_into()?,
         body: serialize_physical_expr(&body, &DefaultPhysicalExtensionCodec {})?,
     };
+    let compressed = zstd::bulk::compress(&encoded.encode_to_vec(), 1)?;
     let mut hasher = DefaultHasher::new();
-    encoded.encode_to_vec().hash(&mut hasher);
-    encoded.digest = hasher.finish();
+    compressed.hash(&mut hasher);
+    let bytes = [hasher.finish().to_le_bytes().as_slice(), &compressed].concat();
 
     let shown = match shown.char_indices().nth(SHOWN_CHARS_MAX) {
         Some((end, _)) => format!("{}…", &shown[..end]),
         None => shown.to_owned(),
     };
-    let constants = [lit(shown), lit(encoded.encode_to_vec())];
+    let constants = [lit(shown), lit(bytes)];
 
     let volatility = if is_volatile(&body) { Volatility::Volatile } else { Volatility::Immutable };
     let program = Program { parameters: Arc::clone(parameters), body: with_lazy_operands(body)? };
@@ -109,8 +107,9 @@ impl Decoder {
     }
 
     fn decode(&self, bytes: &[u8], options: &ConfigOptions) -> Result<Program> {
-        let encoded =
-            EncodedProgram::decode(bytes).map_err(|error| DataFusionError::External(error.into()))?;
+        let bytes = zstd::decode_all(bytes.get(DIGEST_BYTES..).unwrap_or_default())?;
+        let encoded = EncodedProgram::decode(bytes.as_slice())
+            .map_err(|error| DataFusionError::External(error.into()))?;
         let parameters = Schema::try_from(&encoded.parameters)?;
 
         // With this decoder, a program in this one would keep it alive for ever.
