@@ -55,7 +55,8 @@ run(
 )
 print("goes on:", spark.table("alike").first().id > 10)
 
-spark.sql("CREATE TABLE nested (n INT, s STRUCT<`a b`: INT NOT NULL, c: INT>) USING delta TBLPROPERTIES ('delta.columnMapping.mode' = 'name')")
+spark.sql("""CREATE TABLE nested (n INT, s STRUCT<`a b`: INT NOT NULL, c: INT>) USING delta
+    TBLPROPERTIES ('delta.columnMapping.mode' = 'name')""")
 run(
     "nested",
     "n, s.`a b`",

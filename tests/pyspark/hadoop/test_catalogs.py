@@ -134,11 +134,16 @@ def test_partitions_of_a_dead_driver_are_registered(ours, spark, t, path):
 
     # The write has committed its files in p=0. It has not come to p=1, whose files are older, and p=2 is not its own.
     older = [re.sub("^hdfs://[^/]*/", "", file) for file in spark.read.parquet(f"{path}/p=1").inputFiles()]
-    partitions = [{"values": ["0"], "old_files": []}, {"values": ["1"], "old_files": [*older, f"data/{t}/p=1/_SUCCESS"]}]
+    partitions = [
+        {"values": ["0"], "old_files": []},
+        {"values": ["1"], "old_files": [*older, f"data/{t}/p=1/_SUCCESS"]},
+    ]
     note = spark._jvm.org.apache.hadoop.fs.Path(f"{path}/.firesteel/unregistered-1")
     file_system = note.getFileSystem(spark._jsc.hadoopConfiguration())
     stream = file_system.create(note)
-    stream.write(json.dumps({"written": {"secs_since_epoch": 0, "nanos_since_epoch": 0}, "partitions": partitions}).encode())
+    stream.write(
+        json.dumps({"written": {"secs_since_epoch": 0, "nanos_since_epoch": 0}, "partitions": partitions}).encode()
+    )
     stream.close()
 
     assert ours(f"SELECT * FROM {t}") == [[0, 0]]
