@@ -48,3 +48,7 @@ mod tuned;
 mod upstream;
 mod warehouse;
 mod write;
+
+/// As in the engine's program. Planning is much quicker with it than with the system's.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
