@@ -148,3 +148,6 @@ run(
     lambda a, b: joined("left")(a.dropna(subset="t"), b).select("t").groupBy(F.window("t", "10 seconds")).count(),
     (EVENTS, CLICKS),
 )
+
+run("limit", "append", lambda stream: stream.where("v > 1").limit(7))
+run("limit before groups", "complete", lambda stream: stream.limit(10).groupBy("k").count())

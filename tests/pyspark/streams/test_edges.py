@@ -368,7 +368,7 @@ def test_what_is_missing_is_named(home):
         ("no interval", lambda: frame.writeStream.format("noop").trigger(processingTime="often").start()),
         ("writeStream.start()", lambda: frame.write.parquet(f"{home}/out")),
         ("a rollup", lambda: batches(frame.rollup("value").count(), home, "complete")),
-        ("a limit", lambda: batches(frame.limit(1), home)),
+        ("a limit", lambda: batches(frame.limit(1), home, "update")),
         ("a subquery", lambda: batches(spark.sql("SELECT 1 WHERE 1 IN (SELECT value FROM {f})", f=frame), home)),
         ("monotonically", lambda: batches(frame.select(F.monotonically_increasing_id()), home)),
         ("cache()", lambda: batches(frame.select("value").cache(), home)),

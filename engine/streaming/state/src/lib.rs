@@ -22,8 +22,8 @@ pub use hash::{HashRanges, hash_keys};
 pub use input::{InputColumns, InputLayout, SortedInput};
 pub use manifest::{Changes, Manifest, Run, RunFile, StoreManifest};
 pub use operators::{
-    Aggregate, Deduplicate, Emit, EncodedOperator, Epoch, FlatMapGroups, GroupFunction, Join, JoinSide,
-    OperatorRun, OutputMode, PartialAggregate, Retention, Scan, StatefulOperator,
+    Aggregate, Deduplicate, Emit, EncodedOperator, Epoch, FlatMapGroups, GlobalLimit, GroupFunction, Join,
+    JoinSide, OperatorRun, OutputMode, PartialAggregate, Retention, Scan, StatefulOperator,
 };
 pub use run::BlockCache;
 pub use schema::StoreSchema;

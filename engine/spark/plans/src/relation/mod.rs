@@ -84,6 +84,10 @@ impl Resolver<'_> {
             Node::Limit { limit, .. } if *limit == firesteel_spark_tree::Expression::column("ALL") => {
                 rows.step(firesteel_operators::without_row_limit).map(|()| rows)
             }
+            Node::Limit { limit, .. } if let Some(query) = self.running(&rows) => {
+                let limit = self.count("limit", limit)?;
+                self.stream_limit(query, rows, limit)
+            }
             Node::Limit { limit, .. } => {
                 rows.limit(0, Some(self.count("limit", limit)?), &self.session.conf).map(|()| rows)
             }

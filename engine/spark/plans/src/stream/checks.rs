@@ -4,7 +4,7 @@ use super::{Stream, StreamContext};
 use crate::faults::{Fault, Result};
 use crate::resolve::Resolver;
 use crate::rows::Rows;
-use firesteel_spark_tree::{Expression, JoinKind, Node, SetOperator};
+use firesteel_spark_tree::{JoinKind, Node, SetOperator};
 use firesteel_state::OutputMode;
 
 pub(super) fn refused(what: &str, way_out: &str) -> Fault {
@@ -44,11 +44,8 @@ impl Resolver<'_> {
         let Some(query) = self.running(rows) else { return Ok(()) };
         let (mode, is_stream) =
             (query.output_mode(), |at: usize| children.get(at).is_some_and(Option::is_some));
-        let needs_all_groups =
-            |what: &str| match (mode, rows.stream.is_some_and(|stream| stream.is_aggregated)) {
-                (OutputMode::Complete, true) => Ok(1),
-                _ => Err(refused(what, "it needs an aggregation before it, and the output mode complete")),
-            };
+        let has_all_groups =
+            mode == OutputMode::Complete && rows.stream.is_some_and(|stream| stream.is_aggregated);
         let inputs = match node {
             _ if children.iter().all(Option::is_none) => return Ok(()),
             Node::With { .. } => children.len(),
@@ -77,10 +74,15 @@ impl Resolver<'_> {
                 }
             }
             Node::PythonCogroup { function, .. } if function.kind().is_none() => 1,
-            Node::Sort { .. } => needs_all_groups("sorting")?,
-            Node::Limit { limit, .. } if *limit == Expression::column("ALL") => 1,
-            Node::Limit { .. } => needs_all_groups("a limit")?,
+            Node::Sort { .. } if has_all_groups => 1,
+            Node::Sort { .. } => {
+                return Err(refused(
+                    "sorting",
+                    "it needs an aggregation before it, and the output mode complete",
+                ));
+            }
             Node::Project { .. }
+            | Node::Limit { .. }
             | Node::Filter { .. }
             | Node::Having { .. }
             | Node::Aggregate { pivot: None, .. }

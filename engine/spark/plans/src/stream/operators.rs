@@ -1,4 +1,4 @@
-//! Aggregation and deduplication of a stream.
+//! Aggregation, deduplication and `limit` of a stream.
 
 use super::checks::{check_input, refused, wrong_mode};
 use super::input::sort_keys;
@@ -14,7 +14,7 @@ use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::datasource::{MemTable, provider_as_source};
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
 use firesteel_spark_functions::{equality_key, is_session_window, observes_order};
-use firesteel_state::{Aggregate, Deduplicate, OutputMode, Retention};
+use firesteel_state::{Aggregate, Deduplicate, GlobalLimit, OutputMode, Retention, StatefulOperator};
 use std::collections::HashSet;
 use std::sync::Arc;
 
@@ -114,7 +114,7 @@ impl Resolver<'_> {
     pub(crate) fn stream_deduplicate(
         &self,
         query: &dyn StreamContext,
-        mut rows: Rows,
+        rows: Rows,
         keys: &[Arc<Column>],
         is_within_watermark: bool,
     ) -> Result<Rows> {
@@ -136,6 +136,45 @@ impl Resolver<'_> {
         };
         check_input(query, rows.stream)?;
 
+        let event_time = time.map(|at| keys.len() + at);
+        let clock = Clock::event_time_if(rows.stream.is_some_and(|stream| stream.has_watermark));
+        let operator = |keys, columns| Deduplicate { keys, columns, event_time, retention };
+        self.passing_rows(query, rows, &keys, clock, operator)
+    }
+
+    /// The rows of this batch that are among the first `limit` of the whole stream.
+    pub(crate) fn stream_limit(
+        &self,
+        query: &dyn StreamContext,
+        mut rows: Rows,
+        limit: usize,
+    ) -> Result<Rows> {
+        let mode = query.output_mode();
+        if mode == OutputMode::Update {
+            return Err(wrong_mode(mode, "a limit", "use append or complete"));
+        }
+
+        rows.limit(0, Some(limit), &self.session.conf)?;
+        // Each batch then has all groups.
+        if mode == OutputMode::Complete && rows.stream.is_some_and(|stream| stream.is_aggregated) {
+            return Ok(rows);
+        }
+        self.passing_rows(query, rows, &[], Clock::None, |_, columns| GlobalLimit {
+            columns,
+            limit: limit as u64,
+        })
+    }
+
+    /// The rows that an operator lets pass, in their order. It is made from the types of the keys and of the columns.
+    fn passing_rows<O: StatefulOperator>(
+        &self,
+        query: &dyn StreamContext,
+        mut rows: Rows,
+        keys: &[Arc<Column>],
+        clock: Clock,
+        operator: impl FnOnce(Vec<DataType>, Vec<DataType>) -> O,
+    ) -> Result<Rows> {
+        let columns = distinct(&rows.scope.columns);
         // Tasks give the rows by their hashes. `last` and a Kafka sink need them as they came.
         let without_sort_keys = rows.clone();
         let order = sort_keys(&mut rows, &self.session.conf)?;
@@ -154,19 +193,8 @@ impl Resolver<'_> {
 
         let mut key_types = types_of(&input.plan);
         let types = key_types.split_off(keys.len());
-        let operator = Deduplicate {
-            keys: key_types,
-            columns: types,
-            event_time: time.map(|at| keys.len() + at),
-            retention,
-        };
         let stream: Stream = rows.stream.unwrap_or_default();
-        let output = query.stateful(
-            &operator,
-            vec![input],
-            Clock::event_time_if(stream.has_watermark),
-            stream.lag_micros,
-        )?;
+        let output = query.stateful(&operator(key_types, types), vec![input], clock, stream.lag_micros)?;
         rows.scope.close();
 
         let plan = renamed(output.scan, ids)?;

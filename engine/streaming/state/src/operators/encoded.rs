@@ -1,7 +1,7 @@
 //! Operators on their way to executors.
 
 use super::aggregate::Call;
-use super::{Aggregate, Deduplicate, Join, JoinSide, StatefulOperator};
+use super::{Aggregate, Deduplicate, GlobalLimit, Join, JoinSide, StatefulOperator};
 use crate::codec::{schema_of, stored_types, types_of};
 use arrow::datatypes::{DataType, Schema};
 use datafusion::common::internal_datafusion_err;
@@ -21,6 +21,7 @@ use std::sync::Arc;
 pub enum EncodedOperator {
     Aggregate(EncodedAggregate),
     Deduplicate(Deduplicate),
+    GlobalLimit(GlobalLimit),
     Join(EncodedJoin),
 }
 
@@ -29,6 +30,7 @@ impl EncodedOperator {
         Ok(match self {
             Self::Aggregate(aggregate) => Box::new(aggregate.decode(context)?),
             Self::Deduplicate(deduplicate) => Box::new(deduplicate.clone()),
+            Self::GlobalLimit(limit) => Box::new(limit.clone()),
             Self::Join(join) => Box::new(join.decode(context)?),
         })
     }

@@ -5,6 +5,7 @@ mod deduplicate;
 mod encoded;
 mod groups;
 mod join;
+mod limit;
 mod partial_aggregate;
 mod sessions;
 
@@ -13,6 +14,7 @@ pub use deduplicate::{Deduplicate, Retention};
 pub use encoded::EncodedOperator;
 pub use groups::{FlatMapGroups, GroupFunction};
 pub use join::{Join, JoinSide};
+pub use limit::GlobalLimit;
 pub use partial_aggregate::PartialAggregate;
 
 use crate::{NEVER, Store, StoreSchema};

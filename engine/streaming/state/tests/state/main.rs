@@ -4,6 +4,7 @@ mod aggregate;
 mod deduplicate;
 mod format_1;
 mod join;
+mod limit;
 mod query;
 mod runs;
 mod store;
