@@ -65,7 +65,7 @@ const TEXTS: [&str; 8] = [
 
 // In these forms, `#` is any number of the row, `@` any text, and `?` any condition.
 
-const CONDITIONS: [&str; 14] = [
+const CONDITIONS: [&str; 16] = [
     "# > 1",
     "# = #",
     "# IS NULL",
@@ -77,6 +77,8 @@ const CONDITIONS: [&str; 14] = [
     "r IS NULL",
     "r.c IS NOT NULL",
     "exists(xs, e -> e.x = k)",
+    "exists(array(k, 1), e -> e IN (#, #) AND e NOT IN (2, 3, 4, NULL))",
+    "(1 IN (#, #) AND 1 IN (#, #))",
     "(k <> 0 AND 12 / k > 3)",
     "(s RLIKE '^[0-9]+$' AND int(s) > 3)",
     "(# > 2 OR @ = 'b')",

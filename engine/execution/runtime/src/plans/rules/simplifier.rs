@@ -32,13 +32,13 @@ pub fn simplify_with_masks(
 ) -> Result<Transformed<LogicalPlan>> {
     let names = NamePreserver::new(&plan);
     let masked = plan.map_expressions(|expr| {
-        let columns = columns_with_two_lists(&expr)?;
-        if columns.is_empty() && !expr.exists(|part| Ok(is_misread(part)))? {
+        let lists = Lists::of(&expr)?;
+        if !lists.may_meet() && !expr.exists(|part| Ok(is_misread(part)))? {
             return Ok(Transformed::no(expr));
         }
 
         let name = names.save(&expr);
-        let expr = mask_misread(mask_lists(expr, &columns)?.data)?;
+        let expr = mask_misread(mask_lists(expr, &lists)?.data)?;
         Ok(Transformed::yes(name.restore(expr)))
     })?;
     if !masked.transformed {
@@ -56,7 +56,7 @@ pub fn simplify_with_masks(
 /// How many equalities the simplifier may make of a condition, as far as that matters. `None` for other expressions.
 fn equalities(expr: &Expr) -> Option<usize> {
     match expr {
-        Expr::InList(_) => Some(EQUALITIES_OF_A_LIST),
+        _ if is_written_list(expr) => Some(EQUALITIES_OF_A_LIST),
         Expr::Between(_) | Expr::Like(_) => Some(1),
         Expr::Not(condition) => equalities(condition),
         Expr::BinaryExpr(BinaryExpr { op, .. }) => match op {
@@ -81,42 +81,72 @@ fn is_list(expr: &Expr) -> bool {
     }
 }
 
-fn columns_with_two_lists(expr: &Expr) -> Result<Vec<Column>> {
-    let mut counts: HashMap<&Column, usize> = HashMap::new();
-    expr.apply(|part| {
-        // The parts of an OR and of a NOT count by themselves.
-        if !matches!(part, Expr::Not(_) | Expr::BinaryExpr(BinaryExpr { op: Operator::Or, .. }))
-            && let Some(count) = equalities(part)
-        {
-            for column in part.column_refs() {
-                *counts.entry(column).or_default() += count;
-            }
-        }
-        Ok(TreeNodeRecursion::Continue)
-    })?;
+/// The simplifier makes `IN` of `array_has`.
+fn is_written_list(expr: &Expr) -> bool {
+    match expr {
+        Expr::ScalarFunction(call) => call.name() == "array_has",
+        expr => matches!(expr, Expr::InList(_)),
+    }
+}
 
-    counts.retain(|_, count| *count >= 2 * EQUALITIES_OF_A_LIST);
-    Ok(counts.into_keys().cloned().collect())
+/// The lists that the simplifier may find in an expression.
+struct Lists {
+    /// Whatever they test may turn out to be one value: a constant, a lambda's variable, a subquery.
+    written: usize,
+    /// These have two lists once their equalities count, too.
+    columns: Vec<Column>,
+}
+
+impl Lists {
+    fn of(expr: &Expr) -> Result<Self> {
+        let mut written = 0;
+        let mut counts: HashMap<&Column, usize> = HashMap::new();
+        expr.apply(|part| {
+            written += usize::from(is_written_list(part));
+            // The parts of an OR and of a NOT count by themselves.
+            if !matches!(part, Expr::Not(_) | Expr::BinaryExpr(BinaryExpr { op: Operator::Or, .. }))
+                && let Some(count) = equalities(part)
+            {
+                for column in part.column_refs() {
+                    *counts.entry(column).or_default() += count;
+                }
+            }
+            Ok(TreeNodeRecursion::Continue)
+        })?;
+
+        counts.retain(|_, count| *count >= 2 * EQUALITIES_OF_A_LIST);
+        Ok(Self { written, columns: counts.into_keys().cloned().collect() })
+    }
+
+    fn may_meet(&self) -> bool {
+        self.written > 1 || !self.columns.is_empty()
+    }
+
+    fn needs_a_mask(&self, expr: &Expr) -> bool {
+        let has_list = || expr.exists(|part| Ok(is_written_list(part))).unwrap_or(true);
+        let has_column = || expr.column_refs().into_iter().any(|column| self.columns.contains(column));
+        equalities(expr).is_some() && (self.written > 1 && has_list() || has_column())
+    }
 }
 
 #[recursive::recursive]
-fn mask_lists(expr: Expr, columns: &[Column]) -> Result<Transformed<Expr>> {
-    if equalities(&expr).is_none() || !expr.column_refs().into_iter().any(|column| columns.contains(column)) {
-        return expr.map_children(|part| mask_lists(part, columns));
+fn mask_lists(expr: Expr, lists: &Lists) -> Result<Transformed<Expr>> {
+    if !lists.needs_a_mask(&expr) {
+        return expr.map_children(|part| mask_lists(part, lists));
     }
 
-    let expr = mask_lists_in_operands(expr, columns)?.data;
+    let expr = mask_lists_in_operands(expr, lists)?.data;
     Ok(Transformed::yes(Mask::of_condition().call(vec![expr])))
 }
 
 /// The values that a masked condition compares may hold conditions of their own.
 #[recursive::recursive]
-fn mask_lists_in_operands(condition: Expr, columns: &[Column]) -> Result<Transformed<Expr>> {
+fn mask_lists_in_operands(condition: Expr, lists: &Lists) -> Result<Transformed<Expr>> {
     match condition {
         Expr::Not(_) | Expr::BinaryExpr(BinaryExpr { op: Operator::Or, .. }) => {
-            condition.map_children(|part| mask_lists_in_operands(part, columns))
+            condition.map_children(|part| mask_lists_in_operands(part, lists))
         }
-        _ => condition.map_children(|operand| mask_lists(operand, columns)),
+        _ => condition.map_children(|operand| mask_lists(operand, lists)),
     }
 }
 
