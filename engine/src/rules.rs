@@ -13,9 +13,9 @@ use firesteel_runtime::plans::physical::LocalPlanner;
 use firesteel_runtime::plans::rules::wrapped::{LogicalRule, wrapped};
 use firesteel_runtime::plans::rules::{
     Rule as PhysicalRule, arithmetic, balanced, casts, columns_first, distinct_sums, empty_sets, false_keys,
-    hidden_values, in_lists, lambda_variables, null_safe, offsets, orders, own_aggregates, projections,
-    repeated_keys, safe_filters, same_names, set_operations, shadows, simplifier, subqueries, top_groups,
-    unsure, wide, withheld,
+    hidden_values, in_lists, inferred, lambda_variables, null_safe, offsets, orders, own_aggregates,
+    projections, repeated_keys, safe_filters, same_names, set_operations, shadows, simplifier, subqueries,
+    top_groups, unsure, wide, withheld,
 };
 use firesteel_runtime::plans::{limits, nested_keys, optimized, partitions};
 use firesteel_runtime::{files, serde, tables};
@@ -106,7 +106,11 @@ pub fn optimizer_rules() -> Vec<LogicalRule> {
         Arc::new(logical::push_down_limit::PushDownLimit::new()),
         wrapped(
             logical::push_down_filter::PushDownFilter::new(),
-            &[columns_first::after_turning_conditions, withheld::except_above_totals],
+            &[
+                inferred::except_from_guarded_keys,
+                columns_first::after_turning_conditions,
+                withheld::except_above_totals,
+            ],
         ),
         wrapped(
             logical::single_distinct_to_groupby::SingleDistinctToGroupBy::new(),

@@ -18,3 +18,7 @@ SELECT (SELECT id FROM t WHERE id > 99) IN (SELECT id FROM t) a, (SELECT max(id)
 SELECT max(r) < 0.5 v FROM (SELECT id, rand() AS r FROM range(1000) GROUP BY id HAVING r < 0.5);
 SELECT id, CASE CASE CASE CASE n WHEN 2 THEN 7 WHEN NULL THEN 8 ELSE n END WHEN 7 THEN 'a' WHEN 4 THEN 'b' END WHEN 'a' THEN 1 WHEN 'b' THEN 2 ELSE 3 END WHEN 3 THEN NULL ELSE id END v FROM t;
 SELECT id FROM t WHERE (n IN (SELECT n FROM t WHERE id < 3)) IS NULL;
+SELECT t.id FROM (SELECT * FROM t WHERE b <> 0) t JOIN range(3) r ON t.b = r.id WHERE 10 div t.b > 5;
+SELECT t.id, r.id other FROM (SELECT id, b AS c FROM t WHERE b <> 0) t LEFT JOIN range(3) r ON t.c = r.id AND 10 div t.c > 5 WHERE 12 div t.c > 0;
+SELECT id, abs(n) + 10 div b v, (n + 1) * (10 % b) w, (n - id) * CAST(s AS INT) x FROM t;
+SELECT (SELECT t.id FROM t JOIN range(2) r ON false) IN (SELECT id FROM t) v;

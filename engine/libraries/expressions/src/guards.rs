@@ -15,6 +15,9 @@ use std::collections::HashSet;
 /// Each `CASE` of DataFusion's in another one doubles the time of planning.
 const NESTED_CASES_MAX: usize = 3;
 
+/// About three of Spark's operators, with their constant arguments.
+const REPEATED_NODES_MAX: usize = 20;
+
 /// Makes each conditional a lazy call before the optimizer sees it, and has a `FILTER` guard its aggregate's arguments.
 #[derive(Debug)]
 pub struct LazyConditionals;
@@ -29,6 +32,7 @@ impl AnalyzerRule for LazyConditionals {
             has(expr, |part| match part {
                 Expr::AggregateFunction(call) => call.params.filter.is_some(),
                 Expr::ScalarFunction(call) if call.name() == "nvl2" => true,
+                Expr::Case(_) => true,
                 part => chooses_a_value(part) && LazyKind::of_call(part).is_none(),
             })
         };
@@ -36,7 +40,9 @@ impl AnalyzerRule for LazyConditionals {
         let plan = plan.transform_up_with_subqueries(|node| {
             rewrite_expressions(node, is_affected, |expr, schema| {
                 expr.transform_up(|part| {
-                    as_lazy_call(part).transform_data(|part| guard_arguments(part, schema))
+                    without_subject(part, schema)
+                        .transform_data(|part| Ok(as_lazy_call(part)))?
+                        .transform_data(|part| guard_arguments(part, schema))
                 })
             })
         })?;
@@ -46,6 +52,20 @@ impl AnalyzerRule for LazyConditionals {
 
 fn chooses_a_value(expr: &Expr) -> bool {
     matches!(LazyKind::of(expr), Some(LazyKind::Case | LazyKind::Coalesce))
+}
+
+/// `CASE a WHEN b` as `CASE WHEN a = b`, if it has something to guard.
+fn without_subject(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
+    let is_guard = matches!(&expr, Expr::Case(Case { expr: Some(subject), .. }) if is_cheap_to_repeat(subject))
+        && children(&expr).into_iter().skip(2).any(|operand| may_fail(operand, schema));
+    if let Expr::Case(case) = &mut expr
+        && let Some(subject) = case.expr.take_if(|_| is_guard)
+    {
+        for (value, _) in &mut case.when_then_expr {
+            **value = Expr::clone(&subject).eq(std::mem::take(value));
+        }
+    }
+    Transformed::new_transformed(expr, is_guard)
 }
 
 fn as_lazy_call(mut expr: Expr) -> Transformed<Expr> {
@@ -180,6 +200,25 @@ pub fn unless_null(first: &Expr, second: Expr, schema: &DFSchema) -> Expr {
     let is_needed =
         is_plain(first) && first.any_column_refs() && second.any_column_refs() && may_fail(&second, schema);
     if is_needed { only_where(first.clone().is_not_null(), second) } else { second }
+}
+
+/// Whether an expression is small, and has the same value and no further effect when it is written twice.
+pub fn is_cheap_to_repeat(expr: &Expr) -> bool {
+    let mut nodes = 0;
+    let is_costly = |part: &Expr| {
+        nodes += 1;
+        let is_known = matches!(
+            part,
+            Expr::Column(_)
+                | Expr::Literal(..)
+                | Expr::Cast(_)
+                | Expr::Negative(_)
+                | Expr::BinaryExpr(_)
+                | Expr::ScalarFunction(_)
+        );
+        Ok(nodes > REPEATED_NODES_MAX || !is_known || part.is_volatile_node())
+    };
+    !expr.exists(is_costly).unwrap_or(true)
 }
 
 /// Undoes [`unless_null`].

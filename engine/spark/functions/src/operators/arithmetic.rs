@@ -6,9 +6,10 @@ use crate::coerce::{
 };
 use crate::signature::unexpected;
 use crate::{Session, Typed, cast, table, udf};
+use datafusion::common::tree_node::TreeNode;
 use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::logical_expr::{Expr, Operator, lit};
-use firesteel_expressions::unless_null;
+use firesteel_expressions::{is_cheap_to_repeat, only_where, unless_null};
 use firesteel_spark_tree::{CastMode, Condition, DataType};
 
 /// One of the operators, and where its function is found.
@@ -143,9 +144,7 @@ pub(crate) fn arithmetic(
     // Spark begins with a divisor, and else on the left. After a NULL it leaves the other operand alone.
     let (mut left, mut right) = (left, right);
     let (first, second) = if by_zero { (&right, &mut left) } else { (&left, &mut right) };
-    if first.nullable {
-        second.expr = unless_null(&first.expr, std::mem::take(&mut second.expr), &DFSchema::empty());
-    }
+    second.expr = after_null(first, std::mem::take(&mut second.expr));
 
     match operator.native().filter(|_| cannot_fail) {
         Some(native) => Ok(Typed { nullable, ..binary(left, native, right, data_type) }),
@@ -270,4 +269,23 @@ pub(crate) fn widened(data_type: &DataType, digits: i32, scale: i32) -> Option<D
     let (precision, scale) =
         ((i32::from(precision) + digits).min(38) as u8, (i32::from(from) + scale).min(38) as i8);
     Some(DataType::Decimal { precision, scale })
+}
+
+/// An operand that Spark skips where an earlier one is NULL. A computed `first` would be computed twice for that, which is
+/// worth it only before what often fails: a division by a column, or a cast.
+pub(crate) fn after_null(first: &Typed, second: Expr) -> Expr {
+    let often_fails = |part: &Expr| {
+        let divisors =
+            ["divide", "div", "remainder", "pmod"].map(|name| udf::own_arguments(part, name)?.get(1));
+        let converted = udf::own_arguments(part, "cast").and_then(<[Expr]>::first);
+        Ok(divisors.into_iter().chain([converted]).flatten().any(Expr::any_column_refs))
+    };
+
+    if !first.nullable || !first.expr.any_column_refs() {
+        second
+    } else if is_cheap_to_repeat(&first.expr) && second.exists(often_fails).unwrap_or(false) {
+        only_where(first.expr.clone().is_not_null(), second)
+    } else {
+        unless_null(&first.expr, second, &DFSchema::empty())
+    }
 }

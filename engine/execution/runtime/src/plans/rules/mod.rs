@@ -13,6 +13,7 @@ mod forward_only;
 pub mod frames;
 pub mod hidden_values;
 pub mod in_lists;
+pub mod inferred;
 pub mod lambda_variables;
 pub mod null_safe;
 mod nvl;
