@@ -132,6 +132,13 @@ def test_a_loop(name):
     assert deep.where("id = 5").select("x").collect() == [(5,)]
 
 
+@pytest.mark.parametrize("rounds", [6, 9, 18])
+def test_a_filter_is_not_tripled_by_each_round_of_a_loop(rounds):
+    filtered = reduce(LOOPS["withColumn"], range(1, rounds + 1), rows).where("x = 5")
+    assert nodes(filtered) < 5000
+    assert filtered.select("id").collect() == [(5,)]
+
+
 @pytest.mark.parametrize("place", PLACES)
 @pytest.mark.parametrize("name", ["then", "else", "if", "coalesce"])
 def test_200_levels(name, place):

@@ -28,8 +28,8 @@ pub struct Rows {
     pub(crate) layout: Option<Layout>,
     /// Whether Spark has all rows in one partition, although no layout says so any more.
     pub(crate) is_one_partition: bool,
-    /// How deep the expression of a computed column is once the optimizer has merged projections.
-    pub(crate) depths: HashMap<String, usize>,
+    /// How large the expression of a computed column is once the optimizer has merged projections.
+    pub(crate) computed: HashMap<String, crate::depth::InlinedSize>,
     pub(crate) stream: Option<crate::Stream>,
     /// After `distinct()`: its input, which has the columns that were dropped before it.
     pub(crate) before_distinct: Option<Arc<Rows>>,
@@ -131,7 +131,7 @@ impl Rows {
             is_sorted_within: false,
             is_one_partition: false,
             layout: None,
-            depths: HashMap::new(),
+            computed: HashMap::new(),
             stream: None,
             before_distinct: None,
         }
@@ -163,11 +163,11 @@ impl Rows {
     pub(crate) fn anew(mut self) -> Result<Self> {
         (self.scope.frames, self.scope.computed) = Default::default();
         self.before_distinct = None;
-        let (mut exprs, mut depths) = (Vec::new(), HashMap::new());
+        let (mut exprs, mut computed) = (Vec::new(), HashMap::new());
         let mut renew = |id: &mut String| {
             let new = new_id(id);
             exprs.push(by_id(id).alias(&new));
-            depths.extend(self.depths.get(id).map(|depth| (new.clone(), *depth)));
+            computed.extend(self.computed.get(id).map(|size| (new.clone(), *size)));
             *id = new;
         };
         let mut new_ids = HashMap::new();
@@ -184,7 +184,7 @@ impl Rows {
         if let Some(Layout { by: Dealing::Column(id), .. }) = &mut self.layout {
             renew(id);
         }
-        Ok(Self { plan: project(self.plan, exprs)?, depths, ..self })
+        Ok(Self { plan: project(self.plan, exprs)?, computed, ..self })
     }
 
     /// The same rows, read from where `keep` has put them. It gets their plan, and gives one with the same types in the same order.
@@ -252,7 +252,7 @@ impl Rows {
         position: Option<String>,
         keep: impl FnOnce(LogicalPlan) -> std::result::Result<LogicalPlan, Condition>,
     ) -> std::result::Result<Self, Condition> {
-        self.depths.clear();
+        self.computed.clear();
         self.before_distinct = None;
         let mut ids = self.needed();
         ids.extend(position);
@@ -304,11 +304,11 @@ impl Rows {
                 key.note_alias(&expr, &id);
             }
 
-            let depth = self.depth_of(&expr);
+            let size = self.inlined_size(&expr);
             let expr = expr.alias(&id);
             fields.push(expr.to_field(&columns)?);
             exprs.push(expr);
-            self.depths.extend((depth > 0).then_some((id, depth)));
+            self.computed.extend((size.levels > 0).then_some((id, size)));
         }
         self.plan = projection(exprs, input, fields)?;
         Ok(())

@@ -179,8 +179,8 @@ impl Resolver<'_> {
             false,
         )?;
         let scope = if matches!(kind, JoinKind::LeftSemi | JoinKind::LeftAnti) { left.scope } else { both };
-        let depths = left.depths.into_iter().chain(right.depths).collect();
-        let mut rows = Rows { scope, depths, ..Rows::new(LogicalPlan::Join(join), Vec::new()) };
+        let computed = left.computed.into_iter().chain(right.computed).collect();
+        let mut rows = Rows { scope, computed, ..Rows::new(LogicalPlan::Join(join), Vec::new()) };
         later.map_or(Ok(()), |later| self.filter(&mut rows, later))?;
         Ok((rows, pairs))
     }
