@@ -31,7 +31,7 @@ pub use place::directory;
 pub use registered::file_type;
 pub use scan::{FILE_NUMBER, KeysAsViews, PruneNestedFields, Scan, check_names, files_of};
 pub use stream::{FileListing, Location};
-pub use write::{FileWrite, discarded};
+pub use write::{FileWrite, check_partition_collation, discarded};
 
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::LogicalPlan;

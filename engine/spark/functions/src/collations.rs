@@ -1,23 +1,24 @@
 //! Strings with a collation. No kernel knows of one: a function gets their keys, gets them as plain strings, or is refused.
 
 use crate::coerce::is_text;
-use crate::{Session, Typed, build, scalar};
+use crate::{Session, Typed, build, repeats, scalar, table, udf};
 use arrow::array::{AsArray, StringArray};
 use arrow::datatypes::{DataType as Arrow, Field, FieldRef};
-use datafusion::common::tree_node::TreeNode;
+use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::common::utils::take_function_args;
 use datafusion::error::Result as EngineResult;
 use datafusion::logical_expr::simplify::{ExprSimplifyResult, SimplifyContext};
 use datafusion::logical_expr::{
     ColumnarValue, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
-use firesteel_spark_tree::{Collation, Condition, DataType};
+use firesteel_expressions::LazyKind;
+use firesteel_spark_tree::{Collation, Condition, DataType, Literal};
 use std::sync::Arc;
 
 type Built = Result<Typed, Condition>;
 
 /// These compare whole strings.
-const COMPARISONS: &str = "== = != <> < <= > >= <=> equal_null in between";
+const COMPARISONS: &str = "== = != <> < <= > >= <=> equal_null in nullif";
 /// These look for one string in another.
 const SEARCHES: &str = "contains startswith endswith like ilike";
 /// These compare nothing. A string that they give has the collation of their arguments.
@@ -50,7 +51,8 @@ pub(crate) fn key(value: Expr, collation: Collation) -> Expr {
     function(Some(collation)).call(vec![value])
 }
 
-fn as_key(value: Typed) -> Typed {
+/// Any other value stays as it is.
+pub fn collation_key(value: Typed) -> Typed {
     match value.data_type.collation() {
         Some(collation) => Typed { expr: key(value.expr, collation), data_type: DataType::String, ..value },
         None => value,
@@ -99,23 +101,47 @@ enum Strength {
     Explicit,
 }
 
+pub(crate) fn is_explicit(value: &Typed) -> bool {
+    matches!(&value.expr, Expr::ScalarFunction(call) if call.name() == EXPLICIT)
+}
+
 fn strength(value: &Typed) -> Strength {
-    let is_of_a_column = |part: &Expr| {
-        Ok(matches!(
-            part,
-            Expr::Column(_)
-                | Expr::OuterReferenceColumn(..)
-                | Expr::ScalarSubquery(_)
-                | Expr::LambdaVariable(_)
-        ))
-    };
-    match &value.expr {
-        Expr::ScalarFunction(call) if call.name() == EXPLICIT => Strength::Explicit,
-        expr if value.data_type.collation().is_some() || expr.exists(is_of_a_column).unwrap_or(true) => {
-            Strength::Implicit
-        }
-        _ => Strength::Default,
+    if is_explicit(value) {
+        Strength::Explicit
+    } else if value.data_type.collation().is_some() || may_be_of_a_string_column(&value.expr) {
+        Strength::Implicit
+    } else {
+        Strength::Default
     }
+}
+
+/// Whether a column's string may flow into this one. Columns have no types here, so in doubt it does.
+fn may_be_of_a_string_column(string: &Expr) -> bool {
+    let mut open = vec![string];
+    while let Some(part) = open.pop() {
+        let mut operands = Vec::new();
+        let _never_fails = part.apply_children(|operand| {
+            operands.push(operand);
+            Ok(TreeNodeRecursion::Continue)
+        });
+
+        let count = operands.len();
+        let is_value = |index: &usize| !LazyKind::Case.is_condition(*index, count);
+        match part {
+            Expr::Column(_)
+            | Expr::OuterReferenceColumn(..)
+            | Expr::ScalarSubquery(_)
+            | Expr::LambdaVariable(_) => return true,
+            // A string is never cast to a string.
+            Expr::Cast(cast) if cast.expr.try_as_col().is_some() => {}
+            _ if udf::own_arguments(part, "cast").is_some() => {}
+            _ if LazyKind::of(part) == Some(LazyKind::Case) => {
+                open.extend((0..count).filter(is_value).map(|index| operands[index]));
+            }
+            _ => open.extend(operands),
+        }
+    }
+    false
 }
 
 /// The type of the strongest strings among the arguments.
@@ -139,43 +165,73 @@ fn strongest(name: &str, arguments: &[Typed]) -> Result<(DataType, Strength), Co
     })
 }
 
-/// A scalar function of which an argument has a collation.
+/// A scalar function of which an argument has a collation, or `COLLATE UTF8_BINARY`.
 pub(crate) fn call(name: &str, arguments: Vec<Typed>, session: &Session) -> Built {
     if is_among("collate collation typeof", name) {
-        return crate::table::scalar(name, arguments, session);
+        return table::scalar(name, arguments, session);
     }
-    if let ("nullif", [value, _]) = (name, &arguments[..]) {
-        let null = crate::literal(&firesteel_spark_tree::Literal::Null(DataType::Null))?;
-        let value = value.clone();
-        return scalar("if", vec![scalar("==", arguments, session)?, null, value], session);
+    if let ("between", [value, low, high]) = (name, &arguments[..]) {
+        let compared =
+            |operator, bound: &Typed| scalar(operator, vec![value.clone(), bound.clone()], session);
+        return scalar("and", vec![compared(">=", low)?, compared("<=", high)?], session);
     }
 
-    let (data_type, strength) = strongest(name, &arguments)?;
+    let tested = usize::from(name == "nvl2").min(arguments.len());
+    let (data_type, strength) = strongest(name, &arguments[tested..])?;
     let plain = Vec::from_iter(arguments.into_iter().map(without_collation));
-    let is_all_text =
-        plain.iter().all(|value| is_text(&value.data_type) || value.data_type == DataType::Null);
-    let is_search =
-        is_among(SEARCHES, name) && plain.len() == 2 && data_type == DataType::Collated(Collation::Lcase);
     let is_indifferent = is_among(INDIFFERENT, name) || is_among(TRIMS, name) && plain.len() == 1;
 
-    if data_type.collation().is_some() && !is_indifferent {
-        if !is_among(COMPARISONS, name) && !is_search {
-            return Err(collation_refused(&format!("`{name}`")));
-        }
-        // Beside a number or a date, a string becomes that.
-        let keyed = |value: Typed| match is_all_text && is_text(&value.data_type) {
-            true => as_key(Typed { data_type: data_type.clone(), ..value }),
-            false => value,
-        };
-        return scalar(name, plain.into_iter().map(keyed).collect(), session);
-    }
-
-    let result = scalar(name, plain, session)?;
+    let result = match data_type.collation().filter(|_| !is_indifferent) {
+        Some(collation) => repeats::once_each(plain, &|plain| by_keys(name, plain, collation, session))?,
+        None => repeats::once_each(plain, &|plain| table::scalar(name, plain, session))?,
+    };
     Ok(match strength {
         _ if result.data_type != DataType::String => result,
         Strength::Explicit => Typed { expr: function(None).call(vec![result.expr]), data_type, ..result },
         _ => Typed { data_type, ..result },
     })
+}
+
+/// A function that compares its arguments.
+fn by_keys(name: &str, mut plain: Vec<Typed>, collation: Collation, session: &Session) -> Built {
+    // Beside a number or a date, a string becomes that.
+    let is_all_text =
+        plain.iter().all(|value| is_text(&value.data_type) || value.data_type == DataType::Null);
+    let keyed = |value: Typed| match is_all_text && is_text(&value.data_type) {
+        true => collation_key(Typed { data_type: DataType::Collated(collation), ..value }),
+        false => value,
+    };
+    // The key of `İ` has two letters, and a search must not find one of them.
+    let searched = |value: Typed| {
+        table::scalar(
+            "replace",
+            vec![keyed(value), build::constant("i\u{307}")?, build::constant("İ")?],
+            session,
+        )
+    };
+    let is_no_letter = |escape: &Typed| {
+        build::known_value(escape).is_some_and(|escape| !escape.to_string().contains(char::is_alphabetic))
+    };
+
+    let arguments = match (name, &plain[..]) {
+        ("nullif", [value, _]) => {
+            let null = crate::literal(&Literal::Null(DataType::Null))?;
+            let is_equal = by_keys("==", plain.clone(), collation, session)?;
+            return table::scalar("if", vec![is_equal, null, value.clone()], session);
+        }
+        _ if is_among(COMPARISONS, name) => plain.into_iter().map(keyed).collect(),
+        (_, [_, _, escape @ ..])
+            if is_among(SEARCHES, name)
+                && collation == Collation::Lcase
+                && escape.iter().all(is_no_letter) =>
+        {
+            let escape = plain.split_off(2).into_iter().map(Ok);
+            let text = |value: Typed| if is_all_text { searched(value) } else { Ok(value) };
+            plain.into_iter().map(text).chain(escape).collect::<Result<_, _>>()?
+        }
+        _ => return Err(collation_refused(&format!("`{name}`"))),
+    };
+    table::scalar(name, arguments, session)
 }
 
 /// An aggregate or a window function. `build` gets a name and plain strings.
@@ -189,17 +245,20 @@ pub(crate) fn over_rows(
         return build(name, arguments);
     }
 
-    let collated = arguments[0].data_type.clone();
+    let collated = match name {
+        "lag" | "lead" => strongest(name, &arguments)?.0,
+        _ => arguments[0].data_type.clone(),
+    };
     let mut name = name;
     match (name, arguments.len()) {
         ("count", _) | ("approx_count_distinct", _) => {
-            arguments = arguments.into_iter().map(as_key).collect()
+            arguments = arguments.into_iter().map(collation_key).collect()
         }
         ("min" | "max", 1) if !distinct => {
-            arguments.push(as_key(arguments[0].clone()));
+            arguments.push(collation_key(arguments[0].clone()));
             name = if name == "min" { "min_by" } else { "max_by" };
         }
-        ("min_by" | "max_by", 2) if !distinct => arguments[1] = as_key(arguments[1].clone()),
+        ("min_by" | "max_by", 2) if !distinct => arguments[1] = collation_key(arguments[1].clone()),
         _ if is_among(BY_PLACE, name) && !distinct => {}
         _ => return Err(collation_refused(&format!("`{name}`"))),
     }

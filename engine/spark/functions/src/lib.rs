@@ -43,7 +43,7 @@ pub use build::{
 };
 pub use cast::{cast, written_cast};
 pub use coerce::{common_type, common_type_by_position, is_floating, is_integral, is_number};
-pub use collations::{collation_refused, without_collation};
+pub use collations::{collation_key, collation_refused, without_collation};
 pub use conform::conform;
 pub use documents::infer::{RAW_FIELDS, json_fields, merge_raw_fields};
 pub use documents::json::RAW_ELEMENTS;
@@ -191,10 +191,10 @@ pub fn kind(name: &str) -> Option<Kind> {
 /// A function or operator (`+`, `==`, `in`, `when`, `upper`) over values.
 pub fn scalar(name: &str, arguments: Vec<Typed>, session: &Session) -> Result<Typed, Condition> {
     let name = &name.to_lowercase();
-    if collations::has_collation(&arguments) {
+    if collations::has_collation(&arguments) || arguments.iter().any(collations::is_explicit) {
         return collations::call(name, arguments, session);
     }
-    repeats::scalar(name, arguments, session)
+    repeats::once_each(arguments, &|arguments| table::scalar(name, arguments, session))
 }
 
 /// An aggregate. It may be an expression *over* aggregate functions: who builds the plan collects those in it (`find_aggregate_exprs`).

@@ -1,7 +1,7 @@
 //! Some functions are made of others that each get an argument: `nullif(a, b)` is `if(a = b, NULL, a)`. Called on their own results,
 //! they would double the expression each time. So a large argument is evaluated once, and bound to a parameter.
 
-use crate::{Session, Typed, arrow_type, table};
+use crate::{Typed, arrow_type};
 use datafusion::common::DFSchema;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::logical_expr::Expr;
@@ -11,10 +11,10 @@ use firesteel_spark_tree::Condition;
 /// Smaller arguments are repeated, so that the optimizer sees the whole expression.
 const LARGE_ARGUMENT_NODES: usize = 64;
 
-pub(crate) fn scalar(name: &str, arguments: Vec<Typed>, session: &Session) -> Result<Typed, Condition> {
-    let Some(body) = body_with_repeats(name, &arguments, session) else {
-        return table::scalar(name, arguments, session);
-    };
+type Build<'a> = &'a dyn Fn(Vec<Typed>) -> Result<Typed, Condition>;
+
+pub(crate) fn once_each(arguments: Vec<Typed>, build: Build<'_>) -> Result<Typed, Condition> {
+    let Some(body) = body_with_repeats(&arguments, build) else { return build(arguments) };
 
     let bound = arguments.into_iter().filter(|argument| varies(&argument.expr));
     let (arguments, types) = bound.map(|argument| (argument.expr, arrow_type(&argument.data_type))).unzip();
@@ -24,7 +24,7 @@ pub(crate) fn scalar(name: &str, arguments: Vec<Typed>, session: &Session) -> Re
 }
 
 /// The call with a parameter for each argument that varies, if it repeats a large one, and they can all be evaluated first.
-fn body_with_repeats(name: &str, arguments: &[Typed], session: &Session) -> Option<Typed> {
+fn body_with_repeats(arguments: &[Typed], build: Build<'_>) -> Option<Typed> {
     if !arguments.iter().any(|argument| is_large(&argument.expr) && varies(&argument.expr)) {
         return None;
     }
@@ -36,7 +36,7 @@ fn body_with_repeats(name: &str, arguments: &[Typed], session: &Session) -> Opti
         bound.extend(varies(expr).then(|| (stand_in.clone(), expr)));
         stand_ins.push(Typed { expr: stand_in, data_type: data_type.clone(), nullable: *nullable });
     }
-    let body = table::scalar(name, stand_ins, session).ok()?;
+    let body = build(stand_ins).ok()?;
 
     let is_repeated = |parameter: &Expr| {
         parameter.try_as_col().is_some_and(|column| body.expr.column_refs_counts().get(column) > Some(&1))

@@ -134,7 +134,8 @@ impl Rows {
         if !pads || !declared.iter().any(|field| field.data_type.contains(&is_char)) {
             return Ok(self);
         }
-        let mut rows = Resolver::new(context, session).assign(self, &Rules::padding(declared))?;
+        let declared = Vec::from_iter(declared.iter().cloned().map(Field::with_collation_in_type));
+        let mut rows = Resolver::new(context, session).assign(self, &Rules::padding(&declared))?;
         rows.scope.dropped.clear();
         Ok(rows)
     }

@@ -50,7 +50,8 @@ impl StatementContext<'_> {
 }
 
 pub fn row_of(batch: &RecordBatch, row: usize, fields: &[Field]) -> Result<Vec<Typed>, Condition> {
-    batch.columns().iter().zip(fields).map(|(column, field)| cell(column, row, &field.data_type)).collect()
+    let types = fields.iter().map(|field| field.clone().with_collation_in_type().data_type);
+    batch.columns().iter().zip(types).map(|(column, data_type)| cell(column, row, &data_type)).collect()
 }
 
 fn cell(column: &ArrayRef, row: usize, data_type: &DataType) -> Result<Typed, Condition> {

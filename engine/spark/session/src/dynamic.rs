@@ -6,7 +6,7 @@ use crate::context::StatementContext;
 use firesteel_spark_plans::Evaluation;
 use firesteel_spark_sql::{Arguments, parse_statement_with};
 use firesteel_spark_tree::{
-    Condition, DataType, DeferredStatement, ExecuteImmediate, Expression, Node, Relation, Statement,
+    CastMode, Condition, DataType, DeferredStatement, ExecuteImmediate, Expression, Node, Relation, Statement,
 };
 
 /// Only a statement that executes itself gets there.
@@ -123,7 +123,15 @@ impl StatementContext<'_> {
             }
             _ => None,
         };
-        Ok((name, Expression::Literal(literal_of(&self.value_of(argument)?)?)))
+        let value = self.value_of(argument)?;
+        let literal = Expression::Literal(literal_of(&value)?);
+        let typed = match value.data_type {
+            to @ DataType::Collated(_) => {
+                Expression::Cast { child: Box::new(literal), to, mode: CastMode::Ansi }
+            }
+            _ => literal,
+        };
+        Ok((name, typed))
     }
 
     /// The text decides whether the arguments go by position or by name.

@@ -183,6 +183,7 @@ pub fn partition_indexes(
         let message = "all columns are in partitionBy, and files need one";
         return Err(Condition::new("ALL_PARTITION_COLUMNS_NOT_ALLOWED", "KD005", message));
     }
+    places.iter().try_for_each(|at| check_partition_collation(&columns[*at]))?;
     let is_simple = |at: &&usize| {
         !matches!(
             columns[**at].data_type,
@@ -200,6 +201,18 @@ pub fn partition_indexes(
         }
         None => Ok(places),
     }
+}
+
+/// Equal values would lie in several directories.
+pub fn check_partition_collation(column: &Field) -> Result<(), Condition> {
+    if !column.has_collation() {
+        return Ok(());
+    }
+    let message = format!(
+        "the partition column {} has a collation; partition by lower() of it, with COLLATE UTF8_BINARY",
+        column.name
+    );
+    Err(Condition::new("INVALID_PARTITION_COLUMN_DATA_TYPE", "0A000", message))
 }
 
 /// Whether the format writes a file for each partition of a DataFrame, with its number in the name.

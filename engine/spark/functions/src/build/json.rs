@@ -99,6 +99,7 @@ pub(crate) fn parse(name: &str, arguments: Vec<Typed>, session: &Session) -> Bui
         true => DataType::from_json(&schema)?,
         false => DataType::from_ddl_with(&schema, &session.conf)?,
     });
+    let data_type = data_type.check_nestable()?;
     let options = options(name, given, session)?;
     check_schema(name, &data_type, &options)?;
     call(

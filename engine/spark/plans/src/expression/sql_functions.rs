@@ -202,7 +202,7 @@ impl Resolver<'_> {
                     (None, Some(default)) => inside.value(default, Names::of(&Scope::default()))?.typed,
                     (None, None) => null(&field.data_type)?,
                 };
-                inside.cast(value, &field.data_type)
+                inside.cast(value, &field.clone().with_collation_in_type().data_type)
             })?;
             let in_subquery = Some(super::subqueries::from_outside(value.expr.clone(), caller)?);
             Ok(Variable { name: field.name.clone(), text: field.name.clone(), value, in_subquery })
@@ -248,6 +248,7 @@ impl Resolver<'_> {
                 ));
             }
             let column = |(column, field): (&Arc<Column>, &Field)| {
+                let field = field.clone().with_collation_in_type();
                 let value = Typed { nullable: true, ..inside.cast(column.typed(), &field.data_type)? };
                 Ok(Value { metadata: field.metadata.clone(), ..Value::named(value, &field.name) })
             };

@@ -12,7 +12,7 @@ use datafusion::common::{Column as PlanColumn, ScalarValue, Spans};
 use datafusion::logical_expr::expr::{Exists, InSubquery};
 use datafusion::logical_expr::expr_fn::when;
 use datafusion::logical_expr::utils::{conjunction, split_conjunction};
-use datafusion::logical_expr::{Expr, LogicalPlan, Subquery, lit};
+use datafusion::logical_expr::{Expr, JoinType, LogicalPlan, Subquery, lit};
 use firesteel_spark_functions::{Typed, arrow_type, common_type_by_position, equality_key};
 use firesteel_spark_tree::{DataType, Expression, Literal, Relation, SubqueryKind};
 use std::sync::Arc;
@@ -152,7 +152,11 @@ impl Resolver<'_> {
         let (mut pairs, mut nullable) = (Vec::new(), false);
         for (value, column) in values.into_iter().zip(&rows.scope.columns) {
             let types = [value.typed.data_type.clone(), column.data_type.clone()];
-            let common = common_type_by_position(&types, self.session).ok_or_else(|| {
+            let common = match types.iter().any(|own| own.collation().is_some()) {
+                true => Some(self.call("coalesce", [value.typed.clone(), column.typed()])?.data_type),
+                false => common_type_by_position(&types, self.session),
+            };
+            let common = common.ok_or_else(|| {
                 let message = format!("IN compares \"{}\" with \"{}\"", types[0].sql(), types[1].sql());
                 Fault::new("DATATYPE_MISMATCH.IN_SUBQUERY_DATA_TYPE_MISMATCH", "42K09", message)
             })?;
@@ -237,6 +241,10 @@ fn has_no_row(plan: &LogicalPlan) -> bool {
             limit.fetch.as_deref().and_then(constant) == Some(0_i64.into()) || has_no_row(&limit.input)
         }
         LogicalPlan::Aggregate(groups) => !groups.group_expr.is_empty() && has_no_row(&groups.input),
+        LogicalPlan::Join(join) if join.join_type == JoinType::Inner => {
+            let mut conditions = join.filter.iter().flat_map(split_conjunction);
+            conditions.any(is_never_true) || has_no_row(&join.left) || has_no_row(&join.right)
+        }
         LogicalPlan::Projection(_)
         | LogicalPlan::Sort(_)
         | LogicalPlan::Distinct(_)

@@ -95,7 +95,10 @@ impl Resolver<'_> {
             keys => {
                 let keys = self.values(keys, names)?;
                 key_exprs.extend(keys.iter().map(|key| key.typed.expr.clone()));
-                Some(self.call("hash", keys.into_iter().map(|key| key.typed))?)
+                Some(self.call(
+                    "hash",
+                    keys.into_iter().map(|key| firesteel_spark_functions::collation_key(key.typed)),
+                )?)
             }
         };
         let by = match number {

@@ -79,7 +79,8 @@ impl Resolver<'_> {
             Ok(Value::named(self.call("array", texts)?, "statistics"))
         };
         let has_sketches = statistics.iter().any(|name| name.ends_with('%')) && !self.is_small(&rows);
-        if !has_sketches || columns.len() <= SKETCHES_MAX {
+        let has_collation = columns.iter().any(|column| column.typed.data_type.collation().is_some());
+        if !has_sketches || has_collation || columns.len() <= SKETCHES_MAX {
             return self.aggregate(rows, Vec::new(), columns.iter().map(all_of).collect::<Result<_>>()?);
         }
 
@@ -114,7 +115,8 @@ impl Resolver<'_> {
     ) -> Result<Rows> {
         let mut columns = self.chosen(&rows, names)?;
         columns.retain(|column| {
-            is_number(&column.typed.data_type) || column.typed.data_type == DataType::String
+            is_number(&column.typed.data_type)
+                || matches!(column.typed.data_type, DataType::String | DataType::Collated(_))
         });
         let statistics = Vec::from_iter(statistics.iter().map(AsRef::as_ref));
         let rows = self.statistics_of(rows, &columns, &statistics)?;
@@ -139,7 +141,7 @@ impl Resolver<'_> {
 
     fn statistic(&self, statistic: &str, value: Typed) -> Result<Typed> {
         let number = match value.data_type {
-            DataType::String => {
+            DataType::String | DataType::Collated(_) => {
                 functions::cast(value.clone(), &DataType::Double, CastMode::Try, self.session)?
             }
             _ => value.clone(),

@@ -279,7 +279,8 @@ pub fn create_table(cx: &StatementContext<'_>, table: &Table) -> Result<Answer, 
             .with("operation", "SHOW CREATE TABLE"));
     };
     let column = |field: &Field| {
-        let data_type = if table.is_view() { String::new() } else { format!(" {}", field.data_type.sql()) };
+        let data_type = field.clone().with_collation_in_type().data_type;
+        let data_type = if table.is_view() { String::new() } else { format!(" {}", data_type.sql()) };
         let comment = field.comment().map(|comment| format!(" COMMENT {}", quote_text(&comment)));
         let default = field.default_sql().filter(|_| !table.is_view()).map(|sql| format!(" DEFAULT {sql}"));
         let generated = field.generation().map(|generation| format!(" {}", generation.sql()));
