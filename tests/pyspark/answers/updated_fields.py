@@ -33,3 +33,7 @@ show("no rows", r.withField("n.e", F.lit(0)), df.where("id > 9").union(df.where(
 twice = F.struct(F.lit(1).alias("a"), F.lit(2).alias("b"), F.col("id").alias("a"))
 print(df.select(twice.withField("a", F.lit(9)).cast("string")).first()[0])
 print(df.select(twice.dropFields("a").cast("string")).first()[0])
+
+sparse = spark.range(4).selectExpr("id", "IF(id = 2, NULL, struct(id AS a)) AS r").localCheckpoint()
+print(sparse.select(F.col("r").withField("b", F.expr("10 div (id - 2)")).cast("string").alias("r")).collect())
+print(sparse.select(F.col("r").withField("`q.w`", F.lit(1)).withField("`q.w`", F.lit(2)).alias("r")).dtypes)

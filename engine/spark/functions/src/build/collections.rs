@@ -2,6 +2,7 @@
 
 use super::{Built, all_to, constant, known_text, mode, own, to, wrong};
 use crate::coerce::{common_type_without_text, is_integral, is_number, is_text};
+use crate::operators::arithmetic::after_null;
 use crate::operators::logic::{coalesce, together};
 use crate::signature::{Bound, argument, unexpected};
 use crate::{Session, Typed, table};
@@ -118,6 +119,9 @@ fn value_of(map: Typed, key: Typed, session: &Session) -> Built {
 
 /// `child[extraction]`: an element, a value of a map, a field of a struct (by a constant text), or that field of every element.
 pub fn extract(child: Typed, extraction: Typed, session: &Session) -> Built {
+    if extraction.data_type.collation().is_some() {
+        return Err(crate::collation_refused("a map's key"));
+    }
     let by_name = is_text(&extraction.data_type);
     match child.data_type.clone() {
         DataType::Array { element, contains_null }
@@ -199,6 +203,7 @@ pub fn update_field(child: Typed, name: &str, value: Option<Typed>, session: &Se
     let update = FieldUpdate::of(&whole, name, value.as_ref(), session)?;
 
     let kernel = if value.is_some() { "with_field" } else { "drop_fields" };
+    let value = value.map(|value| Typed { expr: after_null(&child, value.expr), ..value });
     let mut arguments = Vec::from_iter([child].into_iter().chain(value));
     for number in [update.path.len()].into_iter().chain(update.path).chain(update.indexes) {
         arguments.push(constant(number as i32)?);
@@ -215,7 +220,7 @@ struct FieldUpdate {
 }
 
 impl FieldUpdate {
-    fn of(whole: &Field, name: &str, value: Option<&Typed>, session: &Session) -> Result<Self, Condition> {
+    fn of(whole: &Field, path: &str, value: Option<&Typed>, session: &Session) -> Result<Self, Condition> {
         let DataType::Struct(fields) = &whole.data_type else {
             return Err(unexpected("update_fields", 0, "\"STRUCT\"", &whole.data_type));
         };
@@ -224,7 +229,9 @@ impl FieldUpdate {
         };
         let mut fields = Vec::from_iter(fields.iter().map(read));
 
-        if let Some((name, rest)) = name.split_once('.') {
+        let (name, rest) = first_name(path);
+        let name = name.as_str();
+        if let Some(rest) = rest {
             let index = find(&fields, name, session)?.0 as usize;
             let mut inner = Self::of(&fields[index], rest, value, session)?;
             fields[index] = Field::new(name, inner.data_type, fields[index].nullable);
@@ -249,6 +256,19 @@ impl FieldUpdate {
         }
         Ok(Self { data_type: DataType::Struct(fields), path: Vec::new(), indexes })
     }
+}
+
+/// The first name of a path such as `` `a.b`.c ``, and the rest.
+fn first_name(path: &str) -> (String, Option<&str>) {
+    let mut is_quoted = false;
+    let split = path.split_once(|letter| {
+        is_quoted ^= letter == '`';
+        letter == '.' && !is_quoted
+    });
+
+    let (name, rest) = split.map_or((path, None), |(name, rest)| (name, Some(rest)));
+    let quoted = name.strip_prefix('`').and_then(|name| name.strip_suffix('`'));
+    (quoted.map_or(name.to_owned(), |name| name.replace("``", "`")), rest)
 }
 
 fn of_parts(parts: Vec<(String, Typed)>, session: &Session) -> Built {

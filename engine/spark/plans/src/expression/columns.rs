@@ -196,7 +196,7 @@ impl Resolver<'_> {
             if at + 1 < parts.len() {
                 let rest = functions::update_field(
                     value.typed.clone(),
-                    &parts[at + 1..].join("."),
+                    &quoted(&parts[at + 1..]),
                     None,
                     self.session,
                 )?;
