@@ -95,6 +95,31 @@ def test_icebergs_save_under_dynamic_leaves_a_tag_that_expires(spark, tmp_path):
     assert rows(spark, "SELECT count(*) FROM lake.default.t.snapshots") == [(1,)]
 
 
+@pytest.mark.parametrize("kind", ["iceberg", "paimon"])
+def test_a_lake_table_that_is_replaced_under_dynamic_leaves_a_tag(spark, tmp_path, kind):
+    lake_table(spark, kind, tmp_path)
+    spark.conf.set(DYNAMIC, "dynamic")
+    days(spark, 3).writeTo("lake.default.t").using(kind).partitionedBy("day").replace()
+
+    tags = "name FROM lake.default.t.refs WHERE type = 'TAG'" if kind == "iceberg" else "'before-overwrite-1'"
+    [(tag,)] = rows(spark, f"SELECT {tags}")
+    assert rows(spark, "FROM lake.default.t") == [(30, 3)]
+    assert rows(spark, f"FROM lake.default.t VERSION AS OF '{tag}'") == [(10, 1), (20, 2)]
+
+
+@pytest.mark.parametrize(("old", "new"), [("parquet", "delta"), ("delta", "parquet")])
+def test_a_table_that_is_saved_in_another_format_is_kept(spark, old, new):
+    name = f"saved_{old}"
+    days(spark, 1, 2).write.saveAsTable(name, old, partitionBy="day")
+    spark.conf.set(DYNAMIC, "dynamic")
+    days(spark, 3).write.saveAsTable(name, new, "overwrite", "day")
+
+    spark.sql(f"ALTER TABLE {name} RENAME TO {name}_new")
+    spark.sql(f"UNDROP TABLE {name}")
+    assert rows(spark, f"FROM {name}") == [(10, 1), (20, 2)]
+    assert rows(spark, f"FROM {name}_new") == [(30, 3)]
+
+
 def test_paimons_save_under_dynamic_leaves_a_tag_that_expires(spark, tmp_path):
     keeps_one = "TBLPROPERTIES ('snapshot.num-retained.min' = '1', 'snapshot.num-retained.max' = '1')"
     path = lake_table(spark, "paimon", tmp_path, keeps_one)

@@ -10,13 +10,21 @@ use firesteel_common::warehouse::UNDROP_DAYS;
 use firesteel_sources::catalog::{HIVE_SERDE, TableFiles, TableKind, TableMetadata};
 use firesteel_sources::warehouse::normalized;
 use firesteel_sources::warehouse::{ReplacedTable, says_external};
-use firesteel_spark_tree::{Condition, DataType, Field, Node, Options, TableDefinition};
+use firesteel_spark_tree::{Condition, DataType, Field, Node, Options, SaveMode, TableDefinition};
 
 impl StatementContext<'_> {
     /// `CREATE TABLE`, with a query or without.
     pub fn create_table(&self, mut new: TableDefinition) -> Result<(), Condition> {
         if new.temporary_view {
             return self.create_view_of_files(new);
+        }
+        if let Some((location, path)) = new.location.as_ref().zip(new.options.get("path"))
+            && location.trim_end_matches('/') != path.trim_end_matches('/')
+        {
+            let message =
+                "the table has a LOCATION, and the option `path` names another; leave one of them out";
+            return Err(Condition::new("_LEGACY_ERROR_TEMP_0032", "42000", message)
+                .raised_as("org.apache.spark.sql.catalyst.parser.ParseException"));
         }
         self.apply_hive_default(&mut new)?;
         crate::hive_tables::resolve_format(&mut new)?;
@@ -38,24 +46,44 @@ impl StatementContext<'_> {
         if (generates || new.clone_of.is_some()) && connector.name() != "delta" {
             return Err(Condition::unsupported("GENERATED or CLONE in this format").instead("USING delta"));
         }
-        let is_collated =
-            matches!(&new.schema, Some(DataType::Struct(fields)) if fields.iter().any(Field::has_collation));
-        if is_collated && connector.name() != self.connectors().of_format("parquet").name() {
-            return Err(no_collations(connector.name()));
+        if let Some(DataType::Struct(fields)) = &new.schema {
+            self.check_collations(connector, fields)?;
         }
         self.authorize_creation(&new)?;
+        self.create_or_replace(connector, new, None)
+    }
 
+    /// Only tables of plain files have them.
+    pub(crate) fn check_collations<'f>(
+        &self,
+        connector: &dyn Connector,
+        columns: impl IntoIterator<Item = &'f Field>,
+    ) -> Result<(), Condition> {
+        let is_of_files = connector.name() == self.connectors().of_format("parquet").name();
+        match columns.into_iter().any(Field::has_collation) && !is_of_files {
+            true => Err(no_collations(connector.name())),
+            false => Ok(()),
+        }
+    }
+
+    /// A replacement that changes the format from or to a lake's keeps the old table. `saved` is the mode of `saveAsTable`.
+    pub(crate) fn create_or_replace(
+        &self,
+        connector: &dyn Connector,
+        new: TableDefinition,
+        saved: Option<SaveMode>,
+    ) -> Result<(), Condition> {
         let old = if new.replace { self.find_stored(&new.name)? } else { None };
         let is_versioned = |connector: &dyn Connector| connector.capabilities().is_versioned;
         let own = old.as_ref().and_then(Table::files).map(|files| self.connectors().of_format(&files.format));
         let own = own
             .filter(|own| own.name() != connector.name() && (is_versioned(*own) || is_versioned(connector)));
         let Some((old, own)) = old.zip(own) else {
-            return connector.create(self, new, None);
+            return connector.create(self, new, saved);
         };
 
         let format = self.format_or_default(new.format.as_deref()).to_owned();
-        let kept = self.keep_replaced(&old, || connector.create(self, new, None))?;
+        let kept = self.keep_replaced(&old, || connector.create(self, new, saved))?;
         let history = if is_versioned(own) { " and has lost its history" } else { "" };
         let undo = kept.map(|kept| format!(". {}", kept.how_to_undo())).unwrap_or_default();
         self.engine.notify(format!("{} is now a table of {format}{history}{undo}", old.name));
@@ -210,6 +238,9 @@ impl StatementContext<'_> {
             return Err(Condition::new("COLUMN_NOT_DEFINED_IN_TABLE", "42703", message)
                 .with("colName", format!("`{column}`")));
         }
+        let is_partition =
+            |field: &&Field| partition_by.iter().any(|name| name.eq_ignore_ascii_case(&field.name));
+        fields.iter().filter(is_partition).try_for_each(firesteel_spark_files::check_partition_collation)?;
         Ok(self.declared_columns(fields, partition_by))
     }
 

@@ -120,7 +120,7 @@ impl StatementContext<'_> {
             Some(old) => self.authorize(&old, Privilege::Modify)?,
             None => self.authorize_creation(&new)?,
         }
-        connector.create(self, new, Some(mode))
+        self.create_or_replace(connector, new, Some(mode))
     }
 
     /// A `saveAsTable` that keeps the definition of its table.

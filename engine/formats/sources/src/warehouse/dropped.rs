@@ -197,7 +197,7 @@ impl ReplacedTable {
         match directories(&self.table, &self.entry).filter(|_| !self.has_undrop) {
             Some((_, kept)) => format!("For {UNDROP_DAYS} days, its old files are in {kept}"),
             None => format!(
-                "For {UNDROP_DAYS} days, this brings the old table back: \
+                "For {UNDROP_DAYS} days, this brings the old table back, after one repetition for each later replacement: \
                  ALTER TABLE {name} RENAME TO {name}_new; UNDROP TABLE {name}"
             ),
         }

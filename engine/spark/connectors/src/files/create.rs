@@ -62,8 +62,19 @@ pub fn create_table_as(
         return write_and_store(cx, &name, old.as_ref(), new, saved);
     };
 
+    let becomes_managed = new.location.is_none() && !new.options.contains_key("path");
     let replace = || write_and_store(cx, &name, Some(at_risk), new, saved);
-    let Some(kept) = cx.keep_replaced(at_risk, replace)? else { return Ok(()) };
+    let Some(kept) = cx.keep_replaced(at_risk, replace)? else {
+        if becomes_managed {
+            cx.engine.notify(format!(
+                "{} is now a managed table with only the new rows, as in Spark. Its earlier partitions are still in {}; \
+                 insertInto would have kept them in the table",
+                at_risk.name,
+                firesteel_common::redacted(at_risk.location())
+            ));
+        }
+        return Ok(());
+    };
     // The statement has succeeded, whatever becomes of the report.
     let lost = lost_partitions::between(&kept.files, &cx.in_catalog(kept.new_files()).unwrap_or_default());
     if lost.is_empty() {

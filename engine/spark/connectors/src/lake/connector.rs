@@ -126,7 +126,9 @@ impl Connector for LakeConnector {
         {
             return cx.save_into(&old, new, mode);
         }
-        create_lake_table(cx, self.format, new)
+        let mode = cx.write_mode(self, SaveMode::Overwrite, &new.options);
+        let ignores_dynamic_mode = new.replace && matches!(mode, Ok(WriteMode::OverwritePartitions { .. }));
+        create_lake_table(cx, self.format, new, ignores_dynamic_mode)
     }
 
     fn open(&self, table: Table) -> Box<dyn SparkTable> {

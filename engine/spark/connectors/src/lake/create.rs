@@ -18,6 +18,7 @@ pub fn create_lake_table(
     cx: &StatementContext<'_>,
     format: &'static dyn SparkFormat,
     mut new: TableDefinition,
+    ignores_dynamic_mode: bool,
 ) -> Result<(), Condition> {
     cx.check_no_transaction("CREATE TABLE")?;
     let path = new.options.remove("path");
@@ -52,7 +53,10 @@ pub fn create_lake_table(
         None => creation(cx, format, by_path.is_none().then_some(&name), &new, columns, input.is_some())?,
     };
     let committed = match (lake, &input) {
-        (Some(lake), Some(input)) => write_lake(cx, lake, input, &new.options, None),
+        (Some(mut lake), Some(input)) => {
+            lake.ignores_dynamic_mode = ignores_dynamic_mode;
+            write_lake(cx, lake, input, &new.options, None)
+        }
         (Some(mut lake), None) => commit_after(cx, &mut lake, |_| Ok(())),
         (None, _) => Ok(()),
     };

@@ -45,7 +45,7 @@ pub struct LakeWrite {
     /// Of the version that was read, once a statement has asked for them.
     files: Arc<[FileScanTask]>,
     /// See [`lost_partitions`].
-    ignores_dynamic_mode: bool,
+    pub(super) ignores_dynamic_mode: bool,
 }
 
 struct LakeFiles {

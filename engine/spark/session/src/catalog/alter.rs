@@ -38,6 +38,14 @@ impl StatementContext<'_> {
             }
             TableChange::Metadata(MetadataChange::SetLocation(_)) => self.alter_entry(&table, change),
             _ if table.is_view() => self.alter_entry(&table, change),
+            TableChange::AddColumns(ref added) => {
+                let format = table.files().map_or("parquet", |files| &files.format);
+                self.check_collations(
+                    self.connectors().of_format(format),
+                    added.iter().map(|new| &new.field),
+                )?;
+                self.open(&table).alter(self, change)
+            }
             _ => self.open(&table).alter(self, change),
         }
     }
