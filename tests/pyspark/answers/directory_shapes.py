@@ -50,6 +50,8 @@ for name, directories in layouts.items():
     attempt(name, lambda path=path: rows(spark.read.json(path)))
     attempt(" recursive", lambda path=path: spark.read.option("recursiveFileLookup", True).json(path).count())
 
+attempt("letter case", lambda: rows(spark.read.json(table("cases", "day=1", "DAY=2")).select("day")))
+
 lenient = spark.read.option("ignoreInvalidPartitionPaths", True)
 attempt("ignored", lambda: rows(lenient.json(str(base / "plain"))))
 attempt("ignored copy", lambda: rows(lenient.json(str(base / "copy"))))
@@ -64,4 +66,6 @@ attempt("write", lambda: spark.range(1).write.option("path", out).json(out + "2"
 attempt("stream", lambda: spark.readStream.schema("at string").option("path", a).json(b).isStreaming)
 writer = spark.readStream.schema("at string").json(a).writeStream.format("json").trigger(availableNow=True)
 attempt("sink", lambda: writer.option("checkpointLocation", out + "3").option("path", out).start(out + "4").stop())
+declared = f"CREATE TABLE twice USING json OPTIONS (path '{a}') LOCATION '{b}'"
+attempt("table", lambda: spark.sql(declared).count())
 print(sorted(name for name in os.listdir(base) if name.startswith("out")))

@@ -397,7 +397,7 @@ fn divide(listing: &Listing<'_>, roots: &[Root], found: &mut Found) -> Result<bo
     };
     for (directory, (columns, _)) in &directories {
         if columns.len() != names.len()
-            || columns.iter().zip(&names).any(|(found, first)| found.column != *first)
+            || columns.iter().zip(&names).any(|(found, first)| !same(&found.column, first))
         {
             let message = format!(
                 "{first} and {directory} have different partition columns; basePath says where they begin, recursiveFileLookup ignores them"
