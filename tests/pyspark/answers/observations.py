@@ -27,6 +27,7 @@ show("sorted after", lambda rows: rows.orderBy(F.desc("id")).limit(2).collect())
 show("filter", lambda rows: rows.where("id = 7").collect())
 show("groups", lambda rows: rows.groupBy("k").count().limit(1).collect())
 show("join", lambda rows: rows.join(spark.range(2), "id").collect())
+show("offset", lambda rows: rows.offset(3).collect())
 show("twice", lambda rows: rows.union(rows).count())
 show("no rows", lambda rows: rows.collect(), df.where("id + 1 < 0"))
 

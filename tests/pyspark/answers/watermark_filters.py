@@ -25,6 +25,7 @@ steps = {
     "posexplode": lambda rows: rows.select("at", F.posexplode("items")),
     "python": lambda rows: rows.where(is_good("kind")),
     "python_column": lambda rows: rows.where("at IS NOT NULL").withColumn("ok", is_good("kind")).where("ok"),
+    "python_after_explode": lambda rows: rows.select("at", "kind", F.explode_outer("items")).where(is_good("kind")),
     "python_of_time": lambda rows: rows.where(is_early("at")),
 }
 for name, step in steps.items():

@@ -3,6 +3,7 @@
 use crate::scope::by_id;
 use datafusion::error::Result;
 use datafusion::logical_expr::LogicalPlan;
+use datafusion::logical_expr::builder::unnest_with_options;
 
 /// `plan` without a marker that lies below a chain of steps with one input. The chain hands on the `carried` columns from there.
 pub(crate) fn without_marker(
@@ -16,6 +17,10 @@ pub(crate) fn without_marker(
     }
 
     let input = without_marker(input, marker, carried)?;
+    if let LogicalPlan::Unnest(unnest) = plan {
+        return unnest_with_options(input, unnest.exec_columns.clone(), unnest.options.clone());
+    }
+
     let mut exprs = plan.expressions();
     if let LogicalPlan::Projection(_) = plan {
         let missing = carried.iter().filter(|id| !plan.schema().has_column_with_unqualified_name(id));

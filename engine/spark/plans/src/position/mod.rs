@@ -285,6 +285,8 @@ impl Tracer<'_> {
     ) -> Result<Positioned> {
         let is_row_by_row = match plan {
             LogicalPlan::Projection(_) => true,
+            // It sees the rows that are skipped.
+            _ if skip > 0 && firesteel_operators::step_as::<crate::ObservedRows>(plan).is_some() => false,
             _ => Numbering::of(plan).is_none() && step_of(plan).is_some_and(PlansItself::lets_limit_pass),
         };
         if let (true, [input]) = (is_row_by_row, &plan.inputs()[..]) {

@@ -112,8 +112,9 @@ fn raised_watermark(filter: &Filter) -> Result<Option<LogicalPlan>> {
     let mut chain = Vec::new();
     let mut marker = filter.input.as_ref();
     let mut watermark = loop {
-        let is_row_by_row = matches!(marker, LogicalPlan::Projection(_) | LogicalPlan::Filter(_))
-            || step_as::<Work>(marker).is_some_and(|work| work.is_pure);
+        let is_row_by_row =
+            matches!(marker, LogicalPlan::Projection(_) | LogicalPlan::Filter(_) | LogicalPlan::Unnest(_))
+                || step_as::<Work>(marker).is_some_and(|work| work.is_pure);
         match step_as::<EventTimeWatermark>(marker) {
             Some(watermark) => break watermark.clone(),
             None if is_row_by_row => chain.push(marker),
@@ -132,6 +133,10 @@ fn raised_watermark(filter: &Filter) -> Result<Option<LogicalPlan>> {
         let made = step_as::<Work>(node).into_iter().flat_map(PlansItself::makes);
         from_python.extend(made.map(|field| field.name().clone()));
 
+        // No filter on what a generator gives can move below it.
+        if let LogicalPlan::Unnest(unnest) = node {
+            watermark.columns.extend(unnest.exec_columns.iter().map(|column| column.name.clone()));
+        }
         if let LogicalPlan::Filter(below) = node {
             let terms = split_conjunction(&below.predicate).into_iter();
             conditions.extend(terms.filter(|term| reads_any(term, &watermark.columns)).cloned());
