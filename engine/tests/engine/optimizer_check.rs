@@ -11,6 +11,7 @@ use datafusion::common::tree_node::Transformed;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::LogicalPlan;
+use datafusion::optimizer::extract_equijoin_predicate::ExtractEquijoinPredicate;
 use datafusion::optimizer::simplify_expressions::SimplifyExpressions;
 use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
@@ -31,7 +32,7 @@ use firesteel_judge::shrink::{is_simpler, simpler};
 use firesteel_judge::spark_rewritten::spark_table;
 use firesteel_judge::tables::{Source, Table, tables};
 use firesteel_runtime::plans::rules::Rule as PhysicalRule;
-use firesteel_runtime::plans::rules::wrapped::LogicalRule;
+use firesteel_runtime::plans::rules::wrapped::{LogicalRule, wrapped};
 use firesteel_sources::PlanTarget;
 use firesteel_spark_session::{ScriptSession, StatementContext};
 use firesteel_spark_sql::parse_statement;
@@ -84,6 +85,22 @@ impl Rules {
         let mut rules = self.clone();
         rules.logical.retain(|rule| is_kept(rule.name()));
         rules.physical.retain(|rule| is_kept(rule.name()));
+        rules
+    }
+
+    /// Only a join with keys can be null-aware, so that of `NOT IN` needs its key found.
+    fn needed(&self) -> Self {
+        let key_finder = ExtractEquijoinPredicate::new();
+        let mut rules = self.only(|name| NEEDED.contains(&name) || name == key_finder.name());
+        for rule in rules.logical.iter_mut().filter(|rule| rule.name() == key_finder.name()) {
+            *rule = wrapped(
+                ExtractEquijoinPredicate::new(),
+                &[|rule, plan, config| match &plan {
+                    LogicalPlan::Join(join) if join.null_aware => rule.rewrite(plan, config),
+                    _ => Ok(Transformed::no(plan)),
+                }],
+            );
+        }
         rules
     }
 
@@ -198,7 +215,7 @@ fn session(way: Way, rules: &Rules) -> SessionState {
 
     let builder = SessionStateBuilder::new().with_default_features().with_config(config);
     let builder = registry(&BTreeMap::new()).for_planning(with_planners(builder), PlanTarget::ThisProcess);
-    let rules = rules.only(|name| way.is_optimized || NEEDED.contains(&name));
+    let rules = if way.is_optimized { rules.clone() } else { rules.needed() };
     builder.with_optimizer_rules(rules.logical).with_physical_optimizer_rules(rules.physical).build()
 }
 
