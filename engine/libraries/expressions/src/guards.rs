@@ -287,6 +287,11 @@ fn split_terms(expr: Expr, operator: Operator, was_guarded: bool, terms: &mut Ve
     }
 }
 
+/// For an expression outside a plan, such as all conditions on a table's partitions.
+pub(crate) fn guarded(expr: Expr, schema: &DFSchema) -> Result<Expr> {
+    Ok(guard(expr, schema, Place::Value)?.data)
+}
+
 /// The terms that cannot fail come first. Then each of the others is evaluated for the rows that are undecided.
 #[recursive::recursive]
 fn guard(expr: Expr, schema: &DFSchema, place: Place) -> Result<Transformed<Expr>> {

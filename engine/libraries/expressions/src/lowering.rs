@@ -1,7 +1,7 @@
 //! The last step before physical planning: lazy calls and deep parts become programs, which any operator can evaluate and send.
 
 use crate::folded::{Folded, Stage, fold, fold_deep_parts, is_deep, parameters};
-use crate::guards::{Guards, unless_null};
+use crate::guards::{Guards, guarded, unless_null};
 use crate::lazy::{LazyKind, children, eager_parts};
 use crate::nodes::{has, rewrite_expressions};
 use crate::program::program_call;
@@ -44,7 +44,7 @@ pub fn lowered(plan: &LogicalPlan, session: &dyn Session) -> Result<LogicalPlan>
 
 /// Takes the place of `Session::create_physical_expr`, which would evaluate each operand for all rows.
 pub fn physical_expr(session: &dyn Session, expr: Expr, schema: &DFSchema) -> Result<PhysicalExprRef> {
-    let expr = Lowering { session, schema, place: Place::Operator }.lower(expr)?;
+    let expr = Lowering { session, schema, place: Place::Operator }.lower(guarded(expr, schema)?)?;
     session.create_physical_expr(expr, schema)
 }
 
