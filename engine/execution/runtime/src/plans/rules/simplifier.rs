@@ -5,6 +5,7 @@
 //! - It takes `a % 1` for 0 where `a` is a decimal.
 //! - It takes `array_has` of a written array for `IN`, which is NULL where the array has a NULL.
 //! - It takes `s ~ '.*'` for `s IS NOT NULL`, and cancels `power` against `log` whatever the base.
+//! - It fails for a cast of a constant that another constant keeps from being evaluated.
 //! - It compares the argument of `floor` or of a year with two bounds: also a random one, and also with bounds that no timestamp has.
 
 use datafusion::arrow::datatypes::{DataType, FieldRef};
@@ -18,6 +19,7 @@ use datafusion::logical_expr::{
     ScalarUDFImpl, Signature, Volatility,
 };
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
+use firesteel_expressions::LazyKind;
 use std::collections::HashMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -218,8 +220,27 @@ fn misleading_operands(expr: &Expr) -> Vec<bool> {
     operands
 }
 
+/// `'' <> '' AND id = CAST('' AS INT)`, as a template leaves it.
+fn guards_a_failing_constant(expr: &Expr) -> bool {
+    if LazyKind::of(expr).is_none() {
+        return false;
+    }
+
+    let mut has_constant_guard = false;
+    let _never_fails = expr.apply_children(|first| {
+        has_constant_guard =
+            !first.exists(|part| Ok(part.try_as_col().is_some() || is_failing_cast(part)))?;
+        Ok(TreeNodeRecursion::Stop)
+    });
+    has_constant_guard && expr.exists(|part| Ok(is_failing_cast(part))).unwrap_or(false)
+}
+
+fn is_failing_cast(expr: &Expr) -> bool {
+    matches!(expr, Expr::Cast(cast) if cast.expr.as_literal().is_some_and(|value| value.cast_to(cast.field.data_type()).is_err()))
+}
+
 fn is_misread(expr: &Expr) -> bool {
-    is_misread_operator(expr) || misleading_operands(expr).contains(&true)
+    is_misread_operator(expr) || guards_a_failing_constant(expr) || misleading_operands(expr).contains(&true)
 }
 
 fn is_misread_operator(expr: &Expr) -> bool {
@@ -258,6 +279,12 @@ fn mask_misread(expr: Expr) -> Result<Expr> {
         (true, Expr::BinaryExpr(BinaryExpr { left, op, right })) => {
             let operation = BinaryExpr::new(Box::new(mask(*left)), op, right);
             Ok(Transformed::yes(mask(Expr::BinaryExpr(operation))))
+        }
+        (_, part) if guards_a_failing_constant(&part) => {
+            part.transform_up(|cast| match is_failing_cast(&cast) {
+                true => cast.map_children(|constant| Ok(Transformed::yes(mask(constant)))),
+                false => Ok(Transformed::no(cast)),
+            })
         }
         (_, part) => {
             let mut misleading = misleading_operands(&part).into_iter();
