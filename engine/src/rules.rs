@@ -12,10 +12,10 @@ use firesteel_expressions::{FoldDeepExpressions, Guards, LazyConditionals};
 use firesteel_runtime::plans::physical::LocalPlanner;
 use firesteel_runtime::plans::rules::wrapped::{LogicalRule, wrapped};
 use firesteel_runtime::plans::rules::{
-    Rule as PhysicalRule, arithmetic, balanced, casts, columns_first, distinct_sums, empty_sets, false_keys,
-    hidden_values, in_lists, inferred, lambda_variables, null_safe, offsets, orders, own_aggregates,
-    projections, repeated_keys, safe_filters, same_names, set_operations, shadows, simplifier, subqueries,
-    top_groups, unsure, wide, withheld,
+    Rule as PhysicalRule, aggregates, arithmetic, balanced, casts, columns_first, distinct_sums, empty_sets,
+    false_keys, hidden_values, in_lists, inferred, lambda_variables, null_peers, null_safe, offsets,
+    ordered_scans, orders, own_aggregates, projections, repeated_keys, safe_filters, same_names,
+    set_operations, shadows, simplifier, subqueries, top_groups, unsure, wide, withheld,
 };
 use firesteel_runtime::plans::{limits, nested_keys, optimized, partitions};
 use firesteel_runtime::{files, serde, tables};
@@ -117,6 +117,8 @@ pub fn optimizer_rules() -> Vec<LogicalRule> {
             &[distinct_sums::keeping_types],
         ),
         Arc::new(logical::eliminate_group_by_constant::EliminateGroupByConstant::new()),
+        // A filter's conditions may have changed places, and what the first one computes would be computed for all rows.
+        Arc::new(Guards),
         Arc::new(logical::common_subexpr_eliminate::CommonSubexprEliminate::new()),
         wrapped(
             logical::optimize_projections::OptimizeProjections::new(),
@@ -147,7 +149,7 @@ pub fn physical_rules(target: PlanTarget) -> Vec<PhysicalRule> {
         Arc::new(files::limited::WholeBelowLimits),
         Arc::new(lambda_variables::RenumberLambdaVariables),
         Arc::new(OutputRequirements::new_add_mode()),
-        Arc::new(physical::aggregate_statistics::AggregateStatistics::new()),
+        Arc::new(aggregates::TotalsFromStatistics),
         Arc::new(physical::join_selection::JoinSelection::new()),
         Arc::new(optimized::SettledSides),
         Arc::new(physical::limited_distinct_aggregation::LimitedDistinctAggregation::new()),
@@ -168,7 +170,7 @@ pub fn physical_rules(target: PlanTarget) -> Vec<PhysicalRule> {
         Arc::new(top_groups::TopGroups),
         Arc::new(physical::limit_pushdown_past_window::LimitPushPastWindows::new()),
         Arc::new(physical::hash_join_buffering::HashJoinBuffering::new()),
-        Arc::new(physical::limit_pushdown::LimitPushdown::new()),
+        Arc::new(ordered_scans::LimitsIntoOrderedScans),
         Arc::new(physical::topk_repartition::TopKRepartition::new()),
         Arc::new(projections::PushDownProjections),
         Arc::new(physical::pushdown_sort::PushdownSort::new()),
@@ -177,12 +179,15 @@ pub fn physical_rules(target: PlanTarget) -> Vec<PhysicalRule> {
             FilterPushdown::new_post_optimization(),
         ))),
         Arc::new(orders::RestoreSorts),
+        Arc::new(aggregates::NoSoftLimitsOnSortedGroups),
         Arc::new(physical::sanity_checker::SanityCheckPlan::new()),
     ];
     rules.extend(from_exchanges_on);
     if target == PlanTarget::Executors {
         rules.push(Arc::new(limits::LimitBelowBroadcast));
         rules.push(Arc::new(serde::CarryDropped));
+    } else {
+        rules.push(Arc::new(null_peers::WholeNullPeers));
     }
     rules
 }

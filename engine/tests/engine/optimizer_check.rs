@@ -51,7 +51,7 @@ const PANIC: &str = "a panic";
 const SHRINKING_ATTEMPTS: usize = 300;
 
 /// Without these, a plan cannot be run, or means something else. All other logical and physical rules are optional.
-const NEEDED: [&str; 16] = [
+const NEEDED: [&str; 17] = [
     "rewrite_set_comparison",
     "replace_distinct_aggregate",
     "decorrelate_predicate_subquery",
@@ -68,6 +68,7 @@ const NEEDED: [&str; 16] = [
     "EnsureCooperative",
     "restore_sorts",
     "SanityCheckPlan",
+    "whole_null_peers",
 ];
 
 #[derive(Clone)]
@@ -483,6 +484,11 @@ fn random_queries_give_the_same_rows_with_and_without_rules() {
                 };
                 println!("seed {seed}, query {number}: {symptom:?}, not without {culprits:?}");
                 println!("{}\n{text}\n", case.query);
+                if let Symptom::Rows(way) = symptom {
+                    let plan = database.plan(case.dialect, &case.query).await.unwrap();
+                    let plan = ready(database.session(way), &plan).await.unwrap();
+                    println!("{}", displayable(plan.as_ref()).indent(true));
+                }
                 differences += 1;
             }
         }
@@ -526,6 +532,49 @@ fn a_limit_keeps_its_sort_when_the_keys_are_not_selected() {
             for (way, state) in &database.sessions {
                 let found = outcome(state, &ranked).await;
                 assert_eq!(found, Ok(vec![format!("{}|1", expected[0])]), "seed {seed}, {way:?}");
+            }
+        }
+    });
+}
+
+/// Each with the seed of tables that show its fault. No later growth of the generator changes these.
+#[test]
+fn queries_that_once_differed_give_the_same_rows() {
+    let found = [
+        (10017, "SELECT count(*) FILTER (WHERE c = 0) FROM (SELECT count(*) AS c FROM t0) r"),
+        (10017, "SELECT last_value(k ORDER BY id) FROM (SELECT * FROM t0 ORDER BY id LIMIT 12) s"),
+        (
+            10017,
+            "SELECT count(*) FROM (SELECT DISTINCT id FROM (SELECT id, row_number() OVER (PARTITION BY id ORDER BY id) AS n FROM t0) r WHERE n <= 2 LIMIT 3) d",
+        ),
+        (
+            10267,
+            "SELECT id FROM t0 WHERE s ~ '^[0-9]+$' AND CAST(s AS INT) > 9 AND (id = 0 OR CAST(s AS INT) < 99)",
+        ),
+        (12058, "SELECT id FROM t0 WHERE k <> 0 AND 12 / k > 2"),
+        (
+            12174,
+            "SELECT count(*) OVER (ORDER BY n RANGE BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) FROM t0",
+        ),
+        (
+            12174,
+            "SELECT count(*) OVER (ORDER BY a.n RANGE BETWEEN 9 PRECEDING AND 1 PRECEDING) FROM t0 a, t0 b",
+        ),
+        (12174, "SELECT id FROM t0 WHERE 'a' ~ '^[0-9]+$' AND CAST('a' AS BIGINT) > 9"),
+        (12105, "SELECT last_value(k ORDER BY id) FROM (SELECT * FROM t1 ORDER BY id LIMIT 11) s"),
+    ];
+    block_on(async move {
+        for (seed, query) in found {
+            let database = Database::new(seed, &Rules::all()).await;
+            let case = Rewritable {
+                query: query.to_owned(),
+                dialect: Dialect::Default,
+                is_ordered: false,
+                partitions: None,
+            };
+            match database.check(&case, None).await {
+                Verdict::Same => {}
+                Verdict::NoAnswer(text) | Verdict::Different(_, text) => panic!("{query}: {text}"),
             }
         }
     });

@@ -12,6 +12,7 @@ mod spilling;
 
 pub use functions::{Overflow, Reading, window_function};
 pub use group_limit::WindowGroupLimitExec;
+pub use null_peers::key_with_null_peers;
 pub(crate) use spilling::SpillingWindow;
 
 use arrow::array::RecordBatch;

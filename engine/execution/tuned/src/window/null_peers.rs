@@ -10,7 +10,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use std::sync::Arc;
 
 /// The order key of such a frame.
-pub fn affected_key(call: &dyn WindowExpr) -> Option<PhysicalExprRef> {
+pub fn key_with_null_peers(call: &dyn WindowExpr) -> Option<PhysicalExprRef> {
     let frame = call.get_window_frame();
     let is_affected =
         frame.units == WindowFrameUnits::Range && matches!(frame.end_bound, WindowFrameBound::Preceding(_));
@@ -19,7 +19,7 @@ pub fn affected_key(call: &dyn WindowExpr) -> Option<PhysicalExprRef> {
 
 /// Joins each batch that ends with a NULL key to the next.
 pub fn in_one_batch(batches: Batches, call: &dyn WindowExpr) -> Batches {
-    let Some(key) = affected_key(call) else { return batches };
+    let Some(key) = key_with_null_peers(call) else { return batches };
 
     let next = |(mut batches, key): (Batches, PhysicalExprRef)| async move {
         let mut held = Vec::new();

@@ -39,7 +39,7 @@ impl SpillingWindow {
             slides
                 || gives_lists(call)
                 || skips_nulls_ahead(call.as_ref())
-                || null_peers::affected_key(call.as_ref()).is_some()
+                || null_peers::key_with_null_peers(call.as_ref()).is_some()
                 || !call.uses_bounded_memory()
                 || reads_frame && runs_to_last_peer(call.as_ref())
         };

@@ -2,6 +2,7 @@
 //!
 //! `engine/src/rules.rs` puts them in order.
 
+pub mod aggregates;
 pub mod arithmetic;
 pub mod balanced;
 pub mod casts;
@@ -15,9 +16,11 @@ pub mod hidden_values;
 pub mod in_lists;
 pub mod inferred;
 pub mod lambda_variables;
+pub mod null_peers;
 pub mod null_safe;
 mod nvl;
 pub mod offsets;
+pub mod ordered_scans;
 pub mod orders;
 pub mod own_aggregates;
 pub mod projections;
