@@ -239,6 +239,19 @@ pub(crate) fn fold_deep_parts(expr: Expr, schema: &DFSchema, stage: Stage) -> Re
     if is_deep(&expr) { fold_below(expr, 0, schema, stage) } else { Ok(expr) }
 }
 
+/// For whoever builds a plan: to find an expression's type, DataFusion takes time in the cube of its depth. Chains of `AND` and `OR`
+/// stay, and so does what is only somewhat deep.
+#[recursive::recursive]
+pub fn folded_early(expr: Expr, schema: &DFSchema) -> Result<Expr> {
+    match expr {
+        Expr::BinaryExpr(BinaryExpr { op: Operator::And | Operator::Or, .. }) => {
+            Ok(expr.map_children(|term| folded_early(term, schema).map(Transformed::yes))?.data)
+        }
+        _ if levels(&expr) > 2 * LEVELS_MAX => fold_below(expr, 0, schema, Stage::Resolved),
+        _ => Ok(expr),
+    }
+}
+
 #[recursive::recursive]
 fn fold_below(expr: Expr, levels_above: usize, schema: &DFSchema, stage: Stage) -> Result<Expr> {
     let level = levels_above + own_levels(&expr);

@@ -11,7 +11,7 @@ mod program;
 
 pub use evaluate::with_lazy_operands;
 pub use failure::{Infallible, may_fail, operation_may_fail};
-pub use folded::{FoldDeepExpressions, LEVELS_MAX, bind, parameter};
+pub use folded::{FoldDeepExpressions, LEVELS_MAX, bind, folded_early, parameter};
 pub use guards::{Guards, LazyConditionals, is_cheap_to_repeat, unless_null, without_null_guard};
 pub use lazy::{LazyKind, eager_parts, only_where};
 pub use lowering::{lowered, physical_expr};

@@ -124,7 +124,9 @@ impl Lowering<'_> {
         let body = Lowering { session: self.session, schema: &schema, place: Place::Body }.lower(body)?;
         let body = self.session.create_physical_expr(body, &schema)?;
 
-        program_call(&shown, body, schema.inner(), result, call.args.clone()).map(Transformed::yes)
+        let is_in_a_body = self.place == Place::Body;
+        program_call(&shown, body, schema.inner(), result, call.args.clone(), is_in_a_body)
+            .map(Transformed::yes)
     }
 
     /// A body after the session's analyzer, and those of its optimizer rules that leave it one expression.

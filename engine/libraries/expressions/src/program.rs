@@ -6,6 +6,7 @@ use datafusion::arrow::array::{RecordBatch, RecordBatchOptions};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, FieldRef, Schema, SchemaRef};
 use datafusion::common::config::ConfigOptions;
+use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{ScalarValue, internal_datafusion_err, internal_err};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::{SessionStateBuilder, TaskContext};
@@ -13,7 +14,8 @@ use datafusion::logical_expr::{
     ColumnarValue, Expr, HigherOrderUDF, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl,
     Signature, Volatility, lit,
 };
-use datafusion::physical_expr::PhysicalExprRef;
+use datafusion::physical_expr::expressions::Literal;
+use datafusion::physical_expr::{PhysicalExprRef, ScalarFunctionExpr};
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 use datafusion_proto::physical_plan::DefaultPhysicalExtensionCodec;
 use datafusion_proto::physical_plan::from_proto::parse_physical_expr;
@@ -29,7 +31,7 @@ const SHOWN_CHARS_MAX: usize = 200;
 /// The bytes begin with a digest: DataFusion shows the first ten, and different programs need different names.
 const DIGEST_BYTES: usize = 8;
 
-/// Behind the digest it is compressed. It repeats its types at each step, and to find a call's type DataFusion writes out all bytes.
+/// Behind the digest it is compressed, because it repeats its types at each step.
 #[derive(Message)]
 struct EncodedProgram {
     #[prost(message, required, tag = "1")]
@@ -50,7 +52,9 @@ pub(crate) fn program_call(
     parameters: &SchemaRef,
     result: FieldRef,
     arguments: Vec<Expr>,
+    is_in_a_body: bool,
 ) -> Result<Expr> {
+    let body = with_bytes_of_programs(body)?;
     let encoded = EncodedProgram {
         parameters: parameters.as_ref().try_into()?,
         body: serialize_physical_expr(&body, &DefaultPhysicalExtensionCodec {})?,
@@ -64,12 +68,28 @@ pub(crate) fn program_call(
         Some((end, _)) => format!("{}…", &shown[..end]),
         None => shown.to_owned(),
     };
-    let constants = [lit(shown), lit(bytes)];
+    let constants = [lit(shown), lit(if is_in_a_body { &bytes[..DIGEST_BYTES] } else { &bytes[..] })];
 
     let volatility = if is_volatile(&body) { Volatility::Volatile } else { Volatility::Immutable };
     let program = Program { parameters: Arc::clone(parameters), body: with_lazy_operands(body)? };
-    let function = ProgramFunction::udf(Source::Planned { program, result }, volatility);
+    let function = ProgramFunction::udf(Source::Planned { program, result, bytes }, volatility);
     Ok(function.call(constants.into_iter().chain(arguments).collect()))
+}
+
+/// While a body is planned, the programs in it have only their digests: to find a call's type, DataFusion writes out all its bytes.
+fn with_bytes_of_programs(body: PhysicalExprRef) -> Result<PhysicalExprRef> {
+    let body = body.transform_up(|part| {
+        let function =
+            part.downcast_ref::<ScalarFunctionExpr>().and_then(|call| call.fun().inner().downcast_ref());
+        let Some(ProgramFunction { source: Source::Planned { bytes, .. }, .. }) = function else {
+            return Ok(Transformed::no(part));
+        };
+
+        let mut arguments = Vec::from_iter(part.children().into_iter().cloned());
+        arguments[1] = Arc::new(Literal::new(ScalarValue::Binary(Some(bytes.clone()))));
+        part.with_new_children(arguments).map(Transformed::yes)
+    })?;
+    Ok(body.data)
 }
 
 /// Lets a task read programs. They can call the functions that the builder has by now.
@@ -139,6 +159,7 @@ enum Source {
     Planned {
         program: Program,
         result: FieldRef,
+        bytes: Vec<u8>,
     },
     Sent(Arc<Decoder>),
 }

@@ -305,7 +305,7 @@ impl Rows {
             }
 
             let size = self.inlined_size(&expr);
-            let expr = expr.alias(&id);
+            let expr = firesteel_expressions::folded_early(expr, input.schema())?.alias(&id);
             fields.push(expr.to_field(&columns)?);
             exprs.push(expr);
             self.computed.extend((size.levels > 0).then_some((id, size)));
@@ -329,6 +329,7 @@ impl Rows {
     }
 
     pub(crate) fn keep_where(&mut self, condition: Expr) -> Result<()> {
+        let condition = firesteel_expressions::folded_early(condition, self.plan.schema())?;
         self.step(|plan| Filter::try_new(condition, Arc::new(plan)).map(LogicalPlan::Filter))
     }
 
