@@ -12,10 +12,10 @@ use firesteel_expressions::{FoldDeepExpressions, Guards, LazyConditionals};
 use firesteel_runtime::plans::physical::LocalPlanner;
 use firesteel_runtime::plans::rules::wrapped::{LogicalRule, wrapped};
 use firesteel_runtime::plans::rules::{
-    Rule as PhysicalRule, aggregates, arithmetic, balanced, casts, columns_first, distinct_sums, empty_sets,
-    false_keys, hidden_values, in_lists, inferred, lambda_variables, null_peers, null_safe, offsets,
-    ordered_scans, orders, own_aggregates, projections, repeated_keys, safe_filters, same_names,
-    set_operations, shadows, simplifier, subqueries, top_groups, unsure, wide, withheld,
+    Rule as PhysicalRule, aggregates, arithmetic, balanced, casts, columns_first, constant_keys,
+    distinct_sums, empty_sets, false_keys, hidden_values, in_lists, inferred, lambda_variables, null_peers,
+    null_safe, offsets, ordered_scans, orders, own_aggregates, projections, repeated_keys, safe_filters,
+    same_names, set_operations, shadows, simplifier, subqueries, top_groups, unsure, wide, withheld,
 };
 use firesteel_runtime::plans::{limits, nested_keys, optimized, partitions};
 use firesteel_runtime::{files, serde, tables};
@@ -79,7 +79,7 @@ pub fn optimizer_rules() -> Vec<LogicalRule> {
         Arc::new(logical::unions_to_filter::UnionsToFilter::new()),
         wrapped(
             logical::simplify_expressions::SimplifyExpressions::new(),
-            &[simplifier::simplify_with_masks],
+            &[simplifier::simplify_with_masks, constant_keys::into_the_filter],
         ),
         wrapped(
             logical::replace_distinct_aggregate::ReplaceDistinctWithAggregate::new(),

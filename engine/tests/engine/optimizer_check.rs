@@ -561,6 +561,11 @@ fn queries_that_once_differed_give_the_same_rows() {
             "SELECT count(*) OVER (ORDER BY a.n RANGE BETWEEN 9 PRECEDING AND 1 PRECEDING) FROM t0 a, t0 b",
         ),
         (12174, "SELECT id FROM t0 WHERE 'a' ~ '^[0-9]+$' AND CAST('a' AS BIGINT) > 9"),
+        (
+            22276,
+            "SELECT a.id FROM (VALUES (1)) one LEFT JOIN t1 a ON true JOIN t0 b ON a.k IS NOT DISTINCT FROM b.k \
+             JOIN t0 c ON a.id = c.id AND a.id >= c.k WHERE a.id <> 0",
+        ),
         (12105, "SELECT last_value(k ORDER BY id) FROM (SELECT * FROM t1 ORDER BY id LIMIT 11) s"),
     ];
     block_on(async move {

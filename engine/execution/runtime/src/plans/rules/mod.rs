@@ -7,6 +7,7 @@ pub mod arithmetic;
 pub mod balanced;
 pub mod casts;
 pub mod columns_first;
+pub mod constant_keys;
 pub mod distinct_sums;
 pub mod empty_sets;
 pub mod false_keys;
