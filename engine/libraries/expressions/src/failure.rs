@@ -56,8 +56,8 @@ pub fn operation_may_fail(expr: &Expr, schema: &DFSchema) -> bool {
                 && !left.get_type(schema).is_ok_and(|kind| kind.is_floating())
         }
         Expr::Cast(Cast { expr, field }) => {
-            expr.as_literal().is_none()
-                && expr.get_type(schema).is_ok_and(|from| cast_may_fail(&from, field.data_type()))
+            expr.get_type(schema).is_ok_and(|from| cast_may_fail(&from, field.data_type()))
+                && expr.as_literal().is_none_or(|value| value.cast_to(field.data_type()).is_err())
         }
         Expr::ScalarFunction(call) => !is_infallible(call),
         Expr::HigherOrderFunction(_) => true,
