@@ -561,6 +561,8 @@ fn queries_that_once_differed_give_the_same_rows() {
             "SELECT count(*) OVER (ORDER BY a.n RANGE BETWEEN 9 PRECEDING AND 1 PRECEDING) FROM t0 a, t0 b",
         ),
         (12174, "SELECT id FROM t0 WHERE 'a' ~ '^[0-9]+$' AND CAST('a' AS BIGINT) > 9"),
+        (20350, "SELECT max(b) FROM (SELECT DISTINCT ON (id) id AS b FROM t2 ORDER BY id) r GROUP BY b"),
+        (20450, "SELECT (SELECT CAST([] AS BIGINT[]) FROM t0 WHERE k > 99 LIMIT 1) AS c FROM t1"),
         (
             22276,
             "SELECT a.id FROM (VALUES (1)) one LEFT JOIN t1 a ON true JOIN t0 b ON a.k IS NOT DISTINCT FROM b.k \

@@ -71,18 +71,17 @@ fn has_one_row_at_most(plan: &LogicalPlan) -> bool {
     }
 }
 
-/// Whether DataFusion takes the subquery for never NULL because its column is, although it may have no row.
+/// Whether the subquery may have no row. DataFusion takes it for never NULL if its column is, or becomes so when it is simplified.
 pub fn hides_null(subquery: &Subquery) -> bool {
     let mut plan = &*subquery.subquery;
     while let LogicalPlan::Projection(projection) = plan {
         plan = &projection.input;
     }
-    let has_a_row = match plan {
-        LogicalPlan::Aggregate(aggregate) => aggregate.group_expr.is_empty(),
-        LogicalPlan::EmptyRelation(empty) => empty.produce_one_row,
-        _ => false,
-    };
-    !has_a_row && subquery.subquery.schema().fields().iter().any(|field| !field.is_nullable())
+    match plan {
+        LogicalPlan::Aggregate(aggregate) => !aggregate.group_expr.is_empty(),
+        LogicalPlan::EmptyRelation(empty) => !empty.produce_one_row,
+        _ => true,
+    }
 }
 
 pub fn as_single_value(subquery: &Subquery) -> Result<Expr> {
