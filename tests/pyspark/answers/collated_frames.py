@@ -31,7 +31,8 @@ print(spark.read.csv(f"{sys.argv[1]}/texts", "id INT, name STRING COLLATE UTF8_L
 
 print(df.describe().where("summary = 'count'").collect())
 print(df.repartition(5, "name").where("name = 'ada'").select(F.spark_partition_id()).distinct().count())
-print(df.selectExpr("upper(name) AS name").to(StructType().add("name", StringType("UTF8_LCASE"))).where("name = 'ada'").count())
+names = StructType().add("name", StringType("UTF8_LCASE"))
+print(df.selectExpr("upper(name) AS name").to(names).where("name = 'ada'").count())
 spark.sql("CREATE TABLE shown (name STRING COLLATE UTF8_LCASE) USING parquet")
 print("COLLATE UTF8_LCASE" in spark.sql("SHOW CREATE TABLE shown").first()[0])
 spark.sql("DROP TABLE shown")
