@@ -412,7 +412,10 @@ def test_each_query_has_its_own_views_and_settings(home):
         query.awaitTermination()
     pool.close()
     assert found == {"orders": {"orders"}, "refunds": {"refunds"}}
-    assert not spark.catalog.tableExists("updates") and spark.conf.get("job.owner", None) is None
+    assert spark.conf.get("job.owner", None) is None
+    # As in 0.3, the script finds the view that was made last.
+    assert rows(spark.table("updates").select("owner")) in ([("orders",)], [("refunds",)])
+    assert spark.catalog.dropTempView("updates") and not spark.catalog.tableExists("updates")
 
 
 def test_a_thread_leaves_its_query_only_for_later_work_of_others(home):
@@ -432,6 +435,7 @@ def test_a_thread_leaves_its_query_only_for_later_work_of_others(home):
         found.append(answers.get(timeout=100))
 
     finish(ticks().writeStream.foreachBatch(start_server), home)
+    assert spark.catalog.dropTempView("of_query"), "the script has inherited it"
     work.put("of the script")
     assert [*found, answers.get(timeout=100)] == [True, False]
 
@@ -490,6 +494,7 @@ def test_a_thread_works_for_its_query_after_its_end_until_another_feeds_it(home)
     for thread in threading.enumerate():
         if thread.name.startswith("stream "):
             thread.join(100)
+    assert spark.catalog.dropTempView("late"), "the script has inherited it"
     has_ended.set()
     orders.put("late")
     assert [found.get(timeout=100), found.get(timeout=100)] == [True, False]
