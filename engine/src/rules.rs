@@ -119,7 +119,10 @@ pub fn optimizer_rules() -> Vec<LogicalRule> {
         Arc::new(logical::eliminate_group_by_constant::EliminateGroupByConstant::new()),
         // A filter's conditions may have changed places, and what the first one computes would be computed for all rows.
         Arc::new(Guards),
-        Arc::new(logical::common_subexpr_eliminate::CommonSubexprEliminate::new()),
+        wrapped(
+            logical::common_subexpr_eliminate::CommonSubexprEliminate::new(),
+            &[withheld::except_of_window_functions],
+        ),
         wrapped(
             logical::optimize_projections::OptimizeProjections::new(),
             &[shadows::keeping_both, wide::prune_if_wide, false_keys::keeping_group_keys],

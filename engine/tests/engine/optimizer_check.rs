@@ -568,6 +568,15 @@ fn queries_that_once_differed_give_the_same_rows() {
             "SELECT a.id FROM (VALUES (1)) one LEFT JOIN t1 a ON true JOIN t0 b ON a.k IS NOT DISTINCT FROM b.k \
              JOIN t0 c ON a.id = c.id AND a.id >= c.k WHERE a.id <> 0",
         ),
+        (
+            20788,
+            "SELECT max(id) OVER (PARTITION BY k ORDER BY k) AS a, max(id) OVER (ORDER BY k, k) AS b FROM t0",
+        ),
+        (
+            20788,
+            "SELECT sum(id) OVER (PARTITION BY k) AS a, \
+             sum(id) OVER (ORDER BY k ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING) AS b FROM t0",
+        ),
         (12105, "SELECT last_value(k ORDER BY id) FROM (SELECT * FROM t1 ORDER BY id LIMIT 11) s"),
     ];
     block_on(async move {
