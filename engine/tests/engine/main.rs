@@ -38,6 +38,7 @@ mod settings;
 mod shuffle;
 mod skew;
 mod spark_answers;
+mod spill_files;
 mod spilling;
 mod sql;
 mod statements;

@@ -20,6 +20,7 @@ pub mod serde;
 pub mod session;
 pub mod settings;
 pub mod shuffle;
+pub mod spill_files;
 pub mod store;
 pub mod tables;
 pub mod tasks;

@@ -42,8 +42,7 @@ pub fn runtime(settings: &Settings, memory_bytes: Option<u64>, scratch: &Path) -
     let runtime = RuntimeEnvBuilder::new()
         .with_cache_manager(CacheManagerConfig::default().with_file_metadata_cache(FOOTERS.get().cloned()))
         .with_memory_pool(pool)
-        .with_temp_file_path(scratch)
-        .with_max_temp_directory_size(settings.spill_bytes_max)
+        .with_disk_manager_builder(crate::spill_files::disk_manager(scratch, settings.spill_bytes_max)?)
         .with_object_store_registry(stores)
         .build_arc()?;
     FOOTERS.get_or_init(|| runtime.cache_manager.get_file_metadata_cache());

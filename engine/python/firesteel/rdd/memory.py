@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import tempfile
+import zlib
 from collections.abc import Iterable, Iterator
 from itertools import chain, islice
 from typing import Any
@@ -13,8 +14,8 @@ from firesteel.system import resident_bytes
 # So many elements pass between two looks at the process's size, at most.
 STRIDE_MAX = 8192
 
-# Offset and size of each block.
-Run = list[tuple[int, int]]
+# Offset, size and CRC-32 of each block.
+Run = list[tuple[int, int, int]]
 
 
 class Loads:
@@ -74,13 +75,16 @@ class Spill:
         for block in pieces.pickled(elements, self._block_bytes):
             self._file.seek(self._size)
             self._file.write(block)
-            run.append((self._size, len(block)))
+            run.append((self._size, len(block), zlib.crc32(block)))
             self._size += len(block)
         return run
 
     def read(self, run: Run) -> Iterator[Any]:
-        return pieces.unpickled(self._block(offset, size) for offset, size in run)
+        return pieces.unpickled(self._block(*place) for place in run)
 
-    def _block(self, offset: int, size: int) -> bytes:
+    def _block(self, offset: int, size: int, checksum: int) -> bytes:
         self._file.seek(offset)
-        return self._file.read(size)
+        block = self._file.read(size)
+        if zlib.crc32(block) != checksum:
+            raise OSError("a temporary file has come back from the disk damaged; check this machine's disk and memory")
+        return block

@@ -93,7 +93,7 @@ def zipped(left: Recipe, right: Recipe, task: Task) -> Iterator[Any]:
 def crossed(left: Recipe, right: Recipe, task: Task) -> Iterator[Any]:
     with Spill() as spill:
         lefts, rights = spill.write(left(task)), spill.write(right(task))
-        if len(rights) > 1 and sum(size for _, size in rights) > pieces.BLOCK_BYTES:
+        if len(rights) > 1 and sum(size for _, size, _ in rights) > pieces.BLOCK_BYTES:
             for one, other in product(lefts, rights):
                 yield from product(spill.read([one]), spill.read([other]))
         else:

@@ -1,9 +1,11 @@
 //! Files that a client has sent: local rows by their hash, modules for Python, what `addArtifacts` takes.
 
 use crate::errors::internal;
+use firesteel_sources::files::checksums::Checksums;
 use firesteel_spark_tree::Condition;
 use std::collections::BTreeMap;
 use std::fs::File;
+use std::io::Write;
 use std::os::unix::fs::FileExt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -29,8 +31,25 @@ pub struct Artifacts {
 struct SpilledRows {
     file: Option<Arc<File>>,
     end: u64,
-    /// By hash: file, offset and length. A cloned session has some in its parent's file.
-    chunks: BTreeMap<String, (Arc<File>, u64, usize)>,
+    /// By hash. A cloned session has some in its parent's file.
+    chunks: BTreeMap<String, SpilledChunk>,
+}
+
+#[derive(Debug, Clone)]
+struct SpilledChunk {
+    file: Arc<File>,
+    offset: u64,
+    length: usize,
+    checksums: Checksums,
+}
+
+impl SpilledChunk {
+    fn read(&self) -> std::io::Result<Vec<u8>> {
+        let mut data = vec![0; self.length];
+        self.file.read_exact_at(&mut data, self.offset)?;
+        std::io::copy(&mut self.checksums.reader(data.as_slice()), &mut std::io::sink())?;
+        Ok(data)
+    }
 }
 
 impl SpilledRows {
@@ -38,7 +57,10 @@ impl SpilledRows {
         let file = self.file.take().map_or_else(|| tempfile::tempfile().map(Arc::new), Ok)?;
         let file = Arc::clone(self.file.insert(file));
         file.write_all_at(data, self.end)?;
-        self.chunks.insert(hash.to_owned(), (file, self.end, data.len()));
+        let checksums = Checksums::default();
+        checksums.writer(std::io::sink()).write_all(data)?;
+        self.chunks
+            .insert(hash.to_owned(), SpilledChunk { file, offset: self.end, length: data.len(), checksums });
         self.end += data.len() as u64;
         Ok(())
     }
@@ -53,10 +75,8 @@ impl Artifacts {
     }
 
     pub fn local_rows(&self, hash: &str) -> Option<Vec<u8>> {
-        let (file, offset, length) = self.rows().chunks.get(hash).cloned()?;
-        let mut data = vec![0; length];
-        let read = file.read_exact_at(&mut data, offset);
-        read.inspect_err(|error| tracing::warn!("cannot read local rows back: {error}")).ok().map(|()| data)
+        let chunk = self.rows().chunks.get(hash).cloned()?;
+        chunk.read().inspect_err(|error| tracing::warn!("cannot read local rows back: {error}")).ok()
     }
 
     pub fn all(&self) -> Vec<Artifact> {

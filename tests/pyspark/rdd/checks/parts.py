@@ -7,7 +7,7 @@ import sys
 from operator import add
 
 import pyspark  # noqa: F401
-from firesteel.rdd import lines, memory, pickle_files, pieces, shuffle
+from firesteel.rdd import lines, memory, pickle_files, pieces, shuffle, task
 from firesteel.rdd.paths import File
 
 chance = random.Random(1)
@@ -40,6 +40,23 @@ assert [key for key, _ in merged] != list(expected), "nothing has been spilled"
 for ascending in (True, False):
     in_order = sorted(pairs, key=lambda pair: repr(pair[0]), reverse=not ascending)
     assert list(shuffle.ordered(pairs, repr, ascending, 40)) == in_order
+
+# A cartesian product whose right side has several blocks.
+large = [chance.randbytes(pieces.BLOCK_BYTES) for _ in range(3)]
+assert sorted(task.crossed(lambda _: [1, 2], lambda _: large, None)) == sorted((n, b) for n in [1, 2] for b in large)
+
+# A damaged spill gives no other elements.
+with memory.Spill() as spill:
+    run = spill.write(range(1000))
+    assert list(spill.read(run)) == list(range(1000))
+    spill._file.seek(run[0][1] // 2)
+    spill._file.write(b"?")
+    try:
+        list(spill.read(run))
+    except OSError as error:
+        assert "damaged" in str(error)
+    else:
+        raise AssertionError("the damage was not noticed")
 
 # Spark 4.3 has written this file.
 with open(os.path.join(os.path.dirname(__file__), "sparks.pickles"), "rb") as file:

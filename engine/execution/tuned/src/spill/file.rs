@@ -1,21 +1,20 @@
-//! Arrow IPC streams in the files of DataFusion's `DiskManager`. Its own writer is a private type, and takes batches of any size.
+//! Arrow IPC streams in the files of DataFusion's `DiskManager`. Its own writer is a private type, and takes batches of any size;
+//! its reader is used.
 
 use super::Spills;
 use crate::fallback::Batches;
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
 use arrow::error::ArrowError;
-use arrow::ipc::reader::StreamReader;
 use arrow::ipc::writer::{IpcWriteOptions, StreamWriter};
-use datafusion::common::{human_readable_size, internal_datafusion_err};
+use datafusion::common::human_readable_size;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::SpillFile;
-use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use datafusion::physical_plan::SpillManager;
 use firesteel_operators::batches::{Coalescer, used_bytes};
 use firesteel_operators::copies::compact;
 use firesteel_operators::in_time_slices;
 use futures::{StreamExt, TryStreamExt, stream};
-use std::fs::File;
 use std::io::BufWriter;
 use std::sync::Arc;
 
@@ -84,7 +83,9 @@ impl SpillWriter {
         let context = &self.spills.context;
         let file = context.runtime_env().disk_manager.create_tmp_file(&self.spills.name)?;
         let output = BufWriter::new(file.open_writer()?);
-        self.written.files.push(file);
+        let manager =
+            SpillManager::new(context.runtime_env(), self.spills.metrics.clone(), Arc::clone(&self.schema));
+        self.written.files.push(WrittenFile { file, manager: Arc::new(manager) });
         self.spills.metrics.spill_file_count.add(1);
 
         let compression = context.session_config().spill_compression().into();
@@ -101,20 +102,19 @@ impl SpillWriter {
             }
             _ => return error,
         };
-        let disk = &self.spills.context.runtime_env().disk_manager;
-        let failure = format!(
-            "{} cannot spill beyond the {} that its executor has on disk",
-            self.spills.name,
-            human_readable_size(disk.used_disk_space() as usize)
-        );
+        let operator = &self.spills.name;
+        let limit = self.spills.context.runtime_env().disk_manager.max_temp_directory_size();
+        let limit = human_readable_size(limit as usize);
 
         match cause.get_ref().map(|inner| inner.downcast_ref::<DataFusionError>()) {
             Some(None) => DataFusionError::Configuration(format!(
-                "{failure}\nhint: raise firesteel.executor.spillSize, or use more executors"
+                "{operator} cannot spill beyond the {limit} that its executor may have on disk\n\
+                 hint: raise firesteel.executor.spillSize, or use more executors"
             )),
             Some(Some(DataFusionError::IoError(cause))) => {
                 let message = format!(
-                    "{failure}: {cause}\nhint: make room on the disk of the worker's --work-dir, or use more workers"
+                    "{operator} cannot spill beyond what the disk holds: {cause}\n\
+                     hint: make room on the disk of the worker's --work-dir, or use more workers"
                 );
                 std::io::Error::new(cause.kind(), message).into()
             }
@@ -126,7 +126,7 @@ impl SpillWriter {
 /// Rows on disk. The last clone deletes the files.
 #[derive(Clone, Default)]
 pub struct Spilled {
-    files: Vec<Arc<dyn SpillFile>>,
+    files: Vec<WrittenFile>,
     pub rows: usize,
     /// In memory.
     pub bytes: usize,
@@ -145,15 +145,18 @@ impl Spilled {
     }
 
     pub fn read(&self) -> Batches {
-        stream::iter(self.files.clone()).map(read_file).try_flatten().boxed()
+        stream::iter(self.files.clone()).map(WrittenFile::read).try_flatten().boxed()
     }
 }
 
-/// On the operator's own thread, as it was written: most of a spill comes back from the page cache.
-fn read_file(file: Arc<dyn SpillFile>) -> Result<Batches> {
-    let path = file.path().ok_or_else(|| internal_datafusion_err!("a spill file has no path"))?;
-    let reader = StreamReader::try_new_buffered(File::open(path)?, None)?;
+#[derive(Clone)]
+struct WrittenFile {
+    file: Arc<dyn SpillFile>,
+    manager: Arc<SpillManager>,
+}
 
-    let batches = RecordBatchStreamAdapter::new(reader.schema(), stream::iter(reader).err_into());
-    Ok(crate::fallback::holding(in_time_slices(Box::pin(batches)).boxed(), file))
+impl WrittenFile {
+    fn read(self) -> Result<Batches> {
+        Ok(in_time_slices(self.manager.read_spill_as_stream_unbuffered(self.file, None)?).boxed())
+    }
 }

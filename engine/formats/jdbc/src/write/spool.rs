@@ -15,6 +15,7 @@ use arrow::ipc::reader::StreamReader;
 use arrow::ipc::writer::StreamWriter;
 use arrow::temporal_conversions::MICROSECONDS_IN_DAY;
 use firesteel_sources::SourceError;
+use firesteel_sources::files::checksums::{ChecksumWriter, Checksums};
 use firesteel_sources::write::CommitProgress;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -22,7 +23,8 @@ use std::io::Seek;
 
 pub struct Spool {
     /// The file has no name, so nobody else reads it, and it ends with the process.
-    writer: StreamWriter<File>,
+    writer: StreamWriter<ChecksumWriter<File>>,
+    checksums: Checksums,
     schema: SchemaRef,
     pub(super) rows: u64,
     pub(super) columns_with_nulls: BTreeSet<String>,
@@ -43,9 +45,11 @@ fn failed(error: impl std::fmt::Display) -> SourceError {
 impl Spool {
     pub fn new(write: &JdbcWrite) -> Result<Self> {
         let schema = column::schema(write.fields.iter().map(|field| (field.name.as_str(), &field.data_type)));
-        let writer = StreamWriter::try_new(tempfile::tempfile().map_err(failed)?, &schema).map_err(failed)?;
+        let checksums = Checksums::default();
+        let file = checksums.writer(tempfile::tempfile().map_err(failed)?);
         Ok(Self {
-            writer,
+            writer: StreamWriter::try_new(file, &schema).map_err(failed)?,
+            checksums,
             schema,
             rows: 0,
             columns_with_nulls: BTreeSet::new(),
@@ -96,11 +100,11 @@ impl Spool {
         numbering: Option<Numbering>,
         progress: &CommitProgress,
     ) -> Result<()> {
-        let mut file = self.writer.get_ref();
+        let mut file = &self.writer.get_ref().file;
         file.rewind().map_err(failed)?;
 
         let mut sent = 0;
-        for batch in StreamReader::try_new_buffered(file, None).map_err(failed)? {
+        for batch in StreamReader::try_new(self.checksums.reader(file), None).map_err(failed)? {
             let mut batch = batch.map_err(failed)?;
             if let Some(numbering) = numbering {
                 batch = numbering.numbered(&batch, sent)?;

@@ -1,5 +1,6 @@
 //! What all readers of files share.
 
+pub mod checksums;
 pub mod chunks;
 pub mod compression;
 pub mod deletion_vector;

@@ -57,9 +57,15 @@ pub fn carried(condition: Condition) -> DataFusionError {
     }
 }
 
+/// It goes with the runtime. A disk manager whose files have checksums does not name it, so it is asked for a file.
+fn spill_directory(runtime: &RuntimeEnv) -> Option<PathBuf> {
+    let file = runtime.disk_manager.create_tmp_file("streaming state").ok()?;
+    Some(file.path()?.parent()?.to_owned())
+}
+
 impl OperatorFiles {
     pub fn new(directory: Directory, batch: u64, runtime: &RuntimeEnv) -> Self {
-        let scratch = runtime.disk_manager.temp_dir_paths().pop().unwrap_or_else(std::env::temp_dir);
+        let scratch = spill_directory(runtime).unwrap_or_else(std::env::temp_dir);
         Self { directory, batch, scratch, cache: Some(BlockCache::default()), token: None }
     }
 

@@ -11,6 +11,7 @@ use datafusion::common::resources_err;
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, LogicalPlanBuilder};
 use firesteel_operators::batches::used_bytes;
+use firesteel_sources::files::checksums::Checksums;
 use firesteel_spark_session::errors::internal;
 use firesteel_spark_tree::Condition;
 use firesteel_state::{Changes, Emit, HashRanges, RangeTask, Sizes, SortedInput, schema_of};
@@ -55,7 +56,8 @@ impl<'a> InDriver<'a> {
         // A Python function is a query of its own, which a result that nobody reads would hold up.
         let (schema, rows) = typed_rows(cx, cx.query(sorted))?;
         let mut spill = tempfile::tempfile_in(&self.state.files.scratch).map_err(failed)?;
-        let mut writer = StreamWriter::try_new_buffered(&spill, &schema).map_err(failed)?;
+        let checksums = Checksums::default();
+        let mut writer = StreamWriter::try_new_buffered(checksums.writer(&spill), &schema).map_err(failed)?;
         for rows in rows {
             writer.write(&rows?).map_err(failed)?;
         }
@@ -63,7 +65,7 @@ impl<'a> InDriver<'a> {
         drop(writer);
         spill.rewind().map_err(failed)?;
 
-        let rows = StreamReader::try_new_buffered(spill, None).map_err(failed)?;
+        let rows = StreamReader::try_new(checksums.reader(spill), None).map_err(failed)?;
         let mut input =
             SortedInput::new(&layout, rows.map(|rows| Ok(cx.wait(async { rows }).map_err(carried)??)));
         let collected = self.run(4 * Sizes::default().slice, u64::MAX, |task, emit| {
