@@ -1,7 +1,9 @@
 //! Calls are answered where operators run; signs of life are not held up by them.
 
 use bytes::Bytes;
+use firesteel_common::Secret;
 use firesteel_engine::network::AnswerHere;
+use firesteel_engine::transport::ApplicationChannels;
 use http::{Request, Response};
 use http_body::{Body as _, Frame};
 use std::convert::Infallible;
@@ -87,4 +89,29 @@ async fn answers_are_made_where_operators_run_and_end_with_the_call() {
     drop(body);
     tokio::task::spawn_blocking(move || is_dropped.recv().unwrap()).await.unwrap();
     operators.shutdown_background();
+}
+
+#[tokio::test]
+async fn all_who_need_an_address_share_one_connection() {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    listener.set_nonblocking(true).unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let channels =
+        ApplicationChannels::new(&Secret::new("t"), None, tokio::runtime::Handle::current()).unwrap();
+    let mut accepted = Vec::new();
+
+    for dials in [1, 2] {
+        futures::future::try_join_all((0..50).map(|_| channels.worker(&address))).await.unwrap();
+        let broken = std::time::Instant::now();
+        accepted.extend(listener.incoming().map_while(Result::ok));
+        assert_eq!(accepted.len(), dials);
+
+        if dials == 1 {
+            // Each of its calls finds out by itself that it is broken.
+            for _ in 0..50 {
+                channels.forget_as_of(&address, broken);
+                channels.worker(&address).await.unwrap();
+            }
+        }
+    }
 }

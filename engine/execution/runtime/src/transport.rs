@@ -1,5 +1,6 @@
 //! Channels between the processes of one application: every call carries the application's token.
 
+use crate::panics::lock;
 use crate::parcels::Outbox;
 use datafusion::common::exec_datafusion_err;
 use datafusion::error::{DataFusionError, Result};
@@ -7,9 +8,12 @@ use datafusion_distributed::grpc::{BoxCloneSyncChannel, create_worker_client};
 use datafusion_distributed::{ChannelResolver, WorkerChannel};
 use firesteel_common::Secret;
 use firesteel_security::{ApplicationSecurity, ClientTls};
+use futures::FutureExt;
+use futures::future::{BoxFuture, Shared};
 use http::{HeaderValue, header::AUTHORIZATION};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Instant;
 use tokio::runtime::Handle;
 use tonic::{Request, Status};
 use tower::util::MapRequest;
@@ -23,11 +27,20 @@ pub struct ApplicationChannels {
     security: Option<ApplicationSecurity>,
     /// Where connections live.
     network: Handle,
-    channels: Arc<Mutex<HashMap<String, tonic::transport::Channel>>>,
+    connections: Arc<Mutex<HashMap<String, Connection>>>,
     /// In local mode, where every address leads there.
     in_process: Option<InProcess>,
     /// What executors get before their tasks.
     pub outbox: Arc<Outbox>,
+}
+
+type Dialed = Result<tonic::transport::Channel, Arc<DataFusionError>>;
+
+/// All who need an address wait for the same dial.
+#[derive(Debug, Clone)]
+struct Connection {
+    began: Instant,
+    dial: Shared<BoxFuture<'static, Dialed>>,
 }
 
 /// The services of an executor in this process, once it has started. They are called directly, without a socket.
@@ -47,8 +60,8 @@ impl ApplicationChannels {
         let mut authorization =
             HeaderValue::from_str(&format!("Bearer {}", token.expose())).map_err(|_| InvalidToken)?;
         authorization.set_sensitive(true);
-        let (channels, outbox) = Default::default();
-        Ok(Self { authorization, security, network, channels, in_process: None, outbox })
+        let (connections, outbox) = Default::default();
+        Ok(Self { authorization, security, network, connections, in_process: None, outbox })
     }
 
     #[must_use]
@@ -72,24 +85,28 @@ impl ApplicationChannels {
                 services.get().ok_or_else(|| exec_datafusion_err!("the local executor has not started"))?;
             return Ok(self.with_token(services.clone()));
         }
-        let known = self.channels.lock().unwrap_or_else(PoisonError::into_inner).get(address).cloned();
-        let channel = match known {
-            Some(channel) => channel,
-            None => {
-                let (owned, tls) = (address.to_owned(), tls.cloned());
-                let dialing =
-                    async move { firesteel_proto::channel::connect_transport(&owned, tls.as_ref()).await };
-                let external = |e: Box<dyn std::error::Error + Send + Sync>| DataFusionError::External(e);
-                let channel = self.network.spawn(dialing).await.map_err(|e| external(e.into()))?;
-                let channel = channel.map_err(|e| external(e.into()))?;
-                self.channels
-                    .lock()
-                    .unwrap_or_else(PoisonError::into_inner)
-                    .insert(address.to_owned(), channel.clone());
-                channel
-            }
-        };
+        let connection = lock(&self.connections)
+            .entry(address.to_owned())
+            .or_insert_with(|| self.connect(address.to_owned(), tls.cloned()))
+            .clone();
+        let channel = connection.dial.await.map_err(DataFusionError::Shared)?;
         Ok(self.with_token(BoxCloneSyncChannel::new(channel)))
+    }
+
+    /// A dial that fails forgets itself: those who have waited for it may have given up.
+    fn connect(&self, address: String, tls: Option<ClientTls>) -> Connection {
+        let began = Instant::now();
+        let channels = self.clone();
+        let dialing = self.network.spawn(async move {
+            let dialed = firesteel_proto::channel::connect_transport(&address, tls.as_ref()).await;
+            dialed.inspect_err(|_| channels.forget_as_of(&address, began))
+        });
+
+        let external = |error| Arc::new(DataFusionError::External(error));
+        let dial = async move {
+            dialing.await.map_err(|error| external(error.into()))?.map_err(|error| external(error.into()))
+        };
+        Connection { began, dial: dial.boxed().shared() }
     }
 
     fn with_token(&self, channel: BoxCloneSyncChannel) -> BoxCloneSyncChannel {
@@ -105,7 +122,15 @@ impl ApplicationChannels {
 
     /// Forgets a connection, so that the next use dials again.
     pub fn forget(&self, address: &str) {
-        self.channels.lock().unwrap_or_else(PoisonError::into_inner).remove(address);
+        lock(&self.connections).remove(address);
+    }
+
+    /// As [`Self::forget`], unless it has been dialed anew since that time: when a connection breaks, all its calls say so.
+    pub fn forget_as_of(&self, address: &str, time: Instant) {
+        let mut connections = lock(&self.connections);
+        if connections.get(address).is_some_and(|connection| connection.began <= time) {
+            connections.remove(address);
+        }
     }
 }
 

@@ -23,13 +23,14 @@ use firesteel_proto::v1::shuffle_client::ShuffleClient;
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use std::collections::{HashMap, VecDeque};
+use std::error::Error;
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
 use tonic::Code;
 
@@ -287,8 +288,14 @@ async fn fetch_patiently(
     loop {
         let fetched = match channels.worker(address).await {
             Ok(channel) => {
+                let began = Instant::now();
                 let _permit = gate.acquire().await;
-                fetch(channel, request.clone()).await
+                let fetched = fetch(channel, request.clone()).await;
+                // What the worker says itself has no source, and leaves the connection whole.
+                if fetched.as_ref().is_err_and(|status| status.source().is_some()) {
+                    channels.forget_as_of(address, began);
+                }
+                fetched
             }
             Err(error) => Err(tonic::Status::unavailable(reason(&error))),
         };
@@ -301,10 +308,7 @@ async fn fetch_patiently(
             Code::NotFound | Code::DataLoss | Code::InvalidArgument | Code::Unauthenticated
         );
         match pauses.next() {
-            Some(pause) if !for_good => {
-                channels.forget(address);
-                tokio::time::sleep(*pause).await;
-            }
+            Some(pause) if !for_good => tokio::time::sleep(*pause).await,
             _ => return Err(status),
         }
     }
@@ -367,7 +371,7 @@ fn append_from(mut file: &File, start: u64, length: u64, bytes: &mut Vec<u8>) ->
     if read as u64 == length { Ok(()) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
 }
 
-fn read_index(file: &File) -> Result<OutputIndex, Box<dyn std::error::Error>> {
+fn read_index(file: &File) -> Result<OutputIndex, Box<dyn Error>> {
     let length = file.metadata()?.len();
     let mut trailer = [0; TRAILER_BYTES as usize];
     file.read_exact_at(&mut trailer, length.saturating_sub(TRAILER_BYTES))?;
