@@ -19,6 +19,8 @@ pub const TRAILER_BYTES: u64 = 16;
 /// A longer index is taken for damage: whoever reads one has to hold it in memory. Enough for 400 groups of 10,000 partitions.
 pub const INDEX_BYTES_MAX: u64 = 32 << 20;
 const MAGIC: u32 = 0x4653_4f31;
+/// So many blocks may come along with the one that a fetch is for.
+pub const NEXT_BLOCKS_MAX: usize = 256;
 /// Ends the name of a finished output.
 pub const OUTPUT_SUFFIX: &str = ".shuffle";
 

@@ -2,6 +2,7 @@
 
 use crate::v1;
 use firesteel_common::placement::{Addresses, Equipment};
+use firesteel_common::shuffle::OutputId;
 use firesteel_common::{
     ApplicationId, ApplicationKind, ApplicationSpec, ApplicationState, DeployMode, ExecutorCount,
     ExecutorState, InvalidId, InvalidSpec, OutputFormat, ProcessEnd, ProcessId, Program, Resources,
@@ -300,6 +301,11 @@ impl From<&ApplicationSpec> for v1::ApplicationSpec {
             program: spec.program().map(Into::into),
         }
     }
+}
+
+/// The map output that has the block; `sibling` is of the same stage.
+pub fn output_of_block(sibling: &OutputId, block: &v1::Block) -> OutputId {
+    OutputId { task: block.task, attempt: block.attempt, ..*sibling }
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ use datafusion::prelude::SessionContext;
 use firesteel_common::shuffle::OutputId;
 use firesteel_common::{ApplicationId, ExecutorId, Secret, ShuffleLaunch, WorkerId};
 use firesteel_engine::shuffle::{
-    OutputDirectory, OutputReader, OutputWriter, ShuffleError, Source, Written, find_shuffle_error,
+    Block, OutputDirectory, OutputReader, OutputWriter, ShuffleError, Source, Written, find_shuffle_error,
 };
 use firesteel_engine::tasks::Head;
 use firesteel_engine::transport::ApplicationChannels;
@@ -117,7 +117,39 @@ async fn a_file_gives_back_each_partition() {
     assert_eq!(rows(&read(dir.path(), 0, 0).await.unwrap()), rows(&[batch(100, 10)]));
     assert_eq!(rows(&read(dir.path(), 0, 2).await.unwrap()), rows(&[batch(0, 100), batch(200, 50)]));
     assert_eq!(read(dir.path(), 0, 1).await.unwrap(), []);
-    assert_eq!(read(dir.path(), 0, 9).await.unwrap(), []);
+    assert!(read(dir.path(), 0, 9).await.unwrap_err().to_string().contains("no partition 9"));
+}
+
+/// Small blocks come many at a time, large ones in several chunks.
+#[tokio::test]
+async fn blocks_of_any_size_are_read_in_their_order_and_the_lost_one_is_named() {
+    let dir = tempfile::tempdir().unwrap();
+    let sizes = [3, 0, 40_000, 1, 900].into_iter().chain([2; 300]).chain([20_000]);
+    let mut expected = Vec::new();
+    let mut blocks = Vec::new();
+    for (task, size) in (0..).zip(sizes) {
+        let mut out = writer(&launch(dir.path()), task, 2, 0, &unbounded());
+        out.write(0, &batch(-1, 1)).await.unwrap();
+        expected.push(batch(i64::from(task) * 100_000, size));
+        if size > 0 {
+            out.write(1, expected.last().unwrap()).await.unwrap();
+        }
+        out.finish().await.unwrap();
+        blocks.push(Block { output: output(task), partition: 1 });
+    }
+    let source = Source::Worker { worker: WORKER.to_owned(), address: String::new(), dir: None };
+    let read_all = |inputs| {
+        reader(dir.path()).read_blocks(blocks.clone(), source.clone(), inputs).try_collect::<Vec<_>>()
+    };
+    for inputs in [1, 10_000] {
+        assert!(rows(&read_all(inputs).await.unwrap()) == rows(&expected));
+    }
+
+    std::fs::remove_file(dir.path().join(output(100).relative_path())).unwrap();
+    let error = read_all(1).await.unwrap_err();
+    assert!(
+        matches!(find_shuffle_error(&error), Some(ShuffleError::Lost { output, .. }) if output.task == 100)
+    );
 }
 
 #[tokio::test]

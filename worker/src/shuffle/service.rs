@@ -14,7 +14,7 @@ use super::crowd::{Admission, Crowd};
 use super::index_cache::{IndexCache, Key};
 use super::output::{Output, OutputError, Pieces, file_name, open_application, open_query};
 use super::slots::Slots;
-use firesteel_common::shuffle::OutputId;
+use firesteel_common::shuffle::{NEXT_BLOCKS_MAX, OutputId};
 use firesteel_common::{ApplicationId, Secret};
 use firesteel_proto::channel::{CHUNK_BYTES, bearer};
 use firesteel_proto::v1::shuffle_server::{Shuffle, ShuffleServer};
@@ -192,6 +192,7 @@ impl Shuffle for ShuffleService {
             partition: request.partition,
             offset: request.offset,
             max_bytes: request.max_bytes,
+            next: request.next,
         };
         self.inner.counters.fetches.fetch_add(1, Ordering::SeqCst);
         let begun = fetch.begin().await;
@@ -200,7 +201,11 @@ impl Shuffle for ShuffleService {
         let (sender, receiver) = mpsc::channel(2);
         tokio::spawn(async move {
             let Ok(last) = sender.clone().reserve_owned().await else { return };
-            if let Err(why) = fetch.serve(output, pieces, total, sender, &admission).await {
+            let served = async {
+                fetch.serve(output, pieces, total, &sender, &admission).await?;
+                fetch.serve_following(total, &sender, &admission).await
+            };
+            if let Err(why) = served.await {
                 drop(last.send(Err(why)));
             }
             drop(admission);
@@ -342,6 +347,7 @@ struct Fetch {
     partition: u32,
     offset: u64,
     max_bytes: u64,
+    next: Vec<v1::Block>,
 }
 
 impl Fetch {
@@ -366,7 +372,7 @@ impl Fetch {
         output: Output,
         mut pieces: Pieces,
         partition_bytes: u64,
-        sender: mpsc::Sender<Chunk>,
+        sender: &mpsc::Sender<Chunk>,
         admission: &Admission,
     ) -> Result<(), Status> {
         let counters = &self.service.counters;
@@ -376,7 +382,7 @@ impl Fetch {
         let mut chunks = 0;
         if pieces.is_empty() {
             // The caller learns the partition's length in any case. A reader that has gone needs no answer.
-            let _ = sender.send(Ok(v1::FetchedBytes { bytes: Vec::new(), partition_bytes })).await;
+            let _ = sender.send(Ok(v1::FetchedBytes { partition_bytes, ..Default::default() })).await;
         }
         while !pieces.is_empty() {
             let place = match sender.try_reserve() {
@@ -426,13 +432,58 @@ impl Fetch {
             };
             match read {
                 Ok((output, bytes)) => {
-                    place.send(Ok(v1::FetchedBytes { bytes, partition_bytes }));
+                    place.send(Ok(v1::FetchedBytes { bytes, partition_bytes, following: Vec::new() }));
                     open = Some(output);
                 }
                 Err(error) => return Err(self.failed(error.into())),
             }
         }
         Ok(())
+    }
+
+    /// One more chunk, of the next blocks, if the partition has left room for them.
+    async fn serve_following(
+        &self,
+        partition_bytes: u64,
+        sender: &mpsc::Sender<Chunk>,
+        admission: &Admission,
+    ) -> Result<(), Status> {
+        let room = self.max_bytes.saturating_sub(partition_bytes.saturating_sub(self.offset));
+        if room == 0 || self.next.is_empty() {
+            return Ok(());
+        }
+        let _stream = Gauge::new(&self.service.counters.streams);
+        let reserved = tokio::select! {
+            biased;
+            reserved = sender.reserve() => reserved,
+            () = admission.gives_way(self.service.bounds.patience) => return Err(self.gave_way()),
+        };
+        let Ok(place) = reserved else { return Ok(()) };
+
+        let mut room = room.min(self.service.chunk_bytes());
+        let mut following = Vec::new();
+        for block in self.next.iter().take(NEXT_BLOCKS_MAX) {
+            let Some(bytes) = self.whole_block(block, room).await else { break };
+            room -= bytes.len() as u64;
+            following.push(bytes);
+        }
+        place.send(Ok(v1::FetchedBytes { bytes: Vec::new(), partition_bytes, following }));
+        Ok(())
+    }
+
+    /// `None` if it is larger than `room` or cannot be read. The reader hears why when it asks for that block itself.
+    async fn whole_block(&self, block: &v1::Block, room: u64) -> Option<Vec<u8>> {
+        let key = Arc::new((self.key.0.clone(), convert::output_of_block(&self.key.1, block)));
+        let output = self.service.open(&key).await.ok()?;
+        let (output, index) = self.service.indexes.index(&key, output).await.ok()?;
+        let partition = block.partition as usize;
+        if partition >= index.partitions() || index.bytes(partition) > room {
+            return None;
+        }
+        let mut pieces = Pieces::new(index.pieces(partition));
+        let (_, bytes) = self.read(output, &mut pieces).await.ok()?;
+        // Chunks may have become smaller meanwhile.
+        pieces.is_empty().then_some(bytes)
     }
 
     fn gave_way(&self) -> Status {

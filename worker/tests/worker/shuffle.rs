@@ -121,6 +121,7 @@ async fn fetch(
         partition,
         offset: 0,
         max_bytes: u64::MAX,
+        next: Vec::new(),
     };
     Ok(service.fetch(with_token(request, token)).await?.into_inner())
 }
@@ -130,7 +131,7 @@ async fn read(mut stream: Stream) -> Result<Vec<u8>, Status> {
     let mut all = Vec::new();
     let mut total = None;
     while let Some(chunk) = soon("a chunk", stream.next()).await {
-        let v1::FetchedBytes { bytes, partition_bytes } = chunk?;
+        let v1::FetchedBytes { bytes, partition_bytes, .. } = chunk?;
         assert!(bytes.len() <= CHUNK, "{}", bytes.len());
         assert_eq!(bytes.is_empty(), partition_bytes == 0);
         assert!(total.is_none_or(|total| total == partition_bytes));
@@ -178,6 +179,7 @@ async fn a_reader_asks_again_from_where_it_is() {
             partition: 1,
             offset,
             max_bytes,
+            next: Vec::new(),
         };
         let answer = bench.service.fetch(with_token(request, Some(TOKEN)));
         async {
@@ -199,6 +201,37 @@ async fn a_reader_asks_again_from_where_it_is() {
         got.extend(ask(got.len() as u64, 70_001).await);
     }
     assert!(got == bytes);
+}
+
+#[tokio::test]
+async fn the_next_blocks_come_along_whole_as_far_as_they_fit_and_are_there() {
+    // One file at a time is enough.
+    let bench = Bench::new(Bounds { open_files: 1, ..Bounds::default() });
+    bench.write(&output(0), &[&[b"first", b"b"]]);
+    bench.write(&output(1), &[&[b"c", b""], &[b"d", b""]]);
+    bench.write(&output(2), &[&[&noise(CHUNK + 1, 1)]]);
+    let following = async |max_bytes, next: &[(u32, u32)]| {
+        let request = v1::FetchRequest {
+            application_id: "app-1".into(),
+            output: output(0).to_string(),
+            max_bytes,
+            next: next.iter().map(|&(task, partition)| v1::Block { task, attempt: 0, partition }).collect(),
+            ..Default::default()
+        };
+        let answer = bench.service.fetch(with_token(request, Some(TOKEN))).await.unwrap().into_inner();
+        let chunks: Vec<_> = soon("all chunks", answer.collect()).await;
+        let blocks = chunks.into_iter().flat_map(|chunk| chunk.unwrap().following);
+        blocks.map(|bytes| String::from_utf8(bytes).unwrap()).collect::<Vec<_>>()
+    };
+
+    let small = [(1, 0), (1, 1), (0, 1)];
+    assert_eq!(following(u64::MAX, &small).await, ["cd", "", "b"]);
+    assert_eq!(following(7, &small).await, ["cd", ""]);
+    assert!(following(6, &small).await.is_empty() && following(3, &[(1, 1)]).await.is_empty());
+    // Too large, no such output, no such partition.
+    for obstacle in [(2, 0), (9, 0), (1, 2)] {
+        assert_eq!(following(u64::MAX, &[(1, 0), obstacle, (0, 1)]).await, ["cd"]);
+    }
 }
 
 #[tokio::test]

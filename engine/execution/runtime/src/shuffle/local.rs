@@ -1,25 +1,25 @@
 //! The shuffle service of local mode. Unlike a worker's it has one application, and only callers in its own process.
 
-use super::reader::{Indexes, read_file};
+use super::files::OutputFiles;
 use firesteel_common::shuffle::OutputId;
 use firesteel_proto::channel::CHUNK_BYTES;
 use firesteel_proto::v1;
 use firesteel_proto::v1::shuffle_server::Shuffle;
 use futures::stream;
-use std::fs::{self, File};
-use std::path::{Path, PathBuf};
+use std::fs;
+use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
 use tonic::{Request, Response, Status};
 
 pub struct LocalOutputs {
     directory: PathBuf,
-    indexes: Arc<Indexes>,
+    files: Arc<OutputFiles>,
 }
 
 impl LocalOutputs {
     pub fn new(directory: PathBuf) -> Self {
-        Self { directory, indexes: Arc::default() }
+        Self { directory, files: Arc::default() }
     }
 
     fn path(&self, output: &str) -> Result<PathBuf, Status> {
@@ -34,9 +34,12 @@ impl Shuffle for LocalOutputs {
     type FetchStream = stream::Iter<std::vec::IntoIter<Result<v1::FetchedBytes, Status>>>;
 
     async fn fetch(&self, request: Request<v1::FetchRequest>) -> Result<Response<Self::FetchStream>, Status> {
-        let request = request.into_inner();
-        let (path, indexes) = (self.path(&request.output)?, Arc::clone(&self.indexes));
-        let fetched = spawn_blocking(move || read(&indexes, &path, &request)).await;
+        let mut request = request.into_inner();
+        // One chunk at most: the reader asks again for the rest.
+        request.max_bytes = request.max_bytes.min(CHUNK_BYTES as u64);
+        let directory = self.directory.clone();
+        let files = Arc::clone(&self.files);
+        let fetched = spawn_blocking(move || files.fetch(&directory, &request)).await;
         let fetched = fetched.map_err(|error| Status::internal(error.to_string()))?;
         Ok(Response::new(stream::iter(vec![Ok(fetched.map_err(Status::not_found)?)])))
     }
@@ -57,22 +60,4 @@ impl Shuffle for LocalOutputs {
         .await;
         Ok(Response::new(v1::DiscardResponse {}))
     }
-}
-
-/// One chunk at most: the reader asks again for the rest.
-fn read(indexes: &Indexes, path: &Path, request: &v1::FetchRequest) -> Result<v1::FetchedBytes, String> {
-    let file = File::open(path).map_err(|error| format!("{}: {error}", path.display()))?;
-    let (index, partition) = (indexes.of(path, &file)?, request.partition as usize);
-    if partition >= index.partitions() {
-        return Err(format!("{} has no partition {partition}", path.display()));
-    }
-    let mut skip = request.offset;
-    let rest = index.pieces(partition).map(|piece| {
-        let skipped = skip.min(piece.end - piece.start);
-        skip -= skipped;
-        piece.start + skipped..piece.end
-    });
-    let chunk = request.max_bytes.min(CHUNK_BYTES as u64) as usize;
-    let (bytes, _) = read_file(indexes, path, Some(rest.collect()), partition, chunk)?;
-    Ok(v1::FetchedBytes { bytes, partition_bytes: index.bytes(partition) })
 }

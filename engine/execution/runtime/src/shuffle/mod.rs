@@ -3,6 +3,7 @@
 
 mod decode;
 mod error;
+mod files;
 mod frame;
 mod local;
 mod reader;
@@ -10,5 +11,5 @@ mod writer;
 
 pub use error::{ShuffleError, find_shuffle_error};
 pub use local::LocalOutputs;
-pub use reader::{OutputReader, Source};
+pub use reader::{Block, OutputReader, Source};
 pub use writer::{OutputDirectory, OutputWriter, Written};

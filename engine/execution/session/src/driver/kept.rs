@@ -111,6 +111,7 @@ impl KeptOutputs {
             partition: 0,
             offset: 0,
             max_bytes: 0,
+            next: Vec::new(),
         };
         let answer = async {
             let channel = self.channels.worker(address).await.ok()?;
