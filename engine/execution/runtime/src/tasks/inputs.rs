@@ -1,60 +1,61 @@
-//! What a task reads: the outputs that its description names, found by stage and task. The fragment's network boundaries
+//! What a task reads: the blocks that its description names, found by stage and task. The fragment's network boundaries
 //! reach them as they would reach live producers.
 
-use crate::shuffle::{OutputReader, ShuffleError, Source};
+use crate::shuffle::{Block, OutputReader, ShuffleError, Source};
 use crate::tasks::compact::in_pieces;
 use arrow::array::RecordBatch;
-use bytes::Bytes;
-use datafusion::common::{internal_err, not_impl_err};
+use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::common::{internal_datafusion_err, internal_err, not_impl_err};
 use datafusion::error::Result;
 use datafusion::execution::TaskContext;
+use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
 use datafusion_distributed::{
     ChannelResolver, CoordinatorToWorkerMsg, ExecuteTaskRequest, GetWorkerInfoRequest, GetWorkerInfoResponse,
-    SetPlanRequest, WorkerChannel, WorkerToCoordinatorMsg,
+    NetworkBoundaryExt, NetworkCoalesceExec, SetPlanRequest, Stage, WorkerChannel, WorkerToCoordinatorMsg,
 };
 use firesteel_common::shuffle::OutputId;
 use firesteel_proto::v1;
 use futures::stream::{self, BoxStream, StreamExt};
 use http::HeaderMap;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::path::PathBuf;
 use std::sync::Arc;
 use url::Url;
+
+/// Stands for all tasks of a stage.
+const ALL_PRODUCERS: &str = "f://all";
+/// A partition is read by at least so many streams, so that some fetch while another's rows are worked on.
+const STREAMS_MIN: usize = 4;
+
+type Batches = BoxStream<'static, Result<RecordBatch>>;
+
+/// Has each shuffle and broadcast of a fragment ask once for the rows of all producers. It would open a stream for each producer and
+/// partition, also where there is no row.
+pub fn with_producers_as_one(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+    let plan = plan.transform_up(|node| {
+        let Some(boundary) = node.as_network_boundary().filter(|_| !node.is::<NetworkCoalesceExec>()) else {
+            return Ok(Transformed::no(node));
+        };
+        let mut stage = boundary.input_stage().clone();
+        if let Stage::Remote(remote) = &mut stage {
+            remote.workers =
+                vec![Url::parse(ALL_PRODUCERS).map_err(|error| internal_datafusion_err!("{error}"))?];
+        }
+        Ok(Transformed::yes(boundary.with_input_stage(stage)? as Arc<dyn ExecutionPlan>))
+    })?;
+    Ok(plan.data)
+}
 
 /// The outputs that one task may read.
 #[derive(Clone)]
 pub struct TaskInputs {
     reader: OutputReader,
     query: u128,
-    stages: Arc<HashMap<usize, Stage>>,
-}
-
-struct Stage {
-    outputs: Vec<Output>,
-    /// What other tasks have done of a task's work, by its number: each with its own number.
-    more: HashMap<usize, Vec<(u32, Output)>>,
-    /// Partitions of a broadcast: every consumer reads the same ones under numbers of its own.
-    broadcast: Option<usize>,
-}
-
-struct Output {
-    attempt: u32,
-    place: Place,
-}
-
-enum Place {
-    Inline(HashMap<usize, Bytes>),
-    Worker(Arc<Host>),
-}
-
-/// Who serves map outputs.
-#[derive(Default)]
-struct Host {
-    worker: String,
-    address: String,
-    /// Set when it is this machine.
-    dir: Option<PathBuf>,
+    /// By stage, each with its outputs in the order of `of`.
+    stages: Arc<HashMap<usize, v1::StageInput>>,
+    locations: Arc<Vec<Source>>,
+    reads_all_producers: bool,
 }
 
 impl TaskInputs {
@@ -66,87 +67,107 @@ impl TaskInputs {
         locations: Vec<v1::Location>,
         machine: &str,
     ) -> Self {
-        let host = |location: v1::Location| {
+        let source = |location: v1::Location| {
             let here = !location.dir.is_empty() && !machine.is_empty() && location.machine == machine;
             let dir = here.then(|| PathBuf::from(location.dir));
-            Arc::new(Host { worker: location.worker_id, address: location.address, dir })
+            Source::Worker { worker: location.worker_id, address: location.address, dir }
         };
-        let hosts: Vec<Arc<Host>> = locations.into_iter().map(host).collect();
-        let nowhere = Arc::new(Host::default());
-        let mut stages = HashMap::new();
-        for input in inputs {
-            let found = |output: v1::InputOutput| {
-                let place = match output.is_inline {
-                    true => Place::Inline(
-                        output.inline.into_iter().map(|p| (p.partition as usize, p.bytes.into())).collect(),
-                    ),
-                    false => {
-                        // Without a location it is lost, which is found out when it is read.
-                        Place::Worker(Arc::clone(hosts.get(output.location as usize).unwrap_or(&nowhere)))
-                    }
-                };
-                Output { attempt: output.attempt, place }
-            };
-            let outputs = input.outputs.into_iter().map(found).collect();
-            let mut more: HashMap<usize, Vec<(u32, Output)>> = HashMap::new();
-            for shared in input.more {
-                let output = found(shared.output.unwrap_or_default());
-                more.entry(shared.of as usize).or_default().push((shared.task, output));
-            }
-            let broadcast = (input.broadcast_partitions > 0).then_some(input.broadcast_partitions as usize);
-            stages.insert(input.stage as usize, Stage { outputs, more, broadcast });
+        let by_stage = |mut input: v1::StageInput| {
+            input.outputs.sort_by_key(|output| output.of);
+            (input.stage as usize, input)
+        };
+        Self {
+            reader,
+            query,
+            stages: Arc::new(inputs.into_iter().map(by_stage).collect()),
+            locations: Arc::new(locations.into_iter().map(source).collect()),
+            reads_all_producers: false,
         }
-        Self { reader, query, stages: Arc::new(stages) }
     }
 
-    /// The batches of one partition of one task's output.
-    fn read(
-        &self,
-        stage: usize,
-        task: usize,
-        partition: usize,
-    ) -> Result<BoxStream<'static, Result<RecordBatch>>> {
-        let found = self.stages.get(&stage).and_then(|s| Some((s, s.outputs.get(task)?)));
-        let Some((input, output)) = found else {
-            return Err(ShuffleError::NotAnInput { stage, task }.into());
+    /// The batches of one partition, of which `partitions` are read side by side. Nothing is read before the stream is polled.
+    fn read(&self, stage: usize, task: usize, partition: usize, partitions: usize) -> Result<Batches> {
+        let not_an_input = || ShuffleError::NotAnInput { stage, task };
+        let input = self
+            .stages
+            .get(&stage)
+            .filter(|input| task < input.producers as usize)
+            .ok_or_else(not_an_input)?;
+        let partition = match input.broadcast_partitions {
+            0 => partition,
+            count => partition % count as usize,
         };
-        let partition = input.broadcast.map_or(partition, |partitions| partition % partitions);
-        let own = self.open(stage, task as u32, output, partition, input.outputs.len());
-        let Some(more) = input.more.get(&task) else { return Ok(own) };
-        let more =
-            more.iter().map(|(task, output)| self.open(stage, *task, output, partition, input.outputs.len()));
-        let all: Vec<_> = [own].into_iter().chain(more).collect();
-        Ok(stream::iter(all).flatten().boxed())
+        // Of other partitions the driver has said nothing, which does not mean that they are empty.
+        let bit = partition.checked_sub(input.first_partition as usize);
+        let bit = bit.filter(|bit| *bit < input.partitions as usize).ok_or_else(not_an_input)?;
+        let has_rows = |output: &&v1::InputOutput| {
+            output.has_rows.get(bit / 8).is_some_and(|byte| byte >> (bit % 8) & 1 == 1)
+        };
+
+        if self.reads_all_producers {
+            return Ok(self.in_any_order(
+                input.stage,
+                input.outputs.iter().filter(has_rows),
+                partition,
+                partitions,
+            ));
+        }
+        let first = input.outputs.partition_point(|output| (output.of as usize) < task);
+        let shares = input.outputs[first..].iter().take_while(|output| output.of as usize == task);
+        let streams = shares
+            .filter(has_rows)
+            .map(|output| self.open(input.stage, &[output], partition, input.outputs.len()));
+        Ok(stream::iter(streams.collect::<Vec<_>>()).flatten().boxed())
     }
 
-    /// Nothing is read before the stream is polled.
-    fn open(
+    fn in_any_order<'a>(
         &self,
-        stage: usize,
-        task: u32,
-        output: &Output,
+        stage: u32,
+        outputs: impl Iterator<Item = &'a v1::InputOutput>,
         partition: usize,
-        inputs: usize,
-    ) -> BoxStream<'static, Result<RecordBatch>> {
-        let source = match &output.place {
-            Place::Inline(partitions) => {
-                Source::Inline(partitions.get(&partition).cloned().unwrap_or_default())
+        partitions: usize,
+    ) -> Batches {
+        let (inline, in_files): (Vec<_>, Vec<_>) = outputs.partition(|output| output.is_inline);
+        let mut by_worker = BTreeMap::<u32, Vec<&v1::InputOutput>>::new();
+        for output in in_files {
+            by_worker.entry(output.location).or_default().push(output);
+        }
+
+        let streams_per_worker = STREAMS_MIN.div_ceil(by_worker.len().max(1));
+        let inputs = streams_per_worker * by_worker.len() * partitions;
+        let groups =
+            by_worker.values().flat_map(|outputs| outputs.chunks(outputs.len().div_ceil(streams_per_worker)));
+        stream::select_all(
+            groups.chain(inline.chunks(1)).map(|outputs| self.open(stage, outputs, partition, inputs)),
+        )
+        .boxed()
+    }
+
+    /// `outputs` are on one worker, or one that is inline.
+    fn open(&self, stage: u32, outputs: &[&v1::InputOutput], partition: usize, inputs: usize) -> Batches {
+        let source = match outputs.first() {
+            Some(output) if output.is_inline => {
+                let part = output.inline.iter().find(|part| part.partition as usize == partition);
+                Some(Source::Inline(part.map(|part| part.bytes.clone().into()).unwrap_or_default()))
             }
-            Place::Worker(host) => Source::Worker {
-                worker: host.worker.clone(),
-                address: host.address.clone(),
-                dir: host.dir.clone(),
-            },
+            output => output.and_then(|output| self.locations.get(output.location as usize)).cloned(),
         };
-        let id = OutputId { query: self.query, stage: stage as u32, task, attempt: output.attempt };
-        self.reader.read(id, source, partition, inputs)
+        // Without a location it is lost, which is found out when it is read.
+        let source =
+            source.unwrap_or(Source::Worker { worker: String::new(), address: String::new(), dir: None });
+
+        let block = |output: &&v1::InputOutput| Block {
+            output: OutputId { query: self.query, stage, task: output.task, attempt: output.attempt },
+            partition,
+        };
+        self.reader.read_blocks(outputs.iter().map(block).collect(), source, inputs)
     }
 }
 
 #[async_trait::async_trait]
 impl ChannelResolver for TaskInputs {
-    async fn get_worker_client_for_url(&self, _virtual_url: &Url) -> Result<Box<dyn WorkerChannel>> {
-        Ok(Box::new(self.clone()))
+    async fn get_worker_client_for_url(&self, virtual_url: &Url) -> Result<Box<dyn WorkerChannel>> {
+        Ok(Box::new(Self { reads_all_producers: virtual_url.as_str() == ALL_PRODUCERS, ..self.clone() }))
     }
 }
 
@@ -169,11 +190,13 @@ impl WorkerChannel for TaskInputs {
         request: ExecuteTaskRequest,
         _metrics: ExecutionPlanMetricsSet,
         context: &Arc<TaskContext>,
-    ) -> Result<Vec<BoxStream<'static, Result<RecordBatch>>>> {
+    ) -> Result<Vec<Batches>> {
         let key = request.task_key;
         let rows = context.session_config().batch_size();
-        (request.target_partition_start..request.target_partition_end)
-            .map(|partition| Ok(in_pieces(self.read(key.stage_id, key.task_number, partition)?, rows)))
+        let partitions = request.target_partition_start..request.target_partition_end;
+        let count = partitions.len();
+        partitions
+            .map(|partition| Ok(in_pieces(self.read(key.stage_id, key.task_number, partition, count)?, rows)))
             .collect()
     }
 

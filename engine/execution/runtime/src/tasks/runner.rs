@@ -11,7 +11,7 @@ use crate::shuffle::{OutputDirectory, OutputReader, OutputWriter};
 use crate::tasks::compact::compact_scans;
 use crate::tasks::failure::classify;
 use crate::tasks::head::Head;
-use crate::tasks::inputs::TaskInputs;
+use crate::tasks::inputs::{TaskInputs, with_producers_as_one};
 use crate::tasks::metrics;
 use crate::transport::ApplicationChannels;
 use arrow::ipc::CompressionType;
@@ -147,7 +147,8 @@ impl TaskRunner {
         let found = (Arc::clone(&keys), Arc::clone(&updates));
         let context = Arc::new(task_context(&session, &output, position, inputs, found, request.frugal));
         let attempt = format!("attempt-{}-{}-{}", output.stage, output.task, output.attempt);
-        let planned = with_bounded_memory(into_attempt(decode(&request.plan, &context)?, &attempt)?)?;
+        let fragment = with_producers_as_one(decode(&request.plan, &context)?)?;
+        let planned = with_bounded_memory(into_attempt(fragment, &attempt)?)?;
         let plan = match request.frugal {
             true => compact_scans(Arc::clone(&planned))?,
             false => Arc::clone(&planned),

@@ -5,7 +5,8 @@ use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion_distributed::{
-    BroadcastExec, DistributedLeafExec, NetworkBoundaryExt, NetworkBroadcastExec, NetworkCoalesceExec, Stage,
+    BroadcastExec, DistributedLeafExec, NetworkBoundaryExt, NetworkBroadcastExec, NetworkCoalesceExec,
+    NetworkShuffleExec, Stage,
 };
 use firesteel_engine_core::{Input, InputKind, JobId, JobSpec, StageId, StageSpec, WorkerKey};
 use firesteel_runtime::cached::CachedScanExec;
@@ -35,6 +36,8 @@ pub struct GraphStage {
     pub filters: Vec<u64>,
     /// Partitions of each output, if every task of the consumer reads all of them.
     pub broadcast_partitions: Option<u32>,
+    /// Of a shuffle whose readers take so many partitions each, in the order of their numbers. `None` if any may read any.
+    pub partitions_per_reader: Option<u32>,
     /// The stage that the probe side of its joins reads, if a task of it may be shared out among several.
     pub probe: Option<u32>,
     /// Running a task again puts the same rows into the same partitions, or nobody could tell.
@@ -61,7 +64,13 @@ fn collect(
     shared: bool,
 ) -> Result<()> {
     let Some(boundary) = plan.as_network_boundary() else {
-        return plan.children().into_iter().try_for_each(|child| collect(child, inputs, graph, shared));
+        let known = inputs.len();
+        plan.children().into_iter().try_for_each(|child| collect(child, inputs, graph, shared))?;
+        // A union may give each branch some of the tasks, and numbers these anew.
+        if plan.name().contains("Union") {
+            inputs[known..].iter().for_each(|input| graph.let_any_task_read(*input));
+        }
+        return Ok(());
     };
     let Stage::Local(stage) = boundary.input_stage() else {
         return datafusion::common::internal_err!("a stage has been sent before it was scheduled");
@@ -72,6 +81,7 @@ fn collect(
         inputs.push(id);
     }
     if graph.stages.contains_key(&id) {
+        graph.let_any_task_read(id);
         return Ok(());
     }
     // Who takes an output as a whole sees one run of it. That matters only if others may read what it made, before it runs again itself.
@@ -87,7 +97,19 @@ fn collect(
     let near = near(&stage.plan, stage.tasks)?;
     let (inputs, after, filters) = (own, Vec::new(), Vec::new());
     let probe = probe_side(&stage.plan);
-    let shape = GraphStage { tasks, inputs, after, filters, broadcast_partitions, probe, repeatable, near };
+    let partitions_per_reader =
+        plan.is::<NetworkShuffleExec>().then(|| plan.properties().partitioning.partition_count() as u32);
+    let shape = GraphStage {
+        tasks,
+        inputs,
+        after,
+        filters,
+        broadcast_partitions,
+        partitions_per_reader,
+        probe,
+        repeatable,
+        near,
+    };
     graph.stages.insert(id, shape);
     Ok(())
 }
@@ -117,6 +139,10 @@ pub fn near(plan: &Arc<dyn ExecutionPlan>, tasks: usize) -> Result<Vec<Option<St
 }
 
 impl Graph {
+    fn let_any_task_read(&mut self, stage: u32) {
+        self.stages.entry(stage).and_modify(|stage| stage.partitions_per_reader = None);
+    }
+
     /// No task is shared out.
     pub fn keep_whole(&mut self) {
         self.stages.values_mut().for_each(|stage| stage.probe = None);

@@ -1,12 +1,14 @@
-//! What a task's order says of its inputs: which outputs, by whom, and where.
+//! What a task's order says of its inputs: which blocks have rows for it, by whom, and where.
 
 use super::graph::{Graph, GraphStage};
 use super::skew::Shares;
+use arrow::buffer::BooleanBuffer;
 use bytes::Bytes;
 use firesteel_common::shuffle::OutputId;
 use firesteel_engine_core::{AttemptId, JobId, Place, Scheduler, StageId, TaskId};
 use firesteel_proto::v1;
 use std::collections::HashMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 pub fn output_id(graph: &Graph, attempt: AttemptId) -> OutputId {
@@ -14,57 +16,117 @@ pub fn output_id(graph: &Graph, attempt: AttemptId) -> OutputId {
     OutputId { query: graph.query, stage: stage.0, task, attempt: attempt.attempt }
 }
 
-/// Leaves only these producers of an input; the others have nothing for the reader.
-pub fn leave_out(input: &mut v1::StageInput, producers: &std::ops::Range<u32>) {
-    for (n, output) in (0..).zip(&mut input.outputs) {
-        if !producers.contains(&n) {
-            *output = v1::InputOutput { attempt: output.attempt, is_inline: true, ..Default::default() };
+/// What the driver keeps of a map output: a bit for each partition, unless the rows themselves came with the answer.
+#[derive(Debug, Clone)]
+pub struct MapStatus {
+    has_rows: BooleanBuffer,
+    pub inline: Option<Arc<HashMap<u32, Bytes>>>,
+}
+
+impl MapStatus {
+    pub fn new(partition_bytes: &[u64], inline: Option<Vec<v1::InlinePartition>>) -> Self {
+        let by_partition = |parts: Vec<v1::InlinePartition>| {
+            parts.into_iter().map(|part| (part.partition, part.bytes.into())).collect()
+        };
+        Self {
+            has_rows: partition_bytes.iter().map(|bytes| *bytes > 0).collect(),
+            inline: inline.map(by_partition).map(Arc::new),
         }
     }
 }
 
-/// The outputs of a stage, as a reader of all of them is told; `None` if one is missing.
-pub fn stage_input(
-    scheduler: &Scheduler,
-    job: JobId,
+/// The outputs of a stage, when all are there.
+pub struct StageOutputs {
     stage: u32,
-    shape: &GraphStage,
-    shares: Option<&Shares>,
-    inline: &HashMap<AttemptId, Arc<HashMap<u32, Bytes>>>,
-    places: &[&String],
-) -> Option<v1::StageInput> {
-    let output = |task: u32| {
-        let (attempt, output) = scheduler.output(TaskId { job, stage: StageId(stage), task })?;
-        Some(match &output.place {
-            Place::Inline => v1::InputOutput {
-                attempt: attempt.attempt,
-                location: 0,
-                is_inline: true,
-                inline: inline
-                    .get(&attempt)?
-                    .iter()
-                    .map(|(&partition, bytes)| v1::InlinePartition { partition, bytes: bytes.to_vec() })
-                    .collect(),
-            },
-            Place::Worker(worker) => v1::InputOutput {
-                attempt: attempt.attempt,
+    producers: u32,
+    broadcast_partitions: Option<u32>,
+    partitions_per_reader: Option<u32>,
+    outputs: Vec<Output>,
+}
+
+struct Output {
+    attempt: AttemptId,
+    /// The task whose work it is, or is a share of.
+    of: u32,
+    location: u32,
+    status: MapStatus,
+}
+
+impl StageOutputs {
+    /// `None` if one is missing. `places` are the workers in the order in which readers are told of them.
+    pub fn of(
+        scheduler: &Scheduler,
+        job: JobId,
+        stage: u32,
+        shape: &GraphStage,
+        shares: Option<&Shares>,
+        statuses: &HashMap<AttemptId, MapStatus>,
+        places: &[&String],
+    ) -> Option<Self> {
+        let locations: HashMap<&str, u32> = places.iter().map(|place| place.as_str()).zip(0..).collect();
+        let output = |(task, of): (u32, u32)| {
+            let (attempt, output) = scheduler.output(TaskId { job, stage: StageId(stage), task })?;
+            let location = match &output.place {
+                Place::Inline => 0,
                 // A worker that is not known any more makes the reader report the output as lost.
-                location: places
-                    .iter()
-                    .position(|place| place.as_str() == worker.as_str())
-                    .map_or(u32::MAX, |at| at as u32),
-                is_inline: false,
-                inline: Vec::new(),
-            },
+                Place::Worker(worker) => locations.get(worker.as_str()).copied().unwrap_or(u32::MAX),
+            };
+            Some(Output { attempt, of, location, status: statuses.get(&attempt)?.clone() })
+        };
+        let shared = shares.into_iter().flat_map(|shares| &shares.more).map(|share| share.task);
+        Some(Self {
+            stage,
+            producers: shape.tasks,
+            broadcast_partitions: shape.broadcast_partitions,
+            partitions_per_reader: shape.partitions_per_reader,
+            outputs: (0..).zip((0..shape.tasks).chain(shared)).map(output).collect::<Option<_>>()?,
         })
-    };
-    let more = (shape.tasks..).zip(shares.into_iter().flat_map(|shares| &shares.more));
-    let more = more
-        .map(|(task, share)| Some(v1::SharedOutput { task, of: share.task, output: Some(output(task)?) }));
-    Some(v1::StageInput {
-        stage,
-        outputs: (0..shape.tasks).map(&output).collect::<Option<Vec<_>>>()?,
-        more: more.collect::<Option<Vec<_>>>()?,
-        broadcast_partitions: shape.broadcast_partitions.unwrap_or(0),
-    })
+    }
+
+    /// What one task of the consumer is told. With `producers`, the others have nothing for it.
+    pub fn for_reader(&self, reader: u32, producers: Option<&Range<u32>>) -> v1::StageInput {
+        let (first_partition, partitions) = match self.partitions_per_reader {
+            Some(count) => (reader * count, count),
+            None => {
+                (0, self.outputs.iter().map(|output| output.status.has_rows.len() as u32).max().unwrap_or(0))
+            }
+        };
+        let wanted = first_partition..first_partition + partitions;
+        let outputs =
+            self.outputs.iter().filter(|output| producers.is_none_or(|only| only.contains(&output.of)));
+        v1::StageInput {
+            stage: self.stage,
+            producers: self.producers,
+            broadcast_partitions: self.broadcast_partitions.unwrap_or(0),
+            first_partition,
+            partitions,
+            outputs: outputs.filter_map(|output| output.within(&wanted)).collect(),
+        }
+    }
+}
+
+impl Output {
+    /// `None` if it has no row in these partitions.
+    fn within(&self, partitions: &Range<u32>) -> Option<v1::InputOutput> {
+        let all = &self.status.has_rows;
+        let end = all.len().min(partitions.end as usize);
+        let start = end.min(partitions.start as usize);
+        if !(start..end).any(|partition| all.value(partition)) {
+            return None;
+        }
+
+        let inline = self.status.inline.iter().flat_map(|parts| parts.iter());
+        let inline = inline.filter(|(partition, _)| partitions.contains(partition));
+        Some(v1::InputOutput {
+            task: self.attempt.task.task,
+            of: self.of,
+            attempt: self.attempt.attempt,
+            location: self.location,
+            has_rows: all.slice(start, end - start).sliced().to_vec(),
+            is_inline: self.status.inline.is_some(),
+            inline: inline
+                .map(|(&partition, bytes)| v1::InlinePartition { partition, bytes: bytes.to_vec() })
+                .collect(),
+        })
+    }
 }

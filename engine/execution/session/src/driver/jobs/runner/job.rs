@@ -2,12 +2,11 @@
 
 use crate::driver::jobs::filters::JobFilters;
 use crate::driver::jobs::graph::Graph;
+use crate::driver::jobs::inputs::{MapStatus, StageOutputs};
 use crate::driver::jobs::query::{Fragment, News, TaskKeyParts};
 use crate::driver::jobs::skew::Shares;
-use bytes::Bytes;
 use firesteel_engine_core::AttemptId;
 use firesteel_operators::UpdateOwner;
-use firesteel_proto::v1;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -16,12 +15,12 @@ pub struct Job {
     pub(super) graph: Graph,
     pub(super) fragments: HashMap<TaskKeyParts, Arc<Fragment>>,
     pub(super) news: watch::Sender<News>,
-    pub(super) inline: HashMap<AttemptId, Arc<HashMap<u32, Bytes>>>,
+    pub(super) statuses: HashMap<AttemptId, MapStatus>,
     pub(super) filters: JobFilters,
     /// How the tasks of stages have been shared out.
     pub(super) shares: HashMap<u32, Shares>,
-    /// Of each stage, as its consumers are told; made when first asked for, dropped when an output changes.
-    pub(super) inputs: HashMap<u32, v1::StageInput>,
+    /// Of each stage; made when first asked for, dropped when an output changes.
+    pub(super) inputs: HashMap<u32, StageOutputs>,
     /// Bytes that the tasks of each stage have spilled, and those that attempts have.
     pub spilled: HashMap<u32, u64>,
     pub attempt_spilled: HashMap<AttemptId, u64>,
@@ -51,7 +50,7 @@ impl Job {
             graph,
             fragments,
             news,
-            inline: HashMap::new(),
+            statuses: HashMap::new(),
             inputs: HashMap::new(),
             spilled: HashMap::new(),
             attempt_spilled: HashMap::new(),

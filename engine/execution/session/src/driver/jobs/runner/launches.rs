@@ -3,7 +3,7 @@
 use super::{INLINE_PAIRS_MAX, Runner};
 use crate::driver::jobs::attempts::{self, Order, Outcome};
 use crate::driver::jobs::hosts::{Reader, Unread};
-use crate::driver::jobs::inputs::{leave_out, output_id, stage_input};
+use crate::driver::jobs::inputs::{MapStatus, StageOutputs, output_id};
 use crate::driver::jobs::runner::Command;
 use crate::driver::jobs::skew::Shares;
 use firesteel_common::shuffle::OutputId;
@@ -55,22 +55,19 @@ impl Runner {
         let mut inputs = Vec::with_capacity(shape.inputs.len());
         for input in &shape.inputs {
             if !job.inputs.contains_key(input) {
-                let made = stage_input(
+                let made = StageOutputs::of(
                     &self.scheduler,
                     id,
                     *input,
                     job.graph.stages.get(input)?,
                     job.shares.get(input),
-                    &job.inline,
+                    &job.statuses,
                     &places,
                 )?;
                 job.inputs.insert(*input, made);
             }
-            let mut told = job.inputs.get(input)?.clone();
-            if let Some(producers) = producers.clone().filter(|_| shape.probe == Some(*input)) {
-                leave_out(&mut told, &producers);
-            }
-            inputs.push(told);
+            let producers = producers.as_ref().filter(|_| shape.probe == Some(*input));
+            inputs.push(job.inputs.get(input)?.for_reader(task_index, producers));
         }
         let readers: u64 = job
             .graph
@@ -176,10 +173,8 @@ impl Runner {
             if !success.accumulator_updates.is_empty() || job.updates.contains_key(&key) {
                 job.updates.insert(key, success.accumulator_updates);
             }
-            if success.is_inline {
-                let parts = success.inline.into_iter().map(|p| (p.partition, p.bytes.into())).collect();
-                job.inline.insert(attempt, Arc::new(parts));
-            }
+            let inline = success.is_inline.then_some(success.inline);
+            job.statuses.insert(attempt, MapStatus::new(&success.partition_bytes, inline));
         }
         let bytes = success.partition_bytes.iter().sum();
         self.tell(Event::Succeeded { attempt, output: Output { place, bytes, rows: success.rows } });

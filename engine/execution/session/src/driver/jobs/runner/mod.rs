@@ -35,7 +35,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::AbortHandle;
 
-/// Pairs of producer and consumer tasks up to which outputs travel in messages: every consumer is sent all of them.
+/// Pairs of producer and consumer tasks up to which outputs travel in messages, and so through the driver.
 const INLINE_PAIRS_MAX: u64 = 1024;
 /// Of a job that fails at very many places, a part is told.
 const ERRORS_TOLD_MAX: usize = 1000;

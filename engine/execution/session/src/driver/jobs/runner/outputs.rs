@@ -14,7 +14,9 @@ impl Runner {
     pub(super) fn result_ready(&mut self, attempt: AttemptId) {
         let Some(job) = self.jobs.get(&attempt.task.job) else { return };
         let place = match self.scheduler.output(attempt.task).map(|(_, output)| output.place.clone()) {
-            Some(Place::Inline) => job.inline.get(&attempt).cloned().map(ResultPlace::Inline),
+            Some(Place::Inline) => {
+                job.statuses.get(&attempt).and_then(|status| status.inline.clone()).map(ResultPlace::Inline)
+            }
             Some(Place::Worker(worker)) => {
                 let address = self.hosts.get(worker.as_str()).cloned().unwrap_or_default();
                 Some(ResultPlace::Worker { worker: worker.as_str().to_owned(), address })
@@ -31,16 +33,12 @@ impl Runner {
 
     pub(super) fn discard(&mut self, attempt: AttemptId, place: Place) {
         let Some(job) = self.jobs.get_mut(&attempt.task.job) else { return };
-        match place {
-            Place::Inline => {
-                job.inline.remove(&attempt);
-            }
-            Place::Worker(worker) => {
-                let output = output_id(&job.graph, attempt).to_string();
-                if let Some(address) = self.hosts.get(worker.as_str()).cloned() {
-                    self.send_discard(address, vec![output], Vec::new());
-                }
-            }
+        job.statuses.remove(&attempt);
+        if let Place::Worker(worker) = place
+            && let Some(address) = self.hosts.get(worker.as_str()).cloned()
+        {
+            let output = output_id(&job.graph, attempt).to_string();
+            self.send_discard(address, vec![output], Vec::new());
         }
     }
 
