@@ -191,3 +191,25 @@ fn losses_name_only_the_executors_that_a_query_has_used() {
     assert_eq!(losses(&f, 0).unwrap(), "executor 0 does not answer");
     assert_eq!(losses(&f, 2).unwrap(), "executor 2 was preempted, or its worker drained");
 }
+
+#[test]
+fn an_excluded_worker_is_named_comes_back_and_is_never_the_last() {
+    let t = Instant::now();
+    let on =
+        |number: u32| Executor { worker: format!("w{number}"), ..executor(number, ExecutorState::Running) };
+    let running = |f: &Fleet| Vec::from_iter(f.running().map(|e| e.number));
+    let mut f = fleet(t);
+    f.update((0..4).map(on).collect(), 4, String::new(), t);
+
+    let first = f.exclude("w1", "it is cut off").unwrap();
+    assert_eq!(running(&f), [0, 2, 3]);
+    assert!(f.notices(t)[0].contains("host h (w1) gets no tasks for some minutes: it is cut off"));
+    f.readmit("w1");
+    assert!(running(&f).len() == 4 && f.notices(t).is_empty());
+    assert_eq!(f.exclude("w1", "it is cut off"), Some(first * 2));
+
+    assert_eq!(f.exclude("w2", "it is cut off"), Some(first));
+    assert_eq!(f.exclude("w3", "it is cut off"), None, "half of them stay");
+    f.update(vec![on(1), on(2)], 4, String::new(), t);
+    assert_eq!(running(&f), [1, 2]);
+}

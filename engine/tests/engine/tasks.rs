@@ -38,7 +38,7 @@ fn types_decide_what_is_tried_again() {
 #[test]
 fn a_lost_output_is_named() {
     let output = OutputId { query: 1, stage: 2, task: 3, attempt: 4 };
-    let error = ShuffleError::Lost { output: output.clone(), reason: "gone".into() };
+    let error = ShuffleError::lost(output.clone(), "gone");
     let failure = classify(&DataFusionError::from(error).context("while joining"));
     assert_eq!(failure.kind(), Kind::FetchFailed);
     assert_eq!(failure.lost_output, output.to_string());

@@ -8,9 +8,9 @@ use std::io;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ShuffleError {
-    /// The output is gone or damaged, or its worker cannot be reached.
+    /// The output is gone or damaged, or it is on an `unreachable_worker`.
     #[error("map output {output} is lost: {reason}")]
-    Lost { output: OutputId, reason: String },
+    Lost { output: OutputId, reason: String, unreachable_worker: Option<String> },
     #[error("no space for map output {output}: {reason}")]
     NoSpace { output: OutputId, reason: String },
     #[error("cannot write map output {output}: {source}")]
@@ -18,6 +18,13 @@ pub enum ShuffleError {
     /// The driver sent a task that reads what it was told nothing about.
     #[error("task {task} of stage {stage} is not among the task's inputs")]
     NotAnInput { stage: usize, task: usize },
+}
+
+impl ShuffleError {
+    /// For another cause than a worker that does not answer.
+    pub fn lost(output: OutputId, reason: impl ToString) -> Self {
+        Self::Lost { output, reason: reason.to_string(), unreachable_worker: None }
+    }
 }
 
 impl From<ShuffleError> for DataFusionError {

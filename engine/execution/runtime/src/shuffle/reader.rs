@@ -36,6 +36,8 @@ const FILE_READS_PER_CORE: usize = 3;
 const IN_FLIGHT_BYTES: usize = 64 << 20;
 const CHUNK_BYTES_MIN: usize = 32 << 10;
 const CHUNK_BYTES_MAX: usize = 2 << 20;
+/// For the beginning of an answer, and for each of its messages.
+const SILENCE_MAX: Duration = Duration::from_secs(60);
 /// A worker that does not answer is asked again after these pauses; then its output counts as lost.
 const REMOTE_PAUSES: [Duration; 4] = [
     Duration::from_millis(50),
@@ -110,6 +112,7 @@ impl OutputReader {
             chunk: (IN_FLIGHT_BYTES / inputs.max(1)).clamp(CHUNK_BYTES_MIN, CHUNK_BYTES_MAX),
             directory: None,
             address: String::new(),
+            worker: String::new(),
             blocks: blocks.into(),
             offset: Some(0),
             arrived: VecDeque::new(),
@@ -120,10 +123,11 @@ impl OutputReader {
             (Source::Worker { worker, .. }, Some((here, directory))) if worker == *here => {
                 reading.directory = Some(directory.clone());
             }
-            (Source::Worker { address, dir, .. }, local) => {
+            (Source::Worker { worker, address, dir }, local) => {
                 // Another worker on this machine. Its files may be out of reach nevertheless.
                 reading.directory = dir.filter(|_| local.is_some());
                 reading.address = address;
+                reading.worker = worker;
             }
         }
         let next = |mut reading: Reading| async move {
@@ -140,6 +144,7 @@ struct Reading {
     directory: Option<PathBuf>,
     /// Who serves them otherwise; empty if nobody.
     address: String,
+    worker: String,
     /// The first is being read.
     blocks: VecDeque<Block>,
     /// Where the first goes on; `None` once the decoder has had all of it.
@@ -222,12 +227,16 @@ impl Reading {
         let fetched =
             SpawnedTask::spawn(async move { fetch_patiently(&gate, &channels, &address, &request).await });
         let fetched = fetched.await.map_err(|stopped| lost(block, stopped))?;
-        fetched.map_err(|status| lost(block, format!("{}: {}", self.address, status.message())))
+        fetched.map_err(|status| ShuffleError::Lost {
+            output: block.output.clone(),
+            reason: format!("{}: {}", self.address, status.message()),
+            unreachable_worker: (!is_final(&status)).then(|| self.worker.clone()),
+        })
     }
 }
 
 fn lost(block: &Block, reason: impl std::fmt::Display) -> ShuffleError {
-    ShuffleError::Lost { output: block.output.clone(), reason: reason.to_string() }
+    ShuffleError::lost(block.output.clone(), reason)
 }
 
 async fn fetch_from_files(
@@ -270,10 +279,7 @@ async fn fetch_patiently(
             Err(status) => status,
             fetched => return fetched,
         };
-        let for_good = matches!(
-            status.code(),
-            Code::NotFound | Code::DataLoss | Code::InvalidArgument | Code::Unauthenticated
-        );
+        let for_good = is_final(&status) || status.code() == Code::DeadlineExceeded;
         match pauses.next() {
             Some(pause) if !for_good => tokio::time::sleep(*pause).await,
             _ => return Err(status),
@@ -281,15 +287,27 @@ async fn fetch_patiently(
     }
 }
 
+/// Whether the worker has said something that it would say again.
+fn is_final(status: &tonic::Status) -> bool {
+    matches!(status.code(), Code::NotFound | Code::DataLoss | Code::InvalidArgument | Code::Unauthenticated)
+}
+
+/// A worker whose disk hangs still answers pings.
+async fn in_time<T>(answer: impl Future<Output = Result<T, tonic::Status>>) -> Result<T, tonic::Status> {
+    let late =
+        |_| tonic::Status::deadline_exceeded(format!("nothing has come for {} s", SILENCE_MAX.as_secs()));
+    tokio::time::timeout(SILENCE_MAX, answer).await.map_err(late)?
+}
+
 async fn fetch(
     channel: BoxCloneSyncChannel,
     request: v1::FetchRequest,
 ) -> Result<v1::FetchedBytes, tonic::Status> {
-    let mut answers = ShuffleClient::new(channel).fetch(request).await?.into_inner();
+    let mut answers = in_time(ShuffleClient::new(channel).fetch(request)).await?.into_inner();
     // An empty partition is said to be empty.
-    let first = answers.message().await?;
+    let first = in_time(answers.message()).await?;
     let mut all = first.ok_or_else(|| tonic::Status::unavailable("it ended without an answer"))?;
-    while let Some(part) = answers.message().await? {
+    while let Some(part) = in_time(answers.message()).await? {
         all.bytes.extend_from_slice(&part.bytes);
         all.following = part.following;
     }

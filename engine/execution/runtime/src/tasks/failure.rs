@@ -16,9 +16,11 @@ pub fn classify(error: &DataFusionError) -> TaskFailure {
     let message = friendly(error);
     if let Some(shuffle) = find_shuffle_error(error) {
         return match shuffle {
-            ShuffleError::Lost { output, .. } => {
-                TaskFailure { kind: Kind::FetchFailed.into(), message, lost_output: output.to_string() }
-            }
+            ShuffleError::Lost { output, unreachable_worker, .. } => TaskFailure {
+                lost_output: output.to_string(),
+                unreachable_worker: unreachable_worker.clone().unwrap_or_default(),
+                ..failure(Kind::FetchFailed, message)
+            },
             ShuffleError::NoSpace { .. } => failure(Kind::NoSpace, message),
             ShuffleError::Write { .. } => failure(Kind::Retryable, message),
             ShuffleError::NotAnInput { .. } => failure(Kind::Fatal, message),
@@ -28,7 +30,7 @@ pub fn classify(error: &DataFusionError) -> TaskFailure {
 }
 
 fn failure(kind: Kind, message: String) -> TaskFailure {
-    TaskFailure { kind: kind.into(), message, lost_output: String::new() }
+    TaskFailure { kind: kind.into(), message, ..TaskFailure::default() }
 }
 
 fn kind(error: &DataFusionError) -> Kind {

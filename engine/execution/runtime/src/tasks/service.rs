@@ -56,7 +56,7 @@ impl Tasks for TaskService {
                 kind: Some(v1::task_end::Kind::Failure(v1::TaskFailure {
                     kind: v1::task_failure::Kind::Retryable.into(),
                     message: why,
-                    lost_output: String::new(),
+                    ..Default::default()
                 })),
             })
         };

@@ -46,6 +46,10 @@ const SAME_BUILD: &str = "install the same version on the workers and where you 
 /// Executors that are starting hold a query back for at most so long once another one is up.
 pub const STRAGGLER_PATIENCE: Duration = Duration::from_secs(3);
 
+/// A worker is left out for so long, and for twice as long each further time, up to the maximum.
+const EXCLUSION_FIRST: Duration = Duration::from_secs(120);
+const EXCLUSION_MAX: Duration = Duration::from_secs(3600);
+
 #[derive(Debug)]
 pub struct Fleet {
     executors: Vec<Executor>,
@@ -56,6 +60,10 @@ pub struct Fleet {
     missed: BTreeMap<u32, Instant>,
     /// Which build each of those is that have been heard of.
     builds: BTreeMap<u32, String>,
+    /// Workers whose executors answer, but are of no use, and why.
+    excluded: BTreeMap<String, &'static str>,
+    /// For how long each worker was left out last.
+    exclusion_times: BTreeMap<String, Duration>,
     had_executors: bool,
     /// Given back, which the master may not have heard yet.
     released: BTreeSet<u32>,
@@ -76,6 +84,8 @@ impl Fleet {
             waiting_reason: String::new(),
             missed: BTreeMap::new(),
             builds: BTreeMap::new(),
+            excluded: BTreeMap::new(),
+            exclusion_times: BTreeMap::new(),
             had_executors: false,
             released: BTreeSet::new(),
             pins: BTreeMap::new(),
@@ -139,7 +149,33 @@ impl Fleet {
         self.missed.contains_key(&number)
     }
 
+    /// Returns for how long. `None` if fewer than half of the workers would be left: then the fault is hardly that of single hosts.
+    pub fn exclude(&mut self, worker: &str, reason: &'static str) -> Option<Duration> {
+        let others =
+            BTreeSet::from_iter(self.running().map(|e| e.worker.as_str()).filter(|own| *own != worker));
+        if self.excludes(worker) || others.len() <= self.excluded.len() {
+            return None;
+        }
+        let last = self.exclusion_times.get(worker);
+        let time = last.map_or(EXCLUSION_FIRST, |last| (*last * 2).min(EXCLUSION_MAX));
+        self.exclusion_times.insert(worker.to_owned(), time);
+        self.excluded.insert(worker.to_owned(), reason);
+        Some(time)
+    }
+
+    pub fn excludes(&self, worker: &str) -> bool {
+        self.excluded.contains_key(worker)
+    }
+
+    pub fn readmit(&mut self, worker: &str) {
+        self.excluded.remove(worker);
+    }
+
     fn note_change(&mut self, before: usize, now: Instant) {
+        // An ailing host is better than none.
+        if self.usable().next().is_none() {
+            self.excluded.clear();
+        }
         let after = self.running().count();
         self.had_executors |= after > 0;
         if (before == 0) != (after == 0) {
@@ -153,7 +189,8 @@ impl Fleet {
     }
 
     fn usable(&self) -> impl Iterator<Item = &Executor> {
-        self.live().filter(|e| !self.misses(e.number) && !self.is_foreign(e.number))
+        self.live()
+            .filter(|e| !self.misses(e.number) && !self.is_foreign(e.number) && !self.excludes(&e.worker))
     }
 
     /// Executors that can take tasks.
@@ -284,6 +321,13 @@ impl Fleet {
         let notice = |e: &Executor| {
             if self.is_foreign(e.number) {
                 return Some(format!("{}, so it gets no tasks; {SAME_BUILD}", self.foreign(e)));
+            }
+            if let Some(reason) = self.excluded.get(&e.worker) {
+                let Executor { number, host, worker, .. } = e;
+                return Some(format!(
+                    "executor {number} on host {host} ({worker}) gets no tasks for some minutes: {reason}; look at firewalls \
+                     between the workers, and at that host's disk"
+                ));
             }
             let since = self.missed.get(&e.number)?;
             (now.saturating_duration_since(*since) >= LOOK_AGAIN).then(|| {

@@ -146,6 +146,24 @@ impl Reach {
         });
     }
 
+    /// The worker's executors get no tasks for a while; `false` if the application cannot do without them.
+    pub fn exclude(&self, worker: &str, reason: &'static str) -> bool {
+        let Some(time) = self.fleet().exclude(worker, reason) else { return false };
+        tracing::warn!("worker {worker} is excluded for {} s: {reason}", time.as_secs());
+        self.0.changed.notify_one();
+
+        let shared = Arc::downgrade(&self.0);
+        let worker = worker.to_owned();
+        tokio::spawn(async move {
+            tokio::time::sleep(time).await;
+            if let Some(reach) = shared.upgrade().map(Self) {
+                reach.fleet().readmit(&worker);
+                reach.0.changed.notify_one();
+            }
+        });
+        true
+    }
+
     /// Waits until a query may start.
     pub async fn ready(&self) -> Result<Vec<Executor>, RunError> {
         let mut view = self.0.view.clone();

@@ -1,25 +1,32 @@
 //! Map outputs that could not be read: are they lost, or all that their worker has, or is only the worker's daemon away?
 //!
 //! Executors outlive their worker's daemon, and one that is started again serves the files of its last run. So while an executor
-//! there answers, whoever could not read waits, until the daemon answers again or the master gives the worker up.
+//! there answers, whoever could not read waits, until the daemon answers again, the master gives the worker up, or it has taken
+//! too long: the master still hears of a worker whose port a firewall has closed.
 
+use crate::driver::jobs::health::Cut;
 use crate::driver::reach::{ANSWER_TIMEOUT, Reach};
 use firesteel_engine_core::AttemptId;
 use firesteel_proto::v1;
 use firesteel_proto::v1::shuffle_client::ShuffleClient;
 use firesteel_runtime::transport::ApplicationChannels;
 use futures::future::join_all;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 
 /// How often to look whether a daemon that was away answers again.
 pub const LOOK_AGAIN: Duration = Duration::from_secs(1);
+
+/// So long readers wait for a daemon.
+pub const ABSENCE_MAX: Duration = Duration::from_secs(30);
 
 /// An output that could not be read.
 pub struct Unread {
     pub attempt: AttemptId,
     pub message: String,
     pub reader: Reader,
+    /// Of a task that has not reached the output's worker.
+    pub cut: Option<Cut>,
 }
 
 pub enum Reader {
@@ -32,8 +39,8 @@ pub enum Reader {
 pub struct Absence {
     /// What could not be read from it.
     pub unread: Vec<Unread>,
-    /// Its daemon did not answer when it was looked at before.
-    pub was_away: bool,
+    /// When its daemon first did not answer a look.
+    pub away_since: Option<Instant>,
 }
 
 /// Who answers at a worker.
@@ -50,16 +57,19 @@ pub enum Verdict {
     /// The worker has others, but not these.
     Lost,
     AllLost,
+    /// All are lost, and so would be any that its executors write from now on.
+    Closed,
     /// They can be read again.
     There,
     /// Look again.
     Open,
 }
 
-pub fn judge(answers: Answers, was_away: bool) -> Verdict {
-    match (answers, was_away) {
-        (Answers::Daemon, false) => Verdict::Lost,
-        (Answers::Daemon, true) => Verdict::There,
+pub fn judge(answers: Answers, away_for: Option<Duration>) -> Verdict {
+    match (answers, away_for) {
+        (Answers::Daemon, None) => Verdict::Lost,
+        (Answers::Daemon, Some(_)) => Verdict::There,
+        (Answers::Executor, Some(time)) if time >= ABSENCE_MAX => Verdict::Closed,
         (Answers::Executor, _) => Verdict::Open,
         (Answers::Nobody, _) => Verdict::AllLost,
     }

@@ -7,6 +7,7 @@
 mod attempts;
 mod filters;
 mod graph;
+mod health;
 mod hosts;
 mod inputs;
 mod pictures;
@@ -15,7 +16,8 @@ mod runner;
 mod skew;
 
 pub use graph::{Graph, GraphStage, graph, near};
-pub use hosts::{Answers, Verdict, judge};
+pub use health::{Blame, Cut, HealthTracker};
+pub use hosts::{ABSENCE_MAX, Answers, Verdict, judge};
 pub use query::{KeptOutput, Purpose, StagedQuery, VirtualUrls};
 pub use runner::{Command, Jobs};
 pub use skew::{Share, Shares, Skew};

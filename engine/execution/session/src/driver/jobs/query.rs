@@ -195,7 +195,7 @@ impl StagedQuery {
             Ok(None) => Ok(()),
             Ok(Some(attempt)) => {
                 let reason = "what it was made from got lost and was made again, with other rows".to_owned();
-                Err(ShuffleError::Lost { output: output_id(&self.shared.graph, attempt), reason }.into())
+                Err(ShuffleError::lost(output_id(&self.shared.graph, attempt), reason).into())
             }
             Err(_) => internal_err!("the job scheduler has ended"),
         }
@@ -302,7 +302,7 @@ impl StagedQuery {
         if first != attempt {
             let reason = "a part of it was read before it got lost".to_owned();
             let output = output_id(&self.shared.graph, first);
-            return Err(ShuffleError::Lost { output, reason }.into());
+            return Err(ShuffleError::lost(output, reason).into());
         }
         Ok(())
     }

@@ -2,6 +2,7 @@
 
 use super::{INLINE_PAIRS_MAX, Runner};
 use crate::driver::jobs::attempts::{self, Order, Outcome};
+use crate::driver::jobs::health::Cut;
 use crate::driver::jobs::hosts::{Reader, Unread};
 use crate::driver::jobs::inputs::{MapStatus, StageOutputs, output_id};
 use crate::driver::jobs::runner::Command;
@@ -125,7 +126,10 @@ impl Runner {
                     }
                     Some(lost) => {
                         let (message, reader) = (failed.message, Reader::Task(attempt));
-                        self.look_at_host(Unread { attempt: lost, message, reader });
+                        let source = failed.unreachable_worker;
+                        let reading = self.executors.get(&executor).filter(|_| !source.is_empty());
+                        let cut = reading.map(|reading| Cut { reader: reading.worker.clone(), source });
+                        self.look_at_host(Unread { attempt: lost, message, reader, cut });
                     }
                     None => {
                         let failure = Failure::Retryable(failed.message);

@@ -2,11 +2,12 @@
 
 use super::{Command, Runner};
 use crate::driver::fleet::Executor;
+use crate::driver::jobs::health::{Blame, Cut};
 use crate::driver::jobs::hosts::{self, Absence, Answers, Reader, Unread, Verdict};
 use crate::driver::jobs::query::ResultPlace;
 use firesteel_engine_core::{AttemptId, Event, ExecutorId, Failure, JobId, Output, Place, WorkerKey};
 use std::collections::{BTreeMap, HashSet};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 impl Runner {
     /// A call broke: is the executor gone, or only the call?
@@ -38,13 +39,16 @@ impl Runner {
             Some((current, Output { place: Place::Worker(worker), .. })) if current == unread.attempt => {
                 worker.as_str().to_owned()
             }
-            // Already replaced, or never a file.
-            _ => return self.settle(unread, false),
+            // Already replaced, or never a file. Who is cut off from whom is worth knowing all the same.
+            _ => match &unread.cut {
+                Some(cut) => cut.source.clone(),
+                None => return self.settle(unread, false),
+            },
         };
         if let Some(absence) = self.absences.get_mut(&worker) {
             absence.unread.push(unread);
         } else if self.hosts.contains_key(&worker) {
-            self.absences.insert(worker.clone(), Absence { unread: vec![unread], was_away: false });
+            self.absences.insert(worker.clone(), Absence { unread: vec![unread], away_since: None });
             self.probe_host(worker, Duration::ZERO);
         } else {
             self.settle(unread, false);
@@ -67,14 +71,21 @@ impl Runner {
     pub(super) fn host_probed(&mut self, worker: String, answers: Answers) {
         // Without one, the master has given the worker up meanwhile.
         let Some(absence) = self.absences.get_mut(&worker) else { return };
-        let verdict = hosts::judge(answers, absence.was_away);
+        let verdict = hosts::judge(answers, absence.away_since.map(|since| since.elapsed()));
         if verdict == Verdict::Open {
-            if !std::mem::replace(&mut absence.was_away, true) {
+            if absence.away_since.is_none() {
+                absence.away_since = Some(Instant::now());
                 tracing::warn!("worker {worker} does not answer, but its executors do: waiting for it");
             }
             return self.probe_host(worker, hosts::LOOK_AGAIN);
         }
-        if verdict == Verdict::AllLost {
+        if verdict == Verdict::Lost {
+            let cuts = absence.unread.iter().filter_map(|unread| unread.cut.clone()).collect();
+            self.exclude_for(cuts);
+        }
+        let is_excluded =
+            verdict == Verdict::Closed && self.exclude(&worker, "its worker's --port does not answer");
+        if !is_excluded && matches!(verdict, Verdict::AllLost | Verdict::Closed) {
             tracing::warn!("the map outputs of worker {worker} are lost: it does not answer");
             let reason = "it does not answer".to_owned();
             self.tell(Event::WorkerLost { worker: WorkerKey::from(worker.as_str()), reason });
@@ -87,6 +98,26 @@ impl Runner {
         self.settle_all(&worker, verdict == Verdict::There);
     }
 
+    /// Tasks have not reached a worker that the driver reaches.
+    fn exclude_for(&mut self, cuts: Vec<Cut>) {
+        for cut in cuts {
+            let is_explained = [&cut.reader, &cut.source].iter().any(|end| self.reach.fleet().excludes(end));
+            if !is_explained && let Some(Blame { worker, reason }) = self.health.note(&cut, Instant::now()) {
+                self.exclude(&worker, reason);
+            }
+        }
+    }
+
+    /// Leaves a worker out with its executors and outputs, unless the application cannot do without it.
+    fn exclude(&mut self, worker: &str, reason: &'static str) -> bool {
+        let is_excluded = self.reach.exclude(worker, reason);
+        if is_excluded {
+            self.executors.retain(|_, executor| executor.worker != worker);
+            self.tell(Event::WorkerLost { worker: WorkerKey::from(worker), reason: reason.to_owned() });
+        }
+        is_excluded
+    }
+
     /// It is known whether the outputs are there that could not be read from a worker.
     fn settle_all(&mut self, worker: &str, are_there: bool) {
         let absence = self.absences.remove(worker);
@@ -96,7 +127,7 @@ impl Runner {
     }
 
     fn settle(&mut self, unread: Unread, is_there: bool) {
-        let Unread { attempt: lost, message, reader } = unread;
+        let Unread { attempt: lost, message, reader, .. } = unread;
         match reader {
             Reader::Task(attempt) => {
                 let failure = match is_there {

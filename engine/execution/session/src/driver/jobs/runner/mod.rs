@@ -12,6 +12,7 @@ use crate::driver::Attached;
 use crate::driver::fleet::Executor;
 use crate::driver::jobs::attempts::Outcome;
 use crate::driver::jobs::graph::Graph;
+use crate::driver::jobs::health::HealthTracker;
 use crate::driver::jobs::hosts::{Absence, Answers, Reader, Unread};
 use crate::driver::jobs::pictures::picture;
 use crate::driver::jobs::query::{Fragment, KeptOutput, News, TaskKeyParts};
@@ -139,6 +140,7 @@ impl Jobs {
             attempts: HashMap::new(),
             probes: HashMap::new(),
             absences: HashMap::new(),
+            health: HealthTracker::default(),
             updates: Vec::new(),
             own: commands.downgrade(),
         };
@@ -179,6 +181,7 @@ struct Runner {
     probes: HashMap<u32, Vec<(AttemptId, String)>>,
     /// Workers being looked at.
     absences: HashMap<String, Absence>,
+    health: HealthTracker,
     /// Of accumulators, from jobs that have ended.
     updates: Vec<(Option<u32>, Vec<u8>)>,
     own: mpsc::WeakUnboundedSender<Command>,
@@ -259,7 +262,7 @@ impl Runner {
                 let _ = replaced.send(attempts.into_iter().find(|attempt| !self.scheduler.counts(*attempt)));
             }
             Command::ResultLost { attempt, message, is_there } => {
-                self.look_at_host(Unread { attempt, message, reader: Reader::Driver(is_there) });
+                self.look_at_host(Unread { attempt, message, reader: Reader::Driver(is_there), cut: None });
             }
             Command::Fleet { hosts } => {
                 self.fleet(hosts);
