@@ -13,7 +13,13 @@ const RULES: Allocation = Allocation {
 
 fn load(needed: u32, busy: &[bool]) -> Load {
     let waiting = u64::from(needed).saturating_sub(busy.len() as u64);
-    Load { has_queries: needed > 0, waiting, needed, executors: (0..).zip(busy.iter().copied()).collect() }
+    Load {
+        has_queries: needed > 0,
+        waiting,
+        needed,
+        executors: (0..).zip(busy.iter().copied()).collect(),
+        ..Load::default()
+    }
 }
 
 #[test]
@@ -44,4 +50,32 @@ fn idle_executors_go_down_to_the_minimum_and_the_next_query_asks_at_once() {
         assert_eq!(look(61, load(0, &[false])), (last, min));
         assert_eq!(look(999, Load { has_queries: true, ..Load::default() }), (vec![], 1));
     }
+}
+
+#[test]
+fn idle_executors_go_within_a_second_while_others_wait() {
+    let start = Instant::now();
+    let mut allocator = Allocator::new(RULES, 2, start);
+    let wanted = Load { is_idle_wanted: true, ..load(0, &[false; 2]) };
+    assert!(allocator.look(&load(2, &[true; 2]), start).is_empty());
+    assert!(allocator.look(&wanted, start + SECOND / 2).is_empty());
+    assert_eq!(allocator.look(&wanted, start + SECOND), [1, 0]);
+    assert_eq!(allocator.wanted(), 0);
+}
+
+#[test]
+fn a_busy_application_shrinks_to_its_share_and_interrupts_nothing_that_is_pinned() {
+    let start = Instant::now();
+    let mut allocator = Allocator::new(RULES, 12, start);
+    let mut look = |seconds: u32, share, busy: &[bool], pinned: &[u32]| {
+        let load = Load { share, pinned: pinned.iter().copied().collect(), ..load(100, busy) };
+        let released = allocator.look(&load, start + seconds * SECOND);
+        (released, Vec::from_iter(allocator.surplus()), allocator.wanted())
+    };
+    assert_eq!(look(0, Some(2), &[true; 5], &[]), (vec![], vec![2, 3, 4], 5));
+    assert_eq!(look(1, Some(2), &[true, true, true, true, false], &[]), (vec![4], vec![2, 3], 4));
+    assert_eq!(look(4, Some(2), &[true; 4], &[0, 1, 2]), (vec![3], vec![2], 3));
+    assert_eq!(look(99, Some(2), &[true; 3], &[0, 1, 2]), (vec![], vec![2], 3));
+    assert_eq!(look(100, None, &[true; 3], &[]), (vec![], vec![], 3));
+    assert_eq!(look(101, None, &[true; 3], &[]), (vec![], vec![], 4), "it grows again");
 }

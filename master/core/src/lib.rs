@@ -76,8 +76,9 @@ pub use privacy::hide_error;
 pub use process::{Executors, Notice, Process};
 pub use queues::QueueRefusal;
 pub use scheduler::{
-    Account, Demand, ExecutorRange, Explanation, Ledger, Limit, MAX_GRANTS_PER_ROUND, NOTICE_MS, Obstacle,
-    Preview, Reason, Reasons, Round, Shape, WHOLE_SHARE, is_preemptible, preview, schedule, waiting,
+    Account, Contention, Demand, ExecutorRange, Explanation, Ledger, Limit, MAX_GRANTS_PER_ROUND, NOTICE_MS,
+    Obstacle, Preview, Reason, Reasons, Round, Shape, WHOLE_SHARE, is_preemptible, preview, schedule,
+    waiting,
 };
 pub use standing::{Standing, StandingRefusal};
 pub use state::{

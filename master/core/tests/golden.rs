@@ -6,7 +6,7 @@
 //! ```text
 //! register W CORES MEMORY [inc=N] [axes=A,…]         dead W | alive W | left W | drain W | undrain W
 //! submit NAME client|cluster [driver=CORES/MEMORY] [executor=CORES/MEMORY] [n=COUNT | total=CORES] [supervise] [program]
-//!        [pyspark [session]] [require=AXIS,…]
+//!        [pyspark [session]] [elastic] [require=AXIS,…]
 //!        [key=KEY] [ticket=INDEX]
 //! preview NAME …                          as submit, but only to see what would become of it
 //! schedule                                until it has nothing more to say
@@ -17,6 +17,7 @@
 //! hold A BY | resume A BY                 record A BYTES | forget A…
 //! excess [n=COUNT] [age=MS] [bytes=N]     usage user|application|day
 //! waiting | state | desired W             pass MS
+//! contentions                             what is asked of elastic applications
 //! member ID ADDRESS [level=N] [version=V] [non-voter]
 //! voter ID | non-voter ID | remove ID     level N | members
 //! ```
@@ -83,4 +84,5 @@ stories!(
     usage,
     launch_failures,
     sessions,
+    sharing,
 );

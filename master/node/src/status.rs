@@ -179,7 +179,13 @@ pub fn driver_update(cluster: &Cluster, state: &Arc<ClusterState>, id: &Applicat
         (true, false) => app.message.clone(),
         (true, true) => format!("the application is {}", app.state),
     };
+    let contention = match !stop && app.spec.is_elastic() && app.executor_target() > 0 {
+        true => cluster.explanations(state).reasons().contention(id),
+        false => firesteel_master_core::Contention::default(),
+    };
     v1::DriverUpdate {
+        is_idle_wanted: contention.is_idle_wanted,
+        executor_share: contention.share,
         executors: executors(state, app),
         executor_target: app.executor_target(),
         waiting_reason,

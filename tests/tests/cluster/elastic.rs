@@ -236,3 +236,20 @@ fn assert_executors_move(drain: impl Fn(&Cluster)) {
     finish_without_a_repetition(&cluster, waves);
     assert_eq!(cluster.workers[0].wait().code(), Some(0));
 }
+
+/// Its tasks stand still, so the other can only run if one of them is interrupted.
+#[test]
+fn a_busy_application_shrinks_for_one_that_waits() {
+    let cluster = Cluster::start(2, 1);
+    let flags = "-c spark.dynamicAllocation.enabled=true -c spark.dynamicAllocation.initialExecutors=2";
+    let (waves, [map, reduce]) = two_waves(&cluster, flags);
+    hold::wait(&cluster, &map, 2);
+
+    let other =
+        cluster.run(["--num-executors=1", "--timeout=60s", "-o", "csv", "-e", "SELECT 6 * 7 AS answer"]);
+    assert_eq!((other.code, other.stdout.as_str()), (0, "answer\n42\n"), "{}", other.stderr);
+    hold::go(&map);
+    hold::go(&reduce);
+    let run = waves.finish();
+    assert_eq!((run.code, &*run.stdout), (0, "n\n60000\n"), "{}", run.stderr);
+}

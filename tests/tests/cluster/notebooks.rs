@@ -192,7 +192,7 @@ fn a_client_hears_why_it_has_no_session_and_gets_another() {
 
     let another = |name: &str| connect(&cluster, 0, &format!("name={name}"), "") + COUNT;
     let mut holder = Kernel::start(&cluster, Some("admin"));
-    assert_eq!(holder.run(&another("holder")), "10");
+    assert_eq!(holder.run(&another("holder;spark.dynamicallocation.minexecutors=1")), "10");
     holder.assert_raises("spark.read.csv('orders.csv').count()", &["set firesteel.submit.workingDirectory"]);
     let second = connect(&cluster, 0, "name=second", ".config('firesteel.session.waitTimeout', '5s')");
     kernel.assert_raises(&(second + COUNT), &["no executor was granted within 5 s", "free"]);
@@ -322,4 +322,17 @@ fn functions_of_streams_run_beside_the_driver() {
         "{}",
         cluster.logs()
     );
+}
+
+#[test]
+fn an_idle_session_gives_its_executors_to_one_that_waits() {
+    let Some(cluster) = with_workers(Cluster::start(0, 2), 1) else { return };
+    let mut kernel = Kernel::start(&cluster, Some("operate"));
+    let address = cluster.masters[0].ready_text("connect");
+    let cell = format!(
+        "remote = '{address}/;spark.dynamicallocation.executoridletimeout=1h'\n\
+         first, second = (SparkSession.builder.remote(remote).create() for _ in range(2))\n\
+         print([session.range(10).count() for session in (first, second, first)])"
+    );
+    assert_eq!(kernel.run(&cell), "[10, 10, 10]");
 }

@@ -28,6 +28,8 @@ pub enum Event {
         executor: ExecutorId,
         reason: String,
     },
+    /// As [`Self::ExecutorLost`], but the application has chosen so. That may happen to a task any number of times.
+    ExecutorGivenBack(ExecutorId),
     /// Its files are gone, and its executors are as good as lost until they are said to be up again. What it wrote before
     /// stays gone, even if it comes back with it.
     WorkerLost {

@@ -99,6 +99,14 @@ impl Scheduler {
                     self.interrupt(lost, &format!("{executor} is lost: {reason}"));
                 }
             }
+            Event::ExecutorGivenBack(executor) => {
+                let lost = cx.fleet.find(executor).map(|index| cx.fleet.executor_lost(index));
+                for attempt in lost.into_iter().flatten() {
+                    if let Some(job) = self.jobs.get_mut(&attempt.task.job) {
+                        job.failed(cx, attempt, Reason::Yielded);
+                    }
+                }
+            }
             Event::WorkerLost { worker, reason } => {
                 if let Some((index, lost)) = cx.fleet.worker_lost(&worker) {
                     let reason = format!("{worker} is lost: {reason}");

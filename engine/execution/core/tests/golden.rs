@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! policy [KEY=VALUE…]                begins anew; times in ms; none for no exclusion or speculation
-//! up E on W SLOTS                    lost E REASON | worker-lost W REASON
+//! up E on W SLOTS                    lost E REASON | give-back E | worker-lost W REASON
 //! job N [pool=NAME] STAGE… -> RESULT…
 //!     STAGE is ID:TASKS[!][?][^EARLIER,…][@W,…][<INPUT,…]; ! is not repeatable; ? asks how wide it shall be; EARLIER is a stage that must have ended before; W is where a task would like to be, - nowhere; INPUT is a stage, with * a broadcast
 //! ok ATTEMPT… [bytes=N] [inline] [at=W]    success; `0.*` is all that run of stage 0 now

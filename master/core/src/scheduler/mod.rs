@@ -9,6 +9,7 @@
 //! | queues take turns by guarantee, priority and weighted share; within one, applications by submission or by share | [`queue`] |
 //! | no grant takes a queue or a user beyond a limit | [`ledger`] |
 //! | a queue below its guarantee takes executors from those beyond theirs, after a notice | [`preemption`] |
+//! | while others wait, elastic applications give back idle executors, and shrink to their share of their queue | [`sharing`] |
 //! | executors on a worker that is being drained get notice, too | [`notices`] |
 //! | an application that somebody holds, or that waits for a time or for others, keeps its place, gets nothing and holds nobody | [`queue`] |
 //! | an application starts with its driver and its least number of executors at the same time, or not at all: two that each held a part could wait for each other | [`elastic`] |
@@ -28,6 +29,7 @@ mod preview;
 mod queue;
 mod rooms;
 mod setbacks;
+mod sharing;
 mod terms;
 mod why;
 
@@ -37,6 +39,7 @@ pub use ledger::{Account, Ledger, Limit, WHOLE_SHARE};
 pub(crate) use preemption::spare;
 pub use preemption::{NOTICE_MS, is_preemptible};
 pub use preview::{Preview, preview};
+pub use sharing::Contention;
 pub(crate) use why::first_line;
 pub use why::{Explanation, Obstacle, Reasons, waiting};
 

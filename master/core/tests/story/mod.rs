@@ -223,6 +223,18 @@ impl Teller {
                     }
                 }
             }
+            ["contentions"] => {
+                let contentions = schedule(&self.state, self.now_ms).contentions();
+                if contentions.is_empty() {
+                    let _ = writeln!(self.out, "nothing is asked of anybody");
+                }
+                for (id, contention) in contentions {
+                    assert!(contention.is_idle_wanted);
+                    let share =
+                        contention.share.map_or(String::new(), |share| format!(", and keeps {share}"));
+                    let _ = writeln!(self.out, "{id} gives back idle executors{share}");
+                }
+            }
             ["state"] => self.print_state(),
             ["desired", id] => {
                 for launch in desired(&self.state, &worker(id)) {
@@ -463,7 +475,12 @@ fn spec(name: &str, mode: &str, rest: &[&str]) -> ApplicationSpec {
         conf: option(rest, "require")
             .map(|axes| (REQUIRE_AXES.to_owned(), axes.to_owned()))
             .into_iter()
-            .chain(rest.contains(&"session").then(|| (DYNAMIC.about.name.to_owned(), "true".to_owned())))
+            .chain(
+                ["session", "elastic"]
+                    .iter()
+                    .any(|word| rest.contains(word))
+                    .then(|| (DYNAMIC.about.name.to_owned(), "true".to_owned())),
+            )
             .collect(),
         kind: match rest.contains(&"program") {
             true => ApplicationKind::Program(Program {

@@ -26,7 +26,7 @@ use v1::driver_message::Kind;
 
 /// A larger picture of a job is not kept: a thousand of them would fill the master's memory.
 const MAX_PROGRESS_BYTES: usize = 8 << 20;
-/// Why an application waits depends on all others, so it is looked at by the clock.
+/// Why an application waits, and what an elastic one shall give back, depends on all others, so it is looked at by the clock.
 const REASON_LOOK: Duration = Duration::from_secs(1);
 
 pub struct DriversService {
@@ -301,8 +301,10 @@ async fn tell(
         let now = cluster.dispatch().published();
         cluster.leads(&now)?;
         let update = driver_update(cluster, &now.state, id);
-        let (stop, waits) =
-            (update.stop, now.state.application(id).is_some_and(|app| app.missing_executors() > 0));
+        let stop = update.stop;
+        let depends_on_others = now.state.application(id).is_some_and(|app| {
+            app.missing_executors() > 0 || (app.spec.is_elastic() && app.executor_target() > 0)
+        });
         drop(now);
         if last.as_ref() != Some(&update) {
             last = Some(update.clone());
@@ -313,7 +315,7 @@ async fn tell(
         }
         tokio::select! {
             changed = bell.changed() => changed.map_err(|_| stopping())?,
-            () = tokio::time::sleep(REASON_LOOK), if waits => {}
+            () = tokio::time::sleep(REASON_LOOK), if depends_on_others => {}
         }
     }
 }

@@ -7,10 +7,18 @@ use crate::{AttemptId, AttemptState, Cause, ExecutorId, JobError, JobErrorKind};
 /// What an end without success means.
 #[derive(Debug)]
 pub(crate) enum Reason {
-    Failed { message: String, out_of_memory: bool },
+    Failed {
+        message: String,
+        out_of_memory: bool,
+    },
     Fatal(String),
     Interrupted(String),
-    InputLost { lost: AttemptId, message: String },
+    /// Its executor was given back, which counts against no limit.
+    Yielded,
+    InputLost {
+        lost: AttemptId,
+        message: String,
+    },
 }
 
 impl Job {
@@ -21,12 +29,12 @@ impl Job {
             return;
         }
         let executor = attempt.executor;
-        if !matches!(reason, Reason::Interrupted(_)) {
+        if !matches!(reason, Reason::Interrupted(_) | Reason::Yielded) {
             cx.trust(executor);
         }
         let (state, cause) = match reason {
             Reason::Failed { .. } | Reason::Fatal(_) => (AttemptState::Failed, Cause::Failed),
-            Reason::Interrupted(_) => (AttemptState::Interrupted, Cause::Interrupted),
+            Reason::Interrupted(_) | Reason::Yielded => (AttemptState::Interrupted, Cause::Interrupted),
             Reason::InputLost { .. } => (AttemptState::InputLost, Cause::InputLost),
         };
         self.end(cx, at, id.attempt, state);
@@ -52,6 +60,7 @@ impl Job {
                 retries.last_error = message;
                 self.run_again(cx, at, cause);
             }
+            Reason::Yielded => self.run_again(cx, at, cause),
             Reason::InputLost { lost, message } => {
                 retries.last_error.clone_from(&message);
                 let current = self.holds_output(lost);

@@ -168,7 +168,9 @@ impl World {
             }
         }
         let delay = self.dice.random_range(0..2000);
-        self.post(delay, Event::ExecutorLost { executor, reason: "signal 9".into() });
+        let is_given_back = delay % 4 == 0;
+        let lost = Event::ExecutorLost { executor, reason: "signal 9".into() };
+        self.post(delay, if is_given_back { Event::ExecutorGivenBack(executor) } else { lost });
     }
 
     fn kill_a_worker(&mut self) {

@@ -229,7 +229,7 @@ impl World {
                     executor.slots = *slots;
                 }
             }
-            Event::ExecutorLost { executor, .. } => {
+            Event::ExecutorLost { executor, .. } | Event::ExecutorGivenBack(executor) => {
                 if let Some(known) = self.executors.get_mut(executor) {
                     known.up = false;
                     self.live.retain(|attempt| self.runs[attempt].executor != *executor);

@@ -77,6 +77,11 @@ impl Teller {
                 self.forget(|ran_on, _| *ran_on == executor);
                 self.tell(Event::ExecutorLost { executor, reason });
             }
+            ["give-back", executor] => {
+                let executor = parse::executor(executor);
+                self.forget(|ran_on, _| *ran_on == executor);
+                self.tell(Event::ExecutorGivenBack(executor));
+            }
             ["worker-lost", worker, reason @ ..] => {
                 let (worker, reason) = (WorkerKey::from(*worker), reason.join(" "));
                 self.forget(|ran_on, workers| workers[ran_on] == worker);

@@ -65,6 +65,8 @@ pub struct Fleet {
     /// For how long each worker was left out last.
     exclusion_times: BTreeMap<String, Duration>,
     had_executors: bool,
+    /// Beyond the application's share: as if they had notice.
+    pub surplus: BTreeSet<u32>,
     /// Given back, which the master may not have heard yet.
     released: BTreeSet<u32>,
     /// How many queries need each to stay, whether it runs a task or not.
@@ -87,6 +89,7 @@ impl Fleet {
             excluded: BTreeMap::new(),
             exclusion_times: BTreeMap::new(),
             had_executors: false,
+            surplus: BTreeSet::new(),
             released: BTreeSet::new(),
             pins: BTreeMap::new(),
             queries: None,
@@ -200,8 +203,12 @@ impl Fleet {
 
     /// Those that get new work: one with notice only for lack of others.
     pub fn offered(&self) -> impl Iterator<Item = &Executor> {
-        let are_others = self.running().any(|e| !e.has_notice);
-        self.running().filter(move |e| !(e.has_notice && are_others))
+        let are_others = self.running().any(|e| !self.is_leaving(e));
+        self.running().filter(move |e| !(self.is_leaving(e) && are_others))
+    }
+
+    pub fn is_leaving(&self, executor: &Executor) -> bool {
+        executor.has_notice || self.surplus.contains(&executor.number)
     }
 
     /// They are not used again.

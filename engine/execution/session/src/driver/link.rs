@@ -41,6 +41,10 @@ pub struct MasterView {
     pub is_elastic: bool,
     /// Another queue may take executors away.
     pub is_preemptible: bool,
+    /// Others wait for the room of idle executors.
+    pub is_idle_wanted: bool,
+    /// So many executors may stay while others have too few.
+    pub share: Option<u32>,
     pub waiting_reason: String,
     /// The application's page; empty from masters that do not say.
     pub ui_url: String,
@@ -309,6 +313,8 @@ fn read_update(update: v1::DriverUpdate) -> MasterView {
         target: update.executor_target,
         is_elastic: update.elastic,
         is_preemptible: update.is_preemptible,
+        is_idle_wanted: update.is_idle_wanted,
+        share: update.executor_share,
         waiting_reason: update.waiting_reason,
         ui_url: update.ui_url,
         stop: update.stop.then_some(update.stop_reason),

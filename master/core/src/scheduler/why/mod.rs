@@ -5,12 +5,13 @@ mod words;
 
 pub(crate) use words::first_line;
 
-use super::{Reason, Round, schedule};
+use super::{Contention, Reason, Round, schedule};
 use crate::state::{Application, ClusterState};
 use case::Case;
 use firesteel_common::words::utc_time;
 use firesteel_common::{ApplicationId, ApplicationState, Resources, WorkerId};
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 use words::ordinal;
 
 /// Lists go through the workers for each application only up to so many pairs of both.
@@ -80,6 +81,7 @@ pub struct Reasons<'a> {
     round: Round<'a>,
     /// With their places in their queues.
     passed_over: BTreeMap<&'a ApplicationId, (&'a Application, Reason<'a>, Option<u32>)>,
+    contentions: OnceLock<BTreeMap<ApplicationId, Contention>>,
 }
 
 impl<'a> Reasons<'a> {
@@ -95,7 +97,11 @@ impl<'a> Reasons<'a> {
                 });
             (&app.id, (app, reason, position))
         };
-        Self { passed_over: round.passed_over.iter().map(place).collect(), round }
+        Self {
+            passed_over: round.passed_over.iter().map(place).collect(),
+            round,
+            contentions: OnceLock::new(),
+        }
     }
 
     pub fn round(&self) -> &Round<'a> {
@@ -104,6 +110,11 @@ impl<'a> Reasons<'a> {
 
     pub fn reason(&self, id: &ApplicationId) -> Option<Reason<'a>> {
         self.passed_over.get(id).map(|(_, reason, _)| *reason)
+    }
+
+    /// What those who wait ask of an elastic application.
+    pub fn contention(&self, id: &ApplicationId) -> Contention {
+        self.contentions.get_or_init(|| self.round.contentions()).get(id).copied().unwrap_or_default()
     }
 
     /// Looks at every worker.

@@ -12,6 +12,7 @@ use firesteel_engine_core::{Input, InputKind, JobId, JobSpec, StageId, StageSpec
 use firesteel_runtime::cached::CachedScanExec;
 use firesteel_runtime::filters::PlacedFilter;
 use firesteel_runtime::repeatable::is_repeatable;
+use firesteel_sources::write::WriteExec;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -42,6 +43,8 @@ pub struct GraphStage {
     pub probe: Option<u32>,
     /// Running a task again puts the same rows into the same partitions, or nobody could tell.
     pub repeatable: bool,
+    /// It writes or runs the user's code, so others may see an attempt that was cut short.
+    pub has_effects: bool,
     /// The worker that has most of what each task reads of cached tables; empty if the stage reads none.
     pub near: Vec<Option<String>>,
 }
@@ -99,6 +102,7 @@ fn collect(
     let probe = probe_side(&stage.plan);
     let partitions_per_reader =
         plan.is::<NetworkShuffleExec>().then(|| plan.properties().partitioning.partition_count() as u32);
+    let has_effects = has_effects(&stage.plan);
     let shape = GraphStage {
         tasks,
         inputs,
@@ -108,10 +112,17 @@ fn collect(
         partitions_per_reader,
         probe,
         repeatable,
+        has_effects,
         near,
     };
     graph.stages.insert(id, shape);
     Ok(())
+}
+
+fn has_effects(part: &Arc<dyn ExecutionPlan>) -> bool {
+    part.is::<WriteExec>()
+        || part.name() == firesteel_operators::USER_CODE
+        || (!part.is_network_boundary() && part.children().into_iter().any(has_effects))
 }
 
 /// Where the tasks of a stage would like to be, by the largest cached table that it reads; empty if it reads none.

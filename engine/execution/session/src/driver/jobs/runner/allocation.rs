@@ -4,6 +4,7 @@ use super::Runner;
 use crate::driver::Attached;
 use crate::driver::allocator::{Allocator, Load};
 use crate::driver::fleet::Executor;
+use crate::driver::link::MasterView;
 use firesteel_common::ExecutorState;
 use firesteel_common::allocation::Allocation;
 use firesteel_engine_core::{Event, ExecutorId, JobId};
@@ -19,7 +20,7 @@ pub(super) struct Allocating {
     allocator: Option<Allocator>,
     /// Something may have to be given back, or asked for, as time passes.
     pub is_pending: bool,
-    /// Executors with notice that get no new tasks.
+    /// Executors with notice, or beyond the share, that get no new tasks.
     pub retiring: BTreeSet<u32>,
     /// Executors that were given a task since the last look.
     launched: BTreeSet<u32>,
@@ -55,10 +56,10 @@ impl Allocating {
 
 impl Runner {
     pub(super) fn allocate(&mut self) {
-        let (is_elastic, target, has_drains) = {
-            let view = self.allocating.attached.view.borrow();
-            (view.is_elastic, view.target, !view.draining.is_empty())
-        };
+        let view = self.allocating.attached.view.borrow();
+        let MasterView { is_elastic, target, is_idle_wanted, share, .. } = *view;
+        let has_drains = !view.draining.is_empty();
+        drop(view);
         if !is_elastic {
             return;
         }
@@ -68,10 +69,13 @@ impl Runner {
         // No query pins an executor between the look and the release.
         let mut fleet = self.reach.fleet();
         let (has_queries, mut used) = fleet.take_activity();
+        let mut pinned = used.clone();
+        let with_effects = self.attempts.values().filter(|attempt| attempt.has_effects);
+        pinned.extend(with_effects.map(|attempt| attempt.executor));
         used.append(&mut own.launched);
         let is_busy = |number: u32| used.contains(&number) || self.scheduler.is_busy(ExecutorId(number));
         let mut released: Vec<u32> =
-            own.retiring.iter().copied().filter(|number| !is_busy(*number)).collect();
+            own.retiring.difference(&fleet.surplus).copied().filter(|number| !is_busy(*number)).collect();
         let mut has_more_than_least = false;
         if let Some(rules) = own.rules {
             let slots = fleet.live().map(|executor| executor.resources.cores).max().unwrap_or(1).max(1);
@@ -80,7 +84,9 @@ impl Runner {
             let executors =
                 staying.map(|e| (e.number, is_busy(e.number) || e.state != ExecutorState::Running)).collect();
             let allocator = own.allocator.get_or_insert_with(|| Allocator::new(rules, target, now));
-            released.extend(allocator.look(&Load { has_queries, waiting, needed, executors }, now));
+            let load = Load { has_queries, waiting, needed, executors, pinned, is_idle_wanted, share };
+            released.extend(allocator.look(&load, now));
+            fleet.surplus = allocator.surplus();
             if allocator.wanted() == 0 {
                 released.extend(
                     fleet.live().filter(|executor| executor.has_notice).map(|executor| executor.number),
@@ -99,19 +105,20 @@ impl Runner {
         });
         for number in released {
             self.executors.remove(&number);
-            self.tell(Event::ExecutorLost {
-                executor: ExecutorId(number),
-                reason: "it was given back".to_owned(),
-            });
+            self.tell(Event::ExecutorGivenBack(ExecutorId(number)));
         }
     }
 
-    /// Takes the slots from executors with notice while others run, and gives them back when none does.
+    /// Takes the slots from executors that are to leave while others run, and gives them back when none does.
     fn retire(&mut self) {
         let retiring: BTreeSet<u32> = {
             let fleet = self.reach.fleet();
             let offered: BTreeSet<u32> = fleet.offered().map(|executor| executor.number).collect();
-            fleet.live().filter(|e| e.has_notice && !offered.contains(&e.number)).map(|e| e.number).collect()
+            fleet
+                .live()
+                .filter(|e| fleet.is_leaving(e) && !offered.contains(&e.number))
+                .map(|e| e.number)
+                .collect()
         };
         let before = std::mem::replace(&mut self.allocating.retiring, retiring.clone());
         for number in before.symmetric_difference(&retiring) {

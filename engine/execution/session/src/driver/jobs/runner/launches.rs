@@ -1,6 +1,6 @@
 //! Attempts at tasks: what executors are told, and what comes of it.
 
-use super::{INLINE_PAIRS_MAX, Runner};
+use super::{INLINE_PAIRS_MAX, Runner, RunningAttempt};
 use crate::driver::jobs::attempts::{self, Order, Outcome};
 use crate::driver::jobs::health::Cut;
 use crate::driver::jobs::hosts::{Reader, Unread};
@@ -38,7 +38,13 @@ impl Runner {
                 run.await.unwrap_or_else(|_| Outcome::Impossible("the driver could not send it".to_owned()));
             let _ = own.send(Command::Ended { attempt, executor: executor.0, outcome });
         });
-        self.attempts.insert(attempt, running.abort_handle());
+        let stage =
+            self.jobs.get(&attempt.task.job).and_then(|job| job.graph.stages.get(&attempt.task.stage.0));
+        let has_effects = stage.is_some_and(|stage| stage.has_effects);
+        self.attempts.insert(
+            attempt,
+            RunningAttempt { call: running.abort_handle(), executor: executor.0, has_effects },
+        );
         self.changed(attempt.task.job);
     }
 

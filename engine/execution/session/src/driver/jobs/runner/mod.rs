@@ -158,6 +158,13 @@ impl Jobs {
     }
 }
 
+struct RunningAttempt {
+    call: AbortHandle,
+    executor: u32,
+    /// See [`crate::driver::jobs::GraphStage::has_effects`].
+    has_effects: bool,
+}
+
 struct Runner {
     application: ApplicationId,
     scheduler: Scheduler,
@@ -176,7 +183,7 @@ struct Runner {
     dirs: HashMap<String, (String, String)>,
     compression: Compression,
     skew: Skew,
-    attempts: HashMap<AttemptId, AbortHandle>,
+    attempts: HashMap<AttemptId, RunningAttempt>,
     /// Executors being looked at, with the attempts whose calls broke.
     probes: HashMap<u32, Vec<(AttemptId, String)>>,
     /// Workers being looked at.
@@ -312,8 +319,8 @@ impl Runner {
             }
             Action::Cancel { attempt, why, .. } => {
                 tracing::debug!("{attempt} is cancelled: {why:?}");
-                if let Some(handle) = self.attempts.remove(&attempt) {
-                    handle.abort();
+                if let Some(running) = self.attempts.remove(&attempt) {
+                    running.call.abort();
                 }
                 self.changed(attempt.task.job);
             }
