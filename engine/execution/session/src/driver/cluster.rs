@@ -5,6 +5,7 @@ use crate::driver::jobs::{Command, Jobs, KeptOutput, Purpose};
 use crate::driver::kept::KeptOutputs;
 use crate::driver::link::MasterView;
 use crate::driver::mode::{self, Choice};
+use crate::driver::pipelined::ExecutorLoads;
 use crate::driver::planning::{Planned, planning_session};
 use crate::driver::prelude::PreludeRuns;
 use crate::driver::prepare::{Room, choose, prepare, state_on};
@@ -55,6 +56,7 @@ pub struct ClusterBackend {
     pub(super) reach: Reach,
     view: watch::Receiver<MasterView>,
     pub(super) jobs: Jobs,
+    pub(super) loads: ExecutorLoads,
     pub(super) reader: OutputReader,
     pub(super) writes: Arc<Writes>,
     registry: Arc<Registry>,
@@ -89,6 +91,7 @@ impl ClusterBackend {
                 settings,
                 reach,
             ),
+            loads: ExecutorLoads::default(),
             reader: OutputReader::new(application.clone(), channels.clone(), None),
             channels,
             board,

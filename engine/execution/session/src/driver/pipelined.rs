@@ -17,11 +17,60 @@ use datafusion_distributed::{
 use firesteel_common::shuffle::OutputId;
 use firesteel_proto::v1::TaskState;
 use firesteel_runtime::metering::TASK_HEADER;
+use firesteel_runtime::panics::lock;
 use firesteel_runtime::transport::{ApplicationChannels, address_of};
 use futures::stream::BoxStream;
 use http::HeaderMap;
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 use url::Url;
+
+/// How many of the application's pipelined queries use each executor. Cloning shares it.
+#[derive(Debug, Clone, Default)]
+pub struct ExecutorLoads(Arc<Mutex<BTreeMap<u32, usize>>>);
+
+/// The executors that one query uses, in the order of its tasks. They count as loaded until it is dropped.
+#[derive(Debug)]
+pub struct Claim {
+    loads: ExecutorLoads,
+    offered: Vec<u32>,
+    /// Indexes into `offered`.
+    taken: Mutex<Vec<usize>>,
+}
+
+impl Claim {
+    pub fn new(loads: &ExecutorLoads, offered: Vec<u32>) -> Self {
+        Self { loads: loads.clone(), offered, taken: Mutex::default() }
+    }
+
+    /// For each of so many tasks an index into the offered executors. Where more are needed than before, the least loaded are added, of
+    /// equal ones those from `first` on.
+    pub fn places(&self, tasks: usize, first: usize) -> Vec<usize> {
+        let mut taken = lock(&self.taken);
+        let count = self.offered.len();
+        if taken.len() < tasks.min(count) {
+            let mut loads = lock(&self.loads.0);
+            let mut others =
+                Vec::from_iter((0..count).map(|at| (at + first) % count).filter(|at| !taken.contains(at)));
+            others.sort_by_key(|at| loads.get(&self.offered[*at]).copied().unwrap_or(0));
+            others.truncate(tasks - taken.len());
+            others.iter().for_each(|at| *loads.entry(self.offered[*at]).or_default() += 1);
+            taken.extend(others);
+        }
+        taken.iter().copied().cycle().take(tasks).collect()
+    }
+}
+
+impl Drop for Claim {
+    fn drop(&mut self) {
+        let taken = lock(&self.taken);
+        let mut loads = lock(&self.loads.0);
+        for at in taken.iter() {
+            loads.entry(self.offered[*at]).and_modify(|queries| *queries -= 1);
+        }
+        loads.retain(|_, queries| *queries > 0);
+    }
+}
 
 /// The executors that one attempt at a query runs on.
 #[derive(Debug)]
@@ -32,19 +81,26 @@ pub struct Routes {
     workers: Vec<String>,
     /// The statement being run.
     job: u32,
+    claim: Claim,
 }
 
 impl Routes {
-    pub fn new(job: u32, executors: &[Executor]) -> DfResult<Self> {
+    pub fn new(job: u32, executors: &[Executor], loads: &ExecutorLoads) -> DfResult<Self> {
         let urls = executors
             .iter()
             .map(|e| Ok((e.number, Url::parse(&format!("http://{}", e.address))?)))
             .collect::<Result<Vec<_>, url::ParseError>>()
             .map_err(|e| DataFusionError::External(Box::new(e)))?;
-        Ok(Self { executors: urls, workers: executors.iter().map(|e| e.worker.clone()).collect(), job })
+        let claim = Claim::new(loads, executors.iter().map(|e| e.number).collect());
+        Ok(Self {
+            executors: urls,
+            workers: executors.iter().map(|e| e.worker.clone()).collect(),
+            job,
+            claim,
+        })
     }
 
-    /// Task i of a stage runs on executor i, round and round: partners of a shuffle meet on the same machine as often as
+    /// Task i of a stage runs on the query's executor i, round and round: partners of a shuffle meet on the same machine as often as
     /// can be. A stage of one task runs beside an input that is one task, too; the others take turns by statement.
     pub fn route(&self, event: &RouteTasksEvent) -> DfResult<RouteTasksEventResponse> {
         let executors = &self.executors;
@@ -62,8 +118,8 @@ impl Routes {
             return Ok(RouteTasksEventResponse::new(urls.collect()));
         }
         let offset = if event.task_count == 1 { self.job as usize } else { 0 };
-        let url = |i: usize| executors[(i + offset) % executors.len()].1.clone();
-        Ok(RouteTasksEventResponse::new((0..event.task_count).map(url).collect()))
+        let urls = self.claim.places(event.task_count, offset).into_iter().map(|at| executors[at].1.clone());
+        Ok(RouteTasksEventResponse::new(urls.collect()))
     }
 }
 

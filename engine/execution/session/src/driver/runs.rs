@@ -287,7 +287,7 @@ impl ClusterBackend {
 
     /// The run takes place on these executors, with all stages at once.
     pub fn use_executors(&self, run: &mut Prepared, job: u32, executors: &[Executor]) -> DfResult<()> {
-        let routes = Arc::new(Routes::new(job, executors)?);
+        let routes = Arc::new(Routes::new(job, executors, &self.loads)?);
         let config = run.state.config_mut();
         config.set_distributed_channel_resolver(TrackedChannels {
             channels: self.channels.clone(),
