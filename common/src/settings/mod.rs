@@ -147,9 +147,9 @@ pub fn misspelt(key: &str) -> Option<String> {
 
 /// Our name for a setting that travels, and that Spark has, too.
 pub fn from_spark(key: &str) -> Option<String> {
-    let short = key
-        .strip_prefix("spark.")
-        .filter(|short| short.starts_with("dynamicAllocation.") || short.contains(".resource."))?;
+    let short = key.strip_prefix("spark.").filter(|short| {
+        short.starts_with("dynamicAllocation.") || short.contains(".resource.") || *short == "scheduler.mode"
+    })?;
     Some(format!("{PREFIX}{short}")).filter(|name| find(name).is_some())
 }
 

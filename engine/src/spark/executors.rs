@@ -38,6 +38,8 @@ use tokio::sync::OnceCell;
 
 type Settings = BTreeMap<String, String>;
 
+const POOL_PROPERTY: &str = "spark.scheduler.pool";
+
 /// The executors of one application, for any number of clients' sessions.
 pub struct Executors {
     launch: ProgramLaunch,
@@ -185,6 +187,7 @@ impl Engine for Executors {
                 last_job: Arc::default(),
                 claims: Arc::default(),
                 looping: Arc::default(),
+                pool: None,
             }) as _)
         })
     }
@@ -229,6 +232,8 @@ struct OnExecutors {
     last_job: Arc<Mutex<Option<u32>>>,
     claims: Arc<JobClaims>,
     looping: Arc<Mutex<Looping>>,
+    /// The scheduler pool that the operation's thread has named.
+    pool: Option<String>,
 }
 
 /// Whether an operation's queries are one job.
@@ -256,9 +261,17 @@ impl OnExecutors {
 }
 
 impl EngineSession for OnExecutors {
-    fn for_operation(self: Arc<Self>) -> Arc<dyn EngineSession> {
+    fn for_operation(self: Arc<Self>, properties: &str) -> Arc<dyn EngineSession> {
+        let mut properties = url::form_urlencoded::parse(properties.as_bytes());
+        let pool = properties.find(|(key, _)| key == POOL_PROPERTY).map(|(_, pool)| pool.into_owned());
         let claims = Arc::new(self.claims.for_operation());
-        Arc::new(Self { claims, last_job: Arc::default(), looping: Arc::default(), ..Self::clone(&self) })
+        Arc::new(Self {
+            pool,
+            claims,
+            last_job: Arc::default(),
+            looping: Arc::default(),
+            ..Self::clone(&self)
+        })
     }
 
     fn context(&self) -> &SessionContext {
@@ -298,6 +311,7 @@ impl EngineSession for OnExecutors {
         let (label, private) = (firesteel_common::redacted(label).into_owned(), self.private.clone());
         let (source_line, last_job) = (source_line.to_owned(), Arc::clone(&self.last_job));
         let claims = Arc::clone(&self.claims);
+        let pool = self.pool.clone();
         let loop_job = self.loop_job(&label, &source_line);
         let printer = self.has_python.load(Ordering::Relaxed).then(|| Arc::clone(&session));
         let show = move || {
@@ -310,6 +324,10 @@ impl EngineSession for OnExecutors {
         };
         Box::pin(async move {
             let plan = private_files::carried(with_metrics(query.plan)?, &private)?;
+            let session = match pool {
+                Some(pool) => Arc::new(session.in_pool(&pool)?),
+                None => session,
+            };
             let (job, rows) = match loop_job {
                 Some(job) => (job, session.query_in(job, plan)),
                 None => session.query_from(plan, &label, &source_line),

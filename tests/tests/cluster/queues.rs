@@ -3,6 +3,7 @@
 use firesteel_tests::cluster::{Cluster, Started};
 use firesteel_tests::hold;
 use firesteel_tests::procs::wait_for;
+use firesteel_tests::pyspark::{self, printed, with_workers};
 use firesteel_tests::status::{ask, items, named_application};
 use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
@@ -208,4 +209,11 @@ fn a_schedule_is_run_paused_resumed_and_removed_on_its_page() {
     send("/schedules/remove", "");
     assert!(page().contains("Nothing is scheduled"));
     assert_eq!(ask(&cluster, &["list"]).as_array().unwrap().len(), 1);
+}
+
+#[test]
+fn a_pool_of_its_own_lets_a_short_job_pass_a_long_one() {
+    let Some(cluster) = with_workers(Cluster::start(0, 1), 2) else { return };
+    let mut submit = pyspark::submit(&cluster, &[], &pyspark::file("checks/fair_pools.py"));
+    assert_eq!(printed(submit.arg(cluster.dir())), "the short job came first\n");
 }

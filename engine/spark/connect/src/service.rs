@@ -80,7 +80,8 @@ impl Caller {
         if let Some(released) = self.released.as_deref().filter(|ids| !ids.is_empty()) {
             session.forget(released.split(' '));
         }
-        let mut cx = StatementContext::new(session, engine.for_operation(), work, self.label.clone());
+        let mut cx =
+            StatementContext::new(session, engine.for_operation(&self.properties), work, self.label.clone());
         (cx.properties, cx.client_binds) = (self.properties.clone(), self.released.is_some());
         cx.source_line.clone_from(&self.source_line);
         cx

@@ -48,8 +48,9 @@ pub struct StreamFunction {
 
 /// One client's session on the engine. Dropped when the client has gone.
 pub trait EngineSession: Send + Sync {
-    /// The same session for one operation of its client, whose commits are shown with that operation's jobs.
-    fn for_operation(self: Arc<Self>) -> Arc<dyn EngineSession>;
+    /// The same session for one operation of its client, whose commits are shown with that operation's jobs. `properties` are the
+    /// caller's local properties, encoded like a form: they may name a scheduler pool.
+    fn for_operation(self: Arc<Self>, properties: &str) -> Arc<dyn EngineSession>;
 
     /// Its runtime has the object stores.
     fn context(&self) -> &SessionContext;

@@ -18,7 +18,7 @@ pub struct InDriver {
 }
 
 impl EngineSession for InDriver {
-    fn for_operation(self: Arc<Self>) -> Arc<dyn EngineSession> {
+    fn for_operation(self: Arc<Self>, _properties: &str) -> Arc<dyn EngineSession> {
         self
     }
 

@@ -93,7 +93,10 @@ impl ScriptSession {
 
         ask(move |work| {
             let engine = work.wait(session.engine(engine.as_ref()))?.map_err(|error| of_engine(&error))?;
-            task(&StatementContext::new(&session, Arc::clone(engine).for_operation(), work, label), &session)
+            task(
+                &StatementContext::new(&session, Arc::clone(engine).for_operation(""), work, label),
+                &session,
+            )
         })
         .await
     }
@@ -145,8 +148,8 @@ fn run(
         return show(Outcome::Set { key, value });
     }
     let engine = work.wait(session.engine(engine))?.map_err(|error| of_engine(&error))?;
-    let (cx, statement) =
-        StatementContext::new(session, Arc::clone(engine).for_operation(), work, text).prepare(statement)?;
+    let (cx, statement) = StatementContext::new(session, Arc::clone(engine).for_operation(""), work, text)
+        .prepare(statement)?;
     let is_query =
         matches!(&statement, Statement::Query(query) if !matches!(query.node, Node::Catalog { .. }));
     let (fields, mut batches): (_, Box<dyn Iterator<Item = _>>) = match statement {

@@ -105,9 +105,13 @@ impl Run {
             let events = self.monitor.event_sender.clone();
             let cx = || {
                 let label = format!("stream {name}");
-                let mut cx =
-                    StatementContext::new(&session, Arc::clone(&engine).for_operation(), work, label)
-                        .with_conf(&conf);
+                let mut cx = StatementContext::new(
+                    &session,
+                    Arc::clone(&engine).for_operation(&properties),
+                    work,
+                    label,
+                )
+                .with_conf(&conf);
                 (cx.source_line, cx.properties) = (source_line.clone(), properties.clone());
                 cx.stream_events = Some(events.clone());
                 cx

@@ -224,6 +224,18 @@ impl Session {
         Self { session: self.session.in_order(), changes: Mutex::default(), settings, shared }
     }
 
+    /// The same tables and settings, for queries in this pool instead of `firesteel.scheduler.pool`'s.
+    #[doc(hidden)]
+    pub fn in_pool(&self, pool: &str) -> datafusion::error::Result<Self> {
+        let session = self.session.with_option(SCHEDULER_POOL, pool)?;
+        Ok(Self {
+            session,
+            changes: Mutex::default(),
+            settings: self.settings.clone(),
+            shared: Arc::clone(&self.shared),
+        })
+    }
+
     #[doc(hidden)]
     pub fn bring(&self, parcel: firesteel_runtime::parcels::Parcel) {
         self.session.backend.bring(parcel);

@@ -86,7 +86,7 @@ fn spawn(
 ) -> Result<SpawnedTask<Result<Vec<RunFile>, Condition>>, Condition> {
     let label = format!("{}: compaction", cx.label);
     let query = Query { plan: job.plan, in_order: false };
-    let rows = Arc::clone(&cx.engine).for_operation().run(query, &label, &cx.source_line);
+    let rows = Arc::clone(&cx.engine).for_operation(&cx.properties).run(query, &label, &cx.source_line);
     let merged = async move {
         let batches: Vec<_> = rows.await.map_err(failed)?.try_collect().await.map_err(failed)?;
         Ok(reports::<Vec<RunFile>>(&batches, job.ranges)?.concat())
