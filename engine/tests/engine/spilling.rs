@@ -335,7 +335,8 @@ async fn a_semi_join_of_hot_keys_stops_at_the_first_match() {
         for (kind, count) in
             [("LEFT SEMI", 99_999), ("RIGHT SEMI", 99_999), ("LEFT ANTI", 1), ("RIGHT ANTI", 1)]
         {
-            let query = format!("SELECT * FROM {hot} b {kind} JOIN {hot} p ON b.k = p.k AND b.x < p.x");
+            let keys = "b.k = p.k AND (b.x < 0) = (p.x < 0)";
+            let query = format!("SELECT * FROM {hot} b {kind} JOIN {hot} p ON {keys} AND b.x < p.x");
             let found = bounded(&context, &query, usize::MAX, u64::MAX).await.unwrap().rows;
             assert_eq!(found.iter().map(RecordBatch::num_rows).sum::<usize>(), count, "{query}");
         }

@@ -136,7 +136,10 @@ impl ExistenceJoin {
     ) -> Result<Option<Arc<Self>>> {
         let is_comparable = |(built, probed): &(PhysicalExprRef, PhysicalExprRef)| {
             built.data_type(&join.left().schema()).is_ok_and(|own| {
-                let is_plain = own.is_string() || own.is_primitive() && !own.is_floating();
+                // `<=>` has a boolean among its keys.
+                let is_plain = own.is_string()
+                    || own == arrow::datatypes::DataType::Boolean
+                    || own.is_primitive() && !own.is_floating();
                 is_plain && probed.data_type(&join.right().schema()).is_ok_and(|other| other == own)
             })
         };
