@@ -4,6 +4,7 @@ import sys
 
 from pyspark.sql import SparkSession
 from pyspark.sql.datasource import DataSource, DataSourceStreamReader, InputPartition, SimpleDataSourceStreamReader
+from pyspark.sql.streaming.datasource import ReadMaxRows
 
 spark = SparkSession.builder.getOrCreate()
 home = sys.argv[1]
@@ -69,3 +70,23 @@ for source in [Numbers, SimpleNumbers]:
         query.stop()
         if last:
             print(name, last, sorted(map(tuple, spark.read.parquet(f"{home}/{name}").collect())))
+
+
+class Limited(Counting):
+    def getDefaultReadLimit(self):
+        return ReadMaxRows(2)
+
+    def latestOffset(self, start, limit):
+        return {"n": min(start["n"] + limit.max_rows, self.last) if isinstance(limit, ReadMaxRows) else self.last}
+
+
+class LimitedNumbers(Numbers):
+    def streamReader(self, schema):
+        return Limited(5)
+
+
+spark.dataSource.register(LimitedNumbers)
+for trigger in ["availableNow", "once"]:
+    writer = spark.readStream.format("LimitedNumbers").load().writeStream.trigger(**{trigger: True})
+    writer.start(f"{home}/{trigger}", "parquet", checkpointLocation=f"{home}/{trigger}_checkpoint").awaitTermination()
+    print(trigger, spark.read.parquet(f"{home}/{trigger}").count())

@@ -54,8 +54,8 @@ class StreamState:
         self.partitions = []
         if method == "initialOffset":
             return self.reader.initialOffset()
-        if method == "latestOffset":
-            return self._latest_offset(start)
+        if method in ("latestOffset", "latestOffsetOfAll"):
+            return self._latest_offset(start, is_capped=method == "latestOffset")
         if method == "partitions":
             self.partitions = list(self.reader.partitions(start, end))
         elif method == "commit":
@@ -64,11 +64,16 @@ class StreamState:
             return self._prepare_for_available_now()
         return None
 
-    def _latest_offset(self, start: Offset) -> Any:
+    def _latest_offset(self, start: Offset, is_capped: bool) -> Any:
         if not inspect.signature(self.reader.latestOffset).parameters:
             return self.reader.latestOffset()
-        default_limit = getattr(self.reader, "getDefaultReadLimit", lambda: None)
-        return self.reader.latestOffset(start, default_limit())
+        limit = getattr(self.reader, "getDefaultReadLimit", lambda: None)()
+        if limit is not None and not is_capped:
+            # Older releases of PySpark have no limits.
+            from pyspark.sql.streaming.datasource import ReadAllAvailable
+
+            limit = ReadAllAvailable()
+        return self.reader.latestOffset(start, limit)
 
     def _prepare_for_available_now(self) -> bool:
         """False if the reader would not stop by itself."""

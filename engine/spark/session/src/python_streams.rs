@@ -92,7 +92,7 @@ impl Source for OpenStream {
         &mut self,
         cx: &StatementContext<'_>,
         start: &Offset,
-        _: bool,
+        is_capped: bool,
     ) -> Result<Offset, Condition> {
         match self.end {
             Some(End::Reached) => return Ok(start.clone()),
@@ -100,7 +100,9 @@ impl Source for OpenStream {
             None => {}
         }
 
-        let latest = self.call(cx, "latestOffset", start, &None)?;
+        // The only batch of a run has to take all that there is.
+        let method = if is_capped && self.end.is_none() { "latestOffset" } else { "latestOffsetOfAll" };
+        let latest = self.call(cx, method, start, &None)?;
         let is_new = !latest.is_null() && latest != *start.as_ref().unwrap_or(&self.origin);
         Ok(if is_new { Some(latest) } else { start.clone() })
     }
