@@ -58,6 +58,15 @@ def test_a_delete_tells_that_it_compares_bytes():
     assert "t.code by" not in notices_until("t.state by its bytes")
 
 
+def test_a_merge_tells_that_it_compares_the_bytes_of_its_keys():
+    server("CREATE TABLE t (id int PRIMARY KEY, status text)")
+    server("INSERT INTO t VALUES (1, 'open')")
+    spark.sql("MERGE INTO db.t t USING (SELECT 'OPEN' status) s ON t.status = s.status WHEN MATCHED THEN DELETE")
+
+    assert stored("t", "id") == [(1,)]
+    assert "t.id by" not in notices_until("t.status by its bytes")
+
+
 def test_an_overwrite_tells_that_json_is_parsed():
     server("CREATE TABLE t (note longtext, doc json)")
     write(spark.sql("SELECT 'a' AS note, '[1,2]' AS doc"), "t", "overwrite")

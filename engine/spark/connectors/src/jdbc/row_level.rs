@@ -142,11 +142,15 @@ fn note_collations(cx: &StatementContext<'_>, statement: &RowChange, table: &Tab
         }
         RowChange::Merge(merge) => {
             let clauses = merge.matched.iter().chain(&merge.not_matched_by_source);
-            clauses.flat_map(|clause| &clause.condition).chain([&merge.condition]).collect()
+            clauses.flat_map(|clause| &clause.condition).collect()
         }
     };
-    for column in compared_with_texts(conditions).into_iter().filter(|name| opened.filters_by_collation(name))
-    {
+    let mut compared = compared_columns(conditions, Operands::ConstantString);
+    if let RowChange::Merge(merge) = statement {
+        // The database would match its own keys by their collation.
+        compared.extend(compared_columns(vec![&merge.condition], Operands::Any));
+    }
+    for column in compared.into_iter().filter(|name| opened.filters_by_collation(name)) {
         cx.engine.notify(format!(
             "{} compares {}.{column} by its bytes, while a query's filter follows its collation and may find more rows; \
              to ignore case here too, compare lower({column})",
@@ -156,8 +160,14 @@ fn note_collations(cx: &StatementContext<'_>, statement: &RowChange, table: &Tab
     }
 }
 
-/// The names of the columns that these conditions compare with constant strings.
-fn compared_with_texts(mut conditions: Vec<&Expression>) -> BTreeSet<&String> {
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Operands {
+    ConstantString,
+    Any,
+}
+
+/// The names of the columns that these conditions compare with such operands.
+fn compared_columns(mut conditions: Vec<&Expression>, operands: Operands) -> BTreeSet<&String> {
     const COMPARISONS: [&str; 13] = [
         "==",
         "<=>",
@@ -181,7 +191,7 @@ fn compared_with_texts(mut conditions: Vec<&Expression>) -> BTreeSet<&String> {
         let has_text = arguments.iter().any(|own| matches!(own, Expression::Literal(Literal::String(_))));
         if ["and", "or", "not"].contains(&name.as_str()) {
             conditions.extend(arguments);
-        } else if has_text && COMPARISONS.contains(&name.as_str()) {
+        } else if (has_text || operands == Operands::Any) && COMPARISONS.contains(&name.as_str()) {
             names.extend(arguments.iter().filter_map(|argument| match argument {
                 Expression::Column { parts, .. } => parts.last(),
                 _ => None,
