@@ -49,6 +49,17 @@ def test_truncate_counts_from_one_again(is_staged):
     assert stored("t", "id") == [(1,), (2,), (3,)]
 
 
+def test_a_filter_that_asks_for_bytes_gets_them():
+    server("CREATE TABLE t (id int PRIMARY KEY, state text)")
+    server("INSERT INTO t VALUES (1, 'paid'), (2, 'PAID')")
+    for condition in [
+        "state COLLATE UTF8_BINARY = 'paid'",
+        "state IN ('paid' COLLATE UTF8_BINARY, 'open')",
+        "state COLLATE UTF8_BINARY LIKE 'pa%'",
+    ]:
+        assert spark.sql(f"SELECT id FROM db.t WHERE {condition}").collect() == [(1,)], condition
+
+
 def test_a_delete_tells_that_it_compares_bytes():
     server("CREATE TABLE t (id int PRIMARY KEY, state text, code text COLLATE utf8mb4_bin)")
     server("INSERT INTO t VALUES (1, 'paid', 'a'), (2, 'PAID', 'a')")

@@ -181,7 +181,12 @@ pub(crate) fn call(name: &str, arguments: Vec<Typed>, session: &Session) -> Buil
     let plain = Vec::from_iter(arguments.into_iter().map(without_collation));
     let is_indifferent = is_among(INDIFFERENT, name) || is_among(TRIMS, name) && plain.len() == 1;
 
+    let compares = is_among(COMPARISONS, name) && name != "nullif" || is_among(SEARCHES, name);
     let result = match data_type.collation().filter(|_| !is_indifferent) {
+        None if compares && strength == Strength::Explicit => {
+            let plain = plain.into_iter().map(by_its_bytes).collect();
+            repeats::once_each(plain, &|plain| table::scalar(name, plain, session))?
+        }
         Some(collation) => repeats::once_each(plain, &|plain| by_keys(name, plain, collation, session))?,
         None => repeats::once_each(plain, &|plain| table::scalar(name, plain, session))?,
     };
@@ -190,6 +195,14 @@ pub(crate) fn call(name: &str, arguments: Vec<Typed>, session: &Session) -> Buil
         Strength::Explicit => Typed { expr: function(None).call(vec![result.expr]), data_type, ..result },
         _ => Typed { data_type, ..result },
     })
+}
+
+/// Hides a column from a database, which would compare it by its own collation.
+fn by_its_bytes(value: Typed) -> Typed {
+    if !is_text(&value.data_type) || !value.expr.any_column_refs() {
+        return value;
+    }
+    Typed { expr: bytes_function().call(vec![value.expr]), ..value }
 }
 
 /// A function that compares its arguments.
@@ -271,7 +284,13 @@ pub(crate) fn over_rows(
 const EXPLICIT: &str = "spark_collate";
 
 pub(crate) fn functions() -> impl Iterator<Item = Arc<ScalarUDF>> {
-    Collation::ALL.map(Some).into_iter().chain([None]).map(|collation| Arc::new(function(collation)))
+    Collation::ALL.map(Some).into_iter().chain([None]).map(function).chain([bytes_function()]).map(Arc::new)
+}
+
+fn bytes_function() -> ScalarUDF {
+    let signature = Signature::any(1, Volatility::Immutable);
+    let function = CollationKey { name: "utf8_binary_key".to_owned(), collation: None, signature };
+    firesteel_expressions::Infallible(function.into()).into()
 }
 
 fn function(collation: Option<Collation>) -> ScalarUDF {
@@ -284,7 +303,7 @@ fn function(collation: Option<Collation>) -> ScalarUDF {
     }
 }
 
-/// Without a collation it only marks a `COLLATE` while a query is resolved.
+/// Without a collation it gives its argument. Under the name [`EXPLICIT`] it only marks a `COLLATE` while a query is resolved.
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct CollationKey {
     name: String,
@@ -313,7 +332,7 @@ impl ScalarUDFImpl for CollationKey {
     }
 
     fn simplify(&self, mut arguments: Vec<Expr>, _: &SimplifyContext) -> EngineResult<ExprSimplifyResult> {
-        Ok(match arguments.pop_if(|_| self.collation.is_none()) {
+        Ok(match arguments.pop_if(|_| self.name == EXPLICIT) {
             Some(value) => ExprSimplifyResult::Simplified(value),
             None => ExprSimplifyResult::Original(arguments),
         })
