@@ -36,3 +36,7 @@ print(df.selectExpr("upper(name) AS name").to(names).where("name = 'ada'").count
 spark.sql("CREATE TABLE shown (name STRING COLLATE UTF8_LCASE) USING parquet")
 print("COLLATE UTF8_LCASE" in spark.sql("SHOW CREATE TABLE shown").first()[0])
 spark.sql("DROP TABLE shown")
+digests = [F.md5("name"), F.sha2("name", 256), F.crc32("name"), F.base64("name"), F.ascii("name"), F.initcap("name")]
+digested = df.where("id = 2").select(digests)
+print([tuple(row) for row in digested.collect()], digested.schema.fields[0].dataType)
+print(df.sampleBy("name", {"Ada": 1.0}, 1).count())

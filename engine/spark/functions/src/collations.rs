@@ -22,10 +22,12 @@ const COMPARISONS: &str = "== = != <> < <= > >= <=> equal_null in nullif";
 /// These look for one string in another.
 const SEARCHES: &str = "contains startswith endswith like ilike";
 /// These compare nothing. A string that they give has the collation of their arguments.
-const INDIFFERENT: &str = "when case if coalesce nvl nvl2 ifnull concat concat_ws || upper ucase lower lcase substring substr left right \
+const INDIFFERENT: &str = "when case if coalesce nvl nvl2 ifnull concat concat_ws || upper ucase lower lcase initcap substring substr left right \
                            lpad rpad repeat reverse length len char_length character_length octet_length bit_length isnull isnotnull";
 /// So do these, unless they get the letters to remove.
 const TRIMS: &str = "trim ltrim rtrim btrim";
+/// These read a string's bytes. What they give has no collation.
+const OF_BYTES: &str = "md5 sha sha1 sha2 crc32 base64 ascii";
 /// Aggregates and window functions that choose a value by its place, or count values.
 const BY_PLACE: &str = "count first first_value last last_value any_value lag lead nth_value";
 
@@ -169,6 +171,9 @@ fn strongest(name: &str, arguments: &[Typed]) -> Result<(DataType, Strength), Co
 pub(crate) fn call(name: &str, arguments: Vec<Typed>, session: &Session) -> Built {
     if is_among("collate collation typeof", name) {
         return table::scalar(name, arguments, session);
+    }
+    if is_among(OF_BYTES, name) {
+        return table::scalar(name, arguments.into_iter().map(without_collation).collect(), session);
     }
     if let ("between", [value, low, high]) = (name, &arguments[..]) {
         let compared =

@@ -49,7 +49,8 @@ impl Resolver<'_> {
         fractions: &[(Literal, f64)],
         seed: i64,
     ) -> Result<Rows> {
-        let stratum = self.value(column, Names::of(&rows.scope))?.typed;
+        // Spark looks the value up in a map, by its bytes.
+        let stratum = functions::without_collation(self.value(column, Names::of(&rows.scope))?.typed);
         let mut branches = Vec::new();
         for (value, fraction) in fractions {
             if !(0.0..=1.0).contains(fraction) {
