@@ -42,6 +42,7 @@ for is_large in [False, True]:
     spark.conf.set("spark.sql.execution.arrow.useLargeVarTypes", is_large)
     print("arrow", [row.text for row in texts.mapInArrow(described, "text STRING").collect()])
     print("same", texts.mapInArrow(lambda batches: batches, texts.schema).collect())
+    print("group", texts.groupBy("s").applyInArrow(lambda table: table, texts.schema).collect())
 
 spark.conf.set("spark.sql.execution.arrow.useLargeVarTypes", False)
 spark.conf.set("spark.sql.execution.arrow.pyspark.validateSchema.enabled", True)
@@ -50,3 +51,4 @@ for schema in ["id BIGINT, v DOUBLE", "v BIGINT, id DOUBLE", "id INT, v DOUBLE"]
         print("checked", len(df.mapInArrow(lambda batches: batches, schema).collect()))
     except Exception as error:  # noqa: BLE001
         print("checked", "ARROW_TYPE_MISMATCH" in str(error))
+print("not null", spark.range(2).mapInArrow(lambda batches: batches, spark.range(2).schema).count())

@@ -59,17 +59,18 @@ def _with_large_types(data_type: pa.DataType) -> pa.DataType:
 
 
 def _as_spark_shows(call: Call) -> Callable[[pa.RecordBatch], pa.RecordBatch]:
-    """The input of `mapInArrow` has the metadata of its columns, and large types if the session asks for them."""
+    """A function over Arrow gets the metadata of its columns. Large types and NOT NULL come if the session needs them."""
     is_large = _is_on(call, "useLargeVarTypes")
+    is_checked = _is_on(call, "pyspark.validateSchema.enabled")
     notes = [json.dumps(field.metadata, separators=(",", ":")) if field.metadata else None for field in call.sends]
 
     def shown(batch: pa.RecordBatch) -> pa.RecordBatch:
-        if not is_large and not any(notes):
+        if not (is_large or is_checked or any(notes)):
             return batch
         columns = [own.cast(_with_large_types(own.type)) if is_large else own for own in batch.columns]
         fields = [
-            pa.field(field.name, own.type, field.nullable, {"SPARK::metadata::json": note} if note else None)
-            for field, own, note in zip(batch.schema, columns, notes)
+            pa.field(field.name, own.type, sent.nullable, {"SPARK::metadata::json": note} if note else None)
+            for field, sent, own, note in zip(batch.schema, call.sends, columns, notes)
         ]
         return pa.RecordBatch.from_arrays(columns, schema=pa.schema(fields))
 
@@ -112,7 +113,10 @@ def _keys_and_values(keys: int, width: int) -> list[int]:
 
 def _group(call: Call) -> Runner:
     run = pipeline(call, call.eval_type, _keys_and_values(call.how["keys"], len(call.sends)), {})
-    shape: Callable[[Batches], Batches] = (lambda rows: map(wrapped, rows)) if call.eval_type in WRAPPED else iter
+    shown = _as_spark_shows(call) if _is_on(call, "useLargeVarTypes") else lambda batch: batch
+
+    def shape(batches: Batches) -> Batches:
+        return map(wrapped, map(shown, batches)) if call.eval_type in WRAPPED else batches
 
     def group(batches: Batches, answer: Answer) -> None:
         if (first := next(batches, None)) is not None:

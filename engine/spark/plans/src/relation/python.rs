@@ -35,6 +35,9 @@ fn sorted(keys: &[Key]) -> impl Iterator<Item = Sorted> {
     })
 }
 
+/// PySpark's `SQL_MAP_ARROW_ITER_UDF`.
+const MAP_IN_ARROW: i32 = 207;
+
 fn ascending(ids: &[String]) -> Vec<Key> {
     ids.iter().cloned().map(Key::ascending).collect()
 }
@@ -304,6 +307,8 @@ impl Resolver<'_> {
         let ids = self.ids(&mut rows, exprs_of(&values))?;
         let sends = ids.into_iter().zip(&values).map(|(id, value)| python::Column {
             metadata: value.metadata.clone(),
+            // Only the result of `mapInArrow` is checked for it.
+            nullable: value.typed.nullable || function.eval_type != MAP_IN_ARROW,
             ..sent(id, value.name(), value.typed.data_type.clone())
         });
         work.sends = sends.collect();
