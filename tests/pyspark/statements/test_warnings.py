@@ -260,3 +260,10 @@ def test_named_sources_keep_their_order(spark, tmp_path):
     assert sorted(row.id for row in seen) == [0, 1, 5]
     with pytest.raises(PySparkException, match="another order"):
         run_once(second.union(first), tmp_path / "checkpoint", print)
+
+
+def test_a_dynamic_overwrite_of_a_path_without_partition_by_replaces_all(spark, tmp_path):
+    path = str(tmp_path / "forgotten")
+    days(spark, 0, 1).write.partitionBy("day").parquet(path)
+    days(spark, 1).write.option("partitionOverwriteMode", "dynamic").parquet(path, mode="overwrite")
+    assert spark.read.parquet(path).collect() == [(10, 1)]

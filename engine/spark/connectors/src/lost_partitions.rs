@@ -22,13 +22,25 @@ pub fn between(old: &BTreeSet<String>, new: &BTreeSet<String>) -> BTreeSet<Strin
 }
 
 pub fn notice(table: &str, count: usize, names: &BTreeSet<String>, undo: &str) -> String {
+    format!(
+        "the overwrite of {table} has removed {}. {undo}. As in Spark, partitionOverwriteMode=dynamic counts only for insertInto \
+         and INSERT OVERWRITE of this table",
+        listed(count, names)
+    )
+}
+
+pub fn notice_of_path(path: &str, names: &BTreeSet<String>) -> String {
+    format!(
+        "the overwrite of {path} has removed {}, for good. As in Spark, partitionOverwriteMode=dynamic keeps partitions only \
+         where the write has partitionBy",
+        listed(names.len(), names)
+    )
+}
+
+fn listed(count: usize, names: &BTreeSet<String>) -> String {
     let mut named =
         Vec::from_iter(names.iter().map(String::as_str).filter(|name| !name.is_empty()).take(NAMED_MAX));
     named.extend((count > named.len()).then_some("…"));
     let partitions = if count == 1 { "partition" } else { "partitions" };
-    format!(
-        "the overwrite of {table} has removed {count} {partitions} that got no rows ({}). {undo}. As in Spark, \
-         partitionOverwriteMode=dynamic counts only for insertInto and INSERT OVERWRITE of this table",
-        named.join(", ")
-    )
+    format!("{count} {partitions} that got no rows ({})", named.join(", "))
 }

@@ -56,13 +56,19 @@ impl Connector for FileConnector {
     ) -> Result<(), Condition> {
         cx.check_format(format)?;
         let path = cx.data_path(required_path(path)?)?;
+        let at_risk = write::partitions_at_risk(cx, &path, &request);
         write::write_files(
             cx,
             &cx.resolve(&request.input)?,
             format,
             write::Destination::directory(&path),
             &request,
-        )
+        )?;
+        if !at_risk.is_empty() {
+            cx.engine
+                .notify(crate::lost_partitions::notice_of_path(&firesteel_common::redacted(&path), &at_risk));
+        }
+        Ok(())
     }
 
     fn create(

@@ -10,11 +10,12 @@ use firesteel_spark_files::FileWrite;
 use firesteel_spark_plans::{Assignment, Resolved};
 use firesteel_spark_session::catalog::{Names, Table, column_index, not_a_table, partition_column};
 use firesteel_spark_session::connector::{ColumnMatch, WriteMode, WriteRequest};
+use firesteel_spark_session::directory::Directory;
 use firesteel_spark_session::inserts::arity;
 use firesteel_spark_session::{Query, StatementContext};
 use firesteel_spark_settings::Direction;
 use firesteel_spark_tree::{Condition, Expression, Field, Literal};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 pub struct Destination<'a> {
@@ -84,6 +85,20 @@ pub fn write_files(
     };
     cx.run(Query { plan, in_order })?.try_for_each(|batch| batch.map(drop))?;
     cx.changed(path)
+}
+
+/// What a dynamic overwrite of a path removes because it has no `partitionBy`. The write itself reports a path that cannot be listed.
+pub fn partitions_at_risk(cx: &StatementContext<'_>, path: &str, request: &WriteRequest) -> BTreeSet<String> {
+    if !matches!(request.mode, WriteMode::OverwritePartitions { .. }) || !request.partition_by.is_empty() {
+        return BTreeSet::new();
+    }
+    let Ok(directory) = Directory::open(cx, path) else { return BTreeSet::new() };
+    let relative = |file: &str| file.strip_prefix(directory.location.root.as_ref()).map(str::to_owned);
+    let files =
+        directory.files().unwrap_or_default().into_iter().filter_map(|file| relative(file.location.as_ref()));
+    let mut partitions = crate::lost_partitions::between(&files.collect(), &BTreeSet::new());
+    partitions.remove("");
+    partitions
 }
 
 pub fn insert(cx: &StatementContext<'_>, table: &Table, mut request: WriteRequest) -> Result<(), Condition> {
