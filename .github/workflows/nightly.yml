@@ -20,7 +20,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: [core, platform, sql, pyspark, releases, lakes, databases, streams, hadoop, jvm, ml]
+        suite: [core, platform, sql, pyspark, releases, hosts, lakes, databases, streams, hadoop, jvm, ml]
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup

@@ -127,6 +127,8 @@ pub struct Cluster {
     /// Those of the masters: one that is down comes back on them.
     ports: Vec<Port>,
     lab: Option<Lab>,
+    /// The lab's nodes are the workers', not the masters'.
+    has_worker_hosts: bool,
     /// Where the programs are, if not where they were built.
     programs: Option<PathBuf>,
     /// Certificates and tokens, where this cluster has security.
@@ -175,6 +177,15 @@ impl Cluster {
         let masters = lab.nodes();
         let mut cluster = Self::empty(cores, "4g", Some(lab));
         cluster.populate(masters, workers);
+        cluster
+    }
+
+    /// A worker on each node of the lab, which sees no other worker's disk; one master and `submit` in the hub.
+    pub fn start_on_hosts(lab: Lab, cores: u32) -> Self {
+        let workers = lab.nodes();
+        let mut cluster = Self::empty(cores, "4g", Some(lab));
+        cluster.has_worker_hosts = true;
+        cluster.populate(1, workers);
         cluster
     }
 
@@ -271,6 +282,7 @@ impl Cluster {
             started: 0,
             ports: Vec::new(),
             lab,
+            has_worker_hosts: false,
             programs: None,
             security: None,
         }
@@ -353,6 +365,11 @@ impl Cluster {
                 command.args(["--host", "127.0.0.1"]);
                 command
             }
+            Some(lab) if self.has_worker_hosts => {
+                let mut command = lab.command_in_hub(&program);
+                command.args(["--host", &lab.hub_address(), "--insecure-bind"]);
+                command
+            }
             Some(lab) => {
                 let mut command = lab.command(index, &program);
                 command.args(["--host", &lab.address(index), "--insecure-bind"]);
@@ -377,32 +394,54 @@ impl Cluster {
 
     /// Starts another worker and returns its index.
     pub fn add_worker(&mut self) -> usize {
-        let name = format!("worker-{}", self.started);
+        let worker = self.launch_worker(self.started);
         self.started += 1;
-        let worker = self.launch_worker(&name);
         self.workers.push(worker);
         self.workers.len() - 1
     }
 
-    fn launch_worker(&self, name: &str) -> Daemon {
+    /// The worker on a node of the lab. Every host has a disk of its own at the same path, as real ones have.
+    fn worker_on_host(&self, lab: &Lab, index: usize) -> Command {
+        let own = self.worker_dir(index);
+        let path = self.dir.path().join("disk");
+        for directory in [&own, &path] {
+            std::fs::create_dir_all(directory).expect("a directory");
+        }
+        // `ip netns exec` gives it mounts of its own.
+        let mut command = lab.command(index, "sh".as_ref());
+        command.args(["-c", r#"mount --bind "$1" "$2" && shift 2 && exec "$@""#, "sh"]).arg(own).arg(&path);
+        command.arg(self.program("firesteel-worker")).arg("--work-dir").arg(path);
+        command.args(["--host", &lab.address(index), "--insecure-bind"]);
+        command
+    }
+
+    fn worker_beside_others(&self, index: usize) -> Command {
         let mut command = self.command("firesteel-worker");
         match &self.lab {
             None => command.args(["--host", "127.0.0.1"]),
             Some(lab) => command.args(["--host", &lab.hub_address(), "--insecure-bind"]),
         };
+        command.arg("--work-dir").arg(self.worker_dir(index));
+        command
+    }
+
+    fn launch_worker(&self, index: usize) -> Daemon {
+        let mut command = match &self.lab {
+            Some(lab) if self.has_worker_hosts => self.worker_on_host(lab, index),
+            _ => self.worker_beside_others(index),
+        };
         command.args(["--port", "0", "--webui-port", "0"]);
         command.args(["--cores", &self.worker_cores.to_string(), "--memory", &self.worker_memory]);
         // A test that kills a worker means that its machine is gone, unless it says otherwise.
         command.env("FIRESTEEL_WORKER_ADOPT_WITHIN", "0");
-        command.arg("--work-dir").arg(self.dir.path().join(name));
         self.equip(&mut command, "worker").args(&self.worker_args).arg(&self.url);
-        Daemon::start(&mut command, name, self.dir.path())
+        Daemon::start(&mut command, &format!("worker-{index}"), self.dir.path())
     }
 
     /// Kills a worker, as a crash would, and starts it again on its directory. What it ran goes on if `worker_args` say so.
     pub fn restart_worker(&mut self, index: usize) {
         self.workers[index].kill();
-        self.workers[index] = self.launch_worker(&format!("worker-{index}"));
+        self.workers[index] = self.launch_worker(index);
     }
 
     /// Kills the only master and starts it again on the same data and ports.

@@ -12,6 +12,7 @@ pub mod duckdb;
 pub mod flow;
 pub mod history;
 pub mod hold;
+pub mod hosts;
 pub mod judge;
 pub mod kafka;
 pub mod kernel;

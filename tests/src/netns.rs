@@ -1,4 +1,4 @@
-//! A small network of namespaces: one for each master, one (the hub) for everybody else, so that links can be cut.
+//! A small network of namespaces: one for each master, or for each worker, and one (the hub) for everybody else, so that links can be cut.
 //!
 //! Needs the superuser and `ip`; nothing outside the namespaces is changed, and they go with the value.
 
@@ -106,6 +106,11 @@ impl Lab {
     /// Nothing that `from` sends reaches `to` any more.
     pub fn cut(&self, from: usize, to: usize) {
         ip(&format!("-n {} route add blackhole {}/32", self.node(from), self.address(to))).expect("cut");
+    }
+
+    /// Nothing leaves the node from this port any more.
+    pub fn close_port(&self, node: usize, port: u64) {
+        ip(&format!("-n {} rule add sport {port} blackhole", self.node(node))).expect("close");
     }
 
     /// Both directions.

@@ -29,6 +29,7 @@ mod grants;
 mod graphs;
 mod hadoop;
 mod heavy;
+mod hosts;
 mod iceberg;
 mod jars;
 mod judge;

@@ -1,0 +1,94 @@
+//! Workers on hosts of their own, each with a network namespace and a disk: what they have used, and what may ail them.
+
+use crate::cluster::Cluster;
+use crate::netns::Lab;
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+
+/// The master and `submit` run on a further host.
+pub struct Hosts {
+    pub cluster: Cluster,
+}
+
+/// Of all hosts together, since they have started.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Usage {
+    /// TCP connections that were opened, also by the master and the driver.
+    pub connections: u64,
+    /// Calls that workers have got for map outputs.
+    pub fetches: u64,
+    /// What the workers' hosts have sent.
+    pub sent_bytes: u64,
+}
+
+impl Hosts {
+    /// Says why not, where that needs rights that we lack.
+    pub fn start(hosts: usize, cores: u32) -> Result<Self, String> {
+        Ok(Self { cluster: Cluster::start_on_hosts(Lab::new(hosts)?, cores) })
+    }
+
+    pub fn usage(&self) -> Usage {
+        let cluster = &self.cluster;
+        let network =
+            |pid: i32, file| std::fs::read_to_string(format!("/proc/{pid}/net/{file}")).expect("counters");
+        let daemons = cluster.workers.iter().chain(&cluster.masters);
+        let connections = daemons.map(|daemon| opened_connections(&network(daemon.pid(), "snmp"))).sum();
+        let sent_bytes = cluster.workers.iter().map(|worker| sent_bytes(&network(worker.pid(), "dev"))).sum();
+
+        let fetches = cluster.workers.iter().map(|worker| {
+            let metrics =
+                cluster.get(worker.ready_text("ui").trim_end_matches('/'), "/metrics").expect("metrics");
+            let line =
+                metrics.lines().find(|line| line.starts_with("firesteel_worker_shuffle_fetches_total"));
+            number(line.and_then(|line| line.split_whitespace().last()))
+        });
+        Usage { connections, fetches: fetches.sum(), sent_bytes }
+    }
+
+    /// As a firewall would that drops packets. Heartbeats and the executors' ports still work.
+    pub fn close_worker_port(&self, host: usize) {
+        let port = self.cluster.workers[host].ready["port"].as_u64().expect("a port");
+        self.cluster.lab().close_port(host, port);
+    }
+
+    /// The master and the driver still reach it.
+    pub fn cut_from_other_workers(&self, host: usize) {
+        let lab = self.cluster.lab();
+        (0..lab.nodes()).filter(|other| *other != host).for_each(|other| lab.cut(host, other));
+    }
+}
+
+fn number(text: Option<&str>) -> u64 {
+    text.and_then(|text| text.parse().ok()).unwrap_or_else(|| panic!("{text:?} is no counter"))
+}
+
+/// `/proc/net/snmp` has a line of names, and then one of values.
+fn opened_connections(snmp: &str) -> u64 {
+    let mut lines = snmp.lines().filter(|line| line.starts_with("Tcp:")).map(str::split_whitespace);
+    let column = lines.next().and_then(|mut names| names.position(|name| name == "ActiveOpens"));
+    number(lines.next().zip(column).and_then(|(mut values, column)| values.nth(column)))
+}
+
+/// In `/proc/net/dev`, eight columns about what was received come first.
+fn sent_bytes(devices: &str) -> u64 {
+    let counters = devices.lines().find_map(|line| line.trim_start().strip_prefix("eth0:"));
+    number(counters.and_then(|counters| counters.split_whitespace().nth(8)))
+}
+
+/// Fills `directory` with files that each have the rows of a small Parquet file, and a hole before its footer. The planner sees
+/// `file_bytes` for each, and the disk holds the rows once.
+pub fn sparse_table(small: &Path, directory: &Path, files: u64, file_bytes: u64) {
+    let content = std::fs::read(small).expect("a Parquet file");
+    let (rest, end) = content.split_at(content.len() - 8);
+    let footer_bytes = u32::from_le_bytes(end[..4].try_into().expect("a length")) as usize;
+    let (rows, footer) = content.split_at(rest.len() - footer_bytes);
+
+    std::fs::create_dir(directory).expect("a new directory");
+    let path = |number: u64| directory.join(format!("part-{number}.parquet"));
+    let first = std::fs::File::create(path(0)).expect("a file");
+    first.write_all_at(rows, 0).expect("the rows");
+    first.write_all_at(footer, file_bytes - footer.len() as u64).expect("the footer");
+    for number in 1..files {
+        std::fs::hard_link(path(0), path(number)).expect("a link");
+    }
+}

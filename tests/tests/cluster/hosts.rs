@@ -1,0 +1,79 @@
+//! Workers on separate hosts: what a wide shuffle costs, and that an ailing host ends no query.
+
+use firesteel_tests::cluster::Started;
+use firesteel_tests::hosts::{Hosts, sparse_table};
+use firesteel_tests::{hold, not_tested};
+
+const GIB: u64 = 1 << 30;
+
+fn hosts(count: usize, cores: u32) -> Option<Hosts> {
+    Hosts::start(count, cores).inspect_err(|why| not_tested(&format!("separate hosts: {why}"))).ok()
+}
+
+/// The table `t`: each file of `file_bytes` has the numbers `v` below `rows`, in 30 groups `k`.
+fn table(hosts: &Hosts, rows: u64, files: u64, file_bytes: u64) -> String {
+    let small = hosts.cluster.dir().join("small.parquet");
+    let copy =
+        format!("COPY (SELECT value % 30 AS k, value AS v FROM range({rows})) TO '{}'", small.display());
+    let mut local = std::process::Command::new(firesteel_tests::cluster::binary("submit"));
+    assert!(local.args(["--master", "local", "-e", &copy]).output().unwrap().status.success());
+
+    let directory = hosts.cluster.dir().join("t");
+    sparse_table(&small, &directory, files, file_bytes);
+    format!("CREATE EXTERNAL TABLE t STORED AS PARQUET LOCATION '{}/';\n", directory.display())
+}
+
+#[test]
+fn a_wide_shuffle_of_few_rows_needs_few_connections_and_calls() {
+    const FILES: u64 = 40;
+    let Some(hosts) = hosts(3, 4) else { return };
+    let query = "SELECT count(*) AS groups, sum(n) AS n FROM (SELECT k, count(*) AS n FROM t GROUP BY k);";
+    let script = hosts.cluster.script("wide.sql", &(table(&hosts, 100, FILES, GIB) + query));
+
+    let before = hosts.usage();
+    let flags = ["--num-executors=3", "--executor-cores=4", "--conf=firesteel.execution.mode=staged"];
+    assert_eq!(hosts.cluster.csv("client", &script, &flags), format!("groups,n\n30,{}\n", FILES * 100));
+    let after = hosts.usage();
+
+    assert!(after.connections - before.connections < 40, "{before:?} {after:?}");
+    // Two thirds of 1,200 blocks with rows cross the network, and about 300,000 blocks are empty.
+    assert!((1..400).contains(&(after.fetches - before.fetches)), "{before:?} {after:?}");
+}
+
+/// The fault comes when every host has a task of the first stage.
+fn survives(mode: &str, ailing: usize, strike: impl Fn(&Hosts, usize)) {
+    const ROWS: u64 = 60_000;
+    const FILES: u64 = 8;
+    let Some(hosts) = hosts(4, 1) else { return };
+    let signals = hold::signals(&hosts.cluster, "signals");
+    let query = format!(
+        "SELECT count(*) AS groups, sum(n) AS n FROM
+           (SELECT v, count(*) AS n FROM t WHERE test_hold(k, 1, '{}') >= 0 GROUP BY v);",
+        signals.display()
+    );
+    let script = hosts.cluster.script("ailing.sql", &(table(&hosts, ROWS, FILES, GIB / 8) + &query));
+
+    let mode = format!("--conf=firesteel.execution.mode={mode}");
+    let flags = ["--num-executors=4", "-o", "csv", "--conf=firesteel.test.functions=true", &mode];
+    let submitted = Started::of(hosts.cluster.submit(flags).arg(&script));
+    hold::wait(&hosts.cluster, &signals, 4);
+    strike(&hosts, ailing);
+    hold::go(&signals);
+
+    let run = submitted.finish();
+    assert_eq!(run.stdout, format!("groups,n\n{ROWS},{}\n", ROWS * FILES), "{}", run.stderr);
+    let named = format!("on host {} ", hosts.cluster.lab().address(ailing));
+    let exclusions =
+        Vec::from_iter(run.stderr.lines().filter(|line| line.contains("gets no tasks for some minutes")));
+    assert!(!exclusions.is_empty() && exclusions.iter().all(|line| line.contains(&named)), "{}", run.stderr);
+}
+
+#[test]
+fn a_host_whose_workers_port_is_closed_is_named_and_left_out() {
+    survives("staged", 1, Hosts::close_worker_port);
+}
+
+#[test]
+fn a_host_that_is_cut_from_the_other_workers_is_named_and_left_out() {
+    survives("auto", 2, Hosts::cut_from_other_workers);
+}
