@@ -2,8 +2,11 @@
 
 use crate::cluster::Cluster;
 use crate::netns::Lab;
+use crate::procs;
+use rustix::process::Signal;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
+use std::time::Duration;
 
 /// The master and `submit` run on a further host.
 pub struct Hosts {
@@ -49,6 +52,32 @@ impl Hosts {
     pub fn close_worker_port(&self, host: usize) {
         let port = self.cluster.workers[host].ready["port"].as_u64().expect("a port");
         self.cluster.lab().close_port(host, port);
+    }
+
+    /// Its executors run for 3 ms in each second, as long as they live.
+    pub fn starve(&self, host: usize) {
+        let supervisors = procs::children(self.cluster.workers[host].pid());
+        let below =
+            |parents: &[i32]| Vec::from_iter(parents.iter().flat_map(|parent| procs::children(*parent)));
+        let children = below(&supervisors);
+        let family = [below(&children), children].concat();
+        let executors = self.cluster.engines("executor").into_iter().map(|executor| executor.pid);
+        let own = Vec::from_iter(executors.filter(|pid| family.contains(pid)));
+        assert!(!own.is_empty(), "no executor runs on host {host}");
+
+        let signal = move |signal| {
+            let living = Vec::from_iter(own.iter().filter(|pid| procs::state(**pid).is_some()));
+            living.iter().for_each(|pid| procs::kill(**pid, signal));
+            !living.is_empty()
+        };
+        signal(Signal::STOP);
+        std::thread::spawn(move || {
+            while signal(Signal::STOP) {
+                std::thread::sleep(Duration::from_millis(997));
+                signal(Signal::CONT);
+                std::thread::sleep(Duration::from_millis(3));
+            }
+        });
     }
 
     /// The master and the driver still reach it.

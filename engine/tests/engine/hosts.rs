@@ -1,6 +1,7 @@
 //! What has become of map outputs that could not be read, and whose fault that is.
 
 use firesteel_engine::driver::jobs::{ABSENCE_MAX, Answers, Cut, HealthTracker, Verdict, judge};
+use firesteel_engine::driver::metering::lag::Lags;
 use std::time::{Duration, Instant};
 
 #[test]
@@ -47,4 +48,30 @@ fn the_host_that_failures_have_in_common_is_blamed() {
         assert_eq!(blamed(cuts, Duration::from_secs(1)), expected, "{cuts}");
     }
     assert_eq!(blamed("ah bh ch", Duration::from_secs(3600)), "---");
+}
+
+/// After how many rounds of a second who lags, if executors on the workers `a`, `b`, … answer after so many milliseconds.
+fn lagging(workers: &str, delays: impl Fn(u32) -> Vec<u64>) -> Option<(u32, String)> {
+    let mut lags = Lags::default();
+    (1..200).find_map(|round| {
+        let delays =
+            Vec::from_iter(workers.split(' ').zip(delays(round).into_iter().map(Duration::from_millis)));
+        Some((round, lags.note(&delays, Duration::from_secs(1))?))
+    })
+}
+
+#[test]
+fn a_host_lags_that_stays_far_behind_the_others() {
+    assert_eq!(lagging("a b c", |_| vec![2, 600, 1]), Some((15, "b".to_owned())));
+    assert_eq!(
+        lagging("a b", |round| vec![if round % 5 == 0 { 1 } else { 2000 }, 3]),
+        Some((23, "a".to_owned()))
+    );
+
+    assert_eq!(lagging("a b c", |_| vec![700, 900, 2000]), None, "all are slow");
+    assert_eq!(lagging("a b", |_| vec![1, 100]), None, "it is only further away");
+    assert_eq!(lagging("a a b", |_| vec![1, 2000, 1]), None, "it is not the host");
+    assert_eq!(lagging("a b", |round| vec![1, if round % 20 < 8 { 2000 } else { 1 }]), None, "it pauses");
+    assert_eq!(lagging("a", |_| vec![2000]), None);
+    assert_eq!(lagging("a", |_| Vec::new()), None);
 }

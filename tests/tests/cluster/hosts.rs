@@ -77,3 +77,8 @@ fn a_host_whose_workers_port_is_closed_is_named_and_left_out() {
 fn a_host_that_is_cut_from_the_other_workers_is_named_and_left_out() {
     survives("auto", 2, Hosts::cut_from_other_workers);
 }
+
+#[test]
+fn a_host_that_holds_a_pipelined_query_up_is_named_and_left_out() {
+    survives("pipelined", 3, Hosts::starve);
+}

@@ -333,7 +333,7 @@ impl Fleet {
                 let Executor { number, host, worker, .. } = e;
                 return Some(format!(
                     "executor {number} on host {host} ({worker}) gets no tasks for some minutes: {reason}; look at firewalls \
-                     between the workers, and at that host's disk"
+                     between the workers, and at that host's load and disk"
                 ));
             }
             let since = self.missed.get(&e.number)?;

@@ -21,7 +21,7 @@ use firesteel_runtime::panics::lock;
 use firesteel_runtime::transport::{ApplicationChannels, address_of};
 use futures::stream::BoxStream;
 use http::HeaderMap;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use url::Url;
 
@@ -82,6 +82,8 @@ pub struct Routes {
     /// The statement being run.
     job: u32,
     claim: Claim,
+    /// The executors that have been sent a task.
+    used: Mutex<BTreeSet<u32>>,
 }
 
 impl Routes {
@@ -97,7 +99,17 @@ impl Routes {
             workers: executors.iter().map(|e| e.worker.clone()).collect(),
             job,
             claim,
+            used: Mutex::default(),
         })
+    }
+
+    /// Whether an executor of this worker has been sent a task.
+    pub fn uses(&self, worker: &str) -> bool {
+        let used = lock(&self.used);
+        self.executors
+            .iter()
+            .zip(&self.workers)
+            .any(|((number, _), own)| own == worker && used.contains(number))
     }
 
     /// Task i of a stage runs on the query's executor i, round and round: partners of a shuffle meet on the same machine as often as
@@ -163,6 +175,7 @@ pub struct TrackedChannels {
 impl ChannelResolver for TrackedChannels {
     async fn get_worker_client_for_url(&self, url: &Url) -> DfResult<Box<dyn WorkerChannel>> {
         let executor = self.routes.executors.iter().find(|(_, u)| u == url).map(|(number, _)| *number);
+        lock(&self.routes.used).extend(executor);
         let inner = self.channels.get_worker_client_for_url(url).await.inspect_err(|_| {
             if let Ok(address) = address_of(url) {
                 self.channels.forget(&address);

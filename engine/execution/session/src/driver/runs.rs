@@ -33,6 +33,8 @@ use std::sync::Arc;
 
 pub(super) const NO_ANSWER: &str = "an executor did not answer when its query was about to start";
 
+const LAGS: &str = "it is far slower than the other hosts";
+
 /// A query that is to run, and who takes its rows.
 #[derive(Clone, Copy)]
 pub struct Query<'a> {
@@ -73,11 +75,22 @@ impl Query<'_> {
                 continue;
             };
             cluster.board.stages_planned(self.job, &run.shown(), &run.stages, restarts);
-            cluster.use_executors(&mut run, self.job, &executors)?;
+            let routes = cluster.use_executors(&mut run, self.job, &executors)?;
             let metering = Metering::new(cluster, self.job, &run);
-            let error = match metering.during(self.execute(&run, ready(Ok(())))).await {
-                Ok(messages) => return self.commit(write, messages).await,
-                Err(error) => error,
+            let attempt = async { Some(self.execute(&run, ready(Ok(()))).await) };
+            // Every stage waits for the slowest host, so the query is better off beginning again without it.
+            let give_up = |worker: &str| {
+                let may_restart = !self.outputs.have_begun() && restarts < self.settings.max_restarts;
+                (may_restart && routes.uses(worker) && cluster.reach.exclude(worker, LAGS)).then_some(None)
+            };
+            let error = match metering.during(attempt, give_up).await {
+                Some(Ok(messages)) => return self.commit(write, messages).await,
+                Some(Err(error)) => error,
+                None => {
+                    write.abort().await;
+                    restarts = self.restart(restarts, "one host is far slower than the others".to_owned())?;
+                    continue;
+                }
             };
             let dead = match &error {
                 RunError::DataFusion(_) => cluster.reach.bury_the_dead(&executors).await,
@@ -129,7 +142,8 @@ impl Query<'_> {
             let metering = Metering::new(cluster, self.job, &run);
             let attempt = self.execute(&run, stages.belongs_together());
             let outcome = tokio::select! {
-                outcome = metering.during(attempt) => outcome,
+                // Here a slow host's tasks get copies elsewhere.
+                outcome = metering.during(attempt, |_| None) => outcome,
                 starved = cluster.reach.starved() => Err(starved),
             };
             let error = match outcome {
@@ -286,7 +300,12 @@ impl ClusterBackend {
     }
 
     /// The run takes place on these executors, with all stages at once.
-    pub fn use_executors(&self, run: &mut Prepared, job: u32, executors: &[Executor]) -> DfResult<()> {
+    pub fn use_executors(
+        &self,
+        run: &mut Prepared,
+        job: u32,
+        executors: &[Executor],
+    ) -> DfResult<Arc<Routes>> {
         let routes = Arc::new(Routes::new(job, executors, &self.loads)?);
         let config = run.state.config_mut();
         config.set_distributed_channel_resolver(TrackedChannels {
@@ -296,8 +315,9 @@ impl ClusterBackend {
             // `EXPLAIN ANALYZE` counts on the operators that it has sent.
             metered_as: (run.purpose != Purpose::Measure).then_some(run.graph.query),
         });
-        config.set_distributed_route_tasks_handler(move |event: RouteTasksEvent| Some(routes.route(&event)));
-        Ok(())
+        let router = Arc::clone(&routes);
+        config.set_distributed_route_tasks_handler(move |event: RouteTasksEvent| Some(router.route(&event)));
+        Ok(routes)
     }
 
     /// The run goes stage by stage: where, the scheduler says.

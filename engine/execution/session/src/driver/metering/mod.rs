@@ -1,6 +1,7 @@
 //! How far a running query is: asks its executors what they have measured, and tells the progress board.
 
 pub mod forecast;
+pub mod lag;
 pub mod outline;
 pub mod work;
 
@@ -11,6 +12,7 @@ use firesteel_proto::v1::{MeasureRequest, TaskName};
 use firesteel_runtime::settings::Mode;
 use forecast::Forecaster;
 use futures::future::join_all;
+use lag::Lags;
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 use work::Work;
@@ -32,6 +34,7 @@ pub struct Metering<'a> {
     started: Instant,
     /// By executor: the tasks whose ends it has told last, and may forget.
     ended: HashMap<u32, Vec<TaskName>>,
+    lags: Lags,
 }
 
 impl<'a> Metering<'a> {
@@ -45,38 +48,52 @@ impl<'a> Metering<'a> {
             forecaster: Forecaster::default(),
             started: Instant::now(),
             ended: HashMap::new(),
+            lags: Lags::default(),
         }
     }
 
-    /// Measures while `query` runs, and once more at its end.
-    pub async fn during<T>(mut self, query: impl Future<Output = T>) -> T {
+    /// Measures while `query` runs, and once more at its end. `on_lag` hears of a worker that is far slower than the others, and may
+    /// end the query with an outcome of its own.
+    pub async fn during<T>(
+        mut self,
+        query: impl Future<Output = T>,
+        on_lag: impl Fn(&str) -> Option<T>,
+    ) -> T {
         let measuring = async {
             loop {
                 tokio::time::sleep(INTERVAL).await;
-                self.measure(false).await;
+                if let Some(outcome) = self.measure(false).await.and_then(|worker| on_lag(&worker)) {
+                    return outcome;
+                }
             }
         };
         let outcome = tokio::select! {
             outcome = query => outcome,
-            never = measuring => never,
+            outcome = measuring => outcome,
         };
         self.measure(true).await;
         outcome
     }
 
-    async fn measure(&mut self, is_last: bool) {
+    /// Returns a worker that lags.
+    async fn measure(&mut self, is_last: bool) -> Option<String> {
         let ClusterBackend { channels, reach, board, .. } = self.cluster;
-        let asked = reach.running().into_iter().map(|executor| {
+        let executors = reach.running();
+        let began = Instant::now();
+        let asked = executors.iter().map(|executor| {
             let known = self.ended.remove(&executor.number).unwrap_or_default();
             let request = MeasureRequest { query: self.query.clone(), known, is_last };
-            tokio::time::timeout(if is_last { LAST_PATIENCE } else { PATIENCE }, async move {
+            let answer = async move {
                 let channel = channels.channel(&executor.address).await.ok()?;
                 let answer =
                     TasksClient::new(channel).max_decoding_message_size(usize::MAX).measure(request).await;
                 Some((executor.number, answer.ok()?.into_inner().tasks))
-            })
+            };
+            let answer = tokio::time::timeout(if is_last { LAST_PATIENCE } else { PATIENCE }, answer);
+            async move { (answer.await.ok().flatten(), (executor.worker.as_str(), began.elapsed())) }
         });
-        for (executor, tasks) in join_all(asked).await.into_iter().flatten().flatten() {
+        let (answers, delays): (Vec<_>, Vec<_>) = join_all(asked).await.into_iter().unzip();
+        for (executor, tasks) in answers.into_iter().flatten() {
             self.ended.insert(
                 executor,
                 tasks.iter().filter(|task| task.has_ended).filter_map(|task| task.name).collect(),
@@ -89,5 +106,7 @@ impl<'a> Metering<'a> {
         let (stages, share) = self.work.sum();
         let scanned = firesteel_proto::progress::scanned(stages.values());
         board.work_measured(self.job, stages, self.forecaster.next(self.started.elapsed(), share, scanned));
+        // A driver that was stopped meanwhile has learnt nothing of that time.
+        self.lags.note(&delays, INTERVAL + began.elapsed().min(PATIENCE))
     }
 }

@@ -1,0 +1,44 @@
+//! Finds a host that is far slower than the others by how long its executors take to tell their measurements. Pure.
+//!
+//! The thread of an executor's connections answers, whatever its operators do. So a task that is merely long, or has a hot key, does
+//! not show here, while a host does that lacks CPU time, swaps, or has a jammed link.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// A quicker answer is never late.
+const LATE_MIN: Duration = Duration::from_millis(250);
+/// Times what the other hosts take: a driver that is slow itself hears late from all.
+const LATE_FACTOR: u32 = 10;
+/// A pause that ends sooner is not worth starting a query again.
+const LAG_MAX: Duration = Duration::from_secs(15);
+
+#[derive(Debug, Default)]
+pub struct Lags {
+    /// By worker: for how long it has been late, less the time since for which it has not.
+    by_worker: BTreeMap<String, Duration>,
+}
+
+impl Lags {
+    /// `delays` has the worker of each executor that was asked; `round` is the time since the last call. Returns a worker that lags.
+    pub fn note(&mut self, delays: &[(&str, Duration)], round: Duration) -> Option<String> {
+        let mut quickest = BTreeMap::<&str, Duration>::new();
+        for &(worker, delay) in delays {
+            quickest.entry(worker).and_modify(|known| *known = delay.min(*known)).or_insert(delay);
+        }
+        let mut sorted = Vec::from_iter(quickest.values().copied());
+        sorted.sort_unstable();
+        let usual = *sorted.get(sorted.len().checked_sub(1)? / 2)?;
+
+        for (worker, delay) in quickest {
+            let lag = self.by_worker.entry(worker.to_owned()).or_default();
+            let is_late = delay >= LATE_MIN.max(usual * LATE_FACTOR);
+            *lag = if is_late { *lag + round } else { lag.saturating_sub(round) };
+            if *lag >= LAG_MAX {
+                self.by_worker.remove(worker);
+                return Some(worker.to_owned());
+            }
+        }
+        None
+    }
+}
