@@ -93,7 +93,7 @@ pub struct Flags {
     /// The queues of a cluster that has none yet, one in each line: etl weight=2 max-cores=40 [env: FIRESTEEL_MASTER_QUEUES_FILE]
     #[arg(long, value_name = "FILE")]
     pub queues_file: Option<String>,
-    /// Milliseconds after which an application whose client-mode driver is gone fails [default: 30000] [env: FIRESTEEL_MASTER_DRIVER_TIMEOUT_MS]
+    /// Milliseconds after which an application whose client-mode driver is gone fails [default: 120000] [env: FIRESTEEL_MASTER_DRIVER_TIMEOUT_MS]
     #[arg(long, value_name = "MS")]
     pub driver_timeout_ms: Option<String>,
     /// Ended applications that stay browsable; at most 1000 [default: 1000] [env: FIRESTEEL_MASTER_HISTORY_MAX_APPLICATIONS]

@@ -41,7 +41,7 @@ impl Default for Timing {
         Self {
             heartbeat: Duration::from_secs(1),
             worker_timeout: Duration::from_secs(15),
-            driver_timeout: Duration::from_secs(30),
+            driver_timeout: Duration::from_secs(120),
             first_attach_timeout: Duration::from_secs(60),
         }
     }

@@ -1,8 +1,9 @@
 //! Workers on separate hosts: what a wide shuffle costs, and that an ailing host ends no query.
 
-use firesteel_tests::cluster::Started;
+use firesteel_tests::cluster::{Started, binary};
 use firesteel_tests::hosts::{Hosts, sparse_table};
 use firesteel_tests::{hold, not_tested};
+use std::time::Duration;
 
 const GIB: u64 = 1 << 30;
 
@@ -15,7 +16,7 @@ fn table(hosts: &Hosts, rows: u64, files: u64, file_bytes: u64) -> String {
     let small = hosts.cluster.dir().join("small.parquet");
     let copy =
         format!("COPY (SELECT value % 30 AS k, value AS v FROM range({rows})) TO '{}'", small.display());
-    let mut local = std::process::Command::new(firesteel_tests::cluster::binary("submit"));
+    let mut local = std::process::Command::new(binary("submit"));
     assert!(local.args(["--master", "local", "-e", &copy]).output().unwrap().status.success());
 
     let directory = hosts.cluster.dir().join("t");
@@ -81,4 +82,28 @@ fn a_host_that_is_cut_from_the_other_workers_is_named_and_left_out() {
 #[test]
 fn a_host_that_holds_a_pipelined_query_up_is_named_and_left_out() {
     survives("pipelined", 3, Hosts::starve);
+}
+
+#[test]
+fn a_client_mode_driver_outlasts_a_minute_without_a_network() {
+    const CLIENT: usize = 1;
+    let Some(mut hosts) = hosts(2, 1) else { return };
+    hosts.cluster.workers[CLIENT].stop();
+    let cluster = &hosts.cluster;
+    let signals = hold::signals(cluster, "signals");
+    let query = format!("SELECT sum(test_hold(k, 1, '{}')) AS s FROM t;", signals.display());
+    let script = cluster.script("away.sql", &(table(&hosts, 30, 1, 1 << 20) + &query));
+
+    let mut submit = cluster.lab().command(CLIENT, &binary("submit"));
+    cluster.equip(&mut submit, "admin").args(["--master", &cluster.url, "--num-executors=1", "-o", "csv"]);
+    let submitted = Started::of(submit.arg("--conf=firesteel.test.functions=true").arg(script));
+    hold::wait(cluster, &signals, 1);
+    cluster.lab().isolate(CLIENT);
+    hold::go(&signals);
+    // The length of the outage.
+    std::thread::sleep(Duration::from_secs(60));
+    cluster.lab().heal();
+
+    let run = submitted.finish();
+    assert_eq!((run.code, run.stdout.as_str()), (0, "s\n435\n"), "{}", run.stderr);
 }

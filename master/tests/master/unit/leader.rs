@@ -64,6 +64,6 @@ fn a_client_mode_driver_may_be_late_once_and_away_for_a_while() {
     soft.attach_driver(&app);
     assert_eq!(at(&state, &soft, start, 600), (vec![], None));
     soft.detach_driver(&app, start + Duration::from_secs(600));
-    assert_eq!(at(&state, &soft, start, 610), (vec![], Some(20)));
-    assert_eq!(at(&state, &soft, start, 630).0, ["the driver has not been heard of for 30 s"]);
+    assert_eq!(at(&state, &soft, start, 700), (vec![], Some(20)));
+    assert_eq!(at(&state, &soft, start, 720).0, ["the driver has not been heard of for 120 s"]);
 }
