@@ -1,6 +1,6 @@
 //! Workers on hosts of their own, each with a network namespace and a disk: what they have used, and what may ail them.
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, binary};
 use crate::netns::Lab;
 use crate::procs;
 use rustix::process::Signal;
@@ -28,6 +28,20 @@ impl Hosts {
     /// Says why not, where that needs rights that we lack.
     pub fn start(hosts: usize, cores: u32) -> Result<Self, String> {
         Ok(Self { cluster: Cluster::start_on_hosts(Lab::new(hosts)?, cores) })
+    }
+
+    /// The statement that declares the table `t`. Each of its files has `file_bytes`, and the numbers `v` below `rows` in 30 groups `k`.
+    pub fn sparse_table(&self, rows: u64, files: u64, file_bytes: u64) -> String {
+        let small = self.cluster.dir().join("small.parquet");
+        let copy =
+            format!("COPY (SELECT value % 30 AS k, value AS v FROM range({rows})) TO '{}'", small.display());
+        let copied =
+            std::process::Command::new(binary("submit")).args(["--master", "local", "-e", &copy]).output();
+        assert!(copied.expect("submit runs").status.success());
+
+        let directory = self.cluster.dir().join("t");
+        write_sparse_files(&small, &directory, files, file_bytes);
+        format!("CREATE EXTERNAL TABLE t STORED AS PARQUET LOCATION '{}/';\n", directory.display())
     }
 
     pub fn usage(&self) -> Usage {
@@ -106,7 +120,7 @@ fn sent_bytes(devices: &str) -> u64 {
 
 /// Fills `directory` with files that each have the rows of a small Parquet file, and a hole before its footer. The planner sees
 /// `file_bytes` for each, and the disk holds the rows once.
-pub fn sparse_table(small: &Path, directory: &Path, files: u64, file_bytes: u64) {
+fn write_sparse_files(small: &Path, directory: &Path, files: u64, file_bytes: u64) {
     let content = std::fs::read(small).expect("a Parquet file");
     let (rest, end) = content.split_at(content.len() - 8);
     let footer_bytes = u32::from_le_bytes(end[..4].try_into().expect("a length")) as usize;

@@ -1,7 +1,7 @@
 //! Workers on separate hosts: what a wide shuffle costs, and that an ailing host ends no query.
 
 use firesteel_tests::cluster::{Started, binary};
-use firesteel_tests::hosts::{Hosts, sparse_table};
+use firesteel_tests::hosts::Hosts;
 use firesteel_tests::{hold, not_tested};
 use std::time::Duration;
 
@@ -11,25 +11,12 @@ fn hosts(count: usize, cores: u32) -> Option<Hosts> {
     Hosts::start(count, cores).inspect_err(|why| not_tested(&format!("separate hosts: {why}"))).ok()
 }
 
-/// The table `t`: each file of `file_bytes` has the numbers `v` below `rows`, in 30 groups `k`.
-fn table(hosts: &Hosts, rows: u64, files: u64, file_bytes: u64) -> String {
-    let small = hosts.cluster.dir().join("small.parquet");
-    let copy =
-        format!("COPY (SELECT value % 30 AS k, value AS v FROM range({rows})) TO '{}'", small.display());
-    let mut local = std::process::Command::new(binary("submit"));
-    assert!(local.args(["--master", "local", "-e", &copy]).output().unwrap().status.success());
-
-    let directory = hosts.cluster.dir().join("t");
-    sparse_table(&small, &directory, files, file_bytes);
-    format!("CREATE EXTERNAL TABLE t STORED AS PARQUET LOCATION '{}/';\n", directory.display())
-}
-
 #[test]
 fn a_wide_shuffle_of_few_rows_needs_few_connections_and_calls() {
     const FILES: u64 = 40;
     let Some(hosts) = hosts(3, 4) else { return };
     let query = "SELECT count(*) AS groups, sum(n) AS n FROM (SELECT k, count(*) AS n FROM t GROUP BY k);";
-    let script = hosts.cluster.script("wide.sql", &(table(&hosts, 100, FILES, GIB) + query));
+    let script = hosts.cluster.script("wide.sql", &(hosts.sparse_table(100, FILES, GIB) + query));
 
     let before = hosts.usage();
     let flags = ["--num-executors=3", "--executor-cores=4", "--conf=firesteel.execution.mode=staged"];
@@ -52,7 +39,7 @@ fn survives(mode: &str, ailing: usize, strike: impl Fn(&Hosts, usize)) {
            (SELECT v, count(*) AS n FROM t WHERE test_hold(k, 1, '{}') >= 0 GROUP BY v);",
         signals.display()
     );
-    let script = hosts.cluster.script("ailing.sql", &(table(&hosts, ROWS, FILES, GIB / 8) + &query));
+    let script = hosts.cluster.script("ailing.sql", &(hosts.sparse_table(ROWS, FILES, GIB / 8) + &query));
 
     let mode = format!("--conf=firesteel.execution.mode={mode}");
     let flags = ["--num-executors=4", "-o", "csv", "--conf=firesteel.test.functions=true", &mode];
@@ -92,7 +79,7 @@ fn a_client_mode_driver_outlasts_a_minute_without_a_network() {
     let cluster = &hosts.cluster;
     let signals = hold::signals(cluster, "signals");
     let query = format!("SELECT sum(test_hold(k, 1, '{}')) AS s FROM t;", signals.display());
-    let script = cluster.script("away.sql", &(table(&hosts, 30, 1, 1 << 20) + &query));
+    let script = cluster.script("away.sql", &(hosts.sparse_table(30, 1, 1 << 20) + &query));
 
     let mut submit = cluster.lab().command(CLIENT, &binary("submit"));
     cluster.equip(&mut submit, "admin").args(["--master", &cluster.url, "--num-executors=1", "-o", "csv"]);

@@ -26,6 +26,7 @@ mod streams;
 mod tasks;
 mod times;
 mod turns;
+mod wide_cluster;
 mod workload;
 
 use clap::{Parser, ValueEnum};
@@ -190,6 +191,8 @@ enum Part {
     Graphs,
     /// What a task costs besides its work.
     Tasks,
+    /// A grouping over a sparse terabyte, and over ten, on ten hosts of four cores. Needs root.
+    WideCluster,
     /// A large CSV file beside DataFusion's own reader.
     Csv,
     /// Scripts, statements, tables and values of one size and of ten times that.
@@ -229,6 +232,7 @@ impl std::fmt::Display for Part {
             Self::Ml => "ml",
             Self::Graphs => "graphs",
             Self::Tasks => "tasks",
+            Self::WideCluster => "wide-cluster",
             Self::Csv => "csv",
             Self::Growth => "growth",
             Self::Failover => "failover",
@@ -276,6 +280,7 @@ fn main() {
             Part::Ml => ml::run(&args),
             Part::Graphs => graphs::run(&args),
             Part::Tasks => tasks::run(args.workers, args.cores),
+            Part::WideCluster => wide_cluster::run(),
             Part::Csv => csv::run(args.scale, args.rounds),
             Part::Growth => growth::run(),
             Part::Failover => masters::failover(args.failover_rounds),
