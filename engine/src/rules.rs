@@ -176,7 +176,7 @@ pub fn physical_rules(target: PlanTarget) -> Vec<PhysicalRule> {
         Arc::new(ordered_scans::LimitsIntoOrderedScans),
         Arc::new(physical::topk_repartition::TopKRepartition::new()),
         Arc::new(projections::PushDownProjections),
-        Arc::new(physical::pushdown_sort::PushdownSort::new()),
+        Arc::new(ordered_scans::SortsIntoUnlimitedScans),
         Arc::new(physical::ensure_coop::EnsureCooperative::new()),
         Arc::new(nested_keys::NoFiltersOnNestedKeys(push_down_filters(
             FilterPushdown::new_post_optimization(),

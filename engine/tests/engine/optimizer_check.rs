@@ -577,6 +577,7 @@ fn queries_that_once_differed_give_the_same_rows() {
             "SELECT sum(id) OVER (PARTITION BY k) AS a, \
              sum(id) OVER (ORDER BY k ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING) AS b FROM t0",
         ),
+        (31757, "SELECT id, k FROM (SELECT id, k FROM t1 ORDER BY id LIMIT 1) r ORDER BY 1 DESC, 2 LIMIT 13"),
         (12105, "SELECT last_value(k ORDER BY id) FROM (SELECT * FROM t1 ORDER BY id LIMIT 11) s"),
     ];
     block_on(async move {

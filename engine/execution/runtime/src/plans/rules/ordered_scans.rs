@@ -8,7 +8,9 @@ use datafusion::datasource::source::DataSourceExec;
 use datafusion::error::Result;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_optimizer::limit_pushdown::LimitPushdown;
+use datafusion::physical_optimizer::pushdown_sort::PushdownSort;
 use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::sorts::sort::SortExec;
 use std::sync::Arc;
 
 type Plan = Arc<dyn ExecutionPlan>;
@@ -38,6 +40,28 @@ impl PhysicalOptimizerRule for LimitsIntoOrderedScans {
 
     fn name(&self) -> &str {
         "LimitPushdown"
+    }
+
+    fn schema_check(&self) -> bool {
+        true
+    }
+}
+
+/// Takes the place of `PushdownSort`, which also reverses a scan that has a limit: that then gives its last rows instead of its first.
+#[derive(Debug)]
+pub struct SortsIntoUnlimitedScans;
+
+impl PhysicalOptimizerRule for SortsIntoUnlimitedScans {
+    fn optimize(&self, plan: Plan, config: &ConfigOptions) -> Result<Plan> {
+        let is_limited_scan = |node: &Plan| Ok(node.is::<DataSourceExec>() && node.fetch().is_some());
+        match plan.exists(|node| Ok(node.is::<SortExec>() && node.exists(is_limited_scan)?))? {
+            true => Ok(plan),
+            false => PushdownSort::new().optimize(plan, config),
+        }
+    }
+
+    fn name(&self) -> &str {
+        "PushdownSort"
     }
 
     fn schema_check(&self) -> bool {
