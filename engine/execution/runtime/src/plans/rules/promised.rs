@@ -14,13 +14,17 @@ use datafusion::logical_expr::{
 };
 use std::sync::Arc;
 
-/// These are right only for columns. `to_char` takes one row's format for all, and `date_trunc` rounds up before 1970.
-/// Each has the index of the argument that has to be one.
-const ONLY_OF_COLUMNS: [(&str, usize); 2] = [("to_char", 0), ("date_trunc", 1)];
+/// These are right only for columns. `to_char` takes one row's format for all, `date_trunc` rounds up before 1970, and `floor` and `ceil`
+/// panic for a decimal where a batch has no rows. Each has the index of the argument that has to be one.
+const ONLY_OF_COLUMNS: [(&str, usize); 4] = [("to_char", 0), ("date_trunc", 1), ("floor", 0), ("ceil", 0)];
+
+const ORDER_KEEPING: [&str; 3] = ["date_trunc", "floor", "ceil"];
 
 /// The tests of `promised.rs` look for more. `log` takes itself for rising with any base.
-const UNRELIABLE: [&str; 9] = [
+const UNRELIABLE: [&str; 11] = [
+    "ceil",
     "date_trunc",
+    "floor",
     "log",
     "split_part",
     "to_char",
@@ -71,7 +75,7 @@ impl ScalarUDFImpl for AsPromised {
     }
 
     fn output_ordering(&self, inputs: &[ExprProperties]) -> Result<SortProperties> {
-        if self.name() == "date_trunc" {
+        if ORDER_KEEPING.contains(&self.name()) {
             self.0.output_ordering(inputs)
         } else {
             Ok(SortProperties::Unordered)
