@@ -14,6 +14,7 @@ use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_optimizer::projection_pushdown::ProjectionPushdown;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::empty::EmptyExec;
+use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
 use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::joins::NestedLoopJoinExec;
 use datafusion::physical_plan::limit::{GlobalLimitExec, LocalLimitExec};
@@ -63,10 +64,42 @@ fn split_join_condition(node: Plan, config: &ConfigOptions) -> Result<Transforme
 }
 
 fn push_down(node: Plan) -> Result<Transformed<Plan>> {
-    let Some(projection) = node.downcast_ref::<ProjectionExec>().filter(|projection| computes(projection))
-    else {
+    merge_projections(node)?.transform_data(swap_with_input)
+}
+
+/// Asks DataFusion's rule about two projections alone, for it would move the merged one on without our checks.
+fn merge_projections(node: Plan) -> Result<Transformed<Plan>> {
+    let mut merged = Transformed::no(node);
+    while let Some(inner) = input_of_projection(&merged.data)
+        && let Some(source) = input_of_projection(inner)
+    {
+        let inner = with_input(inner, Arc::new(EmptyExec::new(source.schema())))?;
+        let alone = remove_unnecessary_projections(with_input(&merged.data, inner)?)?.data;
+        merged = Transformed::yes(match input_of_projection(&alone) {
+            None => Arc::clone(source),
+            Some(input) if input.is::<EmptyExec>() => with_input(&alone, Arc::clone(source))?,
+            Some(_) => break,
+        });
+    }
+    Ok(merged)
+}
+
+fn input_of_projection(node: &Plan) -> Option<&Plan> {
+    node.downcast_ref::<ProjectionExec>().map(ProjectionExec::input)
+}
+
+fn with_input(projection: &Plan, input: Plan) -> Result<Plan> {
+    replace_children_if_necessary(Arc::clone(projection), vec![input])
+}
+
+fn swap_with_input(node: Plan) -> Result<Transformed<Plan>> {
+    let Some(projection) = node.downcast_ref::<ProjectionExec>() else { return Ok(Transformed::no(node)) };
+    if projection.input().is::<ProjectionExec>() {
+        return Ok(Transformed::no(node));
+    }
+    if !computes(projection) {
         return remove_unnecessary_projections(node);
-    };
+    }
 
     let input = projection.input();
     if let Some(filter) = input.downcast_ref::<FilterExec>() {
