@@ -578,6 +578,21 @@ fn queries_that_once_differed_give_the_same_rows() {
              sum(id) OVER (ORDER BY k ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING) AS b FROM t0",
         ),
         (31757, "SELECT id, k FROM (SELECT id, k FROM t1 ORDER BY id LIMIT 1) r ORDER BY 1 DESC, 2 LIMIT 13"),
+        (
+            33665,
+            "SELECT s, count(*), max(c) FROM \
+             (SELECT s, string_agg(s, ',' ORDER BY s DESC) AS c FROM t0 GROUP BY CUBE (s)) r GROUP BY s",
+        ),
+        (
+            33665,
+            "SELECT s, count(*), max(c) FROM (SELECT s, sum(n) AS c FROM \
+             (SELECT s, rank() OVER (ORDER BY s DESC) AS n FROM t0) w GROUP BY CUBE (s)) r GROUP BY s",
+        ),
+        (
+            34161,
+            "SELECT sum(a), sum(q) FROM (SELECT a, (a + b) / a AS q FROM \
+             (SELECT DISTINCT ON (id) id AS a, id AS b FROM t0 ORDER BY id) r WHERE a <> 0) g",
+        ),
         (12105, "SELECT last_value(k ORDER BY id) FROM (SELECT * FROM t1 ORDER BY id LIMIT 11) s"),
     ];
     block_on(async move {

@@ -159,7 +159,7 @@ impl PhysicalOptimizerRule for KnowLess {
             let options = ReplaceChildrenOptions::new(ChildrenPropertiesMode::Recompute);
             Ok(Transformed::yes(node.replace_children(inputs, options)?))
         })?;
-        Ok(plan.data)
+        Ok(plan.data.transform_up(forget_order_of_sets)?.data)
     }
 
     fn name(&self) -> &str {
@@ -169,6 +169,18 @@ impl PhysicalOptimizerRule for KnowLess {
     fn schema_check(&self) -> bool {
         true
     }
+}
+
+/// The sort that a window or an ordered aggregate needs is planned later, and the keys of grouping sets above it would pass for sorted.
+fn forget_order_of_sets(node: Arc<dyn ExecutionPlan>) -> Result<Transformed<Arc<dyn ExecutionPlan>>> {
+    let needs_sort =
+        |below: &Arc<dyn ExecutionPlan>| Ok(below.required_input_ordering().iter().any(Option::is_some));
+    if !has_grouping_sets(&node) || !node.exists(needs_sort)? {
+        return Ok(Transformed::no(node));
+    }
+
+    let columns = (0..node.schema().fields().len()).collect();
+    Ok(Transformed::yes(Arc::new(UnsureExec::new(node, columns))))
 }
 
 /// `unsorted` is empty for a side of a join: of that, columns which are equal are so above, too, for all of them are padded.
