@@ -1,6 +1,7 @@
 //! A fresh cluster of the real binaries in a temporary directory, on free ports of the loopback interface, or in network
 //! namespaces of its own.
 
+pub use crate::commands::{Run, Started};
 use crate::netns::Lab;
 use crate::port::Port;
 use crate::procs::{self, wait_for};
@@ -15,7 +16,7 @@ use std::ffi::OsStr;
 use std::fs::{File, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
@@ -641,85 +642,6 @@ impl Drop for Cluster {
 
 fn client_address(master: &Daemon) -> String {
     master.ready_text("master").trim_start_matches("firesteel://").to_owned()
-}
-
-/// A finished command.
-#[derive(Debug)]
-pub struct Run {
-    /// 128 + signal for a command ended by one.
-    pub code: i32,
-    pub stdout: String,
-    pub stderr: String,
-}
-
-impl Run {
-    pub fn of(output: Output) -> Self {
-        use std::os::unix::process::ExitStatusExt;
-        let code = output.status.code().unwrap_or_else(|| 128 + output.status.signal().unwrap_or(0));
-        let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
-        Self { code, stdout: text(&output.stdout), stderr: text(&output.stderr) }
-    }
-}
-
-/// A started command; killed when dropped, so that a failing test leaves nothing running.
-#[derive(Debug)]
-pub struct Started(Option<Child>);
-
-impl Started {
-    /// Starts it; its output waits in pipes.
-    pub fn of(command: &mut Command) -> Self {
-        Self::as_it_is(command.stdout(Stdio::piped()).stderr(Stdio::piped()))
-    }
-
-    /// Starts it; its output goes where the command says.
-    pub fn as_it_is(command: &mut Command) -> Self {
-        let child = command.spawn();
-        Self(Some(child.unwrap_or_else(|e| panic!("{command:?}: {e}"))))
-    }
-
-    fn child(&mut self) -> &mut Child {
-        self.0.as_mut().expect("it has not been finished")
-    }
-
-    pub fn pid(&mut self) -> i32 {
-        self.child().id() as i32
-    }
-
-    pub fn stdin(&mut self) -> std::process::ChildStdin {
-        self.child().stdin.take().expect("a pipe, once")
-    }
-
-    pub fn stdout(&mut self) -> std::process::ChildStdout {
-        self.child().stdout.take().expect("once")
-    }
-
-    pub fn ended(&mut self) -> Option<std::process::ExitStatus> {
-        self.child().try_wait().expect("wait")
-    }
-
-    /// Waits for its end.
-    pub fn finish(mut self) -> Run {
-        let child = self.0.take().expect("once");
-        Run::of(child.wait_with_output().expect("it ends"))
-    }
-}
-
-impl Drop for Started {
-    /// A test that has waited in vain may have waited for a command that had failed long before: its words say why.
-    fn drop(&mut self) {
-        let Some(child) = &mut self.0 else { return };
-        let ended = child.try_wait().ok().flatten();
-        let _ = child.kill();
-        let _ = child.wait();
-        if let Some(mut stderr) = child.stderr.take().filter(|_| std::thread::panicking()) {
-            // Its children may still hold the pipe.
-            let _ = rustix::io::ioctl_fionbio(&stderr, true);
-            let mut said = Vec::new();
-            let _ = std::io::Read::read_to_end(&mut stderr, &mut said);
-            let state = ended.map_or("still ran".to_owned(), |status| format!("had ended ({status})"));
-            eprintln!("--- a command {state}\n{}", String::from_utf8_lossy(&said));
-        }
-    }
 }
 
 /// An executor's number within its application, as its command line tells it.

@@ -5,6 +5,7 @@ pub mod azure;
 pub mod chaos;
 pub mod chromium;
 pub mod cluster;
+mod commands;
 pub mod csv;
 pub mod databases;
 pub mod disk;
