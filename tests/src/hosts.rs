@@ -1,11 +1,12 @@
 //! Workers on hosts of their own, each with a network namespace and a disk: what they have used, and what may ail them.
 
-use crate::cluster::{Cluster, binary};
+use crate::cluster::{Cluster, Run, binary};
 use crate::netns::Lab;
 use crate::procs;
 use rustix::process::Signal;
 use std::os::unix::fs::FileExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::Duration;
 
 /// The master and `submit` run on a further host.
@@ -24,6 +25,16 @@ pub struct Usage {
     pub sent_bytes: u64,
 }
 
+impl Usage {
+    pub fn since(self, before: Self) -> Self {
+        Self {
+            connections: self.connections - before.connections,
+            fetches: self.fetches - before.fetches,
+            sent_bytes: self.sent_bytes - before.sent_bytes,
+        }
+    }
+}
+
 impl Hosts {
     /// Says why not, where that needs rights that we lack.
     pub fn start(hosts: usize, cores: u32) -> Result<Self, String> {
@@ -33,11 +44,10 @@ impl Hosts {
     /// The statement that declares the table `t`. Each of its files has `file_bytes`, and the numbers `v` below `rows` in 30 groups `k`.
     pub fn sparse_table(&self, rows: u64, files: u64, file_bytes: u64) -> String {
         let small = self.cluster.dir().join("small.parquet");
-        let copy =
-            format!("COPY (SELECT value % 30 AS k, value AS v FROM range({rows})) TO '{}'", small.display());
-        let copied =
-            std::process::Command::new(binary("submit")).args(["--master", "local", "-e", &copy]).output();
-        assert!(copied.expect("submit runs").status.success());
+        run_locally(&format!(
+            "COPY (SELECT value % 30 AS k, value AS v FROM range({rows})) TO '{}'",
+            small.display()
+        ));
 
         let directory = self.cluster.dir().join("t");
         write_sparse_files(&small, &directory, files, file_bytes);
@@ -99,6 +109,40 @@ impl Hosts {
         let lab = self.cluster.lab();
         (0..lab.nodes()).filter(|other| *other != host).for_each(|other| lab.cut(host, other));
     }
+}
+
+/// Runs a statement that has to succeed, without a cluster.
+pub fn run_locally(statement: &str) {
+    let output = Command::new(binary("submit")).args(["--master", "local", "-e", statement]).output();
+    let run = Run::of(output.expect("submit runs"));
+    assert_eq!(run.code, 0, "{}", run.stderr);
+}
+
+/// Fills `directory` with names for the content of one file.
+pub fn link_copies(original: &Path, directory: &Path, files: u64) {
+    // On ext4 a file has at most 65,000 names.
+    const LINKS_MAX: u64 = 50_000;
+    std::fs::create_dir(directory).expect("a new directory");
+    let path = |number: u64| directory.join(format!("part-{number}.parquet"));
+    for number in 0..files {
+        match number % LINKS_MAX {
+            0 => std::fs::copy(original, path(number)).map(drop),
+            later => std::fs::hard_link(path(number - later), path(number)),
+        }
+        .expect("a file");
+    }
+}
+
+/// How many there are in a directory and below it.
+pub fn parquet_files(directory: &Path) -> usize {
+    let count = |path: PathBuf| match path.is_dir() {
+        true => parquet_files(&path),
+        false => usize::from(path.extension().is_some_and(|extension| extension == "parquet")),
+    };
+    std::fs::read_dir(directory)
+        .expect("a directory")
+        .map(|entry| count(entry.expect("an entry").path()))
+        .sum()
 }
 
 fn number(text: Option<&str>) -> u64 {

@@ -21,11 +21,11 @@ fn a_wide_shuffle_of_few_rows_needs_few_connections_and_calls() {
     let before = hosts.usage();
     let flags = ["--num-executors=3", "--executor-cores=4", "--conf=firesteel.execution.mode=staged"];
     assert_eq!(hosts.cluster.csv("client", &script, &flags), format!("groups,n\n30,{}\n", FILES * 100));
-    let after = hosts.usage();
+    let used = hosts.usage().since(before);
 
-    assert!(after.connections - before.connections < 40, "{before:?} {after:?}");
+    assert!(used.connections < 40, "{used:?}");
     // Two thirds of 1,200 blocks with rows cross the network, and about 300,000 blocks are empty.
-    assert!((1..400).contains(&(after.fetches - before.fetches)), "{before:?} {after:?}");
+    assert!((1..400).contains(&used.fetches), "{used:?}");
 }
 
 /// The fault comes when every host has a task of the first stage.

@@ -109,7 +109,7 @@ struct Args {
     #[arg(long, value_delimiter = ',')]
     queries: Vec<u32>,
     /// Only the jobs of `etl`, `store`, `etl-growth` and `heavy`, and the functions of `kernels` whose names match this.
-    /// For `streams`, `kafka`, `state` or `small`.
+    /// For `streams`, `kafka`, `state` or `small`. For `wide-cluster`, `sparse`, `rows` or `files`.
     #[arg(long, value_name = "REGEX")]
     jobs: Option<String>,
     /// Data to use instead of made data (DIR/TABLE/*.parquet).
@@ -191,7 +191,7 @@ enum Part {
     Graphs,
     /// What a task costs besides its work.
     Tasks,
-    /// A grouping over a sparse terabyte, and over ten, on ten hosts of four cores. Needs root.
+    /// Sparse terabytes, real rows and many files on up to 32 separate hosts. Needs root.
     WideCluster,
     /// A large CSV file beside DataFusion's own reader.
     Csv,
@@ -280,7 +280,7 @@ fn main() {
             Part::Ml => ml::run(&args),
             Part::Graphs => graphs::run(&args),
             Part::Tasks => tasks::run(args.workers, args.cores),
-            Part::WideCluster => wide_cluster::run(),
+            Part::WideCluster => wide_cluster::run(&args),
             Part::Csv => csv::run(args.scale, args.rounds),
             Part::Growth => growth::run(),
             Part::Failover => masters::failover(args.failover_rounds),
