@@ -27,6 +27,9 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// On a disk a second read costs less than a large buffer for each file.
+const DISK_TAIL_BYTES: usize = 4 << 10;
+
 /// What a scan is told beyond DataFusion's options.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReadOptions {
@@ -112,7 +115,10 @@ impl FileLoader {
             return Ok(cached.footer);
         }
 
-        let (stored, tail) = match fetch_footer(store, object, self.footer_size_hint).await {
+        let size_hint = self
+            .footer_size_hint
+            .map(|bytes| if is_disk(store) { bytes.min(DISK_TAIL_BYTES) } else { bytes });
+        let (stored, tail) = match fetch_footer(store, object, size_hint).await {
             Ok(stored) => stored,
             Err(error) if is_transient(&error) => return Err(error),
             Err(error) => (repaired_footer(store, object).await.ok_or(error)?, FilePart::default()),

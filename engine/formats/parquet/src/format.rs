@@ -27,6 +27,9 @@ use object_store::{ObjectMeta, ObjectStore};
 use std::collections::HashMap;
 use std::sync::Arc;
 
+/// So many schemas are in memory before they are merged.
+const FILES_AT_ONCE: usize = 1024;
+
 /// Has a session read all Parquet files through this crate. Planning needs [`crate::AdoptLibraryScans`] too, and executors
 /// [`crate::ParquetCodec`].
 pub fn register(mut builder: SessionStateBuilder) -> SessionStateBuilder {
@@ -117,11 +120,14 @@ impl FileFormat for ParquetFileFormat {
         objects: &[ObjectMeta],
     ) -> Result<SchemaRef> {
         let loader = self.loader(session)?;
-        let files: Vec<_> = objects.iter().map(|object| load(&loader, store, object).boxed()).collect();
-        let files =
-            stream::iter(files).buffered(session.config_options().execution.meta_fetch_concurrency.get());
-        let schemas: Vec<Schema> = files.map_ok(|file| self.columns(&file)).boxed().try_collect().await?;
-        let mut schema = Schema::try_merge(schemas)?;
+        let mut schema = Schema::empty();
+        for some in objects.chunks(FILES_AT_ONCE) {
+            let files: Vec<_> = some.iter().map(|object| load(&loader, store, object).boxed()).collect();
+            let files =
+                stream::iter(files).buffered(session.config_options().execution.meta_fetch_concurrency.get());
+            let schemas: Vec<Schema> = files.map_ok(|file| self.columns(&file)).boxed().try_collect().await?;
+            schema = Schema::try_merge([schema].into_iter().chain(schemas))?;
+        }
         if self.library.binary_as_string() {
             schema = transform_binary_to_string(&schema);
         }

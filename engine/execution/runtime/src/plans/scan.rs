@@ -34,9 +34,19 @@ pub fn files(node: &Arc<dyn ExecutionPlan>) -> Option<&FileScanConfig> {
     node.downcast_ref::<DataSourceExec>()?.data_source().downcast_ref()
 }
 
-/// How many tasks a scan is worth: as many as one of files of its size, but none without a split. The library counts for files.
+/// Opening so many takes a task a second or more, and its fragment names each of them.
+pub const FILES_PER_TASK: usize = 1000;
+
+/// 0 for anything but DataFusion's own scan of files.
+pub fn file_count(node: &Arc<dyn ExecutionPlan>) -> usize {
+    files(node).map_or(0, |files| files.file_groups.iter().map(FileGroup::len).sum())
+}
+
+/// How many tasks a scan is worth: as many as one of files of its size, but none without a split. The library counts for files, unless
+/// they are many.
 pub fn tasks(event: DesiredTaskCountEvent<'_>) -> Option<Result<DesiredTaskCountEventResponse>> {
-    let scan = split_scan(event.plan).filter(|_| files(event.plan).is_none())?;
+    let for_files = file_count(event.plan).div_ceil(FILES_PER_TASK);
+    let scan = split_scan(event.plan).filter(|_| files(event.plan).is_none() || for_files > 1)?;
     let config = match DistributedConfig::from_session_config(event.session_config) {
         Ok(config) => config,
         Err(error) => return Some(Err(error)),
@@ -44,7 +54,7 @@ pub fn tasks(event: DesiredTaskCountEvent<'_>) -> Option<Result<DesiredTaskCount
     let partition_bytes = config.file_scan_config_bytes_per_partition.max(1) as u64;
     let partitions = usize::try_from(scan.bytes().div_ceil(partition_bytes)).unwrap_or(usize::MAX);
     let tasks = partitions.div_ceil(event.session_config.target_partitions().max(1));
-    Some(Ok(DesiredTaskCountEventResponse::desired(tasks.min(scan.tasks_max()).max(1))))
+    Some(Ok(DesiredTaskCountEventResponse::desired(tasks.max(for_files).min(scan.tasks_max()).max(1))))
 }
 
 /// The planner's question; `None` leaves it to the library.

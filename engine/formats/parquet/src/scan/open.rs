@@ -15,7 +15,7 @@ use bytes::Bytes;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::common::{ScalarValue, internal_datafusion_err};
 use datafusion::datasource::listing::PartitionedFile;
-use datafusion::datasource::physical_plan::parquet::{DefaultParquetFileReaderFactory, ParquetRowSelection};
+use datafusion::datasource::physical_plan::parquet::ParquetRowSelection;
 use datafusion::datasource::physical_plan::{
     FileOpenFuture, FileOpener, FileScanConfig, FileSource, ParquetFileMetrics, ParquetFileReaderFactory,
     ParquetSource,
@@ -31,11 +31,13 @@ use firesteel_sources::files::error::{address, mark_permanent};
 use firesteel_sources::files::read_ahead::ReadAhead;
 use futures::future::{BoxFuture, ready};
 use futures::stream::{self, BoxStream};
-use futures::{FutureExt, StreamExt, TryStreamExt};
-use object_store::ObjectStore;
+use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt};
+use object_store::path::Path;
+use object_store::{ObjectStore, ObjectStoreExt};
 use parquet::arrow::arrow_reader::{ArrowReaderMetadata, ArrowReaderOptions};
 use parquet::arrow::async_reader::AsyncFileReader;
 use parquet::arrow::parquet_column;
+use parquet::errors::ParquetError;
 use parquet::file::metadata::{ColumnChunkMetaData, ParquetMetaData};
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::Range;
@@ -57,6 +59,8 @@ struct Scan {
     row_index: Option<usize>,
     batch_rows: usize,
     partition: usize,
+    /// The library has a set for each file, which takes kilobytes.
+    metrics: ParquetFileMetrics,
 }
 
 impl Opener {
@@ -78,7 +82,9 @@ impl Opener {
         let (tests, source) =
             (source.tests.clone(), source.library.clone().with_table_parquet_options(options));
         let row_index = row_index::column_of(&source)?;
+        let metrics = ParquetFileMetrics::new(partition, "", source.metrics());
         Ok(Self(Arc::new(Scan {
+            metrics,
             source,
             config,
             row_index,
@@ -174,7 +180,7 @@ impl Scan {
         let table = self.source.table_schema().file_schema();
         let predicate = file_predicate(&self.source, &file)?;
         if is_pruned(&self.source, &file, predicate.clone())? {
-            self.metrics(&file).files_ranges_pruned_statistics.add_pruned(1);
+            self.metrics.files_ranges_pruned_statistics.add_pruned(1);
             self.read_ahead.skip(&file);
             return Ok(stream::empty().boxed());
         }
@@ -190,8 +196,11 @@ impl Scan {
 
         let loaded = if options.field_ids.is_some() { int96::with_raw_values(loaded)? } else { loaded };
         let prepare = |loaded: &ParquetFile| {
-            let bytes = DefaultParquetFileReaderFactory::new(Arc::clone(&store));
-            let readers = Readers { bytes, footer: Arc::clone(&loaded.footer) };
+            let readers = Readers {
+                store: Arc::clone(&store),
+                footer: Arc::clone(&loaded.footer),
+                bytes_scanned: self.metrics.bytes_scanned.clone(),
+            };
             (Conversions::of(loaded, address, table.fields(), options.case_sensitive), readers)
         };
         let (conversions, readers) = prepare(&loaded);
@@ -235,10 +244,6 @@ impl Scan {
         rows_per_batch(usize::try_from(row_bytes.max().unwrap_or(0)).unwrap_or(0), self.batch_rows)
     }
 
-    fn metrics(&self, file: &PartitionedFile) -> ParquetFileMetrics {
-        ParquetFileMetrics::new(self.partition, file.object_meta.location.as_ref(), self.source.metrics())
-    }
-
     /// `None`: the library reads it.
     async fn selective(
         &self,
@@ -269,7 +274,7 @@ impl Scan {
 
         let input =
             || Ok(readers.create_reader(self.partition, file.clone(), None, self.source.metrics())? as Input);
-        let (mut bytes, metrics) = (input()?, self.metrics(file));
+        let (mut bytes, metrics) = (input()?, self.metrics.clone());
         let mut pruner = Pruner::new(predicate.clone(), &self.source, &footer);
         let Some(groups) = pruner.groups(file, &mut bytes, input, &metrics).await? else { return Ok(None) };
         let known = |test: &&Arc<dyn RowTest>| {
@@ -373,47 +378,53 @@ fn with_partition_values(
     .data()
 }
 
-/// The library's readers of one file, which see its sanitized footer in place of the stored one.
-#[derive(Debug)]
+/// The readers of one file, which see its sanitized footer in place of the stored one.
+#[derive(Clone, Debug)]
 struct Readers {
-    bytes: DefaultParquetFileReaderFactory,
+    store: Arc<dyn ObjectStore>,
     footer: Arc<ParquetMetaData>,
+    bytes_scanned: Count,
 }
 
 impl ParquetFileReaderFactory for Readers {
     fn create_reader(
         &self,
-        partition: usize,
+        _partition: usize,
         file: PartitionedFile,
-        footer_size_hint: Option<usize>,
-        metrics: &ExecutionPlanMetricsSet,
+        _footer_size_hint: Option<usize>,
+        _metrics: &ExecutionPlanMetricsSet,
     ) -> Result<Box<dyn AsyncFileReader + Send>> {
-        let bytes = self.bytes.create_reader(partition, file, footer_size_hint, metrics)?;
-        Ok(Box::new(WithFooter { bytes, footer: Arc::clone(&self.footer) }))
+        Ok(Box::new(WithFooter { readers: self.clone(), path: file.object_meta.location }))
     }
 }
 
 struct WithFooter {
-    bytes: Box<dyn AsyncFileReader + Send>,
-    footer: Arc<ParquetMetaData>,
+    readers: Readers,
+    path: Path,
 }
 
 impl AsyncFileReader for WithFooter {
     fn get_bytes(&mut self, range: Range<u64>) -> BoxFuture<'_, parquet::errors::Result<Bytes>> {
-        self.bytes.get_bytes(range)
+        self.readers.bytes_scanned.add((range.end - range.start) as usize);
+        self.readers.store.get_range(&self.path, range).map_err(unread).boxed()
     }
 
     fn get_byte_ranges(
         &mut self,
         ranges: Vec<Range<u64>>,
     ) -> BoxFuture<'_, parquet::errors::Result<Vec<Bytes>>> {
-        self.bytes.get_byte_ranges(ranges)
+        self.readers.bytes_scanned.add(ranges.iter().map(|range| (range.end - range.start) as usize).sum());
+        async move { self.readers.store.get_ranges(&self.path, &ranges).await.map_err(unread) }.boxed()
     }
 
     fn get_metadata<'a>(
         &'a mut self,
         _options: Option<&'a ArrowReaderOptions>,
     ) -> BoxFuture<'a, parquet::errors::Result<Arc<ParquetMetaData>>> {
-        ready(Ok(Arc::clone(&self.footer))).boxed()
+        ready(Ok(Arc::clone(&self.readers.footer))).boxed()
     }
+}
+
+fn unread(error: object_store::Error) -> ParquetError {
+    ParquetError::External(Box::new(error))
 }

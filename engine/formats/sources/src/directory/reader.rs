@@ -39,17 +39,21 @@ where
     let (storage, directory) = (ObjectStorage::new(Arc::clone(store)), directory.as_ref());
     let (mut views, mut saw_writes) = (Vec::<View>::new(), false);
     for listings in 1..=LISTINGS_MAX {
-        let files = list().await?;
+        let mut files = list().await?;
+        files.sort_unstable_by(|a, b| a.location.cmp(&b.location));
         // The usual case, which needs no second look at the journals.
-        let is_quiet = views.last().is_some_and(|last| last.journals.writes.is_empty())
-            && !files.iter().any(|file| is_control(file.location.as_ref()));
-        let mut view = View::new(directory, &files, Journals::default());
-        if !(is_quiet && views.last().is_some_and(|last| last.data == view.data)) {
-            view = View::new(directory, &files, Journals::read(&storage, directory, &files).await?);
-        }
-        let mut changed =
-            views.last().into_iter().flat_map(|last| last.data.symmetric_difference(&view.data));
-        saw_writes |= !view.journals.writes.is_empty() || changed.any(|file| write_id(file).is_some());
+        let is_quiet = views.last().is_some_and(|last| {
+            last.journals.writes.is_empty()
+                && !files.iter().any(|file| is_control(file.location.as_ref()))
+                && data_files(directory, &last.files).eq(data_files(directory, &files))
+        });
+        let journals =
+            if is_quiet { Journals::default() } else { Journals::read(&storage, directory, &files).await? };
+        let view = View::new(directory, files, journals);
+        let has_changed_by_write =
+            |last: &View| last.data().symmetric_difference(&view.data()).any(|file| write_id(file).is_some());
+        saw_writes |=
+            !view.journals.writes.is_empty() || (!is_quiet && views.last().is_some_and(has_changed_by_write));
         views.push(view);
         if let Some(files) = confirmed(&mut views) {
             return Ok(files);
@@ -172,24 +176,29 @@ impl Journals {
 }
 
 /// A listing, corrected by the journals as they were after it.
-struct View {
+struct View<'a> {
+    directory: &'a str,
     files: Vec<ObjectMeta>,
-    /// The files that are not hidden by their names. Only these are compared.
-    data: BTreeSet<Path>,
     journals: Journals,
 }
 
-impl View {
-    fn new(directory: &str, listed: &[ObjectMeta], journals: Journals) -> Self {
-        let mut files: Vec<_> =
-            listed.iter().filter(|file| !journals.hides(file.location.as_ref())).cloned().collect();
-        files.sort_unstable_by(|a, b| a.location.cmp(&b.location));
-        let is_data = |path: &&Path| {
-            !path.as_ref().get(directory.len()..).unwrap_or_default().split('/').any(is_hidden)
-        };
-        let data = files.iter().map(|file| &file.location).filter(is_data).cloned().collect();
-        Self { files, data, journals }
+impl<'a> View<'a> {
+    /// `files` are sorted. They may be a million, so none is copied.
+    fn new(directory: &'a str, mut files: Vec<ObjectMeta>, journals: Journals) -> Self {
+        files.retain(|file| !journals.hides(file.location.as_ref()));
+        Self { directory, files, journals }
     }
+
+    fn data(&self) -> BTreeSet<&Path> {
+        data_files(self.directory, &self.files).collect()
+    }
+}
+
+/// The files that are not hidden by their names. Only these are compared.
+fn data_files<'a>(directory: &str, files: &'a [ObjectMeta]) -> impl Iterator<Item = &'a Path> {
+    let is_data =
+        |path: &&Path| !path.as_ref().get(directory.len()..).unwrap_or_default().split('/').any(is_hidden);
+    files.iter().map(|file| &file.location).filter(is_data)
 }
 
 /// The files that the last views agree on, if they do.
@@ -197,17 +206,18 @@ fn confirmed(views: &mut [View]) -> Option<Vec<ObjectMeta>> {
     match views {
         // No write has ended between them, so the second listing was not torn by a commit in the way that the first was.
         [.., first, second]
-            if first.data == second.data && first.journals.writes.is_subset(&second.journals.writes) =>
+            if first.data() == second.data() && first.journals.writes.is_subset(&second.journals.writes) =>
         {
             Some(std::mem::take(&mut second.files))
         }
         // Only appends, which may never pause. The third listing may have a part of one: then the fourth has the rest.
         [first, second, third, fourth]
-            if first.data.is_subset(&second.data)
-                && second.data.is_subset(&third.data)
-                && third.data.is_subset(&fourth.data) =>
+            if first.data().is_subset(&second.data())
+                && second.data().is_subset(&third.data())
+                && third.data().is_subset(&fourth.data()) =>
         {
-            let torn: HashSet<Uuid> = fourth.data.difference(&third.data).filter_map(write_id).collect();
+            let torn: HashSet<Uuid> =
+                fourth.data().difference(&third.data()).filter_map(|file| write_id(file)).collect();
             let mut files = std::mem::take(&mut third.files);
             files.retain(|file| write_id(&file.location).is_none_or(|id| !torn.contains(&id)));
             Some(files)

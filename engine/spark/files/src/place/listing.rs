@@ -12,6 +12,7 @@ use datafusion::scalar::ScalarValue;
 use firesteel_sources::SourceError;
 use firesteel_sources::directory::{self, CONTROL_DIRECTORY, committed_files};
 use firesteel_sources::files::hive::Partition;
+use firesteel_sources::files::lake::LakeTable;
 use firesteel_sources::files::listing::{
     Listing as Root, PathKind, WarmUp, check_lake_tables, is_hidden, list, list_with_warm_up,
 };
@@ -110,7 +111,10 @@ pub async fn find(
         return Err(Condition::unsupported("reading several stores at once (union() of two DataFrames is)"));
     }
     let wanted = listing.options.get("pathglobfilter").map(|pattern| glob::Pattern::new(pattern));
-    let listed = roots.clone();
+    // Only the roots that have any are copied: there may be a million files.
+    let has_lake_tables =
+        |root: &&Root| !root.is_file && !LakeTable::find(&root.root, &root.files).is_empty();
+    let listed = Vec::from_iter(roots.iter().filter(has_lake_tables).cloned());
     for root in &mut roots {
         let Root { root: path, files, is_file, .. } = root;
         files.retain(|file| {
@@ -137,7 +141,7 @@ pub async fn find(
     if is_recursive || !divide(listing, &roots, &mut found)? {
         take_undivided(roots, is_recursive, &mut found);
     }
-    for root in listed.iter().filter(|root| !root.is_file) {
+    for root in &listed {
         let read = found.files.iter().map(|(file, _)| file);
         check_lake_tables(&found.store, &root.root, &root.files, read).map_err(failed)?;
     }

@@ -34,6 +34,8 @@ const MEASUREMENTS_MAX: usize = 100_000;
 
 /// Of so many files in a store the driver reads the footers, all at once. Of more it reads a sample, and tasks check the others.
 const FOOTERS_MAX: usize = 64;
+/// On a disk a footer costs no request, only time and memory.
+const DISK_FOOTERS_MAX: usize = 2000;
 const SAMPLED_FOOTERS: usize = 8;
 
 fn format(session: &dyn Session, given: &Options, checks_columns: bool) -> ParquetFileFormat {
@@ -241,8 +243,8 @@ impl Scan<'_> {
             files.iter().filter_map(|file| self.options.row_masks.get_key_value(file.path().as_ref()));
         let row_masks = Arc::new(masks.map(|(path, mask)| (path.clone(), mask.clone())).collect());
         // A task would take a column of another type for damage, and ignore the file.
-        let samples = files.len() > FOOTERS_MAX
-            && self.store != ObjectStoreUrl::local_filesystem()
+        let is_disk = self.store == ObjectStoreUrl::local_filesystem();
+        let samples = files.len() > if is_disk { DISK_FOOTERS_MAX } else { FOOTERS_MAX }
             && !self.options.ignored.corrupt;
         let format = format(session, &Options { row_masks, ..self.options.clone() }, samples);
         let table = self.table.table_schema();

@@ -29,7 +29,7 @@ fn many_inputs(args: &Args, files: u64, rows_per_file: u64, scans: u64) {
     let directory = directory.display();
     let tables = [
         ("spark", format!("CREATE TEMPORARY VIEW t USING parquet OPTIONS (path '{directory}')")),
-        ("datafusion", format!("CREATE EXTERNAL TABLE t STORED AS PARQUET LOCATION '{directory}/'")),
+        ("firesteel", format!("CREATE EXTERNAL TABLE t STORED AS PARQUET LOCATION '{directory}/'")),
     ];
     let file_kb = std::fs::metadata(&original).expect("a file").len() / 1000;
     for (dialect, table) in tables {
