@@ -15,6 +15,10 @@ groups:
         expr: sum(increase(firesteel_workers_lost_total[10m])) > 0
         annotations:
           summary: A worker has gone silent and was given up.
+      - alert: FiresteelWorkerExcluded
+        expr: max by (worker, reason) (firesteel_worker_exclusions) > 0
+        annotations:
+          summary: Applications leave {{ $labels.worker }} out ({{ $labels.reason }}); submit doctor says what to look at.
       - alert: FiresteelDiskLow
         expr: firesteel_disk_free_bytes < 3 * firesteel_disk_reserved_bytes
         for: 2m

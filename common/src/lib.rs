@@ -7,6 +7,7 @@ pub mod allocation;
 mod application;
 pub mod conf_lines;
 mod duration;
+pub mod exclusion;
 pub mod grants;
 pub mod hadoop;
 mod hex;

@@ -250,6 +250,11 @@ pub fn worker(worker: &WorkerInfo) -> Value {
         "cpu_percent": worker.heartbeat_age_ms.map(|_| worker.cpu_percent),
         "memory_used_mib": worker.heartbeat_age_ms.map(|_| worker.memory_used_mib),
         "disk_free_bytes": worker.disk.as_ref().map(|disk| disk.free_bytes),
+        "exclusions": (!worker.exclusions.is_empty()).then(|| {
+            Vec::from_iter(worker.exclusions.iter().map(|exclusion| json!({
+                "application": exclusion.application_id, "reason": exclusion.reason, "until_ms": exclusion.until_ms,
+            })))
+        }),
         "labels": worker.equipment.as_ref().map(|equipment| &equipment.labels).filter(|labels| !labels.is_empty()),
         "resources": worker.equipment.as_ref().filter(|equipment| !equipment.resources.is_empty()).map(|equipment| {
             equipment.resources.iter().map(|(name, units)| (name.clone(), json!(units.addresses))).collect::<Map<_, _>>()

@@ -146,6 +146,13 @@ pub enum Command {
         id: WorkerId,
         is_full: bool,
     },
+    /// Begins an application's exclusion of a worker, or ends it early. Of level [`crate::EXCLUSIONS_LEVEL`].
+    SetExclusion {
+        application: ApplicationId,
+        worker: WorkerId,
+        exclusion: Option<crate::Exclusion>,
+        at_ms: u64,
+    },
     /// Gives an application a time limit, unless it has one. Of level [`crate::TIME_LIMIT_LEVEL`].
     LimitApplication {
         application: ApplicationId,

@@ -41,6 +41,8 @@
 //! a worker on which a process of its own could not come up, and all do where that has happened to several in a row
 //! ([`LaunchFailure`]); unless the others could never hold it. A driver that could not be started never ran, so it is tried again,
 //! supervised or not; what fails on four workers, or four times where there are fewer, is the application's fault.
+//!
+//! A driver may find a host ailing that launches well ([`Exclusion`]). Its executors there get [`Notice`], and it avoids that worker.
 
 mod always;
 mod apply;
@@ -82,9 +84,10 @@ pub use scheduler::{
 };
 pub use standing::{Standing, StandingRefusal};
 pub use state::{
-    ALTER_SYNC_LEVEL, Application, BASE_LEVEL, ClusterState, ELASTIC_LEVEL, FEATURE_LEVEL, FindError,
-    GRANTS_LEVEL, Hold, JARS_LEVEL, LaunchFailure, Member, OWNERS_LEVEL, PYSPARK_LEVEL, QUEUES_LEVEL, Record,
-    SESSIONS_LEVEL, SYNCS_LEVEL, TIME_LIMIT_LEVEL, TimeLimit, WAREHOUSE_LEVEL, WORKER_PATHS_LEVEL, Worker,
+    ALTER_SYNC_LEVEL, Application, BASE_LEVEL, ClusterState, ELASTIC_LEVEL, EXCLUSIONS_LEVEL, Exclusion,
+    FEATURE_LEVEL, FindError, GRANTS_LEVEL, Hold, JARS_LEVEL, LaunchFailure, Member, OWNERS_LEVEL,
+    PYSPARK_LEVEL, QUEUES_LEVEL, Record, SESSIONS_LEVEL, SYNCS_LEVEL, TIME_LIMIT_LEVEL, TimeLimit,
+    WAREHOUSE_LEVEL, WORKER_PATHS_LEVEL, Worker,
 };
 pub use syncs::{ManagedSync, Source, SourceCommand, SyncRefusal};
 pub use usage::{ALL_DAYS, Days, Spent, Traffic, UsageBy, UsageRow, spent, usage};

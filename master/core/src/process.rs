@@ -42,7 +42,7 @@ impl Process {
     pub fn eviction_ms(&self) -> Option<u64> {
         match self.notice.as_deref().filter(|_| self.is_live())? {
             Notice::Preemption { until_ms, .. } => Some(*until_ms),
-            Notice::Drain => None,
+            Notice::Drain | Notice::Exclusion => None,
         }
     }
 }
@@ -57,6 +57,8 @@ pub enum Notice {
     },
     /// There is no deadline: a drain costs no query anything.
     Drain,
+    /// Its own driver leaves the worker out.
+    Exclusion,
 }
 
 impl Notice {
@@ -67,6 +69,7 @@ impl Notice {
                 format!("was preempted for the guarantee of queue {for_queue}")
             }
             Self::Drain => "has left its worker, which is being drained".to_owned(),
+            Self::Exclusion => "has left its worker, which the application has excluded".to_owned(),
         }
     }
 }

@@ -6,6 +6,7 @@ use crate::scheduler::{ExecutorRange, first_line};
 use crate::standing::Standing;
 use crate::usage::{Bill, Spent, Traffic};
 use crate::warehouse::Warehouse;
+use firesteel_common::exclusion::{EXCLUSION_SECONDS_MAX, ExclusionReason};
 use firesteel_common::placement::{Addresses, Equipment};
 use firesteel_common::queues::{DEFAULT_QUEUE, QueueSpec};
 use firesteel_common::{
@@ -21,7 +22,7 @@ use std::sync::Arc;
 /// During a rolling upgrade masters of two builds run side by side, and each must be able to apply whatever is committed.
 /// So a command of a newer level may only be proposed once [`ClusterState::feature_level`] says so, and the state says so
 /// once every member's build knows that level ([`crate::feature_level_to_set`]).
-pub const FEATURE_LEVEL: u32 = 16;
+pub const FEATURE_LEVEL: u32 = 17;
 /// What 0.1.0 knows, the oldest build whose data are read and which may run beside this one. A cluster is below it only until its first
 /// masters have said what they know; what a log has from that moment must come out the same again.
 pub const BASE_LEVEL: u32 = 4;
@@ -51,6 +52,8 @@ pub const GRANTS_LEVEL: u32 = 14;
 pub const JARS_LEVEL: u32 = 15;
 /// From this level on an application's files may be on the workers: Spark's `local:` URIs.
 pub const WORKER_PATHS_LEVEL: u32 = 16;
+/// From this level on an application may leave workers out.
+pub const EXCLUSIONS_LEVEL: u32 = 17;
 
 /// The replicated state. Cloning copies pointers; it serialises the same on every master.
 ///
@@ -182,6 +185,22 @@ pub struct Worker {
     pub lent: Addresses,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_disk_full: bool,
+    /// The applications that leave it out. An exclusion outlasts its application, so that operators see it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub exclusions: BTreeMap<ApplicationId, Exclusion>,
+}
+
+/// One application gets no executor on a worker for a while. It binds no other: the fault may be the application's own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Exclusion {
+    pub reason: ExclusionReason,
+    pub until_ms: u64,
+}
+
+impl Exclusion {
+    pub fn holds_at(&self, now_ms: u64) -> bool {
+        crate::scheduler::pending(self.until_ms, now_ms, u64::from(EXCLUSION_SECONDS_MAX) * 1000).is_some()
+    }
 }
 
 /// A worker could not start a process, so that nothing of it ever ran.
@@ -205,6 +224,10 @@ impl LaunchFailure {
 }
 
 impl Worker {
+    pub fn exclusions_at(&self, now_ms: u64) -> impl Iterator<Item = (&ApplicationId, &Exclusion)> {
+        self.exclusions.iter().filter(move |(_, exclusion)| exclusion.holds_at(now_ms))
+    }
+
     pub fn is_alive(&self) -> bool {
         self.status == WorkerStatus::Alive
     }

@@ -12,7 +12,7 @@
 //! schedule                                until it has nothing more to say
 //! started A/P [ADDRESS]                   ended A/P exit N | signal N | killed REASON | failure REASON
 //! ask A COUNT [min=COUNT]                 program A exit N | signal N | …
-//! release A NUMBER
+//! release A NUMBER                        exclude A W MS | readmit A W
 //! finish A ok | failed MESSAGE            kill A BY
 //! hold A BY | resume A BY                 record A BYTES | forget A…
 //! excess [n=COUNT] [age=MS] [bytes=N]     usage user|application|day
@@ -64,6 +64,7 @@ macro_rules! stories {
 stories!(
     queue,
     placement,
+    exclusions,
     loss_and_recovery,
     kill,
     fifo_blocking,

@@ -20,6 +20,7 @@ pub mod counts;
 pub mod disks;
 pub mod dispatch;
 pub mod duties;
+pub mod exclusions;
 pub mod formation;
 pub mod history;
 pub mod lapse;

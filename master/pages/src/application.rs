@@ -126,6 +126,7 @@ fn obstacle_text(obstacle: &Obstacle) -> String {
         Obstacle::LacksCores { free } => format!("lacks cores: {free} free"),
         Obstacle::LacksMemory { free_mib } => format!("lacks memory: {} free", memory(*free_mib)),
         Obstacle::Draining => "is being drained".to_owned(),
+        Obstacle::Excluded(reason) => format!("excluded: {}", reason.in_words()),
         Obstacle::DiskFull => "has a full disk".to_owned(),
         Obstacle::CannotLaunch { why } => format!("avoided: the last process there {why}"),
         Obstacle::LacksPython => "has no Python with PySpark 4".to_owned(),

@@ -131,11 +131,21 @@ fn low_disks(view: &View) -> Vec<Item> {
     .collect()
 }
 
+fn excluded_workers(view: &View) -> impl Iterator<Item = Item> {
+    view.published.state.alive_workers().filter_map(|worker| {
+        let (_, exclusion) = worker.exclusions_at(view.now_ms).next()?;
+        let applications = plural(worker.exclusions_at(view.now_ms).count() as u64, "application");
+        let text = format!("{} is excluded by {applications}: {}", worker.host, exclusion.reason.in_words());
+        Some(Item { urgent: false, text, href: format!("/worker/{}", worker.id) })
+    })
+}
+
 fn needs_attention(view: &View) -> Markup {
     let mut items = attention(&view.published.state, view.why(), &view.members, view.now, view.now_ms);
     items.extend(renewal(view));
     items.extend(super::streams::attention::items(view));
     items.extend(low_disks(view));
+    items.extend(excluded_workers(view));
     items.sort_by_key(|item| !item.urgent);
     html! {
         @if !items.is_empty() {

@@ -79,7 +79,7 @@ fn row(view: &View, worker: &Worker) -> Markup {
         tr.gone[!worker.is_alive()] id=(worker.id) {
             (cell("Worker", html! { a href=(format!("/worker/{}", worker.id)) { code { (worker.id) } } }))
             (cell("Host", html! { (worker.host) ":" (worker.port) @if !worker.equipment.is_empty() { div.quiet { (equipment(worker)) } } }))
-            (cell("State", state(worker)))
+            (cell("State", state(view, worker)))
             (cell("Cores", used_of(worker.used.cores.into(), capacity.cores.into())))
             (cell("Memory", memory_used_of(worker.used.memory_mib, capacity.memory_mib)))
             (cell("Sandbox", sandbox_word(view, &worker.id)))
@@ -92,11 +92,12 @@ fn equipment(worker: &Worker) -> String {
     firesteel_proto::v1::Equipment::from(&worker.equipment).in_words()
 }
 
-fn state(worker: &Worker) -> Markup {
+fn state(view: &View, worker: &Worker) -> Markup {
     html! {
         (worker_status(worker.status))
         @if worker.is_alive() && worker.draining { " " (mark("warn", "◐", "draining")) }
         @if worker.is_alive() && worker.is_disk_full { " " (mark("bad", "✕", "disk full")) }
+        @if worker.is_alive() && worker.exclusions_at(view.now_ms).next().is_some() { " " (mark("warn", "!", "excluded")) }
     }
 }
 
@@ -147,7 +148,7 @@ fn heading(view: &View, worker: &Worker) -> Markup {
     html! {
         (path(&[("/workers".into(), "Workers".into())], worker.id.as_str()))
         (view.role_notice())
-        h1 { span.name { (worker.host) } " " (state(worker)) }
+        h1 { span.name { (worker.host) } " " (state(view, worker)) }
         p.actions {
             @if worker.is_alive() && view.may(Access::Admin) {
                 @if worker.draining { a.button href=(format!("{at}/undrain")) { "Take work again …" } }
@@ -173,6 +174,11 @@ fn facts(view: &View, worker: &Worker) -> Markup {
                 }))
             }
             @if let Some(disk) = view.soft.worker_disk(&worker.id) { (fact("Disk", disk.to_string())) }
+            @for (application, exclusion) in worker.exclusions_at(view.now_ms) {
+                (fact("Excluded", html! {
+                    "by " a href=(format!("/app/{application}")) { (application) } ": " (exclusion.reason.in_words()) "; " (exclusion.reason.hint())
+                }))
+            }
             (fact("Last heartbeat", heartbeat(view, worker)))
             (fact("Address", html! { code { (worker.host) ":" (worker.port) } }))
             (fact("Registered", moment(worker.registered_ms, view.now_ms)))

@@ -225,6 +225,9 @@ async fn masters_and_workers(cluster: &Cluster, security: &Security, checks: &mu
         if let Some(disk) = &worker.disk {
             check(&format!("{what}, disk"), disk_space(disk));
         }
+        for (text, hint) in workers::exclusions(worker) {
+            check(&what, Outcome::Warning(text, hint));
+        }
         let address = authority(&worker.host, u16::try_from(worker.port).unwrap_or_default());
         let Check { what, outcome } =
             port(&format!("{what}, {address}"), &address, to_workers.as_ref(), WORKER_HINT).await;

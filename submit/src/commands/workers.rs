@@ -9,6 +9,7 @@ use crate::master::{Backoff, Cluster, RequestError, client};
 use crate::output::print;
 use crate::user;
 use firesteel_common::MemorySize;
+use firesteel_common::exclusion::ExclusionReason;
 use firesteel_common::words::{bytes, plural};
 use firesteel_proto::channel::Channel;
 use firesteel_proto::json;
@@ -192,11 +193,33 @@ fn render(workers: &[WorkerInfo], format: ListFormat, now_ms: u64) -> String {
     match format {
         ListFormat::Json => format!("{:#}\n", Value::Array(workers.iter().map(json::worker).collect())),
         ListFormat::Jsonl => workers.iter().map(|worker| format!("{}\n", json::worker(worker))).collect(),
-        ListFormat::Table => table(&HEADER[..9], &NUMBERS, workers.iter().map(row).collect()),
+        ListFormat::Table => {
+            table(&HEADER[..9], &NUMBERS, workers.iter().map(row).collect()) + &notes(workers)
+        }
         ListFormat::Wide => {
             table(&HEADER, &NUMBERS, workers.iter().map(|worker| wide_row(worker, now_ms)).collect())
+                + &notes(workers)
         }
     }
+}
+
+/// A sentence and a hint for each reason why applications leave the worker out.
+pub fn exclusions(worker: &WorkerInfo) -> impl Iterator<Item = (String, &'static str)> {
+    ExclusionReason::ALL.into_iter().filter_map(|reason| {
+        let mut alike = worker.exclusions.iter().filter(|exclusion| exclusion.reason == reason.code());
+        let first = one_line(&alike.next()?.application_id);
+        let others = match alike.count() {
+            0 => String::new(),
+            count => format!(" and {count} more"),
+        };
+        Some((format!("excluded by {first}{others}: {}", reason.in_words()), reason.hint()))
+    })
+}
+
+fn notes(workers: &[WorkerInfo]) -> String {
+    let of_worker =
+        |worker| exclusions(worker).map(|(text, _)| format!("{} is {text}\n", one_line(&worker.id)));
+    workers.iter().flat_map(of_worker).collect()
 }
 
 fn row(worker: &WorkerInfo) -> Vec<String> {
@@ -209,6 +232,8 @@ fn row(worker: &WorkerInfo) -> Vec<String> {
         format!("{}:{}", one_line(&worker.host), worker.port),
         if worker.disk.as_ref().is_some_and(|disk| disk.is_full()) {
             format!("{}, disk full", status(worker))
+        } else if !worker.exclusions.is_empty() {
+            format!("{}, excluded", status(worker))
         } else {
             status(worker).to_owned()
         },

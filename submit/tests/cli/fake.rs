@@ -462,6 +462,7 @@ impl Client for State {
             heartbeat_age_ms: Some(900),
             cpu_percent: 12.5,
             memory_used_mib: 2048,
+            exclusions: Vec::new(),
             disk: Some(DiskSpace { total_bytes: 100 << 30, free_bytes: 80 << 30, ..Default::default() }),
             sandbox: Some(Sandbox { label: "namespaces+cgroup".into(), ..Default::default() }),
             equipment: Some(Equipment {

@@ -2,6 +2,7 @@
 
 mod applications;
 mod deferred;
+mod exclusions;
 mod members;
 mod notices;
 mod processes;
@@ -70,6 +71,7 @@ fn try_apply(state: &mut ClusterState, index: u64, command: Command) -> Result<O
                 axes,
                 launch_failure: None,
                 is_disk_full: false,
+                exclusions: Default::default(),
                 python: None,
                 equipment,
                 lent: Default::default(),
@@ -133,6 +135,9 @@ fn try_apply(state: &mut ClusterState, index: u64, command: Command) -> Result<O
         Command::SetWorkerDiskFull { id, is_full } => {
             let worker = state.workers.get_mut(&id).ok_or(Rejection::NoSuchWorker(id))?;
             std::sync::Arc::make_mut(worker).is_disk_full = is_full;
+        }
+        Command::SetExclusion { application, worker, exclusion, at_ms } => {
+            exclusions::set(state, application, worker, exclusion, at_ms)?;
         }
         Command::SetWorkerPython { id, incarnation, python } => {
             if let Some(worker) =

@@ -29,6 +29,7 @@ pub(super) fn register(state: &mut ClusterState, mut new: Worker) -> Result<(), 
             new.draining = old.draining && old.status != WorkerStatus::Left;
             new.python = old.python.clone();
             new.is_disk_full = old.is_disk_full;
+            new.exclusions = old.exclusions.clone();
             new.registered_ms = old.registered_ms;
             new.launch_failure = old.launch_failure.clone();
             if old.is_alive() {

@@ -16,7 +16,7 @@
 //! | after that it gets one executor after the other up to the most it can use; what it cannot get now is free for those behind it | [`elastic`] |
 //! | one that lacks room for its start holds everything behind it, else small applications would starve a large one; one that idle workers could not hold either, or whose next driver is put off, holds nobody; one that asks for labels or custom resources holds only the workers that have them | [`queue`] |
 //! | the drivers of sessions leave room for an executor of each of them; a session that waits for that holds nobody | [`rooms`] |
-//! | failures put off the next executor and the next driver, and workers that could not launch something are avoided | [`setbacks`] |
+//! | failures put off the next executor and the next driver, and workers that could not launch something, or that a driver has excluded, are avoided | [`setbacks`] |
 //! | a process goes only where there is room for it, and what else its application asks for | [`terms`] |
 //! | of those workers it goes to the one with the most free cores, or the fewest if its queue packs | [`rooms`] |
 
@@ -39,6 +39,7 @@ pub use ledger::{Account, Ledger, Limit, WHOLE_SHARE};
 pub(crate) use preemption::spare;
 pub use preemption::{NOTICE_MS, is_preemptible};
 pub use preview::{Preview, preview};
+pub(crate) use setbacks::pending;
 pub use sharing::Contention;
 pub(crate) use why::first_line;
 pub use why::{Explanation, Obstacle, Reasons, waiting};

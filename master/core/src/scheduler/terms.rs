@@ -2,7 +2,7 @@
 
 use super::elastic::Step;
 use super::rooms::{Room, Rooms};
-use super::setbacks::{Setback, Setbacks};
+use super::setbacks::{Fault, Setback, Setbacks};
 use crate::state::{Application, Worker};
 use firesteel_common::settings::{APART, DRIVER_RESOURCE, EXECUTOR_RESOURCE, LABELS, PER_WORKER};
 use firesteel_common::{ApplicationId, Resources, WorkerId};
@@ -118,7 +118,7 @@ impl<'a> Terms<'a> {
     }
 
     /// Why nothing of the application is placed on a worker that would take it.
-    pub fn avoided(&self, worker: &Worker) -> Option<&'a str> {
+    pub fn avoided(&self, worker: &Worker) -> Option<Fault<'a>> {
         self.suspects.get(&worker.id).filter(|_| self.avoids_suspects).map(|setback| setback.why)
     }
 

@@ -166,6 +166,20 @@ pub fn any_command(random: &mut Random, run: &mut Run, at_ms: u64) -> Option<Com
                 at_ms,
             }
         }
+        12..18 if random.below(6) == 0 => {
+            let (application, worker) =
+                (any_process(random, state)?.application().clone(), worker_id(random.below(9)));
+            let exclusion = firesteel_master_core::Exclusion {
+                reason: firesteel_common::exclusion::ExclusionReason::Slow,
+                until_ms: at_ms + random.below(100_000),
+            };
+            Command::SetExclusion {
+                application,
+                worker,
+                exclusion: Some(exclusion).filter(|_| random.below(4) > 0),
+                at_ms,
+            }
+        }
         12..18 if random.below(4) == 0 => {
             let id = worker_id(random.below(9));
             let incarnation = known(&id);

@@ -85,6 +85,7 @@ fn check_workers(
                 *free_mib == worker.free().memory_mib && *free_mib < need.memory_mib
             }
             Obstacle::Draining => worker.draining,
+            Obstacle::Excluded(_) => worker.exclusions.contains_key(&app.id),
             Obstacle::DiskFull => worker.is_disk_full,
             Obstacle::LacksPython => !worker.python.as_ref().is_some_and(|python| python.serves(&app.spec)),
             Obstacle::LacksIsolation => app.spec.required_axes().any(|axis| !worker.axes.contains(axis)),

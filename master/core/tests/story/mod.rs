@@ -170,6 +170,14 @@ impl Teller {
                 let (application, number) = (self.application(id), number.parse().expect("a number"));
                 self.apply(Command::ReleaseExecutor { application, number, at_ms });
             }
+            ["exclude" | "readmit", id, excluded, time @ ..] => {
+                let exclusion = time.first().map(|ms| firesteel_master_core::Exclusion {
+                    reason: firesteel_common::exclusion::ExclusionReason::Slow,
+                    until_ms: at_ms + ms.parse::<u64>().expect("milliseconds"),
+                });
+                let application = self.application(id);
+                self.apply(Command::SetExclusion { application, worker: worker(excluded), exclusion, at_ms });
+            }
             ["finish", id, how, message @ ..] => {
                 let application = self.application(id);
                 let message = message.join(" ");
@@ -417,6 +425,9 @@ fn short(command: &Command) -> String {
         | Command::SetPrices { .. } => format!("{command:?}"),
         Command::LimitApplication { application, timeout_ms, .. } => {
             format!("{application} has {timeout_ms} ms")
+        }
+        Command::SetExclusion { application, worker, exclusion, .. } => {
+            format!("{application} {} {worker}", if exclusion.is_some() { "excludes" } else { "readmits" })
         }
         Command::SetWorkerDiskFull { id, is_full } => format!("the disk of {id} is full: {is_full}"),
         Command::SetWorkerPython { id, python, .. } => format!("{id} has PySpark {}", python.pyspark),

@@ -6,7 +6,7 @@ use crate::audit::By;
 use crate::cluster::{Cluster, now_ms, rejected};
 use crate::soft::Soft;
 use crate::status::driver_update;
-use crate::{actions, billing, level};
+use crate::{actions, billing, exclusions, level};
 use firesteel_common::ApplicationId;
 use firesteel_common::redacted_code;
 use firesteel_master_core::{
@@ -275,6 +275,7 @@ async fn hear(
                 }
                 if let Some(app) = state.application(id) {
                     let commands = [
+                        exclusions::commands(&state, app, &wish.excluded, now_ms()),
                         executor_commands(app, &wish, now_ms()),
                         vacate_commands(&state, app, &wish.vacated),
                     ];

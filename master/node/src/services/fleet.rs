@@ -122,6 +122,7 @@ pub fn info(cluster: &Cluster, worker: &Worker) -> v1::WorkerInfo {
         cpu_percent: usage.cpu_percent,
         memory_used_mib: usage.memory_used_mib,
         disk: cluster.soft().worker_disk(&worker.id),
+        exclusions: crate::exclusions::of_worker(worker, crate::cluster::now_ms()),
         sandbox: cluster.soft().sandbox(&worker.id).map(|sandbox| (*sandbox).clone()),
     }
 }

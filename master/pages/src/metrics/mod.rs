@@ -1,6 +1,7 @@
 //! Prometheus text format 0.0.4. Base units; no labels by application, whose number has no bound, but for streams.
 
 mod disks;
+mod exclusions;
 mod streams;
 
 use super::View;
@@ -105,6 +106,7 @@ fn text(view: &View) -> String {
     history(view, &mut out);
     streams::add(view, &mut out);
     disks::add(view, &mut out);
+    exclusions::add(view, &mut out);
 
     out.one(
         "firesteel_raft_term",

@@ -423,7 +423,7 @@ impl FakeDriver {
     /// Says how many executors it can use, and which it gives back.
     pub async fn wish(&self, maximum: Option<u32>, released: &[u32]) {
         let wish =
-            v1::ExecutorWish { maximum, minimum: None, released: released.to_vec(), vacated: Vec::new() };
+            v1::ExecutorWish { maximum, minimum: None, released: released.to_vec(), ..Default::default() };
         self.say(v1::driver_message::Kind::Executors(wish)).await;
     }
 

@@ -4,6 +4,7 @@ use super::Obstacle;
 use super::words::{amount, cores, counts, first_line};
 use crate::scheduler::elastic::Step;
 use crate::scheduler::rooms::Room;
+use crate::scheduler::setbacks::Fault;
 use crate::scheduler::terms::Terms;
 use crate::scheduler::{Limit, NOTICE_MS, Reason, Round};
 use crate::state::{Application, ClusterState, Worker};
@@ -111,10 +112,12 @@ impl<'r, 'a> Case<'r, 'a> {
         if worker.draining {
             Obstacle::Draining
         } else if let Some(why) = terms.avoided(worker) {
-            if worker.is_disk_full {
-                Obstacle::DiskFull
-            } else {
-                Obstacle::CannotLaunch { why: first_line(why) }
+            match why {
+                Fault::FailedLaunch(why) if !worker.is_disk_full => {
+                    Obstacle::CannotLaunch { why: first_line(why) }
+                }
+                Fault::FailedLaunch(_) | Fault::DiskFull => Obstacle::DiskFull,
+                Fault::Excluded(reason) => Obstacle::Excluded(reason),
             }
         } else if !terms.isolates(worker) {
             Obstacle::LacksIsolation

@@ -44,6 +44,8 @@ pub enum Obstacle {
     /// Nothing new is placed on it.
     Draining,
     DiskFull,
+    /// The application leaves it out.
+    Excluded(firesteel_common::exclusion::ExclusionReason),
     /// It does not isolate as the application demands.
     LacksIsolation,
     /// It has no Python that runs the script.

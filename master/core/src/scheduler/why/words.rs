@@ -95,6 +95,10 @@ pub(super) fn counts(workers: &BTreeMap<WorkerId, Obstacle>) -> String {
     if full > 0 {
         parts.push(many(full, "has a full disk", "have full disks"));
     }
+    let excluded = count(|o| matches!(o, Obstacle::Excluded(_)));
+    if excluded > 0 {
+        parts.push(format!("{} by this application", many(excluded, "is excluded", "are excluded")));
+    }
     let draining = count(|o| *o == Obstacle::Draining);
     if draining > 0 {
         parts.push(many(draining, "is being drained", "are being drained"));
