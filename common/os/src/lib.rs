@@ -5,10 +5,12 @@
 //! Python and Java. Workers are for Linux alone, and call it directly.
 
 mod child;
+mod file_waits;
 mod files;
 mod memory;
 
 pub use child::{TiedChild, die_with_parent};
+pub use file_waits::{FileWait, file_waits};
 pub use files::{SocketPath, anonymous_file, sealed_memory, secret_file};
 pub use memory::{MemoryGauge, total_memory_bytes};
 
