@@ -1,6 +1,7 @@
 //! A hash join that spills. A build side that fits goes into a table of [keys of a few words](crate::keys), or else to
 //! DataFusion's join. One that does not is [partitioned on disk](grace).
 
+mod broadcast;
 mod build;
 mod existence;
 mod grace;
@@ -8,6 +9,7 @@ mod library;
 mod probe;
 mod range;
 
+pub use broadcast::{BroadcastCache, BroadcastNames, TaskBroadcasts};
 pub(crate) use range::RangeJoin;
 
 use crate::fallback::{self, Batches};
@@ -15,17 +17,19 @@ use crate::keys::Layout;
 use crate::spill::{Budget, Gathered, Spills};
 use arrow::compute::concat_batches;
 use arrow::datatypes::DataType;
+use broadcast::{Broadcast, Lease};
 use build::BuildSide;
 use datafusion::common::NullEquality;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::logical_expr::JoinType;
+use datafusion::physical_expr::PhysicalExprRef;
 use datafusion::physical_expr::expressions::DynamicFilterPhysicalExpr;
 use datafusion::physical_plan::ExecutionPlanProperties;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::metrics::RecordOutput;
 use datafusion::physical_plan::metrics::{
-    BaselineMetrics, ExecutionPlanMetricsSet, MetricBuilder, MetricsSet,
+    BaselineMetrics, ExecutionPlanMetricsSet, MetricBuilder, MetricsSet, Time,
 };
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use existence::ExistenceJoin;
@@ -56,6 +60,8 @@ enum Built {
         _memory: Budget,
     },
     Spilled(SpilledBuild),
+    /// Other tasks have the same table.
+    Broadcast(Arc<BuildSide>),
 }
 
 /// A build side that several partitions wait for.
@@ -70,35 +76,45 @@ fn is_by_probe_row(join_type: JoinType) -> bool {
     matches!(join_type, JoinType::Inner | JoinType::Right | JoinType::RightSemi | JoinType::RightAnti)
 }
 
+/// None unless both sides have the same.
+fn key_types(join: &HashJoinExec) -> Vec<DataType> {
+    let types = join.on().iter().map(|(built, probed)| {
+        let own = built.data_type(&join.left().schema()).ok()?;
+        (probed.data_type(&join.right().schema()).ok()? == own).then_some(own)
+    });
+    types.collect::<Option<_>>().unwrap_or_default()
+}
+
 pub struct SpillingJoinExec {
     planned: Arc<HashJoinExec>,
     uses_words: bool,
     library: Arc<LibraryJoin>,
     /// Of a broadcast join, for all partitions.
     collected: OnceLock<Building<Built>>,
+    /// On what it shares with other tasks.
+    lease: Arc<OnceLock<Lease>>,
     metrics: ExecutionPlanMetricsSet,
 }
 
 impl SpillingJoinExec {
     /// Whether our table is faster. With it, a partitioned join leaves its dynamic filter open.
     pub fn suits_words(join: &HashJoinExec) -> bool {
-        let types = join.on().iter().map(|(built, probed)| {
-            let own = built.data_type(&join.left().schema()).ok()?;
-            (probed.data_type(&join.right().schema()).ok()? == own).then_some(own)
-        });
-        let types: Vec<DataType> = types.collect::<Option<_>>().unwrap_or_default();
         let pays = match join.partition_mode() {
             PartitionMode::Partitioned => true,
             // A small table of numbers is as fast in DataFusion's.
-            PartitionMode::CollectLeft => types.iter().any(DataType::is_string),
+            PartitionMode::CollectLeft => key_types(join).iter().any(DataType::is_string),
             PartitionMode::Auto => false,
         };
-        pays && is_by_probe_row(*join.join_type())
+        pays && Self::can_use_words(join)
+    }
+
+    fn can_use_words(join: &HashJoinExec) -> bool {
+        is_by_probe_row(*join.join_type())
             && join.filter().is_none()
             && join.fetch().is_none()
             && !join.null_aware
             && join.null_equality() == NullEquality::NullEqualsNothing
-            && Layout::new(types).is_some()
+            && Layout::new(key_types(join)).is_some()
     }
 
     /// `uses_words` is for one that [suits](Self::suits_words) them.
@@ -108,44 +124,89 @@ impl SpillingJoinExec {
             uses_words,
             library: Arc::new(LibraryJoin::new(planned)?),
             collected: OnceLock::new(),
+            lease: Arc::default(),
             metrics: ExecutionPlanMetricsSet::new(),
         })
     }
 
     fn building(&self, partition: usize, grace: GraceJoin) -> Building<Built> {
         let input = self.planned.left().execute(partition, Arc::clone(&grace.spills.context));
-        let library = Arc::clone(&self.library);
-        let compute = MetricBuilder::new(&self.metrics).elapsed_compute(partition);
+        let builder = self.builder(partition, grace);
+        shared(async move { builder.build(input?.boxed()).await })
+    }
 
+    /// For all partitions of a broadcast join.
+    fn collecting(&self, grace: GraceJoin) -> Building<Built> {
+        let context = Arc::clone(&grace.spills.context);
+        let broadcasts = context.session_config().get_extension::<TaskBroadcasts>();
+        let name = broadcasts.as_ref().and_then(|broadcasts| (broadcasts.name_of)(self.planned.left()));
+        let Some((broadcasts, name)) = broadcasts.zip(name) else { return self.building(0, grace) };
+
+        let uses_words = broadcasts.may_use_words && Self::can_use_words(&self.planned);
+        let builder = self.builder(0, grace);
+        let held = Arc::clone(&self.lease);
         shared(async move {
-            let mut input = input?.boxed();
-            let mut rows = Gathered::new(&grace.spills, TABLE_ROW_BYTES);
-            if !rows.fill(&mut input).await? {
-                return grace.spill_build(rows.into_stream().chain(input).boxed()).await.map(Built::Spilled);
-            }
-            drop(input);
-
-            let _timer = compute.timer();
-            if grace.uses_words
-                && let Some(side) = words_with_filter(&grace.join, &mut rows, &grace.spills.context)?
-            {
-                return Ok(Built::Words { side, _memory: rows.budget });
-            }
-            rows.budget.reservation.resize(rows.held_bytes());
-            let probes = match grace.join.partition_mode() {
-                PartitionMode::CollectLeft => grace.join.right().output_partitioning().partition_count(),
-                _ => 1,
+            let GraceJoin { join, spills, .. } = &builder.grace;
+            let (broadcast, lease) = broadcasts.cache.get(&name, join, spills, uses_words).await?;
+            let _ = held.set(lease);
+            let input = match broadcast.as_ref() {
+                Broadcast::Table { side, .. } => {
+                    fill_dynamic_filter(join, side)?;
+                    return Ok(Built::Broadcast(Arc::clone(side)));
+                }
+                Broadcast::Rows(rows) => futures::stream::iter(rows.batches.clone()).map(Ok).boxed(),
+                Broadcast::TooLarge(begun) => match begun.take_for(join) {
+                    Some(input) => input,
+                    None => join.left().execute(0, context)?.boxed(),
+                },
             };
-            if grace.join.fetch().is_none()
-                && let Some(join) = ExistenceJoin::for_hot_keys(&grace.join, &mut rows, probes)?
-            {
-                return Ok(Built::Existence { join, _memory: rows.budget });
-            }
-
-            let row_bytes = (rows.rows > 0).then(|| rows.repeated_row_bytes());
-            library.build_from(partition, rows.batches);
-            Ok(Built::Library { row_bytes, _memory: rows.budget })
+            builder.build(input).await
         })
+    }
+
+    fn builder(&self, partition: usize, grace: GraceJoin) -> Builder {
+        let compute = MetricBuilder::new(&self.metrics).elapsed_compute(partition);
+        Builder { grace, library: Arc::clone(&self.library), partition, compute }
+    }
+}
+
+/// Makes the build side of one partition.
+struct Builder {
+    grace: GraceJoin,
+    library: Arc<LibraryJoin>,
+    partition: usize,
+    compute: Time,
+}
+
+impl Builder {
+    async fn build(self, mut input: Batches) -> Result<Built> {
+        let Self { grace, library, partition, compute } = self;
+        let mut rows = Gathered::new(&grace.spills, TABLE_ROW_BYTES);
+        if !rows.fill(&mut input).await? {
+            return grace.spill_build(rows.into_stream().chain(input).boxed()).await.map(Built::Spilled);
+        }
+        drop(input);
+
+        let _timer = compute.timer();
+        if grace.uses_words
+            && let Some(side) = words_with_filter(&grace.join, &mut rows, &grace.spills.context)?
+        {
+            return Ok(Built::Words { side, _memory: rows.budget });
+        }
+        rows.budget.reservation.resize(rows.held_bytes());
+        let probes = match grace.join.partition_mode() {
+            PartitionMode::CollectLeft => grace.join.right().output_partitioning().partition_count(),
+            _ => 1,
+        };
+        if grace.join.fetch().is_none()
+            && let Some(join) = ExistenceJoin::for_hot_keys(&grace.join, &mut rows, probes)?
+        {
+            return Ok(Built::Existence { join, _memory: rows.budget });
+        }
+
+        let row_bytes = (rows.rows > 0).then(|| rows.repeated_row_bytes());
+        library.build_from(partition, rows.batches);
+        Ok(Built::Library { row_bytes, _memory: rows.budget })
     }
 }
 
@@ -164,24 +225,34 @@ fn words_with_filter(
     rows: &mut Gathered,
     context: &TaskContext,
 ) -> Result<Option<Arc<BuildSide>>> {
-    let is_broadcast = *join.partition_mode() == PartitionMode::CollectLeft;
-    let needs_match = matches!(join.join_type(), JoinType::Inner | JoinType::RightSemi);
-    let filter = join.dynamic_expressions_produced().pop().filter(|_| is_broadcast && needs_match);
-    let filter = filter.as_ref().and_then(|filter| filter.downcast_ref::<DynamicFilterPhysicalExpr>());
-
     // DataFusion gives a scan few keys as a list, which prunes more than bounds.
     let list_max = context.session_config().options().optimizer.hash_join_inlist_pushdown_max_distinct_values;
-    if filter.is_some() && rows.rows <= list_max {
+    if dynamic_filter(join).is_some() && rows.rows <= list_max {
         return Ok(None);
     }
 
     let side = words(join, rows)?;
-    if let Some((side, filter)) = side.as_ref().zip(filter) {
+    side.iter().try_for_each(|side| fill_dynamic_filter(join, side))?;
+    Ok(side)
+}
+
+/// The one that a whole build side decides.
+fn dynamic_filter(join: &HashJoinExec) -> Option<PhysicalExprRef> {
+    let is_broadcast = *join.partition_mode() == PartitionMode::CollectLeft;
+    let needs_match = matches!(join.join_type(), JoinType::Inner | JoinType::RightSemi);
+    join.dynamic_expressions_produced().pop().filter(|_| is_broadcast && needs_match)
+}
+
+fn fill_dynamic_filter(join: &HashJoinExec, side: &Arc<BuildSide>) -> Result<()> {
+    let filter = dynamic_filter(join);
+    if let Some(filter) =
+        filter.as_ref().and_then(|filter| filter.downcast_ref::<DynamicFilterPhysicalExpr>())
+    {
         let probe_keys: Vec<_> = join.on().iter().map(|(_, key)| Arc::clone(key)).collect();
         filter.update(side.dynamic_filter(&probe_keys)?)?;
         filter.mark_complete();
     }
-    Ok(side)
+    Ok(())
 }
 
 impl fmt::Debug for SpillingJoinExec {
@@ -235,7 +306,7 @@ impl ExecutionPlan for SpillingJoinExec {
         };
         let building = match self.planned.partition_mode() {
             PartitionMode::CollectLeft => {
-                self.collected.get_or_init(|| self.building(0, grace.clone())).clone()
+                self.collected.get_or_init(|| self.collecting(grace.clone())).clone()
             }
             _ => self.building(partition, grace.clone()),
         };
@@ -247,7 +318,7 @@ impl ExecutionPlan for SpillingJoinExec {
             let built = building.await.map_err(DataFusionError::Shared)?;
             let rows: Batches = match built.as_ref() {
                 Built::Library { row_bytes, .. } => library.probe(input, *row_bytes, &metrics).await?,
-                Built::Words { side, .. } => {
+                Built::Words { side, .. } | Built::Broadcast(side) => {
                     let batch_size = grace.spills.batch_size();
                     Probe::start(
                         grace.join,
